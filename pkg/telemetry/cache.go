@@ -36,3 +36,12 @@ func (c *Cache[K, V]) Get(key K, newValue func(K) V) V {
 	c.m[key] = v
 	return v
 }
+
+// Label limits the number of values of a metric label that others choose. The zero value is
+// ready to use.
+type Label struct{ values Cache[string, string] }
+
+// Limit returns the value if it is one of the first 1000 different ones, and otherwise "".
+func (l *Label) Limit(value string) string {
+	return l.values.Get(value, func(v string) string { return v })
+}

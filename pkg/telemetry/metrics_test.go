@@ -3,6 +3,7 @@ package telemetry
 import (
 	"io"
 	"net/http/httptest"
+	"strconv"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -23,4 +24,13 @@ func TestMetricsHaveAppIDAndAreNotShared(t *testing.T) {
 		require.Contains(t, string(body), `dapr_test_total{app_id="`+id+`"} 1`)
 		require.Contains(t, string(body), "go_goroutines")
 	}
+}
+
+func TestALabelKeepsItsFirstValues(t *testing.T) {
+	var l Label
+	for i := range 1000 {
+		require.Equal(t, strconv.Itoa(i), l.Limit(strconv.Itoa(i)))
+	}
+	require.Empty(t, l.Limit("new"))
+	require.Equal(t, "7", l.Limit("7"))
 }

@@ -4,12 +4,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 type metrics struct {
 	requests  prometheus.Counter
 	succeeded *prometheus.CounterVec // by app id
 	failed    *prometheus.CounterVec // by app id and reason
+	appIDs    telemetry.Label
 }
 
 // Values of the label reason.
@@ -41,9 +43,9 @@ func newMetrics(r prometheus.Registerer) *metrics {
 
 // label returns an app id for a metric. Each label stays in memory, and an invalid id can have
 // megabytes.
-func label(appID string) string {
+func (m *metrics) label(appID string) string {
 	if inject.CheckAppID(appID) != nil {
 		return ""
 	}
-	return appID
+	return m.appIDs.Limit(appID)
 }

@@ -104,7 +104,7 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 		if c, _ := inject.Read(pod.Annotations); c.InjectPluggableComponents {
 			var err error
 			if settings.Components, err = w.components(ctx, &pod); err != nil {
-				w.metrics.failed.WithLabelValues(label(c.AppID), reasonComponents).Inc()
+				w.metrics.failed.WithLabelValues(w.metrics.label(c.AppID), reasonComponents).Inc()
 				log.Error("rejected: " + err.Error())
 				record(corev1.EventTypeWarning, eventNoSidecar, err.Error())
 				return denied(err.Error())
@@ -118,12 +118,12 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 		log.Info("no sidecar: " + result.Reason)
 		return allowed()
 	case refusal != "":
-		w.metrics.failed.WithLabelValues(label(id), reasonRequester).Inc()
+		w.metrics.failed.WithLabelValues(w.metrics.label(id), reasonRequester).Inc()
 		log.Error("no sidecar: "+refusal, "app_id", id)
 		record(corev1.EventTypeWarning, eventNoSidecar, refusal)
 		return allowed(inject.NoSidecar + refusal)
 	case err != nil:
-		w.metrics.failed.WithLabelValues(label(id), reasonAppID).Inc()
+		w.metrics.failed.WithLabelValues(w.metrics.label(id), reasonAppID).Inc()
 		log.Error("rejected: "+err.Error(), "app_id", id)
 		record(corev1.EventTypeWarning, eventNoSidecar, err.Error())
 		return denied(err.Error())
@@ -139,7 +139,7 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 	}
 	patchType := admissionv1.PatchTypeJSONPatch
 	response.PatchType = &patchType
-	w.metrics.succeeded.WithLabelValues(id).Inc()
+	w.metrics.succeeded.WithLabelValues(w.metrics.label(id)).Inc()
 	log.Info("sidecar injected: "+result.Reason, "app_id", id)
 	record(corev1.EventTypeNormal, eventInjected, "new pods get a sidecar")
 	return response

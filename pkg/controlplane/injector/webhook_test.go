@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -233,4 +234,14 @@ func TestInvalidAppIDIsNoLabel(t *testing.T) {
 	pod := podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": strings.Repeat("a", 1<<20)})
 	require.False(t, ask(t, server.Client(), server.URL, question(t, controller, pod)).Response.Allowed)
 	require.InDelta(t, 1, testutil.ToFloat64(hook.metrics.failed.WithLabelValues("", reasonAppID)), 0)
+}
+
+func TestMetricsOfManyApps(t *testing.T) {
+	hook, _ := newWebhook(t)
+	for i := range 1010 {
+		pod := podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": "job-" + strconv.Itoa(i)})
+		require.NotEmpty(t, hook.review(t.Context(), question(t, controller, pod).Request).Patch)
+	}
+	require.Equal(t, 1001, testutil.CollectAndCount(hook.metrics.succeeded))
+	require.InDelta(t, 10, testutil.ToFloat64(hook.metrics.succeeded.WithLabelValues("")), 0)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 // services maintains a headless Service named APP-ID-dapr for every workload with a
@@ -33,6 +34,7 @@ type services struct {
 	queue     workqueue.TypedRateLimitingInterface[workloadKey]
 
 	created, updated, deleted *prometheus.CounterVec
+	appIDs                    telemetry.Label
 }
 
 type workloadKey struct {
@@ -178,7 +180,7 @@ func (s *services) reconcile(ctx context.Context, key workloadKey) error {
 		}
 		return s.update(ctx, w, have, want)
 	case err == nil:
-		s.created.WithLabelValues(inject.AppID(w.annotations())).Inc()
+		s.created.WithLabelValues(s.appIDs.Limit(inject.AppID(w.annotations()))).Inc()
 	}
 	return err
 }
@@ -197,7 +199,7 @@ func (s *services) update(ctx context.Context, w *workload, have, want *corev1.S
 	}
 	_, err := s.c.services.Update(ctx, have.Namespace, have.Name, updated)
 	if err == nil {
-		s.updated.WithLabelValues(inject.AppID(w.annotations())).Inc()
+		s.updated.WithLabelValues(s.appIDs.Limit(inject.AppID(w.annotations()))).Inc()
 	}
 	return err
 }
@@ -221,7 +223,7 @@ func (s *services) removeOthers(ctx context.Context, w *workload) error {
 		err := s.c.services.Delete(ctx, have.Namespace, have.Name)
 		switch {
 		case err == nil:
-			s.deleted.WithLabelValues(strings.TrimSuffix(have.Name, "-dapr")).Inc()
+			s.deleted.WithLabelValues(s.appIDs.Limit(strings.TrimSuffix(have.Name, "-dapr"))).Inc()
 		case !apierrors.IsNotFound(err):
 			return err
 		}

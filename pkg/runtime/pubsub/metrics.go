@@ -17,6 +17,7 @@ type metrics struct {
 	egressLatency, ingressTimes *prometheus.HistogramVec
 	bulk, bulkEvents            *prometheus.CounterVec
 	bulkLatency                 *prometheus.HistogramVec
+	bulkTopics                  telemetry.Label
 	published                   telemetry.Cache[publication, series]
 	received                    telemetry.Cache[reception, series]
 }
@@ -70,8 +71,9 @@ func (m *metrics) publish(component, topic string, start time.Time, err error) {
 
 // publishBulk counts a bulk request. Its events are also counted one by one.
 func (m *metrics) publishBulk(component, topic string, start time.Time, events, failed int) {
+	topic = m.bulkTopics.Limit(strings.ToValidUTF8(topic, "\uFFFD"))
 	labels := func(success bool) []string {
-		return []string{component, m.namespace, strconv.FormatBool(success), strings.ToValidUTF8(topic, "\uFFFD")}
+		return []string{component, m.namespace, strconv.FormatBool(success), topic}
 	}
 	request := labels(failed == 0)
 	series{m.bulk.WithLabelValues(request...), m.bulkLatency.WithLabelValues(request...)}.add(start)
