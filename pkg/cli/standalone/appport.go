@@ -19,8 +19,6 @@ const (
 	portInterval = 100 * time.Millisecond
 	// portWarning is the time after which an app that does not listen gets a warning.
 	portWarning = 5 * time.Second
-	// portTimeout is the time after which Detach no longer waits for such an app.
-	portTimeout = time.Minute
 )
 
 // appPort checks whether the app listens on its port.

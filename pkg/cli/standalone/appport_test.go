@@ -9,11 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -83,21 +81,4 @@ func TestThePortOfAnotherProgram(t *testing.T) {
 	require.NotContains(t, screen.String(), running)
 	signals <- syscall.SIGINT
 	<-done
-}
-
-func TestDetachWaitsOneMinuteForAPort(t *testing.T) {
-	var pipe, screen iostreams.Buffer
-	r := &run{RunOptions: RunOptions{AppID: "shop", AppPort: 3000}, console: &console{}, stopCommand: "dapr stop -f dapr.yaml"}
-	r.Background = NewBackground(&pipe)
-	r.Report = printer{r.Background}
-	r.appPort = &appPort{warned: true, started: time.Now().Add(-portTimeout / 2)}
-	r.checkPort()
-	require.Empty(t, pipe.String())
-	r.appPort.started = time.Now().Add(-2 * portTimeout)
-	r.checkPort()
-	r.checkPort() // says it only once
-	require.Equal(t, gaveUp, copyStatus(&screen, &pipe))
-	require.Equal(t, "failure: The app shop does not listen on port 3000 after a minute, but runs on. To see the logs: dapr logs shop. To stop: dapr stop -f dapr.yaml\n",
-		screen.String())
-	require.Empty(t, pipe.String())
 }

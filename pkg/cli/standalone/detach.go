@@ -10,19 +10,20 @@ import (
 	"os/exec"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // One of these bytes ends the status lines of a run in the background. Status lines never contain them.
 const (
 	allUp  byte = '\x04' // all apps can be called
-	gaveUp byte = '\x15' // an app still does not listen on its port
+	gaveUp byte = '\x15' // an app still cannot be called
 )
 
 // Detach starts a command that calls Run or RunTogether with a Background as its output, and
 // copies its status lines to out until all apps can be called. The command then runs on, also
 // when the terminal is closed. in is the standard input of the command.
 //
-// If an app does not listen on its port in time, code is 1, and the command runs on too.
+// If an app cannot be called a minute after its start, code is 1, and the command runs on too.
 // If the command ends before that, code is its exit code. Signals end it.
 func Detach(command, env []string, in io.Reader, out io.Writer, signals <-chan os.Signal) (code int, err error) {
 	r, w, err := os.Pipe()
@@ -91,13 +92,16 @@ func copyStatus(out io.Writer, in io.Reader) (end byte) {
 
 // Background is the output of a run that Detach has started.
 type Background struct {
+	// timeout is how long Detach waits for one app.
+	timeout time.Duration
+
 	mu sync.Mutex
-	// to is nil after Leave.
+	// to is nil after leave.
 	to io.Writer
 }
 
 // NewBackground returns a Background that writes to the standard output of the command.
-func NewBackground(to io.Writer) *Background { return &Background{to: to} }
+func NewBackground(to io.Writer) *Background { return &Background{to: to, timeout: time.Minute} }
 
 // Write implements io.Writer.
 func (b *Background) Write(p []byte) (int, error) {
@@ -125,4 +129,32 @@ func (b *Background) leave(end byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.to = nil
+}
+
+// afterTimeout calls f when Detach has waited long enough for an app, unless cancel is called first.
+// If b is nil, it never calls f.
+func (b *Background) afterTimeout(f func()) (cancel func()) {
+	if b == nil {
+		return func() {}
+	}
+	timer := time.AfterFunc(b.timeout, f)
+	return func() { timer.Stop() }
+}
+
+// giveUpUnlessUp lets Detach fail if the app could never be called.
+func (r *run) giveUpUnlessUp() {
+	switch {
+	case r.wasUp.Load():
+	case r.AppPort > 0:
+		r.giveUp(fmt.Sprintf("it does not listen on port %d", r.AppPort))
+	default:
+		r.giveUp("it exits right after its start")
+	}
+}
+
+// giveUp lets Detach fail, and prints the reason. All apps run on.
+func (r *run) giveUp(reason string) {
+	r.say(r.Report.Failure, "The app %s is not ready after a minute: %s. Nothing was stopped. To see the logs: dapr logs %s. To stop: %s",
+		r.AppID, reason, r.AppID, r.stopCommand)
+	r.Background.leave(gaveUp)
 }

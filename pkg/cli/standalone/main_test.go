@@ -72,6 +72,7 @@ func playSidecar(args []string) error {
 	f.String("resources-path", "", "")
 	f.String("app-channel-address", "", "")
 	f.Int("app-port", 0, "")
+	f.Bool("enable-app-health-check", false, "")
 	f.Int("dapr-grpc-port", 0, "")
 	f.Int("metrics-port", 0, "")
 	f.Int("dapr-internal-grpc-port", 0, "")

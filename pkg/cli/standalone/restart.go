@@ -28,6 +28,8 @@ func (r *run) wait(asked context.Context) (err error) {
 			}
 		})
 	}
+	cancel := r.Background.afterTimeout(r.giveUpUnlessUp)
+	defer cancel()
 	pause := firstPause
 	for err == nil {
 		begun := time.Now()

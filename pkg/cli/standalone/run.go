@@ -210,6 +210,8 @@ type run struct {
 	appPort *appPort
 	// onUp is called when the app can be called.
 	onUp func()
+	// wasUp tells that the app could be called at least once.
+	wasUp atomic.Bool
 }
 
 // newRun prepares a run. It takes over the ports.
@@ -257,7 +259,7 @@ func (r *run) start(ctx context.Context) error {
 	}
 	if len(r.Command) == 0 {
 		r.say(r.Report.Warning, "WARNING: no application command found.")
-		r.onUp()
+		r.markUp()
 		return nil
 	}
 	return r.openApp(ctx)
@@ -295,7 +297,7 @@ func (r *run) openApp(ctx context.Context) error {
 	r.register(ctx, "appCommand", strings.Join(r.Command, " "))
 	r.registerLog(ctx, "appLogPath", r.logs.app)
 	if r.appPort == nil && r.survives(ctx) {
-		r.onUp()
+		r.markUp()
 	}
 	return nil
 }
@@ -313,6 +315,12 @@ func (r *run) survives(ctx context.Context) bool {
 	case <-ctx.Done():
 	}
 	return false
+}
+
+// markUp notes that the app can be called.
+func (r *run) markUp() {
+	r.wasUp.Store(true)
+	r.onUp()
 }
 
 func (r *run) sayRunning() {
@@ -334,7 +342,7 @@ func (r *run) sayRunning() {
 func (r *run) checkPort() {
 	if r.appPort.listens() {
 		r.appPort = nil
-		r.onUp()
+		r.markUp()
 		return
 	}
 	if warning := r.appPort.warning(func() []int {
@@ -342,11 +350,6 @@ func (r *run) checkPort() {
 		return pids
 	}); warning != "" {
 		r.warn(warning)
-	}
-	if r.Background.isAwaited() && time.Since(r.appPort.started) > portTimeout {
-		r.say(r.Report.Failure, "The app %s does not listen on port %d after a minute, but runs on. To see the logs: dapr logs %s. To stop: %s",
-			r.AppID, r.AppPort, r.AppID, r.stopCommand)
-		r.Background.leave(gaveUp)
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 func eventually(t *testing.T, screen *iostreams.Buffer, text string) {
 	t.Helper()
 	require.Eventually(t, func() bool { return strings.Contains(screen.String(), text) }, 20*time.Second, 5*time.Millisecond,
-		"never shown: %s", text)
+		"never shown: %q\n%s", text, screen)
 }
 
 type finished struct {

@@ -199,7 +199,7 @@ func (t *together) live(i int, finish func()) {
 	case startErr != nil, m.failed && t.Background.isAwaited():
 		finish()
 	case !m.failed && request == nil && t.running.Load() > 1:
-		r.onUp() // an app that has done its work before the others are up
+		r.markUp() // an app that has done its work before the others are up
 	}
 }
 
@@ -228,6 +228,11 @@ func (m *member) reaches(ctx context.Context, stage Stage) bool {
 	case Completed:
 		return !m.failed
 	case Healthy:
+		if isClosed(m.ended) {
+			return false
+		}
+		cancel := m.run.Background.afterTimeout(func() { m.run.giveUp("it does not pass its health check") })
+		defer cancel()
 		for !isClosed(m.ended) && ctx.Err() == nil {
 			if m.run.healthy(ctx) {
 				return true
@@ -265,7 +270,7 @@ func (t *together) start(ctx context.Context, r *run) error {
 	r.say(r.Report.Info, "Writing log files to directory : %s", r.LogFolder)
 	if len(r.Command) == 0 {
 		r.warn("it has no command, so only its sidecar runs")
-		r.onUp()
+		r.markUp()
 		return nil
 	}
 	return r.openApp(ctx)

@@ -70,7 +70,7 @@ The page "Run files" in the documentation has all fields of the file.
 
 With --detach, the apps run in the background, also after you close the terminal. The
 command returns when they can be called. If one fails before that, all are stopped, and
-you see its last lines. If one does not listen on its port after a minute, the command
+you see its last lines. If one is not ready a minute after its start, the command
 fails, but the apps run on. Use "dapr logs" and "dapr stop" after that.
 
 With --kubernetes, run the apps of a run file in a cluster. Each app runs in a
