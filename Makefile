@@ -16,13 +16,15 @@ GIT_VERSION ?= $(shell git describe --tags --always --abbrev=12 --match 'v*' 2>/
 TAG      := grpcnotrace
 SETTINGS := CGO_ENABLED=0 GOFLAGS='-trimpath -tags=$(TAG)'
 RUN      := $(SETTINGS) go run
+# The compiler and the linker are faster if they collect their garbage less often.
+LESS_GC  := -toolexec='env GOGC=400 GOMEMLIMIT=4GiB'
 # "make lint" runs vet. By default, "go test" repeats it for all packages and dependencies.
-TEST     := go test -vet=off -count=1
+TEST     := go test $(LESS_GC) -vet=off -count=1
 
 VERSION_PACKAGE := $(MODULE)/pkg/version
 VERSION_FLAGS   := -X $(VERSION_PACKAGE).version=$(VERSION) -X $(VERSION_PACKAGE).commit=$(COMMIT) -X $(VERSION_PACKAGE).gitVersion=$(GIT_VERSION)
 BUILD_FLAGS     := -buildvcs=false -ldflags '-s -w $(VERSION_FLAGS)'
-GOBUILD         := $(SETTINGS) go build $(BUILD_FLAGS)
+GOBUILD         := $(SETTINGS) go build $(LESS_GC) $(BUILD_FLAGS)
 CLI             := $(RUN) $(BUILD_FLAGS) ./cmd/dapr
 
 # The programs that the CLI installs on a platform. For Windows, daprd has every driver.
@@ -37,6 +39,10 @@ PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 WITHOUT_RACE := $(addprefix $(MODULE)/,cmd/daprd-all docs/gen docs/man embed/packchart pkg/cli/doctor pkg/cli/helm \
 	pkg/cli/installer $(addprefix pkg/cli/cmd/,doctor initcmd root uninstall upgrade) pkg/runtime/components/all \
 	pkg/system/socket test/brokers test/docs test/stores)
+# "go test" also compiles the packages that have no tests, so leave them out. The slowest package starts first.
+WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./...))
+# Many tests wait for timers and servers, so run more packages at once than there are cores.
+PARALLEL = -p $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 2)))
 # With the race detector, Go uses the linker of the C compiler by default, which is slower.
 RACE_FLAGS := -race $(if $(filter linux_%,$(HOST)),-ldflags=-linkmode=internal)
 
@@ -97,8 +103,8 @@ image: build programs-linux_amd64 programs-linux_arm64 ## build the container im
 
 test: ## run all tests that need no cluster, with the race detector
 	@.ci/deps test
-	CGO_ENABLED=1 go test -vet=off $(RACE_FLAGS) -timeout 14m $(filter-out $(WITHOUT_RACE),$(shell go list ./...))
-	$(SETTINGS) $(TEST) -timeout 14m $(WITHOUT_RACE)
+	CGO_ENABLED=1 go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 14m $(WITH_RACE)
+	$(SETTINGS) $(TEST) $(PARALLEL) -timeout 14m $(WITHOUT_RACE)
 
 fuzz: ## run every fuzz test for FUZZTIME (1m)
 	@.ci/fuzz
