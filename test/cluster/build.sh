@@ -6,12 +6,16 @@ out=${1:?usage: build.sh DIR}
 mkdir -p "$out"
 out=$(cd "$out" && pwd)
 here=$(cd "$(dirname "$0")" && pwd)
-export CGO_ENABLED=0
+# These programs run for some minutes only, so a fast build matters more than fast code. The compiler
+# collects its garbage less often, inlines nothing and writes no debug information. The standard library
+# keeps the usual flags, because it is already compiled.
+export CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=4GiB
 
 build() { # NAME MODULE PACKAGE [LDFLAGS]: a finished file has its final name
 	[ -x "$out/$1" ] && return
 	echo "building $1" >&2
-	(cd "$here/$2" && nice -n 15 go build -trimpath -ldflags "-s -w ${4:-}" -o "$out/.$1.part" "$3")
+	(cd "$here/$2" && go build -trimpath -gcflags 'all=-l -dwarf=false' -gcflags std= \
+		-ldflags "-s -w ${4:-}" -o "$out/.$1.part" "$3")
 	mv "$out/.$1.part" "$out/$1"
 }
 
