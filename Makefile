@@ -101,8 +101,10 @@ image: build programs-linux_amd64 programs-linux_arm64 ## build the container im
 	mkdir -p dist
 	bin/dapr$(EXE) image save --bin-dir bin dist/dapr-image.tar
 
+# Tests build the programs. Compile their packages first, so that this does not count as the time of a test.
 test: ## run all tests that need no cluster, with the race detector
 	@.ci/deps test
+	$(SETTINGS) go list $(LESS_GC) -buildvcs=false -export ./cmd/... >/dev/null
 	CGO_ENABLED=1 go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 14m $(WITH_RACE)
 	$(SETTINGS) $(TEST) $(PARALLEL) -timeout 14m $(WITHOUT_RACE)
 
