@@ -6,13 +6,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"testing"
 	"time"
 
@@ -26,7 +24,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/operator"
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -70,7 +67,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 	c.pod("shop", "a-1", "dapr.io/app-id", "a")
 
 	// Sentry waits for the Configuration, which names sentry's address.
-	port := lowPort(t)
+	port := servers.FreePort(t)
 	c.sentry = "127.0.0.1:" + port
 	c.api.Add("/apis/dapr.io/v1alpha1/namespaces/dapr-system/configurations", map[string]any{
 		"apiVersion": "dapr.io/v1alpha1", "kind": "Configuration", "metadata": map[string]any{"name": "daprsystem"},
@@ -175,21 +172,6 @@ func (c *controlPlane) sidecar(port string, args ...string) *process {
 	})
 }
 
-// lowPort returns a free port that other programs do not get by chance, because
-// systems assign higher ones.
-func lowPort(t *testing.T) string {
-	t.Helper()
-	for range 100 {
-		port := 10000 + rand.N(20000)
-		if l, err := freeport.Listen("127.0.0.1", port, ""); err == nil {
-			require.NoError(t, l.Close())
-			return strconv.Itoa(port)
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
-}
-
 var apiPort = regexp.MustCompile(`HTTP server is running on port (\d+)"`)
 
 // In Kubernetes, the sidecar uses the resources of its namespace and scope, and
@@ -197,7 +179,7 @@ var apiPort = regexp.MustCompile(`HTTP server is running on port (\d+)"`)
 func TestResourcesOfAClusterThatChangeAreFollowed(t *testing.T) {
 	t.Parallel()
 	c := startControlPlane(t)
-	port := lowPort(t)
+	port := servers.FreePort(t)
 	first := c.operator(port)
 	c.component("shop", "mem")
 	c.component("bank", "foreign")
@@ -239,7 +221,7 @@ func TestResourcesOfAClusterThatChangeAreFollowed(t *testing.T) {
 func TestClusterWithoutMTLS(t *testing.T) {
 	t.Parallel()
 	c := startControlPlane(t)
-	port, internal := lowPort(t), lowPort(t)
+	port, internal := servers.FreePort(t), servers.FreePort(t)
 	c.operator(port)
 	c.component("shop", "mem")
 	c.api.Add("/apis/dapr.io/v1alpha1/namespaces/shop/components", map[string]any{

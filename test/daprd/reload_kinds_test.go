@@ -230,7 +230,7 @@ func TestEveryKindReloadsUnderLoad(t *testing.T) {
 	t.Run("from the operator", func(t *testing.T) {
 		t.Parallel()
 		c := startControlPlane(t)
-		port := lowPort(t)
+		port := servers.FreePort(t)
 		c.operator(port)
 		w := newWorld(t)
 		all := w.reloadables()

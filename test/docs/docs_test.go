@@ -15,9 +15,6 @@ package docs
 
 import (
 	"fmt"
-	"maps"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 const root = "../.."
@@ -84,7 +82,7 @@ func newPage(t *testing.T, path string) *page {
 	require.NoError(t, err)
 	for _, m := range portNumber.FindAllStringSubmatch(string(text), -1) {
 		if p.ports[m[1]] == "" {
-			p.ports[m[1]] = unusedPort(t, p.ports)
+			p.ports[m[1]] = servers.FreePort(t)
 		}
 	}
 	t.Cleanup(func() { // the service that apps have started could write a file while its folder is removed
@@ -97,24 +95,6 @@ func newPage(t *testing.T, path string) *page {
 	require.NoError(t, err)
 	require.NoError(t, os.CopyFS(filepath.Join(home, "dapr", "samples"), os.DirFS(samples)))
 	return p
-}
-
-// unusedPort returns a port outside the range from which the system chooses ports.
-func unusedPort(t *testing.T, used map[string]string) string {
-	t.Helper()
-	for range 100 {
-		port := fmt.Sprint(10000 + rand.IntN(20000))
-		l, err := net.Listen("tcp", ":"+port)
-		if err != nil {
-			continue
-		}
-		l.Close()
-		if !slices.Contains(slices.Collect(maps.Values(used)), port) {
-			return port
-		}
-	}
-	t.Fatal("found no unused port")
-	return ""
 }
 
 // toTest replaces the ports of the page with those of the test.

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,6 +18,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 var downloaders = []string{"curl", "wget", "busybox wget"}
@@ -150,10 +151,7 @@ func TestMissingPrograms(t *testing.T) {
 }
 
 func TestNoNetwork(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := "http://" + l.Addr().String()
-	require.NoError(t, l.Close())
+	address := "http://127.0.0.1:" + servers.FreePort(t)
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
 			p := newUserWith(t, newMirror(t), name)

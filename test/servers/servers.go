@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -16,7 +15,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -279,35 +277,6 @@ func ids(tb testing.TB, account string) (uid, gid int) {
 		tb.Fatal(err)
 	}
 	return uid, gid
-}
-
-// FreePort returns a port of 127.0.0.1 that nobody uses.
-func FreePort(tb testing.TB) string {
-	tb.Helper()
-	port, err := FindPort()
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return port
-}
-
-// The system chooses ports above this range for programs that do not name one, also for their connections to
-// others. So a port of this range stays free until the test uses it.
-const firstPort, ports = 10_000, 20_000
-
-var lastPort atomic.Uint32
-
-func init() { lastPort.Store(rand.Uint32N(ports)) } // several test programs run at a time
-
-// FindPort is FreePort for callers without a testing.TB.
-func FindPort() (string, error) {
-	for range ports {
-		port := strconv.Itoa(firstPort + int(lastPort.Add(1)%ports))
-		if l, err := net.Listen("tcp", "127.0.0.1:"+port); err == nil {
-			return port, l.Close()
-		}
-	}
-	return "", errors.New("all ports are in use")
 }
 
 // talk sends a line and expects a response that begins with want.

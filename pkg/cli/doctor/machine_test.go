@@ -104,14 +104,6 @@ func listen(t *testing.T) int {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-// closed returns a port that nobody listens on.
-func closed(t *testing.T) int {
-	t.Helper()
-	port, err := strconv.Atoi(servers.FreePort(t))
-	require.NoError(t, err)
-	return port
-}
-
 func register(t *testing.T, m *Machine, i instances.Instance) {
 	t.Helper()
 	r, err := instances.Register(m.Layout.Instances(), i)
@@ -243,7 +235,7 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 			m.PortOwner = func(int) (string, int, bool) { return "nginx", 12, true }
 		}, Error, "(gRPC API), but nginx (process 12) does", "dapr stop --app-id orders", false},
 		{"a sidecar that hangs", "sidecars", func(m testMachine) {
-			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, Address: local(closed(m.t))})
+			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, Address: local(servers.FreePortNumber(m.t))})
 		}, Error, "(calls from other sidecars)", "dapr logs --app-id orders", false},
 		{"a sidecar that is not ready", "sidecars", func(m testMachine) {
 			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7})
@@ -261,7 +253,7 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 			}
 		}, Error, "the sidecar of orders (process 7) does not answer: timeout", "dapr logs --app-id orders", false},
 		{"an app that listens elsewhere", "sidecars", func(m testMachine) {
-			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, AppPort: closed(m.t)})
+			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, AppPort: servers.FreePortNumber(m.t)})
 		}, Warning, "the app orders does not listen on port ", "--app-port PORT", false},
 		{"a mistake in a component", "resources", func(m testMachine) {
 			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), strings.Replace(yamlOf("s", "state.redis", "[]"), "metadata: []", "metdata: []", 1))
@@ -275,7 +267,7 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), yamlOf("s", "state.redis", "[{name: redisHost, value: h}, {name: redisPassword, secretKeyRef: {name: a, key: b}}]")+"auth: {secretStore: vault}\n")
 		}, Error, `there is no secret store "vault"`, "edit line 8 of ", false},
 		{"a server that is down", "services", func(m testMachine) {
-			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), yamlOf("s", "pubsub.rabbitmq", "[{name: connectionString, value: 'amqp://localhost:"+strconv.Itoa(closed(m.t))+"'}]"))
+			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), yamlOf("s", "pubsub.rabbitmq", "[{name: connectionString, value: 'amqp://localhost:"+strconv.Itoa(servers.FreePortNumber(m.t))+"'}]"))
 		}, Warning, "the component s (pubsub.rabbitmq) needs a server at localhost:", "start the server, or change connectionString in ", false},
 		{"old logs", "logs", func(m testMachine) {
 			path := filepath.Join(m.Layout.Logs(), "a_run_20200101000000.log")

@@ -16,21 +16,13 @@ import (
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
-// freePort returns a port on which nothing listens.
-func freePort(t *testing.T) int {
-	t.Helper()
-	port, err := strconv.Atoi(servers.FreePort(t))
-	require.NoError(t, err)
-	return port
-}
-
 const running = "You're up and running!"
 
 // Node.js may listen only on ::1 when an app says "localhost".
 func TestAnAppIsRunningWhenItListens(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		t.Run(host, func(t *testing.T) {
-			port := freePort(t)
+			port := servers.FreePortNumber(t)
 			address := net.JoinHostPort(host, strconv.Itoa(port))
 			l, err := net.Listen("tcp", address)
 			if err != nil {
@@ -50,7 +42,7 @@ func TestAnAppIsRunningWhenItListens(t *testing.T) {
 }
 
 func TestAnAppThatListensOnAnotherPort(t *testing.T) {
-	port, other := freePort(t), freePort(t)
+	port, other := servers.FreePortNumber(t), servers.FreePortNumber(t)
 	o := testOptions(t.TempDir(), "app", "listen", "127.0.0.1:"+strconv.Itoa(other), "wait")
 	o.AppPort = port
 	screen, signals, done := begin(o)

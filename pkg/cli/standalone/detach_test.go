@@ -14,10 +14,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestDetachDoesNotWaitForever(t *testing.T) {
-	closed, open := freePort(t), freePort(t)
+	closed, open := servers.FreePortNumber(t), servers.FreePortNumber(t)
 	noPort := fmt.Sprintf("it does not listen on port %d", closed)
 	for name, tt := range map[string]struct {
 		app    []string

@@ -29,9 +29,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service/servicetest"
 	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 const patience = 20 * time.Second
@@ -179,7 +179,7 @@ func start(t *testing.T, a *apiServer, c *servicetest.CA, env map[string]string)
 		all[k] = v
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	r := &running{port: free(t), healthz: free(t), metrics: free(t), out: &lockedbuffer.Buffer{}, stop: cancel, done: make(chan error, 1)}
+	r := &running{port: servers.FreePortNumber(t), healthz: servers.FreePortNumber(t), metrics: servers.FreePortNumber(t), out: &lockedbuffer.Buffer{}, stop: cancel, done: make(chan error, 1)}
 	args := []string{
 		"--kubeconfig", a.kubeconfig(t), "--listen-address=127.0.0.1", "--healthz-listen-address=127.0.0.1", "--metrics-listen-address=127.0.0.1",
 		fmt.Sprintf("--port=%d", r.port), fmt.Sprintf("--healthz-port=%d", r.healthz), fmt.Sprintf("--metrics-port=%d", r.metrics),
@@ -192,14 +192,6 @@ func start(t *testing.T, a *apiServer, c *servicetest.CA, env map[string]string)
 		}
 	})
 	return r
-}
-
-func free(t *testing.T) int {
-	t.Helper()
-	l, err := freeport.Listen("127.0.0.1", 0, "")
-	require.NoError(t, err)
-	defer l.Close()
-	return freeport.Port(l)
 }
 
 func (r *running) health() string {

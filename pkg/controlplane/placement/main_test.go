@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	mathrand "math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -30,8 +29,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service/servicetest"
 	"github.com/hyperdapr/dapr/pkg/security"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 const patience = 30 * time.Second
@@ -66,9 +65,9 @@ func cluster(t *testing.T, n int, args ...string) []*replica {
 	var replicas []*replica
 	var peers []string
 	for i := range n {
-		r := &replica{id: fmt.Sprint("dapr-placement-", i), port: free(t), healthz: free(t), metrics: free(t)}
+		r := &replica{id: fmt.Sprint("dapr-placement-", i), port: servers.FreePortNumber(t), healthz: servers.FreePortNumber(t), metrics: servers.FreePortNumber(t)}
 		replicas = append(replicas, r)
-		peers = append(peers, fmt.Sprintf("%s=127.0.0.1:%d", r.id, free(t)))
+		peers = append(peers, fmt.Sprintf("%s=127.0.0.1:%d", r.id, servers.FreePortNumber(t)))
 	}
 	for _, r := range replicas {
 		r.args = append([]string{
@@ -78,21 +77,6 @@ func cluster(t *testing.T, n int, args ...string) []*replica {
 		}, args...)
 	}
 	return replicas
-}
-
-// free returns a port that stays free while a replica is down. It is below the range from which
-// systems choose ports.
-func free(t *testing.T) int {
-	t.Helper()
-	for range 100 {
-		port := 10000 + mathrand.N(20000)
-		if l, err := freeport.Listen("127.0.0.1", port, ""); err == nil {
-			require.NoError(t, l.Close())
-			return port
-		}
-	}
-	t.Fatal("no port is free")
-	return 0
 }
 
 func (r *replica) start(t *testing.T) {

@@ -27,6 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // mirror answers with the method, URI, body and some headers of the request.
@@ -191,10 +192,7 @@ func TestInvalidEndpoint(t *testing.T) {
 }
 
 func TestFailures(t *testing.T) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	gone := free.Addr().String()
-	free.Close()
+	gone := "127.0.0.1:" + servers.FreePort(t)
 	folder := t.TempDir()
 	caller := start(t, folder, "caller", withApp(t, app.HTTP, gone))
 	start(t, folder, "down", withApp(t, app.HTTP, gone))
@@ -236,10 +234,7 @@ func TestReplacedSidecar(t *testing.T) {
 
 func TestRetries(t *testing.T) {
 	// The resolver returns an address on which nothing listens.
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := free.Addr().String()
-	free.Close()
+	address := "127.0.0.1:" + servers.FreePort(t)
 	var asked atomic.Int64
 	resolver := fixedResolver(func() string { asked.Add(1); return address })
 	caller := start(t, t.TempDir(), "caller", func(o *Options) {

@@ -7,16 +7,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	testservers "github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestBindClosesAllPortsIfOneIsBusy(t *testing.T) {
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer busy.Close()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	freePort := free.Addr().(*net.TCPAddr).Port
-	require.NoError(t, free.Close())
+	freePort := testservers.FreePortNumber(t)
 
 	o := &Options{ListenAddresses: []string{"127.0.0.1"}, HTTPPort: freePort, GRPCPort: busy.Addr().(*net.TCPAddr).Port}
 	_, err = bind(o, nil)
