@@ -125,6 +125,10 @@ func limit[R any](ctx context.Context, start time.Time, t *Target, f func(contex
 		}
 		return result, err
 	}
+	var none R
+	if ctx.Err() != nil { // the target would do the work although the caller has left
+		return none, ctx.Err()
+	}
 	type outcome struct {
 		result R
 		err    error
@@ -138,7 +142,6 @@ func limit[R any](ctx context.Context, start time.Time, t *Target, f func(contex
 	case o := <-done:
 		return o.result, o.err
 	case <-limited.Done():
-		var none R
 		if ctx.Err() != nil { // the caller has left
 			return none, ctx.Err()
 		}

@@ -45,6 +45,21 @@ func TestCanceledCall(t *testing.T) {
 	require.NotErrorIs(t, err, outbound.ErrTimeout)
 }
 
+func TestNoCallAfterTheCallerHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		called := false
+		err := outbound.Do(ctx, component(t, time.Minute), 0, func(context.Context) error {
+			called = true
+			return nil
+		})
+		synctest.Wait()
+		require.ErrorIs(t, err, context.Canceled)
+		require.False(t, called)
+	})
+}
+
 func TestResultsAndErrors(t *testing.T) {
 	c := component(t, time.Minute)
 	got, err := outbound.Call(t.Context(), c, 0, func(context.Context) (int, error) { return 7, nil })
