@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -171,6 +172,10 @@ type timedBody struct {
 	io.ReadCloser
 	w     http.ResponseWriter
 	start time.Time // of the idle time
+
+	reading sync.Mutex // held during a Read
+	// complete tells that the whole body was read, and stopped that the handler has returned.
+	complete, stopped atomic.Bool
 }
 
 func newTimedBody(w http.ResponseWriter, body io.ReadCloser) *timedBody {
@@ -190,12 +195,35 @@ func (b *timedBody) setDeadline(t time.Time) {
 }
 
 func (b *timedBody) Read(p []byte) (int, error) {
+	b.reading.Lock()
+	defer b.reading.Unlock()
+	if b.stopped.Load() {
+		return 0, http.ErrBodyReadAfterClose
+	}
 	if now := time.Now(); now.Sub(b.start) > time.Second {
 		b.restart(now)
 	}
 	n, err := b.ReadCloser.Read(p)
 	if errors.Is(err, io.EOF) {
 		b.setDeadline(time.Time{}) // net/http now waits for the client to disconnect
+		b.complete.Store(true)
 	}
 	return n, err
+}
+
+// stop interrupts a Read that another goroutine has begun, and makes later ones fail. A handler
+// that leaves such a Read behind must set "Connection: close".
+//
+// net/http interrupts the Read too. But if the body ends at that moment, net/http waits for
+// more data, without a time limit.
+func (b *timedBody) stop() {
+	b.stopped.Store(true)
+	for !b.complete.Load() {
+		if b.reading.TryLock() {
+			b.reading.Unlock()
+			return
+		}
+		b.setDeadline(time.Now()) // in each round, because a Read may set a later deadline
+		time.Sleep(time.Millisecond)
+	}
 }

@@ -124,7 +124,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.running.Add(-1)
 	limitBody(r, s.o.MaxBody)
 	if r.ProtoMajor == 1 && r.Body != http.NoBody {
-		r.Body = newTimedBody(w, r.Body)
+		body := newTimedBody(w, r.Body)
+		defer body.stop()
+		r.Body = body
 	}
 	s.current.Load().serve(w, r)
 }

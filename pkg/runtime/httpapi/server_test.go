@@ -852,3 +852,47 @@ func TestDecodeJSONErrors(t *testing.T) {
 		require.EqualError(t, err, "failed deserializing HTTP body: "+want, text)
 	}
 }
+
+// watchedBody reports when its only Read begins and ends.
+type watchedBody struct {
+	io.ReadCloser
+	begun, ended chan struct{}
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	close(b.begun)
+	defer close(b.ended)
+	return b.ReadCloser.Read(p)
+}
+
+// A call of an app may have its answer while another goroutine still waits for the request's body.
+func TestNoReadOutlivesItsRequest(t *testing.T) {
+	begun, ended := make(chan struct{}), make(chan struct{})
+	api := httpapi.New(httpapi.Options{Fallback: func(w http.ResponseWriter, r *http.Request) error {
+		go func() { _, _ = r.Body.Read(make([]byte, 1)) }()
+		<-begun
+		w.Header().Set("Connection", "close")
+		return nil
+	}})
+	stillReads := make(chan bool, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Body = watchedBody{r.Body, begun, ended}
+		api.ServeHTTP(w, r)
+		select {
+		case <-ended:
+			stillReads <- false
+		default:
+			stillReads <- true
+		}
+	}))
+	defer server.Close()
+	conn, err := net.Dial("tcp", server.Listener.Addr().String())
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, "POST /x HTTP/1.1\r\nHost: h\r\nDapr-App-Id: a\r\nContent-Length: 5\r\n\r\n")
+	require.NoError(t, err)
+	require.False(t, <-stillReads)
+	answer, err := io.ReadAll(conn)
+	require.NoError(t, err)
+	require.Contains(t, string(answer), "200 OK")
+}

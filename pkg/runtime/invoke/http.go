@@ -89,7 +89,7 @@ func closeLate(w http.ResponseWriter) {
 }
 
 // requestBody is a body that another goroutine may still read when the handler
-// returns. net/http ends a Read that is waiting then. Later calls of Read fail
+// returns. The server ends a Read that is waiting then. Later calls of Read fail
 // here, because net/http does not allow them.
 type requestBody struct {
 	body          io.Reader
