@@ -17,7 +17,7 @@ TAG      := grpcnotrace
 SETTINGS := CGO_ENABLED=0 GOFLAGS='-trimpath -tags=$(TAG)'
 RUN      := $(SETTINGS) go run
 # The compiler and the linker are faster if they collect their garbage less often.
-LESS_GC  := -toolexec='env GOGC=400 GOMEMLIMIT=4GiB'
+LESS_GC  := -toolexec="env GOGC=400 GOMEMLIMIT=4GiB"
 # "make lint" runs vet. By default, "go test" repeats it for all packages and dependencies.
 TEST     := go test $(LESS_GC) -vet=off -count=1
 
