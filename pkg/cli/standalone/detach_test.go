@@ -5,6 +5,7 @@ package standalone
 import (
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -47,7 +48,9 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 
 			var pipe, screen iostreams.Buffer
 			b := NewBackground(&pipe)
+			require.Equal(t, time.Minute, b.timeout)
 			b.timeout = 3 * time.Second
+			begun := time.Now()
 			signals, done := make(chan os.Signal, 1), make(chan struct{})
 			go func() {
 				f := RunFile{Path: "dapr.yaml", Apps: []RunOptions{shop, cart}}
@@ -56,6 +59,7 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 				close(done)
 			}()
 			eventually(t, &pipe, string(gaveUp))
+			require.GreaterOrEqual(t, time.Since(begun), b.timeout)
 			require.Equal(t, gaveUp, copyStatus(&screen, &pipe))
 			require.Contains(t, screen.String(), "failure: The app shop is not ready after a minute: "+tt.reason+
 				". Nothing was stopped. To see the logs: dapr logs shop. To stop: dapr stop -f dapr.yaml\n")
@@ -65,6 +69,8 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 
 			signals <- syscall.SIGINT
 			<-done
+			require.Equal(t, 1, strings.Count(screen.String(), "failure:"))
+			require.Empty(t, pipe.String(), "the run writes nothing after Detach has returned")
 			requireNothingLeft(t, shop.Layout)
 		})
 	}
