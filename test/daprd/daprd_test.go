@@ -87,7 +87,7 @@ type process struct {
 
 // logFile has the output of a program. The program writes to the file itself, so that a line is
 // there before everything that the program does next. A pipe would need a goroutine of the test.
-type logFile struct{ *os.File }
+type logFile struct{ file *os.File }
 
 func newLogFile(t *testing.T) logFile {
 	t.Helper()
@@ -97,8 +97,11 @@ func newLogFile(t *testing.T) logFile {
 	return logFile{f}
 }
 
+// capture makes the command write to the file. For any other type than *os.File, os/exec makes a pipe.
+func (l logFile) capture(cmd *exec.Cmd) { cmd.Stdout, cmd.Stderr = l.file, l.file }
+
 func (l logFile) String() string {
-	data, err := os.ReadFile(l.Name())
+	data, err := os.ReadFile(l.file.Name())
 	if err != nil {
 		return err.Error()
 	}
@@ -120,7 +123,7 @@ func spawn(t *testing.T, home string, args, env []string) *process {
 func run(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{t: t, cmd: cmd, log: newLogFile(t), exited: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
+	p.log.capture(p.cmd)
 	endWithParent(p.cmd)
 	require.NoError(t, p.cmd.Start())
 	go func() {

@@ -83,7 +83,7 @@ type victim struct {
 func (v *victim) run(t *testing.T) {
 	t.Helper()
 	v.cmd = v.start()
-	v.cmd.Stdout, v.cmd.Stderr = v.output, v.output
+	v.output.capture(v.cmd)
 	endWithParent(v.cmd)
 	require.NoError(t, v.cmd.Start())
 }
