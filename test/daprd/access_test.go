@@ -58,6 +58,6 @@ func TestAccessRules(t *testing.T) {
 	require.Contains(t, r.message, "failed to invoke, id: callee, err: access to GET admin/users is denied")
 
 	for _, rule := range []string{"operations[1] (/admin/open) is ignored", "operations[5] (/stars/literal) is ignored", "operations[7] (/twice) is ignored", "operations[8] (/noverb) has no effect"} {
-		require.Len(t, callee.lines(rule), 1, rule)
+		callee.waitLogOnce(rule)
 	}
 }

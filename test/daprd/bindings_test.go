@@ -260,7 +260,7 @@ func TestInputBindings(t *testing.T) {
 		app.waitFor(t, path, 2)
 	}
 	require.Zero(t, app.count("/unknown"))
-	require.Len(t, s.lines("the app gets no events of binding unknown: it answers OPTIONS /unknown with 404"), 1)
+	s.waitLogOnce("the app gets no events of binding unknown: it answers OPTIONS /unknown with 404")
 	app.mu.Lock()
 	header := app.header
 	app.mu.Unlock()
@@ -380,7 +380,7 @@ func TestAGRPCAppAnswersAnEventWithStateAndCalls(t *testing.T) {
 			if concurrency == runtimev1.BindingEventResponse_SEQUENTIAL {
 				require.Zero(t, calls.count(path+"/2"), "a failed call ends the sequence")
 			}
-			require.Len(t, s.lines("the app gets no events of binding other: its answer to ListInputBindings does not contain the name"), 1)
+			s.waitLogOnce("the app gets no events of binding other: its answer to ListInputBindings does not contain the name")
 		})
 	}
 }

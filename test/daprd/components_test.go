@@ -39,7 +39,7 @@ func TestComponentWhoseServerStartsLater(t *testing.T) {
 	s.waitFor("/v1.0/healthz")
 	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/late", `[{"key":"k","value":"v"}]`).status)
 	require.Equal(t, `"v"`, s.call(http.MethodGet, "/v1.0/state/late/k", "").body)
-	require.Len(t, s.lines("Component loaded: late (state.redis/v1)"), 1)
+	s.waitLogOnce("Component loaded: late (state.redis/v1)")
 	s.waitLog("dapr initialized. Status: Running.")
 }
 
@@ -92,7 +92,7 @@ func TestIgnoreErrors(t *testing.T) {
 	})
 	s.waitFor("/v1.0/healthz")
 	s.waitLog("Component down (state.redis/v1) is not ready")
-	require.Len(t, s.lines("no driver for type state.no-such-thing"), 1)
+	s.waitLogOnce("no driver for type state.no-such-thing")
 	a := s.call(http.MethodGet, "/v1.0/state/down/k", "")
 	require.Contains(t, a.body, "connection refused")
 }
@@ -113,7 +113,7 @@ func TestScopesAndDeniedComponents(t *testing.T) {
 	require.Contains(t, a.body, `"components":[{"name":"mine",`)
 	require.NotContains(t, a.body, "theirs")
 	require.NotContains(t, a.body, "denied")
-	require.Len(t, s.lines("component denied is left out"), 1)
+	s.waitLogOnce("component denied is left out")
 }
 
 func TestSecretsEnvironmentAndTemplatesInComponents(t *testing.T) {

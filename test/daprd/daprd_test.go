@@ -176,6 +176,13 @@ func (p *process) waitLog(text string) {
 	eventually(p.t, "no "+text+" in the log", func() bool { return strings.Contains(p.log.String(), text) })
 }
 
+// waitLogOnce is waitLog, and fails if more than one line contains the text.
+func (p *process) waitLogOnce(text string) {
+	p.t.Helper()
+	p.waitLog(text)
+	require.Len(p.t, p.lines(text), 1, text)
+}
+
 // lines returns the lines of the log that contain the text.
 func (p *process) lines(text string) []string {
 	var found []string

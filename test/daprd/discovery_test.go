@@ -118,7 +118,7 @@ func TestStartWithoutRegistry(t *testing.T) {
 		a, err := request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+port+"/v1.0/healthz", "")
 		return err == nil && a.status == http.StatusNoContent
 	})
-	require.Len(t, p.lines("other apps may not find it"), 1)
+	p.waitLogOnce("other apps may not find it")
 	p.signal(syscall.SIGTERM)
 	require.Zero(t, p.wait())
 }

@@ -105,7 +105,7 @@ func TestAllFlagsTogether(t *testing.T) {
 	s.waitFor("/v1.0/healthz/outbound")
 
 	for _, w := range warnings {
-		require.Len(t, s.lines(w), 1, w)
+		s.waitLogOnce(w)
 	}
 	require.Len(t, s.lines("level=warning"), len(warnings), "no other warnings")
 	a := s.call(http.MethodGet, "/v1.0/metadata", "")
@@ -149,7 +149,7 @@ func TestVariablesWithoutEffect(t *testing.T) {
 	}
 	s := start(t, "a", given{env: env})
 	for _, n := range names {
-		require.Len(t, s.lines("environment variable "+n), 1)
+		s.waitLogOnce("environment variable " + n)
 	}
 	require.NotContains(t, s.log.String(), "value-of-it")
 }

@@ -663,7 +663,7 @@ func TestShutdownThroughBothAPIs(t *testing.T) {
 		require.NoError(t, f(s).shutdown())
 		require.Zero(t, s.wait())
 		s.leftNothing()
-		require.Len(t, s.lines("Dapr is shutting down"), 1)
+		s.waitLogOnce("Dapr is shutting down")
 	}
 }
 

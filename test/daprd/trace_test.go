@@ -197,7 +197,7 @@ func TestCollectorThatDoesNotAnswer(t *testing.T) {
 		s.waitLog("traces are lost")
 	}
 	s.stop()
-	require.Len(t, s.lines("traces are lost"), 1)
+	s.waitLogOnce("traces are lost")
 }
 
 func TestInvalidSamplingRate(t *testing.T) {
