@@ -85,8 +85,11 @@ func TestLeaderStopsWhenItCannotRenew(t *testing.T) {
 func TestLostLeaseEndsWork(t *testing.T) {
 	c := startCluster(t)
 	err := newLease(c, "a", time.Hour).hold(t.Context(), func(ctx context.Context) error {
-		_, err := c.leases.Patch(ctx, "dapr-system", leaseName, "application/merge-patch+json", []byte(`{"spec":{"holderIdentity":"thief"}}`))
-		require.NoError(t, err)
+		// The context of the work may end before the thief has its answer.
+		_, err := c.leases.Patch(t.Context(), "dapr-system", leaseName, "application/merge-patch+json", []byte(`{"spec":{"holderIdentity":"thief"}}`))
+		if err != nil {
+			return err
+		}
 		<-ctx.Done()
 		return nil
 	})
