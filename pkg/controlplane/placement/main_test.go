@@ -19,6 +19,7 @@ import (
 	"time"
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
+	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -154,6 +155,16 @@ func eventually(t *testing.T, what string, condition func() bool) {
 func (r *replica) ready(t *testing.T) {
 	t.Helper()
 	eventually(t, r.id+" is ready", func() bool { return get(r.healthz, "/healthz") == "200 ok" })
+}
+
+// waitForMembership waits until r says that the other replica is a member of the group, or is not.
+func (r *replica) waitForMembership(t *testing.T, other *replica, member bool) {
+	t.Helper()
+	layer := &peerLayer{dial: new(net.Dialer).DialContext}
+	eventually(t, fmt.Sprintf("%s says that %s is a member: %t", r.id, other.id, member), func() bool {
+		a, err := sendProbe(layer, raft.ServerAddress(r.peerAddress()), probe{raft.ServerID(other.id)})
+		return err == nil && a == probeAnswer{Group: true, Member: member}
+	})
 }
 
 func (r *replica) leads() bool {
@@ -540,6 +551,10 @@ func TestMoreAndFewerReplicas(t *testing.T) {
 		}
 		for _, r := range replicas[:n] {
 			r.ready(t)
+			// The leader changes the group after its election, so a replica can be ready before that.
+			for i, other := range replicas {
+				r.waitForMembership(t, other, i < n)
+			}
 		}
 	}
 	restart(3)
