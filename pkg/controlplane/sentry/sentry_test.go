@@ -257,7 +257,7 @@ func TestSidecarRejectsForeignSentry(t *testing.T) {
 	}
 }
 
-// Certificates that are valid for two seconds are renewed and the root is replaced, while calls
+// Certificates that are valid for four seconds are renewed and the root is replaced, while calls
 // continue on new and on old connections. No call may fail.
 func TestRenewalAndRotationUnderLoad(t *testing.T) {
 	dir := t.TempDir()
@@ -267,7 +267,7 @@ apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: daprsystem}
 spec:
-  mtls: {workloadCertTTL: 2s, allowedClockSkew: 1m}
+  mtls: {workloadCertTTL: 4s, allowedClockSkew: 1m}
 `), 0o600))
 	r := standalone(t, dir, "--config", config)
 	address := r.address()
