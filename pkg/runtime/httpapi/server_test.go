@@ -573,7 +573,8 @@ func TestAPILog(t *testing.T) {
 			}})
 			r := httptest.NewRequest("GET", tc.target, nil)
 			r.Header.Set("User-Agent", "curl/8")
-			h.ServeHTTP(httptest.NewRecorder(), r)
+			// The clock stands still here, so the duration is always 0.
+			synctest.Test(t, func(*testing.T) { h.ServeHTTP(httptest.NewRecorder(), r) })
 			if tc.want == "" {
 				require.Empty(t, log.String())
 				return
