@@ -45,12 +45,13 @@ func fail(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Each app calls the next one, and the last one fails. Every sidecar has the same policy.
-func TestRetriesOfAChainAddUp(t *testing.T) {
-	const apps, retries = 5, 2
-	policies := withRules(t, `{policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: 2}}, timeouts: {DefaultAppTimeoutPolicy: 300ms}}}`)
-	var calls atomic.Int32
-	var sidecars [apps]*stack
+// startChain starts apps that each call the next one. The last one fails, and counts its calls.
+// Every sidecar has the same policy. The URL lacks only the way in which the last app fails.
+func startChain(t *testing.T, apps, retries int, timeout string) (url string, calls *atomic.Int32) {
+	t.Helper()
+	policies := withRules(t, `{policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: `+strconv.Itoa(retries)+`}}, timeouts: {DefaultAppTimeoutPolicy: `+timeout+`}}}`)
+	calls = new(atomic.Int32)
+	sidecars := make([]*stack, apps)
 	folder := t.TempDir()
 	for i := range sidecars {
 		sidecars[i] = start(t, folder, "app"+strconv.Itoa(i), policies, withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -76,17 +77,23 @@ func TestRetriesOfAChainAddUp(t *testing.T) {
 			w.WriteHeader(resp.StatusCode)
 		})))
 	}
+	return sidecars[0].url + "/v1.0/invoke/app1/method/", calls
+}
+
+func TestRetriesOfAChainAddUp(t *testing.T) {
+	const apps, retries = 5, 2
+	url, calls := startChain(t, apps, retries, "1m")
 	for _, way := range []string{"400", "404", "409", "429", "500", "502", "503", "close", "garbage"} {
 		calls.Store(0)
-		resp, _ := call(t, "POST", sidecars[0].url+"/v1.0/invoke/app1/method/"+way, "order", "Traceparent", traceparent)
+		resp, _ := call(t, "POST", url+way, "order", "Traceparent", traceparent)
 		require.GreaterOrEqual(t, resp.StatusCode, 400)
 		require.Empty(t, resp.Header.Get(exhaustedHeader))
 		require.EqualValues(t, 1+retries, calls.Load(), way)
 	}
 
 	// A sidecar that waits no longer cannot know what those below it have done. Still their retries add up.
-	calls.Store(0)
-	call(t, "POST", sidecars[0].url+"/v1.0/invoke/app1/method/slow", "order", "Traceparent", traceparent)
+	url, calls = startChain(t, apps, retries, "300ms")
+	call(t, "POST", url+"slow", "order", "Traceparent", traceparent)
 	require.LessOrEqual(t, calls.Load(), int32(1+retries*(apps-1)))
 }
 
