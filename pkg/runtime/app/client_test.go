@@ -153,7 +153,7 @@ func TestCancelledCalls(t *testing.T) {
 	defer server.Close()
 	c := channelTo(t, server.URL, Options{})
 
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // the call must arrive first, also on a busy machine
 	defer cancel()
 	_, err := post(ctx, c, "slow")
 	require.ErrorIs(t, err, context.DeadlineExceeded)

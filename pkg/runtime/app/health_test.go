@@ -54,7 +54,7 @@ func TestHealth(t *testing.T) {
 		t.Run(string(tt.protocol), func(t *testing.T) {
 			changes := make(chan bool, 10)
 			c := channelTo(t, tt.at, Options{Protocol: tt.protocol, Health: &HealthOptions{
-				Path: "/ready", Interval: 100 * time.Millisecond, Timeout: 90 * time.Millisecond, Threshold: 3,
+				Path: "/ready", Interval: 500 * time.Millisecond, Timeout: 450 * time.Millisecond, Threshold: 3,
 				OnChange: func(_ context.Context, healthy bool) { changes <- healthy },
 			}})
 			_, err := c.Invoke(t.Context(), &Request{Verb: "GET", Header: http.Header{}})

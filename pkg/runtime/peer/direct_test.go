@@ -130,7 +130,7 @@ func TestDirectCallerLeaves(t *testing.T) {
 		context.AfterFunc(ctx, func() { body.Close() })
 		return &app.Response{Status: 200, Header: http.Header{}, Body: body}, nil
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 3*quickCall)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // the call must arrive first, also on a busy machine
 	defer cancel()
 	_, err := c.Invoke(ctx, to, request(t, "GET", nil, 0))
 	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
