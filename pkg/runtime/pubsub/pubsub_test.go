@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -336,7 +337,7 @@ func TestSlowWatcher(t *testing.T) {
 	w, remove := b.watchers.add(topicName{"pubsub", "t"})
 	publish := func(topic string, size int) {
 		t.Helper()
-		require.NoError(t, b.Publish(t.Context(), "pubsub", topic, Event{Data: make([]byte, size)}))
+		require.NoError(t, b.Publish(t.Context(), "pubsub", topic, Event{Data: bytes.Repeat([]byte("x"), size)}))
 	}
 	publish("other", 1)
 	require.Empty(t, w.events)
