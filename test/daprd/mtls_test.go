@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -128,5 +129,9 @@ func TestAnUnreachableAuthorityIsNamed(t *testing.T) {
 	for _, port := range []int{i.HTTPPort, i.GRPCPort, i.MetricsPort} {
 		_, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		require.ErrorIs(t, err, syscall.ECONNREFUSED)
+		if runtime.GOOS == "linux" {
+			_, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+			require.ErrorIs(t, err, syscall.EADDRINUSE, "no other program gets the port")
+		}
 	}
 }

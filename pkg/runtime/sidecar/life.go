@@ -41,7 +41,7 @@ func (s *Sidecar) Run(ctx context.Context, reload <-chan struct{}) error {
 		if err := s.identity.start(ctx, s); err != nil {
 			return err
 		}
-		if err := s.listeners.reopen(); err != nil {
+		if err := s.listeners.resume(); err != nil {
 			return err
 		}
 	}

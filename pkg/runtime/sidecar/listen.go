@@ -110,11 +110,26 @@ func (l *listeners) all() []*net.Listener {
 	return all
 }
 
-// reopen listens again after close.
-func (l *listeners) reopen() error {
+// pause refuses all connections until resume. On an error it closes all listeners.
+func (l *listeners) pause() error {
 	for _, h := range l.all() {
-		address := (*h).Addr()
-		again, err := net.Listen(address.Network(), address.String())
+		paused, err := freeport.Pause(*h)
+		if err != nil {
+			return errors.Join(err, l.close())
+		}
+		*h = paused
+	}
+	return nil
+}
+
+// resume listens again after pause.
+func (l *listeners) resume() error {
+	for _, h := range l.all() {
+		paused, ok := (*h).(*freeport.Paused)
+		if !ok {
+			continue
+		}
+		again, err := paused.Resume()
 		if err != nil {
 			return fmt.Errorf("another program took a port while the sidecar waited for its certificate: %w", err)
 		}

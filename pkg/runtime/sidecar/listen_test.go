@@ -27,23 +27,24 @@ func TestBindClosesAllPortsIfOneIsBusy(t *testing.T) {
 }
 
 func TestPortsAreOpenedAgain(t *testing.T) {
-	l, err := bind(&Options{ListenAddresses: []string{"127.0.0.1"}, InternalAddress: "127.0.0.1"}, nil)
+	l, err := bind(&Options{ListenAddresses: []string{"127.0.0.1"}, HTTPPort: testservers.FreePortNumber(t), InternalAddress: "127.0.0.1"}, nil)
 	require.NoError(t, err)
 	defer l.close()
 	address := l.http[0].Addr().String()
-	require.NoError(t, l.close())
+	require.NoError(t, l.pause())
 	_, err = net.Dial("tcp", address)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED)
-	require.NoError(t, l.reopen())
+	require.NoError(t, l.resume())
 	conn, err := net.Dial("tcp", address)
 	require.NoError(t, err)
 	require.NoError(t, conn.Close())
 
-	require.NoError(t, l.close())
+	require.NoError(t, l.pause())
+	require.NoError(t, l.http[0].Close()) // as on a system that reserves no ports
 	thief, err := net.Listen("tcp", address)
 	require.NoError(t, err)
 	defer thief.Close()
-	err = l.reopen()
+	err = l.resume()
 	require.ErrorContains(t, err, "another program took a port")
 	require.ErrorContains(t, err, address)
 }

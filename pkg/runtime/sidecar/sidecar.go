@@ -84,7 +84,7 @@ func New(o *Options, env LookupEnv, log *slog.Logger) (*Sidecar, error) {
 	if err == nil && o.needsIdentity() {
 		// Until there is a certificate, clients would wait for an answer, and programs that only connect
 		// would take the sidecar for ready.
-		err = l.close()
+		err = l.pause()
 	}
 	if err != nil {
 		return nil, err
