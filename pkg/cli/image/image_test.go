@@ -30,6 +30,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // program is a file that looks like one for Linux.
@@ -299,20 +301,19 @@ func TestWhatCannotBePushed(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(map[string]any{"errors": []map[string]string{{"code": code, "message": "no room for you"}}})
 		})
 	}
-	gone := httptest.NewServer(nil)
-	gone.Close()
-	for what, tt := range map[string]struct {
-		server *httptest.Server
-		want   string
-	}{
-		"no login":  {httptest.NewServer(answer(http.StatusUnauthorized, "UNAUTHORIZED")), " requires a login: run \"docker login 127.0.0.1:"},
-		"no right":  {httptest.NewServer(answer(http.StatusForbidden, "DENIED")), " does not let this user write to team/dapr: "},
-		"too big":   {httptest.NewServer(answer(http.StatusRequestEntityTooLarge, "SIZE_INVALID")), " answers: "},
-		"not there": {gone, " does not answer: "},
+	serve := func(h http.Handler) (address string) {
+		server := httptest.NewServer(h)
+		t.Cleanup(server.Close)
+		return server.Listener.Addr().String()
+	}
+	for what, tt := range map[string]struct{ address, want string }{
+		"no login":  {serve(answer(http.StatusUnauthorized, "UNAUTHORIZED")), " requires a login: run \"docker login 127.0.0.1:"},
+		"no right":  {serve(answer(http.StatusForbidden, "DENIED")), " does not let this user write to team/dapr: "},
+		"too big":   {serve(answer(http.StatusRequestEntityTooLarge, "SIZE_INVALID")), " answers: "},
+		"not there": {"127.0.0.1:" + servers.FreePort(t), " does not answer: "},
 	} {
 		t.Run(what, func(t *testing.T) {
-			defer tt.server.Close()
-			ref, err := Reference(strings.TrimPrefix(tt.server.URL, "http://")+"/team", false)
+			ref, err := Reference(tt.address+"/team", false)
 			require.NoError(t, err)
 			err = Push(t.Context(), ref, index)
 			require.ErrorContains(t, err, "the registry 127.0.0.1:")

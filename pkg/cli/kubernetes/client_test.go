@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // kubeconfig writes a file with a context for each server, both of the same
@@ -141,10 +143,8 @@ func TestClustersThatDoNotAnswer(t *testing.T) {
 	}
 	encrypted := httptest.NewTLSServer(http.NotFoundHandler())
 	defer encrypted.Close()
-	gone := httptest.NewServer(http.NotFoundHandler())
-	gone.Close()
 	for name, tt := range map[string]struct{ server, want string }{
-		"nobody listens": {gone.URL, "connection refused; check that it is running and that the context is right"},
+		"nobody listens": {"http://127.0.0.1:" + servers.FreePort(t), "connection refused; check that it is running and that the context is right"},
 		"no such host":   {"https://cluster.invalid", "cannot be found: lookup cluster.invalid"},
 		"a strange certificate": {
 			encrypted.URL, "has a certificate that the kubeconfig does not trust",
