@@ -88,6 +88,7 @@ func TestLostLeaseEndsWork(t *testing.T) {
 		// The context of the work may end before the thief has its answer.
 		_, err := c.leases.Patch(t.Context(), "dapr-system", leaseName, "application/merge-patch+json", []byte(`{"spec":{"holderIdentity":"thief"}}`))
 		if err != nil {
+			t.Errorf("the thief cannot take the lease: %v", err)
 			return err
 		}
 		<-ctx.Done()
