@@ -183,7 +183,7 @@ func TestRestartedHTTPApp(t *testing.T) {
 }
 
 func TestAppOnIPv6Loopback(t *testing.T) {
-	l, err := net.Listen("tcp", "[::1]:"+servers.FreePort(t)) // nobody may have this port of 127.0.0.1
+	l, err := net.Listen("tcp", "[::1]:"+servers.FreePort(t)) // the port must be free on 127.0.0.1 too
 	if err != nil {
 		t.Skip("no IPv6 on this machine")
 	}

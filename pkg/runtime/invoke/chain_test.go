@@ -46,7 +46,7 @@ func fail(w http.ResponseWriter, r *http.Request) {
 }
 
 // startChain starts apps that each call the next one. The last one fails, and counts its calls.
-// Every sidecar has the same policy. The URL lacks only the way in which the last app fails.
+// Every sidecar has the same policy. Append a path that fail knows to the URL, such as "slow".
 func startChain(t *testing.T, apps, retries int, timeout string) (url string, calls *atomic.Int32) {
 	t.Helper()
 	policies := withRules(t, `{policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: `+strconv.Itoa(retries)+`}}, timeouts: {DefaultAppTimeoutPolicy: `+timeout+`}}}`)

@@ -22,7 +22,8 @@ func reserve(address net.Addr) reservation {
 		return reservation{}
 	}
 	r := reservation{os.NewFile(uintptr(fd), address.String())}
-	r.share() // with closed connections that the kernel still remembers
+	// Closed connections keep the port for a while. Bind fails unless the socket shares it with them.
+	r.share()
 	if syscall.Bind(fd, local) != nil {
 		r.release()
 		return reservation{}
