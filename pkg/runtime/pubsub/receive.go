@@ -31,10 +31,13 @@ func (b *Block) Receive(ctx context.Context) {
 // follow subscribes to the topics of one broker, and follows changes of the subscriptions.
 // It calls ready when the first ones were tried.
 func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
-	var group, first sync.WaitGroup
+	var group sync.WaitGroup
 	defer group.Wait()
 	topics := make(map[string]*task)
-	for round := 0; ; round++ {
+	ready = sync.OnceFunc(ready)
+	var logged chan struct{} // is closed when the last change is in the log
+	for {
+		var attempts sync.WaitGroup
 		wanted, changed := b.subscriptions.of(br.name)
 		news := false
 		for topic, t := range topics {
@@ -58,11 +61,8 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 				b.log.Error(fmt.Sprintf("the app is not subscribed to topic %s through pubsub=%s: %s", topic, br.name, t.refused))
 				continue
 			}
-			tried := func() {}
-			if round == 0 { // a WaitGroup must not grow while somebody waits for its end
-				first.Add(1)
-				tried = sync.OnceFunc(first.Done)
-			}
+			attempts.Add(1)
+			tried := sync.OnceFunc(attempts.Done)
 			group.Go(func() {
 				defer close(t.ended)
 				defer tried()
@@ -72,15 +72,21 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 				t.run(t.ctx, func(error) { tried() })
 			})
 		}
-		if news {
-			b.log.Info(fmt.Sprintf("app is subscribed to the following topics: [%s] through pubsub=%s", names(topics), br.name))
-		}
-		if round == 0 {
-			group.Go(func() {
-				first.Wait()
-				ready()
-			})
-		}
+		// Users and tools publish when they see this line. Some brokers drop events that come before the
+		// subscription, so the line waits for the attempts. Lines keep the order of the changes.
+		list, earlier, done := names(topics), logged, make(chan struct{})
+		logged = done
+		group.Go(func() {
+			defer close(done)
+			attempts.Wait()
+			if earlier != nil {
+				<-earlier
+			}
+			if news && ctx.Err() == nil {
+				b.log.Info(fmt.Sprintf("app is subscribed to the following topics: [%s] through pubsub=%s", list, br.name))
+			}
+			ready()
+		})
 		select {
 		case <-changed:
 		case <-ctx.Done():

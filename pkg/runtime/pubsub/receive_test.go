@@ -1,0 +1,62 @@
+package pubsub
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/lockedbuffer"
+)
+
+// slowBroker accepts the subscription to a topic when the channel of the topic is closed.
+type slowBroker struct {
+	contrib.PubSub
+	accept map[string]chan struct{}
+}
+
+func (s slowBroker) Subscribe(ctx context.Context, req contrib.SubscribeRequest, _ contrib.Handler) error {
+	select {
+	case <-s.accept[req.Topic]:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func TestLogWaitsForSubscriptions(t *testing.T) {
+	channel, err := app.New(app.Options{Port: 1}) // gets no call
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		var log lockedbuffer.Buffer
+		b := New(Options{
+			AppID: "app1", App: channel, OnlyDeclared: true, SetReady: func(string) {},
+			Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: telemetry.NewMetrics("app1"),
+		})
+		require.NoError(t, b.Components().Open(t.Context(), component.Spec{Name: "pubsub", Type: "pubsub.fake", Version: "v1"}))
+		accept := map[string]chan struct{}{"a": make(chan struct{}), "b": make(chan struct{})}
+		lastFake.PubSub = slowBroker{accept: accept}
+		go b.Receive(t.Context())
+
+		var all []resource.Resource
+		for _, topic := range []string{"a", "b"} {
+			all = append(all, &resource.Subscription{Spec: resource.SubscriptionSpec{PubsubName: "pubsub", Topic: topic, Routes: resource.Routes{Default: "/"}}})
+			require.NoError(t, b.Apply(t.Context(), &resource.Settings{Resources: all}))
+			synctest.Wait()
+		}
+		close(accept["b"])
+		synctest.Wait()
+		require.Empty(t, log.String(), "the broker has not accepted topic a")
+
+		close(accept["a"])
+		synctest.Wait()
+		require.Regexp(t, `topics: \[\[a\]\].*\n.*topics: \[\[a b\]\]`, log.String())
+	})
+}
