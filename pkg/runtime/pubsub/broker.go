@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -30,6 +31,8 @@ type broker struct {
 	prefix string
 	// parallel is the value of parallelSetting, or 0.
 	parallel int
+	// internal has an *internalTopic for the name of each topic that other blocks use.
+	internal sync.Map
 	behaviour
 }
 

@@ -2,6 +2,9 @@ package pubsub
 
 import (
 	"context"
+	"fmt"
+	"sync"
+	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 
@@ -24,14 +27,54 @@ func (b *Block) PublishCloudEvent(ctx context.Context, pubsub, topic string, eve
 	return b.Publish(ctx, pubsub, topic, Event{Data: event, ContentType: cloudEventType})
 }
 
+// subscribeTimeout is how long an internal message waits for the subscription to its topic.
+const subscribeTimeout = 5 * time.Second
+
+// internalTopic is a topic of one broker through which the sidecars of an app talk to each other.
+type internalTopic struct {
+	subscribed chan struct{} // is closed when this sidecar has subscribed for the first time
+	once       sync.Once
+}
+
+func (br *broker) internalTopic(name string) *internalTopic {
+	t, ok := br.internal.Load(name)
+	if !ok {
+		t, _ = br.internal.LoadOrStore(name, &internalTopic{subscribed: make(chan struct{})})
+	}
+	return t.(*internalTopic)
+}
+
+// tried takes the result of an attempt to subscribe.
+func (t *internalTopic) tried(err error) {
+	if err == nil {
+		t.once.Do(func() { close(t.subscribed) })
+	}
+}
+
+// wait returns nil as soon as this sidecar has subscribed.
+func (t *internalTopic) wait(ctx context.Context) error {
+	select {
+	case <-t.subscribed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(subscribeTimeout):
+		return fmt.Errorf("the sidecar has not subscribed to this topic within %s: see its log, and try again", subscribeTimeout)
+	}
+}
+
 // SendInternal sends a JSON object to the sidecars of this app. Scopes do not matter, because apps
-// do not see the message.
+// do not see the message. It waits until ReceiveInternal has subscribed to the topic, because many
+// brokers drop messages that come before the first subscription.
 func (b *Block) SendInternal(ctx context.Context, pubsub, topic string, data []byte) error {
 	open, err := b.open(pubsub)
 	if err != nil {
 		return err
 	}
 	defer open.Release()
+	if err := open.Component.internalTopic(topic).wait(ctx); err != nil {
+		return errPublish(pubsub, topic, err)
+	}
 	contentType := "application/json"
 	if err := b.send(ctx, open.Component, &contrib.PublishRequest{Data: data, Topic: topic, ContentType: &contentType}); err != nil {
 		return errPublish(pubsub, topic, err)
@@ -52,6 +95,6 @@ func (b *Block) ReceiveInternal(ctx context.Context, pubsub, topic string, handl
 			defer cancel()
 			defer context.AfterFunc(receiving, cancel)()
 			return handle(ctx, e.body)
-		}).run(receiving, func(error) {})
+		}).run(receiving, br.internalTopic(topic).tried)
 	})
 }

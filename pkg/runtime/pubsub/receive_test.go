@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
@@ -58,5 +59,21 @@ func TestLogWaitsForSubscriptions(t *testing.T) {
 		close(accept["a"])
 		synctest.Wait()
 		require.Regexp(t, `topics: \[\[a\]\].*\n.*topics: \[\[a b\]\]`, log.String())
+	})
+}
+
+func TestInternalMessageWaitsForTheSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, f := open(t, nil)
+		accept := make(chan struct{})
+		f.PubSub = slowBroker{accept: map[string]chan struct{}{"t": accept}}
+		go b.ReceiveInternal(t.Context(), "pubsub", "t", func(context.Context, []byte) error { return nil })
+
+		require.ErrorContains(t, b.SendInternal(t.Context(), "pubsub", "t", []byte("{}")), "has not subscribed to this topic within 5s")
+		require.Empty(t, f.published)
+
+		time.AfterFunc(time.Second, func() { close(accept) })
+		require.NoError(t, b.SendInternal(t.Context(), "pubsub", "t", []byte("{}")))
+		require.Len(t, f.published, 1)
 	})
 }
