@@ -54,6 +54,11 @@ func (t *internalTopic) tried(err error) {
 // wait returns nil as soon as this sidecar has subscribed.
 func (t *internalTopic) wait(ctx context.Context) error {
 	select {
+	case <-t.subscribed: // the usual case needs no timer
+		return nil
+	default:
+	}
+	select {
 	case <-t.subscribed:
 		return nil
 	case <-ctx.Done():
