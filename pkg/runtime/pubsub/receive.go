@@ -34,7 +34,6 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	topics := make(map[string]*task)
-	ready = sync.OnceFunc(ready)
 	var logged chan struct{} // is closed when the last change is in the log
 	for {
 		var attempts sync.WaitGroup
@@ -74,19 +73,23 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 		}
 		// Users and tools publish when they see this line. Some brokers drop events that come before the
 		// subscription, so the line waits for the attempts. Lines keep the order of the changes.
-		list, earlier, done := names(topics), logged, make(chan struct{})
-		logged = done
-		group.Go(func() {
-			defer close(done)
-			attempts.Wait()
-			if earlier != nil {
-				<-earlier
-			}
-			if news && ctx.Err() == nil {
-				b.log.Info(fmt.Sprintf("app is subscribed to the following topics: [%s] through pubsub=%s", list, br.name))
-			}
-			ready()
-		})
+		if news || logged == nil {
+			list, earlier, done := names(topics), logged, make(chan struct{})
+			logged = done
+			group.Go(func() {
+				defer close(done)
+				attempts.Wait()
+				if earlier != nil {
+					<-earlier
+				}
+				if news && ctx.Err() == nil {
+					b.log.Info(fmt.Sprintf("app is subscribed to the following topics: [%s] through pubsub=%s", list, br.name))
+				}
+				if earlier == nil {
+					ready()
+				}
+			})
+		}
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -38,7 +38,7 @@ func TestLogWaitsForSubscriptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lockedbuffer.Buffer
 		b := New(Options{
-			AppID: "app1", App: channel, OnlyDeclared: true, SetReady: func(string) {},
+			AppID: "app1", App: channel, OnlyDeclared: true,
 			Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: telemetry.NewMetrics("app1"),
 		})
 		require.NoError(t, b.Components().Open(t.Context(), component.Spec{Name: "pubsub", Type: "pubsub.fake", Version: "v1"}))
