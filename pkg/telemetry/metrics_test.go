@@ -26,6 +26,22 @@ func TestMetricsHaveAppIDAndAreNotShared(t *testing.T) {
 	}
 }
 
+func TestCollectorsChangeBeforeAndAfterTheFirstRead(t *testing.T) {
+	m := NewMetrics("a")
+	handler := m.Handler()
+	var h *prometheus.HistogramVec
+	for bucket := range 2 {
+		h = ReplaceHistogram(m, h, prometheus.HistogramOpts{Name: "latency", Buckets: []float64{99}})
+		h = ReplaceHistogram(m, h, prometheus.HistogramOpts{Name: "latency", Buckets: []float64{float64(bucket)}})
+		h.WithLabelValues().Observe(0)
+		require.HTTPBodyContains(t, handler.ServeHTTP, "GET", "/", nil, `latency_bucket{app_id="a",le="`+strconv.Itoa(bucket)+`"} 1`)
+	}
+
+	c := prometheus.NewCounter(prometheus.CounterOpts{Name: "twice_total"})
+	m.MustRegister(c)
+	require.ErrorAs(t, m.Register(c), &prometheus.AlreadyRegisteredError{})
+}
+
 func TestALabelKeepsItsFirstValues(t *testing.T) {
 	var l Label
 	for i := range 1000 {
