@@ -1,0 +1,59 @@
+// Package keyrule lets the driver of a state store say which keys its database cannot take. The
+// building block answers a request for such a key with status 400 and the driver's rule.
+package keyrule
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+)
+
+// Checker is a driver whose database cannot take every key.
+type Checker interface {
+	// CheckKey returns an error that states the rule if the key breaks it. The key is that in the
+	// database, with its prefix. The building block calls CheckKey after Init, concurrently, for all keys
+	// of a request before it executes any part of it. CheckKey must not block.
+	CheckKey(key string) error
+}
+
+// Error says that a key breaks a rule. Every method of a driver may return or wrap it, for the rules that only the
+// server can check.
+type Error struct {
+	// Rule is a sentence, such as "a key must be valid UTF-8".
+	Rule string
+}
+
+// Error returns the rule.
+func (e *Error) Error() string { return e.Rule }
+
+// Errorf returns an *Error with a formatted rule.
+func Errorf(format string, args ...any) error { return &Error{Rule: fmt.Sprintf(format, args...)} }
+
+// Rule is a Checker for the usual rules. A driver embeds it. The zero value allows every key.
+type Rule struct {
+	// MaxBytes and MaxCharacters limit the length. 0 means no limit.
+	MaxBytes, MaxCharacters int
+	// UTF8 demands valid UTF-8.
+	UTF8 bool
+	// NoControl forbids the control characters of ASCII: U+0000 to U+001F, and U+007F.
+	NoControl bool
+	// Forbidden has the other characters that a key must not contain.
+	Forbidden string
+}
+
+// CheckKey implements Checker. Its errors are *Error.
+func (r Rule) CheckKey(key string) error {
+	switch {
+	case r.MaxBytes > 0 && len(key) > r.MaxBytes:
+		return Errorf("a key must have at most %d bytes with its prefix, and this one has %d", r.MaxBytes, len(key))
+	case r.MaxCharacters > 0 && utf8.RuneCountInString(key) > r.MaxCharacters:
+		return Errorf("a key must have at most %d characters with its prefix, and this one has %d", r.MaxCharacters, utf8.RuneCountInString(key))
+	case r.UTF8 && !utf8.ValidString(key):
+		return Errorf("a key must be valid UTF-8")
+	case r.NoControl && strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c == 0x7f }):
+		return Errorf("a key must not contain control characters")
+	case strings.ContainsAny(key, r.Forbidden):
+		return Errorf("a key must not contain any character of %q", r.Forbidden)
+	}
+	return nil
+}
