@@ -2,6 +2,7 @@ package stores
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/state"
@@ -22,6 +23,10 @@ func TestEtcd(t *testing.T) {
 			s := spec("state.etcd", version, map[string]string{"endpoints": servers.Etcd(t), "keyPrefixPath": "dapr"})
 			statetest.Run(t, s)
 			statetest.RunDurable(t, s)
+			b := open(t, s)
+			for _, size := range []int{1700 << 10, 3 << 20} { // the client has a limit too
+				require.ErrorContains(t, saveText(t, b, strings.Repeat("k", size), "1"), "must fit into the server's --max-request-bytes")
+			}
 		})
 	}
 }

@@ -1,15 +1,58 @@
 package stores
 
 import (
+	"database/sql"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestMySQL(t *testing.T) {
 	t.Parallel()
-	s := spec("state.mysql", "v1", map[string]string{"connectionString": servers.MySQL(t)})
+	source := servers.MySQL(t)
+	s := spec("state.mysql", "v1", map[string]string{"connectionString": source})
 	statetest.Run(t, s)
 	statetest.RunDurable(t, s)
+	t.Run("tables that ignore trailing spaces", func(t *testing.T) { testPaddedTables(t, source) })
+}
+
+func testPaddedTables(t *testing.T, source string) {
+	t.Helper()
+	db, err := sql.Open("mysql", source+"dapr_state_store")
+	require.NoError(t, err)
+	defer db.Close()
+	// existing opens a store whose table has the collation and the keys.
+	existing := func(table, collation string, keys ...string) *state.Block {
+		for _, statement := range []string{"CREATE TABLE " + table + " LIKE state", "ALTER TABLE " + table + " MODIFY id VARCHAR(255) COLLATE " + collation + " NOT NULL"} {
+			_, err := db.ExecContext(t.Context(), statement)
+			require.NoError(t, err)
+		}
+		for _, key := range keys {
+			_, err := db.ExecContext(t.Context(), "INSERT INTO "+table+" (id, value, isbinary, eTag) VALUES (?, '0', false, 'e')", "app||"+key)
+			require.NoError(t, err)
+		}
+		return open(t, spec("state.mysql", "v1", map[string]string{"connectionString": source, "tableName": table}))
+	}
+
+	for _, b := range []*state.Block{existing("unused", "utf8mb4_bin"), existing("unpadded", "utf8mb4_nopad_bin", "old")} {
+		require.NoError(t, saveText(t, b, "k", "1"))
+		require.NoError(t, saveText(t, b, "k ", "2"))
+		require.Equal(t, "1", readText(t, b, "k"))
+		require.Equal(t, "2", readText(t, b, "k "))
+	}
+
+	b := existing("used", "utf8mb3_bin", "k", "old ")
+	require.ErrorContains(t, saveText(t, b, "k ", "1"), "a key must not end with a space")
+	require.ErrorContains(t, b.Delete(t.Context(), "statestore", state.DeleteRequest{Key: "k "}), "a key must not end with a space")
+	require.Equal(t, "0", readText(t, b, "k"))
+	require.NoError(t, saveText(t, b, "old ", "1"))
+	require.Equal(t, "1", readText(t, b, "old "))
+	require.NoError(t, saveText(t, b, strings.Repeat("é", 250), "1"))
+	require.ErrorContains(t, saveText(t, b, strings.Repeat("é", 251), "1"), "at most 255 characters")
+	require.ErrorContains(t, saveText(t, b, "🚀", "1"), "only characters of the character set")
 }

@@ -25,3 +25,15 @@ func open(t *testing.T, s component.Spec) *state.Block {
 	t.Cleanup(func() { require.NoError(t, b.Components().Close(context.WithoutCancel(t.Context()), s.Name)) })
 	return b
 }
+
+func saveText(t *testing.T, b *state.Block, key, value string) error {
+	t.Helper()
+	return b.Save(t.Context(), "statestore", []state.SaveRequest{{Key: key, Value: []byte(value), JSON: true}})
+}
+
+func readText(t *testing.T, b *state.Block, key string) string {
+	t.Helper()
+	item, err := b.Get(t.Context(), "statestore", state.GetRequest{Key: key})
+	require.NoError(t, err)
+	return string(item.Data)
+}

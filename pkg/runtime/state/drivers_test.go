@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	ours "github.com/hyperdapr/dapr/pkg/runtime/state/inmemory"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -24,7 +25,7 @@ func init() {
 			return wrap(inmemory.NewInMemoryStateStore(telemetry.ForDriver(l)).(*inmemory.InMemoryStore))
 		})
 	}
-	register("state.in-memory", func(s *inmemory.InMemoryStore) contrib.Store { return s })
+	state.Drivers.Register("state.in-memory", func(l *slog.Logger) contrib.Store { return ours.New(telemetry.ForDriver(l)) })
 	state.Drivers.ObeyContext("state.in-memory")
 	register("state.plain", func(s *inmemory.InMemoryStore) contrib.Store { return plain{s} })
 	register("state.limited", func(s *inmemory.InMemoryStore) contrib.Store { return limited{s} })

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 // The error codes of the state API.
@@ -77,6 +78,21 @@ func errIllegalKey(store, key string) *apierror.Error {
 	return e.WithField(key, e.Message)
 }
 
+// errKeyRule says that a key breaks the rule of the store's driver. what names the key.
+func errKeyRule(store, what string, rule *keyrule.Error) *apierror.Error {
+	return about(store, reasonIllegalKey, apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+		"state store %s cannot take %s: %w", store, what, rule)).WithField("key", rule.Rule)
+}
+
+// orKeyRule returns e, unless its cause is a key that the driver has refused.
+func orKeyRule(store string, e *apierror.Error) *apierror.Error {
+	var rule *keyrule.Error
+	if errors.As(e, &rule) {
+		return errKeyRule(store, "a key of the request", rule)
+	}
+	return e
+}
+
 func errMalformedQuery(err error) *apierror.Error {
 	return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
 		"failed to parse the query: %w", err).WithField("query", "must be the JSON of a query")
@@ -116,13 +132,13 @@ func errUnknownOperation(name string) *apierror.Error {
 }
 
 func errGet(store, key string, err error) *apierror.Error {
-	return about(store, reasonGetFailed, apierror.New(codeGet, http.StatusInternalServerError, codes.Internal,
-		"failed to get %s from state store %s: %w", key, store, err))
+	return orKeyRule(store, about(store, reasonGetFailed, apierror.New(codeGet, http.StatusInternalServerError, codes.Internal,
+		"failed to get %s from state store %s: %w", key, store, err)))
 }
 
 func errBulkGet(store string, err error) *apierror.Error {
-	return apierror.New(codeBulkGet, http.StatusInternalServerError, codes.Internal,
-		"failed to get keys from state store %s: %w", store, err)
+	return orKeyRule(store, apierror.New(codeBulkGet, http.StatusInternalServerError, codes.Internal,
+		"failed to get keys from state store %s: %w", store, err))
 }
 
 func errBulkSize(store string) *apierror.Error {
@@ -132,24 +148,24 @@ func errBulkSize(store string) *apierror.Error {
 
 func errSave(store string, err error) *apierror.Error {
 	httpStatus, grpcCode := writeStatus(err)
-	return apierror.New(codeSave, httpStatus, grpcCode, "failed to save state in state store %s: %w", store, err)
+	return orKeyRule(store, apierror.New(codeSave, httpStatus, grpcCode, "failed to save state in state store %s: %w", store, err))
 }
 
 func errDelete(store, key string, err error) *apierror.Error {
 	httpStatus, grpcCode := writeStatus(err)
-	return apierror.New(codeDelete, httpStatus, grpcCode, "failed to delete %s in state store %s: %w", key, store, err)
+	return orKeyRule(store, apierror.New(codeDelete, httpStatus, grpcCode, "failed to delete %s in state store %s: %w", key, store, err))
 }
 
 func errDeleteBulk(store string, err error) *apierror.Error {
 	httpStatus, grpcCode := writeStatus(err)
-	return apierror.New(codeDelete, httpStatus, grpcCode, "failed to delete keys in state store %s: %w", store, err)
+	return orKeyRule(store, apierror.New(codeDelete, httpStatus, grpcCode, "failed to delete keys in state store %s: %w", store, err))
 }
 
 // errTransaction has the same status for all causes, also for an etag that does not
 // match: clients expect that.
 func errTransaction(store string, err error) *apierror.Error {
-	return apierror.New(codeTransaction, http.StatusInternalServerError, codes.Internal,
-		"failed to execute the transaction in state store %s: %w", store, err)
+	return orKeyRule(store, apierror.New(codeTransaction, http.StatusInternalServerError, codes.Internal,
+		"failed to execute the transaction in state store %s: %w", store, err))
 }
 
 func errQuery(store string, err error) *apierror.Error {
@@ -162,7 +178,7 @@ func errNoKeys(store string) *apierror.Error {
 }
 
 func errKeys(store string, err error) *apierror.Error {
-	return apierror.New(codeKeys, http.StatusInternalServerError, codes.Internal, "failed to list the keys of state store %s: %w", store, err)
+	return orKeyRule(store, apierror.New(codeKeys, http.StatusInternalServerError, codes.Internal, "failed to list the keys of state store %s: %w", store, err))
 }
 
 func errKeysLimit(limit string) *apierror.Error {

@@ -160,7 +160,7 @@ func (b *Block) get(w http.ResponseWriter, r *http.Request, store string) error 
 
 // saveBody is a SaveRequest as JSON.
 type saveBody struct {
-	Key         string            `json:"key"`
+	Key         jsonKey           `json:"key"`
 	Value       json.RawMessage   `json:"value"`
 	ETag        string            `json:"etag"`
 	Metadata    map[string]string `json:"metadata"`
@@ -178,7 +178,7 @@ func (s *saveBody) request(query map[string]string) SaveRequest {
 		value = json.RawMessage("null")
 	}
 	return SaveRequest{
-		Key:         s.Key,
+		Key:         string(s.Key),
 		Value:       value,
 		JSON:        true,
 		ContentType: s.ContentType,
@@ -251,7 +251,7 @@ func itemBodies(items []Item) ([]itemBody, error) {
 
 func (b *Block) bulkGet(w http.ResponseWriter, r *http.Request, store string) error {
 	var body struct {
-		Keys        []string          `json:"keys"`
+		Keys        []jsonKey         `json:"keys"`
 		Parallelism int               `json:"parallelism"`
 		Metadata    map[string]string `json:"metadata"`
 	}
@@ -259,7 +259,11 @@ func (b *Block) bulkGet(w http.ResponseWriter, r *http.Request, store string) er
 		return err
 	}
 	metadata := merge(body.Metadata, httpapi.Metadata(r))
-	items, err := b.BulkGet(r.Context(), store, body.Keys, body.Parallelism, metadata)
+	keys := make([]string, len(body.Keys))
+	for i, key := range body.Keys {
+		keys[i] = string(key)
+	}
+	items, err := b.BulkGet(r.Context(), store, keys, body.Parallelism, metadata)
 	if err != nil {
 		return err
 	}

@@ -40,6 +40,10 @@ func (b *Block) Keys(ctx context.Context, storeName string, r KeysRequest) (Keys
 		return KeysPage{}, errNoKeys(s.name)
 	}
 	size, start := uint32(r.Limit), s.prefix+r.Prefix
+	// A prefix may end as no key can, such as with a space.
+	if err := s.checkKey(start); err != nil && s.checkKey(start+"a") != nil {
+		return KeysPage{}, err
+	}
 	request := contrib.KeysLikeRequest{Pattern: likePrefix(start), PageSize: &size}
 	if r.Token != "" {
 		request.ContinuationToken = &r.Token
@@ -61,7 +65,15 @@ func (b *Block) Keys(ctx context.Context, storeName string, r KeysRequest) (Keys
 	return page, nil
 }
 
-// likePrefix returns the pattern of SQL's LIKE for texts that begin with the prefix.
+// maxPattern limits the part of a prefix that a database gets, in bytes. Databases limit the length of patterns.
+const maxPattern = 1000
+
+// likePrefix returns a pattern of SQL's LIKE for texts that begin with the prefix. It can match more: it ends
+// before a NUL or invalid UTF-8, which databases do not match as they are.
 func likePrefix(prefix string) string {
+	prefix = prefix[:min(len(prefix), maxPattern)]
+	if end := strings.IndexAny(prefix, "\x00\uFFFD"); end >= 0 {
+		prefix = prefix[:end]
+	}
 	return strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`).Replace(prefix) + "%"
 }

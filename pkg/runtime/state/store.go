@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 // store is an open state store.
@@ -31,6 +32,7 @@ type store struct {
 	transactional contrib.TransactionalStore // nil if not supported
 	querier       contrib.Querier            // nil if not supported
 	lister        contrib.KeysLiker          // nil if not supported
+	keyRule       keyrule.Checker            // nil if every key is allowed
 	maxOperations int                        // of a transaction; no limit if below 1
 
 	release func() // ends the claim to be the actors' store
@@ -43,7 +45,9 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (s *store, e
 		name: spec.Name, target: outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)), release: func() {},
 	}
 	_, s.expires = spec.Property("ttlInSeconds")
-	s.target.Final = func(err error) bool { return errors.As(err, new(*contrib.ETagError)) }
+	s.target.Final = func(err error) bool {
+		return errors.As(err, new(*contrib.ETagError)) || errors.As(err, new(*keyrule.Error))
+	}
 	if s.prefix, err = b.keyPrefix(spec); err != nil {
 		return nil, fmt.Errorf("state store %s: %w", spec.Name, err)
 	}
@@ -89,6 +93,7 @@ func (s *store) connect(ctx context.Context, spec component.Spec, log *slog.Logg
 	if slices.Contains(s.features, contrib.FeatureTransactional) {
 		s.transactional, _ = s.driver.(contrib.TransactionalStore)
 	}
+	s.keyRule, _ = s.driver.(keyrule.Checker)
 	s.lister, _ = s.driver.(contrib.KeysLiker)
 	if limited, ok := s.driver.(contrib.TransactionalStoreMultiMaxSize); ok {
 		s.maxOperations = limited.MultiMaxSize()
@@ -142,7 +147,19 @@ func (s *store) driverKey(key string) (string, error) {
 	if strings.Contains(key, separator) {
 		return "", errIllegalKey(s.name, key)
 	}
-	return s.prefix + key, nil
+	stored := s.prefix + key
+	return stored, s.checkKey(stored)
+}
+
+// checkKey returns an error if a key in the database breaks the driver's rule.
+func (s *store) checkKey(stored string) error {
+	if s.keyRule == nil {
+		return nil
+	}
+	if err := s.keyRule.CheckKey(stored); err != nil {
+		return errKeyRule(s.name, fmt.Sprintf("the key %.100q", stored), &keyrule.Error{Rule: err.Error()})
+	}
+	return nil
 }
 
 // appKey returns the app's key for a key in the database. It removes the prefix of

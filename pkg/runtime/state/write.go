@@ -209,9 +209,12 @@ func (s *store) transact(ctx context.Context, operations []Operation, metadata m
 		o := &operations[i]
 		key := s.prefix
 		if o.Key != "" { // Dapr allows an empty key in a transaction
-			if key, err = s.driverKey(o.Key); err != nil {
-				return err
-			}
+			key, err = s.driverKey(o.Key)
+		} else {
+			err = s.checkKey(key)
+		}
+		if err != nil {
+			return err
 		}
 		switch contrib.OperationType(o.Type) {
 		case contrib.OperationUpsert:

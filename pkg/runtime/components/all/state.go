@@ -10,17 +10,16 @@ import (
 	cfkv "github.com/dapr/components-contrib/state/cloudflare/workerskv"
 	"github.com/dapr/components-contrib/state/cockroachdb"
 	"github.com/dapr/components-contrib/state/gcp/firestore"
-	"github.com/dapr/components-contrib/state/memcached"
 	"github.com/dapr/components-contrib/state/mongodb"
-	postgresqlv1 "github.com/dapr/components-contrib/state/postgresql/v1"
-	postgresqlv2 "github.com/dapr/components-contrib/state/postgresql/v2"
 	"github.com/dapr/components-contrib/state/sqlserver"
 	sqlserverv2 "github.com/dapr/components-contrib/state/sqlserver/v2"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/etcd"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/memcached"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/mysql"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/postgresql"
 )
 
 func init() {
@@ -36,14 +35,14 @@ func init() {
 	r.Register("state.etcd", components.Library(etcd.NewV1))
 	r.Register("state.etcd", components.Library(etcd.NewV2), "v2")
 	r.Register("state.gcp.firestore", components.Library(firestore.NewFirestoreStateStore))
-	r.Register("state.memcached", components.Library(memcached.NewMemCacheStateStore))
+	r.Register("state.memcached", components.Library(memcached.New))
 	r.Register("state.mongodb", components.Library(mongodb.NewMongoDB))
 	r.Register("state.sqlserver", components.Library(sqlserver.New))
 	r.Register("state.sqlserver", components.Library(sqlserverv2.New), "v2")
 	r.Register("state.mysql", components.Library(mysql.New))
 	for _, name := range []string{"state.postgres", "state.postgresql"} {
-		r.Register(name, components.Library(postgresqlv1.NewPostgreSQLStateStore))
-		r.Register(name, components.Library(postgresqlv2.NewPostgreSQLStateStore), "v2")
+		r.Register(name, components.Library(postgresql.NewV1))
+		r.Register(name, components.Library(postgresql.NewV2), "v2")
 	}
 	r.ObeyContext("state.etcd", "state.mysql", "state.postgres", "state.postgresql")
 }

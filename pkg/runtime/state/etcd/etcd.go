@@ -13,7 +13,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,12 +27,16 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 // Store is an etcd state store.
@@ -140,7 +146,7 @@ func (s *Store) folder() string { return s.settings.KeyPrefixPath + "/" }
 func (s *Store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
 	found, err := s.client.Get(ctx, s.folder()+r.Key)
 	if err != nil {
-		return nil, fmt.Errorf("etcd: %w", err)
+		return nil, explain(err, len(r.Key))
 	}
 	if len(found.Kvs) == 0 {
 		return &state.GetResponse{}, nil
@@ -180,10 +186,12 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 // write executes all operations if all their conditions are true. Otherwise it executes none.
 func (s *Store) write(ctx context.Context, operations ...state.TransactionalStateOperation) error {
 	var conditions []clientv3.Cmp
-	writes := make([]clientv3.Op, len(operations))
-	leases := make(map[int64]clientv3.LeaseID) // by time to live in seconds
-	for i, o := range operations {
+	longest := 0                                            // of the keys
+	writes := make(map[string]clientv3.Op, len(operations)) // the last one of each key: the server refuses a second one
+	leases := make(map[int64]clientv3.LeaseID)              // by time to live in seconds
+	for _, o := range operations {
 		key := s.folder() + o.GetKey()
+		longest = max(longest, len(key))
 		var etag *string
 		switch o := o.(type) {
 		case state.SetRequest:
@@ -195,10 +203,10 @@ func (s *Store) write(ctx context.Context, operations ...state.TransactionalStat
 			if err != nil {
 				return err
 			}
-			writes[i] = clientv3.OpPut(key, value, clientv3.WithLease(lease))
+			writes[key] = clientv3.OpPut(key, value, clientv3.WithLease(lease))
 		case state.DeleteRequest:
 			etag = o.ETag
-			writes[i] = clientv3.OpDelete(key)
+			writes[key] = clientv3.OpDelete(key)
 		default:
 			return fmt.Errorf("etcd: unsupported operation %s", o.Operation())
 		}
@@ -211,10 +219,10 @@ func (s *Store) write(ctx context.Context, operations ...state.TransactionalStat
 		}
 	}
 
-	result, err := s.client.Txn(ctx).If(conditions...).Then(writes...).Commit()
+	result, err := s.client.Txn(ctx).If(conditions...).Then(slices.Collect(maps.Values(writes))...).Commit()
 	if err != nil {
 		// The server may have written the values all the same. So the leases must stay.
-		return fmt.Errorf("etcd: %w", err)
+		return explain(err, longest)
 	}
 	if result.Succeeded {
 		return nil
@@ -223,6 +231,16 @@ func (s *Store) write(ctx context.Context, operations ...state.TransactionalStat
 		_, _ = s.client.Revoke(ctx, lease) // otherwise it ends by itself
 	}
 	return state.NewETagError(state.ETagMismatch, errors.New("a key has another revision, or has a value already"))
+}
+
+// explain returns the rule for keys if a request is too large because of its longest key, which has that many bytes.
+// Only the server knows its limit. A request has a key up to twice.
+func explain(err error, keyBytes int) error {
+	const large = 512 << 10
+	if keyBytes > large && (errors.Is(err, rpctypes.ErrRequestTooLarge) || status.Code(err) == codes.ResourceExhausted) {
+		return keyrule.Errorf("the keys and values of a request must fit into the server's --max-request-bytes, which is 1.5 MiB by default")
+	}
+	return fmt.Errorf("etcd: %w", err)
 }
 
 // encode returns the value as it is stored, and the lease that deletes it, or 0.

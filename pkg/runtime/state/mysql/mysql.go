@@ -29,6 +29,7 @@ type Store struct {
 	log   logger.Logger
 	db    *sql.DB // the driver does not export its own
 	table string
+	id    column
 }
 
 // New returns a store. Call Init before other methods.
@@ -58,7 +59,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	s.db, s.table = sql.OpenDB(connector), where.TableName
 	if err := s.distinguishKeys(ctx); err != nil {
-		s.log.Warnf("table %s treats keys that differ only in case, accents or trailing spaces as the same key. To fix this, change its column id to VARBINARY(1020): %v", s.table, err)
+		s.log.Warnf("table %s may treat keys that differ only in case, accents or trailing spaces as the same key. To fix this, change its column id to VARBINARY(1020): %v", s.table, err)
 	}
 	return nil
 }
@@ -72,34 +73,36 @@ func (s *Store) Close() error {
 	return err
 }
 
-// distinguishKeys makes the server compare keys byte by byte. It changes only an empty
-// table, because the change could take long or fail otherwise.
-func (s *Store) distinguishKeys(ctx context.Context) error {
-	var bytewise, empty bool
-	err := s.db.QueryRowContext(ctx, `SELECT data_type = 'varbinary' OR collation_name LIKE '%\_bin' FROM information_schema.columns
-		WHERE table_schema = DATABASE() AND table_name = ? AND column_name = 'id'`, s.table).Scan(&bytewise)
-	if err != nil || bytewise {
+// Get implements state.Store.
+func (s *Store) Get(ctx context.Context, r *state.GetRequest) (found *state.GetResponse, err error) {
+	err = s.withKeys(ctx, func() (err error) {
+		found, err = s.MySQL.Get(ctx, r)
 		return err
-	}
-	if err := s.db.QueryRowContext(ctx, "SELECT NOT EXISTS (SELECT 1 FROM "+s.table+")").Scan(&empty); err != nil {
+	}, r.Key)
+	return found, err
+}
+
+// BulkGet implements state.BulkStore.
+func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) (found []state.BulkGetResponse, err error) {
+	err = s.withKeys(ctx, func() (err error) {
+		found, err = s.MySQL.BulkGet(ctx, r, o)
 		return err
-	}
-	if !empty {
-		return errors.New("the sidecar changes the column only if the table is empty")
-	}
-	// 255 characters have up to 1020 bytes in utf8mb4.
-	_, err = s.db.ExecContext(ctx, "ALTER TABLE "+s.table+" MODIFY id VARBINARY(1020) NOT NULL")
-	return err
+	}, keysOf(r)...)
+	return found, err
 }
 
 // Set implements state.Store.
 func (s *Store) Set(ctx context.Context, r *state.SetRequest) error {
-	return s.insert(ctx, []any{r.Key}, func() error { return s.MySQL.Set(ctx, r) })
+	return s.withKeys(ctx, func() error {
+		return s.insert(ctx, []any{r.Key}, func() error { return s.MySQL.Set(ctx, r) })
+	}, r.Key)
 }
 
 // Delete implements state.Store.
 func (s *Store) Delete(ctx context.Context, r *state.DeleteRequest) error {
-	return again(ctx, func() error { return s.MySQL.Delete(ctx, r) })
+	return s.withKeys(ctx, func() error {
+		return again(ctx, func() error { return s.MySQL.Delete(ctx, r) })
+	}, r.Key)
 }
 
 // BulkSet implements state.BulkStore.
@@ -118,7 +121,9 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 	for i, o := range r.Operations {
 		keys[i] = o.GetKey()
 	}
-	return s.insert(ctx, keys, func() error { return s.MySQL.Multi(ctx, r) })
+	return s.withKeys(ctx, func() error {
+		return s.insert(ctx, keys, func() error { return s.MySQL.Multi(ctx, r) })
+	}, keysOf(r.Operations)...)
 }
 
 // insert calls write. If a first-write fails because a key exists, insert deletes the
@@ -172,9 +177,12 @@ func (s *Store) purge(ctx context.Context, keys []any) (bool, error) {
 
 // Error numbers of MySQL.
 const (
-	duplicateEntry    = 1062
-	deadlock          = 1213
-	autoIncrementBusy = 1467
+	duplicateEntry       = 1062
+	deadlock             = 1213
+	mixedCollations      = 1267
+	incorrectString      = 1366
+	autoIncrementBusy    = 1467
+	impossibleConversion = 3988
 )
 
 func is(err error, numbers ...uint16) bool {

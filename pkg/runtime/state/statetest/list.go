@@ -8,21 +8,31 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-func (s *suite) listKeys(t *testing.T) {
-	list := func(t *testing.T, of *suite, prefix string, limit int) (all []string, pages int) {
-		r := state.KeysRequest{Prefix: prefix, Limit: limit}
-		for {
-			page, err := of.block.Keys(t.Context(), of.store, r)
-			noError(t, err)
-			all, pages, r.Token = append(all, page.Keys...), pages+1, page.Token
-			if r.Token == "" {
-				slices.Sort(all)
-				return slices.Compact(all), pages // Redis can name a key twice
-			}
-			if pages > 1000 {
-				t.Fatal("the pages do not end")
-			}
+// list returns the keys of all pages in order, and the number of pages.
+func (s *suite) list(t *testing.T, prefix string, limit int) (all []string, pages int, err error) {
+	t.Helper()
+	r := state.KeysRequest{Prefix: prefix, Limit: limit}
+	for {
+		page, err := s.block.Keys(t.Context(), s.store, r)
+		if err != nil {
+			return nil, pages, err
 		}
+		all, pages, r.Token = append(all, page.Keys...), pages+1, page.Token
+		if r.Token == "" {
+			slices.Sort(all)
+			return slices.Compact(all), pages, nil // Redis can name a key twice
+		}
+		if pages > 1000 {
+			t.Fatal("the pages do not end")
+		}
+	}
+}
+
+func (s *suite) listKeys(t *testing.T) {
+	list := func(t *testing.T, of *suite, prefix string, limit int) ([]string, int) {
+		all, pages, err := of.list(t, prefix, limit)
+		noError(t, err)
+		return all, pages
 	}
 	want := make([]string, 0, 50)
 	for i := range cap(want) {

@@ -29,7 +29,7 @@ const (
 	KeyLists     = "a list of its keys"
 	PromptExpiry = "writes that do not see expired values"
 	LargeValues  = "values of 1 MB"
-	AnyKeys      = "keys with spaces and other characters than ASCII"
+	AnyKeys      = "keys with spaces, slashes and other characters than ASCII"
 )
 
 // Run tests the store that spec describes. The test changes values in the store. It leaves out
@@ -45,6 +45,8 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 	}
 	t.Run("values", s.values)
 	t.Run("keys", s.keys)
+	t.Run("odd keys", s.oddKeys)
+	t.Run("odd app IDs", s.oddAppIDs)
 	if s.has(ETags) {
 		t.Run("etags", s.etags)
 		t.Run("first write", s.firstWrite)
@@ -111,23 +113,29 @@ func (s *suite) open(t *testing.T, spec component.Spec) {
 // beside opens a second component for the same store, with another key prefix.
 func (s *suite) beside(t *testing.T, name, keyPrefix string) *suite {
 	t.Helper()
-	spec := s.spec
+	spec := s.withPrefix(keyPrefix)
 	spec.Name = name
+	other := &suite{block: s.block, spec: spec, store: name, lacks: s.lacks}
+	other.open(t, spec)
+	return other
+}
+
+// withPrefix returns the component with another key prefix.
+func (s *suite) withPrefix(keyPrefix string) component.Spec {
+	spec := s.spec
 	spec.Metadata = maps.Clone(spec.Metadata)
 	if spec.Metadata == nil {
 		spec.Metadata = map[string]string{}
 	}
 	spec.Metadata["keyPrefix"] = keyPrefix
-	other := &suite{block: s.block, spec: spec, store: name, lacks: s.lacks}
-	other.open(t, spec)
-	return other
+	return spec
 }
 
 func (s *suite) get(t *testing.T, key string) state.Item {
 	t.Helper()
 	item, err := s.block.Get(t.Context(), s.store, state.GetRequest{Key: key})
 	if err != nil {
-		t.Fatalf("get %s: %v", key, err)
+		t.Fatalf("get %.60q: %.500v", key, err)
 	}
 	return item
 }

@@ -51,6 +51,19 @@ func (s *suite) transactions(t *testing.T) {
 			t.Fatalf("the value is %x, want 00ff", got)
 		}
 	})
+	t.Run("one key twice", func(t *testing.T) {
+		const key = "tx-twice"
+		none := state.Condition{}
+		noError(t, transact(t, upsert(key, `1`, none), upsert(key, `2`, none)))
+		wantJSON(t, s.get(t, key).Data, `2`)
+		noError(t, transact(t, remove(key, none), upsert(key, `3`, none)))
+		wantJSON(t, s.get(t, key).Data, `3`)
+		etag := s.get(t, key).ETag
+		wantStatus(t, transact(t, upsert(key, `4`, state.Condition{ETag: stale(etag)}), upsert(key, `5`, none)), http.StatusInternalServerError)
+		wantJSON(t, s.get(t, key).Data, `3`)
+		noError(t, transact(t, upsert(key, `6`, state.Condition{ETag: etag}), remove(key, none)))
+		wantMissing(t, s.get(t, key))
+	})
 	t.Run("many", func(t *testing.T) {
 		operations := make([]state.Operation, 100)
 		for i := range operations {

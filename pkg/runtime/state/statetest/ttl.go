@@ -45,6 +45,7 @@ func (s *suite) timeToLive(t *testing.T) {
 		}
 		write(t, "ttl-"+name)
 	}
+	noError(t, s.trySave(t, "ttl-unread", `0`, ttl("2"))) // a read could remove it
 	expiring := []string{"ttl-plain", "ttl-overwritten", "ttl-created"}
 	s.save(t, "ttl-overwritten", `0`)
 	for _, key := range expiring {
@@ -80,6 +81,8 @@ func (s *suite) timeToLive(t *testing.T) {
 		if !s.has(ETags) || !s.has(PromptExpiry) {
 			return
 		}
+		noError(t, s.trySave(t, "ttl-unread", `1`, state.Condition{Concurrency: "first-write"}))
+		wantJSON(t, s.get(t, "ttl-unread").Data, `1`)
 		conflict(t, s.trySave(t, "ttl-created", `2`, state.Condition{ETag: etag}))
 		noError(t, s.trySave(t, "ttl-created", `3`, state.Condition{Concurrency: "first-write"}))
 		wantJSON(t, s.get(t, "ttl-created").Data, `3`)

@@ -17,17 +17,19 @@ func (s *suite) values(t *testing.T) {
 	})
 
 	for name, value := range map[string]string{
-		"object":  `{"orderId":42,"nested":{"list":[1,2,3],"none":null}}`,
-		"array":   `[1,"two",{"three":3}]`,
-		"string":  `"with \"quotes\", a \\ and \u00e9"`,
-		"empty":   `""`,
-		"number":  `42`,
-		"decimal": `-1.5`,
-		"true":    `true`,
-		"null":    `null`,
-		"unicode": `{"grüße":"世界 🚀","html":"<a href='x'>&</a>"}`,
-		"spaces":  "{ \"a\" :\n\t1 }",
-		"big":     `{"text":"` + strings.Repeat("0123456789abcdef", 1<<16) + `"}`,
+		"object":    `{"orderId":42,"nested":{"list":[1,2,3],"none":null}}`,
+		"array":     `[1,"two",{"three":3}]`,
+		"string":    `"with \"quotes\", a \\ and \u00e9"`,
+		"empty":     `""`,
+		"number":    `42`,
+		"decimal":   `-1.5`,
+		"true":      `true`,
+		"null":      `null`,
+		"unicode":   `{"grüße":"世界 🚀","html":"<a href='x'>&</a>"}`,
+		"price":     `"$5 off"`,
+		"operators": `{"$set":{"a.b":"$c"},"$ref":"x","_id":1,"list":["$$NOW"]}`,
+		"spaces":    "{ \"a\" :\n\t1 }",
+		"big":       `{"text":"` + strings.Repeat("0123456789abcdef", 1<<16) + `"}`,
 	} {
 		if name == "big" && !s.has(LargeValues) {
 			continue
@@ -47,6 +49,10 @@ func (s *suite) values(t *testing.T) {
 		"every byte":    all,
 		"text":          []byte("no JSON"),
 		"json as bytes": []byte(`{ "spaces" : "kept" }`),
+		"price":         []byte("$5 off"),
+		"hash":          []byte("$2b$12$abc"),
+		"operators":     []byte(`{"$set":{"a.b":"$c"}}`),
+		"commands":      []byte("'; --\r\nEND\r\n"),
 		"separator":     []byte("a||b"),
 		"big":           bytes.Repeat(all, 1<<12),
 	} {
@@ -89,11 +95,11 @@ func (s *suite) values(t *testing.T) {
 
 func (s *suite) keys(t *testing.T) {
 	keys := []string{
-		"simple", "with/slash", "with|bar", "with:colon", "with%percent", "with_underscore", "withXunderscore",
-		"with'quote", `with"quotes"`, `with\backslash`, "Case", "case", "CASE", "dotted.key", "trailing", long(200),
+		"simple", "with|bar", "with:colon", "with%percent", "with_underscore", "withXunderscore",
+		"with'quote", `with"quotes"`, "Case", "case", "CASE", "dotted.key", "trailing", long(200),
 	}
 	if s.has(AnyKeys) {
-		keys = append(keys, "with space", "trailing ", "ключ", "キー", "emoji-🚀")
+		keys = append(keys, "with/slash", `with\backslash`, "with space", "trailing ", "ключ", "キー", "emoji-🚀")
 	}
 	for i, key := range keys {
 		s.save(t, key, fmt.Sprint(i))
