@@ -130,6 +130,22 @@ func createTable(url, table, key string) error {
 // nodePackage returns the path of a file in the Node.js packages of test/servers.
 func nodePackage(tb testing.TB, file string) string {
 	tb.Helper()
+	path := inProject(tb, "test/servers/node_modules/"+file)
+	if _, err := os.Stat(path); err != nil {
+		tb.Fatalf("%v: run make deps", err)
+	}
+	return path
+}
+
+// conda returns the folder with the programs that .ci/deps installs from conda-forge.
+func conda(tb testing.TB) string {
+	tb.Helper()
+	return inProject(tb, ".cache/conda/bin")
+}
+
+// inProject returns the absolute form of a path that is relative to the folder of go.mod.
+func inProject(tb testing.TB, path string) string {
+	tb.Helper()
 	root, err := os.Getwd() // the folder of the test
 	if err != nil {
 		tb.Fatal(err)
@@ -140,11 +156,7 @@ func nodePackage(tb testing.TB, file string) string {
 		}
 		root = filepath.Dir(root)
 	}
-	path := filepath.Join(root, "test/servers/node_modules", file)
-	if _, err := os.Stat(path); err != nil {
-		tb.Fatalf("%v: run make deps", err)
-	}
-	return path
+	return filepath.Join(root, path)
 }
 
 // find returns the path of a program in PATH or in one of the folders. It fails the test
