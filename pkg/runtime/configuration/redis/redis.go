@@ -7,10 +7,8 @@ package redis
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"reflect"
 	"slices"
@@ -18,7 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	library "github.com/dapr/components-contrib/common/component/redis"
 	contrib "github.com/dapr/components-contrib/configuration"
 	"github.com/dapr/components-contrib/metadata"
@@ -26,6 +23,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
 const (
@@ -42,7 +40,7 @@ const (
 
 type driver struct {
 	log     logger.Logger
-	client  redis.UniversalClient
+	client  *redisclient.Client
 	channel string // of a key's changes, without the key
 }
 
@@ -50,61 +48,13 @@ type driver struct {
 func New(l logger.Logger) configuration.Driver { return &driver{log: l} }
 
 // Init connects to the server.
-func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
-	s := library.Settings{RedisMaxRetries: 3, RedisMinRetryInterval: library.Duration(8 * time.Millisecond), RedisMaxRetryInterval: library.Duration(2 * time.Second)}
-	properties := maps.Clone(m.Properties)
-	if err := s.Decode(properties); err != nil {
+func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
+	defaults := library.Settings{RedisMaxRetries: 3, RedisMinRetryInterval: library.Duration(8 * time.Millisecond), RedisMaxRetryInterval: library.Duration(2 * time.Second)}
+	if d.client, err = redisclient.New(ctx, m.Properties, defaults); err != nil {
 		return err
 	}
-	if s.Host == "" {
-		return errors.New("metadata redisHost is missing: write the server's address, such as localhost:6379")
-	}
-	o := options(&s)
-	if s.EnableTLS {
-		o.TLSConfig = &tls.Config{InsecureSkipVerify: s.InsecureSkipTLSVerify} //nolint:gosec // the user decides
-		if err := s.SetCertificate(func(c *tls.Certificate) { o.TLSConfig.Certificates = []tls.Certificate{*c} }); err != nil {
-			return fmt.Errorf("metadata clientCert and clientKey: %w", err)
-		}
-	}
-	if s.UseEntraID {
-		if err := authenticate(ctx, &s, properties, o); err != nil {
-			return err
-		}
-	}
-	d.client = redis.NewUniversalClient(o)
-	d.channel = fmt.Sprintf("__keyspace@%d__:", o.DB)
+	d.channel = fmt.Sprintf("__keyspace@%d__:", d.client.Settings.DB)
 	return d.client.Ping(ctx).Err()
-}
-
-func options(s *library.Settings) *redis.UniversalOptions {
-	o := &redis.UniversalOptions{
-		Addrs: strings.Split(s.Host, ","), DB: s.DB, Username: s.Username, Password: s.Password,
-		SentinelUsername: s.SentinelUsername, SentinelPassword: s.SentinelPassword, IsClusterMode: s.RedisType == library.ClusterType,
-		MaxRetries: s.RedisMaxRetries, MinRetryBackoff: time.Duration(s.RedisMinRetryInterval), MaxRetryBackoff: time.Duration(s.RedisMaxRetryInterval),
-		DialTimeout: time.Duration(s.DialTimeout), ReadTimeout: time.Duration(s.ReadTimeout), WriteTimeout: time.Duration(s.WriteTimeout),
-		PoolSize: s.PoolSize, MinIdleConns: s.MinIdleConns, PoolTimeout: time.Duration(s.PoolTimeout),
-		ConnMaxLifetime: time.Duration(s.MaxConnAge), ConnMaxIdleTime: time.Duration(s.IdleTimeout), ContextTimeoutEnabled: true,
-	}
-	if s.Failover {
-		o.MasterName = s.SentinelMasterName
-	}
-	if o.IsClusterMode {
-		o.DB = 0
-	}
-	return o
-}
-
-// authenticate makes every new connection use a valid token of Entra ID.
-func authenticate(ctx context.Context, s *library.Settings, properties map[string]string, o *redis.UniversalOptions) error {
-	_, credential, err := s.GetEntraIDCredentialAndSetInitialTokenAsPassword(ctx, &properties)
-	if err != nil {
-		return err
-	}
-	o.CredentialsProviderContext = func(ctx context.Context) (string, string, error) {
-		token, err := (*credential).GetToken(ctx, policy.TokenRequestOptions{Scopes: []string{"https://redis.azure.com/.default"}})
-		return s.Username, token.Token, err
-	}
-	return nil
 }
 
 // Close closes the connections.
@@ -152,7 +102,7 @@ func (d *driver) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.Get
 		return &contrib.GetResponse{Items: items}, inBatches(req.Keys, read)
 	}
 	var mu sync.Mutex // of items
-	return &contrib.GetResponse{Items: items}, d.eachNode(ctx, func(ctx context.Context, node *redis.Client) error {
+	return &contrib.GetResponse{Items: items}, d.client.EachPrimary(ctx, func(ctx context.Context, node *redis.Client) error {
 		for cursor, first := uint64(0), true; first || cursor != 0; first = false {
 			keys, next, err := node.Scan(ctx, cursor, "*", batch).Result()
 			if err != nil {
@@ -186,17 +136,9 @@ func parse(text string) *contrib.Item {
 	return &contrib.Item{Value: value, Version: version, Metadata: map[string]string{}}
 }
 
-// eachNode calls f for each server that has keys, and in a cluster for several at the same time.
-func (d *driver) eachNode(ctx context.Context, f func(context.Context, *redis.Client) error) error {
-	if cluster, ok := d.client.(*redis.ClusterClient); ok {
-		return cluster.ForEachMaster(ctx, f)
-	}
-	return f(ctx, d.client.(*redis.Client))
-}
-
 // Watch implements configuration.Driver. It has one connection.
 func (d *driver) Watch(ctx context.Context, req *contrib.SubscribeRequest, watching func(), changed func(configuration.Items)) error {
-	if err := d.eachNode(ctx, d.reportChanges); err != nil {
+	if err := d.client.EachPrimary(ctx, d.reportChanges); err != nil {
 		return err
 	}
 	sub := d.client.Subscribe(ctx)
