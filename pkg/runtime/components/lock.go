@@ -1,11 +1,10 @@
 package components
 
 import (
-	"github.com/dapr/components-contrib/lock/redis"
-
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
+	"github.com/hyperdapr/dapr/pkg/runtime/lock/redis"
 )
 
 func init() {
-	lock.Drivers.Register("lock.redis", Library(redis.NewStandaloneRedisLock))
+	lock.Drivers.Register("lock.redis", Library(redis.New))
 }

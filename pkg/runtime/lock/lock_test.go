@@ -9,18 +9,18 @@ import (
 
 	"github.com/alicebob/miniredis/v2"
 	contrib "github.com/dapr/components-contrib/lock"
-	"github.com/dapr/components-contrib/lock/redis"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
+	"github.com/hyperdapr/dapr/pkg/runtime/lock/redis"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 func init() {
-	lock.Drivers.Register("lock.redis", func(l *slog.Logger) contrib.Store { return redis.NewStandaloneRedisLock(telemetry.ForDriver(l)) })
+	lock.Drivers.Register("lock.redis", func(l *slog.Logger) contrib.Store { return redis.New(telemetry.ForDriver(l)) })
 }
 
 func newBlock() *lock.Block {
