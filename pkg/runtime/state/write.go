@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"maps"
+	"net"
 	"slices"
 	"sync/atomic"
 
@@ -292,12 +294,21 @@ func (c *Condition) etag() *string {
 	return &c.ETag
 }
 
+// ConflictReporter is a driver that returns an ETagError whenever a first-write finds a value. The Block
+// does not look for a conflict behind its other errors.
+type ConflictReporter interface{ ReportsConflicts() }
+
+// unanswered reports whether err may be the lack of an answer. The database may have executed the write then.
+func unanswered(err error) bool {
+	return errors.Is(err, outbound.ErrTimeout) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(net.Error))
+}
+
 // explain returns an ETagError if a first-write failed because the key has a value.
 // Many drivers return some other error then, and the app could not know why the
-// write failed.
+// write failed. If the write may have succeeded, the value may be its own, and that is no conflict.
 func (s *store) explain(ctx context.Context, unsaved []contrib.SetRequest, err error) error {
 	var etag *contrib.ETagError
-	if errors.As(err, &etag) {
+	if _, reports := s.driver.(ConflictReporter); reports || errors.As(err, &etag) || unanswered(err) {
 		return err
 	}
 	for _, set := range unsaved {

@@ -131,6 +131,9 @@ func (*Store) GetComponentMetadata() (info metadata.MetadataMap) {
 // MultiMaxSize implements state.TransactionalStoreMultiMaxSize.
 func (s *Store) MultiMaxSize() int { return s.settings.MaxTxnOps }
 
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (*Store) ReportsConflicts() {}
+
 // Close closes the connection.
 func (s *Store) Close() error {
 	if s.client == nil {

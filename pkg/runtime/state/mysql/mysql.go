@@ -64,6 +64,9 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	return nil
 }
 
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (*Store) ReportsConflicts() {}
+
 // Close closes the connections.
 func (s *Store) Close() error {
 	err := s.MySQL.Close()

@@ -27,6 +27,8 @@ type pipeline struct {
 	once, repeatable *rueidis.Lua
 	// open has the open connections, each with the time when it was opened.
 	open sync.Map
+	// readTimeout limits the wait for an answer, if it is more than 0.
+	readTimeout time.Duration
 }
 
 // If the server has sent nothing for the time pingAfter, the client sends a PING. If there is no answer within
@@ -34,7 +36,7 @@ type pipeline struct {
 const pingAfter, pingTimeout = 5 * time.Second, 5 * time.Second
 
 func newPipeline(s *library.Settings) (*pipeline, error) {
-	p := &pipeline{once: rueidis.NewLuaScript(writeScript), repeatable: rueidis.NewLuaScriptRetryable(writeScript)}
+	p := &pipeline{once: rueidis.NewLuaScript(writeScript), repeatable: rueidis.NewLuaScriptRetryable(writeScript), readTimeout: time.Duration(s.ReadTimeout)}
 	o := rueidis.ClientOption{
 		InitAddress:  []string{s.Host},
 		Username:     s.Username,
@@ -116,9 +118,19 @@ func (c *yieldingConn) Close() error {
 	return c.Conn.Close()
 }
 
+// limit returns the context for one command.
+func (p *pipeline) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if p.readTimeout <= 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, p.readTimeout)
+}
+
 // get reads a value. An error of the server means that this client cannot read it, for example because it is not
 // a hash.
 func (p *pipeline) get(ctx context.Context, key string) (*state.GetResponse, error) {
+	ctx, cancel := p.limit(ctx)
+	defer cancel()
 	fields, err := p.client.Do(ctx, p.client.B().Hgetall().Key(key).Build()).AsStrMap()
 	if err != nil || len(fields) == 0 {
 		return new(state.GetResponse), err
@@ -138,9 +150,8 @@ func (p *pipeline) run(ctx context.Context, c call) (failed int, err error) {
 			p.leave(start)
 		}
 	}(time.Now())
-	if c.replicas > 0 {
-		return p.runAndWait(ctx, c)
-	}
+	ctx, cancel := p.limit(ctx)
+	defer cancel()
 	script := p.repeatable
 	if c.conditional {
 		script = p.once
@@ -158,17 +169,4 @@ func (p *pipeline) leave(start time.Time) {
 		}
 		return true
 	})
-}
-
-// runAndWait uses a connection of its own, because WAIT waits for the writes of its connection, and keeps it busy.
-func (p *pipeline) runAndWait(ctx context.Context, c call) (failed int, err error) {
-	err = p.client.Dedicated(func(conn rueidis.DedicatedClient) error {
-		eval := conn.B().Eval().Script(writeScript).Numkeys(int64(len(c.keys))).Key(c.keys...).Arg(c.args...).Build()
-		wait := conn.B().Wait().Numreplicas(int64(c.replicas)).Timeout(replicaTimeout.Milliseconds()).Build()
-		answers := conn.DoMulti(ctx, eval, wait)
-		n, err := answers[0].AsInt64()
-		failed = int(n)
-		return errors.Join(err, answers[1].Error())
-	})
-	return failed, err
 }

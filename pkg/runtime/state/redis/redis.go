@@ -6,6 +6,8 @@
 //   - A first-write replaced an existing value.
 //   - A new value without a time to live kept the one of the old value.
 //   - If the server was down, the error said that the etag did not match.
+//   - If the answer to a write was late or lost, the write was repeated, and its etag no longer matched.
+//   - A write with strong consistency succeeded although no replica had it.
 //
 // The format of the stored values is the same as the driver's: a hash with the fields
 // data and version, or a JSON document.
@@ -17,79 +19,73 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	library "github.com/dapr/components-contrib/common/component/redis"
 	"github.com/dapr/components-contrib/contenttype"
-	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/state"
 	driver "github.com/dapr/components-contrib/state/redis"
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/dapr/kit/logger"
+	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 //go:embed write.lua
 var writeScript string
 
-// replicaTimeout limits the wait for replicas.
-const replicaTimeout = time.Second
-
 // Store is a Redis state store.
 type Store struct {
 	*driver.StateStore // for all that this package does not do itself
 
-	log      logger.Logger
-	client   library.RedisClient // the driver does not export its own
-	pipeline *pipeline           // nil if the driver's client must read and write
-	settings *library.Settings
-	hasJSON  bool // the server supports JSON documents
-	replicas int
+	client      *redisclient.Client // the driver does not export its own
+	pipeline    *pipeline           // nil if the driver must read, and client must write
+	hasJSON     bool                // the server supports JSON documents
+	replication replication
 }
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return &Store{StateStore: driver.NewRedisStateStore(log).(*driver.StateStore), log: log}
+	return &Store{StateStore: driver.NewRedisStateStore(log).(*driver.StateStore)}
 }
 
 // Init connects to the server. Close the store even if Init fails.
-func (s *Store) Init(ctx context.Context, md state.Metadata) (err error) {
-	properties := maps.Clone(md.Properties) // the parser changes the map
-	if err := reach(ctx, properties); err != nil {
-		return err
-	}
-	s.client, s.settings, err = library.ParseClientFromProperties(properties, metadata.StateStoreType, ctx, &s.log)
+func (s *Store) Init(ctx context.Context, md state.Metadata) error {
+	client, err := redisclient.ForStore(ctx, md.Properties)
 	if err != nil {
+		return fmt.Errorf("redis: %w", err)
+	}
+	if err := reach(ctx, client.Settings.Host); err != nil {
+		return errors.Join(err, client.Close())
+	}
+	s.client = client
+	if err := s.StateStore.Init(ctx, md); err != nil {
 		return err
 	}
-	if err = s.StateStore.Init(ctx, md); err != nil {
+	s.hasJSON = state.FeatureQueryAPI.IsPresent(s.Features())
+	if err := s.countReplicas(ctx); err != nil {
 		return err
 	}
-	s.hasJSON = library.ClientHasJSONSupport(s.client)
-	info, err := s.client.DoRead(ctx, "INFO", "replication")
-	if err != nil {
-		return fmt.Errorf("redis: read the number of replicas: %w", err)
-	}
-	s.replicas = connectedReplicas(fmt.Sprint(info))
-	if s.settings.RedisType != library.ClusterType && !s.settings.Failover && !s.settings.UseEntraID {
-		s.pipeline, err = newPipeline(s.settings)
+	if settings := &client.Settings; settings.RedisType != library.ClusterType && !settings.Failover && !settings.UseEntraID {
+		s.pipeline, err = newPipeline(settings)
 	}
 	return err
 }
 
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (*Store) ReportsConflicts() {}
+
 // reach returns an error at once if no server listens. Otherwise the driver would retry
 // until the context ends, and not say why.
-func reach(ctx context.Context, properties map[string]string) error {
-	var settings library.Settings
-	if settings.Decode(properties) != nil || settings.Host == "" {
-		return nil // the driver reports the mistake
-	}
+func reach(ctx context.Context, hosts string) error {
 	var errs []error
-	for host := range strings.SplitSeq(settings.Host, ",") {
+	for host := range strings.SplitSeq(hosts, ",") {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", host)
 		if err == nil {
 			return conn.Close()
@@ -130,38 +126,35 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 // KeysLike implements state.KeysLiker for patterns that end with "%". The library's version reads
 // all keys for each page, and only those of one server of a cluster.
 func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.KeysLikeResponse, error) {
-	if s.settings.RedisType == library.ClusterType {
+	if s.client.Settings.RedisType == library.ClusterType {
 		return nil, errors.New("redis: the keys of a cluster cannot be listed")
 	}
 	prefix := strings.NewReplacer(`\\`, `\`, `\%`, `%`, `\_`, `_`).Replace(strings.TrimSuffix(r.Pattern, "%"))
 	glob := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`).Replace(prefix) + "*"
-	cursor, limit := "0", int(*r.PageSize)
+	cursor, limit := uint64(0), int(*r.PageSize)
 	if r.ContinuationToken != nil {
-		cursor = *r.ContinuationToken
+		var err error
+		if cursor, err = strconv.ParseUint(*r.ContinuationToken, 10, 64); err != nil {
+			return nil, fmt.Errorf("redis: the token is not that of a page: %w", err)
+		}
 	}
 	const steps = 100 // so that a page is soon there, even if few of many keys have the prefix
 	found := new(state.KeysLikeResponse)
 	for range steps {
-		answer, err := s.client.DoRead(ctx, "SCAN", cursor, "MATCH", glob, "COUNT", max(limit-len(found.Keys), 10))
+		keys, next, err := s.client.Scan(ctx, cursor, glob, int64(max(limit-len(found.Keys), 10))).Result()
 		if err != nil {
 			return nil, fmt.Errorf("redis: %w", err)
 		}
-		parts, _ := answer.([]any)
-		if len(parts) != 2 {
-			return nil, errors.New("redis: unexpected answer to SCAN")
-		}
-		keys, _ := parts[1].([]any)
-		for _, key := range keys {
-			found.Keys = append(found.Keys, fmt.Sprint(key))
-		}
-		if cursor = fmt.Sprint(parts[0]); cursor == "0" {
+		found.Keys = append(found.Keys, keys...)
+		if cursor = next; cursor == 0 {
 			return found, nil
 		}
 		if len(found.Keys) >= limit {
 			break
 		}
 	}
-	found.ContinuationToken = &cursor
+	token := strconv.FormatUint(cursor, 10)
+	found.ContinuationToken = &token
 	return found, nil
 }
 
@@ -171,11 +164,7 @@ func (s *Store) Set(ctx context.Context, r *state.SetRequest) error {
 	if err != nil {
 		return err
 	}
-	replicas := 0
-	if r.Options.Consistency == state.Strong {
-		replicas = s.replicas
-	}
-	return s.write(ctx, replicas, w)
+	return s.write(ctx, w)
 }
 
 // Delete implements state.Store.
@@ -184,7 +173,7 @@ func (s *Store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	if err != nil {
 		return err
 	}
-	return s.write(ctx, 0, w)
+	return s.write(ctx, w)
 }
 
 // BulkSet implements state.BulkStore.
@@ -197,13 +186,8 @@ func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, o state
 	return state.DoBulkSetDelete(ctx, r, s.Delete, o)
 }
 
-// Multi implements state.TransactionalStore. In a Redis cluster it uses the driver of
-// components-contrib, because all keys of a script must be on one node. If an etag does
-// not match there, the other operations are executed.
+// Multi implements state.TransactionalStore. In a cluster, all keys must be in one hash slot.
 func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) error {
-	if s.settings.RedisType == library.ClusterType {
-		return s.StateStore.Multi(ctx, r)
-	}
 	writes := make([]write, len(r.Operations))
 	for i, o := range r.Operations {
 		var err error
@@ -219,21 +203,22 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 			return err
 		}
 	}
-	return s.write(ctx, 0, writes...)
+	return s.write(ctx, writes...)
 }
 
 // write is one operation of the script. See write.lua for the fields.
 type write struct {
 	what, key, etag string
 	value           []byte
-	ttl             int // seconds
+	ttl             int  // seconds
+	strong          bool // the replicas must have it before the call returns
 }
 
 // absent is the etag that a write has if the key must not exist.
 const absent = "-"
 
 func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
-	w := write{what: "set", key: r.Key}
+	w := write{what: "set", key: r.Key, strong: r.Options.Consistency == state.Strong}
 	var err error
 	if w.etag, err = version(r.ETag); err != nil {
 		return w, err
@@ -246,7 +231,7 @@ func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
 		return w, err
 	}
 	if ttl == nil {
-		ttl = s.settings.TTLInSeconds
+		ttl = s.client.Settings.TTLInSeconds
 	}
 	if ttl != nil {
 		w.ttl = *ttl
@@ -271,7 +256,7 @@ func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
 
 func remove(r *state.DeleteRequest) (write, error) {
 	etag, err := version(r.ETag)
-	return write{what: "delete", key: r.Key, etag: etag}, err
+	return write{what: "delete", key: r.Key, etag: etag, strong: r.Options.Consistency == state.Strong}, err
 }
 
 // version returns the etag if it is a number, as all etags of this store are.
@@ -293,22 +278,31 @@ func isJSON(metadata map[string]string) bool {
 type call struct {
 	keys, args  []string
 	conditional bool // there is a write with an etag
-	replicas    int  // that must have the writes before the call returns
+	strong      bool // there is a write with strong consistency
 }
 
-func (s *Store) write(ctx context.Context, replicas int, writes ...write) error {
-	c := call{replicas: replicas, keys: make([]string, len(writes)), args: make([]string, 0, 4*len(writes))}
+// eval returns the command.
+func (c call) eval() []any {
+	command := append(make([]any, 0, 3+len(c.keys)+len(c.args)), "eval", writeScript, len(c.keys))
+	for _, word := range slices.Concat(c.keys, c.args) {
+		command = append(command, word)
+	}
+	return command
+}
+
+func (s *Store) write(ctx context.Context, writes ...write) error {
+	c := call{keys: make([]string, len(writes)), args: make([]string, 0, 4*len(writes))}
 	for i, w := range writes {
 		c.keys[i] = w.key
 		c.args = append(c.args, w.what, w.etag, string(w.value), strconv.Itoa(w.ttl))
 		c.conditional = c.conditional || w.etag != ""
+		c.strong = c.strong || w.strong
 	}
-	run := s.run
-	if s.pipeline != nil {
-		run = s.pipeline.run
-	}
-	failed, err := run(ctx, c)
+	failed, err := s.run(ctx, c)
 	switch {
+	case err != nil && redis.HasErrorPrefix(err, "CROSSSLOT"):
+		return keyrule.Errorf("on a Redis Cluster, all keys of a transaction must be in the same hash slot: " +
+			"put the same word in braces into each, or set keyPrefix to one, such as {shop}")
 	case err != nil:
 		return fmt.Errorf("redis: write: %w", err)
 	case failed == 0:
@@ -321,27 +315,18 @@ func (s *Store) write(ctx context.Context, replicas int, writes ...write) error 
 	return state.NewETagError(state.ETagMismatch, fmt.Errorf("key %s is not at version %s", w.key, w.etag))
 }
 
-// run runs the script with the client of the driver. It returns the number of the first write whose
-// etag does not match, or 0.
+// run runs the script. It returns the number of the first write whose etag does not match, or 0.
 func (s *Store) run(ctx context.Context, c call) (int, error) {
-	args := make([]any, len(c.args))
-	for i, arg := range c.args {
-		args[i] = arg
+	if c.strong {
+		_ = s.countReplicas(ctx) // a primary that is down must not stop the writes to the others
 	}
-	failed, err, _ := s.client.EvalInt(ctx, writeScript, c.keys, args...)
-	if err == nil && *failed == 0 && c.replicas > 0 { // the client may use another connection, and then WAIT returns too early
-		err = s.client.DoWrite(ctx, "WAIT", c.replicas, replicaTimeout.Milliseconds())
+	switch {
+	case c.strong && s.replication.some.Load():
+		return s.runAndWait(ctx, c)
+	case s.pipeline != nil:
+		return s.pipeline.run(ctx, c)
+	case c.conditional: // a second attempt would find the version of the first, and report a conflict
+		return s.client.Once(ctx, c.eval()...).Int()
 	}
-	return *failed, err
-}
-
-// connectedReplicas returns the number of replicas in the server's INFO replication.
-func connectedReplicas(info string) int {
-	for line := range strings.Lines(info) {
-		if n, ok := strings.CutPrefix(strings.TrimSpace(line), "connected_slaves:"); ok {
-			replicas, _ := strconv.Atoi(n) // 0 if it is not a number
-			return replicas
-		}
-	}
-	return 0
+	return s.client.Do(ctx, c.eval()...).Int()
 }
