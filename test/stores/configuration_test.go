@@ -185,6 +185,19 @@ func testConfiguration(t *testing.T, server settings, address string, spec func(
 	}
 	server.set(t, "new", "1", "1")
 	require.Equal(t, "new=1", next(all))
+	for _, key := range []string{"a-b", "a b", "s*", "s%", "siz_", "a'; --", "a\r\nb", "ключ"} { // each works, or is refused with a rule
+		server.set(t, key, "odd", "1")
+		require.Equal(t, key+"=odd", next(all), "it does not disturb the subscription to all keys")
+		items, err := b.Get(t.Context(), "settings", []string{key}, nil)
+		if err == nil {
+			require.Len(t, items, 1)
+			require.Equal(t, "odd", items[key].Value)
+			continue
+		}
+		requireStatus(t, err, http.StatusBadRequest)
+		require.ErrorContains(t, err, "a key must")
+		requireStatus(t, b.Subscribe(t.Context(), configuration.Request{Store: "settings", Keys: []string{key}}, nil), http.StatusBadRequest)
+	}
 	endOne()
 	endAll()
 

@@ -16,13 +16,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
 // Items are settings by key. An item without a value means that the key was deleted.
 type Items = map[string]*contrib.Item
 
-// Driver is the driver of a configuration store.
+// Driver is the driver of a configuration store. If it cannot take every key, it is also a keyrule.Checker.
 type Driver interface {
 	Init(context.Context, contrib.Metadata) error
 	// Get reads the items with the keys, or all items if there are no keys.
@@ -107,11 +108,26 @@ func (b *Block) Get(ctx context.Context, storeName string, keys []string, metada
 		return nil, err
 	}
 	defer open.Release()
+	if err := open.Component.checkKeys(keys); err != nil {
+		return nil, err
+	}
 	items, err := open.Component.get(ctx, keys, metadata)
 	if err != nil {
 		return nil, errGet(storeName, keys, err)
 	}
 	return items, nil
+}
+
+// checkKeys returns an error if a key breaks the rule of the driver.
+func (s *store) checkKeys(keys []string) error {
+	if rule, ok := s.Driver.(keyrule.Checker); ok {
+		for _, key := range keys {
+			if err := rule.CheckKey(key); err != nil {
+				return errKeyRule(s.spec.Name, key, err)
+			}
+		}
+	}
+	return nil
 }
 
 func (s *store) get(ctx context.Context, keys []string, metadata map[string]string) (Items, error) {

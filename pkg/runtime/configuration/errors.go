@@ -14,6 +14,7 @@ const (
 	codeNotFound      = "ERR_CONFIGURATION_STORE_NOT_FOUND"
 	codeGet           = "ERR_CONFIGURATION_GET"
 	codeSubscribe     = "ERR_CONFIGURATION_SUBSCRIBE"
+	codeMalformed     = "ERR_MALFORMED_REQUEST"
 	codeNoApp         = "ERR_APP_CHANNEL_NIL"
 )
 
@@ -33,6 +34,10 @@ func errNotReady(store string, reason error) *apierror.Error {
 
 func errNotFound(store string) *apierror.Error {
 	return apierror.New(codeNotFound, http.StatusBadRequest, codes.InvalidArgument, "configuration store %s not found", store)
+}
+
+func errKeyRule(store, key string, rule error) *apierror.Error {
+	return apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument, "configuration store %s cannot take the key %.100q: %w", store, key, rule)
 }
 
 func errGet(store string, keys []string, err error) *apierror.Error {

@@ -245,6 +245,9 @@ func (b *Block) watch(s *subscription, started func()) error {
 		return err
 	}
 	defer open.Release()
+	if err := open.Component.checkKeys(s.Keys); err != nil {
+		return err
+	}
 	ctx, cancel := open.WhileOpen(s.life)
 	defer cancel()
 	store, start := open.Component, time.Now()

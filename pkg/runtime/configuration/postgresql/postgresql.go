@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -27,6 +28,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 // heartbeat is how long a connection may be silent before the server must answer a query.
@@ -70,6 +72,17 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 // GetComponentMetadata returns the names of the settings.
 func (d *driver) GetComponentMetadata() metadata.MetadataMap {
 	return d.Driver.(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
+}
+
+// allowedKey matches the keys that the library's driver takes.
+var allowedKey = regexp.MustCompile(`^[a-zA-Z0-9./_]*$`)
+
+// CheckKey implements keyrule.Checker.
+func (*driver) CheckKey(key string) error {
+	if !allowedKey.MatchString(key) {
+		return keyrule.Errorf("a key must have only letters of ASCII, digits, dots, slashes and underscores")
+	}
+	return nil
 }
 
 // Get implements configuration.Driver.
@@ -124,7 +137,11 @@ func (d *driver) Watch(ctx context.Context, req *contrib.SubscribeRequest, watch
 		if len(req.Keys) > 0 && !slices.Contains(req.Keys, key) {
 			continue
 		}
-		resp, err := d.Get(ctx, &contrib.GetRequest{Keys: []string{key}})
+		request := new(contrib.GetRequest) // other keys can only be read together with all
+		if allowedKey.MatchString(key) {
+			request.Keys = []string{key}
+		}
+		resp, err := d.Get(ctx, request)
 		if err != nil {
 			return err
 		}
