@@ -3,14 +3,13 @@ package daprd
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync/atomic"
 	"testing"
 
+	goredis "github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/servers"
@@ -74,6 +73,32 @@ func TestOutbox(t *testing.T) {
 	require.JSONEq(t, `{"a":1}`, s.call(http.MethodGet, "/v1.0/state/store/2", "").body)
 }
 
+// Two projects have the same app ID and the same broker, but each has its own database.
+func TestOutboxOfTwoProjects(t *testing.T) {
+	t.Parallel()
+	broker := component("pubsub", "pubsub.redis", "redisHost="+servers.Redis(t))
+	app := &counter{seen: map[string]int{}, path: map[string]int{}}
+	server := httptest.NewServer(app)
+	defer server.Close()
+	start(t, "stock", given{args: []string{"--app-port", portOf(server.URL)}, resources: broker + "---\n" + subscriptionYAML("saved", "/saved", "")})
+	project := given{resources: broker + component("store", "state.in-memory", "outboxPublishPubsub=pubsub", "outboxPublishTopic=saved")}
+	first, second := start(t, "shop", project), start(t, "shop", project)
+	const count = 10
+	for n := range count {
+		s := first
+		if n == count-1 {
+			s = second
+		}
+		body := fmt.Sprintf(`{"operations":[{"operation":"upsert","request":{"key":"k","value":%d}}]}`, n)
+		require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/store/transaction", body).status)
+	}
+	eventually(t, "an event is missing", func() bool {
+		events, _ := app.count()
+		return events == count
+	})
+	require.JSONEq(t, `{"keys":["k"]}`, second.call(http.MethodGet, "/v1.0-alpha1/state/store/keys", "").body)
+}
+
 // fuse connects a sidecar to a server. It kills the sidecar when the server has answered a certain
 // request, before the sidecar gets the answer.
 type fuse struct {
@@ -132,14 +157,15 @@ func TestOutboxAfterKill(t *testing.T) {
 	defer server.Close()
 	start(t, "stock", given{args: []string{"--app-port", portOf(server.URL)}, resources: broker(redis) + "---\n" + subscriptionYAML("saved", "/saved", "")})
 
+	client := goredis.NewClient(&goredis.Options{Addr: redis})
+	defer client.Close()
 	decided := func() bool { // about all events
-		conn, err := net.Dial("tcp", redis)
+		topics, err := client.Keys(t.Context(), "shopsaved-outbox-????????").Result()
 		require.NoError(t, err)
-		defer conn.Close()
-		fmt.Fprint(conn, "XPENDING shopsaved-outbox shop\r\nQUIT\r\n")
-		pending, err := io.ReadAll(conn)
+		require.Len(t, topics, 1)
+		pending, err := client.XPending(t.Context(), topics[0], "shop").Result()
 		require.NoError(t, err)
-		return strings.HasPrefix(string(pending), "*4\r\n:0\r\n")
+		return pending.Count == 0
 	}
 
 	for n := range steps {

@@ -310,7 +310,7 @@ func (b *Block) query(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if len(answer.Items) == 0 {
+	if len(answer.Items) == 0 && !answer.hidden {
 		return httpapi.Empty(w)
 	}
 	results, err := itemBodies(answer.Items)

@@ -62,7 +62,8 @@ func (b *Block) Keys(ctx context.Context, storeName string, r KeysRequest) (Keys
 			page.Keys = append(page.Keys, own)
 		}
 	}
-	return page, nil
+	page.Keys, err = b.withoutMarkers(ctx, storeName, page.Keys)
+	return page, err
 }
 
 // maxPattern limits the part of a prefix that a database gets, in bytes. Databases limit the length of patterns.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dapr/components-contrib/contenttype"
@@ -62,7 +62,12 @@ const (
 // outbox says where the events of a store go.
 type outbox struct {
 	pubsub, topic string
-	internal      topicName
+	shared        topicName // the internal topic for all databases
+	named         bool      // the user has chosen its name
+
+	database atomic.Pointer[database] // nil until its ID is known
+	newID    chan struct{}            // tells Work that the ID has changed
+	ownFails atomic.Bool              // the broker takes messages for the shared topic only
 }
 
 type topicName struct{ pubsub, topic string }
@@ -73,7 +78,7 @@ func (b *Block) newOutbox(spec component.Spec) (*outbox, error) {
 		value, _ := spec.Property(name)
 		return strings.TrimSpace(value)
 	}
-	o := &outbox{pubsub: property("outboxPublishPubsub"), topic: property("outboxPublishTopic")}
+	o := &outbox{pubsub: property("outboxPublishPubsub"), topic: property("outboxPublishTopic"), newID: make(chan struct{}, 1)}
 	switch {
 	case o.pubsub == "" && o.topic == "":
 		return nil, nil //nolint:nilnil // an outbox is optional
@@ -82,7 +87,8 @@ func (b *Block) newOutbox(spec component.Spec) (*outbox, error) {
 	case o.pubsub == "":
 		return nil, errors.New("metadata outboxPublishPubsub is missing: write the name of the pub/sub component that gets the events")
 	}
-	o.internal = topicName{
+	o.named = property("outboxInternalTopic") != ""
+	o.shared = topicName{
 		cmp.Or(property("outboxPubsub"), o.pubsub),
 		// Dapr's default has no hyphen. While an app moves from Dapr, its sidecars must not share the topic.
 		cmp.Or(property("outboxInternalTopic"), b.namespace+b.appID+o.topic+"-outbox"),
@@ -100,6 +106,8 @@ type announcement struct {
 	Events []json.RawMessage `json:"events"`
 	// PartitionKey is from the metadata of the transaction.
 	PartitionKey string `json:"partitionKey"`
+	// Database is the ID of the store's database. It is empty if the sender knows no IDs.
+	Database string `json:"database,omitempty"`
 }
 
 // markerPrefix begins the keys of markers, and the IDs of Dapr's messages in its internal topic.
@@ -120,11 +128,11 @@ func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []O
 	if err != nil {
 		return errTransaction(s.name, err)
 	}
-	if len(events) == 0 {
+	if len(events) == 0 || s.transactional == nil {
 		return s.transact(ctx, operations, metadata)
 	}
 	a := announcement{
-		ID: uuid.NewString(), Time: time.Now(), Store: s.name, Pubsub: s.outbox.pubsub, Topic: s.outbox.topic, PartitionKey: metadata["partitionKey"],
+		ID: uuid.NewString(), Store: s.name, Pubsub: s.outbox.pubsub, Topic: s.outbox.topic, PartitionKey: metadata["partitionKey"],
 	}
 	for i, event := range events {
 		if _, given := event["id"]; !given {
@@ -139,12 +147,9 @@ func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []O
 		}
 		a.Events = append(a.Events, data)
 	}
-	data, err := json.Marshal(&a)
+	err = b.broker.MayPublish(a.Pubsub, a.Topic)
 	if err == nil {
-		err = b.broker.MayPublish(a.Pubsub, a.Topic)
-	}
-	if err == nil {
-		err = b.broker.SendInternal(ctx, s.outbox.internal.pubsub, s.outbox.internal.topic, data)
+		err = b.announce(ctx, s, &a)
 	}
 	if err != nil {
 		return errTransaction(s.name, err)
@@ -231,25 +236,11 @@ func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
 	return event
 }
 
-// Work publishes the events of outboxes until ctx ends.
-func (b *Block) Work(ctx context.Context) {
-	var group sync.WaitGroup
-	defer group.Wait()
-	var mu sync.Mutex
-	received := make(map[topicName]bool) // stores can share a topic
-	b.stores.Follow(ctx, func(_ context.Context, _ string, s *store) {
-		mu.Lock()
-		defer mu.Unlock()
-		if s.outbox == nil || received[s.outbox.internal] {
-			return
-		}
-		received[s.outbox.internal] = true
-		group.Go(func() { b.broker.ReceiveInternal(ctx, s.outbox.internal.pubsub, s.outbox.internal.topic, b.deliver) })
-	})
-}
-
 // errForDapr makes the broker deliver a message again.
 var errForDapr = errors.New("this message of an outbox is for a sidecar of Dapr: change outboxInternalTopic, so that old and new sidecars do not share it")
+
+// errForeign makes the broker deliver a message again, maybe to a sidecar that has its database.
+var errForeign = errors.New("this message of an outbox is for another database: give each project its own app ID or outboxInternalTopic")
 
 // deliver publishes the events of a transaction if it has succeeded.
 func (b *Block) deliver(ctx context.Context, data []byte) error {
@@ -266,6 +257,10 @@ func (b *Block) deliver(ctx context.Context, data []byte) error {
 	if err != nil {
 		return err
 	}
+	if result == "" {
+		b.log.Warn("the events of a transaction are dropped, because no sidecar with its database has taken them", "component", a.Store, "id", a.ID)
+		return nil
+	}
 	if result != saved {
 		b.log.Debug("the events of a failed transaction are dropped", "component", a.Store, "id", a.ID)
 		return nil
@@ -278,7 +273,8 @@ func (b *Block) deliver(ctx context.Context, data []byte) error {
 	return b.Delete(ctx, a.Store, DeleteRequest{Key: a.marker(), Condition: Condition{Metadata: a.partition()}})
 }
 
-// result returns the value of a transaction's marker. It waits until the transaction has ended.
+// result returns the value of a transaction's marker. It waits until the transaction has ended. The value
+// is empty if the transaction is of another database, and older than foreignLimit.
 func (b *Block) result(ctx context.Context, a *announcement) (string, error) {
 	limit := time.Now().Add(outboxLimit)
 	if sent := a.Time.Add(outboxLimit); sent.Before(limit) {
@@ -288,6 +284,15 @@ func (b *Block) result(ctx context.Context, a *announcement) (string, error) {
 		item, err := b.Get(ctx, a.Store, GetRequest{Key: a.marker(), Consistency: contrib.Strong, Metadata: a.partition()})
 		if err != nil || len(item.Data) > 0 {
 			return string(item.Data), err
+		}
+		// The marker counts first: if the key with the ID was deleted, the sidecars of one database have different IDs.
+		switch foreign, err := b.isForeign(ctx, a); {
+		case err != nil:
+			return "", err
+		case foreign && time.Since(a.Time) < foreignLimit:
+			return "", errForeign
+		case foreign:
+			return "", nil
 		}
 		if time.Now().After(limit) {
 			err := b.Save(ctx, a.Store, []SaveRequest{createMarker(a, refused)})

@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	contrib "github.com/dapr/components-contrib/state"
 
@@ -47,8 +48,10 @@ func (b *Block) Get(ctx context.Context, storeName string, r GetRequest) (Item, 
 		return Item{}, err
 	}
 	defer open.Release()
-	s := open.Component
+	return open.Component.get(ctx, r)
+}
 
+func (s *store) get(ctx context.Context, r GetRequest) (Item, error) {
 	key, err := s.driverKey(r.Key)
 	if err != nil {
 		return Item{}, err
@@ -143,6 +146,8 @@ type Answer struct {
 	// Token is for the query of the next page. It is empty on the last page.
 	Token    string
 	Metadata map[string]string
+
+	hidden bool // keys of outboxes are left out, so that more pages can follow one without items
 }
 
 // Query finds values by a query in JSON. It fails if the store does not support
@@ -179,6 +184,8 @@ func (b *Block) Query(ctx context.Context, storeName string, query []byte, metad
 	for i, r := range response.Results {
 		answer.Items[i] = Item{Key: appKey(r.Key), Data: r.Data, ETag: deref(r.ETag), Err: r.Error}
 	}
+	answer.Items = slices.DeleteFunc(answer.Items, isMarker)
+	answer.hidden = len(answer.Items) < len(response.Results) && answer.Token != ""
 	return answer, nil
 }
 
