@@ -41,6 +41,10 @@ func errGet(store, key string, err error) *apierror.Error {
 		"failed getting secret with key %s from secret store %s: %w", key, store, err)
 }
 
+func errName(store, key string, rule error) *apierror.Error {
+	return apierror.New(codeGet, http.StatusBadRequest, codes.InvalidArgument, "cannot get secret %q from secret store %s: %w", key, store, rule)
+}
+
 func errBulkGet(store string, err error) *apierror.Error {
 	return apierror.New(codeGet, http.StatusInternalServerError, codes.Internal,
 		"failed to get the secrets of secret store %s: %w", store, err)

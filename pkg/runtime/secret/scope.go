@@ -20,14 +20,15 @@ func newScopes(list []resource.SecretsScope) scopes {
 
 // allow reports whether the app may read the secret. If the store has allowedSecrets,
 // the app may read only these, and the other fields have no effect.
-func (s scopes) allow(store, key string) bool {
+// deniedSecrets also hold for the other names of a secret.
+func (s scopes) allow(store, key string, names Naming) bool {
 	scope, restricted := s[store]
 	switch {
 	case !restricted:
 		return true
 	case len(scope.AllowedSecrets) > 0:
 		return slices.Contains(scope.AllowedSecrets, key)
-	case slices.Contains(scope.DeniedSecrets, key):
+	case slices.ContainsFunc(scope.DeniedSecrets, func(denied string) bool { return key == denied || names.IsAlias(key, denied) }):
 		return false
 	}
 	return !strings.EqualFold(scope.DefaultAccess, "deny")

@@ -48,6 +48,7 @@ type Block struct {
 type store struct {
 	secretstores.SecretStore
 	target *outbound.Target
+	names  Naming
 }
 
 // New returns a Block without stores. Components opens them. The app may read every
@@ -93,7 +94,11 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open secret store %s: %w", spec.LogName(), err), driver.Close())
 	}
-	return &store{driver, outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))}, nil
+	names, ok := driver.(Naming)
+	if !ok {
+		names = plainNames{}
+	}
+	return &store{driver, outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name)), names}, nil
 }
 
 func (s *store) capabilities() []string {
@@ -119,8 +124,11 @@ func (b *Block) Get(ctx context.Context, storeName, key string, metadata map[str
 		return nil, err
 	}
 	defer open.Release()
-	if !b.scopes.Load().allow(storeName, key) {
+	if !b.scopes.Load().allow(storeName, key, open.Component.names) {
 		return nil, errPermission(storeName, key)
+	}
+	if err := open.Component.names.CheckName(key, metadata); err != nil {
+		return nil, errName(storeName, key, err)
 	}
 	values, err := open.Component.get(ctx, key, metadata)
 	if err != nil {
@@ -145,7 +153,7 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, metadata map[stri
 		return nil, errBulkGet(storeName, err)
 	}
 	readable := maps.Clone(res.Data) // the original can belong to the driver
-	maps.DeleteFunc(readable, func(key string, _ map[string]string) bool { return !limits.allow(storeName, key) })
+	maps.DeleteFunc(readable, func(key string, _ map[string]string) bool { return !limits.allow(storeName, key, s.names) })
 	return readable, nil
 }
 
