@@ -3,18 +3,12 @@ package all
 import (
 	"github.com/dapr/components-contrib/bindings/alicloud/tablestore"
 	"github.com/dapr/components-contrib/bindings/aws/dynamodb"
-	"github.com/dapr/components-contrib/bindings/aws/s3"
 	"github.com/dapr/components-contrib/bindings/aws/ses"
-	"github.com/dapr/components-contrib/bindings/aws/sns"
 	"github.com/dapr/components-contrib/bindings/aws/sqs"
 	"github.com/dapr/components-contrib/bindings/azure/blobstorage"
 	"github.com/dapr/components-contrib/bindings/azure/cosmosdb"
 	"github.com/dapr/components-contrib/bindings/azure/eventgrid"
-	"github.com/dapr/components-contrib/bindings/azure/eventhubs"
-	"github.com/dapr/components-contrib/bindings/azure/servicebusqueues"
 	"github.com/dapr/components-contrib/bindings/azure/signalr"
-	"github.com/dapr/components-contrib/bindings/azure/storagequeues"
-	"github.com/dapr/components-contrib/bindings/gcp/bucket"
 	"github.com/dapr/components-contrib/bindings/gcp/pubsub"
 	mqtt "github.com/dapr/components-contrib/bindings/mqtt3"
 	"github.com/dapr/components-contrib/bindings/mysql"
@@ -27,6 +21,7 @@ import (
 	"github.com/dapr/components-contrib/bindings/zeebe/jobworker"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
+	"github.com/hyperdapr/dapr/pkg/runtime/binding/library"
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 )
@@ -35,18 +30,18 @@ func init() {
 	r := &binding.Drivers
 	r.Register("bindings.alicloud.tablestore", components.LibraryBinding(tablestore.NewAliCloudTableStore))
 	r.Register("bindings.aws.dynamodb", components.LibraryBinding(dynamodb.NewDynamoDB))
-	r.Register("bindings.aws.s3", components.LibraryBinding(s3.NewAWSS3))
+	r.Register("bindings.aws.s3", components.LibraryBinding(library.NewS3))
 	r.Register("bindings.aws.ses", components.LibraryBinding(ses.NewAWSSES))
-	r.Register("bindings.aws.sns", components.LibraryBinding(sns.NewAWSSNS))
+	r.Register("bindings.aws.sns", components.LibraryBinding(library.NewSNS))
 	r.Register("bindings.aws.sqs", components.LibraryBinding(sqs.NewAWSSQS))
 	r.Register("bindings.azure.blobstorage", components.LibraryBinding(blobstorage.NewAzureBlobStorage))
 	r.Register("bindings.azure.cosmosdb", components.LibraryBinding(cosmosdb.NewCosmosDB))
 	r.Register("bindings.azure.eventgrid", components.LibraryBinding(eventgrid.NewAzureEventGrid))
-	r.Register("bindings.azure.eventhubs", components.LibraryBinding(eventhubs.NewAzureEventHubs))
-	r.Register("bindings.azure.servicebusqueues", components.LibraryBinding(servicebusqueues.NewAzureServiceBusQueues))
+	r.Register("bindings.azure.eventhubs", components.LibraryBinding(library.NewEventHubs))
+	r.Register("bindings.azure.servicebusqueues", components.LibraryBinding(library.NewServiceBusQueues))
 	r.Register("bindings.azure.signalr", components.LibraryBinding(signalr.NewSignalR))
-	r.Register("bindings.azure.storagequeues", components.LibraryBinding(storagequeues.NewAzureStorageQueues))
-	r.Register("bindings.gcp.bucket", components.LibraryBinding(bucket.NewGCPStorage))
+	r.Register("bindings.azure.storagequeues", components.LibraryBinding(library.NewStorageQueues))
+	r.Register("bindings.gcp.bucket", components.LibraryBinding(library.NewGCPBucket))
 	r.Register("bindings.gcp.pubsub", components.LibraryBinding(pubsub.NewGCPPubSub))
 	r.Register("bindings.kafka", components.LibraryBinding(kafka.NewBinding))
 	r.Register("bindings.mqtt3", components.LibraryBinding(mqtt.NewMQTT))

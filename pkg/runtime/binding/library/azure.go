@@ -1,0 +1,75 @@
+package library
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dapr/components-contrib/bindings"
+	"github.com/dapr/components-contrib/bindings/azure/servicebusqueues"
+	"github.com/dapr/components-contrib/bindings/azure/storagequeues"
+	"github.com/dapr/components-contrib/metadata"
+	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+)
+
+// NewStorageQueues returns the driver of bindings.azure.storagequeues. It also acknowledges the
+// events that the app finishes while the sidecar stops.
+func NewStorageQueues(l logger.Logger) bindings.InputOutputBinding {
+	return &queue{InputOutputBinding: storagequeues.NewAzureStorageQueues(l)}
+}
+
+// NewServiceBusQueues returns the driver of bindings.azure.servicebusqueues. It also acknowledges
+// the events that the app finishes while the sidecar stops.
+func NewServiceBusQueues(l logger.Logger) bindings.InputOutputBinding {
+	return &queue{InputOutputBinding: servicebusqueues.NewAzureServiceBusQueues(l)}
+}
+
+// lastAcknowledgement is how long a driver has to acknowledge its last event.
+const lastAcknowledgement = 2 * time.Second
+
+// queue wraps a driver that cannot acknowledge an event after the context of Read has ended.
+type queue struct {
+	bindings.InputOutputBinding
+	ending sync.Mutex // is held from the end of Read's context to the end of the driver's
+}
+
+// Read implements bindings.InputBinding.
+func (q *queue) Read(ctx context.Context, handler bindings.Handler) error {
+	reading, end := context.WithCancel(context.WithoutCancel(ctx))
+	var events component.Events
+	var late atomic.Bool
+	context.AfterFunc(ctx, func() {
+		q.ending.Lock()
+		defer q.ending.Unlock()
+		events.End()
+		if late.Load() {
+			time.Sleep(lastAcknowledgement)
+		}
+		end()
+	})
+	return q.InputOutputBinding.Read(reading, func(eventCtx context.Context, event *bindings.ReadResponse) (answer []byte, err error) {
+		err = events.Process(func() (err error) {
+			if answer, err = handler(eventCtx, event); err == nil && ctx.Err() != nil {
+				late.Store(true)
+			}
+			return err
+		})
+		if err != nil && ctx.Err() != nil {
+			<-reading.Done() // or the driver would take and fail one event after the other
+		}
+		return answer, err
+	})
+}
+
+// Close implements io.Closer.
+func (q *queue) Close() error {
+	q.ending.Lock()
+	defer q.ending.Unlock()
+	return q.InputOutputBinding.Close()
+}
+
+// GetComponentMetadata returns the names of the settings.
+func (q *queue) GetComponentMetadata() metadata.MetadataMap { return settings(q.InputOutputBinding) }
