@@ -1,0 +1,69 @@
+package components
+
+import (
+	"encoding/json"
+	"net/http"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+// testBroker checks that an event arrives as it was published, and again if the app fails.
+func testBroker(t *testing.T, typ string, s settings) {
+	t.Helper()
+	channel, events := startApp(t)
+	subscribed := make(chan string, 10)
+	b := pubsub.New(pubsub.Options{
+		AppID: "shop", App: channel, OnlyDeclared: true, Grace: patience, Rules: patient(t), Log: newLog(t), Metrics: telemetry.NewMetrics("shop"),
+		SetReady: func(reason string) {
+			if reason == "" {
+				subscribed <- reason
+			}
+		},
+	})
+	require.NoError(t, b.Apply(t.Context(), &resource.Settings{Resources: []resource.Resource{
+		&resource.Subscription{Spec: resource.SubscriptionSpec{PubsubName: name, Topic: "orders", Routes: resource.Routes{Default: "/orders"}}},
+	}}))
+	open(t, b.Components(), typ, s)
+	var group sync.WaitGroup
+	group.Go(func() { b.Receive(t.Context()) })
+	t.Cleanup(group.Wait)
+	next(t, subscribed)
+
+	require.NoError(t, b.Publish(t.Context(), name, "orders", pubsub.Event{Data: []byte(textJSON), ContentType: "application/json"}))
+	for _, status := range []int{http.StatusInternalServerError, http.StatusOK} {
+		e := next(t, events)
+		var got struct{ Source, Topic, Data string }
+		require.NoError(t, json.Unmarshal([]byte(e.body), &got))
+		assert.Equal(t, struct{ Source, Topic, Data string }{"shop", "orders", text}, got)
+		e.answer(status, "")
+	}
+}
+
+func TestGCPPubSub(t *testing.T) {
+	testBroker(t, "pubsub.gcp.pubsub", settings{"projectID": "shop", "endpoint": startPubSub(t).Addr})
+}
+
+func TestServiceBus(t *testing.T) {
+	t.Parallel()
+	for _, typ := range []string{"pubsub.azure.servicebus.queues", "pubsub.azure.servicebus.topics"} {
+		t.Run(typ, func(t *testing.T) { testBroker(t, typ, serviceBus(t)) })
+	}
+}
+
+func TestSolace(t *testing.T) {
+	t.Parallel()
+	testBroker(t, "pubsub.solace.amqp", settings{"url": "amqp://" + servers.AMQP(t), "username": "any", "password": "any"})
+}
+
+func TestPulsar(t *testing.T) {
+	t.Parallel()
+	testBroker(t, "pubsub.pulsar", settings{"host": servePulsar(t), "redeliveryDelay": "100ms"})
+}
