@@ -12,12 +12,11 @@ import (
 	"sync"
 	"testing"
 
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/zipkin"
@@ -179,12 +178,15 @@ func TestBaggage(t *testing.T) {
 	a := s.call(http.MethodGet, "/v1.0/invoke/app/method/x", "", "Baggage: user=7,shop=north")
 	require.Equal(t, "user=7,shop=north", a.body)
 	require.Equal(t, a.body, a.header.Get("Baggage"))
-	a = s.call(http.MethodGet, "/v1.0/invoke/app/method/x", "", "Baggage: nonsense")
-	require.Equal(t, http.StatusBadRequest, a.status)
-	require.Contains(t, a.body, "invalid baggage header")
-	ctx := metadata.AppendToOutgoingContext(t.Context(), "baggage", "nonsense")
-	_, err := s.GetMetadata(ctx, &runtimev1.GetMetadataRequest{})
-	require.Equal(t, codes.InvalidArgument, status.Code(err))
+	for sent, want := range map[string]string{"nonsense": "", "": "", "user=7,,nonsense, shop=north": "user=7,shop=north"} {
+		a = s.call(http.MethodGet, "/v1.0/invoke/app/method/x", "", "Baggage: "+sent)
+		require.Equal(t, http.StatusOK, a.status, a.body)
+		require.Equal(t, want, a.body)
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "baggage", sent)
+		resp, err := s.InvokeService(ctx, &runtimev1.InvokeServiceRequest{Id: "app", Message: &commonv1.InvokeRequest{Method: "x"}})
+		require.NoError(t, err)
+		require.Equal(t, want, string(resp.GetData().GetValue()))
+	}
 }
 
 func TestCollectorThatDoesNotAnswer(t *testing.T) {

@@ -91,7 +91,8 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 	if refusal := set.refused[fullMethod]; refusal != nil {
 		return ctx, noTrace, refusal
 	}
-	return trace(ctx, set.Tracer, fullMethod)
+	admitted, end = trace(ctx, set.Tracer, fullMethod)
+	return admitted, end, nil
 }
 
 func (s *Server) callUnary(ctx context.Context, req any, method string, handler grpc.UnaryHandler) (resp any, err error) {

@@ -12,17 +12,19 @@ import (
 )
 
 // trace starts the span of a call. The handler finds the span's trace context in the metadata of
-// the call and passes it on. Call end with the result. An error means that the metadata is not valid.
-func trace(ctx context.Context, t *tracing.Tracer, method string) (traced context.Context, end func(error), err error) {
+// the call and passes it on. Call end with the result.
+func trace(ctx context.Context, t *tracing.Tracer, method string) (traced context.Context, end func(error)) {
 	if t == nil {
-		return ctx, noTrace, nil
+		return ctx, noTrace
 	}
 	md, _ := metadata.FromIncomingContext(ctx) // a copy
 	if md == nil {
 		md = metadata.MD{}
 	}
-	if err := tracing.CheckBaggage(md["baggage"]); err != nil {
-		return ctx, noTrace, err
+	if clean := tracing.CleanBaggage(md["baggage"]); clean != "" {
+		md["baggage"] = []string{clean}
+	} else {
+		delete(md, "baggage")
 	}
 	ctx, link, span := t.Start(ctx, oteltrace.SpanKindClient, method, tracing.FromMetadata(md))
 	link.WriteMetadata(md)
@@ -33,7 +35,7 @@ func trace(ctx context.Context, t *tracing.Tracer, method string) (traced contex
 			)
 		}
 		tracing.End(span, err)
-	}, nil
+	}
 }
 
 func noTrace(error) {}

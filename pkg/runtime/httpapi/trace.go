@@ -18,11 +18,10 @@ func (a *api) trace(t *tracing.Tracer, next step) step {
 			return
 		}
 		if values := r.Header["Baggage"]; values != nil {
-			if err := tracing.CheckBaggage(values); err != nil {
-				a.fail(rec, r, rec.route, err)
-				return
+			delete(r.Header, "Baggage")
+			if clean := tracing.CleanBaggage(values); clean != "" {
+				r.Header["Baggage"], rec.Header()["Baggage"] = []string{clean}, []string{clean}
 			}
-			rec.Header()["Baggage"] = values
 		}
 		ctx, link, span := t.Start(r.Context(), trace.SpanKindClient, r.URL.Path, tracing.FromHeader(r.Header))
 		link.WriteHeader(r.Header)

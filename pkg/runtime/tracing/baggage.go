@@ -10,8 +10,39 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 )
 
-// CheckBaggage returns an error if the values of the header baggage are not valid. Apps pass their own
-// values along a trace with it.
+// The limits of W3C Baggage.
+const (
+	maxBaggageMembers = 180
+	maxBaggageBytes   = 8192
+)
+
+// CleanBaggage combines the values of the header baggage, with which apps pass their own values along a
+// trace. It drops members that are empty or not valid, and those beyond 180 members or 8192 bytes. The
+// result is empty if no member remains.
+func CleanBaggage(values []string) string {
+	var kept []string
+	size := 0
+	for _, value := range values {
+		for member := range strings.SplitSeq(value, ",") {
+			member = strings.TrimSpace(strings.ReplaceAll(member, "\t", " ")) // gRPC cannot send a tab
+			if len(kept) < maxBaggageMembers && size+len(member) <= maxBaggageBytes && validMember(member) {
+				kept = append(kept, member)
+				size += len(member) + len(",")
+			}
+		}
+	}
+	return strings.Join(kept, ",")
+}
+
+func validMember(member string) bool {
+	if member == "" || strings.ContainsFunc(member, func(r rune) bool { return r < ' ' || r > '~' }) {
+		return false
+	}
+	return CheckBaggage([]string{member}) == nil
+}
+
+// CheckBaggage returns an error if the values of the header baggage are not valid, or have more than 64
+// members.
 func CheckBaggage(values []string) error {
 	if len(values) == 0 {
 		return nil
