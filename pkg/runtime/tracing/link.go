@@ -69,8 +69,10 @@ func newParent(traceID trace.TraceID, id trace.SpanID, flags trace.TraceFlags) s
 	return string(text)
 }
 
-// FromHeader reads the trace context of a request.
-func FromHeader(h http.Header) Link { return Link{h.Get(parentHeader), h.Get(stateHeader)} }
+// FromHeader reads the trace context of a request. It combines several fields tracestate.
+func FromHeader(h http.Header) Link {
+	return Link{h.Get(parentHeader), strings.Join(h[stateHeader], ",")}
+}
 
 // WriteHeader replaces the trace context of a request. An empty one changes nothing.
 func (l Link) WriteHeader(h http.Header) {
@@ -92,7 +94,7 @@ func FromMetadata(md metadata.MD) Link {
 		}
 		return ""
 	}
-	l := Link{first(parentKey), first(stateKey)}
+	l := Link{first(parentKey), strings.Join(md[stateKey], ",")}
 	if b := first(binaryKey); l.Parent == "" && len(b) == 29 && b[0] == 0 {
 		l.Parent = newParent(trace.TraceID([]byte(b[2:18])), trace.SpanID([]byte(b[19:27])), trace.TraceFlags(b[28]))
 	}
