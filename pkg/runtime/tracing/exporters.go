@@ -3,6 +3,7 @@ package tracing
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -65,6 +66,9 @@ func (t *Tracer) collector(ctx context.Context, o resource.Otel, app *sdkresourc
 	}
 	protocol := cmp.Or(o.Protocol, variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), variable("OTEL_EXPORTER_OTLP_PROTOCOL"))
 	if strings.HasPrefix(protocol, "http") {
+		if u, err := url.Parse(address); err == nil && u.Host != "" && (u.Path == "" || u.Path == "/") {
+			o.EndpointAddress = u.JoinPath("v1/traces").String() // the exporter takes a URL as it is
+		}
 		return newOTLPExporter(ctx, otlptracehttp.NewClient(options(o, headers, httpOptions)...), app)
 	}
 	return newOTLPExporter(ctx, otlptracegrpc.NewClient(options(o, headers, grpcOptions)...), app)

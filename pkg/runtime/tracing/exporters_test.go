@@ -194,3 +194,19 @@ func TestSlowServer(t *testing.T) {
 	require.Greater(t, size.Load(), int64(1<<20))
 	require.Regexp(t, `traces are incomplete.* lostSpans=\d\d`, log.String())
 }
+
+func TestPathOfTheCollector(t *testing.T) {
+	t.Parallel()
+	paths := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { paths <- r.URL.Path }))
+	defer server.Close()
+	for address, want := range map[string]string{
+		server.Listener.Addr().String(): "/v1/traces", server.URL: "/v1/traces", server.URL + "/": "/v1/traces", server.URL + "/otlp/spans": "/otlp/spans",
+	} {
+		tracer := newTracer(t, resource.Tracing{SamplingRate: "1", Otel: resource.Otel{EndpointAddress: address, Protocol: "http"}})
+		_, _, span := tracer.Start(t.Context(), trace.SpanKindServer, "call", tracing.Link{})
+		span.End()
+		require.NoError(t, tracer.Close(t.Context()))
+		require.Equal(t, want, <-paths, address)
+	}
+}
