@@ -84,7 +84,7 @@ type login struct {
 	paths  *regexp.Regexp
 	header string
 	https  bool
-	key    []byte // signs login cookies
+	key    []byte // for login cookies and PKCE verifiers
 
 	mu       sync.Mutex
 	sessions map[string]*session
@@ -120,7 +120,7 @@ func (l *login) serve(w http.ResponseWriter, r *http.Request, next http.Handler)
 	}
 	state := rand.Text()
 	l.setCookie(w, r, loginCookie, l.sign(state, backTo(r)), loginTime)
-	http.Redirect(w, r, l.config.AuthCodeURL(state, oauth2.AccessTypeOffline), http.StatusFound)
+	http.Redirect(w, r, l.config.AuthCodeURL(state, oauth2.AccessTypeOffline, oauth2.S256ChallengeOption(l.verifier(state))), http.StatusFound)
 }
 
 // backTo returns the path to which the user returns after the login.
@@ -150,7 +150,7 @@ func (l *login) finish(w http.ResponseWriter, r *http.Request, state, code strin
 	}
 	ctx, cancel := context.WithTimeout(withClient(r.Context()), tokenTimeout)
 	defer cancel()
-	token, err := l.config.Exchange(ctx, code)
+	token, err := l.config.Exchange(ctx, code, oauth2.VerifierOption(l.verifier(state)))
 	if err != nil {
 		l.log.Warn("a login failed: " + describe(err))
 		http.Error(w, "the authorization server gives no token: see the log of the sidecar", http.StatusBadGateway)
@@ -225,10 +225,17 @@ func (l *login) setCookie(w http.ResponseWriter, r *http.Request, name, value st
 
 // sign returns a value for the login cookie that only this component can make.
 func (l *login) sign(state, path string) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(path)) + "." + l.mac("cookie "+state+" "+path)
+}
+
+// verifier returns the PKCE verifier of a login (RFC 7636). It is derived from the state, so that
+// a stranger who begins a login takes no memory.
+func (l *login) verifier(state string) string { return l.mac("verifier " + state) }
+
+func (l *login) mac(text string) string {
 	mac := hmac.New(sha256.New, l.key)
-	mac.Write([]byte(state + " " + path))
-	encode := base64.RawURLEncoding.EncodeToString
-	return encode([]byte(path)) + "." + encode(mac.Sum(nil))
+	mac.Write([]byte(text))
+	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
 // verify returns the path of a login cookie if the cookie belongs to the state.
@@ -242,13 +249,20 @@ func (l *login) verify(cookie, state string) (path string, ok bool) {
 }
 
 // hideCookies removes the cookies of this package from a request. With them, another app could act
-// for the user.
+// for the user. The others stay as they are: net/http would drop or quote values that browsers send.
 func hideCookies(r *http.Request) {
-	cookies := r.Cookies()
-	r.Header.Del("Cookie")
-	for _, c := range cookies {
-		if c.Name != sessionCookie && c.Name != loginCookie {
-			r.AddCookie(c)
+	var kept []string
+	for _, field := range r.Header["Cookie"] {
+		for cookie := range strings.SplitSeq(field, ";") {
+			cookie = strings.Trim(cookie, " \t")
+			name, _, _ := strings.Cut(cookie, "=")
+			if name = strings.TrimSpace(name); cookie != "" && name != sessionCookie && name != loginCookie {
+				kept = append(kept, cookie)
+			}
 		}
+	}
+	r.Header.Del("Cookie")
+	if len(kept) > 0 {
+		r.Header.Set("Cookie", strings.Join(kept, "; "))
 	}
 }

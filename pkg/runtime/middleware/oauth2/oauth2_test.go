@@ -1,6 +1,8 @@
 package oauth2_test
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -27,6 +29,8 @@ type authority struct {
 	asked   atomic.Int64 // for tokens
 	expires atomic.Int64 // seconds that a token is valid
 	refuse  atomic.Bool
+	// challenge is that of the last login. The server demands PKCE.
+	challenge atomic.Value
 }
 
 func newAuthority(t *testing.T) *authority {
@@ -35,12 +39,15 @@ func newAuthority(t *testing.T) *authority {
 	a.expires.Store(3600)
 	mux := http.NewServeMux()
 	mux.HandleFunc("/authorize", func(w http.ResponseWriter, r *http.Request) {
+		a.challenge.Store(r.FormValue("code_challenge_method") + " " + r.FormValue("code_challenge"))
 		back := r.FormValue("redirect_uri") + "?" + url.Values{"state": {r.FormValue("state")}, "code": {"code-1"}}.Encode()
 		http.Redirect(w, r, back, http.StatusFound)
 	})
 	mux.HandleFunc("/token", func(w http.ResponseWriter, r *http.Request) {
 		id, secret, _ := r.BasicAuth()
-		if a.refuse.Load() || id != "me" || secret != "s3cret" || r.FormValue("grant_type") == "authorization_code" && r.FormValue("code") != "code-1" {
+		hash := sha256.Sum256([]byte(r.FormValue("code_verifier")))
+		proven := r.FormValue("code") == "code-1" && a.challenge.Load() == "S256 "+base64.RawURLEncoding.EncodeToString(hash[:])
+		if a.refuse.Load() || id != "me" || secret != "s3cret" || r.FormValue("grant_type") == "authorization_code" && !proven {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusUnauthorized)
 			_, _ = io.WriteString(w, `{"error": "invalid_client", "error_description": "s3cret is wrong"}`)
@@ -126,6 +133,18 @@ func TestLogin(t *testing.T) {
 		_, body = get(t, user, at+"/private?state=open")
 		require.Equal(t, "/private?state=open auth=Bearer authorization_code-1 cookie=own=1", body, "the app does not see the session")
 	}
+
+	// The client appends the cookies of its jar.
+	const own = `cart={"tea":2}; list=x,y; quoted="a b"; name=ü; flag`
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, at+"/private", nil)
+	require.NoError(t, err)
+	req.Header.Set("Cookie", own)
+	seen, err := user.Do(req)
+	require.NoError(t, err)
+	defer seen.Body.Close()
+	text, err := io.ReadAll(seen.Body)
+	require.NoError(t, err)
+	require.Equal(t, "/private auth=Bearer authorization_code-1 cookie="+own+"; own=1", string(text))
 
 	status, body := get(t, http.DefaultClient, at+"/private?state=1&code=code-1")
 	require.Equal(t, http.StatusBadRequest, status)
