@@ -6,15 +6,17 @@ package smtp
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"mime"
 	"mime/quotedprintable"
 	"net"
 	"net/mail"
+	"net/netip"
 	"net/smtp"
+	"os"
 	"reflect"
 	"strconv"
 	"strings"
@@ -107,7 +109,7 @@ func (s *settings) compose(data []byte) (from string, recipients []string, messa
 			}
 		}
 		if len(shown) > 0 && list.header != "" {
-			fmt.Fprintf(&out, "%s: %s\r\n", list.header, strings.Join(shown, ",\r\n "))
+			out.WriteString(fold(list.header, strings.Join(shown, ", ")))
 		}
 	}
 	priority := 3
@@ -124,9 +126,10 @@ func (s *settings) compose(data []byte) (from string, recipients []string, messa
 	case err != nil || priority < 1 || priority > 5:
 		return "", nil, nil, fmt.Errorf("metadata priority %q is not a number from 1 to 5", s.Priority)
 	}
-	fmt.Fprintf(&out, "Subject: %s\r\nX-Priority: %d\r\nDate: %s\r\nMIME-Version: 1.0\r\n"+
+	out.WriteString(subjectField(s.Subject))
+	fmt.Fprintf(&out, "Message-ID: <%s@%s>\r\nX-Priority: %d\r\nDate: %s\r\nMIME-Version: 1.0\r\n"+
 		"Content-Type: text/html; charset=UTF-8\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n",
-		mime.QEncoding.Encode("UTF-8", s.Subject), priority, time.Now().Format(time.RFC1123Z))
+		rand.Text(), from[strings.LastIndex(from, "@")+1:], priority, time.Now().Format(time.RFC1123Z))
 	var text string
 	if json.Unmarshal(data, &text) != nil { // over gRPC, the data is not JSON
 		text = string(data)
@@ -151,6 +154,9 @@ func (s *settings) send(ctx context.Context, from string, recipients []string, m
 	}
 	client, err := smtp.NewClient(conn, s.Host)
 	if err != nil {
+		return err
+	}
+	if err := client.Hello(clientName(conn.LocalAddr())); err != nil {
 		return err
 	}
 	if offered, _ := client.Extension("STARTTLS"); offered && s.Port != alwaysTLS {
@@ -183,6 +189,19 @@ func (s *settings) send(ctx context.Context, from string, recipients []string, m
 	}
 	_ = client.Quit() // the server has the e-mail already
 	return nil
+}
+
+// clientName returns the name for EHLO: the full name of this host, or else its address (RFC 5321,
+// 4.1.4). Many servers refuse "localhost" and other names without a domain.
+func clientName(local net.Addr) string {
+	if name, err := os.Hostname(); err == nil && strings.Contains(name, ".") && !strings.HasPrefix(name, "localhost.") {
+		return name
+	}
+	address, _ := netip.ParseAddrPort(local.String()) // that of a TCP connection is valid
+	if ip := address.Addr(); ip.Is6() {
+		return "[IPv6:" + ip.WithZone("").String() + "]"
+	}
+	return "[" + address.Addr().String() + "]"
 }
 
 // auth returns the authentication that the server offers. Some offer only LOGIN.

@@ -23,6 +23,7 @@ import (
 type received struct {
 	commands []string
 	message  *mail.Message
+	text     string // as it was sent, with \n at the end of each line
 }
 
 // server accepts e-mails and the authentication LOGIN.
@@ -68,7 +69,12 @@ func serve(conn net.Conn, out chan<- received) {
 			fmt.Fprint(conn, "235 welcome\r\n")
 		case line == "DATA":
 			fmt.Fprint(conn, "354 go on\r\n")
-			if r.message, err = mail.ReadMessage(in.DotReader()); err != nil {
+			text, err := in.ReadDotBytes()
+			if err != nil {
+				return
+			}
+			r.text = string(text)
+			if r.message, err = mail.ReadMessage(strings.NewReader(r.text)); err != nil {
 				return
 			}
 			body, err := io.ReadAll(quotedprintable.NewReader(r.message.Body))
@@ -105,6 +111,7 @@ func TestSend(t *testing.T) {
 		require.Contains(t, r.commands, "RCPT TO:<"+recipient+"@example.com>")
 	}
 	require.Len(t, r.commands, 9, "EHLO, three for AUTH, MAIL, three times RCPT, DATA")
+	require.Regexp(t, `^EHLO (\[127\.0\.0\.1\]|\[IPv6:::1\]|[\w-]+(\.[\w-]+)+)$`, r.commands[0])
 	h := r.message.Header
 	to, err := h.AddressList("To")
 	require.NoError(t, err)
@@ -131,5 +138,26 @@ func TestInvalidMetadata(t *testing.T) {
 	} {
 		_, err := b.Invoke(t.Context(), &bindings.InvokeRequest{Metadata: metadata})
 		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestLongSubjects(t *testing.T) {
+	port, mails := server(t)
+	b := open(t, port)
+	ids := make(map[string]bool)
+	for _, subject := range []string{
+		"Order", strings.Repeat("ж", 160), strings.Repeat("a😀", 200), strings.Repeat("word ", 300) + "end", strings.Repeat("x", 1200), "a" + strings.Repeat(" ", 1200) + "b",
+	} {
+		_, err := b.Invoke(t.Context(), &bindings.InvokeRequest{Metadata: map[string]string{"emailTo": "bob@example.com", "subject": subject}})
+		require.NoError(t, err)
+		r := <-mails
+		require.NotRegexp(t, `.{77}`, r.text, "a line is too long")
+		got, err := new(mime.WordDecoder).DecodeHeader(r.message.Header.Get("Subject"))
+		require.NoError(t, err)
+		require.Equal(t, subject, got)
+		id := r.message.Header.Get("Message-ID")
+		require.Regexp(t, `^<\w+@example\.com>$`, id)
+		require.NotContains(t, ids, id)
+		ids[id] = true
 	}
 }
