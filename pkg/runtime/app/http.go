@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -138,16 +136,10 @@ func fromHTTP(in *http.Response) (*Response, error) {
 	}
 	resp.Body = nil
 	defer in.Body.Close()
-	if in.ContentLength > 0 && in.Request.Method != http.MethodHead {
+	if in.ContentLength > 0 && in.Request.Method != http.MethodHead && in.StatusCode != http.StatusNoContent && in.StatusCode != http.StatusNotModified {
 		resp.Data = make([]byte, in.ContentLength)
-		n, err := io.ReadFull(in.Body, resp.Data)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			// Some apps announce a wrong length. As in Dapr, callers get what the app has sent.
-			resp.Data, err = resp.Data[:n], nil
-			in.Header.Set("Content-Length", strconv.Itoa(n))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the app's response: %w", err)
+		if n, err := io.ReadFull(in.Body, resp.Data); err != nil {
+			return nil, fmt.Errorf("the response was cut off after %d of the %d bytes that its Content-Length announces: %w", n, in.ContentLength, err)
 		}
 	}
 	return resp, nil

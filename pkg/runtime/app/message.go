@@ -120,6 +120,22 @@ func (r *Response) ReadAll(limit int) ([]byte, error) {
 	return readAll(r.Reader(), limit, "response")
 }
 
+// Discard reads the rest of the body and drops it. An error means that the response was cut off, or that
+// the rest has more than 64 MiB. Then its status does not count as a success.
+func (r *Response) Discard() error {
+	if r.Body == nil {
+		return nil
+	}
+	const limit = 64 << 20
+	switch n, err := io.Copy(io.Discard, io.LimitReader(r.Body, limit+1)); {
+	case err != nil:
+		return fmt.Errorf("the response was cut off: %w", err)
+	case n > limit:
+		return fmt.Errorf("the response body is larger than %d MiB: answer with a short one", limit>>20)
+	}
+	return nil
+}
+
 // readAll reads a body that must fit in one gRPC message.
 func readAll(body io.Reader, limit int, name string) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(body, int64(limit)+1))

@@ -425,24 +425,18 @@ func TestAbortedResponse(t *testing.T) {
 	require.ErrorIs(t, err, io.ErrUnexpectedEOF, "the client must see that the body is incomplete")
 }
 
-// Some apps announce a wrong length. As in Dapr, callers get what the app has sent.
+// A response that ends before its announced length is incomplete (RFC 9112, 6.3).
 func TestWrongContentLength(t *testing.T) {
 	folder := t.TempDir()
-	callee := start(t, folder, "a", withApp(t, app.HTTP, serve(t, func(w http.ResponseWriter, _ *http.Request) {
+	url := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "999")
 		_, _ = io.WriteString(w, "four")
-	})))
-	for _, from := range []*stack{callee, start(t, folder, "caller")} {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, from.url+"/v1.0/invoke/a/method/m", http.NoBody)
-		require.NoError(t, err)
-		resp, err := http.DefaultClient.Do(req)
-		require.NoError(t, err)
-		defer resp.Body.Close()
-		data, err := io.ReadAll(resp.Body)
-		require.NoError(t, err)
-		require.Equal(t, http.StatusOK, resp.StatusCode)
-		require.EqualValues(t, 4, resp.ContentLength)
-		require.Equal(t, "four", string(data))
+	})
+	callee, caller := start(t, folder, "a", withApp(t, app.HTTP, url)), start(t, folder, "caller")
+	for _, path := range []string{callee.url + "/v1.0/invoke/a", caller.url + "/v1.0/invoke/a", caller.url + "/v1.0/invoke/" + url} {
+		resp, body := call(t, http.MethodGet, path+"/method/m", "")
+		require.Equal(t, http.StatusInternalServerError, resp.StatusCode)
+		require.Contains(t, body, "the response was cut off after 4 of the 999 bytes")
 	}
 }
 

@@ -1,0 +1,59 @@
+package daprd
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// An app answers 200, but its answer ends before its announced length. It gets the event again.
+func TestCutAnswersToEvents(t *testing.T) {
+	t.Parallel()
+	arrived := map[string]chan bool{"/single": make(chan bool, 2), "/bulk": make(chan bool, 2)}
+	app := httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if r.Method != http.MethodPost {
+			return
+		}
+		var bulk struct{ Entries []struct{ EntryID string } }
+		answer := `{"status":"SUCCESS"}`
+		if json.Unmarshal(body, &bulk) == nil && len(bulk.Entries) > 0 {
+			answer = fmt.Sprintf(`{"statuses":[{"entryId":%q,"status":"SUCCESS"}]}`, bulk.Entries[0].EntryID)
+		}
+		w.Header().Set("Content-Length", strconv.Itoa(len(answer)+1))
+		_, _ = io.WriteString(w, answer)
+		select {
+		case arrived[r.URL.Path] <- true:
+		default:
+		}
+	})
+	s := start(t, "a", given{args: []string{"--app-port", app}, resources: component("pubsub", "pubsub.in-memory") + component("tick", "bindings.cron", "schedule=@every 1s") + `---
+apiVersion: dapr.io/v2alpha1
+kind: Subscription
+metadata: {name: single}
+spec: {pubsubname: pubsub, topic: single, routes: {default: /single}}
+---
+apiVersion: dapr.io/v2alpha1
+kind: Subscription
+metadata: {name: bulk}
+spec: {pubsubname: pubsub, topic: bulk, routes: {default: /bulk}, bulkSubscribe: {enabled: true, maxMessagesCount: 1}}
+`})
+	s.waitFor("/v1.0/healthz")
+	for _, topic := range []string{"single", "bulk"} {
+		require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/"+topic, "x").status)
+	}
+	for _, path := range []string{"/single", "/bulk"} {
+		next(t, arrived[path])
+		next(t, arrived[path])
+	}
+	eventually(t, "the event of the binding counts as processed", func() bool {
+		return regexp.MustCompile(`(?m)^dapr_component_input_binding_count{.*success="false".*} [1-9]`).MatchString(s.metrics())
+	})
+	require.NotRegexp(t, `(?m)^dapr_component_input_binding_count{.*success="true".*} [1-9]`, s.metrics())
+}
