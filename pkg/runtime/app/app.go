@@ -53,7 +53,7 @@ var (
 	// ErrUnhealthy is the error of calls while the app fails its health checks.
 	ErrUnhealthy = status.Error(codes.Internal, "app is not in a healthy state")
 	// ErrNotListening is wrapped by the error of a call when nothing listens on the
-	// app's port.
+	// app's port, so that the request has not reached the app.
 	ErrNotListening = errors.New("the app is not listening")
 	// ErrBusy is wrapped by the error of a call that was not made, because MaxConcurrency others
 	// were running until its context ended.

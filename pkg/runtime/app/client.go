@@ -57,11 +57,12 @@ func simple(req *http.Request) bool {
 // RoundTrip implements http.RoundTripper.
 func (c *client) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !simple(req) {
-		return c.other.RoundTrip(req)
+		return transportRoundTrip(c.other, req)
 	}
 	idle, _ := c.idle.Get()
 	conn, resp, err := c.try(idle, req)
 	if err != nil && conn != nil && conn.closedByApp() && req.Context().Err() == nil && harmless(req) {
+		req.Header[RepeatedHeader] = []string{"true"}
 		conn, resp, err = c.try(nil, req)
 	}
 	if err != nil {

@@ -220,6 +220,7 @@ func TestRequestOverAClosedConnection(t *testing.T) {
 		require.Equal(t, 200, resp.Status)
 		require.Equal(t, want, requests.Load())
 	}
+	require.Equal(t, "true", get.Header.Get(RepeatedHeader))
 	_, err = post(t.Context(), c, "a")
 	require.Error(t, err, "the app may have processed it")
 	require.EqualValues(t, 4, requests.Load())

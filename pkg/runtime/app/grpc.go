@@ -58,14 +58,13 @@ func newGRPCApp(o Options, address string) (*grpcApp, error) {
 	if o.Protocol.secure() {
 		creds = credentials.NewTLS(insecureTLS())
 	}
-	a := &grpcApp{address: address, token: o.Token, maxBody: o.MaxBodySize, options: []grpc.DialOption{
-		grpc.WithTransportCredentials(creds),
+	a := &grpcApp{address: address, token: o.Token, maxBody: o.MaxBodySize, options: append(WithSendTracking(creds),
 		grpc.WithContextDialer(func(ctx context.Context, a string) (net.Conn, error) { return dial(ctx, "tcp", a) }),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MaxBodySize), grpc.MaxCallSendMsgSize(o.MaxBodySize)),
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.5, MaxDelay: time.Second}, MinConnectTimeout: handshakeTimeout}),
-		grpc.WithIdleTimeout(5 * time.Minute),
-	}}
+		grpc.WithIdleTimeout(5*time.Minute),
+	)}
 	_, release, err := a.acquire()
 	if err != nil {
 		return nil, err
@@ -121,7 +120,7 @@ func (a *grpcApp) invoke(ctx context.Context, req *Request) (*Response, error) {
 	}
 	md := ToMetadata(req.Header)
 	a.authorize(md)
-	ctx = metadata.NewOutgoingContext(ctx, md)
+	ctx, sent := TrackSending(metadata.NewOutgoingContext(ctx, md))
 	var header, trailer metadata.MD
 	out, err := runtimev1.NewAppCallbackClient(conn).OnInvoke(ctx, msg, grpc.Header(&header), grpc.Trailer(&trailer))
 	resp := &Response{Header: FromMetadata(header), Trailer: FromMetadata(trailer)}
@@ -130,7 +129,9 @@ func (a *grpcApp) invoke(ctx context.Context, req *Request) (*Response, error) {
 		// of the connection does not.
 		s, ok := status.FromError(err)
 		if !ok || len(header)+len(trailer) == 0 {
-			if s.Code() == codes.Unavailable && !listening(ctx, a.address) {
+			if sent() {
+				err = AfterSending(err)
+			} else if s.Code() == codes.Unavailable && !listening(ctx, a.address) {
 				err = ErrNotListening
 			}
 			return nil, err

@@ -117,11 +117,24 @@ func RoundTrip(ctx context.Context, rt http.RoundTripper, to *url.URL, req *Requ
 		out.Body = io.NopCloser(bytes.NewReader(req.Data))
 		out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(req.Data)), nil }
 	}
-	resp, err := rt.RoundTrip(out)
+	resp, err := send(rt, out)
 	if err != nil {
 		return nil, err
 	}
 	return fromHTTP(resp)
+}
+
+func send(rt http.RoundTripper, req *http.Request) (resp *http.Response, err error) {
+	_, marked := req.Header[RepeatedHeader]
+	if t, ok := rt.(*http.Transport); ok {
+		resp, err = transportRoundTrip(t, req)
+	} else {
+		resp, err = rt.RoundTrip(req)
+	}
+	if err != nil && !marked && req.Header[RepeatedHeader] != nil && DialFailed(err) {
+		return nil, interrupted(err.Error()) // only the second try has found nobody
+	}
+	return resp, err
 }
 
 var noUserAgent = []string{""}

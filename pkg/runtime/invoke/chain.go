@@ -5,16 +5,15 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
 // Sidecars tell each other about retries, so that those of several sidecars in a row add up and
 // never multiply.
 const (
-	// repeatedHeader is in a request that an app gets again. Sidecars further down then do not
+	// repeatedHeader is in a request that an app may get again. Sidecars further down then do not
 	// repeat the calls that belong to it, because they have done so before.
-	repeatedHeader = "Dapr-Repeated"
+	repeatedHeader = app.RepeatedHeader
 	// exhaustedHeader is in the answer to a call that has failed although a sidecar has repeated
 	// a call that belongs to it. Sidecars further up then do not repeat it.
 	exhaustedHeader = "Dapr-Retries-Exhausted"
@@ -96,24 +95,13 @@ type attempts struct {
 	single    bool   // the call belongs to a repeated one, so it is not repeated itself
 	stream    bool   // the answer may be silent for long, so there is no time-out
 	count     int
-	reached   bool // an attempt has reached the app
+	reached   bool // an attempt may have reached the app
+	consumed  bool // an attempt has read from a body that can be read only once
 	exhausted bool // a sidecar further down has repeated the call, or one that belongs to it
 }
 
-// begin counts an attempt. It reports whether the app gets the call again, or the call belongs to such a one.
-func (a *attempts) begin() (repeated bool) {
-	a.count++
-	return a.reached || a.single
-}
-
-// end notes the result of an attempt.
-func (a *attempts) end(err error) {
-	switch status.Code(err) {
-	case codes.Unavailable, codes.Unauthenticated, codes.Unknown: // the sidecar was not found, or its app does not listen
-	default:
-		a.reached = true
-	}
-}
+// repeated reports whether the app may get the call again, or the call belongs to such a one.
+func (a *attempts) repeated() bool { return a.reached || a.single }
 
 // failed notes that the last attempt has failed.
 func (a *attempts) failed() {

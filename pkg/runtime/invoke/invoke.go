@@ -112,6 +112,7 @@ func New(o Options) *Block {
 	if o.Retry != nil {
 		b.toSidecar.Retry = *o.Retry
 	}
+	b.toSidecar.Retry = onlyHarmless(b.toSidecar.Retry)
 	if o.HostAddress != "" {
 		host, _ := os.Hostname()
 		b.forwardedFor = []string{o.HostAddress}
@@ -150,10 +151,10 @@ func (b *Block) invoke(ctx context.Context, target string, req *app.Request) (*a
 			return nil, fmt.Errorf("HTTP endpoint: %w", err)
 		}
 		defer e.Release()
-		return b.call(ctx, &b.once, target, req, func(ctx context.Context) (*app.Response, error) { return e.Component.invoke(ctx, req) })
+		return b.callServer(ctx, target, req, func(ctx context.Context) (*app.Response, error) { return e.Component.invoke(ctx, req) })
 	}
 	if isURL(target) {
-		return b.call(ctx, &b.once, target, req, func(ctx context.Context) (*app.Response, error) { return b.invokeURL(ctx, target, req) })
+		return b.callServer(ctx, target, req, func(ctx context.Context) (*app.Response, error) { return b.invokeURL(ctx, target, req) })
 	}
 	callee, err := b.parse(target)
 	if err != nil {
@@ -161,23 +162,25 @@ func (b *Block) invoke(ctx context.Context, target string, req *app.Request) (*a
 	}
 	b.addCallHeaders(req.Header, callee)
 	if b.isSelf(callee) {
-		return b.call(ctx, &b.once, callee.appID, req, func(ctx context.Context) (*app.Response, error) { return b.invokeApp(ctx, req) })
+		return b.callServer(ctx, callee.appID, req, func(ctx context.Context) (*app.Response, error) { return b.invokeApp(ctx, req) })
 	}
 	return b.invokePeer(ctx, callee, req)
 }
 
-// call makes a call that is repeated as the policies for the app or endpoint say.
-func (b *Block) call(ctx context.Context, base *outbound.Target, name string, req *app.Request, f func(context.Context) (*app.Response, error)) (*app.Response, error) {
+// callServer calls this sidecar's own app or an external server. There are no built-in retries.
+func (b *Block) callServer(ctx context.Context, name string, req *app.Request, f func(context.Context) (*app.Response, error)) (*app.Response, error) {
+	return b.call(ctx, &b.once, name, req, func(ctx context.Context, a *attempts) (*app.Response, error) {
+		return a.send(req, func() (*app.Response, error) { return f(ctx) })
+	})
+}
+
+// call makes a call that is repeated as the policies for the app or endpoint say. f makes one attempt,
+// with attempts.send.
+func (b *Block) call(ctx context.Context, base *outbound.Target, name string, req *app.Request, f func(context.Context, *attempts) (*app.Response, error)) (*app.Response, error) {
 	a := b.chains.begin(req.Header["Traceparent"])
-	if !req.Replayable() {
-		base = &b.once
-	}
-	resp, err := outbound.Call(ctx, b.target(base, name, a, req.Replayable), 0, func(ctx context.Context) (*app.Response, error) {
-		if a.begin() {
-			req.Header[repeatedHeader] = []string{"true"}
-		}
-		resp, err := f(ctx)
-		a.end(err)
+	resp, err := outbound.Call(ctx, b.target(base, name, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (*app.Response, error) {
+		a.count++
+		resp, err := f(ctx, a)
 		if err == nil {
 			_, a.exhausted = resp.Header[exhaustedHeader]
 			delete(resp.Header, exhaustedHeader)
@@ -259,21 +262,23 @@ func (b *Block) invokeApp(ctx context.Context, req *app.Request) (*app.Response,
 	return b.o.App.Invoke(ctx, req)
 }
 
-// invokePeer calls the sidecar of another app. It retries requests that can be
-// sent again.
+// invokePeer calls the sidecar of another app. It retries requests for which that is harmless.
 func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*app.Response, error) {
 	metrics := b.metrics.callee(c.appID)
-	return b.call(ctx, &b.toSidecar, c.appID, req, func(ctx context.Context) (resp *app.Response, err error) {
-		err = b.reach(ctx, c, req.Replayable, func(to peer.Target) (err error) {
+	return b.call(ctx, &b.toSidecar, c.appID, req, func(ctx context.Context, a *attempts) (resp *app.Response, err error) {
+		err = b.reach(ctx, c, func(err error) bool { return a.harmless(req, err) }, func(to peer.Target) (err error) {
 			metrics.sent(unaryType)
 			start := time.Now()
-			if resp, err = b.peers.Invoke(ctx, to, req); err != nil {
+			if resp, err = a.send(req, func() (*app.Response, error) { return b.peers.Invoke(ctx, to, req) }); err != nil {
 				metrics.received(unaryType, int(status.Code(err)), time.Since(start))
 				return err
 			}
 			metrics.received(unaryType, resp.Status, time.Since(start))
 			return nil
 		})
+		if err != nil && !a.harmless(req, err) {
+			err = harmfulError{err}
+		}
 		return resp, err
 	})
 }
@@ -282,15 +287,15 @@ func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*ap
 const maxReplicas = 3
 
 // reach calls f with a sidecar of the app. If that one or its app cannot be reached, reach calls f with
-// another one at once, unless the request cannot be sent again.
-func (b *Block) reach(ctx context.Context, c callee, replayable func() bool, f func(peer.Target) error) error {
+// another one at once, if again allows that after the error.
+func (b *Block) reach(ctx context.Context, c callee, again func(error) bool, f func(peer.Target) error) error {
 	to, err := b.resolve(ctx, c)
 	if err != nil {
 		return err
 	}
 	for tries := 1; ; tries++ {
 		err := f(to)
-		if err == nil || !b.handleUnavailable(c, to, err) || tries == maxReplicas || !replayable() {
+		if err == nil || !b.handleUnavailable(c, to, err) || tries == maxReplicas || !again(err) {
 			return err
 		}
 		other, resolveErr := b.resolve(ctx, c)
@@ -349,13 +354,7 @@ func (b *Block) ServeInvoke(ctx context.Context, req *app.Request) (*app.Respons
 	resp, err := b.serveApp(ctx, req)
 	exhausted := leave()
 	if err != nil {
-		switch {
-		case errors.Is(err, app.ErrNotListening):
-			err = errNotListening(err)
-		case status.Code(err) == codes.Unavailable:
-			// The caller would take Unavailable for an error of the connection and retry.
-			err = status.Error(codes.Internal, withoutCode{err}.Error())
-		}
+		err = forCaller(req, err)
 		metrics.sent(int(status.Code(err)))
 		return nil, err
 	}

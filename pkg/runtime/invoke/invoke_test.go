@@ -252,7 +252,7 @@ func TestRetries(t *testing.T) {
 	require.NoError(t, err)
 	resp.Body.Close()
 	require.Equal(t, 500, resp.StatusCode)
-	require.Equal(t, int64(1), asked.Load(), "a streamed body cannot be sent again")
+	require.Equal(t, int64(3), asked.Load(), "a streamed body is not read before there is a connection")
 }
 
 func TestServerSentEvents(t *testing.T) {

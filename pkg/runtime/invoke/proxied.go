@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
@@ -51,14 +52,15 @@ func (p *proxied) replayable() bool {
 }
 
 // forward makes the call, as often as the target's policies say, and passes the answer on. The
-// error is the status of the app.
+// error is the status of the app. call returns an error only if the app has not got the request.
 func (p *proxied) forward(t *outbound.Target, call func(context.Context, *proxied) (*proxyAnswer, error)) error {
 	answer, err := outbound.Call(p.in.Context(), t, 0, func(ctx context.Context) (*proxyAnswer, error) {
-		if p.begin() {
+		p.count++
+		if p.repeated() {
 			p.metadata.Set(repeatedHeader, "true")
 		}
 		answer, err := call(ctx, p)
-		p.end(err)
+		p.reached = p.reached || err == nil
 		return answer, err
 	})
 	if err != nil || answer.Failure() != 0 {
@@ -80,6 +82,7 @@ func (p *proxied) call(ctx context.Context, conn *grpc.ClientConn, release func(
 		}
 	}
 	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, p.metadata))
+	ctx, sent := app.TrackSending(ctx)
 	a := &proxyAnswer{end: func() { cancel(); release() }}
 	var err error
 	if a.out, err = conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, p.method, options...); err != nil {
@@ -101,6 +104,7 @@ func (p *proxied) call(ctx context.Context, conn *grpc.ClientConn, release func(
 	}
 	if a.header, a.failure = a.out.Header(); len(a.header) == 0 && a.failure == nil {
 		a.failure = a.out.RecvMsg(&peer.Raw{}) // an answer without a header is only a status
+		a.unsent = status.Code(a.failure) == codes.Unavailable && !sent()
 		p.exhausted = len(a.out.Trailer().Get(exhaustedHeader)) > 0
 	}
 	return a, nil
@@ -138,6 +142,7 @@ type proxyAnswer struct {
 	header metadata.MD
 	// failure is the status of a call that has ended without an answer. It is io.EOF for success.
 	failure error
+	unsent  bool // the server has not got the call
 	end     func()
 }
 

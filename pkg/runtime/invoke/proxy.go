@@ -61,13 +61,13 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	metrics := b.metrics.callee(c.appID)
 	metrics.sent(streamType)
 	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
-		err = b.reach(ctx, c, p.replayable, func(to peer.Target) error {
+		err = b.reach(ctx, c, func(error) bool { return p.replayable() }, func(to peer.Target) error {
 			conn, release, err := b.peers.Conn(to)
 			if err != nil {
 				return err
 			}
 			answer, err = p.call(ctx, conn, release)
-			if err == nil && isNotListening(answer.failure) && p.replayable() {
+			if err == nil && (answer.unsent || isNotListening(answer.failure)) && p.replayable() {
 				_ = answer.Close()
 				return answer.failure
 			}
@@ -144,7 +144,15 @@ func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyAnswer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.call(ctx, conn, release)
+	answer, err := p.call(ctx, conn, release)
+	if err == nil && answer.unsent {
+		_ = answer.Close()
+		err = answer.failure
+	}
+	if status.Code(err) == codes.Unavailable {
+		return nil, errNotListening(err)
+	}
+	return answer, err
 }
 
 // methodAndMetadata returns the method of a call and a copy of its metadata. Dapr's

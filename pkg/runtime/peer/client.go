@@ -58,8 +58,7 @@ func NewClient(o ClientOptions) *Client {
 		if o.Credentials != nil {
 			creds = o.Credentials(t)
 		}
-		options := []grpc.DialOption{
-			grpc.WithTransportCredentials(creds),
+		options := append(app.WithSendTracking(creds),
 			grpc.WithDefaultCallOptions(
 				grpc.ForceCodecV2(Codec()),
 				grpc.MaxCallRecvMsgSize(o.MaxBodySize+headerRoom), grpc.MaxCallSendMsgSize(o.MaxBodySize+headerRoom)),
@@ -69,10 +68,9 @@ func NewClient(o ClientOptions) *Client {
 			// The addresses of one name are the replicas of an app.
 			grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"round_robin":{}}]}`),
 			grpc.WithDisableServiceConfig(),
-			grpc.WithDisableRetry(), // resiliency policies retry
 			grpc.WithIdleTimeout(idleAfter),
 			grpc.WithNoProxy(),
-		}
+		)
 		if t.Secret != "" {
 			options = append(options, grpc.WithPerRPCCredentials(secret(t.Secret)))
 		}
@@ -111,7 +109,8 @@ var (
 
 // Invoke calls the app of another sidecar. A request with a Body is sent at most
 // once, and another goroutine reads the Body until the response is closed. Errors
-// are gRPC statuses, from the other sidecar or from the connection.
+// are gRPC statuses, from the other sidecar or from the connection. Unavailable wraps
+// app.ErrInterrupted if the app may have got the request.
 func (c *Client) Invoke(ctx context.Context, t Target, req *app.Request) (*app.Response, error) {
 	if err := checkVerb(req.Verb); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
@@ -127,9 +126,10 @@ func (c *Client) Invoke(ctx context.Context, t Target, req *app.Request) (*app.R
 	if req.Replayable() {
 		if resp, sent, err := conn.direct.call(ctx, req); sent {
 			conn.release()
-			return resp, err
+			return resp, app.AfterSending(err)
 		}
 	}
+	ctx, sent := app.TrackSending(ctx)
 	resp, err := c.stream(ctx, conn, req)
 	if status.Code(err) == codes.Unimplemented && req.Replayable() {
 		resp, err = c.unary(ctx, conn, req)
@@ -137,8 +137,19 @@ func (c *Client) Invoke(ctx context.Context, t Target, req *app.Request) (*app.R
 	if err != nil || resp.Body == nil {
 		conn.release()
 	}
+	if sent() {
+		err = app.AfterSending(err)
+	}
 	return resp, err
 }
+
+// NotConnected reports whether Invoke has failed before it began to send, so that it has not read
+// the Body of the request.
+func NotConnected(err error) bool { return err != nil && errors.As(err, new(connectError)) }
+
+type connectError struct{ error }
+
+func (e connectError) Unwrap() error { return e.error }
 
 func (c *Client) stream(ctx context.Context, conn *conn, req *app.Request) (*app.Response, error) {
 	ctx, cancel := context.WithCancel(withTrace(ctx, req.Header))
@@ -149,7 +160,7 @@ func (c *Client) stream(ctx context.Context, conn *conn, req *app.Request) (*app
 	stream, err := conn.NewStream(ctx, desc, internalsv1.ServiceInvocation_CallLocalStream_FullMethodName)
 	if err != nil {
 		cancel()
-		return nil, err
+		return nil, connectError{err}
 	}
 	// io.EOF means that the call has ended. Receiving returns the reason.
 	if err := stream.SendMsg(requestFrame(req)); err != nil && !errors.Is(err, io.EOF) {

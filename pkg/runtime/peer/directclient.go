@@ -25,10 +25,6 @@ import (
 const (
 	// lookupAgain is how often the addresses of a host name are looked up.
 	lookupAgain = 30 * time.Second
-	// trust is how long after a call a connection is reused without asking the system whether it is still
-	// open. To ask each time would take a few percent of a call, and a server that ends says so in a frame
-	// kindGoodbye.
-	trust = time.Millisecond
 	// dialTimeout limits the time to open a direct connection. The call that opens it waits.
 	dialTimeout = time.Second
 	// Calls use gRPC for this time after a direct connection could not be opened. The time doubles with
@@ -92,6 +88,10 @@ func (d *directClient) call(ctx context.Context, req *app.Request) (resp *app.Re
 			return nil, false, nil
 		}
 		k, message, err := c.exchange(ctx, req, d.maxMessage)
+		if errors.Is(err, errNotWritten) {
+			c.release(false)
+			return nil, false, nil
+		}
 		if err != nil {
 			return nil, true, c.fail(err)
 		}
@@ -187,7 +187,7 @@ func (d *directClient) update(addresses []string) {
 	})
 	for _, a := range addresses {
 		if !slices.ContainsFunc(d.replicas, func(r *replica) bool { return r.address == a }) {
-			d.replicas = append(d.replicas, &replica{address: a, idle: idleconn.Pool[*directConn]{Trust: trust}})
+			d.replicas = append(d.replicas, &replica{address: a})
 		}
 	}
 }
@@ -232,6 +232,9 @@ func (d *directClient) dial(ctx context.Context, r *replica) (_ *directConn, err
 	return c, nil
 }
 
+// errNotWritten means that the server has not got the whole request, and so has not passed it on.
+var errNotWritten = errors.New("the request could not be written")
+
 // exchange begins the use of the connection. It sends the request and returns the first frame of the answer.
 func (c *directConn) exchange(ctx context.Context, req *app.Request, limit int) (kind, []byte, error) {
 	c.ctx = ctx
@@ -240,7 +243,7 @@ func (c *directConn) exchange(ctx context.Context, req *app.Request, limit int) 
 	writeErr := writeRequest(c, req)
 	k, message, err := readFrame(c.in, limit)
 	if err != nil && writeErr != nil {
-		err = writeErr
+		err = errNotWritten
 	}
 	return k, message, err
 }

@@ -1,0 +1,74 @@
+package app
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"strings"
+	"sync/atomic"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// RepeatedHeader is in a request that its receiver may have got before.
+const RepeatedHeader = "Dapr-Repeated"
+
+// ErrInterrupted is wrapped by an error with the status Unavailable if the request had been sent. Without
+// it, that status means that the request has not arrived.
+var ErrInterrupted = errors.New("the app may have processed the request")
+
+// Idempotent reports whether a request with this HTTP method may be repeated although it may have
+// arrived (RFC 9110, 9.2.2). A gRPC call without a method may not.
+func Idempotent(verb string) bool {
+	switch verb {
+	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete:
+		return true
+	}
+	return false
+}
+
+// AfterSending returns the error of a request that had been sent: it adds ErrInterrupted to the status
+// Unavailable. A status with details stays as it is, because with those the other side says what happened.
+func AfterSending(err error) error {
+	if s := status.Convert(err); s.Code() == codes.Unavailable && len(s.Proto().GetDetails()) == 0 {
+		return interrupted(s.Message())
+	}
+	return err
+}
+
+func interrupted(cause string) error {
+	return unavailableError{fmt.Errorf("%s; %w", cause, ErrInterrupted)}
+}
+
+// DialFailed reports whether the error is that of a connection which could not be opened.
+func DialFailed(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "dial"
+}
+
+// transportRoundTrip sends a request. An http.Transport repeats some requests by itself, if a reused
+// connection ends before the answer. Here it does so only for idempotent methods, with RepeatedHeader.
+func transportRoundTrip(t *http.Transport, req *http.Request) (*http.Response, error) {
+	if !Idempotent(req.Method) {
+		for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+			if values, set := req.Header[name]; set { // the transport knows only this spelling
+				req.Header = req.Header.Clone()
+				delete(req.Header, name)
+				req.Header[strings.ToLower(name)] = values
+			}
+		}
+		return t.RoundTrip(req)
+	}
+	var written atomic.Bool
+	return t.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
+		WroteHeaders: func() { written.Store(true) },
+		GetConn: func(string) {
+			if written.Load() {
+				req.Header[RepeatedHeader] = []string{"true"}
+			}
+		},
+	})))
+}

@@ -1,0 +1,69 @@
+package invoke
+
+import (
+	"errors"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// A request that may have arrived is sent again only if its method is idempotent, or if the user has
+// declared a retry policy.
+
+// send sends the request once, with f. It marks a request that the app may get again.
+func (a *attempts) send(req *app.Request, f func() (*app.Response, error)) (*app.Response, error) {
+	if a.repeated() {
+		req.Header[repeatedHeader] = []string{"true"}
+	}
+	resp, err := f()
+	a.reached = a.reached || mayHaveArrived(err)
+	a.consumed = !req.Replayable() && !peer.NotConnected(err)
+	return resp, err
+}
+
+// mayHaveArrived reports whether a request with this result may have reached the app.
+func mayHaveArrived(err error) bool {
+	switch {
+	case err == nil, errors.Is(err, app.ErrInterrupted):
+		return true
+	case errors.Is(err, app.ErrNotListening), app.DialFailed(err):
+		return false
+	}
+	code := status.Code(err)
+	return code != codes.Unavailable && code != codes.Unauthenticated
+}
+
+// harmless reports whether the sidecar may repeat a failed request without a declared policy.
+func (a *attempts) harmless(req *app.Request, err error) bool {
+	return !a.consumed && (app.Idempotent(req.Verb) || !errors.Is(err, app.ErrInterrupted))
+}
+
+// harmfulError is the error of a request that is not harmless.
+type harmfulError struct{ error }
+
+func (e harmfulError) Unwrap() error { return e.error }
+
+// onlyHarmless returns a policy that does not repeat a call after a harmfulError.
+func onlyHarmless(p resiliency.Policy) resiliency.Policy {
+	retryable := p.Retryable
+	p.Retryable = func(err error) bool {
+		return !errors.As(err, new(harmfulError)) && (retryable == nil || retryable(err))
+	}
+	return p
+}
+
+// forCaller converts an error of the app's connection to the status from which the calling sidecar
+// learns whether it may repeat the request. Sidecars of other versions repeat every request after Unavailable.
+func forCaller(req *app.Request, err error) error {
+	switch {
+	case errors.Is(err, app.ErrNotListening):
+		return errNotListening(err)
+	case status.Code(err) == codes.Unavailable && !app.Idempotent(req.Verb):
+		return status.Error(codes.Internal, withoutCode{err}.Error())
+	}
+	return err
+}
