@@ -23,6 +23,9 @@ type Request struct {
 	// Path is the called method, unescaped. A gRPC app receives it with or without a
 	// leading slash, as the caller wrote it.
 	Path string
+	// RawPath is the method as an HTTP caller has written it, with its escapes and a trailing slash.
+	// It may be empty. Only external servers receive it.
+	RawPath string
 	// Query is the encoded query, without the question mark.
 	Query string
 	// Header has canonical keys. It also holds the metadata of a gRPC call, with

@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/textproto"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +19,8 @@ import (
 // Endpoint is an external HTTP server that apps can call by name.
 type Endpoint struct {
 	Name string
-	// BaseURL is the URL to which the method is appended.
+	// BaseURL is the URL to which the method is appended. Its user and password are added to
+	// requests without credentials of their own, with basic authentication.
 	BaseURL string
 	// Headers are added to each request. They may contain secrets.
 	Headers map[string]string
@@ -78,25 +81,70 @@ func newTransport(config *tls.Config) *http.Transport {
 	}
 }
 
-func (e *endpoint) invoke(ctx context.Context, req *app.Request) (*app.Response, error) {
-	for name, values := range e.header {
-		req.Header[name] = values
-	}
-	return app.RoundTrip(ctx, e.transport, join(e.base, req), req)
-}
-
-func (b *Block) invokeURL(ctx context.Context, target string, req *app.Request) (*app.Response, error) {
-	base, err := url.Parse(target)
-	if err != nil || base.Host == "" {
+// invokeExternal calls an endpoint or a URL.
+func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Request) (*app.Response, error) {
+	describe(ctx, target, clean(req.Path))
+	e := &endpoint{transport: b.external}
+	if b.endpoints.Declared(target) {
+		open, err := b.endpoints.Get(target)
+		if err != nil {
+			return nil, fmt.Errorf("HTTP endpoint: %w", err)
+		}
+		defer open.Release()
+		e = open.Component
+	} else if e.base, _ = url.Parse(target); e.base == nil || e.base.Host == "" {
 		return nil, fmt.Errorf("target %q is not a URL like https://host:port", target)
 	}
-	return app.RoundTrip(ctx, b.external, join(base, req), req)
+	to, err := join(e.base, req)
+	if err != nil {
+		return nil, err
+	}
+	// The request's own credentials come first, unless they only name the target.
+	if user := e.base.User; user != nil && (req.Header.Get("Authorization") == "" || basicAuth(req.Header) != "") {
+		password, _ := user.Password()
+		(&http.Request{Header: req.Header}).SetBasicAuth(user.Username(), password)
+	}
+	maps.Copy(req.Header, e.header)
+	return b.callServer(ctx, target, req, func(ctx context.Context) (*app.Response, error) { return app.RoundTrip(ctx, e.transport, to, req) })
 }
 
-// join returns the URL of a method below the base URL.
-func join(base *url.URL, req *app.Request) *url.URL {
-	return &url.URL{
-		Scheme: base.Scheme, Host: base.Host, User: base.User,
-		Path: strings.TrimSuffix(base.Path, "/") + "/" + strings.TrimPrefix(req.Path, "/"), RawQuery: req.Query,
+// join returns the URL of a method below the base URL. The method keeps its escapes and its trailing slash.
+func join(base *url.URL, req *app.Request) (*url.URL, error) {
+	escaped := req.RawPath
+	if escaped == "" {
+		if _, err := normalize(req.Path); err != nil {
+			return nil, err
+		}
+		escaped = escapePath(req.Path)
 	}
+	escaped = strings.TrimPrefix(singleSlashes(escaped), "/")
+	method, err := url.PathUnescape(escaped)
+	if err != nil || strings.ContainsFunc(method, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		return nil, fmt.Errorf("method %q contains a control character or an invalid escape, which is not allowed in a path", escaped)
+	}
+	// The server may unescape the path before it resolves "..", so that is done here.
+	if slices.ContainsFunc(strings.Split(method, "/"), func(segment string) bool { return segment == "." || segment == ".." }) {
+		trailing := strings.HasSuffix(method, "/")
+		if method = clean(method); trailing && method != "" {
+			method += "/"
+		}
+		escaped = escapePath(method)
+	}
+	if strings.Trim(base.Path, "/") != "" && climbs(method) {
+		return nil, fmt.Errorf(`method %q has ".." beside a backslash or a semicolon, with which some servers leave the base path: remove it`, method)
+	}
+	return &url.URL{
+		Scheme: base.Scheme, Host: base.Host, RawQuery: req.Query,
+		Path: strings.TrimSuffix(base.Path, "/") + "/" + method, RawPath: strings.TrimSuffix(base.EscapedPath(), "/") + "/" + escaped,
+	}, nil
+}
+
+func escapePath(p string) string { return (&url.URL{Path: p}).EscapedPath() }
+
+// climbs reports whether a path has the segment ".." for a server that takes a backslash for a slash, or
+// ignores parameters after a semicolon.
+func climbs(p string) bool {
+	return slices.ContainsFunc(strings.Split(strings.ReplaceAll(p, `\`, "/"), "/"), func(segment string) bool {
+		return segment == ".." || strings.HasPrefix(segment, "..;")
+	})
 }

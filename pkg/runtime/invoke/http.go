@@ -40,6 +40,7 @@ func (b *Block) Routes() []httpapi.Route {
 func (b *Block) Fallback(w http.ResponseWriter, r *http.Request) error { return b.serveHTTP(w, r) }
 
 func (b *Block) serveHTTP(w http.ResponseWriter, r *http.Request) error {
+	_, escaped := cutTarget(r)
 	target, method, ok := findTarget(r)
 	if !ok {
 		return errNoTarget()
@@ -50,7 +51,7 @@ func (b *Block) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	app.RemoveHopByHop(r.Header)
 	delete(r.Header, "Expect")         // this server answers it
 	delete(r.Header, "Dapr-Api-Token") // it is for this sidecar, not for the app
-	req := &app.Request{Verb: r.Method, Path: method, Query: r.URL.RawQuery, Header: r.Header}
+	req := &app.Request{Verb: r.Method, Path: method, RawPath: escaped, Query: r.URL.RawQuery, Header: r.Header}
 	if err := req.SetBody(r.Body, r.ContentLength); err != nil {
 		return apierror.New("ERR_BODY_READ", http.StatusBadRequest, codes.InvalidArgument, "failed to read the request body: %w", err)
 	}

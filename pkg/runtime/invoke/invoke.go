@@ -140,22 +140,14 @@ func (b *Block) Invoke(ctx context.Context, target string, req *app.Request) (*a
 }
 
 func (b *Block) invoke(ctx context.Context, target string, req *app.Request) (*app.Response, error) {
+	if b.endpoints.Declared(target) || isURL(target) {
+		return b.invokeExternal(ctx, target, req)
+	}
 	var err error
 	if req.Path, err = normalize(req.Path); err != nil {
 		return nil, err
 	}
 	describe(ctx, target, req.Path)
-	if b.endpoints.Declared(target) {
-		e, err := b.endpoints.Get(target)
-		if err != nil {
-			return nil, fmt.Errorf("HTTP endpoint: %w", err)
-		}
-		defer e.Release()
-		return b.callServer(ctx, target, req, func(ctx context.Context) (*app.Response, error) { return e.Component.invoke(ctx, req) })
-	}
-	if isURL(target) {
-		return b.callServer(ctx, target, req, func(ctx context.Context) (*app.Response, error) { return b.invokeURL(ctx, target, req) })
-	}
 	callee, err := b.parse(target)
 	if err != nil {
 		return nil, err

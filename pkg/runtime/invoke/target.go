@@ -42,33 +42,40 @@ func isURL(target string) bool {
 // header dapr-app-id, in basic authentication or in the path. In the first two
 // cases the method is the whole path.
 func findTarget(r *http.Request) (target, method string, ok bool) {
+	target, method = cutTarget(r)
 	if ids := r.Header["Dapr-App-Id"]; len(ids) > 0 && ids[0] != "" {
 		delete(r.Header, "Dapr-App-Id")
-		return ids[0], clean(r.URL.Path), true
+	}
+	method, err := url.PathUnescape(method)
+	if err != nil || target == "" {
+		return "", "", false
+	}
+	return target, clean(method), true
+}
+
+// cutTarget returns the target, which is empty if there is none, and the method with its escapes.
+func cutTarget(r *http.Request) (target, escaped string) {
+	escaped = singleSlashes(r.URL.EscapedPath())
+	if ids := r.Header["Dapr-App-Id"]; len(ids) > 0 && ids[0] != "" {
+		return ids[0], escaped
 	}
 	if id := basicAuth(r.Header); id != "" {
-		return id, clean(r.URL.Path), true
+		return id, escaped
 	}
-	escaped := r.URL.EscapedPath()
-	for strings.Contains(escaped, "//") {
-		escaped = strings.ReplaceAll(escaped, "//", "/")
+	rest, hasPrefix := strings.CutPrefix(escaped, routePrefix)
+	target, escaped, hasMethod := strings.Cut(rest, "/method/")
+	target, err := url.PathUnescape(target)
+	if !hasPrefix || !hasMethod || err != nil {
+		return "", ""
 	}
-	rest, ok := strings.CutPrefix(escaped, routePrefix)
-	if !ok {
-		return "", "", false
+	return restoreSlash(target), escaped
+}
+
+func singleSlashes(p string) string {
+	for strings.Contains(p, "//") {
+		p = strings.ReplaceAll(p, "//", "/")
 	}
-	target, method, ok = strings.Cut(rest, "/method/")
-	if !ok || target == "" {
-		return "", "", false
-	}
-	var err error
-	if target, err = url.PathUnescape(target); err != nil {
-		return "", "", false
-	}
-	if method, err = url.PathUnescape(method); err != nil {
-		return "", "", false
-	}
-	return restoreSlash(target), clean(method), true
+	return p
 }
 
 // clean returns a path without a leading slash, repeated slashes, "." and "..".
