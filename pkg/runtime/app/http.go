@@ -113,6 +113,7 @@ func RoundTrip(ctx context.Context, rt http.RoundTripper, to *url.URL, req *Requ
 	}
 	if req.Body != nil {
 		out.Body = io.NopCloser(req.Reader())
+		addTrailer(out, req.Trailer)
 	} else if len(req.Data) > 0 {
 		out.Body = io.NopCloser(bytes.NewReader(req.Data))
 		out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(req.Data)), nil }
@@ -144,6 +145,14 @@ var noUserAgent = []string{""}
 func fromHTTP(in *http.Response) (*Response, error) {
 	RemoveHopByHop(in.Header)
 	resp := &Response{Status: in.StatusCode, Header: in.Header, Trailer: in.Trailer, Body: in.Body}
+	if len(in.Trailer) > 0 && in.Request.Method != http.MethodHead { // HTTP/1.1 has trailers only without a length
+		in.ContentLength = -1
+		delete(in.Header, "Content-Length")
+	}
+	if in.ContentLength < 0 && in.Trailer == nil {
+		in.Trailer = make(http.Header) // net/http adds those that were not announced
+		resp.Trailer = in.Trailer
+	}
 	if in.ContentLength < 0 || in.ContentLength > SmallBody {
 		return resp, nil
 	}

@@ -40,6 +40,9 @@ type Request struct {
 	Body io.Reader
 	// ContentLength is the length of the whole body, or -1 if it is not known.
 	ContentLength int64
+	// Trailer has the names that the caller has announced, and their values after the end of Body.
+	// It is nil without a Body.
+	Trailer http.Header
 }
 
 // SetBody sets the body, which has n bytes, or an unknown length if n is -1. It
@@ -73,7 +76,8 @@ type Response struct {
 	// Message and Details belong to a gRPC status that is not OK.
 	Message string
 	Details []*anypb.Any
-	// Header and Trailer have the same form as Request.Header.
+	// Header and Trailer have the same form as Request.Header. With a Body, Trailer has only the
+	// announced names until Body has ended.
 	Header, Trailer http.Header
 	// Data is the body, or the beginning of the body if Body is not nil.
 	Data []byte

@@ -52,7 +52,7 @@ func (b *Block) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	delete(r.Header, "Expect")         // this server answers it
 	delete(r.Header, "Dapr-Api-Token") // it is for this sidecar, not for the app
 	req := &app.Request{Verb: r.Method, Path: method, RawPath: escaped, Query: r.URL.RawQuery, Header: r.Header}
-	if err := req.SetBody(r.Body, r.ContentLength); err != nil {
+	if err := setBody(req, r); err != nil {
 		return apierror.New("ERR_BODY_READ", http.StatusBadRequest, codes.InvalidArgument, "failed to read the request body: %w", err)
 	}
 	body := &requestBody{body: req.Body}
@@ -71,6 +71,16 @@ func (b *Block) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer resp.Close()
 	return writeResponse(w, r, resp)
+}
+
+// setBody gives a call the body and the trailer of a request.
+func setBody(req *app.Request, r *http.Request) error {
+	if len(r.Trailer) == 0 || r.Body == http.NoBody {
+		return req.SetBody(r.Body, r.ContentLength)
+	}
+	req.Trailer = r.Trailer
+	delete(req.Header, "Content-Length") // HTTP/1.1 has trailers only without a length
+	return req.SetBody(r.Body, -1)
 }
 
 // closeLate makes the server close the connection half a second after the answer. The rest of the body would be
@@ -121,8 +131,7 @@ func writeResponse(w http.ResponseWriter, r *http.Request, resp *app.Response) e
 		}
 	}
 	if resp.Body != nil {
-		w.WriteHeader(status)
-		return copyFlushing(w, resp)
+		return writeStream(w, status, resp)
 	}
 	if _, set := h["Content-Length"]; !set && r.Method != http.MethodHead {
 		h["Content-Length"] = []string{strconv.Itoa(len(resp.Data))}
@@ -142,6 +151,25 @@ func statusJSON(resp *app.Response) []byte {
 		body, _ = protojson.Marshal(s)
 	}
 	return body
+}
+
+// writeStream writes a response that has a Body, and its trailer.
+func writeStream(w http.ResponseWriter, status int, resp *app.Response) error {
+	if !resp.IsHTTP() { // the trailer of a gRPC app is metadata
+		resp.Trailer = nil
+	}
+	for name := range resp.Trailer {
+		w.Header().Add("Trailer", name)
+	}
+	w.WriteHeader(status)
+	if err := copyFlushing(w, resp); err != nil {
+		return err
+	}
+	for name, values := range resp.Trailer {
+		delete(w.Header(), name) // net/http would repeat a header of this name in the trailer
+		w.Header()[http.TrailerPrefix+name] = values
+	}
+	return nil
 }
 
 // copyFlushing writes a body of unknown length and flushes after each read. If the

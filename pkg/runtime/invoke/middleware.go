@@ -60,6 +60,7 @@ func toHTTP(ctx context.Context, req *app.Request) *http.Request {
 	r := (&http.Request{
 		Method: cmp.Or(req.Verb, http.MethodPost), URL: &url.URL{Path: "/" + strings.TrimPrefix(req.Path, "/"), RawQuery: req.Query},
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: req.Header.Clone(), Body: http.NoBody, ContentLength: req.ContentLength,
+		Trailer: req.Trailer,
 	}).WithContext(ctx)
 	r.RequestURI = r.URL.RequestURI()
 	if req.Body != nil || len(req.Data) > 0 {
@@ -71,7 +72,7 @@ func toHTTP(ctx context.Context, req *app.Request) *http.Request {
 // sendToApp calls the app with a request that has passed the middleware.
 func (b *Block) sendToApp(r *http.Request, dataType string) (*app.Response, error) {
 	req := &app.Request{Verb: r.Method, Path: r.URL.Path, Query: r.URL.RawQuery, Header: r.Header, DataType: dataType}
-	if err := req.SetBody(r.Body, r.ContentLength); err != nil {
+	if err := setBody(req, r); err != nil {
 		return nil, fmt.Errorf("read the request body: %w", err)
 	}
 	return b.o.App.Invoke(r.Context(), req)
@@ -102,8 +103,24 @@ func (w *responseWriter) WriteHeader(code int) {
 	}
 	var body *io.PipeReader
 	body, w.body = io.Pipe()
-	w.resp = &app.Response{Status: code, Header: w.header.Clone(), Body: &writtenBody{body, w}}
+	w.resp = &app.Response{Status: code, Header: w.header.Clone(), Trailer: make(http.Header), Body: &writtenBody{app.AtEnd(body, w.copyTrailer), w}}
+	for _, list := range w.header["Trailer"] {
+		for name := range strings.SplitSeq(list, ",") {
+			w.resp.Trailer[http.CanonicalHeaderKey(strings.TrimSpace(name))] = nil
+		}
+	}
+	delete(w.resp.Header, "Trailer")
 	close(w.known)
+}
+
+// copyTrailer runs in the goroutine that reads the body, after the middleware has returned.
+func (w *responseWriter) copyTrailer() {
+	for name, values := range w.header {
+		name, prefixed := strings.CutPrefix(name, http.TrailerPrefix)
+		if _, announced := w.resp.Trailer[name]; prefixed || announced {
+			w.resp.Trailer[name] = values
+		}
+	}
 }
 
 // Write implements http.ResponseWriter.

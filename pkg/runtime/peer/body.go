@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 	"io"
+	"net/http"
 	"sync"
 
 	"google.golang.org/grpc/mem"
@@ -14,6 +15,8 @@ type body struct {
 	stream receiver
 	seq    sequence
 	stop   func() // ends the stream; nil on the server, where gRPC ends it
+	// trailer gets the values that follow the body. If it is nil, they are dropped.
+	trailer http.Header
 
 	stopped sync.Once
 
@@ -40,7 +43,12 @@ func (b *body) Read(p []byte) (int, error) {
 }
 
 // next receives the next payload. io.EOF is the end of the body.
-func (b *body) next() error { return b.seq.receive(b.stream, &b.frame, false) }
+func (b *body) next() error {
+	if err := b.seq.receive(b.stream, &b.frame, false); err != nil || len(b.frame.data) > 0 {
+		return err
+	}
+	return parseTrailer(b.frame.memory.ReadOnlyData(), b.trailer)
+}
 
 // Close ends the stream before it takes the lock, so that a waiting Read returns.
 func (b *body) Close() error {
@@ -58,9 +66,9 @@ func (b *body) Close() error {
 
 var errClosed = errors.New("read on a closed body")
 
-// sendBody sends a body in chunks, each as soon as it was read. The first chunk
+// sendBody sends a body in chunks, each as soon as it was read, and then its trailer. The first chunk
 // has the sequence number seq.
-func sendBody(stream interface{ SendMsg(any) error }, seq uint64, from io.Reader) error {
+func sendBody(stream interface{ SendMsg(any) error }, seq uint64, from io.Reader, trailer http.Header) error {
 	for {
 		b := mem.DefaultBufferPool().Get(chunkSize)
 		n, err := from.Read(*b)
@@ -74,6 +82,9 @@ func sendBody(stream interface{ SendMsg(any) error }, seq uint64, from io.Reader
 			seq++
 		}
 		if err == io.EOF {
+			if hasValues(trailer) {
+				return stream.SendMsg(trailerFrame(seq, trailer))
+			}
 			return nil
 		}
 		if err != nil {

@@ -169,7 +169,7 @@ func (c *Client) stream(ctx context.Context, conn *conn, req *app.Request) (*app
 	}
 	if req.Body != nil {
 		go func() {
-			if err := sendBody(stream, firstSeq(req.Data), req.Body); err != nil && !errors.Is(err, io.EOF) {
+			if err := sendBody(stream, firstSeq(req.Data), req.Body, req.Trailer); err != nil && !errors.Is(err, io.EOF) {
 				cancel() // otherwise the other sidecar would take the incomplete body for a complete one
 				return
 			}
@@ -194,7 +194,7 @@ func (c *Client) stream(ctx context.Context, conn *conn, req *app.Request) (*app
 		return resp, nil
 	}
 	b.stop = func() { cancel(); conn.release() }
-	resp.Body = b
+	resp.Body, b.trailer = b, trailerOf(resp)
 	return resp, nil
 }
 

@@ -43,6 +43,9 @@ const (
 	// kindGoodbye: the server closes the connection. It has not read a request that the client may just
 	// have sent.
 	kindGoodbye
+	// kindTrailer may come before kindEnd, if the request has the field requestReadsTrailer. It has
+	// fields streamTrailer.
+	kindTrailer
 )
 
 // frameHead is the size of the kind and the length before each frame.
@@ -104,7 +107,9 @@ func writeBytes(out io.Writer, k kind, data []byte) error {
 }
 
 func writeRequest(out io.Writer, r *app.Request) error {
-	return writeFrame(out, kindRequest, sizeRequest(r, r.Data), func(b []byte) []byte { return appendRequest(b, r, r.Data) })
+	return writeFrame(out, kindRequest, sizeRequest(r, r.Data)+sizeVarint(requestReadsTrailer, 1), func(b []byte) []byte {
+		return appendVarint(appendRequest(b, r, r.Data), requestReadsTrailer, 1)
+	})
 }
 
 func writeResponse(out io.Writer, k kind, r *app.Response) error {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -257,7 +258,7 @@ func (c *directConn) parse(k kind, message []byte) (*app.Response, error) {
 			return nil, errResponse(err)
 		}
 		if k == kindBeginning {
-			resp.Body = &directBody{conn: c}
+			resp.Body = &directBody{conn: c, trailer: trailerOf(resp)}
 		}
 		return resp, nil
 	case kindFailure:
@@ -299,9 +300,10 @@ func (c *directConn) fail(err error) error {
 // directBody is the part of a response body that follows the first frame. Read and Close may be
 // called at the same time.
 type directBody struct {
-	conn  *directConn
-	left  int // in the current frame
-	ended sync.Once
+	conn    *directConn
+	left    int // in the current frame
+	ended   sync.Once
+	trailer http.Header // gets the values that follow the body
 
 	mu  sync.Mutex
 	err error
@@ -334,6 +336,17 @@ func (b *directBody) next() error {
 	case k == kindEnd:
 		b.ended.Do(func() { b.conn.release(true) })
 		return io.EOF
+	case k == kindTrailer && n > headerRoom:
+		return b.cut(fmt.Errorf("%w: a trailer of %d bytes, the limit is %d", errFrameSize, n, headerRoom))
+	case k == kindTrailer:
+		message := make([]byte, n)
+		if _, err = io.ReadFull(b.conn.in, message); err == nil {
+			err = parseTrailer(message, b.trailer)
+		}
+		if err != nil {
+			return b.cut(err)
+		}
+		return nil
 	case k != kindChunk:
 		message := make([]byte, min(n, firstRead))
 		if _, err := io.ReadFull(b.conn.in, message); err != nil {

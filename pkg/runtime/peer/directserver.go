@@ -350,6 +350,11 @@ func (p *directPeer) respond(ctx context.Context, message string) error {
 			}
 		}
 		if errors.Is(err, io.EOF) {
+			if hasValues(resp.Trailer) && readsTrailer(message) {
+				if err := writeBytes(p, kindTrailer, appendHeader(nil, streamTrailer, resp.Trailer)); err != nil {
+					return err
+				}
+			}
 			return writeBytes(p, kindEnd, nil)
 		}
 		if err != nil {

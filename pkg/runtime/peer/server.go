@@ -83,7 +83,11 @@ func callLocalStream(srv any, stream grpc.ServerStream) error {
 	if resp.Body == nil {
 		return nil
 	}
-	return asStatus(sendBody(stream, firstSeq(resp.Data), resp.Body))
+	trailer := resp.Trailer
+	if isComplete(req.Verb, resp) { // the other sidecar expects no further message
+		trailer = nil
+	}
+	return asStatus(sendBody(stream, firstSeq(resp.Data), resp.Body, trailer))
 }
 
 // request receives the first message of a call. The request has a Body if more
@@ -100,7 +104,7 @@ func (b *body) request() (*app.Request, error) {
 		return req, nil
 	case known:
 		req.ContentLength = n
-	case bodiless(req.Verb):
+	case bodiless(req.Verb) && req.Trailer == nil:
 		// Most such requests have no body. Then the end of the stream follows at
 		// once, and the app gets a request without a body of unknown length.
 		err := b.next()
@@ -115,7 +119,7 @@ func (b *body) request() (*app.Request, error) {
 	default:
 		req.ContentLength = -1
 	}
-	req.Body = b
+	req.Body, b.trailer = b, req.Trailer
 	return req, nil
 }
 

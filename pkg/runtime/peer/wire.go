@@ -76,6 +76,7 @@ func checkVerb(verb string) error {
 func sizeRequest(r *app.Request, data []byte) int {
 	return sizeVarint(requestVersion, uint64(internalsv1.APIVersion_V1)) +
 		sizeHeader(requestMetadata, r.Header) +
+		sizeHeader(requestTrailer, r.Trailer) +
 		sizeField(requestMessage, sizeInvoke(r, data))
 }
 
@@ -84,6 +85,7 @@ func sizeRequest(r *app.Request, data []byte) int {
 func appendRequest(b []byte, r *app.Request, data []byte) []byte {
 	b = appendVarint(b, requestVersion, uint64(internalsv1.APIVersion_V1))
 	b = appendHeader(b, requestMetadata, r.Header)
+	b = appendHeader(b, requestTrailer, r.Trailer)
 	b = appendLen(b, requestMessage, sizeInvoke(r, data))
 
 	b = appendString(b, invokeMethod, r.Path)
@@ -126,6 +128,8 @@ func parseRequest(s string) (*app.Request, error) {
 		switch f.num {
 		case requestMetadata:
 			err = h.entry(f.data)
+		case requestTrailer:
+			err = addEntry(&r.Trailer, f.data)
 		case requestMessage:
 			typ, err = parseInvoke(f.data, r)
 		}
@@ -224,7 +228,6 @@ func sizeResult(r *app.Response, data []byte) int {
 func parseResponse(s string) (*app.Response, error) {
 	r := &app.Response{Header: make(http.Header, 8)}
 	h := headerReader{header: r.Header}
-	var t headerReader
 	var typ string
 	for f, err := range fields(s) {
 		if err != nil {
@@ -236,11 +239,7 @@ func parseResponse(s string) (*app.Response, error) {
 		case responseHeaders:
 			err = h.entry(f.data)
 		case responseTrailers:
-			if r.Trailer == nil {
-				r.Trailer = make(http.Header)
-				t.header = r.Trailer
-			}
-			err = t.entry(f.data)
+			err = addEntry(&r.Trailer, f.data)
 		case responseMessage:
 			typ, err = parseResult(f.data, r)
 		}
@@ -388,6 +387,15 @@ func validUTF8(h http.Header) {
 type headerReader struct {
 	header http.Header
 	spare  []string // the values of several names share one allocation
+	names  bool     // a name without values is added too
+}
+
+// addEntry adds an entry to a trailer, which may be nil. One without values is an announced name.
+func addEntry(trailer *http.Header, entry string) error {
+	if *trailer == nil {
+		*trailer = make(http.Header)
+	}
+	return (&headerReader{header: *trailer, names: true}).entry(entry)
 }
 
 func (r *headerReader) entry(s string) error {
@@ -402,6 +410,9 @@ func (r *headerReader) entry(s string) error {
 		case mapValue:
 			list = f.data
 		}
+	}
+	if r.names && r.header[name] == nil {
+		r.header[name] = nil
 	}
 	for f, err := range fields(list) {
 		if err != nil {
