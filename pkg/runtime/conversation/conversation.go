@@ -129,7 +129,7 @@ func (b *Block) Converse(ctx context.Context, in *runtimev1.ConversationRequestA
 		return resp, err
 	})
 	if err != nil {
-		return nil, errInvoke(in.GetName(), open.Component.spec.HideSecrets(err))
+		return nil, errInvoke(in.GetName(), open.Component.spec, err)
 	}
 	answer := newResponse(resp, in.GetScrubPii())
 	if cache != nil {

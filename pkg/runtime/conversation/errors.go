@@ -3,9 +3,14 @@ package conversation
 import (
 	"net/http"
 
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // The error codes of the conversation API.
@@ -35,6 +40,14 @@ func errInvalid(name, mistake string) *apierror.Error {
 		"invalid request for conversation component %s: %s", name, mistake)
 }
 
-func errInvoke(name string, err error) *apierror.Error {
-	return apierror.New(codeInvoke, http.StatusInternalServerError, codes.Internal, "conversation component %s failed: %w", name, err)
+// errInvoke is the error of a failed call of a model. It tells the app when to try again, if the model has said that.
+func errInvoke(name string, spec component.Spec, err error) *apierror.Error {
+	e := apierror.New(codeInvoke, http.StatusInternalServerError, codes.Internal, "conversation component %s failed: %w", name, spec.HideSecrets(err))
+	if modelapi.HasStatus(err, http.StatusTooManyRequests) {
+		e.HTTP, e.GRPC = http.StatusTooManyRequests, codes.ResourceExhausted
+	}
+	if pause := resiliency.RetryAfter(err); pause > 0 {
+		e.Details = append(e.Details, &errdetails.RetryInfo{RetryDelay: durationpb.New(pause)})
+	}
+	return e
 }

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"maps"
 	"net/http"
+	"strconv"
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	_ "google.golang.org/protobuf/types/known/wrapperspb" // the types of the values in "parameters"
 
+	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
@@ -88,6 +91,11 @@ func metadata(r *http.Request, body map[string]string) map[string]string {
 
 func answer(w http.ResponseWriter, out proto.Message, err error) error {
 	if err != nil {
+		for _, detail := range apierror.From(err).Details {
+			if info, ok := detail.(*errdetails.RetryInfo); ok {
+				w.Header().Set("Retry-After", strconv.FormatInt(info.GetRetryDelay().GetSeconds(), 10))
+			}
+		}
 		return err
 	}
 	return httpapi.WriteMessage(w, protojson.MarshalOptions{}, out)

@@ -4,6 +4,7 @@ package resiliency
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 )
@@ -53,12 +54,17 @@ func Exponential(initial, limit time.Duration) Wait {
 
 // Do calls f until it succeeds, no policy allows a retry or ctx ends. It returns the last error
 // of f, also if ctx ends. The retries of several policies add up, and never multiply: the first
-// policy that allows it repeats a failure.
+// policy that allows it repeats a failure. A pause is at least as long as RetryAfter says. If that is
+// more than a minute, there is no retry.
 func Do(ctx context.Context, p Policy, f func(context.Context) error, more ...Policy) error {
 	retries := make([]int, 1+len(more)) // of each policy
 	for {
 		err := f(ctx)
 		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		pause := RetryAfter(err)
+		if pause > longestPause {
 			return err
 		}
 		next, i := p, 0
@@ -70,9 +76,8 @@ func Do(ctx context.Context, p Policy, f func(context.Context) error, more ...Po
 			i++
 		}
 		retries[i]++
-		var pause time.Duration
 		if next.Wait != nil {
-			pause = next.Wait(retries[i])
+			pause = max(pause, next.Wait(retries[i]))
 		}
 		if next.OnRetry != nil {
 			next.OnRetry(err, pause)
@@ -81,6 +86,16 @@ func Do(ctx context.Context, p Policy, f func(context.Context) error, more ...Po
 			return err
 		}
 	}
+}
+
+// RetryAfter returns how long the target has asked to wait before the next call, or 0. An error says
+// that with a method of the same name.
+func RetryAfter(err error) time.Duration {
+	var asked interface{ RetryAfter() time.Duration }
+	if errors.As(err, &asked) {
+		return asked.RetryAfter()
+	}
+	return 0
 }
 
 // allows reports whether another retry may follow after the given number of retries.

@@ -3,7 +3,9 @@ package resiliency
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -51,6 +53,22 @@ func TestDoStopsWaitingWithItsContext(t *testing.T) {
 	})
 	require.ErrorIs(t, err, failed)
 	require.Less(t, time.Since(start), time.Minute)
+}
+
+type busyError time.Duration
+
+func (busyError) Error() string               { return "busy" }
+func (e busyError) RetryAfter() time.Duration { return time.Duration(e) }
+
+func TestDoWaitsAsLongAsTheTargetAsks(t *testing.T) {
+	for asked, want := range map[time.Duration]time.Duration{0: 2 * time.Second, 20 * time.Second: 40 * time.Second, time.Minute: 2 * time.Minute, time.Hour: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			err := Do(t.Context(), Policy{MaxRetries: 2, Wait: Constant(time.Second)}, func(context.Context) error { return fmt.Errorf("call: %w", busyError(asked)) })
+			require.Equal(t, asked, RetryAfter(err))
+			require.Equal(t, want, time.Since(start))
+		})
+	}
 }
 
 func TestExponential(t *testing.T) {

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -48,6 +50,23 @@ type StatusError struct {
 	Status int
 	// Message is what the API says about it. It can be empty.
 	Message string
+
+	retryAfter time.Duration
+}
+
+// RetryAfter returns how long the API has asked to wait before the next request, or 0.
+func (e *StatusError) RetryAfter() time.Duration { return e.retryAfter }
+
+// parseRetryAfter reads the header Retry-After, which has seconds or a date. The result is at most a day.
+func parseRetryAfter(value string) time.Duration {
+	seconds, err := strconv.ParseFloat(value, 64)
+	if date, dateErr := http.ParseTime(value); dateErr == nil {
+		seconds, err = time.Until(date).Seconds(), nil
+	}
+	if err == nil && seconds > 0 {
+		return time.Duration(math.Ceil(min(seconds, 24*60*60))) * time.Second
+	}
+	return 0
 }
 
 // Error implements error. It says what the user can change.
@@ -95,7 +114,7 @@ func (c *Client) Post(ctx context.Context, request, answer any) error {
 	case err != nil:
 		return fmt.Errorf("read the answer of the model: %w", err)
 	case res.StatusCode != http.StatusOK:
-		return &StatusError{Status: res.StatusCode, Message: messageOf(text)}
+		return &StatusError{Status: res.StatusCode, Message: messageOf(text), retryAfter: parseRetryAfter(res.Header.Get("Retry-After"))}
 	case len(text) > maxAnswer:
 		return fmt.Errorf("the answer of the model is larger than %d MiB", maxAnswer>>20)
 	}
@@ -153,4 +172,10 @@ func short(text string) string {
 func IsFinal(err error) bool {
 	var refused *StatusError
 	return errors.As(err, &refused) && refused.Final()
+}
+
+// HasStatus reports whether an error is a *StatusError with this HTTP status.
+func HasStatus(err error, status int) bool {
+	var refused *StatusError
+	return errors.As(err, &refused) && refused.Status == status
 }
