@@ -26,6 +26,8 @@ import (
 
 func init() {
 	conversation.Drivers.Register("conversation.anthropic", anthropic.New)
+	conversation.Drivers.Register("conversation.deepseek", openai.DeepSeek.New)
+	conversation.Drivers.Register("conversation.googleai", openai.GoogleAI.New)
 	conversation.Drivers.Register("conversation.mistral", openai.Mistral.New)
 	conversation.Drivers.Register("conversation.ollama", openai.Ollama.New)
 	conversation.Drivers.Register("conversation.openai", openai.OpenAI.New)
@@ -127,12 +129,14 @@ func TestAnswersWithASchema(t *testing.T) {
 	require.JSONEq(t, `{"city":"Rome"}`, choice.GetMessage().GetContent())
 	require.Empty(t, choice.GetMessage().GetToolCalls())
 	require.Equal(t, "stop", choice.GetFinishReason())
-	require.Contains(t, <-server.Requests, `"tool_choice":{"type":"tool","name":"response"}`)
+	sent := <-server.Requests
+	require.Contains(t, sent, `"output_config":{"format":{"schema":{"additionalProperties":false,"properties":{"city":{"type":"string"}},"type":"object"},"type":"json_schema"}}`)
+	require.NotContains(t, sent, "tool", "the newest models cannot be forced to call a tool")
 
 	withTools := strings.TrimSuffix(request, "}") + `,"toolChoice":"none","tools":[{"function":{"name":"time"}}]}`
 	_, err = converse(t.Context(), t, openModel(t, models(server.URL)["anthropic"]), withTools)
 	require.NoError(t, err)
-	require.Contains(t, <-server.Requests, `"tool_choice":{"type":"tool","name":"response"}`, "only the tools of the app must not be called")
+	require.Contains(t, <-server.Requests, `"tool_choice":{"type":"none"},"output_config":`)
 
 	_, err = converse(t.Context(), t, openModel(t, models(server.URL)["openai"]), request)
 	require.NoError(t, err)

@@ -12,10 +12,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 
 	contrib "github.com/dapr/components-contrib/conversation"
@@ -30,8 +30,9 @@ const (
 	defaultEndpoint = "https://api.anthropic.com/v1"
 	// defaultMaxTokens is the most that all models can write.
 	defaultMaxTokens = 4096
-	// formatTool is the tool that the model must use to answer with a given JSON schema.
-	formatTool = "response"
+	// defaultModel can be forced to call a tool, unlike the newest ones. The default of the component
+	// library is retired.
+	defaultModel = "claude-sonnet-4-6"
 )
 
 type settings struct {
@@ -45,6 +46,7 @@ type settings struct {
 type driver struct {
 	set    settings
 	client *modelapi.Client
+	memory modelapi.Memory // of the content of answers with thinking blocks
 }
 
 // New returns a driver.
@@ -68,7 +70,7 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
 	if strings.EqualFold(d.set.APIType, "foundry") && d.set.Endpoint == "" {
 		return errors.New(`the apiType foundry needs the metadata "endpoint"`)
 	}
-	d.set.Model = contrib.GetAnthropicModel(d.set.Model)
+	d.set.Model = contrib.GetAnthropicModel(cmp.Or(d.set.Model, defaultModel))
 	address := strings.TrimRight(cmp.Or(d.set.Endpoint, defaultEndpoint), "/") + "/messages"
 	if u, err := url.Parse(address); err != nil || u.Host == "" {
 		return fmt.Errorf(`the metadata "endpoint" is %q: want a URL, such as %q`, d.set.Endpoint, defaultEndpoint)
@@ -91,6 +93,7 @@ type request struct {
 	Temperature float64     `json:"temperature,omitempty"`
 	Tools       []tool      `json:"tools,omitempty"`
 	ToolChoice  *toolChoice `json:"tool_choice,omitempty"`
+	Output      any         `json:"output_config,omitempty"`
 }
 
 type message struct {
@@ -107,6 +110,10 @@ type block struct {
 	Input     json.RawMessage `json:"input,omitempty"`
 	ToolUseID string          `json:"tool_use_id,omitempty"` // the ID of the call that has this result
 	Content   string          `json:"content,omitempty"`
+	// These belong to thinking blocks. The text is often empty, but must not be missing.
+	Thinking  *string `json:"thinking,omitempty"`
+	Signature string  `json:"signature,omitempty"`
+	Data      string  `json:"data,omitempty"`
 }
 
 type tool struct {
@@ -139,31 +146,29 @@ var finishReasons = map[string]string{
 
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
-	req, err := d.request(in)
+	out, err := d.send(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	var out response
-	if err := d.client.Post(ctx, req, &out); err != nil {
-		return nil, err
-	}
 	choice := contrib.Choice{FinishReason: cmp.Or(finishReasons[out.StopReason], out.StopReason, "unknown")}
-	var texts []string
+	if last := len(out.Content) - 1; choice.FinishReason == "length" && last >= 0 && out.Content[last].Type == "tool_use" {
+		out.Content = out.Content[:last] // its arguments are incomplete
+	}
 	var calls []llms.ToolCall
 	for _, b := range out.Content {
-		switch {
-		case b.Type == "text":
-			texts = append(texts, b.Text)
-		case b.Type == "tool_use" && b.Name == formatTool && in.ResponseFormatAsJSONSchema != nil:
-			texts = []string{string(b.Input)}
-			choice.FinishReason = "stop"
-		case b.Type == "tool_use":
+		switch b.Type {
+		case "text":
+			choice.Message.Content += b.Text
+		case "tool_use":
 			calls = append(calls, llms.ToolCall{ID: b.ID, Type: "function", FunctionCall: &llms.FunctionCall{Name: b.Name, Arguments: string(b.Input)}})
 		}
 	}
-	choice.Message.Content = strings.Join(texts, "")
 	if len(calls) > 0 {
 		choice.Message.ToolCallRequest = &calls
+		if slices.ContainsFunc(out.Content, func(b block) bool { return b.Type == "thinking" || b.Type == "redacted_thinking" }) {
+			note, _ := json.Marshal(slices.DeleteFunc(out.Content, isBlank)) // it was read from JSON
+			d.memory.Keep(*in.Message, calls, note)
+		}
 	}
 	prompt := out.Usage.InputTokens + out.Usage.CacheCreationInputTokens + out.Usage.CacheReadInputTokens
 	return &contrib.Response{
@@ -176,13 +181,62 @@ func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Re
 	}, nil
 }
 
-func (d *driver) request(in *contrib.Request) (*request, error) {
+// send posts a request. The API refuses thinking blocks if the tools have changed since, and schemas that
+// are recursive or too complex. It has not run the model then, so send tries again without these.
+func (d *driver) send(ctx context.Context, in *contrib.Request) (*response, error) {
+	thoughts := d.thoughts(*in.Message)
+	closed, enforce := closedSchema(appSchema(in))
+	for {
+		req, err := d.request(in, thoughts)
+		if err != nil {
+			return nil, err
+		}
+		if enforce {
+			req.Output = map[string]any{"format": map[string]any{"type": "json_schema", "schema": closed}}
+		} else if schema := appSchema(in); len(schema) > 0 {
+			req.System = strings.TrimSpace(req.System + "\n\n" + modelapi.SchemaPrompt(schema))
+		}
+		out := new(response)
+		err = d.client.Post(ctx, req, out)
+		switch refused := modelapi.HasStatus(err, http.StatusBadRequest); {
+		case refused && len(thoughts) > 0:
+			thoughts = nil
+		case refused && enforce:
+			enforce = false
+		default:
+			return out, err
+		}
+	}
+}
+
+// thoughts returns the original content of the answers in the running tool loop, by their index. The API
+// does not need the thinking blocks of earlier turns.
+func (d *driver) thoughts(messages []llms.MessageContent) map[int][]block {
+	all := make(map[int][]block)
+	for i, note := range d.memory.Recall(messages) {
+		var content []block
+		if messages[i].Role == llms.ChatMessageTypeHuman {
+			clear(all)
+		} else if json.Unmarshal(note, &content) == nil {
+			all[i] = content
+		}
+	}
+	return all
+}
+
+// isBlank reports whether a block is an empty text, which the API refuses.
+func isBlank(b block) bool { return b.Type == "text" && strings.TrimSpace(b.Text) == "" }
+
+func (d *driver) request(in *contrib.Request, thoughts map[int][]block) (*request, error) {
 	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(d.set.MaxTokens, defaultMaxTokens), Temperature: in.Temperature}
 	var system []string
-	for _, m := range *in.Message {
+	for i, m := range *in.Message {
 		blocks, err := newBlocks(m)
 		if err != nil {
 			return nil, err
+		}
+		if original, known := thoughts[i]; known {
+			blocks = original
 		}
 		role := "user" // also of the results of tools
 		switch m.Role {
@@ -209,17 +263,6 @@ func (d *driver) request(in *contrib.Request) (*request, error) {
 	if in.ToolChoice != nil {
 		out.ToolChoice = newToolChoice(*in.ToolChoice)
 	}
-	if in.ResponseFormatAsJSONSchema != nil {
-		schema := maps.Clone(in.ResponseFormatAsJSONSchema)
-		delete(schema, "name") // only the driver for OpenAI uses these
-		delete(schema, "strict")
-		out.Tools = append(out.Tools, tool{Name: formatTool, Description: "Gives the answer to the user.", InputSchema: schema})
-		if len(out.Tools) == 1 || out.ToolChoice != nil && out.ToolChoice.Type == "none" {
-			out.ToolChoice = &toolChoice{Type: "tool", Name: formatTool}
-		} else if out.ToolChoice == nil || out.ToolChoice.Type == "auto" {
-			out.ToolChoice = &toolChoice{Type: "any"}
-		}
-	}
 	return out, nil
 }
 
@@ -241,8 +284,8 @@ func newBlocks(m llms.MessageContent) ([]block, error) {
 	for _, part := range m.Parts {
 		switch p := part.(type) {
 		case llms.TextContent:
-			if strings.TrimSpace(p.Text) != "" {
-				blocks = append(blocks, block{Type: "text", Text: p.Text})
+			if b := (block{Type: "text", Text: p.Text}); !isBlank(b) {
+				blocks = append(blocks, b)
 			}
 		case llms.ToolCallResponse:
 			blocks = append(blocks, block{Type: "tool_result", ToolUseID: p.ToolCallID, Content: p.Content})

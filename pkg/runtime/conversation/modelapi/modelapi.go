@@ -179,3 +179,9 @@ func HasStatus(err error, status int) bool {
 	var refused *StatusError
 	return errors.As(err, &refused) && refused.Status == status
 }
+
+// SchemaPrompt returns the instruction to answer with a JSON schema, for an API that cannot enforce it.
+func SchemaPrompt(schema any) string {
+	text, _ := json.Marshal(schema) // it was read from JSON
+	return "Give your answer as one JSON value, without a code fence or other text. It must be valid for this JSON schema: " + string(text)
+}

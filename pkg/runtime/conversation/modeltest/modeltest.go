@@ -289,10 +289,19 @@ type anthropicRequest struct {
 		Type string `json:"type"`
 		Name string `json:"name"`
 	} `json:"tool_choice"`
+	OutputConfig *struct {
+		Format struct {
+			Type   string         `json:"type"`
+			Schema map[string]any `json:"schema"`
+		} `json:"format"`
+	} `json:"output_config"`
 }
 
 // mistake returns what the API refuses.
 func (r *anthropicRequest) mistake() string {
+	if c := r.OutputConfig; c != nil && (c.Format.Type != "json_schema" || c.Format.Schema["additionalProperties"] != false) {
+		return "output_config.format.schema: 'additionalProperties' must be false for an object"
+	}
 	return cmp.Or(r.mistakeInMessages(), r.mistakeInTools())
 }
 
@@ -374,7 +383,10 @@ func (s *Server) anthropic(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	content, reason := []any{map[string]any{"type": "text", "text": "You said: " + last.Text + last.Content}}, "end_turn"
-	if len(in.Tools) > 0 && last.Type != "tool_result" {
+	if in.OutputConfig != nil {
+		content = []any{map[string]any{"type": "text", "text": `{"city":"Rome"}`}}
+	}
+	if len(in.Tools) > 0 && last.Type != "tool_result" && (in.ToolChoice == nil || in.ToolChoice.Type != "none") {
 		name := in.Tools[0].Name
 		if in.ToolChoice != nil && in.ToolChoice.Name != "" {
 			name = in.ToolChoice.Name

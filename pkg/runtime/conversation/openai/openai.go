@@ -37,6 +37,8 @@ type Product struct {
 	NoKey bool
 	// Own says that this is OpenAI, whose API has more fields.
 	Own bool
+	// adapt changes a request for what only this product demands. It may be nil.
+	adapt func(r *request, defaultModel bool)
 }
 
 // New returns a driver for the product.
@@ -55,6 +57,9 @@ type driver struct {
 	product Product
 	set     settings
 	client  *modelapi.Client
+	// defaultModel says that the component names no model.
+	defaultModel bool
+	memory       modelapi.Memory // of thoughts
 }
 
 // GetComponentMetadata implements contrib.Conversation.
@@ -80,6 +85,7 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
 	if key != "" {
 		header.Set("Authorization", "Bearer "+key)
 	}
+	d.defaultModel = d.set.Model == ""
 	azure := d.product.Own && strings.EqualFold(d.set.APIType, "azure")
 	if azure {
 		d.set.Model = contrib.GetAzureOpenAIModel(d.set.Model)
@@ -106,15 +112,16 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
 func (d *driver) Close() error { return d.client.Close() }
 
 type request struct {
-	Model               string    `json:"model"`
-	Messages            []message `json:"messages"`
-	Temperature         float64   `json:"temperature,omitempty"`
-	MaxTokens           int       `json:"max_tokens,omitempty"`
-	MaxCompletionTokens int       `json:"max_completion_tokens,omitempty"` // the newer name, which only OpenAI has
-	Tools               []tool    `json:"tools,omitempty"`
-	ToolChoice          any       `json:"tool_choice,omitempty"`
-	ResponseFormat      any       `json:"response_format,omitempty"`
-	CacheRetention      string    `json:"prompt_cache_retention,omitempty"`
+	Model               string         `json:"model"`
+	Messages            []message      `json:"messages"`
+	Temperature         float64        `json:"temperature,omitempty"`
+	MaxTokens           int            `json:"max_tokens,omitempty"`
+	MaxCompletionTokens int            `json:"max_completion_tokens,omitempty"` // the newer name, which only OpenAI has
+	Tools               []tool         `json:"tools,omitempty"`
+	ToolChoice          any            `json:"tool_choice,omitempty"`
+	ResponseFormat      map[string]any `json:"response_format,omitempty"`
+	CacheRetention      string         `json:"prompt_cache_retention,omitempty"`
+	Thinking            any            `json:"thinking,omitempty"` // only DeepSeek has it
 }
 
 type message struct {
@@ -122,6 +129,7 @@ type message struct {
 	Content    *string    `json:"content"`
 	ToolCalls  []toolCall `json:"tool_calls,omitempty"`
 	ToolCallID string     `json:"tool_call_id,omitempty"`
+	Reasoning  *string    `json:"reasoning_content,omitempty"`
 }
 
 type tool struct {
@@ -142,6 +150,7 @@ type toolCall struct {
 		Name      string `json:"name"`
 		Arguments string `json:"arguments"`
 	} `json:"function"`
+	Extra json.RawMessage `json:"extra_content,omitempty"` // has the thought signature of Gemini
 }
 
 type response struct {
@@ -151,6 +160,8 @@ type response struct {
 		FinishReason string `json:"finish_reason"`
 		Message      struct {
 			Content   text       `json:"content"`
+			Refusal   string     `json:"refusal"`
+			Reasoning string     `json:"reasoning_content"`
 			ToolCalls []toolCall `json:"tool_calls"`
 		} `json:"message"`
 	} `json:"choices"`
@@ -194,7 +205,11 @@ func (t *text) UnmarshalJSON(data []byte) error {
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
 	var out response
-	if err := d.client.Post(ctx, d.request(in), &out); err != nil {
+	req := d.request(in)
+	if d.product.adapt != nil {
+		d.product.adapt(req, d.defaultModel)
+	}
+	if err := d.client.Post(ctx, req, &out); err != nil {
 		return nil, err
 	}
 	if len(out.Choices) == 0 {
@@ -203,12 +218,18 @@ func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Re
 	resp := &contrib.Response{Model: cmp.Or(out.Model, d.set.Model), Usage: out.usage()}
 	for _, c := range out.Choices {
 		choice := contrib.Choice{FinishReason: cmp.Or(c.FinishReason, "unknown"), Index: c.Index, Message: contrib.Message{Content: string(c.Message.Content)}}
+		if c.Message.Refusal != "" {
+			choice.FinishReason, choice.Message.Content = "content_filter", cmp.Or(choice.Message.Content, c.Message.Refusal)
+		}
 		if len(c.Message.ToolCalls) > 0 {
 			calls := make([]llms.ToolCall, 0, len(c.Message.ToolCalls))
 			for _, call := range c.Message.ToolCalls {
 				calls = append(calls, llms.ToolCall{ID: call.ID, Type: call.Type, FunctionCall: &llms.FunctionCall{Name: call.Function.Name, Arguments: call.Function.Arguments}})
 			}
 			choice.Message.ToolCallRequest = &calls
+			if note := newThoughts(c.Message.Reasoning, c.Message.ToolCalls); note != nil {
+				d.memory.Keep(*in.Message, calls, note)
+			}
 		}
 		resp.Outputs = append(resp.Outputs, contrib.Result{StopReason: choice.FinishReason, Choices: []contrib.Choice{choice}})
 	}
@@ -225,8 +246,8 @@ func (d *driver) request(in *contrib.Request) *request {
 	} else {
 		out.MaxTokens = d.set.MaxTokens
 	}
-	for _, m := range *in.Message {
-		out.Messages = append(out.Messages, newMessage(m))
+	for i, note := range d.memory.Recall(*in.Message) {
+		out.Messages = append(out.Messages, withThoughts(newMessage((*in.Message)[i]), note))
 	}
 	if in.Tools == nil {
 		return out
@@ -272,7 +293,7 @@ func newMessage(m llms.MessageContent) message {
 
 // responseFormat returns the API's form of a JSON schema. The name and "strict" can stand in the
 // schema, as with the component library.
-func responseFormat(schema map[string]any) any {
+func responseFormat(schema map[string]any) map[string]any {
 	if len(schema) == 0 {
 		return nil
 	}
