@@ -1,0 +1,143 @@
+//go:build linux
+
+package released
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"database/sql"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/minio/highwayhash"
+	"github.com/stretchr/testify/require"
+	_ "modernc.org/sqlite"
+)
+
+// fixture is the home folder of a user of the released programs. It is an archive, because it has
+// names that Windows and Go modules do not allow. In its YAML files and its names, placeholders stand for
+// the folder itself and for ports.
+const fixture = "testdata/home.tar.gz"
+
+// places returns the values of this machine, each followed by its placeholder.
+func (m *machine) places() []string {
+	return []string{
+		m.home, "@HOME@", "localhost:" + m.redisPort, "@REDIS@", "localhost:" + m.spanPort, "@ZIPKIN@", "/redis/" + m.redisPort, "/redis/@PORT@",
+	}
+}
+
+// pack writes the fixture, without programs, and without logs that name the machine.
+func (m *machine) pack() {
+	var archive bytes.Buffer
+	zipped := gzip.NewWriter(&archive)
+	w := tar.NewWriter(zipped)
+	neutral := strings.NewReplacer(m.places()...)
+	require.NoError(m.t, fs.WalkDir(os.DirFS(m.home), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || path.Dir(name) == ".dapr/bin" || path.Ext(name) == ".log" && !strings.Contains(name, "greeter") {
+			return err
+		}
+		data := m.read(name)
+		if path.Ext(name) == ".yaml" {
+			data = neutral.Replace(data)
+		}
+		require.False(m.t, strings.Contains(data, m.home), "%s names the home folder", name)
+		require.NoError(m.t, w.WriteHeader(&tar.Header{Name: neutral.Replace(name), Size: int64(len(data)), Mode: 0o600, ModTime: time.Now()}))
+		_, err = io.WriteString(w, data)
+		return err
+	}))
+	require.NoError(m.t, errors.Join(w.Close(), zipped.Close(), os.WriteFile(fixture, archive.Bytes(), 0o644)))
+}
+
+// unpack fills the home folder from the fixture, as if the released programs had just ended there.
+func (m *machine) unpack() {
+	archive, err := os.ReadFile(fixture)
+	require.NoError(m.t, err)
+	zipped, err := gzip.NewReader(bytes.NewReader(archive))
+	require.NoError(m.t, err)
+	places := m.places()
+	for i := 0; i < len(places); i += 2 {
+		places[i], places[i+1] = places[i+1], places[i]
+	}
+	here := strings.NewReplacer(places...)
+	var age time.Duration
+	for r := tar.NewReader(zipped); ; {
+		header, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		require.NoError(m.t, err)
+		data, err := io.ReadAll(r)
+		require.NoError(m.t, err)
+		age = time.Since(header.ModTime) - time.Second // the archive rounds it
+		switch path.Ext(header.Name) {
+		case ".yaml":
+			data = []byte(here.Replace(string(data)))
+		case ".blk":
+			m.renewMessages(path.Base(header.Name), data, age)
+		}
+		m.write(here.Replace(header.Name), string(data))
+	}
+	// It has the old times too. The broker makes it again from the messages, as after a kill.
+	require.NoError(m.t, os.Remove(m.path(".dapr/data/local/broker/jetstream/$G/streams/topics/msgs/index.db")))
+	m.renewSpans(age)
+	m.moveInventory()
+}
+
+// renewMessages makes the messages in a block file of NATS younger, because the broker keeps them only for
+// 7 days. A record has its length, sequence number and time, the length of the subject, the subject, the
+// length of the headers if there are any, the headers, the data, and a checksum.
+func (m *machine) renewMessages(name string, block []byte, by time.Duration) {
+	const hasHeaders, subjectAt, sumSize = 1 << 31, 22, 8
+	order, key := binary.LittleEndian, sha256.Sum256([]byte("topics-"+strings.TrimSuffix(name, ".blk")))
+	for len(block) > 0 {
+		length := order.Uint32(block)
+		message := block[:length&^hasHeaders]
+		block = block[len(message):]
+		order.PutUint64(message[12:], order.Uint64(message[12:])+uint64(by))
+		subjectEnd := subjectAt + int(order.Uint16(message[20:]))
+		rest := message[subjectEnd : len(message)-sumSize]
+		if length&hasHeaders != 0 {
+			rest = rest[4:]
+		}
+		sum, err := highwayhash.New64(key[:])
+		require.NoError(m.t, err)
+		sum.Write(message[4:20])
+		sum.Write(message[subjectAt:subjectEnd])
+		sum.Write(rest)
+		copy(message[len(message)-sumSize:], sum.Sum(nil))
+	}
+}
+
+// renewSpans makes the traces younger, because they are kept only for a day.
+func (m *machine) renewSpans(by time.Duration) {
+	db, err := sql.Open("sqlite", m.path(".dapr/data/local/traces/spans.db"))
+	require.NoError(m.t, err)
+	defer db.Close()
+	_, err = db.Exec("UPDATE spans SET start = start + ?1, json = json_set(json, '$.timestamp', start + ?1)", by.Microseconds())
+	require.NoError(m.t, err)
+}
+
+// moveInventory corrects the checksum of the one file of "dapr init" that names the home folder.
+func (m *machine) moveInventory() {
+	var inventory map[string]any
+	require.NoError(m.t, json.Unmarshal([]byte(m.read(".dapr/inventory.json")), &inventory))
+	for _, e := range inventory["entries"].([]any) {
+		if entry := e.(map[string]any); entry["path"] == "components/statestore.yaml" {
+			text := m.read(".dapr/components/statestore.yaml")
+			entry["size"], entry["sha256"] = len(text), fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
+		}
+	}
+	text, err := json.Marshal(inventory)
+	require.NoError(m.t, err)
+	m.write(".dapr/inventory.json", string(text))
+}

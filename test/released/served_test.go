@@ -1,0 +1,228 @@
+//go:build linux
+
+package released
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+)
+
+// Each function lists one kind of things that users rely on. Its list must have every line of the list
+// in testdata.
+func TestEverythingIsStillServed(t *testing.T) {
+	t.Parallel()
+	for name, list := range map[string]func(*machine) []string{
+		"flags": flags, "routes": routes, "methods": methods, "output": output,
+		"fields": fields, "chart": chartValues, "exported": exported,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			file, today := filepath.Join("testdata", name+".txt"), slices.Compact(slices.Sorted(slices.Values(list(newMachine(t)))))
+			if *record {
+				require.NoError(t, os.WriteFile(file, []byte(strings.Join(today, "\n")+"\n"), 0o644))
+			}
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			for line := range strings.SplitSeq(strings.TrimSuffix(string(text), "\n"), "\n") {
+				if _, found := slices.BinarySearch(today, line); !found {
+					t.Errorf("the released version has this, and today's has not: %s", line)
+				}
+			}
+		})
+	}
+}
+
+var (
+	flagLine    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \w+)?`)
+	commandList = regexp.MustCompile(`(?m)^(?:Apps|Runtime|\w+ Commands):\n((?:  .*\n)+)`)
+)
+
+// flags lists the commands of all programs with their flags. "VALUE" marks those that take a value.
+func flags(m *machine) (all []string) {
+	var visit func(command string)
+	visit = func(command string) {
+		help := m.output(strings.Fields(command + " --help")...)
+		all = append(all, command)
+		for _, f := range flagLine.FindAllStringSubmatch(help, -1) {
+			value := ""
+			if f[3] != "" {
+				value = " VALUE"
+			}
+			all = append(all, command+" "+f[2]+value)
+			if f[1] != "" {
+				all = append(all, command+" "+f[1]+" for "+f[2])
+			}
+		}
+		for _, list := range commandList.FindAllStringSubmatch(help, -1) {
+			for line := range strings.Lines(list[1]) {
+				visit(command + " " + strings.Fields(line)[0])
+			}
+		}
+	}
+	for _, program := range []string{"dapr", "daprd", "controlplane operator", "controlplane injector", "controlplane sentry", "controlplane placement", "controlplane local"} {
+		visit(program)
+	}
+	// No list shows these.
+	visit("dapr mtls renew-cert")
+	visit("dapr mtls rnc")
+	const hidden = "controlplane placement --max-api-level=10 --min-api-level=0"
+	m.output(strings.Fields(hidden + " --version")...)
+	return append(all, hidden)
+}
+
+// paths are those of the HTTP API. The last one ends the sidecar.
+const paths = `/v1.0/healthz /v1.0/healthz/outbound /v1.0/metadata /v1.0/metadata/KEY
+	/v1.0/invoke/APP/method/NAME /v1.0/bindings/NAME /v1.0/secrets/STORE/bulk /v1.0/secrets/STORE/KEY
+	/v1.0/state /v1.0/state/KEY /v1.0/state/STORE/KEY /v1.0/state/STORE/bulk /v1.0/state/STORE/transaction
+	/v1.0-alpha1/state/STORE/query /v1.0-alpha1/state/STORE/keys
+	/v1.0/publish/PUBSUB/TOPIC /v1.0/publish/bulk/PUBSUB/TOPIC /v1.0-alpha1/publish/bulk/PUBSUB/TOPIC /v1.0-alpha1/watch/PUBSUB/TOPIC
+	/v1.0/configuration/STORE /v1.0/configuration/STORE/subscribe /v1.0/configuration/STORE/ID/unsubscribe
+	/v1.0-alpha1/configuration/STORE /v1.0-alpha1/configuration/STORE/subscribe /v1.0-alpha1/configuration/STORE/ID/unsubscribe
+	/v1.0-alpha1/lock/STORE /v1.0-alpha1/unlock/STORE /v1.0-alpha1/crypto/NAME/encrypt /v1.0-alpha1/crypto/NAME/decrypt
+	/v1.0-alpha1/subtlecrypto/NAME/getkey /v1.0-alpha1/subtlecrypto/NAME/encrypt /v1.0-alpha1/subtlecrypto/NAME/decrypt
+	/v1.0-alpha1/subtlecrypto/NAME/wrapkey /v1.0-alpha1/subtlecrypto/NAME/unwrapkey /v1.0-alpha1/subtlecrypto/NAME/sign
+	/v1.0-alpha1/subtlecrypto/NAME/verify /v1.0-alpha1/conversation/NAME/converse /v1.0-alpha2/conversation/NAME/converse
+	/v1.0/shutdown`
+
+// bare starts a sidecar without components, whose log names the operation of each request.
+func (m *machine) bare() *sidecar {
+	m.output("dapr", "init", "--slim")
+	m.write("config.yaml", "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\nspec:\n  logging: {apiLogging: {enabled: true, obfuscateURLs: true}}\n")
+	return m.run("APP", "--config", "config.yaml", "--log-as-json")
+}
+
+// routes lists the requests that reach an operation, with its name.
+func routes(m *machine) (all []string) {
+	s := m.bare()
+	for path := range strings.FieldsSeq(paths) {
+		for _, method := range []string{http.MethodGet, http.MethodDelete, http.MethodPut, http.MethodPost} {
+			req, err := http.NewRequest(method, s.url+path, http.NoBody)
+			require.NoError(m.t, err)
+			req.Header.Set("User-Agent", method+" "+path) // the log has it
+			res, err := http.DefaultClient.Do(req)
+			require.NoError(m.t, err)
+			res.Body.Close()
+		}
+	}
+	s.stop()
+	for line := range strings.Lines(m.output("dapr", "logs", "APP")) {
+		var entry struct{ Method, UserAgent string }
+		_ = json.Unmarshal([]byte(strings.TrimPrefix(line, "== DAPR == ")), &entry)
+		// A request without a route counts as a call of another app.
+		if strings.Contains(entry.UserAgent, " /v1.0") && (entry.Method != "InvokeService" || strings.Contains(entry.UserAgent, "/invoke/")) {
+			all = append(all, entry.UserAgent+" "+entry.Method)
+		}
+	}
+	return all
+}
+
+// methods lists the methods of the gRPC API that are implemented.
+func methods(m *machine) (all []string) {
+	conn, err := grpc.NewClient("127.0.0.1:"+m.bare().grpcPort, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	require.NoError(m.t, err)
+	defer conn.Close()
+	var names []string
+	for _, s := range runtimev1.Dapr_ServiceDesc.Streams {
+		names = append(names, s.StreamName)
+	}
+	for _, u := range runtimev1.Dapr_ServiceDesc.Methods {
+		if u.MethodName != "Shutdown" {
+			names = append(names, u.MethodName)
+		}
+	}
+	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
+	defer cancel()
+	for _, name := range append(names, "Shutdown") {
+		method := "/" + runtimev1.Dapr_ServiceDesc.ServiceName + "/" + name
+		code := status.Code(conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}))
+		assert.NotContains(m.t, []codes.Code{codes.Unavailable, codes.DeadlineExceeded}, code, method)
+		if code != codes.Unimplemented {
+			all = append(all, method)
+		}
+	}
+	return all
+}
+
+// output lists the fields of JSON that programs print and answer, with their types, and the variables
+// that an app gets.
+func output(m *machine) (all []string) {
+	add := func(name, text string) {
+		var value any
+		require.NoError(m.t, json.NewDecoder(strings.NewReader(text)).Decode(&value), "%s: %s", name, text)
+		all = append(all, jsonFields(name+": ", value)...)
+	}
+	m.initialise()
+	app := newSubscriber(m.t, "", "pubsub/orders")
+	s := m.run("shop", "--app-port", app.port, "--app-max-concurrency", "9", "--log-as-json")
+	eventually.True(m.t, func() bool {
+		return strings.Contains(s.call(http.MethodGet, "/v1.0/metadata", "").body, "daprdLogPath")
+	}, "dapr run has set its metadata")
+	s.call(http.MethodPost, "/v1.0/state/statestore", `[{"key":"k","value":1,"metadata":{"ttlInSeconds":"3600"}}]`)
+	app.await(m.t, s.publish([]topic{"pubsub/orders"}, "hat")...)
+	app.mu.Lock()
+	event := string(app.last)
+	app.mu.Unlock()
+	add("an event", event)
+	for _, r := range [][3]string{
+		{http.MethodGet, "/v1.0/metadata"},
+		{http.MethodPost, "/v1.0/state/statestore/bulk", `{"keys":["k"]}`},
+		{http.MethodGet, "/v1.0-alpha1/state/statestore/keys"},
+		{http.MethodGet, "/v1.0/state/missing/k"},
+		{http.MethodPost, "/v1.0/publish/missing/orders", "1"},
+	} {
+		add(r[0]+" "+r[1], s.try(r[0], r[1], r[2]).body)
+	}
+	eventually.True(m.t, func() bool {
+		spans := m.output("dapr", "trace", "--output", "json")
+		return strings.Contains(spans, `"parentId"`) && strings.Contains(spans, "/publish/missing/")
+	}, "the spans of the event and of the last request arrive")
+	m.write("wrong/store.yaml", "apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: s}\nspec: {type: state.in-memory, versio: v1}\n")
+	for _, command := range []string{"list", "version", "status", "components", "trace", "lint wrong"} {
+		out, _ := m.command(strings.Fields("dapr " + command + " --output json")...).Output() // lint fails
+		add("dapr "+command, string(out))
+	}
+	add("the log of daprd", strings.TrimPrefix(m.output("dapr", "logs", "shop"), "== DAPR == "))
+	add("a status line", m.output("dapr", "stop", "shop", "--log-as-json"))
+	for _, name := range regexp.MustCompile(`(?m)^== APP == ((?:APP|DAPR)_\w+)=`).FindAllStringSubmatch(m.output("dapr", "run", "--app-port", app.port, "--", "env"), -1) {
+		all = append(all, "the environment of an app: "+name[1])
+	}
+	return all
+}
+
+func jsonFields(path string, value any) (all []string) {
+	switch v := value.(type) {
+	case map[string]any:
+		for name, field := range v {
+			all = append(all, jsonFields(path+"."+name, field)...)
+		}
+	case []any:
+		for _, item := range v {
+			all = append(all, jsonFields(path+"[]", item)...)
+		}
+	case float64:
+		return []string{path + " number"}
+	case string, bool:
+		return []string{fmt.Sprintf("%s %T", path, v)}
+	}
+	return all
+}

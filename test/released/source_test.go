@@ -1,0 +1,142 @@
+//go:build linux
+
+package released
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+)
+
+func (m *machine) sourceFile(name string) string {
+	data, err := os.ReadFile(filepath.Join(*source, name))
+	require.NoError(m.t, err)
+	return string(data)
+}
+
+// goFiles calls visit with every file in pkg that is not a test.
+func (m *machine) goFiles(visit func(folder string, file *ast.File)) {
+	require.NoError(m.t, fs.WalkDir(os.DirFS(*source), "pkg", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, m.sourceFile(name), parser.SkipObjectResolution)
+		if err == nil {
+			visit(path.Dir(name), file)
+		}
+		return err
+	}))
+}
+
+var quoted = regexp.MustCompile("`([^`]+)`")
+
+// fields lists the fields of resources, the annotations of pods and the types of components, all from
+// generated files. It also lists the names in the JSON tags of the command line, which are the fields
+// of run files, and of output that needs a cluster.
+func fields(m *machine) (all []string) {
+	for _, page := range []string{"resources", "annotations"} {
+		section := page
+		for line := range strings.Lines(m.sourceFile("docs/" + page + ".md")) {
+			if heading, ok := strings.CutPrefix(line, "## "); ok {
+				section = strings.TrimSpace(heading)
+			}
+			if strings.HasPrefix(line, "| `") {
+				for _, name := range quoted.FindAllStringSubmatch(strings.Split(line, "|")[1], -1) {
+					all = append(all, section+": "+name[1])
+				}
+			}
+		}
+	}
+	for _, name := range regexp.MustCompile(`Type: +"([^"]+)"`).FindAllStringSubmatch(m.sourceFile("pkg/catalog/components.go"), -1) {
+		all = append(all, "component type: "+name[1])
+	}
+	m.goFiles(func(folder string, file *ast.File) {
+		for node := range ast.Preorder(file) {
+			if f, ok := node.(*ast.Field); ok && f.Tag != nil && strings.HasPrefix(folder, "pkg/cli/") {
+				if name, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ","); name != "" && name != "-" {
+					all = append(all, folder+": "+name)
+				}
+			}
+		}
+	})
+	return all
+}
+
+// chartValues lists the values of the Helm chart and of the charts in it.
+func chartValues(m *machine) (all []string) {
+	var walk func(prefix string, values map[string]any)
+	walk = func(prefix string, values map[string]any) {
+		for name, value := range values {
+			all = append(all, prefix+name)
+			if inner, ok := value.(map[string]any); ok {
+				walk(prefix+name+".", inner)
+			}
+		}
+	}
+	read := func(prefix, file string) {
+		var values map[string]any
+		require.NoError(m.t, yaml.Unmarshal([]byte(m.sourceFile(file)), &values))
+		walk(prefix, values)
+	}
+	read("", "embed/chart/values.yaml")
+	files, err := fs.Glob(os.DirFS(*source), "embed/chart/charts/*/values.yaml")
+	require.NoError(m.t, err)
+	for _, file := range files {
+		read(path.Base(path.Dir(file))+".", file)
+	}
+	return all
+}
+
+// exported lists the exported names in pkg, with the methods and fields of exported types.
+func exported(m *machine) (all []string) {
+	m.goFiles(func(folder string, file *ast.File) {
+		add := func(owner string, names ...*ast.Ident) {
+			for _, name := range names {
+				if name.IsExported() && (owner == "" || ast.IsExported(owner)) {
+					all = append(all, strings.TrimPrefix(folder, "pkg/")+" "+owner+name.Name)
+				}
+			}
+		}
+		ast.Inspect(file, func(node ast.Node) bool {
+			switch n := node.(type) {
+			case *ast.FuncDecl:
+				add(receiver(n), n.Name)
+			case *ast.ValueSpec:
+				add("", n.Names...)
+			case *ast.TypeSpec:
+				add("", n.Name)
+				if s, ok := n.Type.(*ast.StructType); ok {
+					for _, field := range s.Fields.List {
+						add(n.Name.Name+".", field.Names...)
+					}
+				}
+			default:
+				return true
+			}
+			return false
+		})
+	})
+	return all
+}
+
+// receiver returns the type of a method and a dot, or "" for a function.
+func receiver(f *ast.FuncDecl) string {
+	if f.Recv != nil {
+		for node := range ast.Preorder(f.Recv.List[0].Type) {
+			if name, ok := node.(*ast.Ident); ok {
+				return name.Name + "."
+			}
+		}
+	}
+	return ""
+}
