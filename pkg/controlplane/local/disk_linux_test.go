@@ -66,13 +66,14 @@ func TestRedisOnAFullDisk(t *testing.T) {
 	ctx := t.Context()
 	folder, grow := smallDisk(t)
 	file := filepath.Join(folder, "6379")
-	c, _ := openRedis(t, file)
+	c := openRedis(t, file)
 	require.NoError(t, c.Set(ctx, "before", 1, 0).Err())
 	var err error
 	for err == nil {
 		err = c.RPush(ctx, "list", large).Err()
 	}
 	require.ErrorContains(t, err, "is the disk full?")
+	require.ErrorContains(t, c.Set(ctx, "before", 2, 0).Err(), "is the disk full?")
 	require.Equal(t, "1", c.Get(ctx, "before").Val())
 
 	grow()
@@ -83,7 +84,7 @@ func TestRedisOnAFullDisk(t *testing.T) {
 	require.NoError(t, err)
 	file = filepath.Join(t.TempDir(), "copy")
 	require.NoError(t, os.WriteFile(file, data, 0o600))
-	c, _ = openRedis(t, file)
+	c = openRedis(t, file)
 	require.Equal(t, []any{"1", "1"}, c.MGet(ctx, "before", "after").Val())
 	require.Equal(t, length, c.LLen(ctx, "list").Val())
 }

@@ -99,7 +99,7 @@ func run(ctx context.Context, p *service.Process, folder string, idle time.Durat
 	p.Handle("GET /status", l.authorized(now.Secret, l.status))
 	p.Handle("GET /use", l.authorized(now.Secret, l.use))
 	p.Handle("PUT /redis/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) {
-		return startRedis(filepath.Join(folder, "redis", strconv.Itoa(port)), port, p.Log)
+		return startRedis(localservice.RedisData(folder, port), port, p.Log)
 	})))
 	p.Handle("PUT /traces/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) { return startCollector(store, port) })))
 	ca := authority{ctx: ctx, p: p, folder: folder, description: now}

@@ -1,0 +1,84 @@
+package localservice
+
+import (
+	"bufio"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
+)
+
+// RedisData returns the path of the file with the data of the stand-in for Redis on a port. The file
+// is missing or empty if the stand-in has never had data.
+func RedisData(folder string, port int) string {
+	return filepath.Join(folder, "redis", strconv.Itoa(port))
+}
+
+// RedisMark returns the path of the file that exists if a real Redis server has answered on a port.
+// No stand-in starts there, because apps would not notice that their data has changed.
+func RedisMark(folder string, port int) string { return RedisData(folder, port) + ".real" }
+
+// MarkRedis creates the file of RedisMark.
+func MarkRedis(folder string, port int) error {
+	path := RedisMark(folder, port)
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte("A Redis server has answered on this port. Delete this file to allow a stand-in there.\n"), 0o600)
+}
+
+// Redis says what answers on a port.
+type Redis int
+
+// The results of ProbeRedis.
+const (
+	// NoRedis means that nothing listens, or that the program does not answer as Redis does.
+	NoRedis Redis = iota
+	// StandInRedis is a stand-in.
+	StandInRedis
+	// RealRedis is any other server with the protocol of Redis, also one that wants a password.
+	RealRedis
+)
+
+// ProbeRedis asks what answers on a port of this machine's loopback addresses.
+func ProbeRedis(port int) Redis {
+	return max(probe("127.0.0.1", port), probe("::1", port))
+}
+
+func probe(host string, port int) Redis {
+	address := net.JoinHostPort(host, strconv.Itoa(port))
+	if runtime.GOOS == "windows" && !freeport.Answers(address) { // there, a dial to a closed port takes seconds
+		return NoRedis
+	}
+	const timeout = 5 * time.Second
+	conn, err := net.DialTimeout("tcp", address, timeout)
+	if err != nil {
+		return NoRedis
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // after these errors, there is no answer
+	_, _ = conn.Write([]byte("*2\r\n$5\r\nHELLO\r\n$1\r\n2\r\n"))
+	// The answer is an error, or an array that begins with "server" and the server's name.
+	lines := bufio.NewScanner(conn)
+	for i := 0; i < 5 && lines.Scan(); i++ {
+		switch line := lines.Text(); {
+		case i == 0 && strings.HasPrefix(line, "-"):
+			return RealRedis
+		case i == 2 && line != "server":
+			return NoRedis
+		case i == 4 && line == "miniredis":
+			return StandInRedis
+		case i == 4:
+			return RealRedis
+		}
+	}
+	return NoRedis
+}
