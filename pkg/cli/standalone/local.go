@@ -32,9 +32,9 @@ const (
 const (
 	// localTimeout is the time in which the local service must start or end.
 	localTimeout = 30 * time.Second
-	// localLife is how long the local service must live to be started again at once. Otherwise
-	// "dapr run" waits for the same time, and longer after each attempt, up to localPause.
-	localLife, localPause = 10 * time.Second, 5 * time.Minute
+	// localPause is the least time between two starts of the local service. It doubles after each start
+	// that fails, up to longestLocalPause.
+	localPause, longestLocalPause = 500 * time.Millisecond, 4 * time.Second
 )
 
 // LocalService is the folder of the service that runs once for all apps of the user.
@@ -79,7 +79,7 @@ func needsRedis(components []*resource.Component) []need {
 }
 
 // RedisPort returns the port on this machine where a component expects a single Redis server
-// without TLS, or 0. Run starts a stand-in there if nothing listens.
+// without TLS, or 0. Run starts a stand-in there if nothing listens, and no Redis server ever has.
 func RedisPort(c *resource.Component) int {
 	if !strings.HasSuffix(strings.ToLower(c.Spec.Type), ".redis") {
 		return 0
@@ -110,10 +110,7 @@ func RedisPort(c *resource.Component) int {
 
 // needs returns the ports of this machine on which the app expects a server and nothing listens.
 func (r *run) needs(c *resource.Configuration) []need {
-	var all []need
-	if !r.NoLocalRedis {
-		all = needsRedis(r.components)
-	}
+	all := slices.DeleteFunc(needsRedis(r.components), func(n need) bool { return !r.standsIn(n) })
 	for _, port := range tracePorts(c) {
 		all = append(all, need{port: port})
 	}
@@ -122,6 +119,31 @@ func (r *run) needs(c *resource.Configuration) []need {
 	return slices.DeleteFunc(all, func(n need) bool {
 		return !running && freeport.Answers(net.JoinHostPort("localhost", strconv.Itoa(n.port)))
 	})
+}
+
+// standsIn reports whether the stand-in may serve a component that expects Redis. It warns if the app
+// will not find the data that it had the last time.
+func (r *run) standsIn(n need) bool {
+	folder := r.Layout.LocalService()
+	data, mark := localservice.RedisData(folder, n.port), localservice.RedisMark(folder, n.port)
+	switch found := localservice.ProbeRedis(n.port); {
+	case found == localservice.RealRedis:
+		if err := localservice.MarkRedis(folder, n.port); err != nil {
+			r.warn(fmt.Sprintf("A stand-in may take port %d while its Redis server is down (to prevent this: --local-redis=false): %v", n.port, err))
+		}
+		if info, err := os.Stat(data); err == nil && info.Size() > 0 {
+			r.warn(fmt.Sprintf("The component %s uses the Redis server on port %d, which does not have the data that apps saved in the stand-in. "+
+				"To get that data back, stop the server and delete %s. To discard it, delete %s", n.component, n.port, mark, data))
+		}
+	case !r.NoLocalRedis && !exists(mark):
+		return true
+	case found == localservice.StandInRedis:
+		r.warn(fmt.Sprintf("The component %s uses a stand-in, not a Redis server: another app has started one on port %d. Stop all apps to free the port", n.component, n.port))
+	case !r.NoLocalRedis:
+		r.warn(fmt.Sprintf("The Redis server on port %d, which the component %s needs, does not answer: start it. "+
+			"A stand-in would not have its data. To use one anyway, delete %s", n.port, n.component, mark))
+	}
+	return false
 }
 
 // startServices starts what the app needs of the local service, and starts it again if it ends
@@ -149,6 +171,9 @@ func (r *run) startServices(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	s, wait, err := r.openServices(ctx, needs)
+	if err != nil && ctx.Err() == nil {
+		r.warn(fmt.Sprintf("The message broker and the stand-ins for Redis and Zipkin did not start, so some components and traces will not work: %v", err))
+	}
 	var authority localservice.Authority
 	if err == nil && mtls {
 		authority, err = openAuthority(ctx, s)
@@ -157,7 +182,7 @@ func (r *run) startServices(ctx context.Context) error {
 	if err != nil {
 		cancel()
 		if !mtls {
-			return nil // openServices has printed it
+			return nil // the warning above has it
 		}
 		return fmt.Errorf("spec.mtls.enabled is true in %s, but there is no certificate authority: %w", r.Config, err)
 	}
@@ -188,43 +213,37 @@ func (r *run) startServices(ctx context.Context) error {
 // keepServices starts the local service again each time it ends, and then calls started. wait returns when
 // the service ends.
 func (r *run) keepServices(ctx context.Context, needs []need, wait func(), started func(localservice.Service)) {
-	pause, begun := localLife, time.Time{}
-	for {
+	var earliest time.Time // of the next start
+	for pause := localPause; ; earliest = time.Now().Add(pause) {
 		wait()
+		select {
+		case <-time.After(time.Until(earliest)):
+		case <-ctx.Done():
+		}
 		if ctx.Err() != nil || !exists(r.Layout.LocalService()) { // the user has deleted it
 			return
 		}
-		if time.Since(begun) > localLife {
-			pause = localLife
-		} else {
-			r.warn(fmt.Sprintf("The local service (message broker, stand-ins for Redis and Zipkin) does not run. Next attempt in %s; see %s", pause, localservice.Log(r.Layout.LocalService())))
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-				return
-			}
-			pause = min(2*pause, localPause)
-		}
+		// A Redis server may have taken the port of a stand-in.
+		needs = slices.DeleteFunc(needs, func(n need) bool { return n.component != "" && !r.standsIn(n) })
 		now, ended, err := r.openServices(ctx, needs)
-		begun = time.Now()
 		if err != nil {
-			wait = func() {}
+			if pause == localPause && ctx.Err() == nil {
+				r.warn(fmt.Sprintf("The local service (message broker, stand-ins for Redis and Zipkin) does not run. Trying again every few seconds: %v", err))
+			}
+			wait, pause = func() {}, min(2*pause, longestLocalPause)
 			continue
 		}
-		wait = ended
+		wait, pause = ended, localPause
 		r.warn("The local service had ended and was started again")
 		started(now)
 	}
 }
 
-// openServices starts the local service, unless it runs, and its stand-ins for other servers. It
-// has printed the error that it returns. wait returns when ctx or the service has ended.
+// openServices starts the local service, unless it runs, and its stand-ins for other servers. wait
+// returns when ctx or the service has ended.
 func (r *run) openServices(ctx context.Context, needs []need) (s localservice.Service, wait func(), err error) {
 	s, wait, err = startLocal(ctx, r.Layout, filepath.Join(filepath.Dir(r.Daprd), executableName(controlPlane)), r.Env)
 	if err != nil {
-		if ctx.Err() == nil {
-			r.warn(fmt.Sprintf("The message broker and the stand-ins for Redis and Zipkin did not start, so some components and traces will not work: %v", err))
-		}
 		return s, nil, err
 	}
 	for _, n := range needs {
@@ -235,6 +254,8 @@ func (r *run) openServices(ctx context.Context, needs []need) (s localservice.Se
 			r.warn(fmt.Sprintf("The stand-in for the server on port %d did not start: %v", n.port, err))
 		case answer.Started && n.component != "":
 			r.say(r.Report.Info, "No Redis server runs on port %d, which the component %s needs: using a stand-in (to prevent this: --local-redis=false)", n.port, n.component)
+		case n.component != "":
+			r.standsIn(n) // a Redis server may have been quicker
 		}
 	}
 	return s, wait, nil
