@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -55,20 +54,15 @@ func TestRedisIsDown(t *testing.T) {
 // A write with strong consistency returns after the replicas have the value.
 func TestRedisReplica(t *testing.T) {
 	t.Parallel()
-	primary, replica := servers.Redis(t), servers.Redis(t)
-	host, port, err := net.SplitHostPort(primary)
-	require.NoError(t, err)
-	require.Equal(t, "+OK", ask(t, replica, "REPLICAOF "+host+" "+port))
-	require.Equal(t, "+OK", ask(t, primary, "SET linked yes"))
-	require.Eventually(t, func() bool { return ask(t, replica, "EXISTS linked") == ":1" }, 20*time.Second, 20*time.Millisecond)
-
-	b := open(t, redis(primary))
+	pair := servers.RedisWithReplica(t)
+	b := open(t, redis(pair.Primary))
 	for i := range 20 {
 		key := fmt.Sprint("k", i)
 		err := b.Save(t.Context(), "statestore", []state.SaveRequest{{Key: key, Condition: state.Condition{Consistency: "strong"}}})
 		require.NoError(t, err)
-		require.Equal(t, ":1", ask(t, replica, "EXISTS app||"+key))
+		require.Equal(t, ":1", ask(t, pair.Replica, "EXISTS app||"+key))
 	}
+	testStrong(t, b, "app||", pair)
 }
 
 // After a failover, the old primary is a replica that keeps its connections. New ones reach the new primary.

@@ -80,10 +80,22 @@ func TestRedisCluster(t *testing.T) {
 	testStrong(t, b, prefix+"||", pairs[1])
 }
 
-func TestRedisStrongConsistency(t *testing.T) {
+// One of two replicas ends. The other one is enough.
+func TestRedisLosesOneReplica(t *testing.T) {
 	t.Parallel()
-	pair := servers.RedisWithReplica(t)
-	testStrong(t, open(t, redis(pair.Primary)), "app||", pair)
+	pair, second := servers.RedisWithReplica(t), servers.Redis(t)
+	require.Equal(t, "+OK", ask(t, second, "REPLICAOF "+strings.Replace(pair.Primary, ":", " ", 1)))
+	replicas := func(count int) func() bool {
+		client := redisClient(t, pair.Primary)
+		return func() bool {
+			return strings.Count(client.Info(t.Context(), "replication").Val(), "state=online") == count
+		}
+	}
+	eventually.True(t, replicas(2), "both replicas are in sync")
+	b := open(t, redis(pair.Primary))
+	require.Equal(t, "+OK", ask(t, second, "REPLICAOF NO ONE"))
+	eventually.True(t, replicas(1), "one replica has left")
+	require.NoError(t, b.Save(t.Context(), "statestore", []state.SaveRequest{upsert("k", state.Condition{Consistency: "strong"}).SaveRequest}))
 }
 
 func upsert(key string, c state.Condition) state.Operation {
@@ -179,14 +191,17 @@ func TestRedisWriteWithLostAnswer(t *testing.T) {
 	t.Parallel()
 	for name, setup := range map[string]func(*testing.T) (*loser, component.Spec){
 		"one server": func(t *testing.T) (*loser, component.Spec) {
+			t.Helper()
 			l := newLoser(t, servers.Redis(t))
 			return l, redis(l.address)
 		},
 		"Sentinel": func(t *testing.T) (*loser, component.Spec) {
+			t.Helper()
 			l := newLoser(t, servers.Redis(t))
 			return l, withSentinel(t, l.address)
 		},
 		"cluster": func(t *testing.T) (*loser, component.Spec) {
+			t.Helper()
 			primary := servers.RedisCluster(t)[0].Primary
 			l := newLoser(t, primary)
 			_, port, _ := net.SplitHostPort(l.address)

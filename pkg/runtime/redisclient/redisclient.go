@@ -202,13 +202,13 @@ func refused(err error) bool {
 		redis.IsReadOnlyError(err) || redis.IsLoadingError(err) || redis.IsClusterDownError(err) || redis.IsMasterDownError(err)
 }
 
-// Replicas returns how many replicas follow a server, from its answer to INFO replication. It does
-// not count those that are still copying the data.
-func Replicas(info string) (count int) {
+// Replicas returns how many replicas are connected to a server, from its answer to INFO replication, and
+// how many of them are still copying the data.
+func Replicas(info string) (connected, copying int) {
 	for line := range strings.Lines(info) {
 		if n, ok := strings.CutPrefix(strings.TrimSpace(line), "connected_slaves:"); ok {
-			count, _ = strconv.Atoi(n) // 0 if it is not a number
+			connected, _ = strconv.Atoi(n) // 0 if it is not a number
 		}
 	}
-	return count - strings.Count(info, ",state=") + strings.Count(info, ",state=online")
+	return connected, strings.Count(info, ",state=") - strings.Count(info, ",state=online")
 }

@@ -44,7 +44,7 @@ func (s *store) InitLockStore(ctx context.Context, md lock.Metadata) (err error)
 		return fmt.Errorf("connect to Redis: %w", err)
 	}
 	// Some servers refuse INFO. They count as servers without replicas.
-	if !s.client.Settings.Failover && redisclient.Replicas(s.client.Info(ctx, "replication").Val()) > 0 {
+	if replicas, _ := redisclient.Replicas(s.client.Info(ctx, "replication").Val()); replicas > 0 && !s.client.Settings.Failover {
 		return errors.New("the server has replicas: use one without, or set failover and sentinelMasterName")
 	}
 	return nil

@@ -35,7 +35,7 @@ func (s *Store) countReplicas(ctx context.Context) error {
 	var alone atomic.Bool
 	err := s.client.EachPrimary(ctx, func(ctx context.Context, primary *redis.Client) error {
 		info, err := primary.Info(ctx, "replication").Result()
-		if redisclient.Replicas(info) > 0 {
+		if replicas, _ := redisclient.Replicas(info); replicas > 0 {
 			r.some.Store(true)
 		} else {
 			alone.Store(true)
@@ -59,7 +59,7 @@ func (s *Store) runAndWait(ctx context.Context, c call) (failed int, err error) 
 			return err
 		}
 		conn := primary.Conn()
-		defer conn.Close() //nolint:errcheck // it goes back to the pool
+		defer conn.Close()
 		if failed, err = redisclient.Send(ctx, conn, c.eval()...).Int(); err == nil && failed == 0 {
 			waited = s.wait(ctx, conn)
 		}
@@ -71,14 +71,15 @@ func (s *Store) runAndWait(ctx context.Context, c call) (failed int, err error) 
 	return failed, err
 }
 
-// wait returns nil if all connected replicas have the writes of the connection. If there have been replicas, at least one
+// wait returns nil if all replicas that are in sync have the writes of the connection. If there have been replicas, at least one
 // must have them. So the store outlasts the loss of one of several replicas, but does not go on unnoticed without any.
 func (s *Store) wait(ctx context.Context, conn *redis.Conn) error {
 	info, err := conn.Info(ctx, "replication").Result()
 	if err != nil {
 		return err
 	}
-	want := redisclient.Replicas(info)
+	connected, copying := redisclient.Replicas(info)
+	want := connected - copying
 	if s.replication.all.Load() {
 		want = max(want, 1)
 	}
