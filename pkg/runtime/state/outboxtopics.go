@@ -45,14 +45,16 @@ func (s *store) databaseID(ctx context.Context) (string, error) {
 	} else if time.Since(known.read) < rereadAfter {
 		return known.id, nil
 	}
+	plain := *s
+	plain.cipher = nil // the ID outlasts the keys for encryption
 	read := GetRequest{Key: databaseKey, Consistency: contrib.Strong}
-	item, err := s.get(ctx, read)
+	item, err := plain.get(ctx, read)
 	if err == nil && len(item.Data) == 0 {
-		notSaved := s.save(ctx, []SaveRequest{{
+		notSaved := plain.save(ctx, []SaveRequest{{
 			Key: databaseKey, Value: []byte(`"` + databaseValue + known.id + `"`), JSON: true,
 			Condition: Condition{Concurrency: contrib.FirstWrite, Metadata: map[string]string{"ttlInSeconds": "-1"}},
 		}})
-		if item, err = s.get(ctx, read); len(item.Data) == 0 { // another sidecar may have been faster
+		if item, err = plain.get(ctx, read); len(item.Data) == 0 { // another sidecar may have been faster
 			err = cmp.Or(notSaved, err)
 		}
 	}

@@ -173,6 +173,22 @@ func TestOutboxAfterItsIDIsLost(t *testing.T) {
 	require.Equal(t, "last", broker.event(t)["data"])
 }
 
+func TestOutboxWithAnotherEncryptionKey(t *testing.T) {
+	broker, file := newTopics(), filepath.Join(t.TempDir(), "a.db")
+	var names []string
+	for _, key := range []string{"00112233445566778899aabbccddeeff", "ffeeddccbbaa99887766554433221100"} {
+		s := &sidecar{topics: broker, block: state.New(state.Options{AppID: "app", Broker: broker, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})}
+		spec := spiedOn("s", map[string]string{
+			"connectionString": file, "outboxPublishPubsub": "pubsub", "outboxPublishTopic": "saved", "primaryEncryptionKey": key,
+		}, "primaryEncryptionKey")
+		spec.Type = "state.sqlite"
+		open(t, s.block, spec)
+		topic, _ := s.transact(t, `1`)
+		names = append(names, topic)
+	}
+	require.Equal(t, names[0], names[1])
+}
+
 func TestOutboxInASharedTopic(t *testing.T) {
 	for shared, metadata := range map[string]map[string]string{"named": {"outboxInternalTopic": "named"}, "appsaved-outbox": nil} {
 		t.Run(shared, func(t *testing.T) {
