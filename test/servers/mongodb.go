@@ -17,6 +17,6 @@ func MongoDB(tb testing.TB, arguments ...string) string {
 			"--setParameter", "ttlMonitorEnabled=false", // expired documents stay, as they do for up to a minute otherwise
 		}, arguments...)...)
 	}, func(address string) error {
-		return talk(address, "GET / HTTP/1.0\r\n\r\n", "HTTP/1.0 200")
+		return talk(address, "", "") // it listens when it is ready
 	})
 }
