@@ -1,0 +1,139 @@
+// Package mongodb is the state store for MongoDB. It has the settings and the documents of the driver in
+// components-contrib, so both can use one collection. That driver hides its connection, and has bugs that a
+// wrapper cannot fix:
+//
+//   - It executes a string that begins with "$" as an expression.
+//   - A write with an etag creates a key that was deleted, and writes and queries see expired values.
+//   - A transaction succeeds although its commit has failed.
+package mongodb
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dapr/components-contrib/metadata"
+	"github.com/dapr/components-contrib/state"
+	library "github.com/dapr/components-contrib/state/mongodb"
+	"github.com/dapr/kit/logger"
+	kitmetadata "github.com/dapr/kit/metadata"
+	"go.mongodb.org/mongo-driver/bson"
+	"go.mongodb.org/mongo-driver/mongo"
+	"go.mongodb.org/mongo-driver/mongo/options"
+	"go.mongodb.org/mongo-driver/mongo/readconcern"
+	"go.mongodb.org/mongo-driver/mongo/writeconcern"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
+)
+
+// timeout limits the wait for replicas and for the end of the connections.
+const timeout = 5 * time.Second
+
+type store struct {
+	keyrule.Rule
+
+	client      *mongo.Client
+	collection  *mongo.Collection
+	listTimeout time.Duration
+}
+
+// New returns a store. Call Init before other methods.
+func New(logger.Logger) state.Store {
+	return &store{Rule: keyrule.Rule{UTF8: true, MaxBytes: 4 << 20}}
+}
+
+type settings struct {
+	ConnectionString, Host, Server, Username, Password, Params string
+	DatabaseName, CollectionName, WriteConcern, ReadConcern    string
+	OperationTimeout                                           time.Duration
+}
+
+// uri returns the connection string. The user name and the password are already escaped.
+func (c *settings) uri() (string, error) {
+	if c.ConnectionString != "" {
+		return c.ConnectionString, nil
+	}
+	if (c.Host == "") == (c.Server == "") {
+		return "", errors.New("set either metadata host, server or connectionString")
+	}
+	scheme, login, database, params := "mongodb://", "", c.DatabaseName, ""
+	if c.Username != "" && c.Password != "" {
+		login = c.Username + ":" + c.Password + "@"
+	}
+	if c.Server != "" {
+		scheme = "mongodb+srv://"
+		if login == "" {
+			database = ""
+		}
+	}
+	if c.Params != "" {
+		params = "?" + strings.TrimPrefix(c.Params, "?")
+	}
+	return scheme + login + c.Host + c.Server + "/" + database + params, nil
+}
+
+func (c *settings) concerns() (*options.CollectionOptions, error) {
+	write := &writeconcern.WriteConcern{W: c.WriteConcern, Journal: new(true), WTimeout: timeout}
+	if c.WriteConcern != "majority" {
+		members, err := strconv.Atoi(cmp.Or(c.WriteConcern, "1"))
+		if err != nil {
+			return nil, fmt.Errorf("metadata writeConcern is %q: write majority or a number", c.WriteConcern)
+		}
+		write.W = members
+	}
+	switch level := cmp.Or(c.ReadConcern, "local"); level {
+	case "local", "majority", "available", "linearizable", "snapshot":
+		return options.Collection().SetWriteConcern(write).SetReadConcern(&readconcern.ReadConcern{Level: level}), nil
+	default:
+		return nil, fmt.Errorf("metadata readConcern is %q: write local, majority, available, linearizable or snapshot", level)
+	}
+}
+
+// Init connects to the server and creates the index with which it removes expired documents.
+func (s *store) Init(ctx context.Context, md state.Metadata) error {
+	c := settings{DatabaseName: "daprStore", CollectionName: "daprCollection", OperationTimeout: timeout}
+	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
+		return err
+	}
+	uri, err := c.uri()
+	if err != nil {
+		return err
+	}
+	concerns, err := c.concerns()
+	if err != nil {
+		return err
+	}
+	if s.client, err = mongo.Connect(ctx, options.Client().SetAppName("dapr").ApplyURI(uri)); err != nil {
+		return err
+	}
+	s.collection, s.listTimeout = s.client.Database(c.DatabaseName).Collection(c.CollectionName, concerns), c.OperationTimeout
+	index := mongo.IndexModel{Keys: bson.M{"_ttl": 1}, Options: options.Index().SetExpireAfterSeconds(0)}
+	if _, err := s.collection.Indexes().CreateOne(ctx, index); err != nil {
+		return fmt.Errorf("create the index for expiry: %w", err)
+	}
+	return nil
+}
+
+// Features implements state.Store.
+func (*store) Features() []state.Feature {
+	return []state.Feature{state.FeatureETag, state.FeatureTransactional, state.FeatureQueryAPI, state.FeatureTTL, state.FeatureKeysLike}
+}
+
+// GetComponentMetadata returns the names of the settings.
+func (*store) GetComponentMetadata() metadata.MetadataMap {
+	return new(library.MongoDB).GetComponentMetadata()
+}
+
+// Close closes the connections.
+func (s *store) Close() error {
+	if s.client == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return s.client.Disconnect(ctx)
+}

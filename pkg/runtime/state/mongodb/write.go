@@ -1,0 +1,104 @@
+package mongodb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dapr/components-contrib/state"
+	"github.com/dapr/components-contrib/state/utils"
+	"github.com/google/uuid"
+	"go.mongodb.org/mongo-driver/bson"
+	"go.mongodb.org/mongo-driver/mongo"
+	"go.mongodb.org/mongo-driver/mongo/options"
+	"go.mongodb.org/mongo-driver/mongo/readconcern"
+	"go.mongodb.org/mongo-driver/mongo/readpref"
+	"go.mongodb.org/mongo-driver/mongo/writeconcern"
+)
+
+// Set implements state.Store.
+func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
+	seconds, err := utils.ParseTTL64(r.Metadata)
+	if err != nil {
+		return err
+	}
+	etag := uuid.NewString()
+	value, exact := encode(r.Value)
+	// The update is a pipeline, so that the server's clock decides about expiry.
+	fields := bson.M{"value": bson.M{"$literal": value}, "_etag": etag, "_ttl": nil, exactField: "$$REMOVE"}
+	if seconds != nil && *seconds >= 0 {
+		fields["_ttl"] = bson.M{"$add": bson.A{"$$NOW", *seconds * 1000}}
+	}
+	if exact != nil {
+		fields[exactField] = bson.M{"$literal": exactValue{ETag: etag, JSON: exact}}
+	}
+
+	filter := bson.M{"_id": r.Key}
+	switch {
+	case r.HasETag():
+		filter = bson.M{"_id": r.Key, "_etag": *r.ETag, "$expr": alive()}
+	case r.Options.Concurrency == state.FirstWrite:
+		// The filter of an upsert cannot use the server's clock.
+		if _, err := s.collection.DeleteOne(ctx, bson.M{"_id": r.Key, "$expr": bson.M{"$not": bson.A{alive()}}}); err != nil {
+			return err
+		}
+		filter["_etag"] = etag // matches no document, so the server inserts one
+	}
+	result, err := s.collection.UpdateOne(ctx, filter, bson.A{bson.M{"$set": fields}}, options.Update().SetUpsert(!r.HasETag()))
+	if mongo.IsDuplicateKeyError(err) || err == nil && r.HasETag() && result.MatchedCount == 0 {
+		return state.NewETagError(state.ETagMismatch, nil)
+	}
+	return err
+}
+
+// Delete implements state.Store.
+func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
+	filter := bson.M{"_id": r.Key}
+	if r.HasETag() {
+		filter = bson.M{"_id": r.Key, "_etag": *r.ETag, "$expr": alive()}
+	}
+	result, err := s.collection.DeleteOne(ctx, filter)
+	if err == nil && r.HasETag() && result.DeletedCount == 0 {
+		return state.NewETagError(state.ETagMismatch, nil)
+	}
+	return err
+}
+
+// BulkSet implements state.BulkStore.
+func (s *store) BulkSet(ctx context.Context, r []state.SetRequest, o state.BulkStoreOpts) error {
+	return state.DoBulkSetDelete(ctx, r, s.Set, o)
+}
+
+// BulkDelete implements state.BulkStore.
+func (s *store) BulkDelete(ctx context.Context, r []state.DeleteRequest, o state.BulkStoreOpts) error {
+	return state.DoBulkSetDelete(ctx, r, s.Delete, o)
+}
+
+// Multi implements state.TransactionalStore.
+func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) error {
+	session, err := s.client.StartSession()
+	if err != nil {
+		return err
+	}
+	defer session.EndSession(ctx)
+	_, err = session.WithTransaction(ctx, func(ctx mongo.SessionContext) (_ any, err error) {
+		for _, o := range r.Operations {
+			switch o := o.(type) {
+			case state.SetRequest:
+				err = s.Set(ctx, &o)
+			case state.DeleteRequest:
+				err = s.Delete(ctx, &o)
+			}
+			if err != nil {
+				break
+			}
+		}
+		return nil, err
+	}, options.Transaction().SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()).SetReadPreference(readpref.Primary()))
+
+	const illegalOperation = 20
+	if e, ok := errors.AsType[mongo.ServerError](err); ok && e.HasErrorCode(illegalOperation) {
+		return fmt.Errorf("transactions need a replica set; a single server can be one if you start it with --replSet: %w", err)
+	}
+	return err
+}
