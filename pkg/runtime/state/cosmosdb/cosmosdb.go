@@ -1,0 +1,109 @@
+// Package cosmosdb is the state store for Azure Cosmos DB. The driver of components-contrib checks the settings
+// and executes queries. This package reads and writes the same documents, because that driver has bugs that a wrapper
+// cannot fix:
+//
+//   - It rounds every number that it reads to six decimals.
+//   - A write with an etag succeeds if the key was deleted.
+//   - A transaction without the metadata partitionKey saves where a get does not look.
+//   - A transaction fails if it deletes a key without a value.
+package cosmosdb
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
+	"github.com/dapr/components-contrib/common/authentication/azure"
+	"github.com/dapr/components-contrib/state"
+	driver "github.com/dapr/components-contrib/state/azure/cosmosdb"
+	"github.com/dapr/kit/logger"
+	"github.com/dapr/kit/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
+)
+
+type store struct {
+	*driver.StateStore
+
+	container   *azcosmos.ContainerClient // the driver does not export its own
+	contentType string                    // of values that are not declared as JSON
+}
+
+// New returns a store. Call Init before other methods.
+func New(log logger.Logger) state.Store {
+	s := &store{StateStore: driver.NewCosmosDBStateStore(log).(*driver.StateStore)}
+	s.BulkStore = state.NewDefaultBulkStore(s)
+	return s
+}
+
+// Init implements state.Store.
+func (s *store) Init(ctx context.Context, md state.Metadata) error {
+	if err := s.StateStore.Init(ctx, md); err != nil {
+		return err
+	}
+	c := struct{ URL, MasterKey, Database, Collection, ContentType string }{ContentType: "application/json"} // as in the driver
+	if err := metadata.DecodeMetadata(md.Properties, &c); err != nil {
+		return err
+	}
+	client, err := connect(c.URL, c.MasterKey, md.Properties)
+	if err != nil {
+		return err
+	}
+	s.contentType = c.ContentType
+	s.container, err = client.NewContainer(c.Database, c.Collection)
+	return err
+}
+
+func connect(url, masterKey string, properties map[string]string) (*azcosmos.Client, error) {
+	options := new(azcosmos.ClientOptions)
+	options.PerCallPolicies = []policy.Policy{allPartitions{}}
+	if masterKey != "" {
+		key, err := azcosmos.NewKeyCredential(masterKey)
+		if err != nil {
+			return nil, err
+		}
+		return azcosmos.NewClientWithKey(url, key, options)
+	}
+	environment, err := azure.NewEnvironmentSettings(properties)
+	if err != nil {
+		return nil, err
+	}
+	token, err := environment.GetTokenCredential()
+	if err != nil {
+		return nil, err
+	}
+	return azcosmos.NewClient(url, token, options)
+}
+
+// allPartitions makes every query search all partitions. The client has no option for that.
+type allPartitions struct{}
+
+// Do implements policy.Policy.
+func (allPartitions) Do(r *policy.Request) (*http.Response, error) {
+	if header := r.Raw().Header; header.Get("X-Ms-Documentdb-Query") != "" {
+		header.Del("X-Ms-Documentdb-Partitionkey")
+		header.Set("X-Ms-Documentdb-Query-Enablecrosspartition", "true")
+	}
+	return r.Next()
+}
+
+// CheckKey implements keyrule.Checker.
+func (*store) CheckKey(key string) error {
+	if key == "." || key == ".." { // the URL would be that of the container
+		return keyrule.Errorf("a key must not be . or ..")
+	}
+	return keyrule.Rule{MaxBytes: 1023, UTF8: true, NoControl: true, Forbidden: `/\`}.CheckKey(key)
+}
+
+// partitionOf returns the partition key of a request for a key.
+func partitionOf(key string, md map[string]string) (string, error) {
+	if named, ok := md["partitionKey"]; ok {
+		key = named
+	}
+	if strings.ContainsFunc(key, func(c rune) bool { return c > 0xffff }) { // the client would send invalid JSON
+		return "", keyrule.Errorf("the partition key, which is the key by default, must not contain emoji or other characters above U+FFFF")
+	}
+	return key, nil
+}

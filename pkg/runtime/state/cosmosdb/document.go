@@ -1,0 +1,82 @@
+package cosmosdb
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"time"
+	"unicode/utf8"
+
+	"github.com/dapr/components-contrib/contenttype"
+	"github.com/dapr/components-contrib/state"
+	"github.com/dapr/components-contrib/state/utils"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/exactjson"
+)
+
+// document is a key with its value. Dapr ignores IsText and Exact, and removes them when it saves.
+type document struct {
+	Key       string          `json:"id"`
+	Partition string          `json:"partitionKey"`
+	Value     json.RawMessage `json:"value"`
+	IsBinary  bool            `json:"isBinary"`           // Value is a string with the bytes in base64
+	IsText    bool            `json:"isTextV1,omitempty"` // Value is a string, whose quotes are no part of the value
+	Exact     []byte          `json:"exactV1,omitempty"`  // the JSON, if the service may lose digits or characters of Value
+	TTL       *int64          `json:"ttl,omitempty"`
+	ETag      string          `json:"_etag,omitempty"`
+	Saved     int64           `json:"_ts,omitempty"`
+}
+
+// encode returns the document for a request.
+func (s *store) encode(r *state.SetRequest, partition string) (_ []byte, err error) {
+	d := document{Key: r.Key, Partition: partition}
+	if d.TTL, err = utils.ParseTTL64(r.Metadata); err != nil {
+		return nil, err
+	}
+	data, isJSON := r.Value.(json.RawMessage)
+	if !isJSON {
+		data, _ = r.Value.([]byte)
+		isJSON = contenttype.IsJSONContentType(s.contentType) && bytes.HasPrefix(bytes.TrimSpace(data), []byte("{"))
+		d.IsText = contenttype.IsStringContentType(s.contentType) && utf8.Valid(data)
+	}
+	decodable, exact := exactjson.Decodable(data)
+	switch {
+	case isJSON && decodable && utf8.Valid(data):
+		d.Value = data
+		if !exact {
+			d.Exact = data
+		}
+	case d.IsText:
+		d.Value, err = json.Marshal(string(data))
+	default:
+		d.IsBinary = true
+		d.Value, err = json.Marshal([]byte(data))
+	}
+	var encoded bytes.Buffer
+	encoder := json.NewEncoder(&encoded)
+	encoder.SetEscapeHTML(false)
+	err = errors.Join(err, encoder.Encode(d))
+	return encoded.Bytes(), err
+}
+
+// data returns the value as it was saved.
+func (d *document) data() (data []byte, err error) {
+	var text string
+	switch {
+	case d.Exact != nil:
+		return d.Exact, nil
+	case d.IsBinary && json.Unmarshal(d.Value, &data) == nil:
+		return data, nil
+	case d.IsBinary || d.IsText: // Dapr also takes a binary value that is not in base64 for text
+		err = json.Unmarshal(d.Value, &text)
+		return []byte(text), err
+	}
+	return d.Value, nil
+}
+
+func (d *document) metadata() map[string]string {
+	if d.TTL == nil || *d.TTL < 0 {
+		return nil
+	}
+	return map[string]string{state.GetRespMetaKeyTTLExpireTime: time.Unix(d.Saved+*d.TTL, 0).UTC().Format(time.RFC3339)}
+}

@@ -1,0 +1,121 @@
+package cosmosdb
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/data/azcosmos"
+	"github.com/dapr/components-contrib/state"
+)
+
+// itemOptions returns the options for a consistency. A request cannot ask for more than the account has.
+func itemOptions(consistency string) *azcosmos.ItemOptions {
+	switch consistency {
+	case state.Strong:
+		return &azcosmos.ItemOptions{ConsistencyLevel: new(azcosmos.ConsistencyLevelSession)}
+	case state.Eventual:
+		return &azcosmos.ItemOptions{ConsistencyLevel: new(azcosmos.ConsistencyLevelEventual)}
+	}
+	return new(azcosmos.ItemOptions)
+}
+
+// Get implements state.Store.
+func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
+	partition, err := partitionOf(r.Key, r.Metadata)
+	if err != nil {
+		return nil, err
+	}
+	response, err := s.container.ReadItem(ctx, azcosmos.NewPartitionKeyString(partition), r.Key, itemOptions(r.Options.Consistency))
+	if status(err) == http.StatusNotFound {
+		return &state.GetResponse{}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var d document
+	if err := json.Unmarshal(response.Value, &d); err != nil {
+		return nil, err
+	}
+	data, err := d.data()
+	return &state.GetResponse{Data: data, ETag: &d.ETag, Metadata: d.metadata()}, err
+}
+
+// BulkGet implements state.BulkStore. For several keys, it searches all partitions, and prefers the
+// document that Get would find. It leaves out keys without a value.
+func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) ([]state.BulkGetResponse, error) {
+	if len(r) == 1 {
+		return state.DoBulkGet(ctx, r, o, s.Get)
+	}
+	keys := make([]string, len(r))
+	for i := range r {
+		keys[i] = r[i].Key
+	}
+	found, err := s.find(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	var items []state.BulkGetResponse
+	for _, request := range r {
+		documents := found[request.Key]
+		if len(documents) == 0 {
+			continue
+		}
+		partition, _ := partitionOf(request.Key, request.Metadata) // another partition can have a key that names none
+		d := documents[max(0, slices.IndexFunc(documents, func(d document) bool { return d.Partition == partition }))]
+		item := state.BulkGetResponse{Key: d.Key, ETag: &d.ETag, Metadata: d.metadata()}
+		if item.Data, err = d.data(); err != nil {
+			item.Error = err.Error()
+		}
+		items = append(items, item)
+	}
+	return items, nil
+}
+
+// Query implements state.Querier. It reads the driver's results again, with all their digits.
+func (s *store) Query(ctx context.Context, r *state.QueryRequest) (*state.QueryResponse, error) {
+	answer, err := s.StateStore.Query(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	for results := range slices.Chunk(answer.Results, 1000) { // the service limits the size of a query
+		keys := make([]string, len(results))
+		for i := range results {
+			keys[i] = results[i].Key
+		}
+		found, err := s.find(ctx, keys)
+		if err != nil {
+			return nil, err
+		}
+		for i, item := range results {
+			for _, d := range found[item.Key] {
+				if data, err := d.data(); err == nil && d.ETag == *item.ETag {
+					results[i].Data = data
+				}
+			}
+		}
+	}
+	return answer, nil
+}
+
+// find returns the documents of the keys in all partitions.
+func (s *store) find(ctx context.Context, keys []string) (map[string][]document, error) {
+	pages := s.container.NewQueryItemsPager("SELECT * FROM d WHERE ARRAY_CONTAINS(@keys, d.id)", azcosmos.NullPartitionKey,
+		&azcosmos.QueryOptions{QueryParameters: []azcosmos.QueryParameter{{Name: "@keys", Value: keys}}})
+	found := make(map[string][]document)
+	for pages.More() {
+		page, err := pages.NextPage(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range page.Items {
+			var d document
+			if err := json.Unmarshal(item, &d); err != nil {
+				return nil, err
+			}
+			found[d.Key] = append(found[d.Key], d)
+		}
+	}
+	return found, nil
+}
