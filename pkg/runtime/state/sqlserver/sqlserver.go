@@ -1,0 +1,119 @@
+// Package sqlserver is the state store for SQL Server. It uses the drivers of components-contrib and fixes three bugs:
+//
+//   - The server cut off a long key, so that the write changed another key.
+//   - Version v1 changed binary values.
+//   - A first-write with an old etag failed with an error that was no conflict.
+package sqlserver
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/dapr/components-contrib/metadata"
+	"github.com/dapr/components-contrib/state"
+	v1 "github.com/dapr/components-contrib/state/sqlserver"
+	v2 "github.com/dapr/components-contrib/state/sqlserver/v2"
+	"github.com/dapr/kit/logger"
+	kitmetadata "github.com/dapr/kit/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
+)
+
+// driver is what both versions have.
+type driver interface {
+	state.Store
+	state.TransactionalStore
+	GetComponentMetadata() metadata.MetadataMap
+}
+
+type store struct {
+	driver
+
+	onlyText bool // the table has no column for binary values
+	settings struct {
+		KeyType   string
+		KeyLength int
+	}
+}
+
+// NewV1 returns a store for components of version v1. Call Init before other methods.
+func NewV1(log logger.Logger) state.Store {
+	return &store{driver: v1.New(log).(driver), onlyText: true}
+}
+
+// NewV2 returns a store for components of version v2. Call Init before other methods.
+func NewV2(log logger.Logger) state.Store { return &store{driver: v2.New(log).(driver)} }
+
+// Init implements state.Store.
+func (s *store) Init(ctx context.Context, md state.Metadata) error {
+	s.settings.KeyLength = 200 // the default of the driver
+	if err := kitmetadata.DecodeMetadata(md.Properties, &s.settings); err != nil {
+		return err
+	}
+	return s.driver.Init(ctx, md)
+}
+
+// CheckKey implements keyrule.Checker.
+func (s *store) CheckKey(key string) error {
+	if s.settings.KeyType != "" && s.settings.KeyType != string(v1.StringKeyType) {
+		return nil // the server refuses what is no number or no UUID
+	}
+	if n := len(utf16.Encode([]rune(key))); n > s.settings.KeyLength {
+		return keyrule.Errorf("a key must have at most %d characters of UTF-16 with its prefix (metadata keyLength), and this one has %d", s.settings.KeyLength, n)
+	}
+	if strings.HasSuffix(key, " ") {
+		return keyrule.Errorf("a key must not end with a space, which the server ignores")
+	}
+	return keyrule.Rule{UTF8: true, Forbidden: "\x00"}.CheckKey(key)
+}
+
+// Get implements state.Store.
+func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
+	if s.onlyText {
+		return textvalue.Decode(s.driver.Get(ctx, r))
+	}
+	return s.driver.Get(ctx, r)
+}
+
+// BulkGet implements state.BulkStore.
+func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) ([]state.BulkGetResponse, error) {
+	if s.onlyText {
+		return state.DoBulkGet(ctx, r, o, s.Get)
+	}
+	return s.driver.BulkGet(ctx, r, o)
+}
+
+// Set implements state.Store.
+func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
+	return s.driver.Set(ctx, s.prepare(*r))
+}
+
+// BulkSet implements state.BulkStore.
+func (s *store) BulkSet(ctx context.Context, r []state.SetRequest, o state.BulkStoreOpts) error {
+	return state.DoBulkSetDelete(ctx, r, s.Set, o)
+}
+
+// Multi implements state.TransactionalStore.
+func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) error {
+	operations := slices.Clone(r.Operations)
+	for i, o := range operations {
+		if set, ok := o.(state.SetRequest); ok {
+			operations[i] = *s.prepare(set)
+		}
+	}
+	return s.driver.Multi(ctx, &state.TransactionalStateRequest{Operations: operations, Metadata: r.Metadata})
+}
+
+// prepare returns the request for the driver.
+func (s *store) prepare(r state.SetRequest) *state.SetRequest {
+	if r.HasETag() {
+		r.Options.Concurrency = "" // the stored procedure checks the etag anyway, and then throws no error
+	}
+	if s.onlyText {
+		return textvalue.Encode(r)
+	}
+	return &r
+}

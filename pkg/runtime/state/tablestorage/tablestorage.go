@@ -1,0 +1,80 @@
+// Package tablestorage is the state store for Azure Table Storage. It uses the driver of
+// components-contrib, has the rule for keys, and fixes three bugs:
+//
+//   - Binary values came back changed.
+//   - A key with an apostrophe could be saved, but not read or deleted.
+//   - A write with an etag created a key that was deleted.
+package tablestorage
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/dapr/components-contrib/state"
+	driver "github.com/dapr/components-contrib/state/azure/tablestorage"
+	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
+)
+
+type store struct{ *driver.StateStore }
+
+// New returns a store. Call Init before other methods.
+func New(log logger.Logger) state.Store {
+	s := store{driver.NewAzureTablesStateStore(log).(*driver.StateStore)}
+	s.BulkStore = state.NewDefaultBulkStore(s)
+	return s
+}
+
+// CheckKey implements keyrule.Checker. The prefix is the entity's partition key, and the rest is its row key.
+func (store) CheckKey(key string) error {
+	if strings.ContainsFunc(key, unicode.IsControl) {
+		return keyrule.Errorf("a key must not contain control characters")
+	}
+	for part := range strings.SplitSeq(key, "||") {
+		if err := (keyrule.Rule{MaxCharacters: 1024, UTF8: true, Forbidden: `/\#?`}).CheckKey(part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stored returns the key under which the driver saves. Azure's client doubles apostrophes in an entity, although
+// only URLs need that.
+func stored(key string) string { return strings.ReplaceAll(key, "'", "''") }
+
+// Get implements state.Store.
+func (s store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
+	return textvalue.Decode(s.StateStore.Get(ctx, &state.GetRequest{Key: stored(r.Key)}))
+}
+
+// Delete implements state.Store.
+func (s store) Delete(ctx context.Context, r *state.DeleteRequest) error {
+	return s.StateStore.Delete(ctx, &state.DeleteRequest{Key: stored(r.Key), ETag: r.ETag})
+}
+
+// Set implements state.Store. With an etag, it can still create a key that is deleted during the call.
+func (s store) Set(ctx context.Context, r *state.SetRequest) error {
+	if r.HasETag() {
+		current, err := s.Get(ctx, &state.GetRequest{Key: r.Key})
+		if err != nil {
+			return err
+		}
+		if current.ETag == nil || *current.ETag != *r.ETag {
+			return state.NewETagError(state.ETagMismatch, nil)
+		}
+	}
+	err := s.StateStore.Set(ctx, textvalue.Encode(*r))
+	// The documented limit for a key is both 1024 characters and 1 KiB. So the server decides about those in between.
+	longKey := len(utf16.Encode([]rune(stored(r.Key)))) > 512
+	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && (e.ErrorCode == "PropertyValueTooLarge" || longKey && e.StatusCode == http.StatusBadRequest) {
+		return keyrule.Errorf("in UTF-16, a key must have at most 1 KiB and its value at most 64 KiB")
+	}
+	return err
+}

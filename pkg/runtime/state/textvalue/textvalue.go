@@ -1,0 +1,42 @@
+// Package textvalue keeps binary values in databases that only have a place for text. Text is stored
+// as it is, so that Dapr and other programs can read it.
+package textvalue
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"unicode/utf8"
+
+	"github.com/dapr/components-contrib/state"
+)
+
+// marker is before a value in base64.
+const marker = "dapr-base64-v1:"
+
+// Encode returns the request with a value that is a []byte of valid UTF-8. The value of r must be a
+// []byte or a json.RawMessage.
+func Encode(r state.SetRequest) *state.SetRequest {
+	value, _ := r.Value.([]byte)
+	if text, ok := r.Value.(json.RawMessage); ok {
+		value = text
+	}
+	if !utf8.Valid(value) || bytes.HasPrefix(value, []byte(marker)) {
+		value = base64.StdEncoding.AppendEncode([]byte(marker), value)
+	}
+	r.Value = value
+	return &r
+}
+
+// Decode takes the results of a driver's Get, and returns them with the value that Encode was given.
+func Decode(r *state.GetResponse, err error) (*state.GetResponse, error) {
+	if err != nil {
+		return nil, err
+	}
+	if encoded, ok := bytes.CutPrefix(r.Data, []byte(marker)); ok {
+		if value, err := base64.StdEncoding.AppendDecode(nil, encoded); err == nil { // otherwise, another program wrote the text
+			r.Data = value
+		}
+	}
+	return r, nil
+}
