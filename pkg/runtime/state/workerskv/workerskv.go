@@ -1,0 +1,31 @@
+// Package workerskv is the state store for Cloudflare Workers KV: the driver of components-contrib, with the rule for its keys.
+package workerskv
+
+import (
+	"net/url"
+
+	"github.com/dapr/components-contrib/state"
+	driver "github.com/dapr/components-contrib/state/cloudflare/workerskv"
+	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
+)
+
+type store struct{ *driver.CFWorkersKV }
+
+// New returns a store. Call Init before other methods.
+func New(log logger.Logger) state.Store {
+	return store{driver.NewCFWorkersKV(log).(*driver.CFWorkersKV)}
+}
+
+// CheckKey implements keyrule.Checker. The driver's worker uses a key as it is in the URL, without decoding it.
+func (store) CheckKey(key string) error {
+	const maxBytes = 512
+	if key == "." || key == ".." {
+		return keyrule.Errorf("a key must not be . or ..")
+	}
+	if n := len(url.PathEscape(key)); n > maxBytes {
+		return keyrule.Errorf("a key must have at most %d bytes with its prefix when it is escaped for a URL, and this one has %d", maxBytes, n)
+	}
+	return nil
+}
