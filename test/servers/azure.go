@@ -41,13 +41,35 @@ func Azurite(tb testing.TB) AzureStorage {
 	return s
 }
 
+// cosmosDB starts the emulator without two bugs: it throws a TypeError if it reads a document that does not
+// exist, and it ignores the header with the partition key of a transaction.
+const cosmosDB = `
+const [library, port] = process.argv.slice(1);
+const handler = require(library + "/handler/read-document"), read = handler.default;
+handler.default = (account, request, response, path) => {
+	try {
+		return read(account, request, response, path);
+	} catch (error) {
+		if (!(error instanceof TypeError)) throw error;
+		response.statusCode = 404;
+		return {code: "NotFound"};
+	}
+};
+const body = require(library + "/json"), parse = body.default;
+body.default = async request => {
+	const value = await parse(request), partitionKey = request.headers["x-ms-documentdb-partitionkey"];
+	return Array.isArray(value) ? value.map(operation => ({partitionKey, ...operation})) : value;
+};
+require(library).createHttpServer({keepAlive: true, keepAliveTimeout: 0}).listen(port, "127.0.0.1");
+`
+
 // CosmosDB starts an emulator of Azure Cosmos DB with a database and a container, whose partition
 // key is /partitionKey. It returns the URL of the emulator and a key for it.
 func CosmosDB(tb testing.TB, database, container string) (url, key string) {
 	tb.Helper()
-	node, program := find(tb, "node"), nodePackage(tb, "@vercel/cosmosdb-server/lib/cli.js")
+	node, program := find(tb, "node"), nodePackage(tb, "@vercel/cosmosdb-server/lib")
 	url = "http://" + start(tb, "", func(_, port string) *exec.Cmd {
-		return exec.Command(node, program, "--no-ssl", "--host", "127.0.0.1", "--port", port)
+		return exec.Command(node, "--eval", cosmosDB, program, port)
 	}, func(address string) error {
 		return talk(address, "GET /dbs HTTP/1.0\r\n\r\n", "HTTP/1.1 200")
 	})

@@ -1,0 +1,128 @@
+package stores
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	contrib "github.com/dapr/components-contrib/state"
+	"github.com/dapr/components-contrib/state/azure/cosmosdb"
+	"github.com/dapr/components-contrib/state/azure/tablestorage"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+func TestAzureStorage(t *testing.T) {
+	t.Parallel()
+	account := servers.Azurite(t)
+	lacks := []string{statetest.Transactions, statetest.TTL, statetest.KeyLists, statetest.AnyKeys}
+	blobs := func(version string) component.Spec {
+		return spec("state.azure.blobstorage", version, map[string]string{
+			"endpoint": account.Blob, "accountName": account.Account, "accountKey": account.Key, "containerName": "state-" + version,
+		})
+	}
+
+	t.Run("blobs v2", func(t *testing.T) {
+		statetest.Run(t, blobs("v2"), lacks...)
+		statetest.RunDurable(t, blobs("v2"))
+	})
+	// The versions differ only in the names of the blobs. Those of v1 have no prefix, so the suite does not apply.
+	t.Run("blobs v1", func(t *testing.T) {
+		c, longest := newClient(t, blobs("v1")), strings.Repeat("k", 1024)
+		require.NoError(t, c.save(jsonValue("a/b c é", `1`), bytesValue(longest, "\x00\xff")))
+		c.want(longest, "\x00\xff")
+		newClient(t, with(blobs("v1"), "keyPrefix", "other")).want("a/b c é", `1`)
+		wantRule(t, c.save(jsonValue("..", `1`)), "must not be . or ..")
+		wantRule(t, c.save(jsonValue(longest+"k", `1`)), "at most 1024 characters")
+		statetest.RunDurable(t, blobs("v1"))
+	})
+	t.Run("tables", func(t *testing.T) {
+		s := spec("state.azure.tablestorage", "v1", map[string]string{
+			"serviceURL": account.Table + "/" + account.Account, "accountName": account.Account, "accountKey": account.Key, "tableName": "state",
+		})
+		statetest.Run(t, s, append(lacks, statetest.LargeValues)...)
+		statetest.RunDurable(t, s)
+
+		c, dapr := newClient(t, s), openLibrary(t, tablestorage.NewAzureTablesStateStore, s)
+		shareValues(t, c, dapr)
+		require.NoError(t, dapr.Set(t.Context(), &contrib.SetRequest{Key: "app||it's", Value: 1}))
+		c.want("it's", `1`)
+		wantRule(t, c.save(bytesValue("large", strings.Repeat("x", 40_000))), "at most 64 KiB")
+	})
+}
+
+// In the emulator, values do not expire, and a transaction that fails keeps its earlier operations.
+func TestCosmosDB(t *testing.T) {
+	t.Parallel()
+	url, key := servers.CosmosDB(t, "database", "state")
+	s := spec("state.azure.cosmosdb", "v1", map[string]string{"url": url, "masterKey": key, "database": "database", "collection": "state"})
+	// With the default content type, bytes that are a JSON object lose their spaces.
+	statetest.Run(t, with(s, "contentType", "application/octet-stream"), statetest.Transactions, statetest.TTL, statetest.KeyLists, statetest.AnyKeys)
+	statetest.RunDurable(t, s)
+
+	t.Run("shares a container with Dapr", func(t *testing.T) {
+		c, dapr := newClient(t, s), openLibrary(t, cosmosdb.NewCosmosDBStateStore, s)
+		shareValues(t, c, dapr)
+		require.NoError(t, dapr.Set(t.Context(), &contrib.SetRequest{Key: "app||old", Value: json.RawMessage(`{"latitude":48.858370123}`)}))
+		c.want("old", `{"latitude":48.858370123}`)
+		got, err := dapr.Get(t.Context(), &contrib.GetRequest{Key: "app||old"})
+		require.NoError(t, err)
+		require.JSONEq(t, `{"latitude":48.85837}`, string(got.Data), libraryFixed)
+	})
+	t.Run("keeps every digit, also in queries", func(t *testing.T) {
+		const short, long = `{"kind":"number","n":1e-9}`, `{"kind":"number","n":9007199254740993}`
+		c := newClient(t, s)
+		require.NoError(t, c.save(jsonValue("short", short), bytesValue("long", long)))
+		c.want("short", short)
+		c.want("long", long)
+		results, _ := c.query(`{"filter":{"EQ":{"kind":"number"}}}`)
+		require.ElementsMatch(t, []string{"short=" + short, "long=" + long}, results)
+	})
+	t.Run("text", func(t *testing.T) {
+		c := newClient(t, with(s, "contentType", "text/plain"))
+		require.NoError(t, c.save(bytesValue("text", `a "b"`), jsonValue("string", `"a"`), bytesValue("binary", "\xff")))
+		c.want("text", `a "b"`)
+		c.want("string", `"a"`)
+		c.want("binary", "\xff")
+	})
+	t.Run("expiry", func(t *testing.T) {
+		c, r := newClient(t, s), jsonValue("expires", `1`)
+		r.Metadata = map[string]string{"ttlInSeconds": "100"}
+		require.NoError(t, c.save(r))
+		require.NotEmpty(t, c.get("expires").Metadata["ttlExpireTime"])
+	})
+	t.Run("transactions", func(t *testing.T) { transactInCosmosDB(t, newClient(t, s)) })
+}
+
+func transactInCosmosDB(t *testing.T, c client) {
+	t.Helper()
+	const quoted = `a","id":"b`
+	none, partition := state.Condition{}, map[string]string{"partitionKey": "cart"}
+	transact := func(o ...state.Operation) error { return c.Transact(t.Context(), "statestore", o, partition) }
+	get := func(key string) state.Item {
+		item, err := c.Get(t.Context(), "statestore", state.GetRequest{Key: key, Metadata: partition})
+		require.NoError(t, err)
+		return item
+	}
+
+	require.NoError(t, transact(deleteOf("never", none), upsertOf(jsonValue("a", `1`), none), upsertOf(jsonValue(quoted, `1`), state.Condition{Concurrency: "first-write"})))
+	first := state.Condition{ETag: get("a").ETag}
+	require.NoError(t, transact(upsertOf(jsonValue("a", `2`), first), deleteOf(quoted, state.Condition{ETag: get(quoted).ETag})))
+	for _, o := range []state.Operation{
+		upsertOf(jsonValue("a", `3`), first), deleteOf("a", first), upsertOf(jsonValue("a", `3`), state.Condition{Concurrency: "first-write"}),
+		upsertOf(jsonValue(quoted, `3`), first), deleteOf(quoted, first),
+	} {
+		require.ErrorContains(t, transact(o, deleteOf("a", none)), "etag mismatch")
+	}
+	require.Equal(t, `2`, string(get("a").Data))
+	require.Empty(t, get(quoted).Data)
+
+	// Without a partition key, each key has its own partition.
+	require.NoError(t, c.transact(upsertOf(jsonValue("a", `4`), none)))
+	c.want("a", `4`)
+	wantRule(t, c.transact(deleteOf("a", none), deleteOf("b", none)), "set the metadata partitionKey")
+}

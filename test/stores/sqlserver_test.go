@@ -1,0 +1,109 @@
+package stores
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"unicode/utf16"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// The mock executes no SQL. This test checks what the server gets.
+func TestSQLServerOnMock(t *testing.T) {
+	t.Parallel()
+	for version, sentForBinary := range map[string][]byte{"v1": wide("dapr-base64-v1:AP/+/Q=="), "v2": []byte("\x00\xff\xfe\xfd")} {
+		t.Run(version, func(t *testing.T) {
+			mock := new(sqlServer)
+			s := spec("state.sqlserver", version, map[string]string{
+				"connectionString": "sqlserver://user:password@" + serveTCP(t, mock.serve) + "?database=state&encrypt=disable", "cleanupInterval": "0",
+			})
+			c := newClient(t, s)
+			sends := func(r state.SaveRequest, want []byte) {
+				t.Helper()
+				for _, write := range []func() error{
+					func() error { return c.save(r) }, func() error { return c.save(r, r) }, func() error { return c.transact(upsertOf(r, r.Condition)) },
+				} {
+					mock.take()
+					require.NoError(t, write())
+					call := mock.take()
+					require.True(t, bytes.Contains(call, wide("app||"+r.Key)) && bytes.Contains(call, want), "%q", call)
+				}
+			}
+			firstWrite := func(flag byte) []byte { return append(wide("@FirstWrite"), 0, 0x26, 8, 8, flag) } // an integer of 8 bytes
+
+			sends(jsonValue("it's", `{"é":[1,"🚀"]}`), wide(`{"é":[1,"🚀"]}`))
+			sends(bytesValue("k", "\x00\xff\xfe\xfd"), sentForBinary)
+			r := jsonValue(strings.Repeat("k", 195), `1`)
+			r.Concurrency = "first-write"
+			sends(r, firstWrite(1))
+			r.ETag = "00000000000007d1"
+			sends(r, firstWrite(0))
+
+			wantRule(t, c.save(jsonValue(r.Key+"k", `1`)), "at most 200 characters")
+			wantRule(t, c.save(jsonValue(strings.Repeat("🚀", 98), `1`)), "at most 200 characters")
+			wantRule(t, c.save(jsonValue("k ", `1`)), "must not end with a space")
+			require.Empty(t, mock.take())
+			require.NoError(t, newClient(t, with(s, "keyLength", "201")).save(jsonValue(r.Key+"k", `1`)))
+		})
+	}
+}
+
+// wide returns the text in UTF-16, as SQL Server gets it.
+func wide(text string) []byte {
+	b, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune(text)))
+	return b
+}
+
+// sqlServer is a mock that speaks TDS, the protocol of SQL Server. It answers that each request has changed one row.
+type sqlServer struct {
+	mu       sync.Mutex
+	received []byte
+}
+
+// take returns the requests since its last call.
+func (s *sqlServer) take() (received []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	received, s.received = s.received, nil
+	return received
+}
+
+func (s *sqlServer) serve(conn net.Conn) {
+	const prelogin, login, reply, lastPacket = 18, 16, 4, 1
+	var (
+		noEncryption = []byte{1, 0, 6, 0, 1, 0xff, 2}
+		loginAck     = []byte{0xad, 10, 0, 1, 0x74, 0, 0, 4, 0, 16, 0, 0, 0}
+		doneOneRow   = []byte{0xfd, 0x10, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0}
+	)
+	header := make([]byte, 8) // message, status, length (2), and four other bytes
+	for {
+		if _, err := io.ReadFull(conn, header); err != nil {
+			return
+		}
+		body := make([]byte, int(binary.BigEndian.Uint16(header[2:]))-len(header))
+		if _, err := io.ReadFull(conn, body); err != nil {
+			return
+		}
+		s.mu.Lock()
+		s.received = append(s.received, body...)
+		s.mu.Unlock()
+		answer := doneOneRow
+		switch {
+		case header[1]&lastPacket == 0:
+			continue
+		case header[0] == prelogin:
+			answer = noEncryption
+		case header[0] == login:
+			answer = slices.Concat(loginAck, doneOneRow)
+		}
+		conn.Write(append([]byte{reply, lastPacket, 0, byte(len(header) + len(answer)), 0, 0, 1, 0}, answer...))
+	}
+}
