@@ -36,6 +36,8 @@ func (c *streamCall) consumer(g *group, name string) *consumer {
 		who, c.changed = &consumer{name: name}, true
 		g.consumers[name] = who
 	}
+	// Others take the entries of a consumer that seems silent, so the journal gets one request a second.
+	c.changed = c.changed || who.pending > 0 && who.seen/1000 != c.data.now/1000
 	who.seen = c.data.now
 	return who
 }

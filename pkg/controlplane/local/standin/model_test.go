@@ -162,10 +162,11 @@ func TestIdleTimes(t *testing.T) {
 	for i, command := range []string{"XADD s 1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g x STREAMS s >", "XCLAIM s g y 0 1 IDLE 500"} {
 		s.do(int64(1000*(i+1)), strings.Fields(command)...)
 	}
+	s.do(5000, "XREADGROUP", "GROUP", "g", "y", "STREAMS", "s", ">") // without a result
 	for _, compact := range []bool{false, true} {
 		s.restart(t, compact)
 		require.Equal(t, "[[1-0 y 1500 2]]", fmt.Sprint(decode(s.do(5000, "XPENDING", "s", "g", "-", "+", "9"))))
-		require.Equal(t, "[[name x pending 0 idle 2000 inactive 2000] [name y pending 1 idle 1000 inactive 1000]]",
+		require.Equal(t, "[[name x pending 0 idle 2000 inactive 2000] [name y pending 1 idle 0 inactive 1000]]",
 			fmt.Sprint(decode(s.do(5000, "XINFO", "CONSUMERS", "s", "g"))))
 	}
 }

@@ -128,7 +128,7 @@ type consumer struct {
 	name    string
 	pending int
 	// seen is when it last asked for entries, and active when it last got some, or 0. Both are in Unix
-	// milliseconds. Requests without a result are not in the journal.
+	// milliseconds.
 	seen, active int64
 }
 
