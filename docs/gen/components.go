@@ -46,7 +46,7 @@ var experiences = map[string]experience{
 	"bindings.http":                   {server, "calls a web service. `metadata.path` is added to the URL. `create` is the same as `post`"},
 	"bindings.kafka":                  {"`kfake`", "also sends events. Set `consumeRetryEnabled` to `true` and `backOffMaxRetries` to `-1`. Otherwise an event is lost if your app fails"},
 	"bindings.kubernetes":             {mock, "sends the Events of a namespace to your app: `event` is `add`, `update` or `delete`. Works only in a pod, whose service account needs a Role that allows `list` and `watch` on `events`"},
-	"bindings.localstorage":           {"yes", "files in one folder of this machine"},
+	"bindings.localstorage":           {"yes", "files in one folder of this machine. Data that is valid base64, such as `test`, is decoded before it is stored"},
 	"bindings.mqtt3":                  {server, "also sends events. Set `backOffMaxRetries`, such as `-1` for no limit. Otherwise an event is lost if your app fails"},
 	"bindings.mysql":                  {server, "as for PostgreSQL"},
 	"bindings.postgres":               {server, "`metadata.sql` is the statement. After `close`, calls fail until the sidecar restarts"},
