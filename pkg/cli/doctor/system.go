@@ -157,8 +157,8 @@ func exempt(host, list string) bool {
 	return false
 }
 
-// checkLogs checks the size and age of the logs, which are never removed
-// automatically.
+// checkLogs checks the size and age of the logs. "dapr run" limits their size and
+// number, but not their age.
 func checkLogs(_ context.Context, m *Machine) ([]Finding, error) {
 	const (
 		month = 30 * 24 * time.Hour
@@ -190,6 +190,6 @@ func checkLogs(_ context.Context, m *Machine) ([]Finding, error) {
 		level = Warning
 	}
 	return []Finding{finding(level, "%s; %d of them older than a month", []any{text, old}).
-		effect("they are not removed automatically").
-		fix("find %s -name '*.log' -mtime +30 -delete", m.Layout.Logs())}, nil
+		effect("\"dapr run\" removes logs only to keep the last 100 runs and 200 MiB, besides those of running apps").
+		fix("find %s -name '*.log*' -mtime +30 -delete", m.Layout.Logs())}, nil
 }

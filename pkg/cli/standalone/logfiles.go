@@ -11,23 +11,30 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
 // logFiles are the logs of a run: one for each program, and one with the lines of both in
 // the order in which they were printed, with prefixes. A program whose output goes only to the
 // console has no file of its own.
 type logFiles struct {
-	app, sidecar, both *os.File
+	app, sidecar, both *logFile
 }
 
 const logTime = "20060102150405"
 
-// createLogs creates the log files of a run.
+// createLogs creates the log files of a run, and removes old ones.
 func createLogs(o *RunOptions, now time.Time) (*logFiles, error) {
 	own := cmp.Or(o.LogFolder, o.Layout.Logs())
+	if running, err := instances.List(o.Layout.Instances()); err == nil { // else any log may be in use
+		for _, folder := range slices.Compact([]string{o.Layout.Logs(), own}) {
+			removeOldLogs(folder, running)
+		}
+	}
 	l := &logFiles{}
 	for _, want := range []struct {
-		file         **os.File
+		file         **logFile
 		folder, kind string
 		skip         bool
 	}{
@@ -42,8 +49,7 @@ func createLogs(o *RunOptions, now time.Time) (*logFiles, error) {
 			return nil, errors.Join(fmt.Errorf("create the folder for logs: %w", adviseFolder(err)), l.close())
 		}
 		name := o.AppID + "_" + want.kind + "_" + now.Format(logTime) + ".log"
-		// The file exists if the app was already run in this second.
-		f, err := os.OpenFile(filepath.Join(want.folder, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+		f, err := openLogFile(filepath.Join(want.folder, name), logLimit)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("create a log: %w", err), l.close())
 		}
@@ -54,7 +60,7 @@ func createLogs(o *RunOptions, now time.Time) (*logFiles, error) {
 
 func (l *logFiles) close() error {
 	var errs []error
-	for _, f := range []*os.File{l.app, l.sidecar, l.both} {
+	for _, f := range []*logFile{l.app, l.sidecar, l.both} {
 		if f != nil {
 			errs = append(errs, f.Close())
 		}
@@ -86,7 +92,7 @@ func latestLog(folder, appID string) (string, error) {
 }
 
 func splitLogName(name string) (appID, stamp string, ok bool) {
-	name, isLog := strings.CutSuffix(name, ".log")
+	name, isLog := strings.CutSuffix(strings.TrimSuffix(name, olderSuffix), ".log")
 	i := strings.LastIndex(name, "_run_")
 	if !isLog || i < 0 {
 		return "", "", false

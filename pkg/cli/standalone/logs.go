@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -26,39 +25,38 @@ func Logs(ctx context.Context, l Layout, w io.Writer, o LogsOptions) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.Open(path)
+	r, err := openLogReader(path)
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
-	defer f.Close()
+	defer func() { _ = r.close() }() // it has only read
 	if o.Tail >= 0 {
-		if err := seekTail(f, o.Tail); err != nil {
+		if err := r.seekTail(o.Tail); err != nil {
 			return fmt.Errorf("read log %s: %w", path, err)
 		}
 	}
-	if _, err := io.Copy(w, f); err != nil || !o.Follow {
+	if _, err := r.copyTo(w); err != nil || !o.Follow {
 		return err
 	}
-	return follow(ctx, l, w, f, o.AppID)
+	return follow(ctx, l, w, r, o.AppID)
 }
 
-// seekTail seeks to the start of the last n lines.
-func seekTail(f io.ReadSeeker, n int) error {
+// seekTail seeks to the start of the last n lines. lines is less than n if there are no more.
+func seekTail(f io.ReadSeeker, n int) (lines int, err error) {
 	const block = 64 << 10
 	end, err := f.Seek(0, io.SeekEnd)
-	if err != nil || n == 0 {
-		return err
+	if err != nil || n == 0 || end == 0 {
+		return 0, err
 	}
 	buf := make([]byte, block)
-	lines := 0
 	for start := end; start > 0; {
 		size := min(block, start)
 		start -= size
 		if _, err := f.Seek(start, io.SeekStart); err != nil {
-			return err
+			return 0, err
 		}
 		if _, err := io.ReadFull(f, buf[:size]); err != nil {
-			return err
+			return 0, err
 		}
 		for i := int(size) - 1; i >= 0; i-- {
 			if buf[i] != '\n' || start+int64(i) == end-1 {
@@ -66,24 +64,24 @@ func seekTail(f io.ReadSeeker, n int) error {
 			}
 			if lines++; lines == n {
 				_, err := f.Seek(start+int64(i)+1, io.SeekStart)
-				return err
+				return lines, err
 			}
 		}
 	}
 	_, err = f.Seek(0, io.SeekStart)
-	return err
+	return lines + 1, err
 }
 
 // follow copies new lines until ctx ends, or for a second the app has neither run nor printed anything.
-func follow(ctx context.Context, l Layout, w io.Writer, f *os.File, appID string) error {
+func follow(ctx context.Context, l Layout, w io.Writer, r *logReader, appID string) error {
 	const pause = 100 * time.Millisecond
 	limit := time.Second // a run takes a moment to appear in the registry
-	if at, err := f.Seek(0, io.SeekCurrent); err == nil && at == 0 {
+	if at, err := r.files[0].Seek(0, io.SeekCurrent); err == nil && at == 0 {
 		limit = localTimeout // the log is empty while the sidecar waits for the local service
 	}
 	seen := time.Now()
 	for {
-		n, err := io.Copy(w, f)
+		n, err := r.copyTo(w)
 		if err != nil {
 			return err
 		}

@@ -35,9 +35,10 @@ func TestTail(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			r := strings.NewReader(tt.text)
-			require.NoError(t, seekTail(r, tt.n))
+			_, err := seekTail(r, tt.n)
+			require.NoError(t, err)
 			var got bytes.Buffer
-			_, err := got.ReadFrom(r)
+			_, err = got.ReadFrom(r)
 			require.NoError(t, err)
 			require.Equal(t, tt.want, got.String())
 		})

@@ -433,7 +433,7 @@ func (r *run) appOutput(screen io.Writer) *output {
 	return out
 }
 
-func (r *run) output(prefix, style string, screen io.Writer, log *os.File) *output {
+func (r *run) output(prefix, style string, screen io.Writer, log *logFile) *output {
 	o := &output{console: r.console, prefix: prefix, style: style, screen: screen, log: io.Discard, merged: r.logs.both}
 	if log != nil {
 		o.log = log
@@ -486,9 +486,9 @@ func (r *run) register(ctx context.Context, key, value string) {
 	}
 }
 
-func (r *run) registerLog(ctx context.Context, key string, log *os.File) {
+func (r *run) registerLog(ctx context.Context, key string, log *logFile) {
 	if log != nil {
-		r.register(ctx, key, log.Name())
+		r.register(ctx, key, log.path)
 	}
 }
 

@@ -30,6 +30,9 @@ order in which the lines were printed.
 
 The logs of all runs are files in ~/.dapr/logs: APP-ID_app_TIME.log has the output
 of the app, APP-ID_daprd_TIME.log that of the sidecar, and APP-ID_run_TIME.log both.
+At 10 MiB, a file gets the ending .1 and replaces the one before it, so the last 10 to
+20 MiB are kept. Each run removes older logs: of the runs that have ended, a folder
+keeps the last 100, and at most 200 MiB.
 
 With --kubernetes, show the log of the app's sidecar in a cluster. With
 --follow too, show the logs of all sidecars of the app, also after they restart.`,
