@@ -60,12 +60,16 @@ func (s *Sidecar) newServers() (*servers, error) {
 	api := public
 	api.Public, api.Fallback, api.Origins, api.Token = false, orNotAvailable(s.invoke.Fallback), o.AllowedOrigins, o.APIToken
 	api.RefuseWebsites = o.SameUserOnly && o.UnixDomainSocket == "" // browsers do not use sockets
+	api.Routes = slices.Concat(api.Routes, s.pauseRoutes())
 	v.http = httpapi.New(api)
 	v.grpc = grpcapi.New(grpcapi.Options{
 		Methods: methods(s.blocks), Unknown: s.invoke.ProxyFromApp, Token: o.APIToken,
 		MaxMessage: o.messageLimit(), MaxHeader: int(o.ReadBufferSize) + moreHeader, Grace: o.GracefulShutdown,
-		Log:   telemetry.Scope(s.base, "dapr.runtime.grpc.api"),
-		Extra: []grpc.ServerOption{grpc.ForceServerCodecV2(peer.Codec())}, // to pass on calls of services of apps
+		Log: telemetry.Scope(s.base, "dapr.runtime.grpc.api"),
+		Extra: []grpc.ServerOption{
+			grpc.ForceServerCodecV2(peer.Codec()), // to pass on calls of services of apps
+			grpc.ChainStreamInterceptor(s.pause.intercept),
+		},
 	})
 	extra := peer.ServerOptions()
 	if s.secret != "" {

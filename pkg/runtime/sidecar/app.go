@@ -32,7 +32,11 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 			OnChange: func(_ context.Context, healthy bool) { s.appHealthy(healthy) },
 		}
 	}
-	return app.New(options)
+	channel, err := app.New(options)
+	if err != nil || o.Mode != ModeStandalone {
+		return channel, err
+	}
+	return channel, s.pause.gate.Guard(channel)
 }
 
 // observeAppCall records a call to an HTTP app.

@@ -34,7 +34,9 @@ const (
 	targetAppHealth = "app health"
 	// targetSubscriptions is ready when the app receives events.
 	targetSubscriptions = "subscriptions"
-	targetRunning       = "runtime"
+	// targetPause is not ready while the app gets no events, because it is being stopped.
+	targetPause   = "pause"
+	targetRunning = "runtime"
 )
 
 func newReadiness(appID string) *readiness {
@@ -91,7 +93,7 @@ func matters(target string, reasons map[string]string) bool {
 // waitApp returns when the app has become ready, or unready, or the context ends.
 func (r *readiness) waitApp(ctx context.Context, ready bool) error {
 	return r.until(ctx, func(reasons map[string]string) bool {
-		return (reasons[targetApp]+reasons[targetAppHealth] == "") == ready
+		return (reasons[targetApp]+reasons[targetAppHealth]+reasons[targetPause] == "") == ready
 	})
 }
 
@@ -140,7 +142,7 @@ func (r *readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
 // getOutbound answers whether the app can call the sidecar. The app itself need
 // not be ready.
 func (r *readiness) getOutbound(w http.ResponseWriter, _ *http.Request) error {
-	if missing := r.missing(targetApp, targetSubscriptions); len(missing) > 0 {
+	if missing := r.missing(targetApp, targetSubscriptions, targetPause); len(missing) > 0 {
 		return apierror.New("ERR_OUTBOUND_HEALTH_NOT_READY", http.StatusInternalServerError, codes.Internal, "dapr outbound is not ready: [%s]", strings.Join(missing, "; "))
 	}
 	return httpapi.Empty(w)

@@ -99,6 +99,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	defer end()
 	err := waitFirst(ctx, tried, failed)
 	if err == nil && ctx.Err() == nil {
+		s.announcePause()
 		s.serve(serveCtx, startServing)
 		s.ready.set(targetServers, "")
 		startServing(func() error { return s.announceReady(serveCtx) })

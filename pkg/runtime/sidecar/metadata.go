@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -65,6 +66,8 @@ func (e *extended) set(key, value string) error {
 	switch {
 	case key == "":
 		return refuse("the metadata key is empty")
+	case key == instances.PauseEntry:
+		return refuse("the metadata key %q belongs to the sidecar: use another one", key)
 	case len(key) > maxMetadataKey:
 		return refuse("the metadata key has %d bytes; the limit is %d", len(key), maxMetadataKey)
 	case len(value) > maxMetadataValue:

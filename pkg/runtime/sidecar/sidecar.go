@@ -55,6 +55,7 @@ type Sidecar struct {
 	secret string
 
 	ready      *readiness
+	pause      *pause
 	metrics    *telemetry.Metrics
 	tracer     *tracing.Tracer
 	app        *app.Channel // nil when the app takes no calls
@@ -124,6 +125,7 @@ func (s *Sidecar) join() (err error) {
 
 // build creates the parts, but starts none of them.
 func (s *Sidecar) build() (err error) {
+	s.pause = &pause{key: rand.Text(), ready: s.ready, log: s.log}
 	if s.app, err = s.newApp(); err != nil {
 		return err
 	}

@@ -1,0 +1,135 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/grpc"
+)
+
+// Gate knows the calls on which the app works, and can keep new ones from it. The zero value is
+// open. It is safe for concurrent use.
+type Gate struct {
+	mu     sync.Mutex
+	closed bool
+	// running has a channel for each call, which is closed at the call's end.
+	running map[chan struct{}]struct{}
+}
+
+// errGateClosed wraps ErrNotListening, because callers can do the same in both cases: the app has
+// not got the call, so they may send it again, or to another replica.
+var errGateClosed error = unavailableError{fmt.Errorf("%w: it is being stopped", ErrNotListening)}
+
+// SetClosed closes or opens the gate. Running calls go on.
+func (g *Gate) SetClosed(closed bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = closed
+}
+
+// Enter begins a call. Call leave at its end, once or several times. If the gate is closed, the
+// error wraps ErrNotListening.
+func (g *Gate) Enter() (leave func(), err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.closed {
+		return nil, errGateClosed
+	}
+	if g.running == nil {
+		g.running = make(map[chan struct{}]struct{})
+	}
+	done := make(chan struct{})
+	g.running[done] = struct{}{}
+	return func() { g.end(done) }, nil
+}
+
+// end reports whether the call was running.
+func (g *Gate) end(call chan struct{}) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	_, running := g.running[call]
+	if running {
+		delete(g.running, call)
+		close(call)
+	}
+	return running
+}
+
+// Wait waits for the calls that are running now, or until ctx ends. At the deadline of ctx, it
+// returns the number of those that are late. Nobody waits for these again.
+func (g *Gate) Wait(ctx context.Context) (late int) {
+	g.mu.Lock()
+	calls := slices.Collect(maps.Keys(g.running))
+	g.mu.Unlock()
+	for _, call := range calls {
+		select {
+		case <-call:
+		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) && g.end(call) {
+				late++
+			}
+		}
+	}
+	return late
+}
+
+// Guard makes all calls of a new channel pass the gate, except health checks. Call it before the
+// channel is used.
+func (g *Gate) Guard(c *Channel) error {
+	if c.grpc == nil {
+		c.app = gatedHTTP{c.app, g}
+		return nil
+	}
+	c.grpc.options = append(c.grpc.options, grpc.WithChainUnaryInterceptor(g.unary), grpc.WithChainStreamInterceptor(g.stream))
+	err := c.grpc.close() // its first connection has the old options
+	c.grpc.conns = nil
+	return err
+}
+
+// gatedHTTP is the transport of an HTTP app behind a gate.
+type gatedHTTP struct {
+	transport
+	gate *Gate
+}
+
+func (t gatedHTTP) invoke(ctx context.Context, req *Request) (*Response, error) {
+	leave, err := t.gate.Enter()
+	if err != nil {
+		return nil, ErrNotListening
+	}
+	resp, err := t.transport.invoke(ctx, req)
+	if err != nil || resp.Body == nil {
+		leave()
+		return resp, err
+	}
+	resp.Body = &releasingBody{ReadCloser: resp.Body, release: leave}
+	return resp, nil
+}
+
+func (g *Gate) unary(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, call grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	if method != runtimev1.AppCallbackHealthCheck_HealthCheck_FullMethodName {
+		leave, err := g.Enter()
+		if err != nil {
+			return err
+		}
+		defer leave()
+	}
+	return call(ctx, method, in, out, conn, options...)
+}
+
+func (g *Gate) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	leave, err := g.Enter()
+	if err != nil {
+		return nil, err
+	}
+	stream, err := open(ctx, desc, conn, method, append(slices.Clip(options), grpc.OnFinish(func(error) { leave() }))...)
+	if err != nil {
+		leave()
+	}
+	return stream, err
+}

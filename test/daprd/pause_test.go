@@ -1,0 +1,170 @@
+package daprd
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	testgrpc "google.golang.org/grpc/interop/grpc_testing"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+func (s *sidecar) pauseKey() string {
+	entry, _ := registered(s.t, s.home, s.cmd.Process.Pid)
+	p, ok := entry.Pause()
+	require.True(s.t, ok)
+	return instances.PauseHeader + ": " + p.Key
+}
+
+// pause pauses the app as "dapr stop" does. The function that it returns ends the app's running work with
+// finish, and checks that the sidecar has waited for that.
+func (s *sidecar) pause(query string) (until func(finish func())) {
+	const line = "the app is being stopped, and has"
+	key, before, done := s.pauseKey(), len(s.lines(line)), make(chan result, 1)
+	go func() {
+		a, err := s.try(http.MethodPut, instances.PausePath+"?wait=1h&"+query, "", key)
+		done <- result{a, err}
+	}()
+	eventually(s.t, "the pause does not begin", func() bool { return len(s.lines(line)) > before })
+	return func(finish func()) {
+		s.waitFor("/v1.0/healthz/outbound")
+		require.Empty(s.t, done, "the app still works")
+		finish()
+		got := next(s.t, done)
+		require.NoError(s.t, got.err)
+		require.Equal(s.t, http.StatusNoContent, got.status, got.body)
+	}
+}
+
+func (s *sidecar) resume() {
+	require.Equal(s.t, http.StatusNoContent, s.call(http.MethodDelete, instances.PausePath, "", s.pauseKey()).status)
+}
+
+func TestAPauseWaitsForCallsAndRefusesNewOnes(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []string{"http", "grpc"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			g, home := newGate(t), t.TempDir()
+			port := httpApp(t, g.ServeHTTP)
+			if protocol == "grpc" {
+				port = grpcApp(t, &callbacks{}, grpc.UnaryInterceptor(func(ctx context.Context, in any, info *grpc.UnaryServerInfo, h grpc.UnaryHandler) (any, error) {
+					if strings.HasSuffix(info.FullMethod, "/OnInvoke") {
+						g.inside.Add(1)
+						<-g.opened
+					}
+					return h(ctx, in)
+				}))
+			}
+			callee := start(t, "callee", given{home: home, args: []string{"--app-protocol", protocol, "--app-port", port}})
+			caller := start(t, "caller", given{home: home})
+			const path = "/v1.0/invoke/callee/method/slow"
+			running := []<-chan result{beside(callee, path), beside(caller, path)}
+			eventually(t, "the calls do not reach the app", func() bool { return g.inside.Load() == 2 })
+
+			until := callee.pause("stop=calls")
+			require.Contains(t, next(t, beside(callee, path)).body, "the app is not listening")
+			until(g.open)
+			for _, r := range running {
+				require.Equal(t, http.StatusOK, next(t, r).status)
+			}
+			callee.resume()
+			require.Equal(t, http.StatusOK, caller.call(http.MethodGet, path, "").status)
+		})
+	}
+}
+
+func TestAPauseWaitsForAProxiedStream(t *testing.T) {
+	t.Parallel()
+	s := start(t, "a", given{args: []string{"--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}})
+	client, ctx := testgrpc.NewTestServiceClient(s.conn), metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "a")
+	stream, err := client.FullDuplexCall(ctx)
+	require.NoError(t, err)
+	require.NoError(t, stream.Send(&testgrpc.StreamingOutputCallRequest{}))
+	_, err = stream.Recv()
+	require.NoError(t, err)
+
+	until := s.pause("stop=calls")
+	_, err = client.UnaryCall(ctx, &testgrpc.SimpleRequest{})
+	require.Equal(t, codes.Unavailable, status.Code(err), err)
+	until(func() { require.NoError(t, stream.CloseSend()) })
+	_, err = stream.Recv()
+	require.ErrorIs(t, err, io.EOF)
+}
+
+func TestAPauseWaitsForTheEventOfAnInputBinding(t *testing.T) {
+	t.Parallel()
+	g := newGate(t)
+	var events atomic.Int32
+	port := httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/tick" {
+			events.Add(1)
+			g.ServeHTTP(w, r)
+		}
+	})
+	s := start(t, "a", given{resources: cron("tick", "direction=input"), args: []string{"--app-port", port}})
+	eventually(t, "no event arrives", func() bool { return g.inside.Load() > 0 })
+	until := s.pause("stop=events")
+	require.Contains(t, s.call(http.MethodGet, "/v1.0/healthz", "").body, "the app is being stopped")
+	require.Equal(t, http.StatusOK, s.call(http.MethodGet, "/v1.0/invoke/a/method/other", "").status, "calls go on")
+	until(g.open)
+
+	before := events.Load()
+	s.resume()
+	eventually(t, "the events do not begin again", func() bool { return events.Load() > before })
+}
+
+func TestAPauseKeepsStreamingSubscriptionsOpen(t *testing.T) {
+	t.Parallel()
+	s := start(t, "a", given{resources: component("pubsub", "pubsub.in-memory")})
+	stream, err := s.SubscribeTopicEventsAlpha1(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, stream.Send(&runtimev1.SubscribeTopicEventsRequestAlpha1{SubscribeTopicEventsRequestType: &runtimev1.SubscribeTopicEventsRequestAlpha1_InitialRequest{
+		InitialRequest: &runtimev1.SubscribeTopicEventsRequestInitialAlpha1{PubsubName: "pubsub", Topic: "t"},
+	}}))
+	_, err = stream.Recv()
+	require.NoError(t, err)
+	publish := func(data string) {
+		_, err := s.PublishEvent(t.Context(), &runtimev1.PublishEventRequest{PubsubName: "pubsub", Topic: "t", Data: []byte(data)})
+		require.NoError(t, err)
+	}
+	receive := func(data string) (answer func()) {
+		in, err := stream.Recv()
+		require.NoError(t, err)
+		require.Equal(t, data, string(in.GetEventMessage().GetData()))
+		return func() {
+			require.NoError(t, stream.Send(&runtimev1.SubscribeTopicEventsRequestAlpha1{SubscribeTopicEventsRequestType: &runtimev1.SubscribeTopicEventsRequestAlpha1_EventProcessed{
+				EventProcessed: &runtimev1.SubscribeTopicEventsRequestProcessedAlpha1{Id: in.GetEventMessage().GetId(), Status: &runtimev1.TopicEventResponse{}},
+			}}))
+		}
+	}
+	publish("first")
+	answer := receive("first")
+	s.pause("stop=calls")(answer)
+
+	publish("second")
+	s.waitLog("the app is not listening: it is being stopped")
+	s.resume()
+	receive("second")()
+}
+
+func TestOnlyTheKeyAllowsAPause(t *testing.T) {
+	t.Parallel()
+	s := start(t, "a", given{env: []string{"DAPR_API_TOKEN=secret"}, config: configuration("  api: {allowed: [{name: metadata, version: v1, protocol: http}]}")})
+	const token = "dapr-api-token: secret"
+	require.Equal(t, http.StatusForbidden, s.call(http.MethodPut, instances.PausePath+"?wait=0s", "", token).status)
+	require.Equal(t, http.StatusBadRequest, s.call(http.MethodPut, instances.PausePath+"?wait=soon", "", s.pauseKey()).status)
+	require.Equal(t, http.StatusNoContent, s.call(http.MethodPut, instances.PausePath+"?wait=0s", "", s.pauseKey()).status)
+	require.NotContains(t, s.call(http.MethodGet, "/v1.0/metadata", "", token).body, "pause")
+	require.Contains(t, s.call(http.MethodPut, "/v1.0/metadata/dapr.io%2Fpause", "{}", token).body, "belongs to the sidecar")
+}
