@@ -32,7 +32,7 @@ type RunOptions struct {
 	Command []string
 	// Dir is the working folder of both programs; empty means that of this process.
 	Dir string
-	// Grace is the time in which the run must end; 0 means DefaultGrace.
+	// Grace is the time for each step of the run's end, as DefaultGrace describes; 0 means DefaultGrace.
 	Grace time.Duration
 	// Key returns the name of an option in error messages. Its argument is the flag of "dapr
 	// run" without dashes. Without Key, messages name the flag.

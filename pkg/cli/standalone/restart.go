@@ -89,5 +89,8 @@ func (r *run) restartApp(asked context.Context) error {
 	r.app.drain()
 	closeOutputs(r.outputs[1:]) // all but that of the sidecar
 	r.outputs = r.outputs[:1:1]
+	if err := r.supervisor.footprint.resume(asked); err != nil && asked.Err() == nil && !r.sidecar.ended() {
+		return fmt.Errorf("tell the sidecar that the app starts again: %w", err)
+	}
 	return r.openApp(asked)
 }

@@ -11,8 +11,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
-// stopTimeout is how long Stop waits: the grace of a run, and more for a busy machine.
-const stopTimeout = DefaultGrace + 5*time.Second
+const (
+	// pauseTime is the longest wait for the running work of an app, and endTime for the whole end of a run.
+	pauseTime = DefaultGrace + pauseMargin
+	endTime   = pauseTime + DefaultGrace
+	// stopTimeout is how long Stop waits: the end of a run, and more for a busy machine.
+	stopTimeout = endTime + 5*time.Second
+)
 
 // stopEvent returns the name of the Windows event that asks the CLI with the given process id
 // to end. Other tools rely on the name.
@@ -50,8 +55,8 @@ func StopFile(ctx context.Context, l Layout, path string, appIDs []string) ([]st
 	for _, i := range found {
 		stopped = append(stopped, i.AppID)
 	}
-	// The apps end one after the other.
-	limit := stopTimeout + time.Duration(len(found)-1)*DefaultGrace
+	// The apps finish their running work together, and end one after the other.
+	limit := pauseTime + stopTimeout + time.Duration(len(found)-1)*endTime
 	return stopped, stop(ctx, l, found, limit, func(i Instance) int { return cmp.Or(i.CLIPID, i.DaprdPID) })
 }
 
@@ -72,7 +77,7 @@ func stop(ctx context.Context, l Layout, found []instances.Instance, limit time.
 			ending = append(ending, i.DaprdPID, i.AppPID)
 			continue // the CLI ends all its runs, and would take a second request as an order to hurry
 		}
-		if err := requestStop(pid); err != nil && alive(pid) {
+		if err := i.askToEnd(ctx, l, pid); err != nil && alive(pid) {
 			errs = append(errs, fmt.Errorf("stop process %d: %w", pid, err))
 			continue
 		}
@@ -83,6 +88,18 @@ func stop(ctx context.Context, l Layout, found []instances.Instance, limit time.
 	}
 	_, err := instances.List(l.Instances()) // removes the entries of sidecars that were killed
 	return errors.Join(append(errs, err)...)
+}
+
+// askToEnd asks the CLI or the sidecar to end the run.
+func (i Instance) askToEnd(ctx context.Context, l Layout, pid int) error {
+	if pid == i.DaprdPID {
+		// Only the CLI can end the app before the sidecar.
+		if isChild(pid, i.CLIPID) && askByFile(stopFile(l.Instances(), pid)) == nil {
+			return nil
+		}
+		sidecarOnly(l, DefaultGrace, pid).pause(ctx, instances.PauseEvents, instances.PauseCalls)
+	}
+	return requestStop(pid)
 }
 
 // stopPID returns the process that Stop asks to end: the CLI, or the sidecar if the CLI has

@@ -15,8 +15,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/unixsocket"
 )
 
-// DefaultGrace is the time in which a run ends: from the request to terminate until the
-// remaining processes are killed.
+// DefaultGrace is the time for each of the two steps in which a run ends. First the app finishes its
+// running calls and events. Then the processes are asked to terminate, and killed if they remain.
 const DefaultGrace = 5 * time.Second
 
 // sidecarGrace is the part of the grace that is left for the sidecar. The app ends first,
@@ -86,11 +86,12 @@ func takeMarker(env []string) (value string, rest []string) {
 	return value, rest
 }
 
-// end ends the run. It asks the app to terminate, then the sidecar, and kills the
-// processes that remain after the grace, or when ctx ends. It returns when no process,
-// socket or registry entry is left. The CLI calls it, or the watchdog if the CLI was
-// killed.
+// end ends the run. It lets the app finish its running work. Then it asks the app to
+// terminate, then the sidecar, and kills the processes that remain after the grace, or when
+// ctx ends. It returns when no process, socket or registry entry is left. The CLI calls it,
+// or the watchdog if the CLI was killed.
 func (s *supervisor) end(ctx context.Context) error {
+	s.footprint.pause(ctx, instances.PauseEvents, instances.PauseCalls)
 	deadline := time.Now().Add(s.footprint.Grace)
 	share := min(sidecarGrace, s.footprint.Grace/4)
 	return errors.Join(
@@ -101,8 +102,13 @@ func (s *supervisor) end(ctx context.Context) error {
 	)
 }
 
-// endApp ends the app with all that it has started, and leaves the sidecar running.
+// endApp ends the app with all that it has started, after its running work. It leaves the sidecar
+// running, and paused.
 func (s *supervisor) endApp(ctx context.Context) error {
+	// The subscriptions stay, because some brokers keep no events for a subscriber that has left.
+	if s.footprint.pause(ctx, instances.PauseCalls); ctx.Err() != nil {
+		return nil // end goes on waiting
+	}
 	if err := s.terminate(ctx, appPart, time.Now().Add(s.footprint.Grace)); err != nil || ctx.Err() != nil {
 		return err // end gives the app the rest of its time
 	}
@@ -156,9 +162,10 @@ func (s *supervisor) killAll() error {
 	return err
 }
 
-// sweep removes the sockets and the registry entry of a sidecar that was killed.
+// sweep removes the stop file, and the sockets and the registry entry of a sidecar that was killed.
 func (f footprint) sweep() error {
-	_, err := instances.List(f.Registry) // removes the entries of sidecars that have ended
+	_ = os.Remove(stopFile(f.Registry, f.Sidecar)) // only the apps of a run file have one
+	_, err := instances.List(f.Registry)           // removes the entries of sidecars that have ended
 	errs := []error{err}
 	for _, path := range f.Sockets {
 		if stale, err := unixsocket.Stale(path); err == nil && stale { // else it belongs to another run

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -142,6 +144,7 @@ func Watch(ctx context.Context, r io.Reader) error {
 			delete(runs, f.Run)
 		}
 	}
+	pauseEvents(ctx, slices.Collect(maps.Values(runs)))
 	var group errgroup.Group
 	for _, f := range runs {
 		group.Go(func() error { return (&supervisor{footprint: f}).end(ctx) })

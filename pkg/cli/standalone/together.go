@@ -130,6 +130,7 @@ func (t *together) run(ctx, asked context.Context, ports []ports) (code int) {
 	if requestOf(asked) != nil {
 		t.console.say(t.Report.Info, "terminated signal received: shutting down")
 	}
+	pauseEvents(t.forced, t.started())
 	for _, m := range slices.Backward(t.members) {
 		m.stop(&stopRequest{})
 		<-m.ended
@@ -138,6 +139,17 @@ func (t *together) run(ctx, asked context.Context, ports []ports) (code int) {
 		}
 	}
 	return code
+}
+
+// started returns what is needed to pause the apps that have started.
+func (t *together) started() []footprint {
+	var all []footprint
+	for _, m := range t.members {
+		if isClosed(m.started) && !isClosed(m.ended) {
+			all = append(all, sidecarOnly(m.options.Layout, m.options.Grace, m.run.sidecar.cmd.Process.Pid))
+		}
+	}
+	return all
 }
 
 // live runs one app. It calls finish if the app cannot start, or is the last one that ends.
@@ -187,9 +199,11 @@ func (t *together) live(i int, finish func()) {
 	m.run = r
 	startErr := t.start(m.asked, r)
 	if startErr == nil {
+		asked, done := watchStopFile(m.asked, stopFile(r.Layout.Instances(), r.sidecar.cmd.Process.Pid))
 		close(m.started)
 		next()
-		startErr = r.wait(m.asked)
+		startErr = r.wait(asked)
+		done()
 	}
 	request := requestOf(m.asked)
 	result := r.end(t.forced, request, startErr)

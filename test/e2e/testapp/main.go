@@ -84,6 +84,8 @@ func main() {
 			publish(next(), next())
 		case "subscribe": // before "serve"
 			subscribe(next())
+		case "work": // before "serve"
+			work()
 		case "serve":
 			serve()
 		default:

@@ -60,8 +60,10 @@ sidecar. With --log-level or --enable-api-logging, you see the whole log of the 
 The sidecar accepts connections only from this machine, unless you choose other
 addresses with --dapr-listen-addresses.
 
-At the end, the app and all processes that it started are asked to end. Those that
-still run after 5 seconds are killed; a second Ctrl-C kills them at once.
+At the end, the app gets no new events and calls, and has 5 seconds to finish the
+running ones. Then the app and all processes that it started are asked to end, and the
+sidecar after them. Those that still run after another 5 seconds are killed; a second
+Ctrl-C kills them at once.
 
 With --run-file, run all apps of a run file, each with its sidecar. They start in the
 order of the file and are stopped in reverse order. If one cannot start, the others are
