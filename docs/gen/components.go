@@ -54,7 +54,7 @@ var experiences = map[string]experience{
 	"bindings.rabbitmq":               {server, "also sends events"},
 	"bindings.redis":                  {server, ""},
 	"bindings.sftp":                   {"`pkg/sftp`", "files on an SFTP server. Over HTTP, a file gets the JSON of the data, so a string keeps its quotes"},
-	"bindings.smtp":                   {"by hand", "sends e-mails. `metadata.emailTo` is the recipient, and the data is the text in HTML"},
+	"bindings.smtp":                   {mock, "sends e-mails. `metadata.emailTo` is the recipient, and the data is the text in HTML"},
 	"bindings.twilio.sendgrid":        {unopened, "sends e-mails. The data is the text in HTML"},
 	"bindings.twilio.sms":             {unopened, "the data is the text. A `toNumber` in the component takes precedence over that of the call"},
 	"bindings.zeebe.command":          {mock, "for `withResult` or a `requestTimeout` of more than 5 seconds, declare a longer [time-out](resiliency.md)"},
