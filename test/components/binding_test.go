@@ -88,10 +88,10 @@ func (b *bound) receive(t *testing.T) (stop, wait func()) {
 	return stop, group.Wait
 }
 
-// text and its JSON form, with escapes.
+// text and its JSON form, with escapes that only JSON has.
 const (
 	text     = "<b>Grüße</b> \"😀\"\n"
-	textJSON = `"<b>Gr\u00fc\u00dfe</b> \"😀\"\n"`
+	textJSON = `"<b>Gr\u00fc\u00dfe<\/b> \"\ud83d\ude00\"\n"`
 )
 
 // testFiles tests a binding that stores files. file is the metadata for the file "a b.txt".
@@ -131,4 +131,13 @@ func testQueue(t *testing.T, b *bound, ready func() bool) {
 		e.answer(status, "")
 	}
 	wait()
+}
+
+func TestLocalStorage(t *testing.T) {
+	t.Parallel()
+	b, file := openBinding(t, "bindings.localstorage", settings{"rootPath": t.TempDir()}), settings{"fileName": "a.txt"}
+	for data, want := range (settings{textJSON: text, `"\/w=="`: "\xff"}) {
+		b.call(t, "create", data, file)
+		require.Equal(t, want, b.call(t, "get", "", file))
+	}
 }

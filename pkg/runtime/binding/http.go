@@ -3,6 +3,7 @@ package binding
 import (
 	"encoding/json"
 	"net/http"
+	"strconv"
 
 	contrib "github.com/dapr/components-contrib/bindings"
 
@@ -33,7 +34,7 @@ func (b *Block) invoke(w http.ResponseWriter, r *http.Request) error {
 		body.Data = json.RawMessage("null")
 	}
 	resp, err := b.Invoke(r.Context(), httpapi.Param(r, "name"), contrib.InvokeRequest{
-		Operation: body.Operation, Data: body.Data, Metadata: withTrace(body.Metadata, r.Header.Get),
+		Operation: body.Operation, Data: forDrivers(body.Data), Metadata: withTrace(body.Metadata, r.Header.Get),
 	})
 	if resp != nil { // also with an error
 		for name, value := range resp.Metadata {
@@ -51,6 +52,21 @@ func (b *Block) invoke(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Content-Type", *resp.ContentType)
 	}
 	return httpapi.WriteJSON(w, http.StatusOK, json.RawMessage(resp.Data))
+}
+
+// forDrivers returns a JSON string in a form that is also a string of Go, and other data as it is. Many drivers
+// read text with strconv.Unquote, which knows neither \/ nor pairs such as \ud83d\ude00. The encoders of PHP
+// and Python write these, and the drivers would store the text with its quotes and escapes.
+func forDrivers(data json.RawMessage) []byte {
+	if data[0] != '"' {
+		return data
+	}
+	var text string
+	if _, err := strconv.Unquote(string(data)); err == nil || json.Unmarshal(data, &text) != nil {
+		return data
+	}
+	encoded, _ := json.Marshal(text) // every string has a JSON form
+	return encoded
 }
 
 // maxHeaderValue is the size limit, in bytes, of metadata in the header of a response.
