@@ -88,7 +88,7 @@ func TestZeebeJobWorker(t *testing.T) {
 	}
 	work(http.StatusInternalServerError, "")
 	assert.Equal(t, int32(2), next(t, g.failed).GetRetries())
-	for answer, variables := range (settings{"": `{}`, "OK": `{}`}) {
+	for answer, variables := range (settings{"": `{}`, "OK": `{}`, `{"paid": true}`: `{"paid": true}`}) {
 		work(http.StatusOK, answer)
 		assert.JSONEq(t, variables, next(t, g.completed).GetVariables(), answer)
 	}

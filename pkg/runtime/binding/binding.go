@@ -39,6 +39,10 @@ type Undecided interface {
 	Directions() (contrib.InputBinding, contrib.OutputBinding)
 }
 
+// Answered is an input binding that passes the app's answer to an event on to its system. The handlers
+// of other drivers return no answer.
+type Answered interface{ UsesAnswers() }
+
 // Drivers lists the compiled-in drivers of bindings.
 var Drivers = component.Registry[Driver]{Settings: []string{
 	"direction", "route",

@@ -31,6 +31,8 @@ const (
 	// parallelCalls is the number of output bindings that are called at the same time, if
 	// the app asks for that.
 	parallelCalls = 16
+	// maxAnswer is the size limit, in bytes, of the answer of an HTTP app for an Answered binding.
+	maxAnswer = 4 << 20
 )
 
 // Receive passes the events of the input bindings to the app until the context ends.
@@ -50,11 +52,15 @@ func (b *Block) receive(ctx context.Context, name string, in *binding) {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(b.o.Grace+time.Second, cut) })()
 	err := outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) error {
 		err := in.input.Read(ctx, func(_ context.Context, event *contrib.ReadResponse) ([]byte, error) {
-			err := r.events.Process(func() error { return r.handle(ctx, eventCtx, event) })
+			var answer []byte
+			err := r.events.Process(func() (err error) {
+				answer, err = r.handle(ctx, eventCtx, event)
+				return err
+			})
 			if err != nil && ctx.Err() == nil {
 				b.log.Warn("event failed", "component", name, "error", err)
 			}
-			return nil, err
+			return answer, err
 		})
 		if err != nil && ctx.Err() == nil {
 			b.log.Error("cannot receive events; trying again", "component", name, "error", in.spec.HideSecrets(err))
@@ -78,18 +84,18 @@ type receiver struct {
 
 // handle passes an event to the app. The driver acknowledges the event if the error is nil.
 // No event starts after ctx has ended, but running events go on until eventCtx ends.
-func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResponse) error {
+func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResponse) (answer []byte, err error) {
 	if ctx.Err() != nil {
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 	select {
 	case r.running <- struct{}{}:
 	default:
-		return fmt.Errorf("the app is still processing %d other events", maxEvents)
+		return nil, fmt.Errorf("the app is still processing %d other events", maxEvents)
 	}
 	defer func() { <-r.running }()
-	return outbound.Do(eventCtx, r.in.events, 0, func(ctx context.Context) error {
-		return r.block.send(ctx, r.name, r.in.route, event)
+	return outbound.Call(eventCtx, r.in.events, 0, func(ctx context.Context) ([]byte, error) {
+		return r.block.send(ctx, r.name, r.in, event)
 	})
 }
 
@@ -147,11 +153,12 @@ func (b *Block) askGRPC(ctx context.Context, name, _ string) (refusal string, er
 func succeeded(r *app.Response) bool { return r.Status >= 200 && r.Status <= 299 }
 
 // send passes an event to the app. The error is nil if the app has processed the event.
-func (b *Block) send(ctx context.Context, name, route string, event *contrib.ReadResponse) (err error) {
+func (b *Block) send(ctx context.Context, name string, in *binding, event *contrib.ReadResponse) (_ []byte, err error) {
 	ctx, link, span := b.o.Tracer.Start(ctx, trace.SpanKindConsumer, "bindings/"+name, tracing.Link{})
 	defer func() { tracing.End(span, err) }()
+	_, answered := in.input.(Answered)
 	if b.o.App.Protocol().IsHTTP() {
-		return b.sendHTTP(ctx, route, event, link)
+		return b.sendHTTP(ctx, in.route, event, link, answered)
 	}
 	md := metadata.MD{}
 	link.WriteMetadata(md)
@@ -159,12 +166,15 @@ func (b *Block) send(ctx context.Context, name, route string, event *contrib.Rea
 	answer, err := app.Callback(ctx, b.o.App, runtimev1.AppCallbackClient.OnBindingEvent,
 		&runtimev1.BindingEventRequest{Name: name, Data: event.Data, Metadata: valid(event.Metadata)})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return b.follow(ctx, answer)
+	if err := b.follow(ctx, answer); err != nil || !answered {
+		return nil, err
+	}
+	return answer.GetData(), nil
 }
 
-func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadResponse, link tracing.Link) error {
+func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadResponse, link tracing.Link, answered bool) ([]byte, error) {
 	header := make(http.Header, len(event.Metadata)+4)
 	for name, value := range event.Metadata {
 		if !strings.HasPrefix(strings.ToLower(name), "dapr-") { // these come only from the sidecar
@@ -178,13 +188,16 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 		Verb: http.MethodPost, Path: route, Header: header, Data: event.Data, ContentLength: int64(len(event.Data)),
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resp.Close()
 	if !succeeded(resp) {
-		return fmt.Errorf("the app answers POST %s with %d", route, resp.Status)
+		return nil, fmt.Errorf("the app answers POST %s with %d", route, resp.Status)
 	}
-	return nil
+	if answered {
+		return resp.ReadAll(maxAnswer)
+	}
+	return nil, nil
 }
 
 // follow does what a gRPC app asks for in its answer to an event: it saves state and calls

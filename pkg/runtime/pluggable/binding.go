@@ -90,6 +90,9 @@ func (b *connector) Invoke(ctx context.Context, r *contrib.InvokeRequest) (*cont
 	return &contrib.InvokeResponse{Data: got.GetData(), Metadata: got.GetMetadata(), ContentType: optional(got.GetContentType())}, nil
 }
 
+// UsesAnswers implements binding.Answered.
+func (*connector) UsesAnswers() {}
+
 // Read implements contrib.InputBinding.
 func (b *connector) Read(ctx context.Context, handler contrib.Handler) error {
 	start := func(ctx context.Context, s *session) (bidi[componentsv1.ReadRequest, componentsv1.ReadResponse], error) {

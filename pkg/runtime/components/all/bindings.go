@@ -18,7 +18,6 @@ import (
 	"github.com/dapr/components-contrib/bindings/twilio/sendgrid"
 	"github.com/dapr/components-contrib/bindings/twilio/sms"
 	"github.com/dapr/components-contrib/bindings/zeebe/command"
-	"github.com/dapr/components-contrib/bindings/zeebe/jobworker"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/library"
@@ -53,5 +52,5 @@ func init() {
 	r.Register("bindings.twilio.sendgrid", components.LibraryBinding(sendgrid.NewSendGrid))
 	r.Register("bindings.twilio.sms", components.LibraryBinding(sms.NewSMS))
 	r.Register("bindings.zeebe.command", components.LibraryBinding(command.NewZeebeCommand))
-	r.Register("bindings.zeebe.jobworker", components.LibraryBinding(jobworker.NewZeebeJobWorker))
+	r.Register("bindings.zeebe.jobworker", components.LibraryBinding(library.NewZeebeJobWorker))
 }
