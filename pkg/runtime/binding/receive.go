@@ -197,7 +197,7 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	if answered {
 		return resp.ReadAll(maxAnswer)
 	}
-	return nil, nil
+	return nil, resp.Discard()
 }
 
 // follow does what a gRPC app asks for in its answer to an event: it saves state and calls

@@ -117,5 +117,5 @@ func (b *Block) call(ctx context.Context, path string, body []byte) error {
 	if resp.Failure() != 0 {
 		return refusal{path, resp.Failure()}
 	}
-	return nil
+	return resp.Discard()
 }
