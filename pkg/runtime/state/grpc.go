@@ -114,7 +114,8 @@ func (r rpc) ExecuteStateTransaction(ctx context.Context, in *runtimev1.ExecuteS
 		operations[i] = Operation{Type: o.GetOperationType(), SaveRequest: saveRequest(o.GetRequest())}
 	}
 	md, _ := metadata.FromIncomingContext(ctx)
-	if err := r.block.Transact(tracing.NewContext(ctx, tracing.FromMetadata(md)), in.GetStoreName(), operations, in.GetMetadata()); err != nil {
+	ctx = tracing.WithBaggage(tracing.NewContext(ctx, tracing.FromMetadata(md)), md["baggage"])
+	if err := r.block.Transact(ctx, in.GetStoreName(), operations, in.GetMetadata()); err != nil {
 		return nil, err
 	}
 	return &emptypb.Empty{}, nil

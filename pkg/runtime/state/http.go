@@ -294,7 +294,7 @@ func (b *Block) transact(w http.ResponseWriter, r *http.Request, store string) e
 		o := &body.Operations[i]
 		operations[i] = Operation{Type: o.Operation, SaveRequest: o.Request.request(query)}
 	}
-	ctx := tracing.NewContext(r.Context(), tracing.FromHeader(r.Header))
+	ctx := tracing.WithBaggage(tracing.NewContext(r.Context(), tracing.FromHeader(r.Header)), r.Header["Baggage"])
 	if err := b.Transact(ctx, store, operations, body.Metadata); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/dapr/components-contrib/contenttype"
 	contrib "github.com/dapr/components-contrib/state"
@@ -17,6 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -135,6 +137,9 @@ func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []O
 		ID: uuid.NewString(), Store: s.name, Pubsub: s.outbox.pubsub, Topic: s.outbox.topic, PartitionKey: metadata["partitionKey"],
 	}
 	for i, event := range events {
+		if _, given := event["baggage"]; !given && tracing.Baggage(ctx) != "" {
+			event["baggage"] = tracing.Baggage(ctx)
+		}
 		if _, given := event["id"]; !given {
 			event["id"] = a.marker()
 			if i > 0 {
@@ -224,10 +229,10 @@ func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
 	event["datacontenttype"] = contentType
 	var text string
 	switch {
-	case contenttype.IsJSONContentType(contentType) && json.Valid(o.Value):
-		event["data"] = json.RawMessage(o.Value)
-	case contenttype.IsBinaryContentType(contentType):
+	case !utf8.Valid(o.Value), contenttype.IsBinaryContentType(contentType):
 		event["data_base64"] = o.Value
+	case jsontext.IsType(contentType) && json.Valid(o.Value):
+		event["data"] = json.RawMessage(o.Value)
 	case o.JSON && json.Unmarshal(o.Value, &text) == nil:
 		event["data"] = text
 	default:

@@ -1,6 +1,7 @@
 package tracing
 
 import (
+	"context"
 	"net/http"
 	"strings"
 
@@ -32,6 +33,22 @@ func CleanBaggage(values []string) string {
 		}
 	}
 	return strings.Join(kept, ",")
+}
+
+type baggageKey struct{}
+
+// WithBaggage returns a context with the values of a request's header baggage, for code that does not see the request.
+func WithBaggage(ctx context.Context, values []string) context.Context {
+	if len(values) == 0 {
+		return ctx
+	}
+	return context.WithValue(ctx, baggageKey{}, strings.Join(values, ","))
+}
+
+// Baggage reads what WithBaggage has added, or returns "".
+func Baggage(ctx context.Context) string {
+	values, _ := ctx.Value(baggageKey{}).(string)
+	return values
 }
 
 func validMember(member string) bool {
