@@ -19,7 +19,7 @@ import (
 )
 
 // sender passes an event to the app and waits for the answer. The error is nil if the app
-// has processed the event. Otherwise it can wrap errDropped, errRetry or errAbsent.
+// has processed the event. Otherwise it can wrap one of the errors below.
 type sender func(ctx context.Context, s *subscription, path string, e *received) error
 
 var (
@@ -27,6 +27,8 @@ var (
 	errDropped = errors.New("the app drops the event")
 	// errRetry means that the app wants the event again.
 	errRetry = errors.New("the app asks for the event again")
+	// errUnimplemented means that a gRPC app has no handler for the event. The next version may have one.
+	errUnimplemented = errors.New("the app does not implement the callback")
 	// errAbsent means that the app did not get the event, because it is not running, not healthy
 	// or busy.
 	errAbsent = errors.New("the app cannot be reached")
@@ -37,8 +39,8 @@ func absent(err error) bool {
 	return errors.Is(err, errAbsent) || errors.Is(err, resiliency.ErrRefused)
 }
 
-// maxAnswer is the size limit of the app's answer to an event, in bytes.
-const maxAnswer = 64 << 10
+// maxAnswer is how much of the app's answer to a request can have statuses, in bytes.
+const maxAnswer = 16 << 20
 
 // cloudEventType is the content type of a CloudEvent.
 const cloudEventType = "application/cloudevents+json"
@@ -47,7 +49,7 @@ const cloudEventType = "application/cloudevents+json"
 func (b *Block) toApp(br *broker, s *subscription) sender {
 	switch {
 	case s.BulkSubscribe.Enabled:
-		return b.newBatches(br).pass
+		return b.newBatches(br, s).pass
 	case b.o.App.Protocol().IsHTTP():
 		return b.sendHTTP
 	}
@@ -55,7 +57,7 @@ func (b *Block) toApp(br *broker, s *subscription) sender {
 }
 
 func (b *Block) sendHTTP(ctx context.Context, _ *subscription, path string, e *received) error {
-	body, err := b.post(ctx, path, e.header(cloudEventType), e.body, maxAnswer)
+	body, err := b.post(ctx, path, e.header(cloudEventType), e.body)
 	if err != nil {
 		return err
 	}
@@ -67,8 +69,8 @@ func (b *Block) sendHTTP(ctx context.Context, _ *subscription, path string, e *r
 }
 
 // post sends a request to an HTTP app. It returns the body of a successful answer, of at most
-// limit bytes.
-func (b *Block) post(ctx context.Context, path string, header http.Header, data []byte, limit int64) ([]byte, error) {
+// maxAnswer bytes.
+func (b *Block) post(ctx context.Context, path string, header http.Header, data []byte) ([]byte, error) {
 	resp, err := b.o.App.Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: data, ContentLength: int64(len(data))})
 	if err != nil {
 		return nil, unreachable(err)
@@ -83,7 +85,10 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, data 
 	if resp.Body == nil {
 		return resp.Data, nil
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Reader(), limit))
+	body, err := io.ReadAll(io.LimitReader(resp.Reader(), maxAnswer))
+	if err == nil {
+		err = resp.Discard()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read the app's answer: %w", err)
 	}
@@ -94,7 +99,7 @@ func (b *Block) sendGRPC(ctx context.Context, s *subscription, path string, e *r
 	ctx = metadata.NewOutgoingContext(ctx, app.ToMetadata(e.header("")))
 	answer, err := app.Callback(ctx, b.o.App, runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w: it does not implement OnTopicEvent", errDropped)
+		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, err)
 	}
 	if err != nil {
 		return unreachable(err)
@@ -138,5 +143,6 @@ func (e *received) header(contentType string) http.Header {
 	}
 	app.SetHeader(h, traceParent, cmp.Or(e.trace.Parent, noTrace))
 	app.SetHeader(h, traceState, e.trace.State)
+	app.SetHeader(h, baggage, e.baggage)
 	return h
 }

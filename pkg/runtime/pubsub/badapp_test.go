@@ -14,7 +14,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -55,17 +54,22 @@ func TestNonsenseInTheListOfSubscriptions(t *testing.T) {
 	}
 }
 
+// plain returns a broker without declared policies.
+func plain() *broker {
+	return &broker{name: "p", events: outbound.FromComponent(nil, component.Spec{Name: "p", Type: "pubsub.fake"}, nil)}
+}
+
 func TestTheLogNamesAnAppThatDoesNotAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log lockedbuffer.Buffer
 		b := New(Options{AppID: "app1", Log: telemetry.NewLogger(&log, telemetry.LogOptions{}), Metrics: telemetry.NewMetrics("app1")})
 		s, err := newSubscription(resource.SubscriptionSpec{PubsubName: "p", Topic: "t", Routes: resource.Routes{Default: "/t"}}, declaredType)
 		require.NoError(t, err)
-		c := b.newConsumer(&broker{name: "p", events: new(outbound.Target)}, s, func(context.Context, *subscription, string, *received) error {
+		c := b.newConsumer(plain(), s, func(context.Context, *subscription, string, *received) error {
 			time.Sleep(time.Minute)
 			return nil
 		})
-		require.NoError(t, c.handle(t.Context(), t.Context(), &contrib.NewMessage{Data: []byte(`{"id":"1"}`)}))
+		require.True(t, handle(t.Context(), t, c, `{"id":"1"}`))
 		require.Equal(t, 1, strings.Count(log.String(), "the app has not answered an event for 30s"))
 	})
 }
@@ -75,14 +79,14 @@ func TestAnAppThatNeverAnswersDoesNotBlockTheNextSubscription(t *testing.T) {
 		b := New(Options{AppID: "app1", Grace: 5 * time.Second, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
 		s, err := newSubscription(resource.SubscriptionSpec{PubsubName: "p", Topic: "t", DeadLetterTopic: "dead", Routes: resource.Routes{Default: "/t"}}, declaredType)
 		require.NoError(t, err)
-		c := b.newConsumer(&broker{name: "p", events: new(outbound.Target)}, s, func(ctx context.Context, _ *subscription, _ string, _ *received) error {
+		c := b.newConsumer(plain(), s, func(ctx context.Context, _ *subscription, _ string, _ *received) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		start := time.Now()
-		require.ErrorIs(t, c.handle(ctx, t.Context(), &contrib.NewMessage{Data: []byte(`{"id":"1"}`)}), context.Canceled)
+		require.False(t, handle(ctx, t, c, `{"id":"1"}`))
 		require.Equal(t, time.Minute+6*time.Second, time.Since(start))
 	})
 }
@@ -91,7 +95,7 @@ func TestAnAppThatNeverAnswersDoesNotBlockTheNextSubscription(t *testing.T) {
 func TestABulkRequestDoesNotWaitForEventsThatCannotArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const parallel = 10
-		q := (&Block{o: Options{App: new(app.Channel)}}).newBatches(&broker{parallel: parallel})
+		q := (&Block{o: Options{App: new(app.Channel)}}).newBatches(&broker{Behaviour: Behaviour{Parallel: parallel, ParallelSetting: "concurrency"}}, new(subscription))
 		var sizes []int
 		q.call = func(_ context.Context, _ *subscription, _ string, entries []*entry) error {
 			sizes = append(sizes, len(entries))
@@ -122,21 +126,21 @@ func TestEventsThatTheAppNeverGetsAreNoDeadLetters(t *testing.T) {
 		br := &broker{PubSub: f, name: "p", target: new(outbound.Target), events: outbound.FromComponent(rules, component.Spec{Name: "p", Type: "pubsub.fake"}, nil)}
 		var answer error
 		c := b.newConsumer(br, s, func(context.Context, *subscription, string, *received) error { return answer })
-		handle := func() error {
-			driver, cancel := context.WithTimeout(t.Context(), time.Minute) // as Redis does
+		acknowledged := func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			return c.handle(t.Context(), driver, &contrib.NewMessage{Data: []byte(`{"id":"1"}`)})
+			return handle(ctx, t, c, `{"id":"1"}`)
 		}
-		for _, answer = range []error{errAbsent, errEnded, unreachable(app.ErrBusy)} {
-			require.ErrorIs(t, handle(), errAbsent)
+		for _, answer = range []error{errAbsent, errEnded, unreachable(app.ErrBusy), errUnimplemented} {
+			require.False(t, acknowledged())
 		}
 		require.Empty(t, f.published)
 
 		require.NoError(t, rules.Apply(t.Context(), &resource.Settings{Resources: breaker}))
 		answer = errors.New("failed")
-		require.NoError(t, handle())
+		require.True(t, acknowledged())
 		require.Len(t, f.published, 1, "the app had this event")
-		require.ErrorIs(t, handle(), resiliency.ErrRefused)
+		require.False(t, acknowledged(), "the circuit breaker is open")
 		require.Len(t, f.published, 1)
 	})
 }

@@ -16,8 +16,6 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-
-	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
 // The defaults of a subscription with bulkSubscribe.
@@ -31,13 +29,19 @@ const (
 // batches passes events to the app several at a time.
 type batches struct {
 	call func(ctx context.Context, s *subscription, path string, entries []*entry) error
-	// oneByOne says that there are never other events to wait for.
-	oneByOne bool
-	// most is how many events a batch can have. The driver delivers the next ones only after these.
+	// most is how many events a batch can have. The next ones arrive only after these.
 	most int
 
 	mu      sync.Mutex
-	growing map[string]*batch // by path
+	growing map[destination]*batch
+}
+
+// destination is what the events of a batch share.
+type destination struct{ path, topic string }
+
+// batchSize returns how many events the subscription wants in one request.
+func (s *subscription) batchSize() int {
+	return min(max(cmp.Or(s.BulkSubscribe.MaxMessagesCount, defaultBatch), 1), maxBatch)
 }
 
 // batch is a list of events for one call of the app.
@@ -53,8 +57,9 @@ type entry struct {
 	result error
 }
 
-func (b *Block) newBatches(br *broker) *batches {
-	q := &batches{call: b.callHTTP, oneByOne: br.oneByOne, most: min(cmp.Or(br.parallel, maxBatch), maxBatch), growing: make(map[string]*batch)}
+func (b *Block) newBatches(br *broker, s *subscription) *batches {
+	parallel, _ := br.parallel(s)
+	q := &batches{call: b.callHTTP, most: min(s.batchSize(), parallel, cmp.Or(br.Window, maxBatch)), growing: make(map[destination]*batch)}
 	if !b.o.App.Protocol().IsHTTP() {
 		q.call = b.callGRPC
 	}
@@ -64,8 +69,8 @@ func (b *Block) newBatches(br *broker) *batches {
 // pass is a sender. The first event of a batch waits for others, then it calls the app for
 // all of them.
 func (q *batches) pass(ctx context.Context, s *subscription, path string, e *received) error {
-	item := &entry{event: e}
-	b, first := q.add(path, item, min(cmp.Or(s.BulkSubscribe.MaxMessagesCount, defaultBatch), q.most))
+	item, to := &entry{event: e}, destination{path, e.topic}
+	b, first := q.add(to, item)
 	if !first {
 		select {
 		case <-b.done:
@@ -74,18 +79,14 @@ func (q *batches) pass(ctx context.Context, s *subscription, path string, e *rec
 			return ctx.Err()
 		}
 	}
-	if !q.oneByOne {
-		wait := time.NewTimer(cmp.Or(time.Duration(s.BulkSubscribe.MaxAwaitDurationMs)*time.Millisecond, defaultWait))
-		defer wait.Stop()
-		select {
-		case <-b.full:
-		case <-wait.C:
-		case <-ctx.Done():
-		}
+	select {
+	case <-b.full:
+	case <-time.After(cmp.Or(time.Duration(s.BulkSubscribe.MaxAwaitDurationMs)*time.Millisecond, defaultWait)):
+	case <-ctx.Done():
 	}
 	q.mu.Lock()
-	if q.growing[path] == b {
-		delete(q.growing, path)
+	if q.growing[to] == b {
+		delete(q.growing, to)
 	}
 	q.mu.Unlock()
 	defer close(b.done)
@@ -97,20 +98,20 @@ func (q *batches) pass(ctx context.Context, s *subscription, path string, e *rec
 	return item.result
 }
 
-// add puts the event into the growing batch for the path. first says that the event has
+// add puts the event into the growing batch for the destination. first says that the event has
 // begun a new batch.
-func (q *batches) add(path string, e *entry, limit int) (b *batch, first bool) {
+func (q *batches) add(to destination, e *entry) (b *batch, first bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	b = q.growing[path]
+	b = q.growing[to]
 	if b == nil {
 		b, first = &batch{full: make(chan struct{}), done: make(chan struct{})}, true
-		q.growing[path] = b
+		q.growing[to] = b
 	}
 	e.id = strconv.Itoa(len(b.entries) + 1)
 	b.entries = append(b.entries, e)
-	if len(b.entries) >= limit {
-		delete(q.growing, path)
+	if len(b.entries) >= q.most {
+		delete(q.growing, to)
 		close(b.full)
 	}
 	return b, first
@@ -143,7 +144,7 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 		PubsubName string            `json:"pubsubname"`
 		Topic      string            `json:"topic"`
 		Type       string            `json:"type"`
-	}{ID: uuid.NewString(), PubsubName: s.PubsubName, Topic: s.Topic, Type: contrib.DefaultBulkEventType}
+	}{ID: uuid.NewString(), PubsubName: s.PubsubName, Topic: entries[0].event.topic, Type: contrib.DefaultBulkEventType}
 	for _, e := range entries {
 		i := item{e.id, json.RawMessage(e.event.body), cloudEventType, e.event.message.Metadata}
 		if s.raw {
@@ -155,7 +156,7 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 	if err != nil {
 		return err
 	}
-	answer, err := b.post(ctx, path, http.Header{"Content-Type": {"application/json"}}, data, int64(len(entries))*maxAnswer)
+	answer, err := b.post(ctx, path, http.Header{"Content-Type": {"application/json"}}, data)
 	if err != nil {
 		return err
 	}
@@ -174,13 +175,13 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 }
 
 func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entries []*entry) error {
-	request := &runtimev1.TopicEventBulkRequest{Id: uuid.NewString(), Topic: s.Topic, PubsubName: s.PubsubName, Type: contrib.DefaultBulkEventType, Path: path}
+	request := &runtimev1.TopicEventBulkRequest{Id: uuid.NewString(), Topic: entries[0].event.topic, PubsubName: s.PubsubName, Type: contrib.DefaultBulkEventType, Path: path}
 	for _, e := range entries {
 		request.Entries = append(request.Entries, e.message(s))
 	}
-	answer, err := app.Callback(ctx, b.o.App, runtimev1.AppCallbackClient.OnBulkTopicEvent, request)
+	answer, err := b.onBulkTopicEvent.Call(ctx, b.o.App, request)
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w: it does not implement OnBulkTopicEvent", errDropped)
+		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, err)
 	}
 	if err != nil {
 		return unreachable(err)

@@ -1,172 +1,146 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // broker is an open pub/sub component.
 type broker struct {
 	contrib.PubSub
-	name string
-	// connect opens another driver for the component. The settings replace those of the
-	// component.
-	connect  func(ctx context.Context, settings map[string]string) (contrib.PubSub, error)
+	name     string
 	target   *outbound.Target // for publishing
 	events   *outbound.Target // for the app
 	features []contrib.Feature
 	scopes   scopes
 	// prefix is put before the names of topics.
 	prefix string
-	// parallel is the value of parallelSetting, or 0.
-	parallel int
 	// internal has an *internalTopic for the name of each topic that other blocks use.
 	internal sync.Map
-	behaviour
-}
-
-// behaviour says how a driver differs from others.
-type behaviour struct {
-	// redelivers says that the driver delivers an event again if it fails. The other drivers
-	// lose such an event or deliver it only after a restart, so the sidecar tries again
-	// itself.
-	redelivers bool
-	// volatile says that the broker does not store events. So an event can end with the retries
-	// that the user has declared.
-	volatile bool
-	// ignoresKnownIDs says that the broker drops a CloudEvent if its topic had one with the same ID. So
-	// those in a dead-letter topic get another ID, and the app can publish them to their first topic again.
-	ignoresKnownIDs bool
-	// ownDriver says that each subscription needs a driver of its own, because this driver keeps
-	// taking events after a subscription has ended.
-	ownDriver bool
-	// oneByOne says that the driver delivers an event after the previous one is done, so that
-	// waiting for more events is useless.
-	oneByOne bool
-	// defaults replace those of the driver.
-	defaults map[string]string
-	// parallelSetting is the setting that limits how many events of a topic the driver delivers at
-	// the same time. It is empty if there is none.
-	parallelSetting string
-	// alwaysOrdered says that the driver is an Ordered, and that its Subscribe does not work.
-	alwaysOrdered bool
-	// inOrder are the settings with which the driver delivers one event after the other. Nil
-	// means that there are none.
-	inOrder map[string]string
-}
-
-// hasDeclaredRetries reports whether the user has said how often the app gets an event.
-func (br *broker) hasDeclaredRetries() bool {
-	p := br.events.Declared()
-	return p != nil && p.Retry != nil
-}
-
-var oneAtATime = map[string]string{contrib.ConcurrencyKey: string(contrib.Single)}
-
-var behaviours = map[string]behaviour{
-	"pubsub.in-memory": {redelivers: true, volatile: true, oneByOne: true},
-	"pubsub.jetstream": {redelivers: true, ignoresKnownIDs: true, ownDriver: true, oneByOne: true, inOrder: oneAtATime},
-	"pubsub.kafka":     {oneByOne: true, inOrder: map[string]string{}}, // in each partition
-	"pubsub.mqtt3":     {alwaysOrdered: true},
-	"pubsub.rabbitmq": {
-		defaults: map[string]string{
-			"requeueInFailure": "true", // or events are lost when the sidecar ends
-			"prefetchCount":    "100",  // or the app gets all waiting events at once
-		},
-		parallelSetting: "prefetchCount",
-		inOrder:         oneAtATime,
-		ownDriver:       true,
-	},
-	"pubsub.redis": {
-		ownDriver: true,
-		// The driver holds up to two queues of events. The last one must begin before the
-		// processingTimeout has passed, or it arrives twice. After a crash, one queue of events
-		// arrives in each interval.
-		defaults:        map[string]string{"queueDepth": "20", "redeliverInterval": "5s", "concurrency": "10"},
-		parallelSetting: "concurrency",
-	},
+	Behaviour
 }
 
 func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, error) {
-	known := behaviours[strings.ToLower(spec.Type)]
-	properties := make(map[string]string, len(spec.Metadata)+2)
-	maps.Copy(properties, spec.Metadata)
-	setDefault := func(name, value string) {
-		if given, _ := spec.Property(name); strings.TrimSpace(given) == "" {
-			properties[name] = value
-		}
-	}
-	setDefault(contrib.RuntimeConsumerIDKey, b.o.AppID) // the instances of an app share its events
-	for name, value := range known.defaults {
-		setDefault(name, value)
-	}
-	connect := func(ctx context.Context, settings map[string]string) (contrib.PubSub, error) {
-		driver, err := Drivers.New(spec, component.DriverLog(b.log, spec))
-		if err != nil {
-			return nil, err
-		}
-		metadata := contrib.Metadata{Base: contribmetadata.Base{Name: spec.Name, Properties: maps.Clone(properties)}}
-		for name, value := range settings {
-			Replace(metadata.Properties, name, value)
-		}
-		if err := driver.Init(ctx, metadata); err != nil {
-			component.CloseFailed(driver)
-			return nil, fmt.Errorf("open pub/sub component %s: %w", spec.LogName(), err)
-		}
-		return driver, nil
-	}
-	driver, err := connect(ctx, nil)
+	driver, err := Drivers.New(spec, component.DriverLog(b.log, spec))
 	if err != nil {
 		return nil, err
 	}
+	// The instances of an app share its events.
+	properties := WithDefaults(spec.Metadata, map[string]string{contrib.RuntimeConsumerIDKey: b.o.AppID})
+	if err := driver.Init(ctx, contrib.Metadata{Base: contribmetadata.Base{Name: spec.Name, Properties: properties}}); err != nil {
+		component.CloseFailed(driver)
+		return nil, fmt.Errorf("open pub/sub component %s: %w", spec.LogName(), err)
+	}
 	br := &broker{
-		PubSub: driver, name: spec.Name, connect: connect, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
+		PubSub: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
 		events:   outbound.FromComponent(b.o.Rules, spec, nil),
-		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), behaviour: known,
+		features: driver.Features(), scopes: newScopes(spec, b.o.AppID),
+	}
+	if d, ok := driver.(Declarer); ok {
+		br.Behaviour = d.Behaviour()
+	}
+	if _, ok := driver.(Ordered); ok {
+		br.KeepsOrder = true
+	}
+	if br.Matches == nil && br.has(contrib.FeatureSubscribeWildcards) { // but it does not say which
+		br.Matches = func(pattern, topic string) bool { return pattern == topic }
 	}
 	if spec.Namespaced {
 		br.prefix = b.o.Namespace
 	}
-	parallel, _ := contribmetadata.GetMetadataProperty(properties, known.parallelSetting)
-	br.parallel, _ = strconv.Atoi(parallel) // the driver has checked it
 	return br, nil
 }
 
-// subscribe subscribes to a topic until the context ends. Call end after that.
-func (br *broker) subscribe(ctx context.Context, req contrib.SubscribeRequest, inOrder bool, handler contrib.Handler) (end func() error, err error) {
-	var settings map[string]string
-	if inOrder {
-		settings = br.inOrder
+// checkTopic returns an error that states the rule for names, if the broker cannot have the topic.
+func (br *broker) checkTopic(topic string, subscribe bool) error {
+	switch {
+	case !utf8.ValidString(topic):
+		return errors.New("a topic must be UTF-8 text")
+	case br.CheckTopic == nil:
+		return nil
 	}
-	if !br.ownDriver && len(settings) == 0 {
-		return func() error { return nil }, br.Subscribe(ctx, req, handler)
+	return br.CheckTopic(br.prefix+topic, subscribe)
+}
+
+// parallel returns how many events of the subscription the app gets at the same time: usually, and if all
+// of them are slow.
+func (br *broker) parallel(s *subscription) (least, most int) {
+	least = cmp.Or(br.Parallel, maxHeld)
+	if br.ParallelSetting != "" {
+		return least, least
 	}
-	driver, err := br.connect(ctx, settings)
-	if err != nil {
-		return nil, err
+	if s.internal && br.SerialInternal {
+		return 1, maxPlaces
 	}
-	if err := driver.Subscribe(ctx, req, handler); err != nil {
-		component.CloseFailed(driver)
-		return nil, err
+	if s.orderedBy != nil {
+		least = max(least, maxPlaces)
 	}
-	return driver.Close, nil
+	if s.BulkSubscribe.Enabled {
+		least = max(least, s.batchSize())
+		return least, max(2*least, maxPlaces)
+	}
+	return least, max(least, maxPlaces)
+}
+
+// declaredRetries returns the policy with which the user has said how often the app gets an event, or nil.
+func (br *broker) declaredRetries() *resiliency.Policy {
+	if p := br.events.Declared(); p != nil {
+		return p.Retry
+	}
+	return nil
+}
+
+// attempts returns the target for one attempt to send an event to the app. It has the declared time-out and
+// circuit breaker, but no retries: decide is in charge of those.
+func (br *broker) attempts(s *subscription) *outbound.Target {
+	target := &outbound.Target{Final: func(err error) bool { return errors.Is(err, errDropped) }}
+	if s.orderedBy == nil {
+		target.Timeout = br.TimeLimit
+	}
+	if p := br.events.Declared(); p != nil {
+		once := *p
+		once.Retry = nil
+		target.Declared = func() *resiliency.Policies { return &once }
+	}
+	return target
 }
 
 // Replace replaces a setting of a component, which accepts its name in any case.
 func Replace(settings map[string]string, name, value string) {
 	maps.DeleteFunc(settings, func(given, _ string) bool { return strings.EqualFold(given, name) })
 	settings[name] = value
+}
+
+// Setting returns a setting of a component, or "".
+func Setting(settings map[string]string, name string) string {
+	value, _ := contribmetadata.GetMetadataProperty(settings, name)
+	return strings.TrimSpace(value)
+}
+
+// WithDefaults returns a copy of a component's settings that has the defaults for missing and empty ones.
+func WithDefaults(settings, defaults map[string]string) map[string]string {
+	all := make(map[string]string, len(settings)+len(defaults))
+	maps.Copy(all, settings)
+	for name, value := range defaults {
+		if Setting(all, name) == "" {
+			Replace(all, name, value)
+		}
+	}
+	return all
 }
 
 func (br *broker) has(f contrib.Feature) bool { return slices.Contains(br.features, f) }

@@ -1,20 +1,30 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"iter"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/trace"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+)
+
+const (
+	// maxHeld and maxHeldBytes limit the events of a topic that the sidecar keeps in memory, because they are
+	// slow, wait for a retry that the broker cannot make, or wait for an earlier one with their key.
+	maxHeld      = 1000
+	maxHeldBytes = 64 << 20
+	// blockedAfter is how long good events wait before the log says why.
+	blockedAfter = 5 * time.Second
 )
 
 // consumer receives the events of one topic and passes them on.
@@ -23,197 +33,166 @@ type consumer struct {
 	broker *broker
 	topic  string
 	send   sender
-	// ordered is set if the consumer itself reads events from the driver. Usually it is nil, and
-	// the driver calls the consumer for each event.
-	ordered Ordered
 	// current can be replaced while events are processed.
 	current atomic.Pointer[subscription]
-	events  component.Events
+
+	places *places
+	// room is the memory for events, in bytes. Each event counts as at least leastSize.
+	room      *semaphore.Weighted
+	leastSize int
+	// stuck counts the events that the sidecar has had for longer than blockedAfter.
+	stuck atomic.Int64
+
+	// These keep a flood of failures out of the log.
+	warnings   *rate.Limiter
+	blockedLog rate.Sometimes
 }
 
 func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer {
-	c := &consumer{block: b, broker: br, topic: s.Topic, send: send}
-	c.current.Store(s)
-	if s.orderedBy != nil || br.alwaysOrdered {
-		c.ordered, _ = br.PubSub.(Ordered)
+	least, most := br.parallel(s)
+	c := &consumer{
+		block: b, broker: br, topic: s.Topic, send: send, places: newPlaces(least, most),
+		room: semaphore.NewWeighted(maxHeldBytes), leastSize: maxHeldBytes / max(maxHeld, most),
+		warnings: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute},
 	}
+	c.current.Store(s)
 	return c
 }
 
-// slowAnswer is when the log mentions that the app does not answer.
-const slowAnswer = 30 * time.Second
-
-// run subscribes to the topic and tries again until that works. It reports each attempt.
+// run subscribes to the topic and tries again until that works. It reports each attempt. If the
+// connection to the broker fails, it begins again with the events that are not acknowledged.
 // It returns when the context has ended and the running events are processed.
 func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 	defer c.block.watchers.subscribe(topicName{c.broker.name, c.topic})()
-	if c.ordered != nil {
-		c.runOrdered(ctx, subscribed)
-		return
-	}
-	s := c.current.Load()
-	req := contrib.SubscribeRequest{Topic: c.broker.prefix + c.topic, Metadata: s.Metadata}
-	end, err := outbound.Call(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (func() error, error) {
-		end, err := c.broker.subscribe(ctx, req, s.orderedBy != nil, func(driver context.Context, m *contrib.NewMessage) error {
-			return c.events.Process(func() error { return c.handle(ctx, driver, m) })
+	for ctx.Err() == nil {
+		session, cancel := context.WithCancel(ctx)
+		var events iter.Seq2[*Delivery, error]
+		var end func()
+		err := outbound.Do(session, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
+			events, end, err = c.broker.receive(session, c.current.Load())
+			if err != nil && ctx.Err() == nil {
+				c.block.log.Error("cannot subscribe; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
+			}
+			subscribed(err)
+			return err
 		})
-		c.tried(ctx, err)
-		subscribed(err)
-		return end, err
-	})
-	if err != nil {
-		return // ctx has ended
-	}
-	<-ctx.Done()
-	c.events.End()
-	if err := end(); err != nil {
-		c.block.log.Warn("cannot close the subscription", "component", c.broker.name, "topic", c.topic, "error", err)
+		if err == nil {
+			err = c.pass(session, cancel, events)
+			end()
+		}
+		cancel()
+		if ctx.Err() == nil {
+			c.block.log.Error("cannot receive events; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
+			sleep(ctx, time.Second)
+		}
 	}
 }
 
-// tried logs a failed attempt to subscribe.
-func (c *consumer) tried(ctx context.Context, err error) {
-	if err != nil && ctx.Err() == nil {
-		c.block.log.Error("cannot subscribe; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
-	}
-}
-
-// handle processes one message. The driver acknowledges the message if the error is nil.
-// ctx ends with the subscription. The context of the driver can also end earlier.
-func (c *consumer) handle(ctx, driver context.Context, m *contrib.NewMessage) error {
-	driver, cancel := context.WithCancel(driver)
+// pass passes events to the app until there are no more, or until an error. It returns when no event is
+// processed any more. Those that the app does not have by then are not acknowledged.
+func (c *consumer) pass(ctx context.Context, cancel func(), events iter.Seq2[*Delivery, error]) error {
+	var running sync.WaitGroup
+	defer running.Wait()
 	defer cancel()
-	defer context.AfterFunc(ctx, cancel)()
-	start := time.Now()
-	status, err := c.process(ctx, driver, m)
-	c.block.metrics.receive(c.broker.name, c.topic, status, start)
-	return err
-}
-
-// The results of an event in the metrics.
-const (
-	statusSuccess = "success"
-	statusRetry   = "retry"
-	statusDrop    = "drop"
-)
-
-// process returns nil only if the app or the dead-letter topic has the event, or if the app
-// does not want it.
-func (c *consumer) process(ctx, driver context.Context, m *contrib.NewMessage) (status string, err error) {
-	s := c.current.Load()
-	e, err := receive(m, s.PubsubName, s.Topic, s.raw)
-	if err != nil {
-		return statusRetry, err
-	}
-	c.block.watchers.received(topicName{c.broker.name, c.topic}, e)
-	if e.expired() {
-		err = errExpired
-	} else {
-		var path string
-		if path, err = s.route(driver, e); err == nil {
-			err = c.traced(ctx, driver, s, path, e)
-		}
-	}
-	if err == nil {
-		return statusSuccess, nil
-	}
-	log := c.block.log.With("component", c.broker.name, "topic", c.topic, "id", e.id())
-	switch {
-	case ctx.Err() != nil, absent(err): // or the driver's context has ended
-		return statusRetry, err // the broker delivers the event again
-	case errors.Is(err, errNoRoute):
-		log.Debug("event dropped", "reason", err)
-		return statusDrop, nil
-	case s.DeadLetterTopic != "":
-		log.Warn("event moved to the dead-letter topic "+s.DeadLetterTopic, "reason", err)
-		return statusDrop, c.bury(ctx, s, e)
-	case errors.Is(err, errDropped), errors.Is(err, errExpired):
-		log.Warn("event dropped", "reason", err)
-		return statusDrop, nil
-	case c.broker.volatile && c.broker.hasDeclaredRetries():
-		log.Warn("event dropped after all declared retries", "error", err)
-		return statusDrop, nil
-	}
-	return statusRetry, err
-}
-
-// traced sends the event to the app in a span that continues the trace of the publisher.
-func (c *consumer) traced(ctx, driver context.Context, s *subscription, path string, e *received) error {
-	t := c.block.o.Tracer
-	if !t.On() {
-		return c.attempt(ctx, driver, s, path, e)
-	}
-	driver, link, span := t.Start(driver, trace.SpanKindConsumer, "pubsub/"+c.topic, tracing.Link(e.trace),
-		attribute.String("messaging.system", "pubsub"), attribute.String("messaging.destination.name", c.topic))
-	e.trace = Trace(link)
-	err := c.attempt(ctx, driver, s, path, e)
-	tracing.End(span, err)
-	return err
-}
-
-var errExpired = errors.New("the event has expired")
-
-// attempt sends the event to the app. It tries again while that can help. With a
-// dead-letter topic, the app gets each event only once.
-func (c *consumer) attempt(ctx, driver context.Context, s *subscription, path string, e *received) error {
-	policy := resiliency.Persistent
-	policy.Retryable = func(err error) bool {
-		return absent(err) || !errors.Is(err, errDropped) && s.DeadLetterTopic == "" && (!c.broker.redelivers || s.orderedBy != nil)
-	}
-	deadline, limited := driver.Deadline() // some drivers limit the time for an event
-	target := *c.broker.events
-	target.Retry = policy
-	target.Final = func(err error) bool { return errors.Is(err, errDropped) }
-	return outbound.Do(driver, &target, 0, func(driver context.Context) error {
-		running, cancel := finish(driver)
-		defer cancel()
-		// An app that never answers must not block the next subscription. When the sidecar ends, it
-		// notices such an app itself after the grace period.
-		defer context.AfterFunc(ctx, func() { time.AfterFunc(c.block.o.Grace+time.Second, cancel) })()
-		defer time.AfterFunc(slowAnswer, func() {
-			c.block.log.Warn(fmt.Sprintf("the app has not answered an event for %s", slowAnswer), "component", c.broker.name, "topic", c.topic, "id", e.id())
-		}).Stop()
-		err := c.send(running, s, path, e)
-		switch {
-		case err == nil || errors.Is(err, errDropped) || s.DeadLetterTopic != "" && !absent(err):
-		case errors.Is(err, errRetry):
-			c.block.log.Debug("event is sent again", "component", c.broker.name, "topic", c.topic, "id", e.id(), "reason", err)
-		case limited && !time.Now().Before(deadline):
-			c.block.log.Warn("event is sent again, because the app has not answered in time: raise the limit of the component, such as processingTimeout for Redis",
-				"component", c.broker.name, "topic", c.topic, "id", e.id())
-		default:
-			c.block.log.Warn("event is sent again", "component", c.broker.name, "topic", c.topic, "id", e.id(), "error", err)
-		}
-		return err
-	})
-}
-
-// finish returns a context for a call that may go on after ctx was cancelled, but not after
-// its deadline: then the broker delivers the event again.
-func finish(ctx context.Context) (context.Context, context.CancelFunc) {
-	running := context.WithoutCancel(ctx)
-	if deadline, ok := ctx.Deadline(); ok {
-		return context.WithDeadline(running, deadline)
-	}
-	return context.WithCancel(running)
-}
-
-// bury publishes the message to the dead-letter topic. It tries again until that works.
-func (c *consumer) bury(ctx context.Context, s *subscription, e *received) error {
-	m := e.message
-	data := m.Data
-	if id := e.id(); c.broker.ignoresKnownIDs && !s.raw && id != "" && e.text(contrib.SpecVersionField) != "" {
-		if renamed, err := completeEnvelope(m.Data, nil, map[string]string{contrib.IDField: id + "-" + s.DeadLetterTopic}); err == nil {
-			data = renamed
-		}
-	}
-	return outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(ctx context.Context) error {
-		err := c.block.send(ctx, c.broker, &contrib.PublishRequest{
-			Data: data, Topic: s.DeadLetterTopic, Metadata: m.Metadata, ContentType: m.ContentType,
-		})
+	byKey := lanes{running: &running, waiting: make(map[string][]func())}
+	for d, err := range events {
 		if err != nil {
-			c.block.log.Error("cannot publish to the dead-letter topic; trying again", "component", c.broker.name, "topic", s.DeadLetterTopic, "error", err)
+			return err
 		}
-		return err
+		e, err := c.newEvent(d)
+		if err != nil {
+			return err
+		}
+		leave := c.admit(ctx, len(d.Data))
+		if leave == nil {
+			break
+		}
+		process := func() {
+			defer leave()
+			e.process(ctx)
+		}
+		if by := c.current.Load().orderedBy; by != nil {
+			byKey.add(string(e.at(by...)), process)
+			continue
+		}
+		e.takePlace(ctx) // the next event stays at the broker until the app is ready for this one
+		running.Go(process)
+	}
+	return nil
+}
+
+// newEvent reads a message of the broker.
+func (c *consumer) newEvent(d *Delivery) (*event, error) {
+	s, topic := c.current.Load(), c.topic
+	if c.broker.Matches != nil && d.Topic != "" {
+		topic = strings.TrimPrefix(d.Topic, c.broker.prefix)
+	}
+	r, err := receive(d, s.PubsubName, topic, s.raw)
+	if err != nil {
+		return nil, err
+	}
+	return &event{received: r, consumer: c, delivery: d}, nil
+}
+
+// admit waits until the sidecar has room for an event. It returns nil if ctx ends first.
+func (c *consumer) admit(ctx context.Context, size int) (leave func()) {
+	weight := int64(min(max(size, c.leastSize), maxHeldBytes))
+	if !c.room.TryAcquire(weight) {
+		// A sidecar that is only busy has room again soon.
+		defer time.AfterFunc(blockedAfter, func() {
+			c.blocked(fmt.Sprintf("the sidecar keeps at most %d events or %d MiB of a topic, and all of them fail, are slow, or wait for such an event with the same %s",
+				maxHeld, maxHeldBytes>>20, orderedByKey))
+		}).Stop()
+		if c.room.Acquire(ctx, weight) != nil {
+			return nil
+		}
+	}
+	if c.broker.Window == 0 {
+		return func() { c.room.Release(weight) }
+	}
+	late := time.AfterFunc(blockedAfter, func() {
+		if c.stuck.Add(1) >= int64(c.broker.Window) {
+			c.blocked(c.broker.WindowReason)
+		}
 	})
+	return func() {
+		if !late.Stop() {
+			c.stuck.Add(-1)
+		}
+		c.room.Release(weight)
+	}
+}
+
+// full says in the log that the app has all events that it may have at the same time.
+func (c *consumer) full() {
+	c.blocked(fmt.Sprintf("the app has not answered any of its %d events for %s; that is the limit of %s",
+		c.places.most, longestStall, cmp.Or(c.broker.ParallelSetting, "the sidecar")))
+}
+
+func (c *consumer) blocked(reason string) {
+	c.blockedLog.Do(func() {
+		c.block.log.Warn("the topic is blocked: "+reason, "component", c.broker.name, "topic", c.topic)
+	})
+}
+
+// receive subscribes to a topic in the best way that the driver has.
+func (br *broker) receive(ctx context.Context, s *subscription) (events iter.Seq2[*Delivery, error], end func(), err error) {
+	req := contrib.SubscribeRequest{Topic: br.prefix + s.Topic, Metadata: s.Metadata}
+	if r, ok := br.PubSub.(Receiver); ok {
+		return r.Receive(ctx, req, s.orderedBy != nil)
+	}
+	if o, ok := br.PubSub.(Ordered); ok && s.orderedBy != nil {
+		return o.Events(ctx, req.Topic)
+	}
+	return Pull(ctx, func(ctx context.Context, handler contrib.Handler) error { return br.Subscribe(ctx, req, handler) })
+}
+
+// sleep reports whether the time has passed before ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

@@ -8,11 +8,14 @@ import (
 	"errors"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/dapr/components-contrib/contenttype"
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/google/uuid"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
 // overridePrefix begins the names of metadata that replace fields of the envelope.
@@ -23,29 +26,35 @@ const overridePrefix = "cloudevent."
 func newEnvelope(appID string, br *broker, topic string, e *Event) ([]byte, error) {
 	parent := cmp.Or(e.Metadata[overridePrefix+traceParent], e.Trace.Parent, noTrace)
 	state := cmp.Or(e.Metadata[overridePrefix+traceState], e.Trace.State)
+	values := cmp.Or(e.Metadata[overridePrefix+baggage], e.Baggage)
 	now := time.Now()
 	expiration := ""
 	if ttl, ok, _ := contribmetadata.TryGetTTL(e.Metadata); ok && !br.has(contrib.FeatureMessageTTL) {
 		expiration = now.UTC().Add(ttl).Format(time.RFC3339)
 	}
 	if isCloudEvent(e.ContentType) {
-		return completeEnvelope(e.Data, map[string]string{
+		defaults := map[string]string{
 			contrib.SourceField: contrib.DefaultCloudEventSource, contrib.TypeField: contrib.DefaultCloudEventType,
 			contrib.SpecVersionField: contrib.CloudEventsSpecVersion, contrib.IDField: uuid.NewString(),
 			contrib.TimeField: now.Format(time.RFC3339), contrib.TraceIDField: parent, contrib.TraceParentField: parent, contrib.TraceStateField: state,
-		}, map[string]string{contrib.TopicField: topic, contrib.PubsubField: br.name, contrib.ExpirationField: expiration})
+		}
+		if values != "" {
+			defaults[baggage] = values
+		}
+		return completeEnvelope(e.Data, defaults, map[string]string{contrib.TopicField: topic, contrib.PubsubField: br.name, contrib.ExpirationField: expiration})
 	}
 	object := append(make([]byte, 0, len(e.Data)+512), '{')
 	data := bytes.NewBuffer(append(object, `"data":`...))
 	switch {
-	case contenttype.IsJSONContentType(e.ContentType) && json.Compact(data, e.Data) == nil:
-		object = append(data.Bytes(), ',')
-	case contenttype.IsBinaryContentType(e.ContentType), contenttype.IsCloudEventProtobuf(e.ContentType, e.Data):
+	case !utf8.Valid(e.Data), contenttype.IsBinaryContentType(e.ContentType), contenttype.IsCloudEventProtobuf(e.ContentType, e.Data):
 		object = appendMember(object, contrib.DataBase64Field, base64.StdEncoding.EncodeToString(e.Data))
+	case jsontext.IsType(e.ContentType) && json.Compact(data, e.Data) == nil:
+		object = append(data.Bytes(), ',')
 	default:
 		object = appendMember(object, contrib.DataField, string(e.Data))
 	}
 	for _, field := range [...]struct{ name, value string }{
+		{baggage, values},
 		{contrib.DataContentTypeField, cmp.Or(e.ContentType, contrib.DefaultCloudEventDataContentType)},
 		{contrib.ExpirationField, expiration},
 		{contrib.IDField, cmp.Or(e.Metadata[overridePrefix+contrib.IDField], uuid.NewString())},

@@ -15,6 +15,7 @@ const (
 	codeNotConfigured = "ERR_PUBSUB_NOT_CONFIGURED"
 	codeNoName        = "ERR_PUBSUB_EMPTY"
 	codeNoTopic       = "ERR_TOPIC_NAME_EMPTY"
+	codeTopic         = "ERR_TOPIC_NAME_INVALID"
 	codeForbidden     = "ERR_PUBSUB_FORBIDDEN"
 	codeMetadata      = "ERR_PUBSUB_REQUEST_METADATA"
 	codeCloudEvent    = "ERR_PUBSUB_CLOUD_EVENTS_SER"
@@ -42,6 +43,11 @@ func errNoName() *apierror.Error {
 func errNoTopic(pubsub string) *apierror.Error {
 	return about(pubsub, "DAPR_PUBSUB_TOPIC_NAME_EMPTY", nil, apierror.New(codeNoTopic, http.StatusNotFound, codes.InvalidArgument,
 		"topic is empty in pubsub %s", pubsub))
+}
+
+func errTopic(pubsub, topic string, rule error) *apierror.Error {
+	return about(pubsub, "DAPR_PUBSUB_TOPIC_NAME_INVALID", nil, apierror.New(codeTopic, http.StatusBadRequest, codes.InvalidArgument,
+		"topic %.100q is not possible in pubsub %s: %w", topic, pubsub, rule))
 }
 
 func errForbidden(pubsub, topic, appID string) *apierror.Error {

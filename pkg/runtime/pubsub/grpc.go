@@ -29,7 +29,7 @@ type rpc struct {
 // PublishEvent implements the Dapr service.
 func (r rpc) PublishEvent(ctx context.Context, in *runtimev1.PublishEventRequest) (*emptypb.Empty, error) {
 	err := r.block.Publish(ctx, in.GetPubsubName(), in.GetTopic(), Event{
-		Data: in.GetData(), ContentType: in.GetDataContentType(), Metadata: in.GetMetadata(), Trace: traceOf(ctx),
+		Data: in.GetData(), ContentType: in.GetDataContentType(), Metadata: in.GetMetadata(), Trace: traceOf(ctx), Baggage: baggageOfCall(ctx),
 	})
 	if err != nil {
 		return nil, err
@@ -39,11 +39,11 @@ func (r rpc) PublishEvent(ctx context.Context, in *runtimev1.PublishEventRequest
 
 // BulkPublishEvent implements the Dapr service.
 func (r rpc) BulkPublishEvent(ctx context.Context, in *runtimev1.BulkPublishRequest) (*runtimev1.BulkPublishResponse, error) {
-	trace := traceOf(ctx)
+	trace, values := traceOf(ctx), baggageOfCall(ctx)
 	entries := make([]Entry, len(in.GetEntries()))
 	for i, e := range in.GetEntries() {
 		entries[i] = Entry{ID: e.GetEntryId(), Event: Event{
-			Data: e.GetEvent(), ContentType: e.GetContentType(), Metadata: merge(in.GetMetadata(), e.GetMetadata()), Trace: trace,
+			Data: e.GetEvent(), ContentType: e.GetContentType(), Metadata: merge(in.GetMetadata(), e.GetMetadata()), Trace: trace, Baggage: values,
 		}}
 	}
 	failed, err := r.block.BulkPublish(ctx, in.GetPubsubName(), in.GetTopic(), entries)
@@ -69,6 +69,10 @@ func merge(request, event map[string]string) map[string]string {
 	maps.Copy(all, request)
 	maps.Copy(all, event)
 	return all
+}
+
+func baggageOfCall(ctx context.Context) string {
+	return strings.Join(metadata.ValueFromIncomingContext(ctx, baggage), ",")
 }
 
 // traceOf returns the trace context of a gRPC call.

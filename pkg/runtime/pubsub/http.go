@@ -4,10 +4,12 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
+	"strings"
 
 	"github.com/dapr/components-contrib/contenttype"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
 // group and subscribeGroup are the names of the operations in the Configuration's
@@ -44,12 +46,15 @@ func (b *Block) publish(w http.ResponseWriter, r *http.Request) error {
 	}
 	err = b.Publish(r.Context(), httpapi.Param(r, "pubsub"), httpapi.Param(r, "topic"), Event{
 		Data: body, ContentType: r.Header.Get("Content-Type"), Metadata: httpapi.Metadata(r), Trace: Trace{r.Header.Get(traceParent), r.Header.Get(traceState)},
+		Baggage: baggageOf(r),
 	})
 	if err != nil {
 		return err
 	}
 	return httpapi.Empty(w)
 }
+
+func baggageOf(r *http.Request) string { return strings.Join(r.Header.Values(baggage), ",") }
 
 // bulkEntry is an Entry as JSON.
 type bulkEntry struct {
@@ -81,7 +86,7 @@ func (b *Block) publishBulk(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return errEntries(pubsub, topic, err)
 		}
-		entries[i] = Entry{ID: e.EntryID, Event: Event{Data: data, ContentType: e.ContentType, Metadata: merge(query, e.Metadata), Trace: trace}}
+		entries[i] = Entry{ID: e.EntryID, Event: Event{Data: data, ContentType: e.ContentType, Metadata: merge(query, e.Metadata), Trace: trace, Baggage: baggageOf(r)}}
 	}
 	failed, err := b.BulkPublish(r.Context(), pubsub, topic, entries)
 	if err != nil {
@@ -111,6 +116,9 @@ func (e *bulkEntry) data() ([]byte, error) {
 	}
 	var text string
 	if json.Unmarshal(e.Event, &text) != nil {
+		if jsontext.IsType(e.ContentType) {
+			return e.Event, nil
+		}
 		return nil, errEntryType
 	}
 	if !contenttype.IsBinaryContentType(e.ContentType) {

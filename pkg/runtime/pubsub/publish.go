@@ -25,6 +25,8 @@ type Event struct {
 	Metadata map[string]string
 	// Trace is the trace context of the publisher.
 	Trace Trace
+	// Baggage is the publisher's W3C baggage, or empty.
+	Baggage string
 }
 
 // Publish sends an event to a topic. It returns when the broker has the event.
@@ -98,11 +100,14 @@ func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries [
 // release it.
 func (b *Block) openTopic(pubsub, topic string) (*component.Instance[*broker], error) {
 	open, err := b.open(pubsub)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	switch rule := open.Component.checkTopic(topic, false); {
 	case topic == "":
 		err = errNoTopic(pubsub)
+	case rule != nil:
+		err = errTopic(pubsub, topic, rule)
 	case !open.Component.scopes.mayPublish(topic):
 		err = errForbidden(pubsub, topic, b.o.AppID)
 	default:
@@ -120,7 +125,7 @@ func (b *Block) encode(br *broker, topic string, e *Event) ([]byte, error) {
 		return nil, errMetadata(br.name, err)
 	}
 	if raw {
-		e.Metadata = e.Trace.addTo(e.Metadata)
+		e.Metadata = e.withContext()
 		return e.Data, nil
 	}
 	data, err := newEnvelope(b.o.AppID, br, topic, e)
@@ -150,21 +155,28 @@ type Trace struct{ Parent, State string }
 const (
 	traceParent = "traceparent"
 	traceState  = "tracestate"
+	baggage     = "baggage"
 )
+
+// ContextHeaders are the metadata of a raw payload that continue the publisher's trace. Drivers whose
+// broker has headers carry at least these.
+var ContextHeaders = []string{traceParent, traceState, baggage}
 
 // noTrace is what Dapr writes if the publisher has no trace.
 const noTrace = "00-00000000000000000000000000000000-0000000000000000-00"
 
-// addTo returns the metadata with the trace context, so that the subscriber of a raw
-// payload can read it. The metadata takes precedence.
-func (t Trace) addTo(metadata map[string]string) map[string]string {
-	if t.Parent == "" || metadata[traceParent] != "" {
-		return metadata
+// withContext returns the metadata with the trace context and the baggage, so that the subscriber of a raw
+// payload can read them. The metadata takes precedence.
+func (e *Event) withContext() map[string]string {
+	metadata := maps.Clone(e.Metadata)
+	if e.Trace.Parent != "" && metadata[traceParent] == "" {
+		metadata[traceParent] = e.Trace.Parent
+		if e.Trace.State != "" {
+			metadata[traceState] = e.Trace.State
+		}
 	}
-	metadata = maps.Clone(metadata)
-	metadata[traceParent] = t.Parent
-	if t.State != "" {
-		metadata[traceState] = t.State
+	if e.Baggage != "" && metadata[baggage] == "" {
+		metadata[baggage] = e.Baggage
 	}
 	return metadata
 }

@@ -2,7 +2,7 @@
 // events of subscribed topics to the app.
 //
 // An event is acknowledged to the broker only when the app or the dead-letter topic has
-// it. Until then the sidecar tries again.
+// it. Until then the app gets it again: decide says from whom.
 package pubsub
 
 import (
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -60,6 +61,8 @@ type Block struct {
 	brokers       *component.Set[*broker]
 	subscriptions subscriptions
 	watchers      watchers
+	// onBulkTopicEvent remembers which name a gRPC app has for it.
+	onBulkTopicEvent *app.Renamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse]
 	// ending is closed when streams must end, because the sidecar ends.
 	ending context.Context //nolint:containedctx // it ends with the block
 	end    context.CancelFunc
@@ -71,6 +74,8 @@ func New(o Options) *Block {
 		o.SetReady = func(string) {}
 	}
 	b := &Block{o: o, log: telemetry.Scope(o.Log, "dapr.runtime.pubsub"), metrics: newMetrics(o.Metrics, o.Namespace)}
+	b.onBulkTopicEvent = app.NewRenamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse](
+		runtimev1.AppCallback_OnBulkTopicEvent_FullMethodName, runtimev1.AppCallbackAlpha_OnBulkTopicEventAlpha1_FullMethodName)
 	b.subscriptions.changed = make(chan struct{})
 	b.ending, b.end = context.WithCancel(context.Background())
 	b.brokers = component.NewSet(component.Kind[*broker]{

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
@@ -19,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -66,6 +69,18 @@ func (f *fake) last(t *testing.T) map[string]any {
 	return event
 }
 
+// handle passes an event to the consumer, and reports whether it was acknowledged.
+func handle(ctx context.Context, t *testing.T, c *consumer, data string) (acknowledged bool) {
+	t.Helper()
+	e, err := c.newEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data)}, Acknowledge: func() error {
+		acknowledged = true
+		return nil
+	}})
+	require.NoError(t, err)
+	e.process(ctx)
+	return acknowledged
+}
+
 func TestEnvelope(t *testing.T) {
 	b, f := open(t, nil)
 	for name, tt := range map[string]struct {
@@ -77,7 +92,9 @@ func TestEnvelope(t *testing.T) {
 		"not JSON":        {"application/json", `{"}`, map[string]any{"data": `{"}`, "datacontenttype": "application/json"}},
 		"no data":         {"application/json", "", map[string]any{"data": ""}},
 		"binary":          {"application/octet-stream", "\xff", map[string]any{"data": nil, "data_base64": "/w=="}},
-		"invalid text":    {"text/plain", "a\xff", map[string]any{"data": "a\uFFFD"}},
+		"invalid text":    {"text/plain", "a\xff", map[string]any{"data": nil, "data_base64": "Yf8="}},
+		"invalid JSON":    {"application/json", "\"\xff\"", map[string]any{"data": nil, "data_base64": "Iv8i"}},
+		"other JSON":      {"application/problem+json", `{"a":"b"}`, map[string]any{"data": map[string]any{"a": "b"}}},
 		"a CloudEvent":    {"application/cloudevents+json", `{"id":"1","type":"own","topic":"other","traceid":5}`, map[string]any{"id": "1", "type": "own", "topic": "t", "specversion": "1.0", "source": "Dapr", "traceid": json.Number("5")}},
 		"without id":      {"application/cloudevents+json", `{"source":null}`, map[string]any{"source": "Dapr", "traceparent": noTrace, "pubsubname": "pubsub"}},
 		"other CloudEven": {"Application/CloudEvents", `{"data":[1]}`, map[string]any{"data": []any{json.Number("1")}}},
@@ -200,7 +217,7 @@ func TestRoutes(t *testing.T) {
 		`{"type":"x","data":{"amount":1,"gift":"no boolean"}}`: "/rest",
 		`{"type":"x","data":"text"}`:                           "/rest",
 	} {
-		e, err := receive(&contrib.NewMessage{Data: []byte(data)}, "p", "t", false)
+		e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data)}}, "p", "t", false)
 		require.NoError(t, err)
 		got, err := s.route(t.Context(), e)
 		require.NoError(t, err)
@@ -265,7 +282,7 @@ func TestOrderedBy(t *testing.T) {
 	_, err := with("data.")
 	require.ErrorContains(t, err, `orderedBy is "data."; write a field of the event, such as subject or data.orderId`)
 
-	e, err := receive(&contrib.NewMessage{Data: []byte(`{"subject":"x","data":{"order":{"id":12345678901234567890}}}`)}, "p", "t", false)
+	e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(`{"subject":"x","data":{"order":{"id":12345678901234567890}}}`)}}, "p", "t", false)
 	require.NoError(t, err)
 	for field, key := range map[string]string{"subject": `"x"`, "data.order.id": "12345678901234567890", "data.other": "", "subject.x": ""} {
 		s, err := with(field)
@@ -284,9 +301,9 @@ func TestOrderedBy(t *testing.T) {
 
 func TestCloudEventsInBinaryMode(t *testing.T) {
 	for _, data := range []string{"\x00", `{"id":"other"}`} {
-		e, err := receive(&contrib.NewMessage{Data: []byte(data), Metadata: map[string]string{
+		e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data), Metadata: map[string]string{
 			"content-type": "application/octet-stream", "ce_specversion": "1.0", "ce_id": "1", "ce_type": "order", "ce_source": "/shop", "ce_traceparent": "p", "other": "x",
-		}}, "p", "t", false)
+		}}}, "p", "t", false)
 		require.NoError(t, err)
 		for field, want := range map[string]string{"id": "1", "type": "order", "source": "/shop", "topic": "t", "other": ""} {
 			require.Equal(t, want, e.text(field), field)
@@ -296,12 +313,79 @@ func TestCloudEventsInBinaryMode(t *testing.T) {
 	}
 }
 
+func TestDataOfCloudEventsInBinaryMode(t *testing.T) {
+	for _, tt := range []struct{ contentType, body, data, id string }{
+		{"application/json", `{"n":1}`, `{"n":1}`, "1"},
+		{"application/vnd.order+json; charset=utf-8", `[1]`, `[1]`, "1"},
+		{"text/plain", `{"n":1}`, "", "1"},
+		{"", `{"n":1}`, "", "1"},
+		{"application/json", `{"specversion":"1.0","id":"own","data":2}`, "2", "own"},
+		{"application/cloudevents+json", `{"id":"own","data":2}`, "2", "own"},
+	} {
+		headers := map[string]string{"content-type": tt.contentType, "ce_specversion": "1.0", "ce_id": "1"}
+		e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(tt.body), Metadata: headers}}, "p", "t", false)
+		require.NoError(t, err)
+		require.Equal(t, tt.id, e.id(), tt)
+		require.Equal(t, tt.data, string(e.at("data")), tt)
+		if tt.id == "1" {
+			require.Equal(t, tt.body, string(e.data()), tt)
+			require.Equal(t, cmp.Or(tt.contentType, octetStream), e.text("datacontenttype"), tt)
+		}
+	}
+}
+
+// A gRPC app gets the bytes that were published.
+func FuzzData(f *testing.F) {
+	for _, contentType := range []string{"", "text/plain", "image/png", "application/x-protobuf", "application/json", "application/ld+json"} {
+		for _, data := range []string{"", "a", "\xff\x00", `{"a":"<\u00e4>"}`, `"text"`, "1", "\"\xc3\"", "\u2028\x01"} {
+			f.Add(contentType, []byte(data))
+		}
+	}
+	f.Fuzz(func(t *testing.T, contentType string, data []byte) {
+		var compact bytes.Buffer
+		changes := utf8.Valid(data) && (json.Compact(&compact, data) != nil || !bytes.Equal(compact.Bytes(), data) || bytes.HasPrefix(data, []byte(`"`)) && bytes.ContainsAny(data, `{[\`))
+		if isCloudEvent(contentType) || jsontext.IsType(contentType) && changes {
+			t.Skip("JSON is kept as a value")
+		}
+		body, err := newEnvelope("app", new(broker), "t", &Event{Data: data, ContentType: contentType})
+		require.NoError(t, err)
+		e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: body}}, "p", "t", false)
+		require.NoError(t, err)
+		require.Equal(t, string(data), string(e.data()))
+	})
+}
+
+// The first release wrote these types as text, and brokers still have such events.
+func TestOtherJSONTypesAsText(t *testing.T) {
+	e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(`{"datacontenttype":"application/ld+json","data":"{\"a\": 1}"}`)}}, "p", "t", false)
+	require.NoError(t, err)
+	require.Equal(t, `{"a": 1}`, string(e.data())) //nolint:testifylint // the bytes count
+}
+
+func TestProtectedTopicsBehindWildcards(t *testing.T) {
+	prefix := func(pattern, topic string) bool {
+		start, wildcard := strings.CutSuffix(pattern, "*")
+		return wildcard && strings.HasPrefix(topic, start)
+	}
+	for _, tt := range []struct {
+		protected, scopes string
+		want              bool
+	}{
+		{"", "", true}, {"pay.card", "", false}, {"pay.*", "", false}, {"other.*", "", true},
+		{"pay.card", "app1=*", false}, {"pay.card", "app1=*,pay.card", true}, {"pay.*", "app1=pay.*", true}, {"pay.*,pay.card", "app1=pay.*", false},
+		{"pay.card", "app2=pay.card", false},
+	} {
+		s := newScopes(component.Spec{Metadata: map[string]string{"protectedTopics": tt.protected, "subscriptionScopes": tt.scopes}}, "app1")
+		require.Equal(t, tt.want, s.mayReceive("pay.card", prefix), tt)
+	}
+}
+
 func TestIDsOfDeadLetters(t *testing.T) {
 	b, f := open(t, nil)
 	br, err := b.open("pubsub")
 	require.NoError(t, err)
 	defer br.Release()
-	br.Component.ignoresKnownIDs = true
+	br.Component.IgnoresKnownIDs = true
 	s, err := newSubscription(resource.SubscriptionSpec{PubsubName: "pubsub", Topic: "t", DeadLetterTopic: "dead", Routes: resource.Routes{Default: "/"}}, declaredType)
 	require.NoError(t, err)
 	c := b.newConsumer(br.Component, s, func(context.Context, *subscription, string, *received) error { return errDropped })
@@ -310,16 +394,16 @@ func TestIDsOfDeadLetters(t *testing.T) {
 		`{"id":"1"}`:                     `{"id":"1"}`, // the app's own data
 		`text`:                           `text`,
 	} {
-		require.NoError(t, c.handle(t.Context(), t.Context(), &contrib.NewMessage{Data: []byte(data)}))
+		require.True(t, handle(t.Context(), t, c, data))
 		require.Equal(t, want, string(f.published[len(f.published)-1].Data))
 	}
 }
 
 func TestHeadersAreAlwaysValid(t *testing.T) {
-	e, err := receive(&contrib.NewMessage{Data: []byte(`{"traceparent":"a\nb"}`), Metadata: map[string]string{"ok": "1", "a b": "1", "c": "\x00", "d": "é"}}, "p", "t", false)
+	e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(`{"traceparent":"a\nb"}`), Metadata: map[string]string{"ok": "1", "a b": "1", "c": "\x00", "d": "é"}}}, "p", "t", false)
 	require.NoError(t, err)
 	require.Equal(t, http.Header{"Metadata.ok": {"1"}}, e.header(""))
-	e, err = receive(&contrib.NewMessage{Data: []byte("raw")}, "p", "t", true)
+	e, err = receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte("raw")}}, "p", "t", true)
 	require.NoError(t, err)
 	require.Equal(t, http.Header{"Traceparent": {noTrace}}, e.header(""), "as for events that are not raw")
 }

@@ -57,7 +57,7 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 			topics[topic] = t
 			news = true
 			if t.refused != "" {
-				b.log.Error(fmt.Sprintf("the app is not subscribed to topic %s through pubsub=%s: %s", topic, br.name, t.refused))
+				b.log.Error(fmt.Sprintf("the app is not subscribed to topic %.300s through pubsub=%s: %s", topic, br.name, t.refused))
 				continue
 			}
 			attempts.Add(1)
@@ -133,17 +133,31 @@ func (t *task) replace(s *subscription) bool {
 
 // refusal says why the app must not have the subscription, or returns "".
 func (b *Block) refusal(br *broker, s *subscription) string {
+	if err := br.checkNames(s); err != nil {
+		return err.Error()
+	}
 	switch {
-	case !br.scopes.maySubscribe(s.Topic):
+	case !br.scopes.maySubscribe(s.Topic) || !br.scopes.mayReceive(s.Topic, br.Matches):
 		return fmt.Sprintf("the component does not allow it for app id %s: see its subscriptionScopes, allowedTopics and protectedTopics", b.o.AppID)
 	case s.DeadLetterTopic != "" && !br.scopes.mayPublish(s.DeadLetterTopic):
 		return fmt.Sprintf("the component does not allow app id %s to publish to the dead-letter topic %s", b.o.AppID, s.DeadLetterTopic)
-	case s.orderedBy != nil && !br.keepsOrder():
+	case s.orderedBy != nil && !br.KeepsOrder:
 		return fmt.Sprintf("this broker cannot keep events in order: remove %s from its metadata", orderedByKey)
 	case len(s.routes) == 0:
 		return "it has no route: write the path that receives the events"
 	}
 	return ""
+}
+
+// checkNames returns an error if the broker cannot have a topic of the subscription.
+func (br *broker) checkNames(s *subscription) error {
+	if err := br.checkTopic(s.Topic, true); err != nil || s.DeadLetterTopic == "" {
+		return err
+	}
+	if err := br.checkTopic(s.DeadLetterTopic, false); err != nil {
+		return fmt.Errorf("deadLetterTopic: %w", err)
+	}
+	return nil
 }
 
 // names returns the topics to which the app is subscribed.

@@ -7,19 +7,26 @@ import (
 	"encoding/json"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/dapr/components-contrib/contenttype"
 	contrib "github.com/dapr/components-contrib/pubsub"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
 // received is a message of a broker as a CloudEvent.
 type received struct {
 	message *contrib.NewMessage
 	body    []byte // the CloudEvent as JSON
-	// expiration and trace are fields of the event. They are empty if it does not have them.
+	// topic is the one to which the message was published. The subscription can have a wildcard instead.
+	topic string
+	// expiration, baggage and trace are fields of the event. They are empty if it does not have them.
 	expiration string
+	baggage    string
 	trace      Trace
 	all        map[string]any // nil until it is needed
 }
@@ -27,18 +34,13 @@ type received struct {
 // receive returns the message as a CloudEvent. A message that is not a JSON object comes
 // from another program: the app gets it like a raw payload. The other fields of the event can be
 // in the headers of the message, which is the binary mode of CloudEvents.
-func receive(m *contrib.NewMessage, pubsub, topic string, raw bool) (*received, error) {
-	e := &received{message: m, body: m.Data}
-	binary := m.Metadata["ce_specversion"] != "" && contenttype.IsBinaryContentType(m.Metadata["content-type"])
-	if raw || binary || !bytes.HasPrefix(bytes.TrimSpace(m.Data), []byte("{")) || !json.Valid(m.Data) {
-		event := contrib.FromRawPayload(m.Data, topic, pubsub)
-		for name, value := range m.Metadata {
-			if field, ok := strings.CutPrefix(name, "ce_"); ok && !raw {
-				event[field] = value
-			}
-		}
+func receive(d *Delivery, pubsub, topic string, raw bool) (*received, error) {
+	m := d.NewMessage
+	e := &received{message: m, body: m.Data, topic: strings.ToValidUTF8(topic, "\uFFFD")}
+	isObject := !raw && bytes.HasPrefix(bytes.TrimSpace(m.Data), []byte("{")) && json.Valid(m.Data)
+	if !isObject || e.isBinaryMode() {
 		var err error
-		if e.body, err = json.Marshal(event); err != nil {
+		if e.body, err = wrap(d, pubsub, topic, raw); err != nil {
 			return nil, err
 		}
 	}
@@ -53,13 +55,51 @@ func receive(m *contrib.NewMessage, pubsub, topic string, raw bool) (*received, 
 			e.trace.Parent = text(value)
 		case contrib.TraceStateField:
 			e.trace.State = text(value)
+		case baggage:
+			e.baggage = text(value)
 		}
 	}
 	if e.trace.Parent == "" {
 		e.trace.Parent = cmp.Or(text(traceID), m.Metadata[traceParent])
 	}
 	e.trace.State = cmp.Or(e.trace.State, m.Metadata[traceState])
+	e.baggage = cmp.Or(e.baggage, m.Metadata[baggage])
 	return e, nil
+}
+
+// isBinaryMode reports whether the headers of a message have the fields of its CloudEvent, so that the JSON
+// object in its body is only the data.
+func (e *received) isBinaryMode() bool {
+	headers := e.message.Metadata
+	if headers["ce_specversion"] == "" || isCloudEvent(headers["content-type"]) {
+		return false
+	}
+	// An app can publish a complete event with the metadata of another one.
+	return e.at(contrib.SpecVersionField) == nil || contenttype.IsBinaryContentType(headers["content-type"])
+}
+
+// wrap returns a CloudEvent whose data is the message.
+func wrap(d *Delivery, pubsub, topic string, raw bool) ([]byte, error) {
+	event := contrib.FromRawPayload(d.Data, topic, pubsub)
+	if d.ID != "" { // the app can tell that it had the event before
+		event[contrib.IDField] = uuid.NewSHA1(uuid.Nil, []byte(topic+" "+d.ID)).String()
+	}
+	if raw {
+		return json.Marshal(event)
+	}
+	if contentType := d.Metadata["content-type"]; contentType != "" && d.Metadata["ce_specversion"] != "" {
+		event[contrib.DataContentTypeField] = contentType
+		if jsontext.IsType(contentType) && utf8.Valid(d.Data) && json.Valid(d.Data) {
+			delete(event, contrib.DataBase64Field)
+			event[contrib.DataField] = json.RawMessage(d.Data)
+		}
+	}
+	for name, value := range d.Metadata {
+		if field, ok := strings.CutPrefix(name, "ce_"); ok {
+			event[field] = value
+		}
+	}
+	return json.Marshal(event)
 }
 
 // at returns the field at a path as JSON, or nil.
@@ -108,8 +148,13 @@ func (e *received) data() []byte {
 		}
 	}
 	data := e.at(contrib.DataField)
-	if bytes.HasPrefix(data, []byte(`"`)) && !contenttype.IsJSONContentType(e.text(contrib.DataContentTypeField)) {
-		return unquote(data)
+	contentType := e.text(contrib.DataContentTypeField)
+	if !bytes.HasPrefix(data, []byte(`"`)) || contenttype.IsJSONContentType(contentType) {
+		return data
+	}
+	// Some publishers write the other JSON types, such as application/problem+json, as text.
+	if inner := unquote(data); !jsontext.IsType(contentType) || json.Valid(inner) && bytes.ContainsAny(bytes.TrimSpace(inner)[:1], "{[") {
+		return inner
 	}
 	return data
 }
@@ -138,7 +183,7 @@ func (e *received) extensions() *structpb.Struct {
 func (e *received) request(s *subscription, path string) *runtimev1.TopicEventRequest {
 	return &runtimev1.TopicEventRequest{
 		Id: e.id(), Source: e.text(contrib.SourceField), Type: e.text(contrib.TypeField), SpecVersion: e.text(contrib.SpecVersionField),
-		DataContentType: e.text(contrib.DataContentTypeField), Data: e.data(), Topic: s.Topic,
+		DataContentType: e.text(contrib.DataContentTypeField), Data: e.data(), Topic: e.topic,
 		PubsubName: s.PubsubName, Path: path, Extensions: e.extensions(),
 	}
 }

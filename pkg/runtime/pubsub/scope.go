@@ -57,6 +57,14 @@ func (s *scopes) mayPublish(topic string) bool { return s.may(&s.publish, topic)
 
 func (s *scopes) maySubscribe(topic string) bool { return s.may(&s.subscribe, topic) }
 
+// mayReceive reports whether a subscription that the app may have can get an event of the topic. With wildcards,
+// that is another name than that of the subscription. matches is Behaviour.Matches.
+func (s *scopes) mayReceive(topic string, matches func(pattern, topic string) bool) bool {
+	return slices.Contains(s.subscribe.topics, topic) || !slices.ContainsFunc(s.protected, func(protected string) bool {
+		return (protected == topic || matches != nil && matches(protected, topic)) && !slices.Contains(s.subscribe.topics, protected)
+	})
+}
+
 func (s *scopes) may(app *scope, topic string) bool {
 	if len(s.allowed) > 0 && !slices.Contains(s.allowed, topic) {
 		return false

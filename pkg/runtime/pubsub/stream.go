@@ -24,7 +24,13 @@ type eventStream struct {
 
 	mu sync.Mutex
 	// waiting has the events that the client has not answered, by ID.
-	waiting map[string][]chan error
+	waiting map[string]*unanswered
+}
+
+// unanswered is an event that was sent to the client.
+type unanswered struct {
+	answer chan error
+	done   chan struct{}
 }
 
 // SubscribeTopicEventsAlpha1 implements the Dapr service.
@@ -40,7 +46,7 @@ func (r rpc) SubscribeTopicEventsAlpha1(stream runtimev1.Dapr_SubscribeTopicEven
 	if err != nil {
 		return err
 	}
-	return r.block.serve(&eventStream{Dapr_SubscribeTopicEventsAlpha1Server: stream, started: make(chan struct{}), waiting: make(map[string][]chan error)}, s)
+	return r.block.serve(&eventStream{Dapr_SubscribeTopicEventsAlpha1Server: stream, started: make(chan struct{}), waiting: make(map[string]*unanswered)}, s)
 }
 
 var errEnding = status.Error(codes.Unavailable, "the sidecar is shutting down")
@@ -84,6 +90,9 @@ func (b *Block) streamed(in *runtimev1.SubscribeTopicEventsRequestInitialAlpha1)
 		return nil, err
 	}
 	defer open.Release()
+	if err := open.Component.checkNames(s); err != nil {
+		return nil, errTopic(s.PubsubName, s.Topic, err)
+	}
 	if refusal := b.refusal(open.Component, s); refusal != "" {
 		return nil, status.Error(codes.PermissionDenied, "not subscribed to topic "+s.Topic+": "+refusal)
 	}
@@ -147,15 +156,18 @@ var errEnded = fmt.Errorf("%w: the stream has ended", errAbsent)
 // pass is a sender.
 func (s *eventStream) pass(ctx context.Context, sub *subscription, path string, e *received) error {
 	event := e.request(sub, path)
-	answer := s.expect(event.GetId())
-	defer s.forget(event.GetId(), answer)
+	sent, err := s.expect(ctx, event.GetId())
+	if err != nil {
+		return err
+	}
+	defer s.forget(event.GetId(), sent)
 	select {
 	case <-s.started:
 	case <-s.ended:
 		return errEnded
 	}
 	s.sending.Lock()
-	err := s.Send(&runtimev1.SubscribeTopicEventsResponseAlpha1{
+	err = s.Send(&runtimev1.SubscribeTopicEventsResponseAlpha1{
 		SubscribeTopicEventsResponseType: &runtimev1.SubscribeTopicEventsResponseAlpha1_EventMessage{EventMessage: event},
 	})
 	s.sending.Unlock()
@@ -163,7 +175,7 @@ func (s *eventStream) pass(ctx context.Context, sub *subscription, path string, 
 		return fmt.Errorf("%w: %w", errEnded, err) // gRPC ends it after any error of Send
 	}
 	select {
-	case err := <-answer:
+	case err := <-sent.answer:
 		return err
 	case <-s.ended:
 		return errEnded
@@ -172,26 +184,33 @@ func (s *eventStream) pass(ctx context.Context, sub *subscription, path string, 
 	}
 }
 
-// expect returns the channel for the answer to an event.
-func (s *eventStream) expect(id string) chan error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	answer := make(chan error, 1)
-	s.waiting[id] = append(s.waiting[id], answer)
-	return answer
-}
-
-func (s *eventStream) forget(id string, answer chan error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i, a := range s.waiting[id] {
-		if a == answer {
-			s.waiting[id] = append(s.waiting[id][:i:i], s.waiting[id][i+1:]...)
+// expect waits until the client has no other event with the ID. Events from different sources can share it,
+// but an answer has only the ID.
+func (s *eventStream) expect(ctx context.Context, id string) (*unanswered, error) {
+	sent := &unanswered{answer: make(chan error, 1), done: make(chan struct{})}
+	for {
+		s.mu.Lock()
+		other := s.waiting[id]
+		if other == nil {
+			s.waiting[id] = sent
+		}
+		s.mu.Unlock()
+		if other == nil {
+			return sent, nil
+		}
+		select {
+		case <-other.done:
+		case <-ctx.Done():
+			return nil, ctx.Err()
 		}
 	}
-	if len(s.waiting[id]) == 0 {
-		delete(s.waiting, id)
-	}
+}
+
+func (s *eventStream) forget(id string, sent *unanswered) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.waiting, id)
+	close(sent.done)
 }
 
 // read receives the answers. It returns io.EOF when the client has finished.
@@ -206,13 +225,11 @@ func (s *eventStream) read() error {
 			return status.Error(codes.InvalidArgument, "duplicate initial request received")
 		}
 		s.mu.Lock()
-		for _, answer := range s.waiting[processed.GetId()] { // usually one
+		if sent := s.waiting[processed.GetId()]; sent != nil {
 			select {
-			case answer <- outcome(processed.GetStatus().GetStatus().String()):
+			case sent.answer <- outcome(processed.GetStatus().GetStatus().String()):
 			default: // already answered
-				continue
 			}
-			break
 		}
 		s.mu.Unlock()
 	}

@@ -25,6 +25,8 @@ type subscription struct {
 	resource.SubscriptionSpec
 	typ    runtimev1.PubsubSubscriptionType
 	routes []route
+	// internal says that the subscription is that of another block.
+	internal bool
 	// raw says that the messages of the topic are not CloudEvents.
 	raw bool
 	// orderedBy is the path of the field whose value events must share to stay in order. It is

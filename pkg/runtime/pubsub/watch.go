@@ -103,7 +103,7 @@ func (l *watchers) published(name topicName, req *contrib.PublishRequest) {
 		return
 	}
 	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
-	if e, err := receive(&contrib.NewMessage{Data: req.Data}, name.pubsub, name.topic, raw); err == nil {
+	if e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, name.pubsub, name.topic, raw); err == nil {
 		show(*all, name, e.body)
 	}
 }

@@ -10,8 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dapr/components-contrib/metadata"
@@ -19,15 +21,15 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
 )
 
 const (
 	// maxWaiting is the number of events that wait for one subscriber.
 	maxWaiting = 1000
-	// maxFailed is the number of failed events that are tried again while the subscriber
-	// receives others.
-	maxFailed = 100
+	// maxFailed is the size of the failed events that wait for one subscriber, in bytes. Each counts with
+	// overhead bytes more than it has.
+	maxFailed, overhead = 256 << 20, 512
 	// parallel is the number of events that a subscriber gets at the same time if the
 	// component has the concurrencyMode "parallel".
 	parallel = 10
@@ -35,7 +37,7 @@ const (
 
 // driver delivers each event to every subscriber of its topic.
 type driver struct {
-	atATime int // how many events a subscriber gets at the same time
+	mode contrib.ConcurrencyMode // empty if the component has none
 
 	mu          sync.RWMutex
 	subscribers []*subscriber
@@ -46,26 +48,37 @@ type driver struct {
 
 // subscriber is a subscription of one topic.
 type subscriber struct {
-	topic   string
-	waiting chan *contrib.NewMessage
-	ctx     context.Context //nolint:containedctx // it ends with the subscription
-	cancel  context.CancelFunc
+	topic      string
+	waiting    chan *pubsub.Delivery
+	failed     *delay.Queue[*pubsub.Delivery]
+	failedSize atomic.Int64
+	ended      <-chan struct{}
 }
 
 // New returns a broker that has no events.
 func New(logger.Logger) contrib.PubSub {
-	d := &driver{atATime: 1}
+	d := new(driver)
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	return d
 }
 
 // Init implements contrib.PubSub.
 func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
-	mode, err := contrib.Concurrency(m.Properties)
-	if m.Properties[contrib.ConcurrencyKey] != "" && mode == contrib.Parallel {
-		d.atATime = parallel
-	}
+	d.mode = contrib.ConcurrencyMode(m.Properties[contrib.ConcurrencyKey])
+	_, err := contrib.Concurrency(m.Properties)
 	return err
+}
+
+// Behaviour implements pubsub.Declarer. By default, quick events stay in order.
+func (d *driver) Behaviour() pubsub.Behaviour {
+	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Volatile: true, KeepsOrder: true, Parallel: 1, Matches: matches}
+	switch d.mode {
+	case contrib.Single:
+		b.ParallelSetting = contrib.ConcurrencyKey
+	case contrib.Parallel:
+		b.Parallel = parallel
+	}
+	return b
 }
 
 // Features implements contrib.PubSub.
@@ -85,10 +98,10 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	all := d.subscribers // never changed in place
 	d.mu.RUnlock()
 	for _, s := range all {
-		if !s.wants(req.Topic) {
+		if !matches(s.topic, req.Topic) {
 			continue
 		}
-		m := &contrib.NewMessage{Topic: req.Topic, Data: req.Data, Metadata: req.Metadata, ContentType: req.ContentType}
+		m := s.delivery(&contrib.NewMessage{Topic: req.Topic, Data: req.Data, Metadata: req.Metadata, ContentType: req.ContentType}, 0)
 		select {
 		case s.waiting <- m:
 			continue
@@ -96,7 +109,7 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 		}
 		select {
 		case s.waiting <- m:
-		case <-s.ctx.Done():
+		case <-s.ended:
 		case <-ctx.Done():
 			return fmt.Errorf("%d events wait for a subscriber that does not keep up: %w", maxWaiting, ctx.Err())
 		}
@@ -104,108 +117,70 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	return nil
 }
 
-// wants reports whether the subscription includes the topic. "orders*" stands for all
+// matches reports whether a subscription includes the topic. "orders*" stands for all
 // longer topics that begin with "orders".
-func (s *subscriber) wants(topic string) bool {
-	prefix, wildcard := strings.CutSuffix(s.topic, "*")
-	return s.topic == topic || wildcard && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix)
+func matches(pattern, topic string) bool {
+	prefix, wildcard := strings.CutSuffix(pattern, "*")
+	return pattern == topic || wildcard && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix)
 }
 
-// Subscribe implements contrib.PubSub.
+func (s *subscriber) delivery(m *contrib.NewMessage, failures int) *pubsub.Delivery {
+	return &pubsub.Delivery{NewMessage: m, Failures: failures, Acknowledge: func() error { return nil }, Postpone: func(pause time.Duration) error {
+		if s.failedSize.Add(size(m)) > maxFailed {
+			s.failedSize.Add(-size(m))
+			return fmt.Errorf("it has %d MiB of failed events", maxFailed>>20)
+		}
+		s.failed.Add(s.delivery(m, failures+1), pause)
+		return nil
+	}}
+}
+
+func size(m *contrib.NewMessage) int64 { return int64(len(m.Data) + overhead) }
+
+// Subscribe implements contrib.PubSub. The handler gets one event at a time, and a failed one again after a second.
 func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	s, err := d.add(ctx, req.Topic)
+	events, end, err := d.Receive(ctx, req, false)
 	if err != nil {
 		return err
 	}
-	for range d.atATime {
-		d.running.Go(func() {
-			defer d.remove(s)
-			s.run(handler)
-		})
-	}
+	d.running.Go(func() {
+		defer end()
+		for event := range events {
+			if handler(ctx, event.NewMessage) != nil {
+				_ = event.Postpone(time.Second) // nobody can be told that the memory is full
+			}
+		}
+	})
 	return nil
 }
 
-// Events implements pubsub.Ordered.
-func (d *driver) Events(ctx context.Context, topic string) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	s, err := d.add(ctx, topic)
-	return func(yield func(*pubsub.Delivery, error) bool) {
-		for {
-			select {
-			case <-s.ctx.Done():
-				return
-			case m := <-s.waiting:
-				if !yield(&pubsub.Delivery{NewMessage: m, Acknowledge: func() error { return nil }}, nil) {
-					return
-				}
-			}
-		}
-	}, func() { d.remove(s) }, err
-}
-
-func (d *driver) add(ctx context.Context, topic string) (*subscriber, error) {
+// Receive implements pubsub.Receiver. The events that wait for a subscription end with it.
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.ctx.Err() != nil {
-		return nil, errors.New("the broker is closed")
+		return nil, nil, errors.New("the broker is closed")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(d.ctx, cancel)
-	s := &subscriber{topic: topic, waiting: make(chan *contrib.NewMessage, maxWaiting), ctx: ctx, cancel: func() { stop(); cancel() }}
-	d.subscribers = append(d.subscribers[:len(d.subscribers):len(d.subscribers)], s)
-	return s, nil
-}
-
-func (d *driver) remove(old *subscriber) {
-	old.cancel()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	var others []*subscriber
-	for _, s := range d.subscribers {
-		if s != old {
-			others = append(others, s)
-		}
-	}
-	d.subscribers = others
-}
-
-// run delivers events until the subscription ends. Failed events are delivered again while the
-// subscriber receives others.
-func (s *subscriber) run(handle contrib.Handler) {
-	var failed sync.WaitGroup
-	defer failed.Wait()
-	slots := make(chan struct{}, maxFailed)
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case m := <-s.waiting:
-			if handle(s.ctx, m) == nil { // it logs its errors
-				continue
-			}
+	s := &subscriber{topic: req.Topic, waiting: make(chan *pubsub.Delivery, maxWaiting), failed: delay.New[*pubsub.Delivery](), ended: ctx.Done()}
+	d.subscribers = append(slices.Clip(d.subscribers), s)
+	d.running.Go(func() {
+		for m, ok := s.failed.Next(ctx); ok; m, ok = s.failed.Next(ctx) {
+			s.failedSize.Add(-size(m.NewMessage))
 			select {
-			case slots <- struct{}{}:
-			case <-s.ctx.Done():
-				return
+			case s.waiting <- m:
+			case <-ctx.Done():
 			}
-			failed.Go(func() {
-				defer func() { <-slots }()
-				s.again(handle, m)
-			})
 		}
-	}
-}
-
-// again calls the handler until it succeeds.
-func (s *subscriber) again(handle contrib.Handler, m *contrib.NewMessage) {
-	const pause = 100 * time.Millisecond
-	select {
-	case <-time.After(pause):
-	case <-s.ctx.Done():
-		return
-	}
-	policy := resiliency.Policy{MaxRetries: -1, Wait: resiliency.Exponential(pause, 10*time.Second)}
-	_ = resiliency.Do(s.ctx, policy, func(ctx context.Context) error { return handle(ctx, m) })
+	})
+	return pubsub.Channel(ctx, s.waiting, nil), func() {
+		stop()
+		cancel()
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.subscribers = slices.DeleteFunc(slices.Clone(d.subscribers), func(other *subscriber) bool { return other == s })
+	}, nil
 }
 
 // Close implements contrib.PubSub.

@@ -1,0 +1,102 @@
+package pubsub
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+)
+
+// Declarer is implemented by drivers that say how they behave. Other drivers have the zero Behaviour.
+type Declarer interface {
+	// Behaviour is called once, after Init. It does not block.
+	Behaviour() Behaviour
+}
+
+// Behaviour says how a driver differs from others. The zero value is safe for any driver.
+type Behaviour struct {
+	// Redelivery says what the driver can do with a failed event.
+	Redelivery Redelivery
+	// Volatile says that the broker does not store events. So an event can end with the retries
+	// that the user has declared.
+	Volatile bool
+	// IgnoresKnownIDs says that the broker drops a CloudEvent if its topic had one with the same source
+	// and ID. So those in a dead-letter topic get another ID, and the app can publish them to their
+	// first topic again.
+	IgnoresKnownIDs bool
+	// KeepsOrder says that the driver returns the events of an ordered subscription in their order.
+	KeepsOrder bool
+
+	// Parallel is how many events of a topic the app gets at the same time. 0 means as many as the driver
+	// delivers.
+	Parallel int
+	// ParallelSetting names the setting with which the user has chosen Parallel. If it is empty, the app
+	// gets more events while all running ones are slow.
+	ParallelSetting string
+	// SerialInternal says that the messages of other blocks, such as an outbox, are processed one after the other
+	// while they are quick, so that they stay in order.
+	SerialInternal bool
+	// TimeLimit is how long the app has for an event of a subscription without order. 0 means no limit.
+	TimeLimit time.Duration
+
+	// Window is the number of unacknowledged events after which the broker stops sending, or 0.
+	Window int
+	// WindowReason explains Window to the user whose topic is blocked.
+	WindowReason string
+
+	// CheckTopic returns an error that states the broker's rule for names, if the topic breaks it. Only
+	// a subscription can have wildcards. Nil allows all names.
+	CheckTopic func(topic string, subscribe bool) error
+	// Matches reports whether a subscription to the pattern receives the events of the topic. It is nil
+	// if only equal names match. Otherwise each message has the topic to which it was published.
+	Matches func(pattern, topic string) bool
+}
+
+// Redelivery says what a driver can do with a failed event.
+type Redelivery int
+
+const (
+	// Never means that the driver would lose the event, or deliver it again only after a restart.
+	Never Redelivery = iota
+	// Uncounted means that Delivery.Postpone works, but that the broker may choose the pause, and may give
+	// up after a number of deliveries.
+	Uncounted
+	// Counted means that Delivery.Postpone keeps the pause, and that Delivery.Failures is set.
+	Counted
+)
+
+// Receiver is implemented by drivers from which the block pulls events. The block then does not call
+// Subscribe.
+type Receiver interface {
+	// Receive subscribes to a topic. The events end with the context, or with an error, after which the
+	// block subscribes again. If ordered is true, they come in their order, those first that were
+	// delivered before and are not acknowledged. The block calls end when it has stopped reading, and
+	// will settle no event any more. end hands all other events back to the broker.
+	Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*Delivery, error], end func(), err error)
+}
+
+// Ordered is implemented by drivers whose Subscribe does not keep the order of events, and that are no
+// Receiver.
+type Ordered interface {
+	// Events is Receiver.Receive for an ordered subscription.
+	Events(ctx context.Context, topic string) (events iter.Seq2[*Delivery, error], end func(), err error)
+}
+
+// Delivery is an event that the block settles with Acknowledge or Postpone. It may do so at any time and
+// from any goroutine. No other instance of the app gets the event until then.
+type Delivery struct {
+	*contrib.NewMessage
+	// Acknowledge tells the broker that the event is done.
+	Acknowledge func() error
+	// Postpone hands the event back to the broker, which delivers it again after the pause. After an
+	// error, the block still has the event. It is nil if the driver's Redelivery is Never.
+	Postpone func(pause time.Duration) error
+	// Failures is how often the event was postponed before.
+	Failures int
+	// ID is the same for all deliveries of the event. It may be empty.
+	ID string
+
+	// handler is set if the driver waits in a handler for the event.
+	handler *handlerCall
+}

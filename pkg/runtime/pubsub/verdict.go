@@ -1,0 +1,63 @@
+package pubsub
+
+import (
+	"errors"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// failure is an attempt that the app has not answered with success, and all that decides what follows.
+type failure struct {
+	err error
+	// count is how often the event has failed, with this attempt.
+	count int
+	// declared is the user's retry policy, or nil.
+	declared *resiliency.Policy
+	// deadLetters and ordered describe the subscription.
+	deadLetters, ordered bool
+	// redelivery and volatile are from the driver's Behaviour.
+	redelivery Redelivery
+	volatile   bool
+}
+
+// action is what happens to an event after a failure.
+type action int
+
+const (
+	// drop acknowledges the event.
+	drop action = iota + 1
+	// deadLetter publishes it to the dead-letter topic, and then acknowledges it.
+	deadLetter
+	// waitForApp keeps it in the sidecar until the app is back. No other event could be delivered either.
+	waitForApp
+	// keep keeps it in the sidecar, which sends it again after a pause.
+	keep
+	// postpone hands it to the broker, which delivers it again after a pause.
+	postpone
+)
+
+// decide returns what happens to the event, and so who sends it again. declared says that the pause is that
+// of the declared policy.
+func decide(f failure) (next action, declared bool) {
+	unwanted := errors.Is(f.err, errDropped) || errors.Is(f.err, errExpired)
+	switch {
+	case absent(f.err):
+		return waitForApp, false
+	case errors.Is(f.err, errNoRoute), unwanted && !f.deadLetters:
+		return drop, false
+	case unwanted:
+		return deadLetter, false
+	}
+	p := f.declared
+	declared = p != nil && (p.MaxRetries < 0 || f.count <= p.MaxRetries) && (p.Retryable == nil || p.Retryable(f.err))
+	last := !declared && !errors.Is(f.err, errUnimplemented)
+	switch {
+	case last && f.deadLetters:
+		return deadLetter, false
+	case last && f.volatile && p != nil:
+		return drop, false
+	case f.ordered, f.redelivery == Never, f.redelivery == Uncounted && declared:
+		return keep, declared
+	}
+	return postpone, declared
+}
