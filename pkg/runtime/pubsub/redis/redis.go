@@ -1,20 +1,20 @@
 // Package redis is the driver of pubsub.redis, which uses Redis streams.
 //
-// The driver of the component library delivers events in any order: several goroutines read
-// them, and those of a crashed sidecar arrive a minute later than newer ones. This one adds
-// Events, which keeps the order.
+// The driver of the component library acknowledges a failed event, delivers events in any order, and
+// keeps those that it has read ahead for a minute after its end. All instances of an app are one consumer,
+// so they cannot tell whose events are whose. This driver publishes with the library's, and reads itself.
 package redis
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"iter"
-	"maps"
 	"strconv"
+	"strings"
+	"sync"
 	"time"
 
-	client "github.com/dapr/components-contrib/common/component/redis"
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 	library "github.com/dapr/components-contrib/pubsub/redis"
@@ -25,84 +25,71 @@ import (
 
 type driver struct {
 	contrib.PubSub
-	log      logger.Logger
 	metadata contrib.Metadata
+	// timeout and interval are processingTimeout and redeliverInterval.
+	timeout, interval time.Duration
+
+	mu sync.Mutex
+	// left has, by topic, the consumers of sessions that could not hand their events back.
+	left map[string][]string
 }
 
 // New returns the driver.
 func New(l logger.Logger) contrib.PubSub {
-	return &driver{PubSub: library.NewRedisStreams(l), log: l}
+	return &driver{PubSub: library.NewRedisStreams(l), left: make(map[string][]string)}
 }
 
 // Init connects to the server.
-func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
-	properties, err := inMilliseconds(m.Properties)
-	if err != nil {
+func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
+	m.Properties = pubsub.WithDefaults(m.Properties, map[string]string{"queueDepth": "20"})
+	d.metadata = m
+	if d.timeout, err = duration(m.Properties, "processingTimeout", time.Minute); err != nil {
 		return err
 	}
-	m.Properties = properties
-	d.metadata = m
+	if d.interval, err = duration(m.Properties, "redeliverInterval", time.Second); err != nil {
+		return err
+	}
 	return d.PubSub.Init(ctx, m)
 }
 
-// inMilliseconds writes redeliverInterval as a number of milliseconds. The library's driver
-// ignores a value such as "500ms", and then the events of a crashed sidecar arrive much later.
-func inMilliseconds(properties map[string]string) (map[string]string, error) {
-	const field = "redeliverInterval"
-	value, _ := metadata.GetMetadataProperty(properties, field)
+// duration reads a time with a unit, or a number of milliseconds.
+func duration(properties map[string]string, field string, standard time.Duration) (time.Duration, error) {
+	value := pubsub.Setting(properties, field)
 	if value == "" {
-		return properties, nil
+		return standard, nil
 	}
-	if _, err := strconv.ParseUint(value, 10, 64); err != nil {
-		interval, err := time.ParseDuration(value)
-		if err != nil || interval < 0 {
-			return nil, fmt.Errorf("%s is %q: write a time, such as 15s", field, value)
-		}
-		value = strconv.FormatInt(interval.Milliseconds(), 10)
+	if n, err := strconv.ParseUint(value, 10, 32); err == nil {
+		return time.Duration(n) * time.Millisecond, nil
 	}
-	properties = maps.Clone(properties)
-	pubsub.Replace(properties, field, value)
-	return properties, nil
+	d, err := time.ParseDuration(value)
+	if err != nil || d < 0 {
+		return 0, fmt.Errorf("%s is %q: write a time, such as 15s", field, value)
+	}
+	return d, nil
+}
+
+// Behaviour implements pubsub.Declarer.
+func (d *driver) Behaviour() pubsub.Behaviour {
+	const setting, standard = "concurrency", 10
+	chosen, _ := strconv.Atoi(pubsub.Setting(d.metadata.Properties, setting)) // the library has checked it
+	b := pubsub.Behaviour{Redelivery: pubsub.Counted, KeepsOrder: true, Parallel: cmp.Or(max(chosen, 0), standard), CheckTopic: checkTopic}
+	if chosen > 0 {
+		b.ParallelSetting = setting
+	}
+	if d.interval > 0 { // as in the library
+		b.TimeLimit = d.timeout
+	}
+	return b
+}
+
+func checkTopic(topic string, _ bool) error {
+	if strings.Contains(topic, "||") {
+		return errors.New("a topic in Redis must not contain ||, because it would take the place of a key of a state store or a lock")
+	}
+	return nil
 }
 
 // GetComponentMetadata returns the names of the settings.
 func (d *driver) GetComponentMetadata() metadata.MetadataMap {
 	return d.PubSub.(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
-}
-
-// Events implements pubsub.Ordered. The events that Redis has delivered to the app before,
-// and that are not acknowledged, come first.
-func (d *driver) Events(ctx context.Context, topic string) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	s, err := d.begin(ctx, topic)
-	if err != nil {
-		return nil, nil, err
-	}
-	return func(yield func(*pubsub.Delivery, error) bool) {
-		for ctx.Err() == nil {
-			messages, err := s.next(ctx)
-			if err != nil {
-				yield(nil, fmt.Errorf("read the stream %s: %w", topic, err))
-				return
-			}
-			for _, m := range messages {
-				if m.Values == nil { // it was deleted from the stream since
-					_ = s.acknowledge(ctx, m.ID)
-					continue
-				}
-				if !yield(&pubsub.Delivery{NewMessage: message(topic, m), Acknowledge: func() error { return s.acknowledge(ctx, m.ID) }}, nil) {
-					return
-				}
-			}
-		}
-	}, func() { _ = s.conn.Close() }, nil
-}
-
-// message converts what the library's driver has published.
-func message(topic string, m client.RedisXMessage) *contrib.NewMessage {
-	data, _ := m.Values["data"].(string)
-	out := &contrib.NewMessage{Topic: topic, Data: []byte(data)}
-	if text, ok := m.Values["metadata"].(string); ok {
-		_ = json.Unmarshal([]byte(text), &out.Metadata) // as in the library's driver, an event needs no metadata
-	}
-	return out
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"iter"
 	"net"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -19,11 +21,11 @@ import (
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
-func open(t *testing.T, address string) *driver {
+func open(t *testing.T, address, timeout string) *driver {
 	t.Helper()
 	d := New(telemetry.ForDriver(telemetry.Discard())).(*driver)
 	t.Cleanup(func() { _ = d.Close() })
-	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"redisHost": address, "consumerID": "app"}}}))
+	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"redisHost": address, "consumerID": "app", "processingTimeout": timeout, "redeliverInterval": "50ms"}}}))
 	return d
 }
 
@@ -31,7 +33,7 @@ func open(t *testing.T, address string) *driver {
 func TestALostAnswerDoesNotChangeTheOrder(t *testing.T) {
 	t.Parallel()
 	server := servers.Redis(t)
-	publisher := open(t, server)
+	publisher := open(t, server, "1m")
 	publish := func(event string) {
 		assert.NoError(t, publisher.Publish(context.WithoutCancel(t.Context()), &contrib.PublishRequest{Topic: "t", Data: []byte(event)}))
 	}
@@ -60,10 +62,10 @@ func TestALostAnswerDoesNotChangeTheOrder(t *testing.T) {
 			}
 		}()
 	})
-	subscriber := open(t, relay)
+	subscriber := open(t, relay, "1m")
 	publish("first")
 	for {
-		events, end, err := subscriber.Events(t.Context(), "t")
+		events, end, err := subscriber.Receive(t.Context(), contrib.SubscribeRequest{Topic: "t"}, true)
 		require.NoError(t, err)
 		var first *pubsub.Delivery
 		for event, err := range events {
@@ -80,60 +82,111 @@ func TestALostAnswerDoesNotChangeTheOrder(t *testing.T) {
 	}
 }
 
+// subscribe returns a function that waits for the next event.
+func subscribe(t *testing.T, d *driver, ordered bool) (next func() *pubsub.Delivery, end func()) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	events, unsubscribe, err := d.Receive(ctx, contrib.SubscribeRequest{Topic: "t"}, ordered)
+	require.NoError(t, err)
+	pull, stop := iter.Pull2(events)
+	end = sync.OnceFunc(func() {
+		cancel()
+		stop()
+		unsubscribe()
+	})
+	t.Cleanup(end)
+	return func() *pubsub.Delivery {
+		t.Helper()
+		event, err, ok := pull()
+		require.True(t, ok, "no event arrives")
+		require.NoError(t, err)
+		return event
+	}, end
+}
+
+func publish(t *testing.T, d *driver, events ...string) {
+	t.Helper()
+	for _, event := range events {
+		require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: "t", Data: []byte(event)}))
+	}
+}
+
 // In a rolling update, the next instance runs before the last one ends.
 func TestEventsOfAnInstanceThatEnds(t *testing.T) {
 	t.Parallel()
-	d := open(t, servers.Redis(t))
-	begin := func() *session {
-		s, err := d.begin(t.Context(), "t")
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = s.conn.Close() })
-		s.timeout = 100 * time.Millisecond
-		for s.after != onlyNew {
-			_, err := s.next(t.Context())
-			require.NoError(t, err)
-		}
-		return s
+	server := servers.Redis(t)
+	d := open(t, server, "1m")
+	last, end := subscribe(t, d, false)
+	publish(t, d, "failed", "running")
+	require.NoError(t, last().Postpone(time.Hour))
+	require.Equal(t, "running", string(last().Data))
+
+	next, endNext := subscribe(t, open(t, server, "1m"), false)
+	end()
+	for _, want := range []string{"failed", "running"} {
+		event := next()
+		require.Equal(t, want, string(event.Data))
+		require.NoError(t, event.Acknowledge())
 	}
-	last, next := begin(), begin()
-	require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: "t", Data: []byte("event")}))
-	receive := func(s *session) string {
-		for {
-			messages, err := s.next(t.Context())
-			require.NoError(t, err)
-			if len(messages) > 0 {
-				return string(message("t", messages[0]).Data)
-			}
-		}
-	}
-	require.Equal(t, "event", receive(last))
-	idle := func() time.Duration {
-		pending, err := last.conn.XPendingExtResult(t.Context(), "t", "app", "-", "+", 10)
-		require.NoError(t, err)
-		require.Len(t, pending, 1)
-		return pending[0].Idle
-	}
-	require.Eventually(t, func() bool {
-		before := idle()
-		left, err := last.leftByOthers(t.Context())
-		return err == nil && len(left) == 0 && idle() < before
-	}, time.Minute, 10*time.Millisecond, "an instance keeps its events as long as it runs")
-	require.Equal(t, "event", receive(next))
+	endNext()
+	client := redis.NewClient(&redis.Options{Addr: server})
+	defer client.Close()
+	consumers, err := client.XInfoConsumers(t.Context(), "t", "app").Result()
+	require.NoError(t, err)
+	require.Len(t, consumers, 1, "sessions leave no consumer behind")
 }
 
-func TestRedeliverInterval(t *testing.T) {
+// An instance keeps its events for longer than processingTimeout, also those that wait for a retry.
+func TestEventsOfAnInstanceThatRuns(t *testing.T) {
 	t.Parallel()
-	for given, want := range map[string]string{"500ms": "500", "1m": "60000", "250": "250", "0": "0", "": ""} {
-		properties, err := inMilliseconds(map[string]string{"RedeliverInterval": given, "redisHost": "h"})
+	server := servers.Redis(t)
+	d := open(t, server, "3s")
+	first, _ := subscribe(t, d, false)
+	publish(t, d, "failed", "failed too", "running")
+	require.NoError(t, first().Postpone(time.Hour))
+	require.NoError(t, first().Postpone(time.Hour))
+	require.Equal(t, "running", string(first().Data))
+
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+	defer cancel()
+	events, end, err := open(t, server, "3s").Receive(ctx, contrib.SubscribeRequest{Topic: "t"}, false)
+	require.NoError(t, err)
+	defer end()
+	for event, err := range events {
 		require.NoError(t, err)
-		name := "redeliverInterval"
-		if given == "" {
-			name = "RedeliverInterval"
+		t.Fatalf("the second instance has taken %q", event.Data)
+	}
+}
+
+// The events of a killed sidecar come first. The consumer "app" is that of Dapr and of our first release.
+func TestEventsOfAKilledInstance(t *testing.T) {
+	t.Parallel()
+	for _, consumer := range []string{"app", "app-killed"} {
+		server := servers.Redis(t)
+		d := open(t, server, "500ms")
+		client := redis.NewClient(&redis.Options{Addr: server})
+		defer client.Close()
+		require.NoError(t, client.XGroupCreateMkStream(t.Context(), "t", "app", "0").Err())
+		publish(t, d, "1", "deleted", "2", "3")
+		read, err := client.XReadGroup(t.Context(), &redis.XReadGroupArgs{Group: "app", Consumer: consumer, Streams: []string{"t", ">"}, Count: 3}).Result()
+		require.NoError(t, err)
+		require.NoError(t, client.XDel(t.Context(), "t", read[0].Messages[1].ID).Err())
+		next, _ := subscribe(t, d, true)
+		for _, want := range []string{"1", "2", "3"} {
+			require.Equal(t, want, string(next().Data), consumer)
 		}
-		require.Equal(t, map[string]string{name: want, "redisHost": "h"}, properties)
+	}
+}
+
+func TestDurations(t *testing.T) {
+	t.Parallel()
+	for given, want := range map[string]time.Duration{"500ms": 500 * time.Millisecond, "1m": time.Minute, "250": 250 * time.Millisecond, "0": 0, "": time.Hour} {
+		got, err := duration(map[string]string{"RedeliverInterval": given}, "redeliverInterval", time.Hour)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
 	}
 	for _, given := range []string{"soon", "-1s", "-5"} {
-		_, err := inMilliseconds(map[string]string{"redeliverInterval": given})
+		_, err := duration(map[string]string{"redeliverInterval": given}, "redeliverInterval", time.Hour)
 		require.ErrorContains(t, err, `redeliverInterval is "`+given+`"`)
 	}
 }

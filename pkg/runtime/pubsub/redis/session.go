@@ -2,38 +2,110 @@ package redis
 
 import (
 	"context"
-	"maps"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
 	"sync"
 	"time"
 
-	client "github.com/dapr/components-contrib/common/component/redis"
-	"github.com/dapr/components-contrib/metadata"
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/google/uuid"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
+	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
-const (
-	// batch is how many events a session reads at a time.
-	batch = 100
-	// maxPending is how many events of all instances of the app a session looks at.
-	maxPending = 1000
-	// onlyNew stands for the events that Redis has not delivered to any instance.
-	onlyNew = ">"
-)
+// maxPostponed is how many failed events a session remembers. It keeps only their IDs.
+const maxPostponed = 1_000_000
 
-// session reads the events of a topic in their order. For Redis, all instances of the app are the
-// same consumer.
+// session reads the events of a topic. It is a consumer of its own in the app's group, so Redis knows which
+// events it has: those that the block has got, and those that wait for their next attempt.
 type session struct {
-	conn         client.RedisClient
-	topic, group string
-	wait         time.Duration // for new events
-	// timeout is how long an instance can be silent before others get its events. 0 means that they
-	// never do.
-	timeout time.Duration
+	*driver
+	client *redisclient.Client
+	// conn is the server that has the stream.
+	conn               *redis.Client
+	topic, group, name string
+	batch              int64         // how many events it reads at a time
+	wait               time.Duration // for new events
 
-	after   string    // the ID of the last event that was delivered before and read again, or onlyNew
-	checked time.Time // when leftByOthers was called
-	held    sync.Map  // the IDs of the events that this session has and must acknowledge
+	postponed *delay.Queue[entry]
+	held      sync.Map // the IDs of the events that the session has read, and that are not settled
+}
+
+// entry is an event that waits in Redis.
+type entry struct {
+	id       string
+	failures int
+}
+
+// Receive implements pubsub.Receiver.
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+	s, err := d.begin(ctx, req.Topic)
+	if err != nil {
+		return nil, nil, err
+	}
+	// The session must look alive as long as the app has its events, which can be longer than ctx.
+	alive, die := context.WithCancel(context.WithoutCancel(ctx))
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	deliveries, failed := make(chan *pubsub.Delivery), make(chan error, 1)
+	repeat := func(ctx context.Context, step func(context.Context) error) {
+		running.Go(func() {
+			var err error
+			for err == nil && ctx.Err() == nil {
+				err = step(ctx)
+			}
+			if ctx.Err() == nil {
+				select {
+				case failed <- fmt.Errorf("read the stream %s: %w", s.topic, err):
+				default:
+				}
+			}
+		})
+	}
+	send := func(ctx context.Context, all []*pubsub.Delivery, err error) error {
+		for _, event := range all {
+			select {
+			case deliveries <- event:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		return err
+	}
+	again := func(ctx context.Context) error {
+		all, err := s.readPostponed(ctx)
+		return send(ctx, all, err)
+	}
+	repeat(alive, s.renew)
+	catchUp := sync.OnceValue(func() error {
+		err := s.adoptFirst(ctx, ordered)
+		for ordered && err == nil && s.postponed.Len() > 0 {
+			err = again(ctx)
+		}
+		return err
+	})
+	for _, step := range []func(context.Context) error{again, s.adoptLater, func(ctx context.Context) error {
+		all, err := s.readNew(ctx)
+		return send(ctx, all, err)
+	}} {
+		repeat(ctx, func(ctx context.Context) error {
+			if err := catchUp(); err != nil {
+				return err
+			}
+			return step(ctx)
+		})
+	}
+	return pubsub.Channel(ctx, deliveries, failed), func() {
+		stop()
+		die()
+		running.Wait()
+		s.end(context.WithoutCancel(ctx))
+	}, nil
 }
 
 func (d *driver) begin(ctx context.Context, topic string) (*session, error) {
@@ -45,86 +117,90 @@ func (d *driver) begin(ctx context.Context, topic string) (*session, error) {
 	}
 	// If an answer is lost, Redis does not send its events again to the next read of new ones. So the
 	// client must not repeat a read, but report the error, and the caller begins again.
-	properties := maps.Clone(d.metadata.Properties)
+	properties := pubsub.WithDefaults(d.metadata.Properties, map[string]string{"readTimeout": "5s"})
 	pubsub.Replace(properties, "redisMaxRetries", "-1")
-	conn, settings, err := client.ParseClientFromProperties(properties, metadata.PubSubType, ctx, &d.log)
+	client, err := redisclient.ForStore(ctx, properties)
 	if err != nil {
 		return nil, err
 	}
-	s := &session{conn: conn, topic: topic, group: settings.ConsumerID, wait: 250 * time.Millisecond, timeout: settings.ProcessingTimeout, after: "0"}
+	conn, err := client.Primary(ctx, topic) // the client of a whole cluster repeats commands with any setting
+	if err != nil {
+		return nil, errors.Join(err, client.Close())
+	}
+	settings := &client.Settings
+	s := &session{
+		driver: d, client: client, conn: conn, topic: topic, group: settings.ConsumerID, name: settings.ConsumerID + "-" + uuid.NewString(),
+		batch: int64(max(settings.QueueDepth, 1)), wait: 250 * time.Millisecond, postponed: delay.New[entry](),
+	}
 	if limit := time.Duration(settings.ReadTimeout); limit > 0 {
 		s.wait = min(s.wait, limit/2)
 	}
 	return s, nil
 }
 
-// next returns the next events, or none if there are none for a while.
-func (s *session) next(ctx context.Context) (messages []client.RedisXMessage, err error) {
-	if s.after == onlyNew && s.timeout > 0 && time.Since(s.checked) > s.timeout/3 {
-		s.checked = time.Now()
-		messages, err = s.leftByOthers(ctx)
-	} else {
-		messages, err = s.read(ctx)
-	}
-	for _, m := range messages {
-		s.held.Store(m.ID, true)
-	}
-	return messages, err
-}
-
-func (s *session) read(ctx context.Context) ([]client.RedisXMessage, error) {
-	streams, err := s.conn.XReadGroupResult(ctx, s.group, s.group, []string{s.topic, s.after}, batch, s.wait)
-	if err != nil {
-		if s.conn.IsNilValueError(err) {
-			err = nil
-		}
+// readNew returns events that Redis has not delivered to any instance, or none if there are none for a while.
+func (s *session) readNew(ctx context.Context) (all []*pubsub.Delivery, err error) {
+	// The read must be over before end looks for the events of the session.
+	streams, err := s.conn.XReadGroup(context.WithoutCancel(ctx), &redis.XReadGroupArgs{
+		Group: s.group, Consumer: s.name, Streams: []string{s.topic, ">"}, Count: s.batch, Block: s.wait,
+	}).Result()
+	if err != nil && !errors.Is(err, redis.Nil) {
 		return nil, err
 	}
-	messages := streams[0].Messages
+	for _, stream := range streams {
+		for _, m := range stream.Messages {
+			all = append(all, s.hold(ctx, m, 0))
+		}
+	}
+	return all, nil
+}
+
+// readPostponed waits for the next event that is due. It returns none if that was deleted from the stream.
+func (s *session) readPostponed(ctx context.Context) ([]*pubsub.Delivery, error) {
+	e, ok := s.postponed.Next(ctx)
+	if !ok {
+		return nil, ctx.Err()
+	}
+	messages, err := s.conn.XClaim(ctx, &redis.XClaimArgs{Stream: s.topic, Group: s.group, Consumer: s.name, Messages: []string{e.id}}).Result()
 	switch {
-	case s.after == onlyNew:
-	case len(messages) == 0:
-		s.after = onlyNew
-	default:
-		s.after = messages[len(messages)-1].ID
-	}
-	return messages, nil
-}
-
-// leftByOthers returns the events that another instance had when it ended. It also tells the other
-// instances that this one still has its events.
-func (s *session) leftByOthers(ctx context.Context) (left []client.RedisXMessage, err error) {
-	pending, err := s.conn.XPendingExtResult(ctx, s.topic, s.group, "-", "+", maxPending)
-	if err != nil {
+	case err != nil && !errors.Is(err, redis.Nil):
 		return nil, err
+	case len(messages) == 0 || messages[0].Values == nil:
+		return nil, s.conn.XAck(ctx, s.topic, s.group, e.id).Err()
 	}
-	renew := []any{"XCLAIM", s.topic, s.group, s.group, 0}
-	options := len(renew)
-	for _, p := range pending {
-		if _, held := s.held.Load(p.ID); held {
-			renew = append(renew, p.ID)
-			continue
-		}
-		if p.Idle < s.timeout {
-			continue
-		}
-		messages, err := s.conn.XClaimResult(ctx, s.topic, s.group, s.group, s.timeout, []string{p.ID})
-		switch {
-		case err == nil:
-			left = append(left, messages...)
-		case s.conn.IsNilValueError(err): // it was deleted from the stream since
-			_ = s.acknowledge(ctx, p.ID)
-		default:
-			return nil, err
-		}
-	}
-	if len(renew) > options {
-		err = s.conn.DoWrite(ctx, append(renew, "JUSTID")...)
-	}
-	return left, err
+	return []*pubsub.Delivery{s.hold(ctx, messages[0], e.failures)}, nil
 }
 
-func (s *session) acknowledge(ctx context.Context, id string) error {
-	defer s.held.Delete(id)
-	return s.conn.XAck(context.WithoutCancel(ctx), s.topic, s.group, id)
+// hold converts what the library's driver has published.
+func (s *session) hold(ctx context.Context, m redis.XMessage, failures int) *pubsub.Delivery {
+	id := m.ID
+	s.held.Store(id, true)
+	data, _ := m.Values["data"].(string)
+	message := &contrib.NewMessage{Topic: s.topic, Data: []byte(data)}
+	if text, ok := m.Values["metadata"].(string); ok {
+		_ = json.Unmarshal([]byte(text), &message.Metadata) // as in the library's driver, an event needs no metadata
+	}
+	postpone := func(pause time.Duration) {
+		s.held.Delete(id)
+		s.postponed.Add(entry{id, failures + 1}, pause)
+	}
+	return &pubsub.Delivery{
+		NewMessage: message, ID: id, Failures: failures,
+		Acknowledge: func() error {
+			err := s.conn.XAck(context.WithoutCancel(ctx), s.topic, s.group, id).Err()
+			if err != nil {
+				postpone(time.Second) // nobody else takes it from a session that is alive
+				return err
+			}
+			s.held.Delete(id)
+			return nil
+		},
+		Postpone: func(pause time.Duration) error {
+			if s.postponed.Len() >= maxPostponed {
+				return fmt.Errorf("%d events wait for their next attempt", maxPostponed)
+			}
+			postpone(pause)
+			return nil
+		},
+	}
 }
