@@ -8,9 +8,12 @@ package jetstream
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"strings"
+	"fmt"
+	"iter"
+	"maps"
 	"sync"
 	"time"
 
@@ -20,6 +23,9 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/time/rate"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
 // driver has the consumers of this package, unless the settings are for those of the library.
@@ -27,37 +33,56 @@ type driver struct {
 	log      logger.Logger
 	metadata contrib.Metadata
 	settings settings
-	conn     *nats.Conn
-	js       jetstream.JetStream
+	// app is the consumerID.
+	app  string
+	conn *nats.Conn
+	js   jetstream.JetStream
 
-	ending  context.Context //nolint:containedctx // it ends with the driver
-	end     context.CancelFunc
-	running sync.WaitGroup
-
-	mu     sync.Mutex
-	others []contrib.PubSub // drivers of the library, one for each subscription
+	mu sync.Mutex
+	// connection ends when the current connection breaks.
+	connection context.Context //nolint:containedctx // see above
+	lose       context.CancelFunc
 }
 
 // New returns the driver.
-func New(l logger.Logger) contrib.PubSub {
-	d := &driver{log: l}
-	d.ending, d.end = context.WithCancel(context.Background())
-	return d
-}
+func New(l logger.Logger) contrib.PubSub { return &driver{log: l} }
 
 // Init connects to the server.
 func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
-	d.metadata = m
+	d.metadata, d.app = m, pubsub.Setting(m.Properties, contrib.RuntimeConsumerIDKey)
 	if d.settings, err = decode(m.Properties); err != nil {
 		return err
 	}
-	if d.conn, err = d.settings.connect(); err != nil {
+	d.connection, d.lose = context.WithCancel(context.Background())
+	if d.conn, err = d.settings.connect(d.disconnected); err != nil {
 		return err
 	}
 	if d.js, err = d.settings.jetStream(d.conn); err != nil {
 		d.conn.Close()
 	}
 	return err
+}
+
+func (d *driver) disconnected() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lose()
+	d.connection, d.lose = context.WithCancel(context.Background())
+}
+
+var errDisconnected = errors.New("the connection to the NATS server is lost")
+
+// whileConnected returns a context that ends with errDisconnected when the connection breaks. What was on its
+// way will not arrive then.
+func (d *driver) whileConnected(ctx context.Context) (context.Context, func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(d.connection, func() { cancel(errDisconnected) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
 }
 
 // Features implements contrib.PubSub.
@@ -68,86 +93,145 @@ func (d *driver) GetComponentMetadata() metadata.MetadataMap {
 	return library.NewJetStream(d.log).(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
 }
 
+// Behaviour implements pubsub.Declarer.
+func (d *driver) Behaviour() pubsub.Behaviour {
+	s := &d.settings
+	b := pubsub.Behaviour{Redelivery: pubsub.Counted, IgnoresKnownIDs: true, KeepsOrder: true, Parallel: batch, CheckTopic: s.checkTopic, Matches: matches}
+	switch s.mode() {
+	case "":
+		b.SerialInternal = true
+	case contrib.Single:
+		b.Parallel, b.ParallelSetting = 1, contrib.ConcurrencyKey
+	case contrib.Parallel:
+		b.Parallel = 100
+	}
+	switch {
+	case !s.isForPull():
+		b.Redelivery = pubsub.Uncounted
+		if s.mode() != contrib.Parallel {
+			b.Window, b.WindowReason = 1, namedConsumer
+		}
+	case s.AckPolicy == "none":
+		b.Redelivery = pubsub.Never
+	case s.AckPolicy == "all":
+		b.Redelivery, b.Window, b.WindowReason = pubsub.Never, 1, "with the ackPolicy all, a later event would acknowledge a slow or failed one"
+	case !s.counts():
+		b.Redelivery = pubsub.Uncounted
+	}
+	return b
+}
+
+const namedConsumer = "a consumer with a durableName or a queueGroupName gets one event at a time; remove these settings, or set concurrencyMode to parallel"
+
 // Publish returns when the server has the event. The server drops a CloudEvent if the topic had one with the
-// same ID in the last minutes.
+// same source and ID in the last minutes.
 func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
-	var event struct{ ID, SpecVersion string }
+	var event struct{ ID, Source, SpecVersion string }
 	var options []jetstream.PublishOpt
 	if json.Unmarshal(req.Data, &event) == nil && event.ID != "" && event.SpecVersion != "" {
-		// The topics of a stream share their IDs.
-		options = append(options, jetstream.WithMsgID(req.Topic+" "+event.ID))
+		// The topics of a stream share their IDs, and a header cannot have all characters.
+		options = append(options, jetstream.WithMsgID(hash(req.Topic, event.Source, event.ID)))
 	}
-	ack, err := d.js.Publish(ctx, req.Topic, req.Data, options...)
+	m := nats.NewMsg(req.Topic)
+	m.Data = req.Data
+	for _, name := range pubsub.ContextHeaders {
+		if value := req.Metadata[name]; value != "" && len(value) <= maxHeader {
+			m.Header.Set(name, value)
+		}
+	}
+	ctx, cancel := d.whileConnected(ctx)
+	defer cancel()
+	ack, err := d.js.PublishMsg(ctx, m, options...)
+	if errors.Is(err, context.Canceled) {
+		return context.Cause(ctx)
+	}
 	if err == nil && ack.Duplicate {
-		d.log.Warnf("the server has dropped the event %s, because the topic %s already had one with this id", event.ID, req.Topic)
+		d.log.Warnf("the server has dropped the event %q of %q, because the topic %s already had one with this id and source", event.ID, event.Source, req.Topic)
 	}
 	return err
 }
 
-// Subscribe subscribes until the context ends.
-func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	id, _ := metadata.GetMetadataProperty(d.metadata.Properties, contrib.RuntimeConsumerIDKey)
-	if id == "" || !d.settings.isForPull() {
-		return d.subscribeWithLibrary(ctx, req, handler)
-	}
-	s := subscription{settings: d.settings, js: d.js, topic: req.Topic, consumer: consumerName(id, req.Topic), handler: handler, log: d.log}
-	if err := s.consume(ctx); err != nil {
-		return err
-	}
-	d.running.Go(func() {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(d.ending, cancel)()
-		s.run(ctx)
-	})
-	return nil
+// maxHeader is the size limit of W3C's baggage, in bytes. The server refuses events with much larger headers.
+const maxHeader = 8192
+
+func hash(parts ...string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
+	return fmt.Sprintf("%x", sum[:16])
 }
 
-func (d *driver) subscribeWithLibrary(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	one := library.NewJetStream(d.log)
-	if err := one.Init(ctx, d.metadata); err != nil {
-		return err
+// Subscribe subscribes with a consumer of the library until the context ends.
+func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
+	one, err := d.subscribeWithLibrary(ctx, req, false, handler)
+	if err == nil {
+		context.AfterFunc(ctx, func() { _ = one.Close() })
 	}
-	err := one.Subscribe(ctx, req, func(ctx context.Context, m *contrib.NewMessage) error {
-		err := handler(ctx, m)
+	return err
+}
+
+// Receive implements pubsub.Receiver.
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+	if d.settings.isForPull() {
+		s, err := d.begin(ctx, req.Topic)
 		if err != nil {
-			select { // the server sends the event again at once
-			case <-time.After(firstPause):
-			case <-ctx.Done():
+			return nil, nil, err
+		}
+		return s.events(ctx, ordered), s.end, nil
+	}
+	var one contrib.PubSub
+	events, unsubscribe, err := pubsub.Pull(ctx, func(ctx context.Context, handler contrib.Handler) (err error) {
+		one, err = d.subscribeWithLibrary(ctx, req, ordered, handler)
+		return err
+	})
+	return events, func() {
+		unsubscribe()
+		_ = one.Close() // it fails if there is no connection
+	}, err
+}
+
+// subscribeWithLibrary returns a driver of the library for one subscription.
+func (d *driver) subscribeWithLibrary(ctx context.Context, req contrib.SubscribeRequest, ordered bool, handler contrib.Handler) (contrib.PubSub, error) {
+	one, m := library.NewJetStream(d.log), d.metadata
+	if ordered {
+		m.Properties = maps.Clone(m.Properties)
+		pubsub.Replace(m.Properties, contrib.ConcurrencyKey, string(contrib.Single))
+	}
+	if err := one.Init(ctx, m); err != nil {
+		return nil, err
+	}
+	blocked := rate.Sometimes{Interval: time.Minute}
+	err := one.Subscribe(ctx, req, func(ctx context.Context, m *contrib.NewMessage) error {
+		if subject := m.Metadata["Topic"]; subject != "" {
+			m.Topic = subject
+		}
+		err := handler(ctx, m)
+		if err != nil && ctx.Err() == nil {
+			if d.settings.mode() != contrib.Parallel {
+				blocked.Do(func() {
+					d.log.Warnf("the topic is blocked for a second by each failure: %s (topic %s)", namedConsumer, req.Topic)
+				})
 			}
+			sleep(ctx, time.Second) // the server sends the event again at once
 		}
 		return err
 	})
 	if err != nil {
-		return errors.Join(err, one.Close())
+		_ = one.Close()
+		return nil, err
 	}
-	// The app may still process an event when ctx ends, so the connection stays open.
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.others = append(d.others, one)
-	return nil
+	return one, nil
 }
 
-// Close ends all subscriptions and closes the connections.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// Close closes the connection.
 func (d *driver) Close() error {
-	d.end()
-	d.running.Wait()
 	if d.conn != nil {
 		d.conn.Close()
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	var errs []error
-	for _, one := range d.others {
-		// Without a connection, there is nothing to wait for.
-		if err := one.Close(); !errors.Is(err, nats.ErrConnectionReconnecting) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
+	return nil
 }
-
-// forbidden replaces the characters that names of consumers must not have.
-var forbidden = strings.NewReplacer("=", "=3d", ".", "=2e", " ", "=20", "*", "=2a", ">", "=3e", "/", "=2f", `\`, "=5c")
-
-func consumerName(parts ...string) string { return forbidden.Replace(strings.Join(parts, ":")) }

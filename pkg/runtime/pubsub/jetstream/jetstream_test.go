@@ -2,7 +2,10 @@ package jetstream_test
 
 import (
 	"context"
-	"errors"
+	"iter"
+	"strconv"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 	natsjetstream "github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/jetstream"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -41,46 +45,130 @@ func publish(t *testing.T, d contrib.PubSub, data string) {
 	require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: "a", Data: []byte(data)}))
 }
 
-func TestSlowApp(t *testing.T) {
-	for _, mode := range []string{"single", "parallel"} {
-		t.Run(mode, func(t *testing.T) {
-			t.Parallel()
-			d, _ := start(t, map[string]string{"consumerID": "app", "ackWait": "1s", "concurrencyMode": mode})
-			events, done := make(chan string, 10), make(chan struct{}, 10)
-			require.NoError(t, d.Subscribe(t.Context(), contrib.SubscribeRequest{Topic: "a"}, func(_ context.Context, m *contrib.NewMessage) error {
-				events <- string(m.Data)
-				if string(m.Data) == "slow" {
-					time.Sleep(1500 * time.Millisecond) // the server waits only for 1 s
-				}
-				done <- struct{}{}
-				return nil
-			}))
-			publish(t, d, "slow")
-			require.Equal(t, "slow", <-events)
-			<-done
-			publish(t, d, "last")
-			require.Equal(t, "last", <-events)
-		})
+// subscribe returns a function that waits for the next event of the topic a, or for the error that ends them.
+func subscribe(t *testing.T, d contrib.PubSub, ordered bool) (next func() (*pubsub.Delivery, error), end func()) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	events, unsubscribe, err := d.(pubsub.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: "a"}, ordered)
+	require.NoError(t, err)
+	pull, stop := iter.Pull2(events)
+	end = sync.OnceFunc(func() {
+		cancel()
+		stop()
+		unsubscribe()
+	})
+	t.Cleanup(end)
+	return func() (*pubsub.Delivery, error) {
+		event, err, ok := pull()
+		require.True(t, ok, "no event arrives")
+		return event, err
+	}, end
+}
+
+func requireNext(t *testing.T, next func() (*pubsub.Delivery, error), want string) *pubsub.Delivery {
+	t.Helper()
+	event, err := next()
+	require.NoError(t, err)
+	require.Equal(t, want, string(event.Data))
+	return event
+}
+
+// consumers returns the names of the stream's consumers.
+func consumers(t *testing.T, stream natsjetstream.Stream) (names []string) {
+	t.Helper()
+	for name := range stream.ConsumerNames(t.Context()).Name() {
+		names = append(names, name)
 	}
+	return names
+}
+
+func TestSlowApp(t *testing.T) {
+	t.Parallel()
+	d, stream := start(t, map[string]string{"consumerID": "app", "ackWait": "2s"})
+	next, _ := subscribe(t, d, false)
+	publish(t, d, "slow")
+	slow := requireNext(t, next, "slow")
+	time.Sleep(3 * time.Second)
+	consumer, err := stream.Consumer(t.Context(), consumers(t, stream)[0])
+	require.NoError(t, err)
+	require.Zero(t, consumer.CachedInfo().NumRedelivered)
+	require.NoError(t, slow.Acknowledge())
+	publish(t, d, "last")
+	requireNext(t, next, "last")
 }
 
 func TestFailedEvent(t *testing.T) {
 	t.Parallel()
 	d, _ := start(t, map[string]string{"consumerID": "app"})
-	events := make(chan string, 10)
-	failures := 2
-	require.NoError(t, d.Subscribe(t.Context(), contrib.SubscribeRequest{Topic: "a"}, func(_ context.Context, m *contrib.NewMessage) error {
-		events <- string(m.Data)
-		if string(m.Data) == "bad" && failures > 0 {
-			failures--
-			return errors.New("failed")
-		}
-		return nil
-	}))
+	next, _ := subscribe(t, d, false)
 	publish(t, d, "bad")
+	first := requireNext(t, next, "bad")
+	require.NoError(t, first.Postpone(time.Millisecond))
+	second := requireNext(t, next, "bad")
+	require.Equal(t, 1, second.Failures)
+	require.Equal(t, first.ID, second.ID)
+	require.NoError(t, second.Postpone(time.Hour))
 	publish(t, d, "good")
-	for _, want := range []string{"bad", "good", "bad", "bad"} {
-		require.Equal(t, want, <-events)
+	require.NotEqual(t, first.ID, requireNext(t, next, "good").ID)
+}
+
+// A sidecar of the first release was killed while it had events. Its consumer stays in use, and these events come first.
+func TestOrderAfterACrash(t *testing.T) {
+	t.Parallel()
+	d, stream := start(t, map[string]string{"consumerID": "app", "ackWait": "1s"})
+	old, err := stream.CreateConsumer(t.Context(), natsjetstream.ConsumerConfig{Durable: "app:a", FilterSubject: "a"})
+	require.NoError(t, err)
+	for n := range 30 {
+		publish(t, d, strconv.Itoa(n))
+	}
+	var had []natsjetstream.Msg
+	for range 5 {
+		m, err := old.Next()
+		require.NoError(t, err)
+		had = append(had, m)
+	}
+	require.NoError(t, had[4].Nak())
+	require.NoError(t, had[1].InProgress()) // so its time is up last
+	require.NoError(t, had[0].DoubleAck(t.Context()))
+	require.NoError(t, had[2].DoubleAck(t.Context()))
+
+	next, _ := subscribe(t, d, true)
+	for n := range 30 {
+		if n != 0 && n != 2 {
+			require.NoError(t, requireNext(t, next, strconv.Itoa(n)).Acknowledge())
+		}
+	}
+	require.Equal(t, []string{"app:a"}, consumers(t, stream))
+}
+
+// The server makes a folder of each name. Windows and macOS ignore case, and Windows has many rules.
+func TestNamesOfConsumers(t *testing.T) {
+	t.Parallel()
+	address := servers.JetStream(t, "t.>")
+	pairs := [][2]string{
+		{"app", "t.orders"}, {"app", "t.Orders"}, {"App", "t.orders"}, {"app", "t.*"}, {"app", "t.>"}, {"app", `t.a<"|?:\/`}, {"con", "t.nul"},
+		{"a:t.b", "t.c"}, {"a", "t.b:t.c"}, {"a\tb .", "t.ü"}, {strings.Repeat("n", 1000), "t." + strings.Repeat("n.", 1490) + "n"},
+	}
+	for _, pair := range pairs {
+		d := jetstream.New(logger.NewLogger(t.Name()))
+		require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"natsURL": address, "consumerID": pair[0]}}}))
+		require.NoError(t, d.(pubsub.Declarer).Behaviour().CheckTopic(pair[1], true))
+		_, end, err := d.(pubsub.Receiver).Receive(t.Context(), contrib.SubscribeRequest{Topic: pair[1]}, false)
+		require.NoError(t, err, pair)
+		end()
+		require.NoError(t, d.Close())
+	}
+	conn, err := nats.Connect(address)
+	require.NoError(t, err)
+	defer conn.Close()
+	js, err := natsjetstream.New(conn)
+	require.NoError(t, err)
+	stream, err := js.Stream(t.Context(), "events")
+	require.NoError(t, err)
+	names := consumers(t, stream)
+	require.Len(t, names, len(pairs))
+	for _, name := range names {
+		require.Regexp(t, `^[a-z0-9_-]{22,62}$`, name)
 	}
 }
 
@@ -97,6 +185,10 @@ func TestEventsWithTheSameID(t *testing.T) {
 		{"b", `{"specversion": "1.0", "id": "42"}`, 2},
 		{"a", `{"id": "42", "status": "paid"}`, 3},
 		{"a", `{"id": "42", "status": "shipped"}`, 4},
+		{"a", `{"specversion": "1.0", "id": "42", "source": "/shop/eu"}`, 5},
+		{"a", `{"specversion": "1.0", "id": "42", "source": "/shop/us"}`, 6},
+		{"a", `{"specversion": "1.0", "id": "42 ", "source": "/shop/us"}`, 7},
+		{"a", `{"specversion": "1.0", "id": "42", "source": "/shop/us"}`, 7},
 	} {
 		require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: tt.topic, Data: []byte(tt.data)}))
 		info, err := stream.Info(t.Context())
@@ -112,25 +204,23 @@ func TestDeletedConsumer(t *testing.T) {
 		t.Run(app, func(t *testing.T) {
 			t.Parallel()
 			d, stream := start(t, map[string]string{"consumerID": "app", "deliverPolicy": "new"})
-			events, busy := make(chan string, 1000), make(chan struct{})
-			require.NoError(t, d.Subscribe(t.Context(), contrib.SubscribeRequest{Topic: "a"}, func(_ context.Context, m *contrib.NewMessage) error {
-				events <- string(m.Data)
-				if string(m.Data) == "before" {
-					<-busy
-				}
-				return nil
-			}))
+			next, end := subscribe(t, d, false)
+			name := consumers(t, stream)[0]
 			if app == "busy" {
-				publish(t, d, "before")
-				require.Equal(t, "before", <-events)
+				for range 10 { // all that the driver has asked for
+					publish(t, d, "before")
+					requireNext(t, next, "before")
+				}
+				require.NoError(t, stream.DeleteConsumer(t.Context(), name))
+			} else {
+				time.AfterFunc(100*time.Millisecond, func() { _ = stream.DeleteConsumer(t.Context(), name) })
 			}
-			require.NoError(t, stream.DeleteConsumer(t.Context(), "app:a"))
-			close(busy)
-			require.Eventually(t, func() bool {
-				publish(t, d, "after") // the new consumer gets no older events
-				return len(events) > 0
-			}, patience, 100*time.Millisecond, "the app gets no events any more")
-			require.Equal(t, "after", <-events)
+			_, err := next()
+			require.Error(t, err, "the block subscribes again after an error")
+			end()
+			next, _ = subscribe(t, d, false)
+			publish(t, d, "after")
+			requireNext(t, next, "after")
 		})
 	}
 }
@@ -142,31 +232,28 @@ func TestAckPolicy(t *testing.T) {
 		"": natsjetstream.AckExplicitPolicy, "explicit": natsjetstream.AckExplicitPolicy, "all": natsjetstream.AckAllPolicy, "none": natsjetstream.AckNonePolicy,
 	} {
 		d, stream := start(t, map[string]string{"consumerID": "app", "ackPolicy": policy})
-		events := make(chan string, 10)
-		require.NoError(t, d.Subscribe(t.Context(), contrib.SubscribeRequest{Topic: "a"}, func(_ context.Context, m *contrib.NewMessage) error {
-			events <- string(m.Data)
-			return nil
-		}))
-		consumer, err := stream.Consumer(t.Context(), "app:a")
+		next, _ := subscribe(t, d, false)
+		consumer, err := stream.Consumer(t.Context(), consumers(t, stream)[0])
 		require.NoError(t, err, policy)
 		require.Equal(t, want, consumer.CachedInfo().Config.AckPolicy)
 		publish(t, d, "x")
-		require.Equal(t, "x", <-events)
+		requireNext(t, next, "x")
 	}
 }
 
 // A component that names its consumer has that of the library.
 func TestNamedConsumer(t *testing.T) {
 	d, stream := start(t, map[string]string{"consumerID": "app", "durableName": "mine"})
-	events := make(chan string, 10)
-	require.NoError(t, d.Subscribe(t.Context(), contrib.SubscribeRequest{Topic: "a"}, func(_ context.Context, m *contrib.NewMessage) error {
-		events <- string(m.Data)
-		return nil
-	}))
+	next, end := subscribe(t, d, false)
 	_, err := stream.PushConsumer(t.Context(), "mine")
 	require.NoError(t, err)
 	publish(t, d, "x")
-	require.Equal(t, "x", <-events)
+	require.NoError(t, requireNext(t, next, "x").Postpone(0))
+	require.NoError(t, requireNext(t, next, "x").Acknowledge())
+	end()
+	next, _ = subscribe(t, d, false)
+	publish(t, d, "y")
+	requireNext(t, next, "y")
 }
 
 func TestWrongSettings(t *testing.T) {

@@ -5,235 +5,274 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
-	"github.com/dapr/kit/logger"
-	kitmetadata "github.com/dapr/kit/metadata"
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
-// settings are those of the component, except the ones for consumers of the library.
-type settings struct {
-	NatsURL       string
-	Name          string
-	JWT           string
-	SeedKey       string
-	Token         string
-	TLSClientCert string `mapstructure:"tls_client_cert"`
-	TLSClientKey  string `mapstructure:"tls_client_key"`
-	Domain        string
-	APIPrefix     string
+const (
+	// batch is how many events a session reads at a time.
+	batch = 10
+	// standardAckWait is how long a sidecar can be silent before the server sends its events again.
+	standardAckWait = 10 * time.Second
+	// maxSorted is how many unacknowledged events an ordered subscription puts in order when it begins.
+	maxSorted = 2000
+	// watchInterval is how often a session looks whether the server's limit blocks its topic.
+	watchInterval = 5 * time.Second
+)
 
-	StreamName     string
-	DurableName    string
-	QueueGroupName string
-	AckPolicy      string
-	DeliverPolicy  string
-	StartSequence  uint64
-	StartTime      int64
-	AckWait        time.Duration
-	BackOff        []time.Duration
-	MaxDeliver     int
-	MaxAckPending  int
-	Replicas       int
-	MemoryStorage  bool
+// session reads the events of a topic until the connection breaks.
+type session struct {
+	*driver
+	topic    string
+	consumer jetstream.Consumer
+	info     *jetstream.ConsumerInfo // at the beginning
+	stop     context.CancelFunc
+	running  sync.WaitGroup
 
-	Concurrency     contrib.ConcurrencyMode
-	ConcurrencyMode contrib.ConcurrencyMode
+	// mu is also held while an answer is sent, so that the last one about an event counts.
+	mu sync.Mutex
+	// held has the events that are not settled, by their number in the stream.
+	held map[uint64]jetstream.Msg
 }
 
-func decode(properties map[string]string) (s settings, err error) {
-	if err = kitmetadata.DecodeMetadata(properties, &s); err != nil {
-		return s, err
+// begin creates the consumer, unless it exists.
+func (d *driver) begin(ctx context.Context, topic string) (s *session, err error) {
+	if !d.conn.IsConnected() { // requests would wait for their time-out
+		return nil, errDisconnected
 	}
-	_, known := deliverPolicies[s.DeliverPolicy]
-	switch {
-	case s.NatsURL == "":
-		err = errors.New("natsURL is missing: write the address of the server, such as nats://localhost:4222")
-	case (s.JWT == "") != (s.SeedKey == ""):
-		err = errors.New("jwt and seedKey must be given together")
-	case (s.TLSClientCert == "") != (s.TLSClientKey == ""):
-		err = errors.New("tls_client_cert and tls_client_key must be given together")
-	case !known:
-		err = fmt.Errorf("deliverPolicy is %q: use all, last, new, sequence or time", s.DeliverPolicy)
-	default:
-		_, err = contrib.Concurrency(properties)
-	}
-	return s, err
-}
-
-// isForPull reports whether this package can subscribe with the settings. Otherwise they are for the
-// consumers of the library, to which the server pushes events.
-func (s *settings) isForPull() bool {
-	return s.DurableName == "" && s.QueueGroupName == ""
-}
-
-func (s *settings) parallel() bool {
-	return cmp.Or(s.ConcurrencyMode, s.Concurrency) == contrib.Parallel
-}
-
-func (s *settings) connect() (*nats.Conn, error) {
-	options := []nats.Option{
-		nats.Name(cmp.Or(s.Name, "dapr.io - pubsub.jetstream")),
-		nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(), // by default, it gives up after a while
-	}
-	switch {
-	case s.JWT != "":
-		options = append(options, nats.UserJWTAndSeed(s.JWT, s.SeedKey))
-	case s.TLSClientCert != "":
-		options = append(options, nats.ClientCert(s.TLSClientCert, s.TLSClientKey))
-	case s.Token != "":
-		options = append(options, nats.Token(s.Token))
-	}
-	return nats.Connect(s.NatsURL, options...)
-}
-
-func (s *settings) jetStream(conn *nats.Conn) (jetstream.JetStream, error) {
-	switch {
-	case s.APIPrefix != "":
-		return jetstream.NewWithAPIPrefix(conn, s.APIPrefix)
-	case s.Domain != "":
-		return jetstream.NewWithDomain(conn, s.Domain)
-	}
-	return jetstream.New(conn)
-}
-
-var deliverPolicies = map[string]jetstream.DeliverPolicy{
-	"": jetstream.DeliverAllPolicy, "all": jetstream.DeliverAllPolicy,
-	"last": jetstream.DeliverLastPolicy, "new": jetstream.DeliverNewPolicy,
-	"sequence": jetstream.DeliverByStartSequencePolicy, "time": jetstream.DeliverByStartTimePolicy,
-}
-
-// ackPolicies has no entry for the default, which is 0.
-var ackPolicies = map[string]jetstream.AckPolicy{"all": jetstream.AckAllPolicy, "none": jetstream.AckNonePolicy}
-
-// heartbeat is how often the server says that a consumer without events still exists.
-const heartbeat = 5 * time.Second
-
-// subscription passes the events of a topic to the handler.
-type subscription struct {
-	settings
-	js              jetstream.JetStream
-	topic, consumer string
-	handler         contrib.Handler
-	log             logger.Logger
-
-	messages jetstream.MessagesContext
-	// ackWait is how long the server waits for an answer before it sends an event again.
-	ackWait time.Duration
-}
-
-// consume creates the consumer, unless it exists.
-func (s *subscription) consume(ctx context.Context) (err error) {
-	stream := s.StreamName
+	ctx, cancel := d.whileConnected(ctx)
+	defer cancel()
+	stream := d.settings.StreamName
 	if stream == "" {
-		if stream, err = s.js.StreamNameBySubject(ctx, s.topic); err != nil {
-			return err
+		if stream, err = d.js.StreamNameBySubject(ctx, topic); err != nil {
+			return nil, err
 		}
 	}
+	config := d.settings.consumer(topic)
+	if config.Durable, err = d.findConsumer(ctx, stream, topic); err != nil {
+		return nil, err
+	}
+	consumer, err := d.js.CreateOrUpdateConsumer(ctx, stream, config)
+	if err != nil {
+		return nil, err
+	}
+	s = &session{driver: d, topic: topic, consumer: consumer, info: consumer.CachedInfo(), held: make(map[uint64]jetstream.Msg)}
+	// The app can have events for longer than ctx lasts.
+	alive, stop := context.WithCancel(context.WithoutCancel(ctx))
+	s.stop = stop
+	s.running.Go(func() { s.renew(alive) })
+	if s.info.Config.MaxAckPending > 0 {
+		s.running.Go(func() { s.watch(alive) })
+	}
+	return s, nil
+}
+
+func (s *settings) consumer(topic string) jetstream.ConsumerConfig {
 	config := jetstream.ConsumerConfig{
-		Durable: s.consumer, FilterSubject: s.topic, DeliverPolicy: deliverPolicies[s.DeliverPolicy], OptStartSeq: s.StartSequence,
-		AckPolicy: ackPolicies[s.AckPolicy], AckWait: s.AckWait, BackOff: s.BackOff, MaxDeliver: s.MaxDeliver,
-		MaxAckPending: s.MaxAckPending, Replicas: s.Replicas, MemoryStorage: s.MemoryStorage,
+		FilterSubject: topic, DeliverPolicy: deliverPolicies[s.DeliverPolicy], OptStartSeq: s.StartSequence,
+		AckPolicy: ackPolicies[s.AckPolicy], AckWait: cmp.Or(s.AckWait, standardAckWait), BackOff: s.BackOff, MaxDeliver: s.MaxDeliver,
+		// A failed event counts towards this limit until it succeeds. -1 means none.
+		MaxAckPending: cmp.Or(s.MaxAckPending, -1), Replicas: s.Replicas, MemoryStorage: s.MemoryStorage,
+	}
+	if config.AckPolicy == jetstream.AckAllPolicy {
+		config.MaxAckPending = 1 // the answer to a later event would acknowledge a failed one
 	}
 	if s.StartTime != 0 {
 		start := time.Unix(s.StartTime, 0)
 		config.OptStartTime = &start
 	}
-	consumer, err := s.js.CreateOrUpdateConsumer(ctx, stream, config)
-	if err != nil {
-		return err
-	}
-	s.ackWait = consumer.CachedInfo().Config.AckWait
-	atATime := 1
-	if s.parallel() {
-		atATime = 100
-	}
-	s.messages, err = consumer.Messages(jetstream.PullMaxMessages(atATime), jetstream.PullHeartbeat(heartbeat))
-	return err
+	return config
 }
 
-// run passes events to the handler until ctx ends.
-func (s *subscription) run(ctx context.Context) {
-	var running sync.WaitGroup
-	defer running.Wait()
-	for ctx.Err() == nil {
-		s.receive(ctx, &running)
-		// Unless ctx has ended, the server is away, or somebody has deleted the consumer.
-		_ = outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(ctx context.Context) error { // fails only at the end
-			err := s.consume(ctx)
-			if err != nil && ctx.Err() == nil {
-				s.log.Errorf("cannot receive events of the topic %s; trying again: %v", s.topic, err)
-			}
-			return err
-		})
-	}
-}
-
-// receive returns when ctx has ended, or when the server does not know the consumer any more.
-func (s *subscription) receive(ctx context.Context, running *sync.WaitGroup) {
-	defer context.AfterFunc(ctx, s.messages.Drain)()
-	for {
-		m, err := s.messages.Next()
-		switch {
-		case err != nil:
-			s.messages.Stop()
-			return
-		case s.parallel():
-			running.Go(func() { s.pass(ctx, m) })
-		default:
-			s.pass(ctx, m)
+// findConsumer returns the name of the app's consumer. One that the first release has made stays in use, because
+// it has the app's position.
+func (d *driver) findConsumer(ctx context.Context, stream, topic string) (string, error) {
+	current := consumerName(d.app, topic)
+	for _, name := range []string{current, firstConsumerName(d.app, topic)} {
+		if name == "" {
+			continue
+		}
+		switch consumer, err := d.js.Consumer(ctx, stream, name); {
+		case err == nil && consumer.CachedInfo().Config.FilterSubject == topic:
+			return name, nil
+		case err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound):
+			return "", fmt.Errorf("look for the consumer %s: %w", name, err)
 		}
 	}
+	return current, nil
 }
 
-// pass passes an event to the handler. Meanwhile, it tells the server not to send the event again.
-func (s *subscription) pass(ctx context.Context, m jetstream.Msg) {
-	done := make(chan struct{})
-	defer close(done)
-	interval := s.ackWait / 3
-	defer time.AfterFunc(interval, func() {
-		for tick := time.Tick(interval); ; {
-			_ = m.InProgress() // without a connection, the next one counts
-			select {
-			case <-tick:
-			case <-done:
+func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.Delivery, error] {
+	return func(yield func(*pubsub.Delivery, error) bool) {
+		connected, cancel := s.whileConnected(ctx) // the next session finds the events that were on their way
+		defer cancel()
+		send := func(events iter.Seq[*held]) bool {
+			for event := range events {
+				if connected.Err() == nil && !yield(&event.Delivery, nil) {
+					return false
+				}
+			}
+			return true
+		}
+		var err error
+		if ordered {
+			var left []*held
+			if left, err = s.unacknowledged(connected); err == nil && !send(slices.Values(left)) {
 				return
 			}
 		}
-	}).Stop()
-	err := ctx.Err()
-	if err == nil {
-		err = s.handler(ctx, &contrib.NewMessage{Topic: s.topic, Data: m.Data(), Metadata: map[string]string{"Topic": m.Subject()}})
-	}
-	switch {
-	case err == nil:
-		err = m.Ack()
-	case ctx.Err() != nil:
-		err = m.Nak()
-	default:
-		err = m.NakWithDelay(pause(m))
-	}
-	if err != nil {
-		s.log.Errorf("cannot answer the server about an event of the topic %s, which it will send again: %v", s.topic, err)
+		for err == nil && connected.Err() == nil {
+			var fetched jetstream.MessageBatch
+			if fetched, err = s.consumer.Fetch(batch, jetstream.FetchContext(connected)); err == nil {
+				if !send(s.hold(fetched)) {
+					return
+				}
+				err = fetched.Error()
+			}
+		}
+		if ctx.Err() == nil {
+			yield(nil, cmp.Or(context.Cause(connected), err))
+		}
 	}
 }
 
-// A failed event arrives again after a pause, which grows with each attempt. Other events go on meanwhile.
-const firstPause, longestPause = time.Second, time.Minute
-
-func pause(m jetstream.Msg) time.Duration {
-	pause := firstPause
-	if about, err := m.Metadata(); err == nil {
-		for n := about.NumDelivered; n > 1 && pause < longestPause; n-- {
-			pause *= 2
+// unacknowledged returns the events that earlier sessions have left, in order, and maybe some new ones. After a
+// crash, the server sends these only when their time is up, and meanwhile it would send later ones.
+func (s *session) unacknowledged(ctx context.Context) (all []*held, err error) {
+	pending := min(s.info.NumAckPending, maxSorted)
+	fetch := func(n int) error {
+		fetched, err := s.consumer.FetchNoWait(n)
+		if err != nil {
+			return err
+		}
+		all = slices.AppendSeq(all, s.hold(fetched))
+		return fetched.Error()
+	}
+	// After a stop, they are all there. Take no more than one new event, because it would have to wait.
+	for n := range pending {
+		if err := fetch(1); err != nil {
+			return nil, err
+		}
+		if len(all) == n || all[n].number > s.info.Delivered.Stream {
+			if sleep(ctx, s.info.Config.AckWait+time.Second); ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+			err = fetch(pending)
+			break
 		}
 	}
-	return min(pause, longestPause)
+	slices.SortFunc(all, func(a, b *held) int { return cmp.Compare(a.number, b.number) })
+	return all, err
+}
+
+// held is an event that the session has.
+type held struct {
+	pubsub.Delivery
+	number uint64
+}
+
+// hold takes over events as they arrive, also while the caller is busy with an earlier one.
+func (s *session) hold(fetched jetstream.MessageBatch) iter.Seq[*held] {
+	messages := fetched.Messages()
+	events := make(chan *held, cap(messages))
+	s.running.Go(func() {
+		defer close(events)
+		for m := range messages {
+			if event := s.take(m); event != nil {
+				events <- event
+			}
+		}
+	})
+	return func(yield func(*held) bool) {
+		for event := range events {
+			if !yield(event) {
+				return
+			}
+		}
+	}
+}
+
+// take returns nil for an event that the session already has.
+func (s *session) take(m jetstream.Msg) *held {
+	about, err := m.Metadata()
+	if err != nil {
+		return nil // it is not from a stream
+	}
+	number := about.Sequence.Stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.held[number] != nil {
+		return nil
+	}
+	s.held[number] = m
+	settle := func(answer func() error) error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.held, number)
+		return answer()
+	}
+	message := &contrib.NewMessage{Topic: m.Subject(), Data: m.Data(), Metadata: map[string]string{"Topic": m.Subject()}}
+	for _, name := range pubsub.ContextHeaders {
+		if value := m.Headers().Get(name); value != "" {
+			message.Metadata[name] = value
+		}
+	}
+	event := &held{number: number, Delivery: pubsub.Delivery{
+		NewMessage: message, ID: strconv.FormatUint(number, 10) + " " + strconv.FormatInt(about.Timestamp.UnixNano(), 10),
+		Acknowledge: func() error { return settle(m.Ack) },
+		Postpone:    func(pause time.Duration) error { return settle(func() error { return m.NakWithDelay(pause) }) },
+	}}
+	if s.settings.counts() {
+		event.Failures = int(about.NumDelivered) - 1
+	}
+	return event
+}
+
+// renew tells the server again and again not to send the held events to anybody else.
+func (s *session) renew(ctx context.Context) {
+	for ; ctx.Err() == nil; sleep(ctx, cmp.Or(s.info.Config.AckWait, standardAckWait)/5) {
+		s.mu.Lock()
+		for _, m := range s.held {
+			_ = m.InProgress() // without a connection, the next one counts
+		}
+		s.mu.Unlock()
+	}
+}
+
+// watch says in the log when the server sends no new events, because too many are not acknowledged.
+func (s *session) watch(ctx context.Context) {
+	floor := s.info.AckFloor.Stream
+	for sleep(ctx, watchInterval); ctx.Err() == nil; sleep(ctx, watchInterval) {
+		consumer, err := s.js.Consumer(ctx, s.info.Stream, s.info.Name)
+		if err != nil {
+			continue
+		}
+		info := consumer.CachedInfo()
+		if info.NumAckPending >= info.Config.MaxAckPending && info.NumPending > 0 && info.AckFloor.Stream == floor {
+			s.log.Warnf("the topic is blocked: %d events of %s fail or are slow, which is the limit maxAckPending", info.NumAckPending, s.topic)
+			sleep(ctx, time.Minute)
+		}
+		floor = info.AckFloor.Stream
+	}
+}
+
+// end hands the events back that the app has not processed.
+func (s *session) end() {
+	s.stop()
+	s.running.Wait()
+	for _, number := range slices.Sorted(maps.Keys(s.held)) {
+		_ = s.held[number].Nak() // or it arrives again after ackWait
+	}
+	if s.conn.IsConnected() {
+		_ = s.conn.FlushTimeout(time.Second) // so that the answers are sent before the connection is closed
+	}
 }
