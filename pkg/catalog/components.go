@@ -423,8 +423,8 @@ var all = []Component{
 		"schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout", "skipVerify", "subscriptionScopes", "useAvroJSON", "version", "writeTimeout",
 	}},
 	{Type: "pubsub.mqtt3", Version: "v1", Title: "MQTT3", OnlyInAll: true, Settings: []string{
-		"allowedTopics", "caCert", "cleanSession", "clientCert", "clientKey", "concurrencyMode", "consumerID", "protectedTopics",
-		"publishingScopes", "qos", "retain", "subscriptionScopes", "url",
+		"allowedTopics", "caCert", "cleanSession", "clientCert", "clientID", "clientKey", "concurrencyMode", "consumerID",
+		"protectedTopics", "publishingScopes", "qos", "retain", "subscriptionScopes", "url",
 	}},
 	{Type: "pubsub.pulsar", Version: "v1", Title: "Apache Pulsar", OnlyInAll: true, Required: []string{
 		"host",

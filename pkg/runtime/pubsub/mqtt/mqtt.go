@@ -6,6 +6,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,13 +15,13 @@ import (
 	"reflect"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 	client "github.com/eclipse/paho.mqtt.golang"
+	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
@@ -31,20 +32,23 @@ type settings struct {
 	contrib.TLSProperties `mapstructure:",squash"`
 	URL                   string `mapstructure:"url"`
 	ConsumerID            string `mapstructure:"consumerID" mdignore:"true"`
-	QoS                   byte   `mapstructure:"qos"`
-	Retain                bool   `mapstructure:"retain"`
-	CleanSession          bool   `mapstructure:"cleanSession"`
+	// ClientID makes the driver use one connection for everything, as the library's does.
+	ClientID     string `mapstructure:"clientID"`
+	QoS          byte   `mapstructure:"qos"`
+	Retain       bool   `mapstructure:"retain"`
+	CleanSession bool   `mapstructure:"cleanSession"`
 }
 
 type driver struct {
 	settings
+	log       logger.Logger
 	options   client.ClientOptions // of all connections
-	publisher client.Client
+	publisher *link
 	topics    sync.Map // those with a subscription
 }
 
 // New returns the driver.
-func New(logger.Logger) contrib.PubSub { return new(driver) }
+func New(l logger.Logger) contrib.PubSub { return &driver{log: l} }
 
 // Init connects to the server.
 func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
@@ -58,32 +62,44 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	if server, err := url.Parse(d.URL); err != nil || server.Host == "" {
 		return errors.New("metadata url is not the address of a server: write it as in mqtt://localhost:1883") // it can have a password
 	}
+	if err := checkText(d.ConsumerID + d.ClientID); err != nil {
+		return fmt.Errorf("metadata consumerID or clientID: %w", err)
+	}
 	tls, err := contrib.ConvertTLSPropertiesToTLSConfig(d.TLSProperties)
 	if err != nil {
 		return err
 	}
-	d.options = *client.NewClientOptions().AddBroker(d.URL).SetTLSConfig(tls).SetAutoAckDisabled(true)
-	publisher := d.options
-	publisher.SetClientID(d.ConsumerID + "-" + uuid.NewString()) // a server closes the older one of two connections with the same ID
-	d.publisher, err = connect(ctx, &publisher)
+	// After a reconnect of its own, the client reports events as published that the server has never confirmed.
+	d.options = *client.NewClientOptions().AddBroker(d.URL).SetTLSConfig(tls).SetAutoAckDisabled(true).SetAutoReconnect(false)
+	if d.ClientID == "" {
+		// A server closes the older one of two connections with the same ID.
+		d.publisher = d.newLink(d.ConsumerID+"-"+uuid.NewString(), true)
+		if _, err = d.publisher.connect(ctx); !refusesID(err) {
+			return err
+		}
+	}
+	chosen := d.ClientID != ""
+	d.ClientID = cmp.Or(d.ClientID, d.ConsumerID)
+	d.publisher = d.newLink(d.ClientID, d.CleanSession)
+	if _, err = d.publisher.connect(ctx); err == nil && !chosen {
+		d.log.Infof("the MQTT server accepts only the client ID %s, so all topics share one connection", d.ClientID)
+	}
 	return err
 }
 
-func connect(ctx context.Context, o *client.ClientOptions) (client.Client, error) {
-	c := client.NewClient(o)
-	if err := wait(ctx, c.Connect()); err != nil {
-		c.Disconnect(0)
-		return nil, fmt.Errorf("connect to the MQTT server: %w", err)
-	}
-	return c, nil
+// refusesID reports whether the server may have tied the login to another client ID.
+func refusesID(err error) bool {
+	return errors.Is(err, packets.ErrorRefusedIDRejected) || errors.Is(err, packets.ErrorRefusedNotAuthorised) ||
+		errors.Is(err, packets.ErrorRefusedBadUsernameOrPassword)
 }
 
-func wait(ctx context.Context, t client.Token) error {
-	select {
-	case <-t.Done():
-		return t.Error()
-	case <-ctx.Done():
-		return ctx.Err()
+// Behaviour implements pubsub.Declarer.
+func (*driver) Behaviour() pubsub.Behaviour {
+	const window = 20
+	return pubsub.Behaviour{
+		KeepsOrder: true, Parallel: 100, CheckTopic: checkTopic, Matches: matches, Window: window,
+		WindowReason: fmt.Sprintf("at least %d events fail or are slow. MQTT cannot hand an event back, and a server sends no more while its limit of "+
+			"unacknowledged events is reached (max_inflight_messages of mosquitto is %[1]d); a deadLetterTopic avoids this", window),
 	}
 }
 
@@ -98,7 +114,7 @@ func (*driver) GetComponentMetadata() (names metadata.MetadataMap) {
 	return names
 }
 
-// Publish implements contrib.PubSub.
+// Publish returns when the server has confirmed the event. With a qos of 0, it confirms nothing.
 func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
 	retain := d.Retain
 	if given := req.Metadata["retain"]; given != "" {
@@ -107,70 +123,52 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 			return fmt.Errorf("metadata retain is %q: use true or false", given)
 		}
 	}
-	if !d.publisher.IsConnectionOpen() {
-		return errors.New("there is no connection to the MQTT server") // or the client would keep the event in memory
+	conn, err := d.publisher.connect(ctx)
+	if err != nil {
+		return err
 	}
-	return wait(ctx, d.publisher.Publish(req.Topic, d.QoS, retain, req.Data))
+	return conn.wait(ctx, conn.Publish(req.Topic, d.QoS, retain, req.Data))
 }
 
-// Subscribe is not used, because this driver has Events.
+// Subscribe is not used, because this driver has Receive.
 func (*driver) Subscribe(context.Context, contrib.SubscribeRequest, contrib.Handler) error {
 	return errors.ErrUnsupported
 }
 
-// Events implements pubsub.Ordered. The server keeps the events while the app is away, unless
+// Receive implements pubsub.Receiver. The server keeps the events while the app is away, unless
 // the component has the metadata cleanSession.
-func (d *driver) Events(ctx context.Context, topic string) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	// Servers send far fewer events before they wait for an acknowledgment.
-	const maxWaiting = 1000
-	waiting, lost := make(chan client.Message, maxWaiting), make(chan error, 1)
-	o := d.options
-	o.SetClientID(d.ConsumerID + "-" + topic).SetCleanSession(d.CleanSession).SetAutoReconnect(false)
-	o.SetConnectionLostHandler(func(_ client.Client, err error) { lost <- err })
-	o.SetDefaultPublishHandler(func(_ client.Client, m client.Message) {
-		select {
-		case waiting <- m:
-		case <-ctx.Done():
-		}
-	})
-	if _, used := d.topics.LoadOrStore(topic, true); used {
-		return nil, nil, fmt.Errorf("the app is already subscribed to the topic %s", topic) // with the same client ID
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+	if _, used := d.topics.LoadOrStore(req.Topic, true); used {
+		return nil, nil, fmt.Errorf("the app is already subscribed to the topic %s", req.Topic) // with the same client ID
 	}
-	conn, err := connect(ctx, &o)
+	l, leave := d.publisher, func() {}
+	if d.ClientID == "" {
+		l = d.newLink(d.ConsumerID+"-"+req.Topic, d.CleanSession)
+		leave = l.close
+	}
+	release := func() {
+		leave()
+		d.topics.Delete(req.Topic)
+	}
+	conn, err := l.connect(ctx)
 	if err != nil {
-		d.topics.Delete(topic)
+		release()
 		return nil, nil, err
 	}
-	end = func() {
-		// The server answers in order. With this answer, it has all acknowledgments.
-		conn.Unsubscribe("none").WaitTimeout(time.Second)
-		conn.Disconnect(100)
-		d.topics.Delete(topic)
+	if err := conn.subscribe(ctx, req.Topic, d.QoS); err != nil {
+		release()
+		return nil, nil, fmt.Errorf("subscribe to the topic %s: %w", req.Topic, err)
 	}
-	if err := wait(ctx, conn.Subscribe(topic, d.QoS, nil)); err != nil {
-		end()
-		return nil, nil, fmt.Errorf("subscribe to the topic %s: %w", topic, err)
-	}
-	return func(yield func(*pubsub.Delivery, error) bool) {
-		for {
-			select {
-			case m := <-waiting:
-				message := &contrib.NewMessage{Topic: m.Topic(), Data: m.Payload(), Metadata: map[string]string{"retained": strconv.FormatBool(m.Retained())}}
-				if !yield(&pubsub.Delivery{NewMessage: message, Acknowledge: func() error { m.Ack(); return nil }}, nil) {
-					return
-				}
-			case err := <-lost:
-				yield(nil, fmt.Errorf("the MQTT server has closed the connection; it does so if another instance has the same consumerID: %w", err))
-				return
-			case <-ctx.Done():
-				return
-			}
-		}
-	}, end, nil
+	return conn.events(ctx, req.Topic), func() {
+		conn.handBack(req.Topic)
+		release()
+	}, nil
 }
 
 // Close implements contrib.PubSub.
 func (d *driver) Close() error {
-	d.publisher.Disconnect(0)
+	if d.publisher != nil {
+		d.publisher.close()
+	}
 	return nil
 }

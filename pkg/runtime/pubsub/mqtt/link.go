@@ -1,0 +1,202 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+	client "github.com/eclipse/paho.mqtt.golang"
+	"github.com/google/uuid"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+)
+
+// maxWaiting is how many unacknowledged events a connection keeps. Servers send far fewer before they wait, except
+// with a qos of 0.
+const maxWaiting = 2000
+
+// link is a client ID, and its current connection.
+type link struct {
+	options client.ClientOptions
+	shared  bool
+	turn    chan struct{} // has a value while somebody uses conn
+	conn    *connection
+}
+
+func (d *driver) newLink(id string, clean bool) *link {
+	l := &link{options: d.options, shared: d.ClientID != "", turn: make(chan struct{}, 1)}
+	l.options.SetClientID(id).SetCleanSession(clean)
+	return l
+}
+
+// connection is never opened again after it has ended.
+type connection struct {
+	client.Client
+	// shared says that the connection is for all subscriptions. Otherwise the server decides what belongs to its one.
+	shared bool
+	ended  context.Context //nolint:containedctx // it ends with the connection
+	end    context.CancelCauseFunc
+	room   chan struct{} // has a value for each event in inbox
+
+	mu sync.Mutex
+	// inbox has the events that are not acknowledged, in order. The server sends those of a stored session at
+	// once, so they can come before their subscription.
+	inbox   []*letter
+	changed chan struct{} // is closed and replaced when the inbox has new events
+}
+
+type letter struct {
+	client.Message
+	// taker is the topic of the subscription that has the event, or "".
+	taker string
+}
+
+// connect returns the connection, and opens a new one if the last one has ended.
+func (l *link) connect(ctx context.Context) (*connection, error) {
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if l.conn != nil && l.conn.ended.Err() == nil {
+		return l.conn, nil
+	}
+	c := &connection{shared: l.shared, room: make(chan struct{}, maxWaiting), changed: make(chan struct{})}
+	c.ended, c.end = context.WithCancelCause(context.Background())
+	o := l.options
+	o.SetConnectionLostHandler(func(_ client.Client, err error) {
+		c.end(fmt.Errorf("the MQTT server has closed the connection; it does so if another instance has the same client ID: %w", err))
+	})
+	o.SetDefaultPublishHandler(func(_ client.Client, m client.Message) { c.arrive(m) })
+	c.Client = client.NewClient(&o)
+	if err := c.wait(ctx, c.Connect()); err != nil {
+		c.end(err)
+		c.Disconnect(0)
+		return nil, fmt.Errorf("connect to the MQTT server: %w", err)
+	}
+	l.conn = c
+	return c, nil
+}
+
+func (l *link) close() {
+	l.turn <- struct{}{}
+	defer func() { <-l.turn }()
+	if c := l.conn; c != nil {
+		c.end(errors.New("the connection to the MQTT server is closed"))
+		// The server answers in order. With this answer, it has all acknowledgments.
+		c.Unsubscribe(uuid.NewString()).WaitTimeout(time.Second)
+		c.Disconnect(100)
+	}
+}
+
+// wait returns nil only if the server has answered.
+func (c *connection) wait(ctx context.Context, t client.Token) error {
+	select {
+	case <-t.Done():
+		return t.Error()
+	case <-c.ended.Done():
+		return context.Cause(c.ended)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (c *connection) subscribe(ctx context.Context, topic string, qos byte) error {
+	const highestQoS = 2 // the other codes are refusals
+	t := c.Subscribe(topic, qos, nil)
+	if err := c.wait(ctx, t); err != nil {
+		return err
+	}
+	for _, code := range t.(*client.SubscribeToken).Result() {
+		if code > highestQoS {
+			return errors.New("the MQTT server has refused it: see its access rules")
+		}
+	}
+	return nil
+}
+
+func (c *connection) arrive(m client.Message) {
+	select {
+	case c.room <- struct{}{}:
+	case <-c.ended.Done():
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.inbox = append(c.inbox, &letter{Message: m})
+	c.wake()
+}
+
+// wake lets the subscriptions look at the inbox. The caller holds the lock.
+func (c *connection) wake() {
+	close(c.changed)
+	c.changed = make(chan struct{})
+}
+
+// take returns the next event of a subscription, or nil and a channel that is closed when there may be one.
+func (c *connection) take(topic string) (*letter, <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.inbox {
+		if m.taker == "" && (!c.shared || matches(topic, m.Topic())) {
+			m.taker = topic
+			return m, nil
+		}
+	}
+	return nil, c.changed
+}
+
+func (c *connection) acknowledge(m *letter) error {
+	if c.ended.Err() != nil {
+		return context.Cause(c.ended)
+	}
+	m.Ack()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.inbox = slices.DeleteFunc(c.inbox, func(other *letter) bool { return other == m })
+	<-c.room
+	return nil
+}
+
+// handBack keeps the events of a subscription for the next one. The server sends them again only to a new connection.
+func (c *connection) handBack(topic string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.inbox {
+		if m.taker == topic {
+			m.taker = ""
+		}
+	}
+	c.wake()
+}
+
+func (c *connection) events(ctx context.Context, topic string) iter.Seq2[*pubsub.Delivery, error] {
+	return func(yield func(*pubsub.Delivery, error) bool) {
+		for ctx.Err() == nil {
+			if c.ended.Err() != nil {
+				yield(nil, context.Cause(c.ended))
+				return
+			}
+			m, changed := c.take(topic)
+			if m == nil {
+				select {
+				case <-changed:
+				case <-c.ended.Done():
+				case <-ctx.Done():
+				}
+				continue
+			}
+			message := &contrib.NewMessage{Topic: m.Topic(), Data: m.Payload(), Metadata: map[string]string{"retained": strconv.FormatBool(m.Retained())}}
+			if !yield(&pubsub.Delivery{NewMessage: message, Acknowledge: func() error { return c.acknowledge(m) }}, nil) {
+				return
+			}
+		}
+	}
+}
