@@ -2,7 +2,8 @@
 //
 // The driver of the component library reports an event as published if the connection is lost
 // before the server has it. This one publishes over a connection of its own, and waits until the
-// server has stored the event.
+// server has stored the event. It also reads events itself, because the library's driver can only put a
+// failed one back at the head of its queue.
 package rabbitmq
 
 import (
@@ -22,9 +23,11 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
-// settings are the metadata for publishing.
+// settings are the component's metadata.
 type settings struct {
 	contrib.TLSProperties `mapstructure:",squash"`
 	ConnectionString      string
@@ -40,9 +43,17 @@ type settings struct {
 	DeletedWhenUnused     bool
 	DeliveryMode          uint8
 	PublisherConfirm      bool
+
+	ConsumerID                         string
+	ConcurrencyMode                    contrib.ConcurrencyMode
+	PrefetchCount                      int
+	AutoAck                            bool
+	EnableDeadLetter                   bool
+	MaxLen, MaxLenBytes                int64
+	PublishMessagePropertiesToMetadata bool
 }
 
-// driver subscribes with the library's driver.
+// driver lets the library's driver check the metadata.
 type driver struct {
 	contrib.PubSub
 	settings
@@ -67,7 +78,21 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 		Durable: true, DeletedWhenUnused: true, DeliveryMode: amqp.Persistent, PublisherConfirm: true,
 	}
 	d.expiration = expiration(m.Properties)
-	return kitmetadata.DecodeMetadata(m.Properties, &d.settings)
+	// Without a prefetchCount, the sidecar would get all waiting events at once.
+	return kitmetadata.DecodeMetadata(pubsub.WithDefaults(m.Properties, map[string]string{"prefetchCount": "100"}), &d.settings)
+}
+
+// Behaviour implements pubsub.Declarer.
+func (d *driver) Behaviour() pubsub.Behaviour {
+	b := pubsub.Behaviour{Redelivery: pubsub.Counted, KeepsOrder: true, Parallel: d.PrefetchCount, CheckTopic: d.checkTopic}
+	if d.PrefetchCount > 0 {
+		b.ParallelSetting, b.Window = "prefetchCount", d.PrefetchCount
+		b.WindowReason = fmt.Sprintf("%d events are slow or wait for an earlier one, which is the limit prefetchCount", d.PrefetchCount)
+	}
+	if d.ConcurrencyMode == contrib.Single {
+		b.Parallel, b.ParallelSetting = 1, contrib.ConcurrencyKey
+	}
+	return b
 }
 
 func expiration(properties map[string]string) string {
@@ -105,7 +130,22 @@ func (d *driver) publish(ctx context.Context, req *contrib.PublishRequest) error
 		return err
 	}
 	common.ApplyMetadataToPublishing(req.Metadata, &message)
-	stored, err := channel.PublishWithDeferredConfirmWithContext(ctx, req.Topic, req.Metadata["routingKey"], false, false, message)
+	key := req.Metadata["routingKey"]
+	if max(len(key), len(message.ContentType), len(message.MessageId), len(message.CorrelationId), len(message.Type)) > maxName {
+		return fmt.Errorf("routingKey, contentType, messageID, correlationID and type have at most %d bytes in RabbitMQ", maxName)
+	}
+	message.Headers = amqp.Table{}
+	for _, name := range pubsub.ContextHeaders {
+		if value := req.Metadata[name]; value != "" && len(value) <= maxHeader {
+			message.Headers[name] = value
+		}
+	}
+	return store(ctx, channel, req.Topic, key, false, message)
+}
+
+// store publishes a message, and waits for the server if the channel has confirmations.
+func store(ctx context.Context, channel *amqp.Channel, exchange, key string, mandatory bool, message amqp.Publishing) error {
+	stored, err := channel.PublishWithDeferredConfirmWithContext(ctx, exchange, key, mandatory, false, message)
 	if err != nil || stored == nil {
 		return err
 	}
@@ -126,52 +166,75 @@ func (d *driver) open(ctx context.Context, topic string) (*amqp.Channel, error) 
 		return nil, ctx.Err()
 	}
 	if d.channel == nil || d.channel.IsClosed() {
-		if err := d.connect(); err != nil {
+		channel, err := d.newChannel(d.PublisherConfirm)
+		if err != nil {
 			return nil, err
 		}
+		d.channel, d.topics = channel, make(map[string]bool)
 	}
-	if !d.topics[topic] {
-		if err := d.channel.ExchangeDeclare(topic, d.ExchangeKind, d.Durable, d.DeletedWhenUnused, false, false, nil); err != nil {
-			return nil, err
-		}
-		d.topics[topic] = true
+	if d.topics[topic] {
+		return d.channel, nil
 	}
+	// The server closes the channel if it refuses the topic. Other events must not be on their way there.
+	once, err := d.conn.Channel()
+	if err != nil {
+		return nil, err
+	}
+	defer once.Close()
+	if err := d.declare(once, topic); err != nil {
+		return nil, err
+	}
+	if len(d.topics) >= maxDeclared {
+		clear(d.topics)
+	}
+	d.topics[topic] = true
 	return d.channel, nil
 }
 
-func (d *driver) connect() error {
+const (
+	// maxDeclared is how many topics the driver remembers.
+	maxDeclared = 10_000
+	// maxHeader is the size limit of W3C's baggage, in bytes. The server closes the connection after much larger headers.
+	maxHeader = 8192
+)
+
+func (d *driver) declare(channel *amqp.Channel, topic string) error {
+	return channel.ExchangeDeclare(topic, d.ExchangeKind, d.Durable, d.DeletedWhenUnused, false, false, nil)
+}
+
+// newChannel opens a channel of the connection for publishing. The caller holds the lock.
+func (d *driver) newChannel(confirm bool) (channel *amqp.Channel, err error) {
 	if d.conn == nil || d.conn.IsClosed() {
-		tls, err := contrib.ConvertTLSPropertiesToTLSConfig(d.TLSProperties)
-		if err != nil {
-			return err
-		}
-		c := amqp.Config{
-			Heartbeat: d.HeartBeat, Locale: "en_US", TLSClientConfig: tls, Properties: amqp.NewConnectionProperties(),
-			Dial: amqp.DefaultDial(5 * time.Second),
-		}
-		if d.ClientName != "" {
-			c.Properties.SetClientConnectionName(d.ClientName)
-		}
-		if d.SaslExternal {
-			c.SASL = []amqp.Authentication{&amqp.ExternalAuth{}}
-		}
-		server := url.URL{Scheme: d.Protocol, Host: d.Hostname}
-		if d.Username != "" {
-			server.User = url.UserPassword(d.Username, d.Password)
-		}
-		if d.conn, err = amqp.DialConfig(cmp.Or(d.ConnectionString, server.String()), c); err != nil {
-			return err
+		if d.conn, err = d.dial(); err != nil {
+			return nil, err
 		}
 	}
-	channel, err := d.conn.Channel()
+	if channel, err = d.conn.Channel(); err == nil && confirm {
+		err = channel.Confirm(false)
+	}
+	return channel, err
+}
+
+func (d *driver) dial() (*amqp.Connection, error) {
+	tls, err := contrib.ConvertTLSPropertiesToTLSConfig(d.TLSProperties)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	d.channel, d.topics = channel, make(map[string]bool)
-	if d.PublisherConfirm {
-		return channel.Confirm(false)
+	c := amqp.Config{
+		Heartbeat: d.HeartBeat, Locale: "en_US", TLSClientConfig: tls, Properties: amqp.NewConnectionProperties(),
+		Dial: amqp.DefaultDial(5 * time.Second),
 	}
-	return nil
+	if d.ClientName != "" {
+		c.Properties.SetClientConnectionName(d.ClientName)
+	}
+	if d.SaslExternal {
+		c.SASL = []amqp.Authentication{&amqp.ExternalAuth{}}
+	}
+	server := url.URL{Scheme: d.Protocol, Host: d.Hostname}
+	if d.Username != "" {
+		server.User = url.UserPassword(d.Username, d.Password)
+	}
+	return amqp.DialConfig(cmp.Or(d.ConnectionString, server.String()), c)
 }
 
 // Close closes all connections.
