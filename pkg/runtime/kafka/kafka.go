@@ -8,7 +8,9 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"reflect"
+	"regexp"
 
 	"github.com/dapr/components-contrib/bindings"
 	bindingslibrary "github.com/dapr/components-contrib/bindings/kafka"
@@ -17,6 +19,8 @@ import (
 	"github.com/dapr/components-contrib/pubsub"
 	pubsublibrary "github.com/dapr/components-contrib/pubsub/kafka"
 	"github.com/dapr/kit/logger"
+
+	block "github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
 type pubSub struct {
@@ -47,6 +51,27 @@ func (d *pubSub) Subscribe(ctx context.Context, req pubsub.SubscribeRequest, han
 	d.subscribe(ctx, &subscription{schema: schema, handle: func(ctx context.Context, m *client.NewEvent) error {
 		return handler(ctx, &pubsub.NewMessage{Topic: m.Topic, Data: m.Data, Metadata: m.Metadata})
 	}}, req.Topic)
+	return nil
+}
+
+// Behaviour implements the block's Declarer.
+func (*pubSub) Behaviour() block.Behaviour {
+	return block.Behaviour{
+		KeepsOrder: true, CheckTopic: checkTopic, Window: 1,
+		WindowReason: "an event fails or is slow, and Kafka has one position for each partition, so the later events of its partition wait; a deadLetterTopic avoids this",
+	}
+}
+
+var legalTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+
+// checkTopic also protects the other topics: the receiver cannot join its group while the server refuses one.
+func checkTopic(topic string, subscribe bool) error {
+	switch {
+	case !legalTopic.MatchString(topic) || topic == "." || topic == "..":
+		return errors.New("a topic in Kafka has at most 249 of the characters a-z, A-Z, 0-9, dot, _ and -, and is more than one or two dots")
+	case !subscribe && (topic == "__consumer_offsets" || topic == "__transaction_state"):
+		return errors.New("the topics __consumer_offsets and __transaction_state are for Kafka itself")
+	}
 	return nil
 }
 

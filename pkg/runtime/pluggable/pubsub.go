@@ -2,6 +2,7 @@ package pluggable
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"log/slog"
 
@@ -42,6 +43,12 @@ func (b *broker) Init(ctx context.Context, m contrib.Metadata) error {
 		b.features = append(b.features, contrib.Feature(f))
 	}
 	return err
+}
+
+// Behaviour implements pubsub.Declarer. The protocol does not say what a component does with a failed event.
+func (*broker) Behaviour() pubsub.Behaviour {
+	return pubsub.Behaviour{Window: maxRunning, WindowReason: fmt.Sprintf(
+		"%d events fail or are slow, and a pluggable component may lose one that is handed back; a deadLetterTopic avoids this", maxRunning)}
 }
 
 // Features implements contrib.PubSub.
