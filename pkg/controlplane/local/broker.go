@@ -78,7 +78,14 @@ type signers struct{ key nkeys.KeyPair }
 
 func (s signers) Check(client natsserver.ClientAuthentication) bool {
 	signature, err := base64.RawURLEncoding.DecodeString(client.GetOpts().Sig)
-	return err == nil && s.key.Verify(client.GetNonce(), signature) == nil
+	if err != nil || s.key.Verify(client.GetNonce(), signature) != nil {
+		return false
+	}
+	// Older sidecars take these subjects for topics, and all apps share the stream.
+	client.RegisterUser(&natsserver.User{Permissions: &natsserver.Permissions{Publish: &natsserver.SubjectPermission{
+		Deny: []string{"$JS.API.STREAM.DELETE.>", "$JS.API.STREAM.PURGE.>", "$JS.API.STREAM.MSG.DELETE.>"},
+	}}})
+	return true
 }
 
 // createStream creates the stream that keeps the messages of all topics, so that apps can

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,6 +50,10 @@ func TestBroker(t *testing.T) {
 	for _, topic := range topics {
 		_, err = js.Publish(topic, []byte("to "+topic))
 		require.NoError(t, err)
+	}
+	for _, command := range []string{"PURGE", "DELETE"} {
+		require.NoError(t, conn.Publish("$JS.API.STREAM."+command+"."+streamName, nil))
+		require.Eventually(t, func() bool { return conn.LastError() != nil && strings.Contains(conn.LastError().Error(), command) }, patience, 5*time.Millisecond)
 	}
 	require.EqualValues(t, len(topics), b.messages())
 
