@@ -38,7 +38,7 @@ PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 # these a second time would take several minutes. With the detector, pkg/system/socket does nothing.
 WITHOUT_RACE := $(addprefix $(MODULE)/,cmd/daprd-all docs/gen docs/man embed/packchart pkg/cli/doctor pkg/cli/helm \
 	pkg/cli/installer $(addprefix pkg/cli/cmd/,doctor initcmd root uninstall upgrade) pkg/runtime/components/all \
-	pkg/system/socket test/brokers test/docs test/stores)
+	pkg/system/socket test/brokers test/components test/docs test/stores)
 # "go test" also compiles the packages that have no tests, so leave them out. The slowest package starts first.
 WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./...))
 # Many tests wait for timers and servers, so run more packages at once than there are cores.

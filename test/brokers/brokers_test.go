@@ -26,36 +26,43 @@ func breakable(t *testing.T, server string) (address string, disconnect func()) 
 
 func TestInMemory(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []string{"single", "parallel"} {
+	for _, mode := range []string{"", "single", "parallel"} {
 		b := broker("pubsub.in-memory", map[string]string{"concurrencyMode": mode})
-		b.Forgets, b.Copies = true, true
-		t.Run(mode, func(t *testing.T) { pubsubtest.Run(t, b) })
+		b.Forgets, b.Copies, b.Blocks, b.Wildcard, b.Separator = true, true, mode == "single", "wild.*", "."
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			pubsubtest.Run(t, b)
+		})
 	}
 }
 
 func TestRedis(t *testing.T) {
 	t.Parallel()
 	address, disconnect := breakable(t, servers.Redis(t))
-	b := broker("pubsub.redis", map[string]string{"redisHost": address, "processingTimeout": "1s", "redeliverInterval": "500ms"})
+	b := broker("pubsub.redis", map[string]string{"redisHost": address})
 	b.Disconnect = disconnect
 	pubsubtest.Run(t, b)
+}
+
+func TestRedisCluster(t *testing.T) {
+	t.Parallel()
+	pubsubtest.Run(t, broker("pubsub.redis", map[string]string{"redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}))
 }
 
 func TestJetStream(t *testing.T) {
 	t.Parallel()
 	address, disconnect := breakable(t, servers.JetStream(t, pubsubtest.Topics...))
-	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + address, "deliverPolicy": "all", "ackWait": "1s"})
-	b.Disconnect = disconnect
-	b.Waits = true
+	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + address, "deliverPolicy": "all", "ackWait": "4s"})
+	b.Disconnect, b.FixedTopics, b.Wildcard, b.Separator = disconnect, true, "wild.*", "."
 	pubsubtest.Run(t, b)
 }
 
 func TestRabbitMQ(t *testing.T) {
 	t.Parallel()
 	address, disconnect := breakable(t, servers.RabbitMQ(t))
+	t.Run("existing queues", func(t *testing.T) { existingQueues(t, address) })
 	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
 	b.Disconnect = disconnect
-	b.Waits = true
 	pubsubtest.Run(t, b)
 }
 
@@ -63,6 +70,6 @@ func TestMQTT(t *testing.T) {
 	t.Parallel()
 	address, disconnect := breakable(t, servers.MQTT(t))
 	b := broker("pubsub.mqtt3", map[string]string{"url": "mqtt://" + address})
-	b.Copies, b.Disconnect = true, disconnect
+	b.Copies, b.Blocks, b.NoHeaders, b.Disconnect, b.Wildcard, b.Separator = true, true, true, disconnect, "wild/+", "/"
 	pubsubtest.Run(t, b)
 }

@@ -16,6 +16,6 @@ func TestKafka(t *testing.T) {
 	t.Parallel()
 	address, disconnect := servers.Kafka(t, pubsubtest.Topics...)
 	b := broker("pubsub.kafka", map[string]string{"brokers": address, "authType": "none", "initialOffset": "oldest"})
-	b.Disconnect = disconnect
+	b.Disconnect, b.Blocks, b.FixedTopics = disconnect, true, true
 	pubsubtest.Run(t, b)
 }

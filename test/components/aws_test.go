@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -53,7 +54,9 @@ func TestAWS(t *testing.T) {
 	t.Run("bindings.aws.sns", a.sns)
 	t.Run("bindings.aws.sqs", a.sqs)
 	t.Run("pubsub.aws.snssqs", func(t *testing.T) {
-		testBroker(t, "pubsub.aws.snssqs", a.settings(settings{"messageVisibilityTimeout": "2"}))
+		b := emulated("pubsub.aws.snssqs", a.settings(settings{"messageVisibilityTimeout": "8", "messageWaitTimeSeconds": "1"}))
+		b.Slow = true
+		pubsubtest.Run(t, b)
 	})
 	t.Run("secretstores.aws.parameterstore", a.parameterStore)
 	t.Run("secretstores.aws.secretmanager", a.secretsManager)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -47,15 +48,19 @@ func testBroker(t *testing.T, typ string, s settings) {
 	}
 }
 
+// emulated returns a broker for the shared tests. Emulators do not have the rules of their product for names.
+func emulated(typ string, s settings) pubsubtest.Broker {
+	return pubsubtest.Broker{Component: spec(typ, s), Unordered: true, FixedTopics: true, Blocks: true, NoHeaders: true}
+}
+
 func TestGCPPubSub(t *testing.T) {
-	testBroker(t, "pubsub.gcp.pubsub", settings{"projectID": "shop", "endpoint": startPubSub(t).Addr})
+	pubsubtest.Run(t, emulated("pubsub.gcp.pubsub", settings{"projectID": "shop", "endpoint": startPubSub(t).Addr}))
 }
 
 func TestServiceBus(t *testing.T) {
 	t.Parallel()
-	for _, typ := range []string{"pubsub.azure.servicebus.queues", "pubsub.azure.servicebus.topics"} {
-		t.Run(typ, func(t *testing.T) { testBroker(t, typ, serviceBus(t)) })
-	}
+	t.Run("queues", func(t *testing.T) { testBroker(t, "pubsub.azure.servicebus.queues", serviceBus(t)) })
+	t.Run("topics", func(t *testing.T) { pubsubtest.Run(t, emulated("pubsub.azure.servicebus.topics", serviceBus(t))) })
 }
 
 func TestSolace(t *testing.T) {

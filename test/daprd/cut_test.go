@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +16,13 @@ import (
 // An app answers 200, but its answer ends before its announced length. It gets the event again.
 func TestCutAnswersToEvents(t *testing.T) {
 	t.Parallel()
+	for name, padding := range map[string]int{"small": 0, "streamed": 1 << 20} {
+		t.Run(name, func(t *testing.T) { cutAnswersToEvents(t, padding) })
+	}
+}
+
+func cutAnswersToEvents(t *testing.T, padding int) {
+	t.Helper()
 	arrived := map[string]chan bool{"/single": make(chan bool, 2), "/bulk": make(chan bool, 2)}
 	app := httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -26,6 +34,7 @@ func TestCutAnswersToEvents(t *testing.T) {
 		if json.Unmarshal(body, &bulk) == nil && len(bulk.Entries) > 0 {
 			answer = fmt.Sprintf(`{"statuses":[{"entryId":%q,"status":"SUCCESS"}]}`, bulk.Entries[0].EntryID)
 		}
+		answer += strings.Repeat(" ", padding)
 		w.Header().Set("Content-Length", strconv.Itoa(len(answer)+1))
 		_, _ = io.WriteString(w, answer)
 		select {

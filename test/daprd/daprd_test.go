@@ -28,9 +28,9 @@ import (
 	"github.com/hyperdapr/dapr/test/programs"
 )
 
-// program returns the path of the daprd under test. The program daprd-all is in its folder.
+// program returns the path of the daprd under test. The programs daprd-all and controlplane are in its folder.
 var program = sync.OnceValues(func() (string, error) {
-	folder, err := programs.Build("../..", "./cmd/daprd", "./cmd/daprd-all")
+	folder, err := programs.Build("../..", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
 	return filepath.Join(folder, "daprd"), err
 })
 

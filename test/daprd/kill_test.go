@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -25,6 +26,8 @@ import (
 
 // killedEvents is not 100000 by default, because that takes minutes on a small machine.
 var killedEvents = flag.Int("events", 3_000, "the number of events while programs are killed")
+
+var allBrokers = flag.Bool("all-brokers", false, "kill programs with every broker, not only with Redis and the default one")
 
 // recordTo is the environment variable that makes the test program an app. It has the name of
 // the file to which the app writes the events.
@@ -74,10 +77,28 @@ func record(file, port string) error {
 
 // victim is a program that is killed and started again.
 type victim struct {
-	name   string
 	start  func() *exec.Cmd
 	cmd    *exec.Cmd
 	output logFile
+}
+
+func newVictim(t *testing.T, name string, start func() *exec.Cmd) *victim {
+	t.Helper()
+	v := &victim{start: start, output: newLogFile(t)}
+	v.run(t)
+	t.Cleanup(func() {
+		v.kill()
+		if t.Failed() {
+			t.Logf("output of the %s:\n%s", name, v.output)
+		}
+	})
+	return v
+}
+
+func (v *victim) restart(t *testing.T) {
+	t.Helper()
+	v.kill()
+	v.run(t)
 }
 
 func (v *victim) run(t *testing.T) {
@@ -93,49 +114,65 @@ func (v *victim) kill() {
 	_ = v.cmd.Wait() // it was killed
 }
 
-// Every event arrives although the app, the sidecar and the broker are killed three times each.
-// With orderedBy, the events with the same key arrive in order.
+// killedBroker starts a broker. It returns the component, and a function that kills the broker and starts it again.
+type killedBroker func(t *testing.T, home string) (resource string, restart func())
+
+// Every event arrives although the apps, the sidecars and the broker are killed three times each.
+// With orderedBy and one instance, the events with the same key arrive in order.
 func TestKilledPrograms(t *testing.T) {
 	t.Parallel()
-	for name, metadata := range map[string]string{"in any order": "", "ordered": "  metadata: {orderedBy: subject}\n"} {
-		t.Run(name, func(t *testing.T) {
-			overtaken := killPrograms(t, metadata)
-			if metadata != "" {
-				require.Zero(t, overtaken, "events were overtaken by later ones with the same key")
-			}
+	brokers := map[string]killedBroker{"redis": killedRedis, "default": killedDefault}
+	if *allBrokers {
+		maps.Copy(brokers, map[string]killedBroker{"stand-in": killedStandIn, "rabbitmq": cutRabbitMQ, "mqtt": cutMQTT, "kafka": cutKafka})
+	}
+	for name, broker := range brokers {
+		t.Run(name+" with two instances", func(t *testing.T) {
+			t.Parallel()
+			killPrograms(t, broker, 2, "")
 		})
+		if name != "kafka" { // it needs a partitionKey
+			t.Run(name+" in order", func(t *testing.T) {
+				t.Parallel()
+				require.Zero(t, killPrograms(t, broker, 1, "  metadata: {orderedBy: subject}\n"), "events were overtaken by later ones with the same key")
+			})
+		}
 	}
 }
 
-func killPrograms(t *testing.T, subscription string) (overtaken int) {
+func killPrograms(t *testing.T, broker killedBroker, instances int, subscription string) (overtaken int) {
 	t.Helper()
 	home, file := t.TempDir(), filepath.Join(t.TempDir(), "events")
-	redis, app, api := servers.FreePort(t), servers.FreePort(t), servers.FreePort(t)
-	require.NoError(t, os.WriteFile(filepath.Join(home, "resources.yaml"), []byte(component("pubsub", "pubsub.redis",
-		"redisHost=127.0.0.1:"+redis, "processingTimeout=2s", "redeliverInterval=500ms")+subscriptionYAML("t", "/t", subscription)), 0o600))
+	resource, restartBroker := broker(t, home)
 	path, err := program()
 	require.NoError(t, err)
-	victims := []*victim{{name: "broker", start: func() *exec.Cmd {
-		return exec.Command("redis-server", "--bind", "127.0.0.1", "--port", redis, "--dir", home, "--save", "", "--appendonly", "yes", "--appendfsync", "no")
-	}}, {name: "app", start: func() *exec.Cmd {
-		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(os.Environ(), recordTo+"="+file, "APP_PORT="+app)
-		return cmd
-	}}, {name: "sidecar", start: func() *exec.Cmd {
-		cmd := exec.Command(path, "--app-id", "a", "--app-port", app, "--dapr-http-port", api, "--dapr-grpc-port", "0", "--metrics-port", "0",
-			"--dapr-listen-addresses", "127.0.0.1", "--dapr-internal-grpc-listen-address", "127.0.0.1", "--resources-path", home)
-		cmd.Env = []string{"HOME=" + home, "DAPR_SAME_USER_ONLY=true"}
-		return cmd
-	}}}
-	for _, v := range victims {
-		v.output = newLogFile(t)
-		v.run(t)
-		defer func() {
-			v.kill()
-			if t.Failed() {
-				t.Logf("output of the %s:\n%s", v.name, v.output)
-			}
-		}()
+	var apps, sidecars []*victim
+	var apis []string
+	for i := range instances {
+		app, api, resources := servers.FreePort(t), servers.FreePort(t), t.TempDir()
+		own := strings.ReplaceAll(resource, instanceNumber, strconv.Itoa(i))
+		require.NoError(t, os.WriteFile(filepath.Join(resources, "resources.yaml"), []byte(own+subscriptionYAML("t", "/t", subscription)), 0o600))
+		apis = append(apis, "http://"+net.JoinHostPort("127.0.0.1", api))
+		apps = append(apps, newVictim(t, "app", func() *exec.Cmd {
+			cmd := exec.Command(os.Args[0])
+			cmd.Env = append(os.Environ(), recordTo+"="+file, "APP_PORT="+app)
+			return cmd
+		}))
+		sidecar := newVictim(t, "sidecar", func() *exec.Cmd {
+			cmd := exec.Command(path, "--app-id", "a", "--app-port", app, "--dapr-http-port", api, "--dapr-grpc-port", "0", "--metrics-port", "0",
+				"--dapr-listen-addresses", "127.0.0.1", "--dapr-internal-grpc-listen-address", "127.0.0.1", "--resources-path", resources)
+			cmd.Env = []string{"HOME=" + home, "DAPR_SAME_USER_ONLY=true"}
+			return cmd
+		})
+		sidecars = append(sidecars, sidecar)
+		within(t, time.Minute, "the app is not subscribed", func() bool { return strings.Contains(sidecar.output.String(), "app is subscribed") })
+	}
+	victims := []struct {
+		name    string
+		restart func()
+	}{
+		{"broker", restartBroker},
+		{"app", func() { apps[rand.IntN(instances)].restart(t) }},
+		{"sidecar", func() { sidecars[rand.IntN(instances)].restart(t) }},
 	}
 
 	events := *killedEvents / keys * keys
@@ -143,7 +180,7 @@ func killPrograms(t *testing.T, subscription string) (overtaken int) {
 	go func() {
 		defer close(published)
 		for number := range events / keys {
-			publishAll(t, "http://"+net.JoinHostPort("127.0.0.1", api), number)
+			publishAll(t, apis[number%instances], number)
 		}
 	}()
 	defer func() { <-published }()
@@ -160,16 +197,15 @@ func killPrograms(t *testing.T, subscription string) (overtaken int) {
 	for i, n := range order { // the victims in a random order, at random moments
 		part := events / (len(order) + 1)
 		at := i*part + rand.IntN(part)
-		within(t, time.Minute, "events do not arrive any more", func() bool { return arrived() >= at })
+		within(t, 2*time.Minute, "events do not arrive any more", func() bool { return arrived() >= at })
 		v := victims[n%len(victims)]
-		v.kill()
-		v.run(t)
+		v.restart()
 		t.Logf("killed the %s after %d events", v.name, at)
 	}
 
 	var numbers map[string]int // the next one of each key
 	duplicates := 0
-	within(t, time.Minute, "events are lost", func() bool {
+	within(t, 3*time.Minute, "events are lost", func() bool {
 		if arrived() < events {
 			return false
 		}
@@ -193,7 +229,7 @@ func killPrograms(t *testing.T, subscription string) (overtaken int) {
 		}
 		return len(seen) == events
 	})
-	t.Logf("%d events, %d of them twice, %d overtaken", events, duplicates, overtaken)
+	t.Logf("%d events, %d duplicates, %d overtaken", events, duplicates, overtaken)
 	return overtaken
 }
 

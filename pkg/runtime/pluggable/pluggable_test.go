@@ -92,7 +92,7 @@ func TestSharedSuites(t *testing.T) {
 	t.Run("state", func(t *testing.T) { statetest.Run(t, start(t).spec("state"), statetest.KeyLists) })
 	t.Run("pubsub", func(t *testing.T) {
 		p := start(t)
-		pubsubtest.Run(t, pubsubtest.Broker{Component: p.spec("pubsub"), Copies: true, Disconnect: func() {
+		pubsubtest.Run(t, pubsubtest.Broker{Component: p.spec("pubsub"), Copies: true, Blocks: true, FixedTopics: true, Disconnect: func() {
 			p.server.Stop()
 			p.run(t)
 		}})

@@ -20,15 +20,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
 // Topics are the topics that the tests use. The broker must have them, if it does not make
 // topics itself.
-var Topics = []string{"orders", "failing", "dead", "bulk", "kept", "ordered", "cut", "shared", "slow"}
+var Topics = append([]string{
+	"poison", "poison-declared", "counted", "counted-dead", "hanging", "ahead", "replicas", "replicas-ordered", "bytes", "raw", "names", "wild.open", "wild.secret",
+}, usualTopics...)
+
+// usualTopics are those of the app that most tests share.
+var usualTopics = []string{"orders", "failing", "dead", "bulk", "kept", "ordered", "cut", "shared", "slow"}
 
 // patience is long, because a busy machine must not make a test fail.
-const patience = 20 * time.Second
+const patience = 40 * time.Second
 
 // Broker describes what is tested.
 type Broker struct {
@@ -41,6 +48,19 @@ type Broker struct {
 	Disconnect func()
 	// Waits says that all events of an ordered subscription wait for a failed one.
 	Waits bool
+	// Unordered says that the broker refuses orderedBy.
+	Unordered bool
+	// Blocks says that enough failed or slow events hold up the others, so that the log must say so.
+	Blocks bool
+	// Slow says that the server is an emulator that cannot take a thousand events in a test.
+	Slow bool
+	// NoHeaders says that the broker carries nothing but the data of a raw payload.
+	NoHeaders bool
+	// Wildcard is a subscription to the topics wild.open and wild.secret, in which Separator stands for the dot.
+	// It is empty if the broker has no wildcards.
+	Wildcard, Separator string
+	// FixedTopics says that the broker has no topics except Topics.
+	FixedTopics bool
 }
 
 // Run tests the driver of the broker.
@@ -53,8 +73,12 @@ func Run(t *testing.T, b Broker) {
 	t.Run("a failed event arrives again", a.again)
 	t.Run("a failed event goes to the dead-letter topic", a.dead)
 	t.Run("a bulk subscription gets each event", a.bulk)
-	t.Run("events with the same key stay in order", func(t *testing.T) { a.ordered(t, b.Waits) })
-	for _, topic := range []string{"orders", "ordered"} {
+	topics := []string{"orders"}
+	if !b.Unordered {
+		t.Run("events with the same key stay in order", func(t *testing.T) { a.ordered(t, b.Waits) })
+		topics = append(topics, "ordered")
+	}
+	for _, topic := range topics {
 		t.Run("an event that the app processes at the end does not arrive again: "+topic, func(t *testing.T) { a.last(t, topic) })
 	}
 	if !b.Forgets {
@@ -66,6 +90,7 @@ func Run(t *testing.T, b Broker) {
 	if b.Disconnect != nil {
 		t.Run("no event is lost with the connection", func(t *testing.T) { a.disconnected(t, b.Disconnect) })
 	}
+	b.runApart(t)
 }
 
 // fixture is an app with its block.
@@ -74,16 +99,48 @@ type fixture struct {
 	server *httptest.Server
 	fail   func(path, id string) bool // may be nil
 	ready  chan struct{}              // has a value when the app is subscribed
+	log    lockedbuffer.Buffer
 
 	mu   sync.Mutex
 	seen map[string]map[string]int // deliveries by path and ID
 	// done has the IDs of the processed events of the topic with orderedBy, in order.
 	done []string
+	// requests has the last request for each ID.
+	requests map[string]request
+}
+
+type request struct {
+	header http.Header
+	body   []byte
 }
 
 func start(t *testing.T, appID string, spec component.Spec) *fixture {
 	t.Helper()
-	f := &fixture{seen: make(map[string]map[string]int), ready: make(chan struct{}, 10)}
+	var all []resource.SubscriptionSpec
+	for _, topic := range usualTopics {
+		s := to(topic)
+		switch topic {
+		case "failing":
+			s.DeadLetterTopic = "dead"
+		case "ordered":
+			s.Metadata = map[string]string{"orderedBy": "data.key"}
+		case "bulk":
+			s.BulkSubscribe = resource.BulkSubscribe{Enabled: true, MaxAwaitDurationMs: 100}
+		}
+		all = append(all, s)
+	}
+	return startWith(t, appID, spec, "", all...)
+}
+
+// to returns a subscription whose path is its topic.
+func to(topic string) resource.SubscriptionSpec {
+	return resource.SubscriptionSpec{PubsubName: "pubsub", Topic: topic, Routes: resource.Routes{Default: "/" + topic}}
+}
+
+// startWith starts an app with the subscriptions. retry is its declared policy in YAML, or empty.
+func startWith(t *testing.T, appID string, spec component.Spec, retry string, subscriptions ...resource.SubscriptionSpec) *fixture {
+	t.Helper()
+	f := &fixture{seen: make(map[string]map[string]int), requests: make(map[string]request), ready: make(chan struct{}, 10)}
 	f.server = httptest.NewServer(f)
 	t.Cleanup(f.server.Close)
 	address, err := url.Parse(f.server.URL)
@@ -92,23 +149,28 @@ func start(t *testing.T, appID string, spec component.Spec) *fixture {
 	require.NoError(t, err)
 	channel, err := app.New(app.Options{Port: port})
 	require.NoError(t, err)
-	f.Block = pubsub.New(pubsub.Options{AppID: appID, App: channel, OnlyDeclared: true, Grace: patience, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics(appID), SetReady: func(reason string) {
+	metrics, log := telemetry.NewMetrics(appID), telemetry.NewLogger(&f.log, telemetry.LogOptions{})
+	t.Cleanup(func() {
+		if text := f.log.String(); t.Failed() {
+			t.Logf("the end of the log of %s:\n%s", appID, text[max(len(text)-5000, 0):])
+		}
+	})
+	rules := resiliency.NewRules("", metrics, log)
+	policies := "timeouts: {DefaultComponentOutboundTimeoutPolicy: 1m}" // for a busy machine
+	if retry != "" {
+		policies += ", retries: {DefaultComponentInboundRetryPolicy: " + retry + "}"
+	}
+	declared, err := resource.Parse("r.yaml", []byte("apiVersion: dapr.io/v1alpha1\nkind: Resiliency\nmetadata: {name: r}\nspec: {policies: {"+policies+"}}"))
+	require.NoError(t, err)
+	require.NoError(t, rules.Apply(t.Context(), &resource.Settings{Resources: declared}))
+	f.Block = pubsub.New(pubsub.Options{AppID: appID, App: channel, OnlyDeclared: true, Grace: patience, Rules: rules, Log: log, Metrics: metrics, SetReady: func(reason string) {
 		if reason == "" {
 			f.ready <- struct{}{}
 		}
 	}})
 	var all []resource.Resource
-	for _, topic := range Topics {
-		s := &resource.Subscription{Spec: resource.SubscriptionSpec{PubsubName: spec.Name, Topic: topic, Routes: resource.Routes{Default: "/" + topic}}}
-		switch topic {
-		case "failing":
-			s.Spec.DeadLetterTopic = "dead"
-		case "ordered":
-			s.Spec.Metadata = map[string]string{"orderedBy": "data.key"}
-		case "bulk":
-			s.Spec.BulkSubscribe = resource.BulkSubscribe{Enabled: true, MaxAwaitDurationMs: 100}
-		}
-		all = append(all, s)
+	for _, s := range subscriptions {
+		all = append(all, &resource.Subscription{Spec: s})
 	}
 	require.NoError(t, f.Apply(t.Context(), &resource.Settings{Resources: all}))
 	require.NoError(t, f.Components().Open(t.Context(), spec))
@@ -165,6 +227,9 @@ func (f *fixture) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(map[string]any{"statuses": statuses})
 		return
 	}
+	f.mu.Lock()
+	f.requests[event.ID] = request{r.Header, body}
+	f.mu.Unlock()
 	f.see(r.URL.Path, event.ID)
 	if f.fail != nil && f.fail(r.URL.Path, event.ID) {
 		w.WriteHeader(http.StatusInternalServerError)

@@ -1,0 +1,204 @@
+package pubsubtest
+
+import (
+	"context"
+	"flag"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+)
+
+// failing is by default more than the sidecar keeps in memory, and more than brokers leave unacknowledged.
+var failing = flag.Int("failing", 1200, "the number of events that always fail")
+
+// runApart runs the tests that have apps and topics of their own. They mostly wait, so they run at the same time.
+func (b *Broker) runApart(t *testing.T) {
+	tests := map[string]func(*testing.T){
+		"failing events hold up no others":                    func(t *testing.T) { b.poison(t, "poison", "") },
+		"nor with declared retries":                           func(t *testing.T) { b.poison(t, "poison-declared", "{policy: constant, duration: 10ms}") },
+		"slow events hold up no others":                       b.hanging,
+		"the app gets an event as often as declared":          b.counted,
+		"data, source and baggage arrive as they were sent":   b.contents,
+		"a name works or is refused, and harms no other one":  b.names,
+		"a wildcard tells the topic, and gets no secret ones": b.wildcard,
+	}
+	if !b.Forgets && !b.Slow {
+		tests["a stop hands back what it has read ahead"] = b.ahead
+	}
+	if !b.Copies && !b.Slow {
+		tests["a second instance repeats nothing"] = func(t *testing.T) { b.replicas(t, "replicas", nil) }
+	}
+	if !b.Copies && !b.Unordered {
+		tests["nor with orderedBy"] = func(t *testing.T) { b.replicas(t, "replicas-ordered", map[string]string{"orderedBy": "id"}) }
+	}
+	var group sync.WaitGroup
+	for name, test := range tests {
+		group.Go(func() { t.Run(name, test) })
+	}
+	group.Wait()
+}
+
+// send publishes events whose IDs are the prefix and a number.
+func (f *fixture) send(t *testing.T, topic, prefix string, n int) {
+	t.Helper()
+	const publishers = 8
+	var group sync.WaitGroup
+	for first := range publishers {
+		group.Go(func() {
+			for i := first; i < n && !t.Failed(); i += publishers {
+				assert.NoError(t, f.Publish(t.Context(), "pubsub", topic, pubsub.Event{
+					Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": prefix + strconv.Itoa(i)},
+				}))
+			}
+		})
+	}
+	group.Wait()
+}
+
+// count returns how many events with the prefix have arrived at a path, and how often.
+func (f *fixture) count(path, prefix string) (events, deliveries int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id, times := range f.seen[path] {
+		if strings.HasPrefix(id, prefix) {
+			events, deliveries = events+1, deliveries+times
+		}
+	}
+	return events, deliveries
+}
+
+func within(t *testing.T, limit time.Duration, failure string, condition func() bool) {
+	t.Helper()
+	for end := time.Now().Add(limit); !condition(); time.Sleep(20 * time.Millisecond) {
+		require.True(t, time.Now().Before(end), failure)
+	}
+}
+
+// goodArrive publishes events that the app processes at once. They must arrive, or the log must say why not.
+func (f *fixture) goodArrive(t *testing.T, topic string, blocks bool, limit time.Duration) {
+	t.Helper()
+	const good = 20
+	start := time.Now()
+	f.send(t, topic, "good", good)
+	within(t, limit, "good events wait", func() bool {
+		events, _ := f.count("/"+topic, "good")
+		return events == good || blocks && strings.Contains(f.log.String(), "the topic is blocked: ")
+	})
+	t.Logf("good events or the warning came after %s", time.Since(start).Round(time.Millisecond))
+}
+
+func (b *Broker) poison(t *testing.T, topic, retry string) {
+	f := startWith(t, topic, b.Component, retry, to(topic))
+	f.fail = func(_, id string) bool { return strings.HasPrefix(id, "bad") }
+	defer f.receive(t)()
+	bad := *failing
+	if b.Slow {
+		bad = 20
+	}
+	limit := 3*patience + time.Duration(bad)*5*time.Millisecond
+	f.send(t, topic, "bad", bad)
+	f.goodArrive(t, topic, b.Blocks, limit)
+	within(t, limit, "failed events do not arrive again", func() bool {
+		events, deliveries := f.count("/"+topic, "bad")
+		return deliveries > events
+	})
+}
+
+func (b *Broker) hanging(t *testing.T) {
+	f, done := startWith(t, "hanging", b.Component, "", to("hanging")), make(chan struct{})
+	f.fail = func(_, id string) bool {
+		if strings.HasPrefix(id, "slow") {
+			<-done
+		}
+		return false
+	}
+	defer f.receive(t)()
+	defer close(done)
+	f.send(t, "hanging", "slow", 10)
+	f.goodArrive(t, "hanging", b.Blocks, 2*patience)
+}
+
+func (b *Broker) counted(t *testing.T) {
+	const events, retries = 30, 2
+	s := to("counted")
+	s.DeadLetterTopic = "counted-dead"
+	f := startWith(t, "counted", b.Component, "{policy: constant, duration: 20ms, maxRetries: "+strconv.Itoa(retries)+"}", s, to(s.DeadLetterTopic))
+	f.fail = func(path, _ string) bool { return path == "/counted" }
+	defer f.receive(t)()
+	f.send(t, "counted", "e", events)
+	f.wait(t, "/counted-dead", events)
+	require.Equal(t, events*(1+retries), f.wait(t, "/counted", events))
+}
+
+// ahead stops an app that is busy, while many more events wait.
+func (b *Broker) ahead(t *testing.T) {
+	const events = 300
+	f, busy := startWith(t, "ahead", b.Component, "", to("ahead")), make(chan struct{})
+	f.fail = func(string, string) bool {
+		<-busy
+		return false
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var first sync.WaitGroup
+	first.Go(func() { f.Receive(ctx) })
+	finish := sync.OnceFunc(func() {
+		stop()
+		close(busy)
+		first.Wait()
+	})
+	defer finish()
+	<-f.ready
+	f.send(t, "ahead", "e", events)
+	within(t, patience, "no event arrives", func() bool {
+		n, _ := f.count("/ahead", "")
+		return n > 0
+	})
+	finish()
+	defer f.receive(t)()
+	require.Equal(t, events, f.wait(t, "/ahead", events), "events have arrived twice")
+}
+
+// replicas starts a second instance while the first one works on events, and stops it again.
+func (b *Broker) replicas(t *testing.T, topic string, metadata map[string]string) {
+	const events = 200
+	s := resource.SubscriptionSpec{PubsubName: "pubsub", Topic: topic, Routes: resource.Routes{Default: "/"}, Metadata: metadata}
+	first, second := startWith(t, topic, b.Component, "", s), startWith(t, topic, b.Component, "", s)
+	joined := make(chan struct{})
+	first.fail = func(string, string) bool {
+		<-joined
+		return false
+	}
+	join := sync.OnceFunc(func() { close(joined) })
+	stopFirst := first.receive(t)
+	defer join()
+	first.send(t, topic, "e", events)
+	total := func() (all map[string]int) {
+		all = make(map[string]int)
+		for _, f := range []*fixture{first, second} {
+			f.mu.Lock()
+			for id, times := range f.seen["/"] {
+				all[id] += times
+			}
+			f.mu.Unlock()
+		}
+		return all
+	}
+	within(t, patience, "no event arrives", func() bool { return len(total()) > 0 })
+	stopSecond := second.receive(t)
+	time.Sleep(time.Second) // the time in which the second one would take the events of the first
+	join()
+	within(t, 2*patience, "events are lost", func() bool { return len(total()) == events })
+	stopSecond()
+	stopFirst()
+	for id, times := range total() {
+		require.Equal(t, 1, times, id)
+	}
+}
