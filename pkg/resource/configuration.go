@@ -94,7 +94,7 @@ type Zipkin struct {
 type Otel struct {
 	// Protocol is either grpc or http.
 	Protocol string `json:"protocol,omitempty"`
-	// EndpointAddress is the host:port of the collector. Without it, the sidecar
+	// EndpointAddress is the host:port or the URL of the collector. Without it, the sidecar
 	// uses OTEL_EXPORTER_OTLP_ENDPOINT, if that is set.
 	EndpointAddress string `json:"endpointAddress,omitempty"`
 	// IsSecure connects with TLS. Default: true.
