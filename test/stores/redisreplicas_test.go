@@ -98,6 +98,27 @@ func TestRedisLosesOneReplica(t *testing.T) {
 	require.NoError(t, b.Save(t.Context(), "statestore", []state.SaveRequest{upsert("k", state.Condition{Consistency: "strong"}).SaveRequest}))
 }
 
+// A backup asks for the data as a replica does, and then leaves.
+func TestRedisBackupIsNoReplica(t *testing.T) {
+	t.Parallel()
+	address := servers.Redis(t)
+	client := redisClient(t, address)
+	require.NoError(t, client.ConfigSet(t.Context(), "repl-diskless-sync", "yes").Err())
+	require.NoError(t, client.ConfigSet(t.Context(), "repl-diskless-sync-delay", "600").Err())
+	backup, err := net.Dial("tcp", address)
+	require.NoError(t, err)
+	defer backup.Close()
+	fmt.Fprint(backup, "REPLCONF capa eof\r\n")
+	_, err = backup.Read(make([]byte, 100))
+	require.NoError(t, err)
+	fmt.Fprint(backup, "SYNC\r\n")
+	eventually.True(t, func() bool {
+		return strings.Contains(client.Info(t.Context(), "replication").Val(), "state=wait_bgsave")
+	}, "the backup waits")
+	b := open(t, redis(address))
+	require.NoError(t, b.Save(t.Context(), "statestore", []state.SaveRequest{upsert("k", state.Condition{Consistency: "strong"}).SaveRequest}))
+}
+
 func upsert(key string, c state.Condition) state.Operation {
 	return state.Operation{Type: "upsert", SaveRequest: state.SaveRequest{Key: key, Value: []byte("1"), JSON: true, Condition: c}}
 }

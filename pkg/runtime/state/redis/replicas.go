@@ -21,7 +21,7 @@ const (
 // replication says what the store has seen of replicas since it was opened.
 type replication struct {
 	some    atomic.Bool  // a primary has had a replica
-	all     atomic.Bool  // all primaries have had one
+	all     atomic.Bool  // all primaries have had one in sync
 	counted atomic.Int64 // when, in nanoseconds of Unix time
 }
 
@@ -35,9 +35,11 @@ func (s *Store) countReplicas(ctx context.Context) error {
 	var alone atomic.Bool
 	err := s.client.EachPrimary(ctx, func(ctx context.Context, primary *redis.Client) error {
 		info, err := primary.Info(ctx, "replication").Result()
-		if replicas, _ := redisclient.Replicas(info); replicas > 0 {
+		connected, copying := redisclient.Replicas(info)
+		if connected > 0 {
 			r.some.Store(true)
-		} else {
+		}
+		if connected == copying { // a backup looks like a replica that is copying
 			alone.Store(true)
 		}
 		return err
