@@ -70,7 +70,7 @@ func TestMongoDB(t *testing.T) {
 		c := newClient(t, in("exact"))
 		for _, value := range []string{
 			`{"z":{"$date":1},"a":{"$numberLong":"1"},"":{},"$id":"1","$db":2,"<":[]}`, `[9007199254740993,0.12345678901234567890]`,
-			`1e999`, `{"\u0000":1}`, `["\ud800"]`, strings.Repeat("[", 90) + strings.Repeat("]", 90), strings.Repeat("[", 300) + strings.Repeat("]", 300),
+			`1e999`, `{"a":[1.0,10.50]}`, `1000000000000000000000`, `-0`, `{"\u0000":1}`, `["\ud800"]`, strings.Repeat("[", 90) + strings.Repeat("]", 90), strings.Repeat("[", 300) + strings.Repeat("]", 300),
 		} {
 			require.NoError(t, c.save(jsonValue("k", value)))
 			c.want("k", value)

@@ -3,6 +3,8 @@ package mongodb
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
+	"strconv"
 	"time"
 
 	"go.mongodb.org/mongo-driver/bson"
@@ -48,10 +50,28 @@ func encode(value any) (_ any, exact []byte) {
 	if _, isString := decoded.(string); isString {
 		return string(text), nil
 	}
-	if !isExact {
+	if !isExact || changesNumbers(decoded) {
 		exact = text
 	}
 	return decoded, exact
+}
+
+// changesNumbers reports whether a decoded value has a number that would come back in another form, such as 1.0 as 1.
+func changesNumbers(value any) bool {
+	switch value := value.(type) {
+	case bson.D:
+		return slices.ContainsFunc(value, func(field bson.E) bool { return changesNumbers(field.Value) })
+	case bson.A:
+		return slices.ContainsFunc(value, changesNumbers)
+	case json.Number:
+		if n, err := value.Int64(); err == nil {
+			return strconv.FormatInt(n, 10) != string(value)
+		}
+		f, _ := value.Float64()
+		text, _ := json.Marshal(f)
+		return string(text) != string(value)
+	}
+	return false
 }
 
 // fromJSON reads one value, and keeps the order of its fields. The JSON must be valid. The client's own parser
