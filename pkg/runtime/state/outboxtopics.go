@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -97,17 +98,18 @@ func (b *Block) announce(ctx context.Context, s *store, a *announcement) (err er
 		return send(o.shared)
 	}
 	ownErr := send(o.own(a.Database))
-	if ownErr == nil || ctx.Err() != nil {
+	if ownErr == nil || errors.Is(ctx.Err(), context.Canceled) {
 		return ownErr
 	}
-	if err := send(o.shared); err != nil {
+	// If the caller's time is up, only the next transaction can use the other topic.
+	if err = send(o.shared); err != nil && ctx.Err() == nil {
 		return err
 	}
 	if !o.ownFails.Swap(true) {
 		b.log.Warn("the outbox cannot use the topic of its database, and uses "+o.shared.topic+": if the broker creates no topics, set outboxInternalTopic to that name",
 			"component", s.name, "error", ownErr)
 	}
-	return nil
+	return err
 }
 
 // Work publishes the events of outboxes until ctx ends.

@@ -54,6 +54,8 @@ func init() {
 type topics struct {
 	loop
 	only string // if it is not empty, there is no other topic
+	// silent says that the broker does not answer for these other topics.
+	silent bool
 
 	mu       sync.Mutex
 	waiting  map[string][][]byte
@@ -69,9 +71,15 @@ func newTopics() *topics {
 	return &topics{loop: loop{published: make(chan []byte, 10)}, waiting: map[string][][]byte{}, handlers: map[receiver]func(context.Context, []byte) error{}}
 }
 
-func (b *topics) SendInternal(_ context.Context, _, topic string, data []byte) error {
+func (b *topics) SendInternal(ctx context.Context, _, topic string, data []byte) error {
 	if b.only != "" && topic != b.only {
+		if b.silent {
+			<-ctx.Done()
+		}
 		return errors.New("no such topic")
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -148,6 +156,18 @@ func TestOutboxHasATopicForEachDatabase(t *testing.T) {
 	require.Equal(t, "a", broker.event(t)["data"])
 	require.NoError(t, other.deliver(t, otherTopic, otherData))
 	require.Equal(t, "b", broker.event(t)["data"])
+}
+
+// The broker never accepts the database's topic, and callers give up before the sidecar does.
+func TestOutboxFallsBackAfterADeadline(t *testing.T) {
+	broker := newTopics()
+	broker.only, broker.silent = "appsaved-outbox", true
+	s := broker.sidecar(t, filepath.Join(t.TempDir(), "a.db"), nil)
+	eventually.True(t, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		return s.block.Transact(ctx, "s", []state.Operation{{Type: "upsert", SaveRequest: save("k", "1")[0]}}, nil) == nil
+	}, "a transaction succeeds")
 }
 
 // A database can lose its ID, such as a Redis server that starts empty. Its sidecars must agree on one topic again.
