@@ -99,6 +99,9 @@ func NewAWSSecretsManager(l logger.Logger) secretstores.SecretStore {
 // name, and also finds the secret without them.
 func isARNOf(arn, name string) bool {
 	_, resource, _ := strings.Cut(arn, ":secret:")
+	if _, partial, isARN := strings.Cut(name, ":secret:"); isARN {
+		name = partial
+	}
 	suffix, ok := strings.CutPrefix(resource, name)
 	return ok && (suffix == "" || len(suffix) == len("-AbCdEf") && suffix[0] == '-')
 }
