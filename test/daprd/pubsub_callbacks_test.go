@@ -56,7 +56,7 @@ func TestOlderNameOfTheBulkCallback(t *testing.T) {
 	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{bulkTopic("t")}}
 	var missing atomic.Value
 	var refused atomic.Int32
-	s := start(t, "a", given{resources: component("pubsub", "pubsub.in-memory"), args: app.runWithout(t, func(method string) bool {
+	s := start(t, "a", given{resources: component("pubsub", "pubsub.in-memory", "concurrencyMode=single"), args: app.runWithout(t, func(method string) bool {
 		if method == missing.Load() {
 			refused.Add(1)
 		}
