@@ -65,7 +65,7 @@ func (s *store) CheckKey(key string) error {
 		return keyrule.Errorf("a key must have at most %d characters of UTF-16 with its prefix (metadata keyLength), and this one has %d", s.settings.KeyLength, n)
 	}
 	if strings.HasSuffix(key, " ") {
-		return keyrule.Errorf("a key must not end with a space, which the server ignores")
+		return keyrule.Errorf("a key must not end with a space, which the server ignores: leave it out, also for a stored value")
 	}
 	return keyrule.Rule{UTF8: true, Forbidden: "\x00"}.CheckKey(key)
 }
