@@ -4,7 +4,6 @@ import (
 	"log/slog"
 
 	"github.com/dapr/components-contrib/bindings/cron"
-	"github.com/dapr/components-contrib/bindings/http"
 	"github.com/dapr/components-contrib/bindings/localstorage"
 	"github.com/dapr/components-contrib/bindings/redis"
 	kitlogger "github.com/dapr/kit/logger"
@@ -12,13 +11,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/smtp"
+	"github.com/hyperdapr/dapr/pkg/runtime/binding/webservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
 func init() {
 	r := &binding.Drivers
 	r.Register("bindings.cron", LibraryBinding(cron.NewCron))
-	r.Register("bindings.http", LibraryBinding(http.NewHTTP))
+	r.Register("bindings.http", LibraryBinding(webservice.New))
 	r.Register("bindings.kubernetes", LibraryBinding(kubernetes.New))
 	r.Register("bindings.localstorage", LibraryBinding(localstorage.NewLocalStorage))
 	r.Register("bindings.redis", LibraryBinding(redis.NewRedis))
