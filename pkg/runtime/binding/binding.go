@@ -43,6 +43,12 @@ type Undecided interface {
 // of other drivers return no answer.
 type Answered interface{ UsesAnswers() }
 
+// Checker is an output binding whose system has rules for names. Invoke is not called for a call that breaks one.
+type Checker interface {
+	// CheckCall returns an error that states the rule, if the metadata of a call breaks it. It does not block.
+	CheckCall(metadata map[string]string) error
+}
+
 // Drivers lists the compiled-in drivers of bindings.
 var Drivers = component.Registry[Driver]{Settings: []string{
 	"direction", "route",
@@ -194,6 +200,11 @@ func (b *Block) Invoke(ctx context.Context, name string, req contrib.InvokeReque
 	operation := slices.Index(c.operations, string(req.Operation))
 	if operation < 0 {
 		return nil, errInvoke(name, errUnknownOperation(name, string(req.Operation), c.operations))
+	}
+	if checker, ok := c.output.(Checker); ok {
+		if err := checker.CheckCall(req.Metadata); err != nil {
+			return nil, errRule(name, err)
+		}
 	}
 	resp, err := outbound.Call(ctx, c.target, operation, func(ctx context.Context) (*contrib.InvokeResponse, error) {
 		attempt := req // drivers change the request

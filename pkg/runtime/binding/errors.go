@@ -18,6 +18,12 @@ func errInvoke(name string, err error) *apierror.Error {
 		"error invoking output binding %s: %w", name, err)
 }
 
+func errRule(name string, rule error) *apierror.Error {
+	e := errInvoke(name, rule)
+	e.HTTP, e.GRPC = http.StatusBadRequest, codes.InvalidArgument
+	return e
+}
+
 var errNoOperation = errors.New("operation field is missing from request")
 
 func errNotFound(name string) error { return fmt.Errorf("couldn't find output binding %s", name) }
