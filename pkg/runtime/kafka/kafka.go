@@ -9,8 +9,11 @@ package kafka
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
+	"time"
 
 	"github.com/dapr/components-contrib/bindings"
 	bindingslibrary "github.com/dapr/components-contrib/bindings/kafka"
@@ -19,6 +22,7 @@ import (
 	"github.com/dapr/components-contrib/pubsub"
 	pubsublibrary "github.com/dapr/components-contrib/pubsub/kafka"
 	"github.com/dapr/kit/logger"
+	"golang.org/x/time/rate"
 
 	block "github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
@@ -87,15 +91,19 @@ func (d *pubSub) GetComponentMetadata() metadata.MetadataMap { return settings(d
 type binding struct {
 	bindings.InputOutputBinding
 	receiver
+	publishTopic string
+	blocked      rate.Sometimes
 }
 
 // NewBinding returns the driver of bindings.kafka.
 func NewBinding(l logger.Logger) bindings.InputOutputBinding {
-	return &binding{InputOutputBinding: bindingslibrary.NewKafka(l), receiver: newReceiver(l)}
+	return &binding{InputOutputBinding: bindingslibrary.NewKafka(l), receiver: newReceiver(l), blocked: rate.Sometimes{Interval: time.Minute}}
 }
 
-// Init connects to the brokers.
+// Init connects to the brokers. Unless the settings say otherwise, an event is repeated until the app has processed it.
 func (d *binding) Init(ctx context.Context, m bindings.Metadata) error {
+	m.Properties = block.WithDefaults(m.Properties, map[string]string{"consumeRetryEnabled": "true", "backOffMaxElapsedTime": "0s"})
+	d.publishTopic = m.Properties["publishTopic"]
 	if err := d.InputOutputBinding.Init(ctx, m); err != nil {
 		return err
 	}
@@ -103,15 +111,34 @@ func (d *binding) Init(ctx context.Context, m bindings.Metadata) error {
 	return nil
 }
 
+// CheckCall implements the block's Checker. A call cannot choose its topic, and any key is possible.
+func (d *binding) CheckCall(map[string]string) error {
+	if err := checkTopic(d.publishTopic, false); err != nil {
+		return fmt.Errorf("the component's publishTopic %.100q is not possible: %w", d.publishTopic, err)
+	}
+	return nil
+}
+
 // Read implements bindings.InputBinding. It returns before the consumer group has a new member.
 func (d *binding) Read(ctx context.Context, handler bindings.Handler) error {
-	topics := private[[]string](d.InputOutputBinding, "topics")
+	topics := slices.DeleteFunc(slices.Clone(private[[]string](d.InputOutputBinding, "topics")), func(topic string) bool {
+		err := checkTopic(topic, true)
+		if err != nil {
+			d.log.Errorf("the app gets no events of the topic %.100q: %v", topic, err)
+		}
+		return err != nil
+	})
 	if len(topics) == 0 {
 		d.log.Warn("the app gets no events: the component's metadata has no topics")
 		return nil
 	}
 	d.subscribe(ctx, &subscription{handle: func(ctx context.Context, m *client.NewEvent) error {
 		_, err := handler(ctx, &bindings.ReadResponse{Data: m.Data, Metadata: m.Metadata})
+		if err != nil && ctx.Err() == nil && !errors.Is(err, context.Canceled) && d.retries.MaxRetries != 0 {
+			d.blocked.Do(func() {
+				d.log.Warnf("the topic is blocked: an event of %s fails, and Kafka has one position for each partition, so the later events of its partition wait: %v", m.Topic, err)
+			})
+		}
 		return err
 	}}, topics...)
 	return nil

@@ -2,55 +2,77 @@ package library
 
 import (
 	"context"
+	"fmt"
 	"runtime"
-	"strconv"
+	"time"
 
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/components-contrib/bindings/azure/eventhubs"
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/kit/logger"
+	"github.com/dapr/kit/retry"
+	kitstrings "github.com/dapr/kit/strings"
+	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
-// NewEventHubs returns the driver of bindings.azure.eventhubs. If its settings ask for ordered
-// delivery with unlimited retries, it also keeps an event that the app has not processed when the
-// sidecar stops. The library's driver moves the checkpoint past that event.
+// NewEventHubs returns the driver of bindings.azure.eventhubs. Unless its settings say otherwise, it
+// repeats an event until the app has processed it, and keeps it when the sidecar stops. The library's
+// driver moves the checkpoint past that event.
 func NewEventHubs(l logger.Logger) bindings.InputOutputBinding {
-	return &eventHubs{InputOutputBinding: eventhubs.NewAzureEventHubs(l)}
+	return &eventHubs{InputOutputBinding: eventhubs.NewAzureEventHubs(l), log: l, blocked: rate.Sometimes{Interval: time.Minute}}
 }
 
 type eventHubs struct {
 	bindings.InputOutputBinding
-	persistent bool
+	log     logger.Logger
+	blocked rate.Sometimes
+	ordered bool // otherwise the checkpoint does not wait for the app
+	retries retry.Config
 }
 
 // Init implements binding.Driver.
 func (h *eventHubs) Init(ctx context.Context, m bindings.Metadata) error {
-	order, _ := m.GetProperty("enableInOrderMessageDelivery")
-	retries, _ := m.GetProperty("backOffMaxRetries")
-	ordered, _ := strconv.ParseBool(order)
-	h.persistent = ordered && retries == "-1"
+	const order = "enableInOrderMessageDelivery"
+	m.Properties = pubsub.WithDefaults(m.Properties, map[string]string{order: "true"})
+	if h.ordered = kitstrings.IsTruthy(pubsub.Setting(m.Properties, order)); h.ordered {
+		h.retries = retry.DefaultConfig()
+		h.retries.MaxElapsedTime = 0
+		if err := retry.DecodeConfigWithPrefix(&h.retries, m.Properties, "backOff"); err != nil {
+			return fmt.Errorf("metadata that begins with backOff: %w", err)
+		}
+		pubsub.Replace(m.Properties, "backOffMaxRetries", "0") // Read repeats events itself
+	}
 	return h.InputOutputBinding.Init(ctx, m)
 }
 
 // Read implements bindings.InputBinding.
 func (h *eventHubs) Read(ctx context.Context, handler bindings.Handler) error {
-	if !h.persistent {
+	if !h.ordered {
 		return h.InputOutputBinding.Read(ctx, handler)
 	}
 	return h.InputOutputBinding.Read(ctx, func(ctx context.Context, event *bindings.ReadResponse) ([]byte, error) {
-		err := resiliency.Do(ctx, resiliency.Persistent, func(ctx context.Context) error {
+		err := retry.NotifyRecover(func() error {
 			_, err := handler(ctx, event)
+			h.blockedBy(ctx, err)
 			return err
-		})
-		if err != nil {
+		}, h.retries.NewBackOffWithContext(ctx), func(error, time.Duration) {}, func() {})
+		if err != nil && ctx.Err() != nil {
 			// The driver writes the checkpoint whatever this function returns. The goroutine
 			// reads one partition, and closes its link in a deferred call.
 			runtime.Goexit()
 		}
-		return nil, nil
+		return nil, err
 	})
+}
+
+func (h *eventHubs) blockedBy(ctx context.Context, failure error) {
+	if failure != nil && ctx.Err() == nil && h.retries.MaxRetries != 0 {
+		h.blocked.Do(func() {
+			h.log.Warnf("the topic is blocked: an event fails, and Event Hubs has one position for each partition, so the later events of its partition wait: %v", failure)
+		})
+	}
 }
 
 // GetComponentMetadata returns the names of the settings.
