@@ -8,6 +8,7 @@ import (
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/components-contrib/bindings/aws/s3"
 	"github.com/dapr/components-contrib/bindings/aws/sns"
+	"github.com/dapr/components-contrib/bindings/aws/sqs"
 	"github.com/dapr/kit/logger"
 )
 
@@ -39,6 +40,9 @@ func quote(text []byte) json.RawMessage {
 	quoted, _ := json.Marshal(string(text)) // every string has a JSON form
 	return quoted
 }
+
+// NewSQS returns the driver of bindings.aws.sqs. It pauses after an error of the server.
+func NewSQS(l logger.Logger) bindings.InputOutputBinding { return sqs.NewAWSSQS(pausing{l}) }
 
 // NewSNS returns the driver of bindings.aws.sns. It publishes a message that is no string as JSON.
 // The library's driver publishes Go's notation of it, such as map[id:1], and <nil> without a message.

@@ -2,6 +2,7 @@ package library
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,9 +17,9 @@ import (
 )
 
 // NewStorageQueues returns the driver of bindings.azure.storagequeues. It also acknowledges the
-// events that the app finishes while the sidecar stops.
+// events that the app finishes while the sidecar stops, and pauses after an error of the server.
 func NewStorageQueues(l logger.Logger) bindings.InputOutputBinding {
-	return &queue{InputOutputBinding: storagequeues.NewAzureStorageQueues(l)}
+	return &queue{InputOutputBinding: storagequeues.NewAzureStorageQueues(pausing{l})}
 }
 
 // NewServiceBusQueues returns the driver of bindings.azure.servicebusqueues. It also acknowledges
@@ -60,7 +61,10 @@ func (q *queue) Read(ctx context.Context, handler bindings.Handler) error {
 		if err != nil && ctx.Err() != nil {
 			<-reading.Done() // or the driver would take and fail one event after the other
 		}
-		return answer, err
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errEvent, err)
+		}
+		return answer, nil
 	})
 }
 

@@ -4,16 +4,13 @@ import (
 	"github.com/dapr/components-contrib/bindings/alicloud/tablestore"
 	"github.com/dapr/components-contrib/bindings/aws/dynamodb"
 	"github.com/dapr/components-contrib/bindings/aws/ses"
-	"github.com/dapr/components-contrib/bindings/aws/sqs"
 	"github.com/dapr/components-contrib/bindings/azure/blobstorage"
 	"github.com/dapr/components-contrib/bindings/azure/cosmosdb"
 	"github.com/dapr/components-contrib/bindings/azure/eventgrid"
 	"github.com/dapr/components-contrib/bindings/azure/signalr"
 	"github.com/dapr/components-contrib/bindings/gcp/pubsub"
-	mqtt "github.com/dapr/components-contrib/bindings/mqtt3"
 	"github.com/dapr/components-contrib/bindings/mysql"
 	"github.com/dapr/components-contrib/bindings/postgres"
-	"github.com/dapr/components-contrib/bindings/rabbitmq"
 	"github.com/dapr/components-contrib/bindings/sftp"
 	"github.com/dapr/components-contrib/bindings/twilio/sendgrid"
 	"github.com/dapr/components-contrib/bindings/twilio/sms"
@@ -23,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/library"
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
 )
 
 func init() {
@@ -32,7 +30,7 @@ func init() {
 	r.Register("bindings.aws.s3", components.LibraryBinding(library.NewS3))
 	r.Register("bindings.aws.ses", components.LibraryBinding(ses.NewAWSSES))
 	r.Register("bindings.aws.sns", components.LibraryBinding(library.NewSNS))
-	r.Register("bindings.aws.sqs", components.LibraryBinding(sqs.NewAWSSQS))
+	r.Register("bindings.aws.sqs", components.LibraryBinding(library.NewSQS))
 	r.Register("bindings.azure.blobstorage", components.LibraryBinding(blobstorage.NewAzureBlobStorage))
 	r.Register("bindings.azure.cosmosdb", components.LibraryBinding(cosmosdb.NewCosmosDB))
 	r.Register("bindings.azure.eventgrid", components.LibraryBinding(eventgrid.NewAzureEventGrid))
@@ -43,11 +41,11 @@ func init() {
 	r.Register("bindings.gcp.bucket", components.LibraryBinding(library.NewGCPBucket))
 	r.Register("bindings.gcp.pubsub", components.LibraryBinding(pubsub.NewGCPPubSub))
 	r.Register("bindings.kafka", components.LibraryBinding(kafka.NewBinding))
-	r.Register("bindings.mqtt3", components.LibraryBinding(mqtt.NewMQTT))
+	r.Register("bindings.mqtt3", components.LibraryBinding(mqtt.NewBinding))
 	r.Register("bindings.mysql", components.LibraryBinding(mysql.NewMysql))
 	r.Register("bindings.postgres", components.LibraryBinding(postgres.NewPostgres))
 	r.Register("bindings.postgresql", components.LibraryBinding(postgres.NewPostgres))
-	r.Register("bindings.rabbitmq", components.LibraryBinding(rabbitmq.NewRabbitMQ))
+	r.Register("bindings.rabbitmq", components.LibraryBinding(library.NewRabbitMQ))
 	r.Register("bindings.sftp", components.LibraryBinding(sftp.NewSftp))
 	r.Register("bindings.twilio.sendgrid", components.LibraryBinding(sendgrid.NewSendGrid))
 	r.Register("bindings.twilio.sms", components.LibraryBinding(sms.NewSMS))

@@ -1,8 +1,9 @@
-// Package mqtt is the driver of pubsub.mqtt3.
+// Package mqtt has the drivers of pubsub.mqtt3 and bindings.mqtt3.
 //
-// The driver of the component library changes a map from several goroutines, which can end the
+// The broker of the component library changes a map from several goroutines, which can end the
 // process, and a failed event arrives again only after a new connection. This one has a
-// connection for each subscription, and keeps events in order.
+// connection for each subscription, and keeps events in order. The library's binding reports
+// success for messages and subscriptions that the server has not accepted.
 package mqtt
 
 import (
@@ -59,18 +60,10 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	if d.QoS > 2 {
 		return fmt.Errorf("metadata qos is %d: use 0, 1 or 2", d.QoS)
 	}
-	if server, err := url.Parse(d.URL); err != nil || server.Host == "" {
-		return errors.New("metadata url is not the address of a server: write it as in mqtt://localhost:1883") // it can have a password
-	}
-	if err := checkText(d.ConsumerID + d.ClientID); err != nil {
-		return fmt.Errorf("metadata consumerID or clientID: %w", err)
-	}
-	tls, err := contrib.ConvertTLSPropertiesToTLSConfig(d.TLSProperties)
+	err := d.configure()
 	if err != nil {
 		return err
 	}
-	// After a reconnect of its own, the client reports events as published that the server has never confirmed.
-	d.options = *client.NewClientOptions().AddBroker(d.URL).SetTLSConfig(tls).SetAutoAckDisabled(true).SetAutoReconnect(false)
 	if d.ClientID == "" {
 		// A server closes the older one of two connections with the same ID.
 		d.publisher = d.newLink(d.ConsumerID+"-"+uuid.NewString(), true)
@@ -87,15 +80,34 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	return err
 }
 
+// configure makes the options of all connections from the settings.
+func (d *driver) configure() error {
+	if server, err := url.Parse(d.URL); err != nil || server.Host == "" {
+		return errors.New("metadata url is not the address of a server: write it as in mqtt://localhost:1883") // it can have a password
+	}
+	if err := checkText(d.ConsumerID + d.ClientID); err != nil {
+		return fmt.Errorf("metadata consumerID or clientID: %w", err)
+	}
+	tls, err := contrib.ConvertTLSPropertiesToTLSConfig(d.TLSProperties)
+	if err != nil {
+		return err
+	}
+	// After a reconnect of its own, the client reports events as published that the server has never confirmed.
+	d.options = *client.NewClientOptions().AddBroker(d.URL).SetTLSConfig(tls).SetAutoAckDisabled(true).SetAutoReconnect(false)
+	return nil
+}
+
 // refusesID reports whether the server may have tied the login to another client ID.
 func refusesID(err error) bool {
 	return errors.Is(err, packets.ErrorRefusedIDRejected) || errors.Is(err, packets.ErrorRefusedNotAuthorised) ||
 		errors.Is(err, packets.ErrorRefusedBadUsernameOrPassword)
 }
 
+// window is how many unacknowledged events mosquitto sends by default.
+const window = 20
+
 // Behaviour implements pubsub.Declarer.
 func (*driver) Behaviour() pubsub.Behaviour {
-	const window = 20
 	return pubsub.Behaviour{
 		KeepsOrder: true, Parallel: 100, CheckTopic: checkTopic, Matches: matches, Window: window,
 		WindowReason: fmt.Sprintf("at least %d events fail or are slow. MQTT cannot hand an event back, and a server sends no more while its limit of "+

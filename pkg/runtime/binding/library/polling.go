@@ -1,0 +1,26 @@
+package library
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dapr/kit/logger"
+)
+
+// errEvent marks the failure of one event. The queue's other events need not wait after it.
+var errEvent = errors.New("event failed")
+
+// pausing is the log of a driver that asks its server again at once after an error, such as that of a
+// missing queue. The log is the only thing that such a driver calls in between.
+type pausing struct{ logger.Logger }
+
+// Errorf logs an error, and waits for a second.
+func (p pausing) Errorf(format string, args ...any) {
+	p.Logger.Errorf(format, args...)
+	for _, arg := range args {
+		if err, ok := arg.(error); ok && !errors.Is(err, errEvent) && !errors.Is(err, context.Canceled) {
+			time.Sleep(time.Second)
+		}
+	}
+}
