@@ -44,7 +44,7 @@ func TestServiceBusBinding(t *testing.T) {
 
 func testEventHubsBinding(t *testing.T, storage servers.AzureStorage) {
 	t.Helper()
-	s := with(eventHubs(t, storage, "binding"), settings{"consumerGroup": "shop", "enableInOrderMessageDelivery": "true", "backOffMaxRetries": "-1"})
+	s := with(eventHubs(t, storage, "binding"), settings{"consumerGroup": "shop", "backOffDuration": "10ms"})
 	s["connectionString"] += ";EntityPath=jobs"
 	b := openBinding(t, "bindings.azure.eventhubs", s)
 	b.call(t, "create", "1", nil)
@@ -57,6 +57,7 @@ func testEventHubsBinding(t *testing.T, storage servers.AzureStorage) {
 	stop, wait := b.receive(t)
 	expect("1").answer(http.StatusInternalServerError, "")
 	expect("1").answer(http.StatusOK, "")
+	b.logs(t, "the topic is blocked: ")
 	last := expect("2")
 	stop()
 	last.answer(http.StatusInternalServerError, "")

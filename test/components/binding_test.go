@@ -11,24 +11,40 @@ import (
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
 // bound is an open binding with its app.
 type bound struct {
 	*binding.Block
 	url    string
+	log    lockedbuffer.Buffer
 	events <-chan event
 }
 
 func openBinding(t *testing.T, typ string, s settings) *bound {
 	t.Helper()
 	channel, events := startApp(t)
-	b := &bound{events: events}
+	b := openBindingFor(t, channel, typ, s)
+	b.events = events
+	return b
+}
+
+func openBindingFor(t *testing.T, channel *app.Channel, typ string, s settings) *bound {
+	t.Helper()
+	b := new(bound)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(b.log.String())
+		}
+	})
 	b.Block = binding.New(binding.Options{
-		App: channel, DiscoveryTimeout: patience, Grace: patience, Rules: patient(t), Log: newLog(t), Metrics: telemetry.NewMetrics("app"),
+		App: channel, DiscoveryTimeout: patience, Grace: patience, Rules: patient(t), Metrics: telemetry.NewMetrics("app"),
+		Log: telemetry.NewLogger(&b.log, telemetry.LogOptions{}),
 	})
 	b.url = serveAPI(t, b.Routes()) + "/v1.0/bindings/" + name
 	open(t, b.Components(), typ, s)

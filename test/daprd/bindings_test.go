@@ -390,7 +390,7 @@ func TestMessagesOfBrokersArriveUntilTheAppHasProcessedThem(t *testing.T) {
 	for driver, metadata := range map[string]func(testing.TB) []string{
 		"bindings.mqtt3": func(tb testing.TB) []string {
 			tb.Helper()
-			return []string{"url=mqtt://" + servers.MQTT(tb), "topic=orders", "consumerID=shop", "backOffMaxRetries=-1"}
+			return []string{"url=mqtt://" + servers.MQTT(tb), "topic=orders", "consumerID=shop"}
 		},
 		"bindings.rabbitmq": func(tb testing.TB) []string {
 			tb.Helper()
@@ -401,7 +401,7 @@ func TestMessagesOfBrokersArriveUntilTheAppHasProcessedThem(t *testing.T) {
 			address, _ := servers.Kafka(tb, "orders")
 			return []string{
 				"brokers=" + address, "authType=none", "topics=orders", "publishTopic=orders", "consumerGroup=shop",
-				"consumeRetryEnabled=true", "backOffMaxRetries=-1",
+				"backOffDuration=10ms",
 			}
 		},
 	} {
