@@ -40,7 +40,7 @@ func TestRedis(t *testing.T) {
 	t.Parallel()
 	address, disconnect := breakable(t, servers.Redis(t))
 	b := broker("pubsub.redis", map[string]string{"redisHost": address})
-	b.Disconnect = disconnect
+	b.Disconnect, b.Durable = disconnect, true
 	pubsubtest.Run(t, b)
 }
 
@@ -53,7 +53,7 @@ func TestJetStream(t *testing.T) {
 	t.Parallel()
 	address, disconnect := breakable(t, servers.JetStream(t, pubsubtest.Topics...))
 	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + address, "deliverPolicy": "all", "ackWait": "4s"})
-	b.Disconnect, b.FixedTopics, b.Wildcard, b.Separator = disconnect, true, "wild.*", "."
+	b.Disconnect, b.Durable, b.FixedTopics, b.Wildcard, b.Separator = disconnect, true, true, "wild.*", "."
 	pubsubtest.Run(t, b)
 }
 
@@ -62,7 +62,7 @@ func TestRabbitMQ(t *testing.T) {
 	address, disconnect := breakable(t, servers.RabbitMQ(t))
 	t.Run("existing queues", func(t *testing.T) { existingQueues(t, address) })
 	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
-	b.Disconnect = disconnect
+	b.Disconnect, b.Durable = disconnect, true
 	pubsubtest.Run(t, b)
 }
 

@@ -112,6 +112,17 @@ func TestABulkRequestDoesNotWaitForEventsThatCannotArrive(t *testing.T) {
 	})
 }
 
+func TestABulkRequestInOrderHardlyWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &subscription{orderedBy: []string{"subject"}}
+		q := (&Block{o: Options{App: new(app.Channel)}}).newBatches(new(broker), s)
+		q.call = func(context.Context, *subscription, string, []*entry) error { return nil }
+		start := time.Now()
+		require.NoError(t, q.pass(t.Context(), s, "/", new(received)))
+		require.Equal(t, orderedWait, time.Since(start))
+	})
+}
+
 // A dead-letter topic is for events that the app had. The others stay at the broker.
 func TestEventsThatTheAppNeverGetsAreNoDeadLetters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -22,6 +22,8 @@ import (
 const (
 	defaultBatch = 100
 	defaultWait  = time.Second
+	// orderedWait is short, because the next event with the same key comes only after the answer.
+	orderedWait = 5 * time.Millisecond
 	// maxBatch limits what a subscription can ask for.
 	maxBatch = 10_000
 )
@@ -79,9 +81,13 @@ func (q *batches) pass(ctx context.Context, s *subscription, path string, e *rec
 			return ctx.Err()
 		}
 	}
+	wait := cmp.Or(time.Duration(s.BulkSubscribe.MaxAwaitDurationMs)*time.Millisecond, defaultWait)
+	if s.orderedBy != nil {
+		wait = min(wait, orderedWait)
+	}
 	select {
 	case <-b.full:
-	case <-time.After(cmp.Or(time.Duration(s.BulkSubscribe.MaxAwaitDurationMs)*time.Millisecond, defaultWait)):
+	case <-time.After(wait):
 	case <-ctx.Done():
 	}
 	q.mu.Lock()

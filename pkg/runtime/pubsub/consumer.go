@@ -3,6 +3,7 @@ package pubsub
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -65,7 +66,7 @@ func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer 
 func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 	defer c.block.watchers.subscribe(topicName{c.broker.name, c.topic})()
 	for ctx.Err() == nil {
-		session, cancel := context.WithCancel(ctx)
+		session, cancel := context.WithCancelCause(ctx)
 		var events iter.Seq2[*Delivery, error]
 		var end func()
 		err := outbound.Do(session, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
@@ -80,8 +81,13 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 			err = c.pass(session, cancel, events)
 			end()
 		}
-		cancel()
-		if ctx.Err() == nil {
+		cancel(nil)
+		switch {
+		case ctx.Err() != nil:
+		case errors.Is(context.Cause(session), errAbsent):
+			c.block.log.Warn("the app is away, so its events wait at the broker", "component", c.broker.name, "topic", c.topic)
+			_ = c.block.o.App.WaitListening(ctx) // fails only at the end
+		default:
 			c.block.log.Error("cannot receive events; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
 			sleep(ctx, time.Second)
 		}
@@ -90,10 +96,10 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 
 // pass passes events to the app until there are no more, or until an error. It returns when no event is
 // processed any more. Those that the app does not have by then are not acknowledged.
-func (c *consumer) pass(ctx context.Context, cancel func(), events iter.Seq2[*Delivery, error]) error {
+func (c *consumer) pass(ctx context.Context, cancel context.CancelCauseFunc, events iter.Seq2[*Delivery, error]) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	defer cancel()
+	defer cancel(nil)
 	byKey := lanes{running: &running, waiting: make(map[string][]func())}
 	for d, err := range events {
 		if err != nil {
@@ -103,6 +109,7 @@ func (c *consumer) pass(ctx context.Context, cancel func(), events iter.Seq2[*De
 		if err != nil {
 			return err
 		}
+		e.endSession = cancel
 		leave := c.admit(ctx, len(d.Data))
 		if leave == nil {
 			break
@@ -165,7 +172,7 @@ func (c *consumer) admit(ctx context.Context, size int) (leave func()) {
 
 // full says in the log that the app has all events that it may have at the same time.
 func (c *consumer) full() {
-	c.blocked(fmt.Sprintf("the app has not answered any of its %d events for %s; that is the limit of %s",
+	c.blocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s",
 		c.places.most, longestStall, cmp.Or(c.broker.ParallelSetting, "the sidecar")))
 }
 

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -22,7 +23,9 @@ type event struct {
 	consumer *consumer
 	delivery *Delivery
 	// free frees the place of the event. It is nil while the event has none.
-	free func()
+	free func(failed bool)
+	// endSession hands all events of the subscription back to the broker.
+	endSession context.CancelCauseFunc
 }
 
 // The results of an event in the metrics.
@@ -35,6 +38,9 @@ const (
 // slowAnswer is when the log mentions that the app does not answer.
 const slowAnswer = 30 * time.Second
 
+// longAbsence is how long the sidecar keeps events for an app that does not listen.
+const longAbsence = 5 * time.Second
+
 var errExpired = errors.New("the event has expired")
 
 func (e *event) takePlace(ctx context.Context) bool {
@@ -44,9 +50,9 @@ func (e *event) takePlace(ctx context.Context) bool {
 	return e.free != nil && ctx.Err() == nil
 }
 
-func (e *event) freePlace() {
+func (e *event) freePlace(failed bool) {
 	if e.free != nil {
-		e.free()
+		e.free(failed)
 		e.free = nil
 	}
 }
@@ -54,7 +60,7 @@ func (e *event) freePlace() {
 // process acknowledges the event only if the app or the dead-letter topic has it, or if the app does not
 // want it. ctx ends with the subscription.
 func (e *event) process(ctx context.Context) {
-	defer e.freePlace()
+	defer e.freePlace(false)
 	c, wanted := e.consumer, ctx
 	if h := e.delivery.handler; h != nil {
 		var cancel context.CancelFunc
@@ -72,7 +78,7 @@ func (e *event) process(ctx context.Context) {
 	}
 	start := time.Now()
 	status := e.deliver(ctx, wanted)
-	e.freePlace()
+	e.freePlace(false)
 	c.block.metrics.receive(c.broker.name, c.topic, status, start)
 	if status == statusRetry {
 		return
@@ -93,7 +99,8 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 	if e.delivery.Failures == 0 {
 		c.block.watchers.received(topicName{c.broker.name, c.topic}, e.received)
 	}
-	for count, absences := e.delivery.Failures, 0; e.takePlace(wanted); {
+	var away absence
+	for count := e.delivery.Failures; e.takePlace(wanted); {
 		s, start := c.current.Load(), time.Now()
 		err := e.attempt(ctx, s)
 		if err == nil {
@@ -112,18 +119,15 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 		case drop:
 			return statusDrop
 		case deadLetter:
-			e.freePlace()
+			e.freePlace(true)
 			return e.bury(ctx, s)
 		case waitForApp:
-			absences++
-			c.places.absent.Add(1)
-			sleep(wanted, resiliency.Persistent.Wait(absences)) // with its place, so that no more events are read
-			c.places.absent.Add(-1)
+			e.waitForApp(wanted, &away, err)
 			continue
 		}
-		count++
+		count, away = count+1, absence{}
 		pause := e.pause(f, declared, time.Since(start))
-		e.freePlace()
+		e.freePlace(true)
 		if next == postpone {
 			if err = e.delivery.Postpone(pause); err == nil {
 				break
@@ -133,6 +137,26 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 		sleep(wanted, pause)
 	}
 	return statusRetry
+}
+
+// absence is a row of attempts that have not reached the app.
+type absence struct {
+	attempts int
+	since    time.Time
+}
+
+// waitForApp waits before the next attempt. The event keeps its place, so that no more events are read.
+func (e *event) waitForApp(ctx context.Context, away *absence, err error) {
+	if away.attempts++; away.attempts == 1 {
+		away.since = time.Now()
+	}
+	c := e.consumer
+	if c.broker.Durable && errors.Is(err, app.ErrNotListening) && time.Since(away.since) >= longAbsence {
+		e.endSession(errAbsent)
+	}
+	c.places.absent.Add(1)
+	defer c.places.absent.Add(-1)
+	sleep(ctx, resiliency.Persistent.Wait(away.attempts))
 }
 
 // pause returns the time until the next attempt.

@@ -30,7 +30,7 @@ type places struct {
 
 	mu      sync.Mutex
 	limit   int
-	changed time.Time // when an event has last begun or ended, or the limit has grown
+	changed time.Time // when the app has last made progress or been idle, or the limit has grown
 	// retriesEnd is when the failed events will have had their next attempt, at half of the app's speed.
 	retriesEnd time.Time
 }
@@ -45,9 +45,9 @@ func newPlaces(least, most int) *places {
 
 func stall(limit int) time.Duration { return min(time.Duration(limit)*stallPerPlace, longestStall) }
 
-// take waits for a place, and returns the function that frees it. It returns nil if ctx ends first. It calls
-// full from time to time while no event ends and there cannot be more places.
-func (p *places) take(ctx context.Context, full func()) (free func()) {
+// take waits for a place, and returns the function that frees it, once. It returns nil if ctx ends first. It calls
+// full from time to time while the app makes no progress and there cannot be more places.
+func (p *places) take(ctx context.Context, full func()) (free func(failed bool)) {
 	select {
 	case p.taken <- struct{}{}:
 	default:
@@ -58,9 +58,14 @@ func (p *places) take(ctx context.Context, full func()) (free func()) {
 	start := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.changed = start
-	return sync.OnceFunc(func() { p.free(start) })
+	if p.running() == 1 {
+		p.changed = start
+	}
+	return func(failed bool) { p.free(time.Since(start), failed) }
 }
+
+// running returns the number of places that events have. The caller holds the lock.
+func (p *places) running() int { return len(p.taken) - (p.most - p.limit) }
 
 func (p *places) wait(ctx context.Context, full func()) bool {
 	look := time.NewTicker(stallPerPlace / 2)
@@ -79,7 +84,7 @@ func (p *places) wait(ctx context.Context, full func()) bool {
 	}
 }
 
-// grow doubles the limit if no event has ended for a while. It reports whether it should, but cannot.
+// grow doubles the limit if the app has made no progress for a while. It reports whether it should, but cannot.
 func (p *places) grow() (full bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,12 +104,15 @@ func (p *places) grow() (full bool) {
 	return false
 }
 
-func (p *places) free(start time.Time) {
+func (p *places) free(took time.Duration, failed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.changed = time.Now()
-	running := len(p.taken) - (p.most - p.limit)
-	if p.limit > p.least && (p.changed.Sub(start) >= stall(p.least) || 2*running < p.limit) {
+	// An event that fails slowly holds up the others like one that hangs.
+	progress := !failed || took < stallPerPlace
+	if progress {
+		p.changed = time.Now()
+	}
+	if p.limit > p.least && (progress && took >= stall(p.least) || 2*p.running() < p.limit) {
 		p.limit-- // the value stays in the channel
 		return
 	}

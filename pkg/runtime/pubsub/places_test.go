@@ -14,12 +14,12 @@ import (
 func TestSlowEventsMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, full := newPlaces(10, 40), 0
-		take := func() func() {
+		take := func() func(bool) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			return p.take(ctx, func() { full++ })
 		}
-		var slow []func()
+		var slow []func(bool)
 		start := time.Now()
 		for range 40 {
 			slow = append(slow, take())
@@ -29,7 +29,7 @@ func TestSlowEventsMakeRoom(t *testing.T) {
 		require.Nil(t, take())
 		require.NotZero(t, full)
 		for _, free := range slow {
-			free()
+			free(false)
 		}
 		require.Equal(t, 10, p.limit)
 		require.Len(t, p.taken, 30)
@@ -49,9 +49,25 @@ func TestASlowAppGetsNoMoreEvents(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				<-app
 				running.Add(-1)
-				free()
+				free(false)
 			})
 		}
+		group.Wait()
+	})
+}
+
+func TestEventsThatFailSlowlyMakeRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, start := newPlaces(10, 100), time.Now()
+		var group sync.WaitGroup
+		for range 100 {
+			free := p.take(t.Context(), func() {})
+			group.Go(func() {
+				time.Sleep(4 * time.Second)
+				free(true)
+			})
+		}
+		require.Less(t, time.Since(start), 4*longestStall, "ten places would need 36 s")
 		group.Wait()
 	})
 }

@@ -34,10 +34,13 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	topics := make(map[string]*task)
+	// ended has, by topic, a channel that is closed when its last consumer has ended.
+	ended := make(map[string]chan struct{})
 	var logged chan struct{} // is closed when the last change is in the log
 	for {
 		var attempts sync.WaitGroup
 		wanted, changed := b.subscriptions.of(br.name)
+		maps.DeleteFunc(ended, func(_ string, c chan struct{}) bool { return closed(c) })
 		news := false
 		for topic, t := range topics {
 			s := wanted[topic]
@@ -53,20 +56,21 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 		}
 		for topic, s := range wanted {
 			t := b.newTask(ctx, br, s)
-			old := topics[topic]
 			topics[topic] = t
 			news = true
 			if t.refused != "" {
 				b.log.Error(fmt.Sprintf("the app is not subscribed to topic %.300s through pubsub=%s: %s", topic, br.name, t.refused))
 				continue
 			}
+			old := ended[topic]
+			ended[topic] = t.ended
 			attempts.Add(1)
 			tried := sync.OnceFunc(attempts.Done)
 			group.Go(func() {
 				defer close(t.ended)
 				defer tried()
 				if old != nil {
-					<-old.ended // no event is delivered twice
+					<-old // no event is delivered twice, or overtaken
 				}
 				t.run(t.ctx, func(error) { tried() })
 			})
@@ -98,6 +102,15 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 	}
 }
 
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
 // task is a consumer in its own goroutine.
 type task struct {
 	*consumer
@@ -111,9 +124,6 @@ type task struct {
 func (b *Block) newTask(ctx context.Context, br *broker, s *subscription) *task {
 	t := &task{consumer: b.newConsumer(br, s, b.toApp(br, s)), refused: b.refusal(br, s), ended: make(chan struct{})}
 	t.ctx, t.cancel = context.WithCancel(ctx)
-	if t.refused != "" {
-		close(t.ended)
-	}
 	return t
 }
 

@@ -23,6 +23,8 @@ const (
 	batch = 10
 	// standardAckWait is how long a sidecar can be silent before the server sends its events again.
 	standardAckWait = 10 * time.Second
+	// sharedAckWait is for a consumer that a sidecar of the first release may use, which answers every 10 s.
+	sharedAckWait = 15 * time.Second
 	// maxSorted is how many unacknowledged events an ordered subscription puts in order when it begins.
 	maxSorted = 2000
 	// watchInterval is how often a session looks whether the server's limit blocks its topic.
@@ -60,6 +62,9 @@ func (d *driver) begin(ctx context.Context, topic string) (s *session, err error
 	config := d.settings.consumer(topic)
 	if config.Durable, err = d.findConsumer(ctx, stream, topic); err != nil {
 		return nil, err
+	}
+	if d.settings.AckWait == 0 && config.Durable == firstConsumerName(d.app, topic) {
+		config.AckWait = sharedAckWait
 	}
 	consumer, err := d.js.CreateOrUpdateConsumer(ctx, stream, config)
 	if err != nil {

@@ -3,6 +3,7 @@ package pubsubtest
 import (
 	"context"
 	"flag"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,6 +36,12 @@ func (b *Broker) runApart(t *testing.T) {
 	}
 	if !b.Copies && !b.Slow {
 		tests["a second instance repeats nothing"] = func(t *testing.T) { b.replicas(t, "replicas", nil) }
+	}
+	if b.Durable {
+		tests["an instance without its app leaves the events to the others"] = b.away
+	}
+	if !b.Unordered && !b.Forgets {
+		tests["the order outlasts a subscription that goes and comes back"] = b.again
 	}
 	if !b.Copies && !b.Unordered {
 		tests["nor with orderedBy"] = func(t *testing.T) { b.replicas(t, "replicas-ordered", map[string]string{"orderedBy": "id"}) }
@@ -164,6 +171,55 @@ func (b *Broker) ahead(t *testing.T) {
 	finish()
 	defer f.receive(t)()
 	require.Equal(t, events, f.wait(t, "/ahead", events), "events have arrived twice")
+}
+
+func (b *Broker) away(t *testing.T) {
+	const events = 100
+	gone, other := startWith(t, "away", b.Component, "", to("away")), startWith(t, "away", b.Component, "", to("away"))
+	defer gone.receive(t)()
+	gone.server.Close()
+	gone.send(t, "away", "e", events)
+	within(t, patience, "the instance takes no event", func() bool { return strings.Contains(gone.log.String(), "the app cannot be reached") })
+	defer other.receive(t)()
+	require.Equal(t, events, other.wait(t, "/away", events))
+}
+
+// again removes an ordered subscription and adds it again while the app works on its first event.
+func (b *Broker) again(t *testing.T) {
+	s := to("again")
+	s.Metadata = map[string]string{"orderedBy": "type"}
+	f, busy := startWith(t, "again", b.Component, "", s), make(chan struct{})
+	var order []string
+	f.fail = func(_, id string) bool {
+		if id == "again0" {
+			<-busy
+		}
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if !slices.Contains(order, id) {
+			order = append(order, id)
+		}
+		return false
+	}
+	finish := sync.OnceFunc(func() { close(busy) })
+	stop := f.receive(t)
+	defer finish()
+	publish := func(numbers ...string) {
+		for _, n := range numbers {
+			require.NoError(t, f.Publish(t.Context(), "pubsub", "again", pubsub.Event{Metadata: map[string]string{"cloudevent.id": "again" + n, "partitionKey": "same"}}))
+		}
+	}
+	publish("0", "1", "2")
+	f.wait(t, "/again", 1)
+	require.NoError(t, f.Apply(t.Context(), new(resource.Settings)))
+	within(t, patience, "the subscription stays", func() bool { return strings.Contains(f.log.String(), "topics: [[]]") })
+	require.NoError(t, f.Apply(t.Context(), &resource.Settings{Resources: []resource.Resource{&resource.Subscription{Spec: s}}}))
+	publish("3", "4")
+	time.Sleep(3 * time.Second) // the time in which these would overtake
+	finish()
+	f.wait(t, "/again", 5)
+	stop()
+	require.Equal(t, []string{"again0", "again1", "again2", "again3", "again4"}, order)
 }
 
 // replicas starts a second instance while the first one works on events, and stops it again.

@@ -28,7 +28,7 @@ import (
 // Topics are the topics that the tests use. The broker must have them, if it does not make
 // topics itself.
 var Topics = append([]string{
-	"poison", "poison-declared", "counted", "counted-dead", "hanging", "ahead", "replicas", "replicas-ordered", "bytes", "raw", "names", "wild.open", "wild.secret",
+	"poison", "poison-declared", "counted", "counted-dead", "hanging", "ahead", "away", "again", "replicas", "replicas-ordered", "bytes", "raw", "names", "wild.open", "wild.secret",
 }, usualTopics...)
 
 // usualTopics are those of the app that most tests share.
@@ -48,6 +48,8 @@ type Broker struct {
 	Disconnect func()
 	// Waits says that all events of an ordered subscription wait for a failed one.
 	Waits bool
+	// Durable says that an instance whose app is away hands its events back.
+	Durable bool
 	// Unordered says that the broker refuses orderedBy.
 	Unordered bool
 	// Blocks says that enough failed or slow events hold up the others, so that the log must say so.

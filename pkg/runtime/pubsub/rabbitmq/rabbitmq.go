@@ -85,6 +85,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 // Behaviour implements pubsub.Declarer.
 func (d *driver) Behaviour() pubsub.Behaviour {
 	b := pubsub.Behaviour{Redelivery: pubsub.Counted, KeepsOrder: true, Parallel: d.PrefetchCount, CheckTopic: d.checkTopic}
+	b.Durable = !d.DeletedWhenUnused && !d.AutoAck
 	if d.PrefetchCount > 0 {
 		b.ParallelSetting, b.Window = "prefetchCount", d.PrefetchCount
 		b.WindowReason = fmt.Sprintf("%d events are slow or wait for an earlier one, which is the limit prefetchCount", d.PrefetchCount)

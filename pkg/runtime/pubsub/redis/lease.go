@@ -18,7 +18,7 @@ import (
 // A session keeps its events while it gives a sign of life. When it ends, it moves them to the consumer
 // with the name of the group. That is also the consumer of all sidecars of Dapr, and of our first release.
 // Any session adopts the events of a silent session, and those that this consumer has had for longer than
-// processingTimeout.
+// processingTimeout. An event that keeps failing goes there, too, once in a lease.
 
 const (
 	// longestLease is how long a session can be silent, unless processingTimeout is shorter.
@@ -111,13 +111,15 @@ func (s *session) adoptFirst(ctx context.Context, ordered bool) error {
 			return err // the lease ends by itself
 		}
 	}
-	var all []string
-	for start := time.Now(); ; {
-		ids, unsure, err := s.adopt(ctx, time.Since(start))
+	var all []entry
+	// A sign of life must be clearly younger than this session. Redis rounds times, and a killed sidecar's last
+	// command can come late.
+	for start := time.Now().Add(100 * time.Millisecond); ; {
+		adopted, unsure, err := s.adopt(ctx, ordered, time.Since(start))
 		if err != nil {
 			return err
 		}
-		if all = append(all, ids...); !ordered || !unsure {
+		if all = append(all, adopted...); !ordered || !unsure {
 			break
 		}
 		if err := sleep(ctx, s.wait); err != nil {
@@ -133,43 +135,53 @@ func (s *session) adoptLater(ctx context.Context) error {
 	if err := sleep(ctx, cmp.Or(s.interval, longestLease)); err != nil {
 		return err
 	}
-	ids, _, err := s.adopt(ctx, 0)
-	s.queue(ids)
+	adopted, _, err := s.adopt(ctx, false, 0)
+	s.queue(adopted)
 	return err
 }
 
-func (s *session) queue(ids []string) {
-	slices.SortFunc(ids, func(a, b string) int {
-		atA, numberA := splitID(a)
-		atB, numberB := splitID(b)
+func (s *session) queue(all []entry) {
+	slices.SortFunc(all, func(a, b entry) int {
+		atA, numberA := splitID(a.id)
+		atB, numberB := splitID(b.id)
 		return cmp.Or(cmp.Compare(atA, atB), cmp.Compare(numberA, numberB))
 	})
-	for _, id := range slices.Compact(ids) {
-		s.postponed.Add(entry{id: id}, 0)
+	for _, e := range all {
+		e.since = time.Now()
+		s.postponed.Add(e, 0)
 	}
 }
 
 // adopt claims the events whose lease has ended. unsure says that other events had no sign of life in the
-// recent time.
-func (s *session) adopt(ctx context.Context, recent time.Duration) (adopted []string, unsure bool, err error) {
+// recent time. If the topic waits for the result, no consumer has a long lease.
+func (s *session) adopt(ctx context.Context, waiting bool, recent time.Duration) (adopted []entry, unsure bool, err error) {
 	others, err := s.others(ctx)
 	if err != nil {
 		return nil, false, err
 	}
 	for consumer, silent := range others {
 		lease := s.lease(consumer)
+		if waiting {
+			lease = min(lease, longestLease)
+		}
 		if silent < lease {
 			unsure = unsure || silent > recent
 			continue
 		}
+		failures := make(map[string]int)
 		claimed, err := s.claimAll(ctx, consumer, s.name, lease, func(p redis.XPendingExt) bool {
-			unsure = unsure || recent < p.Idle && p.Idle < lease && lease < forever
+			unsure = unsure || recent < p.Idle && p.Idle < lease
+			if consumer == s.group && p.Idle >= forever {
+				failures[p.ID] = int(p.RetryCount)
+			}
 			return p.Idle >= lease
 		})
 		if err != nil {
 			return nil, false, err
 		}
-		adopted = append(adopted, claimed...)
+		for _, id := range claimed {
+			adopted = append(adopted, entry{id: id, failures: failures[id]})
+		}
 	}
 	return adopted, unsure, nil
 }
@@ -211,9 +223,14 @@ return 0`
 	_ = s.conn.Eval(ctx, script, []string{s.topic}, s.group, consumer)
 }
 
+// handedBack returns the options of a claim after which any session may adopt an event at once.
+func (s *session) handedBack(failures int) []any {
+	return []any{"IDLE", max(s.timeout, forever).Milliseconds(), "RETRYCOUNT", failures}
+}
+
 // handBack lets any session adopt the events of the consumer at once.
 func (s *session) handBack(ctx context.Context, consumer string) error {
-	_, err := s.claimAll(ctx, consumer, s.group, 0, func(redis.XPendingExt) bool { return true }, "IDLE", max(s.timeout, forever).Milliseconds())
+	_, err := s.claimAll(ctx, consumer, s.group, 0, func(redis.XPendingExt) bool { return true }, s.handedBack(0)...)
 	if err == nil {
 		s.remove(ctx, consumer)
 	}

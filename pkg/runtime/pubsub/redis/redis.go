@@ -72,7 +72,7 @@ func duration(properties map[string]string, field string, standard time.Duration
 func (d *driver) Behaviour() pubsub.Behaviour {
 	const setting, standard = "concurrency", 10
 	chosen, _ := strconv.Atoi(pubsub.Setting(d.metadata.Properties, setting)) // the library has checked it
-	b := pubsub.Behaviour{Redelivery: pubsub.Counted, KeepsOrder: true, Parallel: cmp.Or(max(chosen, 0), standard), CheckTopic: checkTopic}
+	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Durable: true, KeepsOrder: true, Parallel: cmp.Or(max(chosen, 0), standard), CheckTopic: checkTopic}
 	if chosen > 0 {
 		b.ParallelSetting = setting
 	}

@@ -178,6 +178,19 @@ func TestEventsOfAKilledInstance(t *testing.T) {
 	}
 }
 
+func TestAnEventThatKeepsFailingIsOfferedToAll(t *testing.T) {
+	t.Parallel()
+	server := servers.Redis(t)
+	d := open(t, server, "2s")
+	d.interval = time.Hour // it does not adopt the event itself
+	first, _ := subscribe(t, d, false)
+	publish(t, d, "x")
+	require.NoError(t, first().Postpone(0))
+	require.NoError(t, first().Postpone(2*time.Second))
+	second, _ := subscribe(t, open(t, server, "2s"), false)
+	require.Equal(t, 2, second().Failures)
+}
+
 func TestDurations(t *testing.T) {
 	t.Parallel()
 	for given, want := range map[string]time.Duration{"500ms": 500 * time.Millisecond, "1m": time.Minute, "250": 250 * time.Millisecond, "0": 0, "": time.Hour} {

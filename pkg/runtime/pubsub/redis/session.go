@@ -40,6 +40,8 @@ type session struct {
 type entry struct {
 	id       string
 	failures int
+	// since is when the session first had the event.
+	since time.Time
 }
 
 // Receive implements pubsub.Receiver.
@@ -149,17 +151,22 @@ func (s *session) readNew(ctx context.Context) (all []*pubsub.Delivery, err erro
 	}
 	for _, stream := range streams {
 		for _, m := range stream.Messages {
-			all = append(all, s.hold(ctx, m, 0))
+			all = append(all, s.hold(ctx, m, entry{id: m.ID, since: time.Now()}))
 		}
 	}
 	return all, nil
 }
 
-// readPostponed waits for the next event that is due. It returns none if that was deleted from the stream.
+// readPostponed waits for the next event that is due. It returns none if that was deleted from the stream,
+// or is offered to all instances.
 func (s *session) readPostponed(ctx context.Context) ([]*pubsub.Delivery, error) {
 	e, ok := s.postponed.Next(ctx)
 	if !ok {
 		return nil, ctx.Err()
+	}
+	if e.failures > 0 && time.Since(e.since) > s.lease(s.name) { // the app of another instance may not fail
+		_, err := s.claim(ctx, s.group, 0, []string{e.id}, s.handedBack(e.failures)...)
+		return nil, err
 	}
 	messages, err := s.conn.XClaim(ctx, &redis.XClaimArgs{Stream: s.topic, Group: s.group, Consumer: s.name, Messages: []string{e.id}}).Result()
 	switch {
@@ -168,12 +175,12 @@ func (s *session) readPostponed(ctx context.Context) ([]*pubsub.Delivery, error)
 	case len(messages) == 0 || messages[0].Values == nil:
 		return nil, s.conn.XAck(ctx, s.topic, s.group, e.id).Err()
 	}
-	return []*pubsub.Delivery{s.hold(ctx, messages[0], e.failures)}, nil
+	return []*pubsub.Delivery{s.hold(ctx, messages[0], e)}, nil
 }
 
 // hold converts what the library's driver has published.
-func (s *session) hold(ctx context.Context, m redis.XMessage, failures int) *pubsub.Delivery {
-	id := m.ID
+func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.Delivery {
+	id, failures := e.id, e.failures
 	s.held.Store(id, true)
 	data, _ := m.Values["data"].(string)
 	message := &contrib.NewMessage{Topic: s.topic, Data: []byte(data)}
@@ -182,7 +189,7 @@ func (s *session) hold(ctx context.Context, m redis.XMessage, failures int) *pub
 	}
 	postpone := func(pause time.Duration) {
 		s.held.Delete(id)
-		s.postponed.Add(entry{id, failures + 1}, pause)
+		s.postponed.Add(entry{id, failures + 1, e.since}, pause)
 	}
 	return &pubsub.Delivery{
 		NewMessage: message, ID: id, Failures: failures,
