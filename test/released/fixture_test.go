@@ -50,7 +50,7 @@ func (m *machine) pack() {
 		if path.Ext(name) == ".yaml" {
 			data = neutral.Replace(data)
 		}
-		require.False(m.t, strings.Contains(data, m.home), "%s names the home folder", name)
+		require.NotContains(m.t, data, m.home, "%s names the home folder", name)
 		require.NoError(m.t, w.WriteHeader(&tar.Header{Name: neutral.Replace(name), Size: int64(len(data)), Mode: 0o600, ModTime: time.Now()}))
 		_, err = io.WriteString(w, data)
 		return err

@@ -107,7 +107,7 @@ func (s *supervisor) end(ctx context.Context) error {
 func (s *supervisor) endApp(ctx context.Context) error {
 	// The subscriptions stay, because some brokers keep no events for a subscriber that has left.
 	if s.footprint.pause(ctx, instances.PauseCalls); ctx.Err() != nil {
-		return nil // end goes on waiting
+		return nil //nolint:nilerr // end goes on waiting
 	}
 	if err := s.terminate(ctx, appPart, time.Now().Add(s.footprint.Grace)); err != nil || ctx.Err() != nil {
 		return err // end gives the app the rest of its time

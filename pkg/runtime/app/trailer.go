@@ -39,7 +39,7 @@ type endingBody struct {
 
 func (b *endingBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if err == io.EOF && b.atEnd != nil { //nolint:errorlint // readers return it as it is
+	if err == io.EOF && b.atEnd != nil { // readers return it as it is
 		b.atEnd()
 		b.atEnd = nil
 	}

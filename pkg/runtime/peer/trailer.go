@@ -55,8 +55,8 @@ func parseTrailer(message []byte, trailer http.Header) error {
 
 // readsTrailer reports whether a valid request has the field requestReadsTrailer.
 func readsTrailer(request string) bool {
-	for f := range fields(request) {
-		if f.num == requestReadsTrailer {
+	for f, err := range fields(request) {
+		if err == nil && f.num == requestReadsTrailer {
 			return true
 		}
 	}

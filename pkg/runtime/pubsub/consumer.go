@@ -194,12 +194,9 @@ func (br *broker) receive(ctx context.Context, s *subscription) (events iter.Seq
 	return Pull(ctx, func(ctx context.Context, handler contrib.Handler) error { return br.Subscribe(ctx, req, handler) })
 }
 
-// sleep reports whether the time has passed before ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
-		return true
 	case <-ctx.Done():
-		return false
 	}
 }

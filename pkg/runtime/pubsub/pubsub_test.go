@@ -359,7 +359,7 @@ func FuzzData(f *testing.F) {
 func TestOtherJSONTypesAsText(t *testing.T) {
 	e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(`{"datacontenttype":"application/ld+json","data":"{\"a\": 1}"}`)}}, "p", "t", false)
 	require.NoError(t, err)
-	require.Equal(t, `{"a": 1}`, string(e.data())) //nolint:testifylint // the bytes count
+	require.Equal(t, `{"a": 1}`, string(e.data()))
 }
 
 func TestProtectedTopicsBehindWildcards(t *testing.T) {

@@ -283,7 +283,7 @@ func TestIncompleteJournal(t *testing.T) {
 	first := len(c.journal())
 	c.do("EVAL", `redis.call("SET", "a", 2); redis.call("SET", "b", 2)`, 0)
 	whole := c.journal()
-	for n := range len(whole) {
+	for n := range whole {
 		want := "[<nil> <nil> 3]"
 		if n >= first {
 			want = "[1 <nil> 3]"

@@ -145,8 +145,8 @@ func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, ha
 	}
 	d.running.Go(func() {
 		defer end()
-		for event := range events {
-			if handler(ctx, event.NewMessage) != nil {
+		for event, err := range events {
+			if err == nil && handler(ctx, event.NewMessage) != nil {
 				_ = event.Postpone(time.Second) // nobody can be told that the memory is full
 			}
 		}

@@ -11,7 +11,7 @@ import (
 const (
 	// maxName is in bytes. A client ID has two names, and at most 65535 bytes.
 	maxName = 32_000
-	// maxLevels is the limit of mosquitto.
+	// maxLevels is the limit of the most common server.
 	maxLevels = 200
 )
 
