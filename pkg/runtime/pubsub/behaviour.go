@@ -47,6 +47,8 @@ type Behaviour struct {
 	Window int
 	// WindowReason explains Window to the user whose topic is blocked.
 	WindowReason string
+	// OrderedReason is not empty if one unacknowledged event stops an ordered subscription, and says why.
+	OrderedReason string
 
 	// CheckTopic returns an error that states the broker's rule for names, if the topic breaks it. Only
 	// a subscription can have wildcards. Nil allows all names.

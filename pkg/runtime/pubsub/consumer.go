@@ -154,12 +154,16 @@ func (c *consumer) admit(ctx context.Context, size int) (leave func()) {
 			return nil
 		}
 	}
-	if c.broker.Window == 0 {
+	window, reason := c.broker.Window, c.broker.WindowReason
+	if c.broker.OrderedReason != "" && c.current.Load().orderedBy != nil {
+		window, reason = 1, c.broker.OrderedReason
+	}
+	if window == 0 {
 		return func() { c.room.Release(weight) }
 	}
 	late := time.AfterFunc(blockedAfter, func() {
-		if c.stuck.Add(1) >= int64(c.broker.Window) {
-			c.blocked(c.broker.WindowReason)
+		if c.stuck.Add(1) >= int64(window) {
+			c.blocked(reason)
 		}
 	})
 	return func() {

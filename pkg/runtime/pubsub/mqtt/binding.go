@@ -119,7 +119,7 @@ func (b *binding) receive(ctx context.Context, handler bindings.Handler) error {
 			})
 		}
 	}
-	for event, err := range conn.events(ctx, topic) {
+	for event, err := range conn.events(ctx, topic, false) {
 		if err != nil {
 			return err
 		}

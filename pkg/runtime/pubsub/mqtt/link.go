@@ -55,6 +55,8 @@ type letter struct {
 	client.Message
 	// taker is the topic of the subscription that has the event, or "".
 	taker string
+	// done says that the app has the event, and that its acknowledgment waits for those of earlier ones.
+	done bool
 }
 
 // connect returns the connection, and opens a new one if the last one has ended.
@@ -153,22 +155,41 @@ func (c *connection) take(topic string) (*letter, <-chan struct{}) {
 	return nil, c.changed
 }
 
-func (c *connection) acknowledge(m *letter) error {
+// acknowledge acknowledges an event. If inOrder is true, that waits for the earlier events of the subscription:
+// a server that gets acknowledgments in another order may send later events in another order, too.
+func (c *connection) acknowledge(m *letter, inOrder bool) error {
 	if c.ended.Err() != nil {
 		return context.Cause(c.ended)
 	}
-	m.Ack()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.inbox = slices.DeleteFunc(c.inbox, func(other *letter) bool { return other == m })
-	<-c.room
+	m.done = true
+	c.flush(m.taker, inOrder)
 	return nil
+}
+
+// flush sends the acknowledgments of a subscription. The caller holds the lock.
+func (c *connection) flush(topic string, inOrder bool) {
+	waiting := false
+	c.inbox = slices.DeleteFunc(c.inbox, func(m *letter) bool {
+		if m.taker != topic || waiting || c.ended.Err() != nil {
+			return false
+		}
+		if !m.done {
+			waiting = inOrder
+			return false
+		}
+		m.Ack()
+		<-c.room
+		return true
+	})
 }
 
 // handBack keeps the events of a subscription for the next one. The server sends them again only to a new connection.
 func (c *connection) handBack(topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.flush(topic, false)
 	for _, m := range c.inbox {
 		if m.taker == topic {
 			m.taker = ""
@@ -177,7 +198,7 @@ func (c *connection) handBack(topic string) {
 	c.wake()
 }
 
-func (c *connection) events(ctx context.Context, topic string) iter.Seq2[*pubsub.Delivery, error] {
+func (c *connection) events(ctx context.Context, topic string, ordered bool) iter.Seq2[*pubsub.Delivery, error] {
 	return func(yield func(*pubsub.Delivery, error) bool) {
 		for ctx.Err() == nil {
 			if c.ended.Err() != nil {
@@ -194,7 +215,7 @@ func (c *connection) events(ctx context.Context, topic string) iter.Seq2[*pubsub
 				continue
 			}
 			message := &contrib.NewMessage{Topic: m.Topic(), Data: m.Payload(), Metadata: map[string]string{"retained": strconv.FormatBool(m.Retained())}}
-			if !yield(&pubsub.Delivery{NewMessage: message, Acknowledge: func() error { return c.acknowledge(m) }}, nil) {
+			if !yield(&pubsub.Delivery{NewMessage: message, Acknowledge: func() error { return c.acknowledge(m, ordered) }}, nil) {
 				return
 			}
 		}

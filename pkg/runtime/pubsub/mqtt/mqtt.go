@@ -112,6 +112,8 @@ func (*driver) Behaviour() pubsub.Behaviour {
 		KeepsOrder: true, Parallel: 100, CheckTopic: checkTopic, Matches: matches, Window: window,
 		WindowReason: fmt.Sprintf("at least %d events fail or are slow. MQTT cannot hand an event back, and a server sends no more while its limit of "+
 			"unacknowledged events is reached (max_inflight_messages of mosquitto is %[1]d); a deadLetterTopic avoids this", window),
+		OrderedReason: fmt.Sprintf("an event fails or is slow. With orderedBy, MQTT must get acknowledgments in order, so a server sends only "+
+			"a few more events (mosquitto: %d); a deadLetterTopic avoids this", window-1),
 	}
 }
 
@@ -149,7 +151,7 @@ func (*driver) Subscribe(context.Context, contrib.SubscribeRequest, contrib.Hand
 
 // Receive implements pubsub.Receiver. The server keeps the events while the app is away, unless
 // the component has the metadata cleanSession.
-func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
+func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
 	if _, used := d.topics.LoadOrStore(req.Topic, true); used {
 		return nil, nil, fmt.Errorf("the app is already subscribed to the topic %s", req.Topic) // with the same client ID
 	}
@@ -171,7 +173,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 		release()
 		return nil, nil, fmt.Errorf("subscribe to the topic %s: %w", req.Topic, err)
 	}
-	return conn.events(ctx, req.Topic), func() {
+	return conn.events(ctx, req.Topic, ordered), func() {
 		conn.handBack(req.Topic)
 		release()
 	}, nil
