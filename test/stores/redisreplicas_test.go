@@ -228,7 +228,7 @@ func TestRedisWriteWithLostAnswer(t *testing.T) {
 			_, port, _ := net.SplitHostPort(l.address)
 			client := redisClient(t, primary)
 			require.NoError(t, client.ConfigSet(t.Context(), "cluster-announce-port", port).Err())
-			eventually.True(t, func() bool { return strings.Contains(fmt.Sprint(client.Do(t.Context(), "CLUSTER", "SLOTS").Val()), l.address) }, "the server names the relay")
+			eventually.True(t, func() bool { return strings.Contains(fmt.Sprint(client.ClusterSlots(t.Context()).Val()), l.address) }, "the server names the relay") //nolint:staticcheck // the client uses this command
 			return l, spec("state.redis", "v1", map[string]string{"redisHost": l.address, "redisType": "cluster", "keyPrefix": "{b}"})
 		},
 	} {
