@@ -50,7 +50,7 @@ func testBroker(t *testing.T, typ string, s settings) {
 
 // emulated returns a broker for the shared tests. Emulators do not have the rules of their product for names.
 func emulated(typ string, s settings) pubsubtest.Broker {
-	return pubsubtest.Broker{Component: spec(typ, s), Unordered: true, FixedTopics: true, Blocks: true, NoHeaders: true}
+	return pubsubtest.Broker{Component: spec(typ, s), Unordered: true, FixedTopics: true, Blocks: true, Locks: true, NoHeaders: true}
 }
 
 func TestGCPPubSub(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dapr/components-contrib/metadata"
@@ -54,8 +55,12 @@ type driver struct {
 	subscribing sync.Mutex
 }
 
-// settle is how long a driver needs to notice the end of a subscription, and to send its last acknowledgments.
-const settle = 200 * time.Millisecond
+const (
+	// acknowledging is how long a driver may need to acknowledge an event over the network.
+	acknowledging = time.Second
+	// settle is how long it needs to notice the end of a subscription.
+	settle = 200 * time.Millisecond
+)
 
 // Init implements contrib.PubSub.
 func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
@@ -113,16 +118,22 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 			return nil, nil, err
 		}
 	}
+	var returned atomic.Int64 // when a handler has last returned, in Unix nanoseconds
 	events, unsubscribe, err := pubsub.Pull(ctx, func(ctx context.Context, handler contrib.Handler) error {
 		d.subscribing.Lock()
 		defer d.subscribing.Unlock()
-		return subscriber.Subscribe(ctx, req, func(ctx context.Context, m *contrib.NewMessage) error { return d.handle(ctx, req.Topic, m, handler) })
+		return subscriber.Subscribe(ctx, req, func(ctx context.Context, m *contrib.NewMessage) error {
+			defer func() { returned.Store(time.Now().UnixNano()) }()
+			return d.handle(ctx, req.Topic, m, handler)
+		})
 	})
 	if err != nil {
 		closeOwn()
 		return nil, nil, err
 	}
 	return events, func() {
+		time.Sleep(settle) // for the handlers of the last events
+		time.Sleep(acknowledging - time.Since(time.Unix(0, returned.Load())))
 		unsubscribe()
 		time.Sleep(settle)
 		closeOwn()

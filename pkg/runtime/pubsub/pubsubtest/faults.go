@@ -31,7 +31,7 @@ func (b *Broker) runApart(t *testing.T) {
 		"a name works or is refused, and harms no other one":  b.names,
 		"a wildcard tells the topic, and gets no secret ones": b.wildcard,
 	}
-	if !b.Forgets && !b.Slow {
+	if !b.Forgets && !b.Locks {
 		tests["a stop hands back what it has read ahead"] = b.ahead
 	}
 	if !b.Copies && !b.Slow {

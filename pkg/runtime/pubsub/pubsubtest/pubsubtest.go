@@ -56,6 +56,8 @@ type Broker struct {
 	Blocks bool
 	// Slow says that the server is an emulator that cannot take a thousand events in a test.
 	Slow bool
+	// Locks says that events which the driver has read ahead can stay locked after its end, until the broker's time is up.
+	Locks bool
 	// NoHeaders says that the broker carries nothing but the data of a raw payload.
 	NoHeaders bool
 	// Wildcard is a subscription to the topics wild.open and wild.secret, in which Separator stands for the dot.
