@@ -54,10 +54,6 @@ linters:
     - whitespace
 
   settings:
-    gomoddirectives:
-      replace-allow-list:
-        # the version that github.com/dapr/dapr requires cannot be downloaded
-        - github.com/dapr/durabletask-go
     depguard:
       rules:
         protocol:

@@ -7,7 +7,7 @@ require (
 	github.com/briandowns/spinner v1.23.2
 	github.com/creack/pty v1.1.24
 	github.com/dapr/components-contrib v1.18.4
-	github.com/dapr/dapr v1.18.3
+	github.com/dapr/dapr v1.18.1
 	github.com/eclipse/paho.mqtt.golang v1.5.1
 	github.com/evanphx/json-patch/v5 v5.9.11
 	github.com/fsnotify/fsnotify v1.9.0
@@ -422,10 +422,6 @@ require (
 	sigs.k8s.io/kustomize/kyaml v0.21.2 // indirect
 	sigs.k8s.io/randfill v1.0.0 // indirect
 )
-
-// The protocol's module asks for a version that the module proxy does not serve.
-// Nothing here links it.
-replace github.com/dapr/durabletask-go v0.12.4 => github.com/dapr/durabletask-go v0.12.1
 
 // A test installs the chart with Helm's own command.
 tool helm.sh/helm/v4/cmd/helm
