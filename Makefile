@@ -52,23 +52,8 @@ HUGO := .cache/bin/hugo
 # The licences of all modules that the programs link.
 LICENSES := bin/THIRD_PARTY_LICENSES
 
-COMMA := ,
-EMPTY :=
-SPACE := $(EMPTY) $(EMPTY)
-
-# The version of a package must begin with a number.
-RELEASE := $(or $(filter-out edge,$(VERSION)),0.0.0-edge.g$(shell printf %.12s $(COMMIT)))
-# The platforms of a release. TARGET=linux_amd64 builds only one, which is faster.
-TARGETS  := $(or $(TARGET),$(PLATFORMS))
-PAYLOADS := $(sort $(TARGETS) $(TARGET:%=linux_$(lastword $(subst _, ,$(TARGET)))))
-# Parts of a release that goreleaser does not make. Some packages do not exist for a system.
-SKIP_linux   := winget scoop
-SKIP_darwin  := winget scoop nfpm
-SKIP_windows := homebrew nfpm
-SKIP         := $(if $(SIGNING_KEY),,sign) $(if $(TARGET),$(SKIP_$(firstword $(subst _, ,$(TARGET)))))
-
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image test fuzz test-release test-kubernetes lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows release release-snapshot release-parts goreleaser site test-site
+.PHONY: help deps build payload image test fuzz test-kubernetes lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows site test-site
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -111,11 +96,6 @@ test: ## run all tests that need no cluster, with the race detector
 fuzz: ## run every fuzz test for FUZZTIME (1m)
 	@.ci/fuzz
 
-test-release: ## install a release from RELEASE_DIR, or bin/dapr, in an empty system and use it (root)
-	@.ci/deps test
-	@[ -n "$(RELEASE_DIR)" ] || $(MAKE) --no-print-directory build
-	RELEASE_DIR=$(abspath $(RELEASE_DIR)) $(SETTINGS) $(TEST) -tags release,$(TAG) -timeout 14m -run '^(TestProgram$$|TestFreshMachine)' -v ./test/install
-
 test-kubernetes: ## run the tests that need a cluster, in a one-node cluster (root)
 	@.ci/deps cluster apps
 	@$(MAKE) --no-print-directory build
@@ -151,40 +131,6 @@ cross: $(PLATFORMS:%=cross-%) ## compile the programs for all platforms, into di
 cross-%:
 	GOOS=$(word 1,$(subst _, ,$*)) GOARCH=$(word 2,$(subst _, ,$*)) $(GOBUILD) -o dist/$*/ ./cmd/...
 
-release: ## publish a release of the current tag (see docs/releasing.md)
-	@test $(VERSION) != edge || { echo "the current commit has no tag: create one, such as v1.2.3 (see docs/releasing.md)" >&2; exit 1; }
-	@$(MAKE) --no-print-directory release-snapshot
-	@$(MAKE) --no-print-directory goreleaser
-	$(CLI) image push ghcr.io/$(OWNER) --bin-dir bin
-
-release-snapshot: ## build all files of a release into dist/, without publishing them
-	@.ci/deps release
-	@$(MAKE) --no-print-directory goreleaser VERSION=$(RELEASE) SNAPSHOT=--snapshot
-
-# Without "--parallelism 1", the order in manifests would be random.
-goreleaser:
-	@mkdir -p bin
-	sed 's/\(targets: &targets\) .*/\1 [$(subst $(SPACE),$(COMMA),$(TARGETS))]/' .goreleaser.yaml >bin/goreleaser.yaml
-	PATH="$(CURDIR)/.cache/bin:$$PATH" OWNER=$(OWNER) VERSION=$(VERSION) VERSION_FLAGS='$(VERSION_FLAGS)' \
-		COMMIT_TIME=$(COMMIT_TIME) SOURCE_DATE_EPOCH=$(shell git log -1 --format=%ct) SIGNING_KEY='$(SIGNING_KEY)' \
-		goreleaser release --clean --timeout 5h --parallelism 1 $(SNAPSHOT) --config bin/goreleaser.yaml $(SKIP:%=--skip %)
-	TARGETS='$(TARGETS)' VERSION=$(VERSION) $(TEST) -tags release,$(TAG) -v -run TestRelease ./test/release
-
-# Files that goreleaser needs, but does not build. Remove old files first, so that they do
-# not become a part of the release.
-release-parts:
-	rm -rf bin/share bin/release $(LICENSES) $(PLATFORMS:%=bin/%) embed/payload/*_*
-	$(MAKE) --no-print-directory $(PAYLOADS:%=payload-%) PACK=-small
-	$(RUN) ./docs/man -version $(VERSION) -date $(firstword $(subst T, ,$(COMMIT_TIME))) -out bin/share
-	mkdir -p bin/release
-	$(CLI) image save --bin-dir bin bin/release/dapr_image.tar
-	$(RUN) ./embed/packchart -version $(VERSION) -time $(COMMIT_TIME) -out bin/release/dapr_chart.tgz
-	cp install/install.* bin/release/
-ifneq ($(SIGNING_KEY),)
-	key=$$(openssl pkey -in '$(SIGNING_KEY)' -pubout -outform DER | openssl base64 -A) && \
-		sed -i "s|^public_key=.*|public_key='$$key'|; s|publicKey = '.*|publicKey = '$$key'|" bin/release/install.*
-endif
-
 docs: ## write the generated pages in docs/
 	$(RUN) ./docs/gen
 
@@ -197,3 +143,5 @@ test-site: site ## test the website in a browser
 
 clean: ## remove all built files, but not the tools
 	rm -rf bin dist site .cache/cluster embed/payload/*_*
+
+include install/release.mk

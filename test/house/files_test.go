@@ -176,7 +176,7 @@ func TestOwner(t *testing.T) {
 		require.Contains(t, string(text), fmt.Sprintf(assignment, modulePath()), "install/%s", installer)
 		require.Equal(t, 1, bytes.Count(text, m[1]), "install/%s names the owner once", installer)
 	}
-	for _, file := range []string{"Makefile", ".goreleaser.yaml"} {
+	for _, file := range []string{"Makefile", "install/release.mk", ".goreleaser.yaml"} {
 		text, err := os.ReadFile(filepath.Join(root, file))
 		require.NoError(t, err)
 		require.NotContains(t, string(text), string(m[1]), "%s must read it from go.mod", file)
