@@ -14,6 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // Options configure a Provider. Token, JWTAudiences and Renewed are optional.
@@ -90,7 +92,8 @@ func (p *Provider) renewals(ctx context.Context) error {
 	if err := p.o.Anchors.wait(ctx); err != nil {
 		return err
 	}
-	for retry := retryFirst; ; {
+	retries := backoff.Doubling{First: retryFirst, Longest: retryMost}
+	for {
 		err := p.renew(ctx)
 		anchorsChanged := p.o.Anchors.Changed() // after renew, which may change the anchors itself
 		wait := untilRenewal(p.current.Load())
@@ -98,13 +101,12 @@ func (p *Provider) renewals(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
-			retry = retryFirst
+			retries.Reset()
 		case p.current.Load() == nil && refused(err):
 			return err
 		default:
 			p.o.Log.Error("requesting a certificate failed; retrying: " + err.Error())
-			wait = jitter(retry)
-			retry = min(2*retry, retryMost)
+			wait = jitter(retries.Next())
 		}
 		if err := p.pause(ctx, wait, anchorsChanged); err != nil {
 			return err

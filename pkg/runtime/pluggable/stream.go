@@ -6,6 +6,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 const (
@@ -119,12 +121,13 @@ func receive[A, E any](ctx context.Context, l *link, start starter[A, E], handle
 		defer cancel()
 		defer stop()
 		places := make(chan struct{}, maxRunning)
-		pause := time.Duration(0)
+		pause, pauses := time.Duration(0), backoff.Doubling{First: look, Longest: lastRetry}
 		for s := first; ; {
 			if s != nil {
 				began := time.Now()
 				if err = pass(ctx, l, s, places, handle); time.Since(began) > lastRetry {
 					pause = 0
+					pauses.Reset()
 				}
 			}
 			if ctx.Err() != nil {
@@ -138,7 +141,7 @@ func receive[A, E any](ctx context.Context, l *link, start starter[A, E], handle
 			case <-ctx.Done():
 				return
 			}
-			pause = min(2*pause+look, lastRetry)
+			pause = pauses.Next()
 			s, err = openStream(ctx, l, start)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -216,7 +217,8 @@ func (o *opener) keepTrying(ctx context.Context, s, store *opening, failed chan<
 			return
 		}
 	}
-	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
+	pauses := backoff.Doubling{First: firstRetry, Longest: lastRetry}
+	for {
 		err := s.open(ctx)
 		switch {
 		case err == nil:
@@ -235,6 +237,7 @@ func (o *opener) keepTrying(ctx context.Context, s, store *opening, failed chan<
 			o.notReady(s.declared, err)
 			return
 		}
+		pause := pauses.Next()
 		o.failed(s.declared, err, pause)
 		firstTry()
 		select {

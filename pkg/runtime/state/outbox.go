@@ -17,6 +17,7 @@ import (
 	kitstrings "github.com/dapr/kit/strings"
 	"github.com/google/uuid"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -285,7 +286,8 @@ func (b *Block) result(ctx context.Context, a *announcement) (string, error) {
 	if sent := a.Time.Add(outboxLimit); sent.Before(limit) {
 		limit = sent
 	}
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+	pauses := backoff.Doubling{First: 5 * time.Millisecond, Longest: 500 * time.Millisecond}
+	for {
 		item, err := b.Get(ctx, a.Store, GetRequest{Key: a.marker(), Consistency: contrib.Strong, Metadata: a.partition()})
 		if err != nil || len(item.Data) > 0 {
 			return string(item.Data), err
@@ -307,10 +309,8 @@ func (b *Block) result(ctx context.Context, a *announcement) (string, error) {
 			// The transaction may have created the marker since.
 			b.log.Debug("cannot refuse a transaction; trying again", "component", a.Store, "id", a.ID, "error", err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return "", ctx.Err()
+		if err := pauses.Wait(ctx); err != nil {
+			return "", err
 		}
 	}
 }

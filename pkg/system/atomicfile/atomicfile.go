@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // WriteFile replaces the file at path. The data is safely on disk before the file is
@@ -66,14 +68,15 @@ func Remove(path string) error {
 
 // retry repeats do for up to two seconds while another process has the file open.
 func retry(busy func(error) bool, do func() error) error {
-	const limit, longest = 2 * time.Second, 16 * time.Millisecond
+	const limit = 2 * time.Second
 	start := time.Now()
-	for pause := time.Millisecond; ; pause = min(2*pause, longest) {
+	pauses := backoff.Doubling{First: time.Millisecond, Longest: 16 * time.Millisecond}
+	for {
 		err := do()
 		if err == nil || !busy(err) || time.Since(start) > limit {
 			return err
 		}
-		time.Sleep(pause)
+		time.Sleep(pauses.Next())
 	}
 }
 
