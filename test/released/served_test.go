@@ -27,8 +27,15 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
+// removed has the lines of the lists in testdata that were removed on purpose, each with its reason.
+var removed = []string{
+	// The package freed no memory. It only lowered the resident size that top shows.
+	"system/filepages Release",
+	"system/filepages ReleaseAfter",
+}
+
 // Each function lists one kind of things that users rely on. Its list must have every line of the list
-// in testdata.
+// in testdata, except those in removed.
 func TestEverythingIsStillServed(t *testing.T) {
 	t.Parallel()
 	for name, list := range map[string]func(*machine) []string{
@@ -44,7 +51,7 @@ func TestEverythingIsStillServed(t *testing.T) {
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
 			for line := range strings.SplitSeq(strings.TrimSuffix(string(text), "\n"), "\n") {
-				if _, found := slices.BinarySearch(today, line); !found {
+				if _, found := slices.BinarySearch(today, line); !found && !slices.Contains(removed, line) {
 					t.Errorf("the released version has this, and today's has not: %s", line)
 				}
 			}

@@ -32,12 +32,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"time"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/system/filepages"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/signals"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -142,9 +140,6 @@ func Run(ctx context.Context, o Options, define func(fs *pflag.FlagSet) Body) er
 	return err
 }
 
-// startTime is the time in which most services have started.
-const startTime = 5 * time.Second
-
 // serve runs the Body and, as long as it runs, the metrics and healthz servers.
 func (c *flags) serve(ctx context.Context, o Options, body Body, log *slog.Logger) error {
 	p := &Process{
@@ -171,10 +166,6 @@ func (c *flags) serve(ctx context.Context, o Options, body Body, log *slog.Logge
 			return ServeHTTP(serving, s.listener, s.handler)
 		})
 	}
-	g.Go(func() error {
-		filepages.ReleaseAfter(serving, startTime, log)
-		return nil
-	})
 	stopping := context.AfterFunc(running, func() { p.Health.Set(o.Name, "stopping") })
 	defer stopping()
 	g.Go(func() error {

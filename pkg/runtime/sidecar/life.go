@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/system/filepages"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -228,7 +227,6 @@ func (s *Sidecar) closeParts(ctx context.Context) error {
 func (s *Sidecar) announceReady(ctx context.Context) error {
 	if s.ready.wait(ctx) == nil {
 		s.log.Info(fmt.Sprintf("dapr initialized. Status: Running. Init Elapsed %dms", time.Since(s.started).Milliseconds()))
-		filepages.ReleaseAfter(ctx, time.Second, s.log)
 	}
 	return nil
 }

@@ -1,5 +1,0 @@
-//go:build !linux
-
-package filepages
-
-func release() error { return nil }
