@@ -116,8 +116,8 @@ func limit[R any](ctx context.Context, start time.Time, t *Target, f func(contex
 	if t.Timeout == 0 {
 		return f(ctx)
 	}
-	limited := &deadlineContext{Context: ctx, deadline: start.Add(t.Timeout)}
-	defer limited.cancel()
+	limited, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
 	if !t.IgnoresContext {
 		result, err := recovered(limited, f)
 		if err != nil && ctx.Err() == nil && time.Since(start) >= t.Timeout {
