@@ -2,7 +2,6 @@ package telemetry
 
 import (
 	"net/http"
-	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -16,55 +15,31 @@ var LatencyBuckets = []float64{1, 2, 3, 4, 5, 6, 8, 10, 13, 16, 20, 25, 30, 40, 
 var SizeBuckets = []float64{1 << 10, 2 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20, 256 << 20, 1 << 30, 4 << 30}
 
 // Metrics is the metrics registry of one program.
-//
-// It registers collectors only when somebody reads the metrics, because registering them
-// delays the start of a sidecar by about a millisecond. Collectors count before that, too.
 type Metrics struct {
-	registry *prometheus.Registry
 	labelled prometheus.Registerer // adds the label app_id
-	process  sync.Once             // registers the metrics of the Go runtime and the process
-
-	mu      sync.Mutex
-	waiting []prometheus.Collector
+	gatherer prometheus.Gatherer
 }
 
 // NewMetrics returns a registry with the metrics of the Go runtime and the process.
 // All metrics that are registered later get the label app_id, unless appID is empty.
 func NewMetrics(appID string) *Metrics {
 	reg := prometheus.NewRegistry()
-	m := &Metrics{registry: reg, labelled: reg}
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m := &Metrics{labelled: reg, gatherer: reg}
 	if appID != "" {
 		m.labelled = prometheus.WrapRegistererWith(prometheus.Labels{"app_id": appID}, reg)
 	}
 	return m
 }
 
-// MustRegister implements prometheus.Registerer. An invalid collector causes a panic later:
-// when somebody reads the metrics, or calls Register or Unregister.
-func (m *Metrics) MustRegister(all ...prometheus.Collector) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.waiting = append(m.waiting, all...)
-}
+// MustRegister implements prometheus.Registerer. It panics if a collector is invalid or already registered.
+func (m *Metrics) MustRegister(all ...prometheus.Collector) { m.labelled.MustRegister(all...) }
 
 // Register implements prometheus.Registerer.
-func (m *Metrics) Register(c prometheus.Collector) error {
-	m.registerWaiting()
-	return m.labelled.Register(c)
-}
+func (m *Metrics) Register(c prometheus.Collector) error { return m.labelled.Register(c) }
 
 // Unregister implements prometheus.Registerer.
-func (m *Metrics) Unregister(c prometheus.Collector) bool {
-	m.registerWaiting()
-	return m.labelled.Unregister(c)
-}
-
-func (m *Metrics) registerWaiting() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.labelled.MustRegister(m.waiting...)
-	m.waiting = nil
-}
+func (m *Metrics) Unregister(c prometheus.Collector) bool { return m.labelled.Unregister(c) }
 
 // ReplaceHistogram registers a histogram in place of old, which may be nil. It
 // starts at zero.
@@ -79,12 +54,5 @@ func ReplaceHistogram(reg prometheus.Registerer, old *prometheus.HistogramVec, o
 
 // Handler serves the metrics in the Prometheus text format.
 func (m *Metrics) Handler() http.Handler {
-	serve := promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		m.process.Do(func() {
-			m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-		})
-		m.registerWaiting()
-		serve.ServeHTTP(w, r)
-	})
+	return promhttp.HandlerFor(m.gatherer, promhttp.HandlerOpts{})
 }

@@ -36,9 +36,12 @@ func TestCollectorsChangeBeforeAndAfterTheFirstRead(t *testing.T) {
 		h.WithLabelValues().Observe(0)
 		require.HTTPBodyContains(t, handler.ServeHTTP, "GET", "/", nil, `latency_bucket{app_id="a",le="`+strconv.Itoa(bucket)+`"} 1`)
 	}
+}
 
-	c := prometheus.NewCounter(prometheus.CounterOpts{Name: "twice_total"})
+func TestAMetricThatIsRegisteredTwicePanicsAtOnce(t *testing.T) {
+	m, c := NewMetrics("a"), prometheus.NewCounter(prometheus.CounterOpts{Name: "twice_total"})
 	m.MustRegister(c)
+	require.Panics(t, func() { m.MustRegister(c) })
 	require.ErrorAs(t, m.Register(c), &prometheus.AlreadyRegisteredError{})
 }
 
