@@ -3,6 +3,7 @@
 #
 #   curl -fsSL URL/install.sh | sh                  installs the latest release
 #   wget -q URL/install.sh -O - | sh -s -- 1.2.3    installs release 1.2.3
+#   sh install.sh GIT_URL [REF]                     builds and installs a tag, branch or commit
 #
 # Variables:
 #   DAPR_INSTALL_DIR       folder for the program (default: /usr/local/bin)
@@ -16,7 +17,7 @@
 #
 # The script needs curl or wget, tar, and sha256sum, shasum or openssl. busybox has all of
 # them. The script checks the checksum and runs the program once before it replaces an older
-# dapr.
+# dapr. With a git URL, it needs git, make and Go instead.
 
 set -eu
 
@@ -28,8 +29,11 @@ public_key=''
 usage() {
 	cat <<END
 Usage: install.sh [VERSION]
+       install.sh GIT_URL [REF]
 
-Installs the program dapr: the release VERSION, or the latest one.
+Installs the program dapr: the release VERSION, or the latest one. With a git URL, it
+builds dapr from the tag, branch or commit REF, or from the default branch. That needs
+git, make and Go.
 
   DAPR_INSTALL_DIR       folder for the program (default: /usr/local/bin)
   DAPR_INSTALL_VERSION   release to install, unless an argument names one
@@ -101,7 +105,8 @@ fetch() { # NAME
 	case $messages in
 	*' 404'*)
 		[ "$version" = latest ] || fail "there is no file $shown" "$public lists all versions and platforms"
-		fail "there is no file $shown" "check DAPR_INSTALL_BASE_URL: there are no releases at $public"
+		fail "there is no file $shown" "check DAPR_INSTALL_BASE_URL: there are no releases at $public" \
+			"to build dapr from its source, run: install.sh $repository.git"
 		;;
 	esac
 	fail "could not download $shown: $downloader failed with exit code $code" \
@@ -180,6 +185,12 @@ find_tools() {
 	have tar || fail "tar is not installed: install it"
 }
 
+find_build_tools() {
+	for tool in git make go; do
+		have $tool || fail "$tool is not installed: a build from a git URL needs git, make and Go (https://go.dev/dl)"
+	done
+}
+
 # find_folder sets parent to the nearest existing parent folder of the program. It sets as to
 # "sudo" if that is necessary to write there.
 find_folder() {
@@ -211,7 +222,73 @@ clear_old() {
 
 cleanup() {
 	[ -z "$stage" ] || $as rm -rf "$stage"
-	stage=
+	[ -z "$work" ] || rm -rf "$work"
+	stage='' work=''
+}
+
+# download writes the program of a release into the folder stage.
+download() {
+	file=dapr_$system.tar.gz
+	release=download/v$version
+	[ "$version" != latest ] || release=latest/download
+	say "Downloading $public/$release/$file"
+	fetch checksums.txt
+	verify_signature
+	expected=
+	while read -r hex name; do
+		if [ "${name#\*}" = "$file" ]; then expected=$hex; fi
+	done <"$stage/checksums.txt"
+	[ -n "$expected" ] || fail "$public/$release/checksums.txt has no checksum for $file"
+	fetch "$file"
+	got=$(sum "$stage/$file")
+	[ "$got" = "$expected" ] || fail "wrong checksum of $public/$release/$file; nothing was installed" \
+		"expected $expected" "got      $got" \
+		"the download is damaged, or a new release was published at this moment: try again"
+
+	# With -O, tar ignores owner, mode and path of the file.
+	if ! tar -xzOf "$stage/$file" dapr >"$stage/dapr"; then
+		has_room || full
+		fail "could not unpack dapr from $public/$release/$file; nothing was installed"
+	fi
+}
+
+# build writes the program of a git repository into the folder stage.
+build() {
+	work=$(mktemp -d "${TMPDIR:-/tmp}/dapr-build.XXXXXX") || fail "could not create a folder for the build: set TMPDIR to another folder"
+	shown=$(say "$clone" | sed 's,//[^/]*@,//,')
+	say "Cloning $shown"
+	# The standard input may be the rest of this script.
+	git clone --quiet -- "$clone" "$work/source" </dev/null || fail "could not clone $shown; see the message above"
+	if [ "$version" != latest ]; then
+		# As for a release, 1.2.3 stands for the tag v1.2.3.
+		if git -C "$work/source" show-ref --quiet --verify "refs/tags/v$version"; then version=v$version; fi
+		git -C "$work/source" checkout --quiet "$version" -- </dev/null ||
+			fail "$shown has no tag, branch or commit $version"
+	fi
+	say "Building dapr, which takes several minutes the first time"
+	# The Makefile would take these variables for its own.
+	(unset VERSION COMMIT DESTDIR SUDO && make -s -C "$work/source" install PREFIX="$work" </dev/null >/dev/null) ||
+		fail "could not build dapr from $shown; see the message above; nothing was installed"
+	if ! cat "$work/bin/dapr" >"$stage/dapr"; then
+		has_room || full
+		fail "could not copy dapr into $parent; nothing was installed"
+	fi
+}
+
+# read_arguments sets version, and clone if the first argument is a git URL.
+read_arguments() {
+	clone=
+	case ${1:-} in
+	*://* | *@*:*) clone=$1; shift ;;
+	esac
+	[ $# -le 1 ] || fail "too many arguments: $*"
+	version=${1:-${DAPR_INSTALL_VERSION:-latest}}
+	if [ -n "$clone" ]; then
+		case $version in -*) fail "\"$version\" is not a tag, a branch or a commit" ;; esac
+		return
+	fi
+	version=${version#v}
+	case $version in '' | -* | *[!0-9A-Za-z.+-]*) fail "\"$version\" is not a version such as 1.2.3" ;; esac
 }
 
 # advise prints how to change PATH, if the shell would not find the installed dapr.
@@ -244,10 +321,7 @@ main() {
 	case ${1:-} in
 	-h | --help) usage; exit 0 ;;
 	esac
-	[ $# -le 1 ] || fail "too many arguments: $*"
-	version=${1:-${DAPR_INSTALL_VERSION:-latest}}
-	version=${version#v}
-	case $version in '' | -* | *[!0-9A-Za-z.+-]*) fail "\"$version\" is not a version such as 1.2.3" ;; esac
+	read_arguments "$@"
 	base=${DAPR_INSTALL_BASE_URL:-$repository/releases}
 	base=${base%/}
 	# Do not print a user name and password.
@@ -256,12 +330,12 @@ main() {
 
 	system=$(platform)
 	say "Your system is $system"
-	find_tools
+	if [ -n "$clone" ]; then find_build_tools; else find_tools; fi
 	find_proxies
 	find_folder
 
 	# Use the same file system as the destination, so that the last step is a rename.
-	stage=
+	stage='' work=''
 	trap cleanup EXIT
 	trap 'exit 129' HUP
 	trap 'exit 130' INT
@@ -273,28 +347,7 @@ main() {
 		fail "could not create a temporary folder in $parent; see the message above" "set DAPR_INSTALL_DIR to another folder"
 	[ -z "$as" ] || $as chown "$(id -u)" "$stage"
 
-	file=dapr_$system.tar.gz
-	release=download/v$version
-	[ "$version" != latest ] || release=latest/download
-	say "Downloading $public/$release/$file"
-	fetch checksums.txt
-	verify_signature
-	expected=
-	while read -r hex name; do
-		if [ "${name#\*}" = "$file" ]; then expected=$hex; fi
-	done <"$stage/checksums.txt"
-	[ -n "$expected" ] || fail "$public/$release/checksums.txt has no checksum for $file"
-	fetch "$file"
-	got=$(sum "$stage/$file")
-	[ "$got" = "$expected" ] || fail "wrong checksum of $public/$release/$file; nothing was installed" \
-		"expected $expected" "got      $got" \
-		"the download is damaged, or a new release was published at this moment: try again"
-
-	# With -O, tar ignores owner, mode and path of the file.
-	if ! tar -xzOf "$stage/$file" dapr >"$stage/dapr"; then
-		has_room || full
-		fail "could not unpack dapr from $public/$release/$file; nothing was installed"
-	fi
+	if [ -n "$clone" ]; then build; else download; fi
 	chmod 755 "$stage/dapr"
 	versions=$("$stage/dapr" version </dev/null) || fail "the program does not run on this machine; nothing was installed"
 

@@ -6,21 +6,31 @@ SPACE := $(EMPTY) $(EMPTY)
 
 # The version of a package must begin with a number.
 RELEASE := $(or $(filter-out edge,$(VERSION)),0.0.0-edge.g$(shell printf %.12s $(COMMIT)))
-# The platforms of a release. TARGET=linux_amd64 builds only one, which is faster.
+# The platforms of a release. TARGET=linux_amd64 or TARGET='linux_amd64 darwin_arm64' builds
+# only these, which is faster.
 TARGETS  := $(or $(TARGET),$(PLATFORMS))
-PAYLOADS := $(sort $(TARGETS) $(TARGET:%=linux_$(lastword $(subst _, ,$(TARGET)))))
+# Each dapr also contains the programs for Linux on its processor.
+PAYLOADS := $(sort $(TARGETS) $(foreach target,$(TARGETS),linux_$(lastword $(subst _, ,$(target)))))
 # Parts of a release that goreleaser does not make. Some packages do not exist for a system.
-SKIP_linux   := winget scoop
-SKIP_darwin  := winget scoop nfpm
-SKIP_windows := homebrew nfpm
-SKIP         := $(if $(SIGNING_KEY),,sign) $(if $(TARGET),$(SKIP_$(firstword $(subst _, ,$(TARGET)))))
+SKIP := $(if $(SIGNING_KEY),,sign) $(if $(filter linux_%,$(TARGETS)),,nfpm) \
+	$(if $(filter-out windows_%,$(TARGETS)),,homebrew) $(if $(filter windows_%,$(TARGETS)),,winget scoop)
 
-.PHONY: test-release release release-snapshot release-parts goreleaser
+# "make install" writes to $(DESTDIR)$(PREFIX)/bin. Not every shell expands the ~ in PREFIX=~/.local.
+PREFIX ?= /usr/local
+BINDIR := $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))/bin
 
-test-release: ## install a release from RELEASE_DIR, or bin/dapr, in an empty system and use it (root)
+.PHONY: install test-release release release-snapshot release-parts goreleaser
+
+# With SUDO=sudo, only the copy runs as root, who often has neither Go nor the user's build cache.
+install: build ## install dapr, which contains the runtime, into PREFIX/bin (/usr/local)
+	@$(SUDO) mkdir -p "$(BINDIR)" && $(SUDO) install -m 755 bin/dapr$(EXE) "$(BINDIR)/" || \
+		{ echo 'could not install dapr into $(BINDIR): set PREFIX to a folder of your own, such as ~/.local, or add SUDO=sudo' >&2; exit 1; }
+	@echo 'dapr was installed into $(BINDIR)'
+
+test-release: ## install dapr in every way, also from RELEASE_DIR, and use it (root)
 	@.ci/deps test
 	@[ -n "$(RELEASE_DIR)" ] || $(MAKE) --no-print-directory build
-	RELEASE_DIR=$(abspath $(RELEASE_DIR)) $(SETTINGS) $(TEST) -tags release,$(TAG) -timeout 14m -run '^(TestProgram$$|TestFreshMachine)' -v ./test/install
+	RELEASE_DIR=$(abspath $(RELEASE_DIR)) $(SETTINGS) $(TEST) -tags release,$(TAG) -timeout 14m -run '^(TestProgram$$|TestFreshMachine|TestSource)' -v ./test/install
 
 release: ## publish a release of the current tag (see docs/releasing.md)
 	@test $(VERSION) != edge || { echo "the current commit has no tag: create one, such as v1.2.3 (see docs/releasing.md)" >&2; exit 1; }
@@ -39,7 +49,7 @@ goreleaser:
 	PATH="$(CURDIR)/.cache/bin:$$PATH" OWNER=$(OWNER) VERSION=$(VERSION) VERSION_FLAGS='$(VERSION_FLAGS)' \
 		COMMIT_TIME=$(COMMIT_TIME) SOURCE_DATE_EPOCH=$(shell git log -1 --format=%ct) SIGNING_KEY='$(SIGNING_KEY)' \
 		goreleaser release --clean --timeout 5h --parallelism 1 $(SNAPSHOT) --config bin/goreleaser.yaml $(SKIP:%=--skip %)
-	TARGETS='$(TARGETS)' VERSION=$(VERSION) $(TEST) -tags release,$(TAG) -v -run TestRelease ./test/release
+	TARGETS='$(TARGETS)' VERSION=$(VERSION) $(SETTINGS) $(TEST) -tags release,$(TAG) -v -run TestRelease ./test/release
 
 # Files that goreleaser needs, but does not build. Remove old files first, so that they do
 # not become a part of the release.

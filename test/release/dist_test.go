@@ -45,6 +45,18 @@ func targets(t *testing.T) []string {
 	return all
 }
 
+// imagePlatforms returns the platforms of the image: Linux on each processor of the release.
+func imagePlatforms(t *testing.T) []string {
+	t.Helper()
+	var all []string
+	for _, target := range targets(t) {
+		_, processor, _ := strings.Cut(target, "_")
+		all = append(all, "linux_"+processor)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 func system(target string) string { s, _, _ := strings.Cut(target, "_"); return s }
 
 func executable(program, target string) string {
@@ -334,11 +346,7 @@ func TestReleasePayloads(t *testing.T) {
 			cli := programIn(t, "dapr", target)
 			// assert.Contains would print the whole program.
 			contains := func(part string) bool { return strings.Contains(cli, part) }
-			platforms := []string{target, "linux_amd64", "linux_arm64"}
-			if len(targets(t)) == 1 {
-				_, processor, _ := strings.Cut(target, "_")
-				platforms = []string{target, "linux_" + processor}
-			}
+			platforms := append(imagePlatforms(t), target)
 			for _, platform := range platforms {
 				folder := filepath.Join(root, "embed", "payload", platform)
 				manifest := read(t, filepath.Join(folder, embed.ManifestFile))
@@ -416,7 +424,7 @@ func TestReleaseRuns(t *testing.T) {
 
 // The manifests for package managers must have the right hashes and addresses.
 func TestReleaseManifests(t *testing.T) {
-	sums, all := checksums(t), len(targets(t)) > 1
+	sums := checksums(t)
 	version := os.Getenv("VERSION")
 	for _, m := range []struct {
 		path, version string
@@ -426,7 +434,7 @@ func TestReleaseManifests(t *testing.T) {
 		{"scoop/dapr.json", version, []string{"windows"}},
 		{"winget/manifests/*/*/dapr/*/*.installer.yaml", version, []string{"windows"}},
 	} {
-		if !all && !slices.Contains(m.systems, system(targets(t)[0])) {
+		if !slices.ContainsFunc(targets(t), func(target string) bool { return slices.Contains(m.systems, system(target)) }) {
 			continue
 		}
 		found, err := filepath.Glob(filepath.Join(dist, m.path))
@@ -477,11 +485,7 @@ func TestReleaseSizes(t *testing.T) {
 		assert.Contains(t, names, "licenses/"+embed.Licences)
 		checkSize(t, "image for "+m.Platform.String(), size, maxImage)
 	}
-	want := 2
-	if len(targets(t)) == 1 {
-		want = 1
-	}
-	require.Len(t, index.Manifests, want)
+	require.Len(t, index.Manifests, len(imagePlatforms(t)))
 }
 
 func blob(files map[string]string, digest v1.Hash) string {
