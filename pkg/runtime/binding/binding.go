@@ -19,6 +19,7 @@ import (
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -85,6 +86,13 @@ type Block struct {
 	events   *telemetry.ComponentMetrics
 	bindings *component.Set[*binding]
 }
+
+var (
+	_ block.ComponentOwner = (*Block)(nil)
+	_ block.HTTP           = (*Block)(nil)
+	_ block.GRPC           = (*Block)(nil)
+	_ block.Receiver       = (*Block)(nil)
+)
 
 // New returns a Block without bindings. Components opens them.
 func New(o Options) *Block {

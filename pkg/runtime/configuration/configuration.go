@@ -13,6 +13,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -60,6 +61,14 @@ type Block struct {
 	subscriptions subscriptions
 	callers       callers
 }
+
+var (
+	_ block.ComponentOwner = (*Block)(nil)
+	_ block.HTTP           = (*Block)(nil)
+	_ block.GRPC           = (*Block)(nil)
+	_ block.Streamer       = (*Block)(nil)
+	_ block.Closer         = (*Block)(nil)
+)
 
 type store struct {
 	Driver

@@ -14,6 +14,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -45,6 +46,12 @@ type Block struct {
 	metrics *telemetry.ComponentMetrics
 	models  *component.Set[*model]
 }
+
+var (
+	_ block.ComponentOwner = (*Block)(nil)
+	_ block.HTTP           = (*Block)(nil)
+	_ block.GRPC           = (*Block)(nil)
+)
 
 type model struct {
 	contrib.Conversation

@@ -10,6 +10,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	"github.com/lestrrat-go/jwx/v2/jwk"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -37,6 +38,12 @@ type Block struct {
 	metrics   *telemetry.ComponentMetrics
 	providers *component.Set[*provider]
 }
+
+var (
+	_ block.ComponentOwner = (*Block)(nil)
+	_ block.HTTP           = (*Block)(nil)
+	_ block.GRPC           = (*Block)(nil)
+)
 
 // provider has the keys.
 type provider struct {

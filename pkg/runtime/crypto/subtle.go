@@ -11,6 +11,7 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/lestrrat-go/jwx/v2/jwk"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -20,6 +21,11 @@ type Subtle struct {
 	runtimev1.UnimplementedDaprServer
 	block *Block
 }
+
+var (
+	_ block.HTTP = Subtle{}
+	_ block.GRPC = Subtle{}
+)
 
 // Subtle returns the part of the API that uses keys directly.
 func (b *Block) Subtle() Subtle { return Subtle{block: b} }

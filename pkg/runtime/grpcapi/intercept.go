@@ -64,7 +64,7 @@ func (s *Server) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerIn
 }
 
 // label returns the method's name for metrics. Callers choose the names of
-// methods outside the Dapr service, so those share one label.
+// methods that are passed on to apps, so those share one label.
 func (s *Server) label(fullMethod string) string {
 	if _, known := s.methods[fullMethod]; known {
 		return fullMethod

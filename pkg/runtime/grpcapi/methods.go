@@ -40,7 +40,7 @@ const (
 	prefix  = "/" + service + "/"
 )
 
-// method describes one method of the Dapr service.
+// method describes one method of the Dapr service or of a Service.
 type method struct {
 	// operation is checked against the allow and deny lists. It is empty if no
 	// building block implements the method.

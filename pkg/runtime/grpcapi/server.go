@@ -39,6 +39,8 @@ type Options struct {
 	// Methods are the methods of the Dapr service, from all building blocks.
 	// Without them, the server does not offer the service.
 	Methods []Methods
+	// Services are the services that building blocks have of their own.
+	Services []Service
 	// Unknown handles calls to services that are not registered, which are
 	// passed on to apps. It belongs to the API group "invoke". If it is nil or
 	// denied by the Configuration, such calls are answered with Unimplemented.
@@ -100,7 +102,7 @@ var _ grpc.ServiceRegistrar = (*Server)(nil)
 
 // New returns a server.
 func New(o Options) *Server {
-	s := &Server{token: []byte(o.Token), grace: o.Grace, log: o.Log}
+	s := &Server{token: []byte(o.Token), methods: make(map[string]method), grace: o.Grace, log: o.Log}
 	if s.log == nil {
 		s.log = telemetry.Discard()
 	}
@@ -129,6 +131,9 @@ func New(o Options) *Server {
 	s.grpc = grpc.NewServer(append(options, o.Extra...)...)
 	if len(o.Methods) > 0 {
 		s.methods = register(s.grpc, o.Methods)
+	}
+	for _, own := range o.Services {
+		own.register(s.grpc, s.methods)
 	}
 	s.Apply(o.Settings)
 	return s

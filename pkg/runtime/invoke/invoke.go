@@ -20,6 +20,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
@@ -89,6 +90,14 @@ type Block struct {
 	// Values of the headers that are added to each request.
 	caller, callerNamespace, forwardedFor, forwardedHost, forwarded []string
 }
+
+var (
+	_ block.HTTP    = (*Block)(nil)
+	_ block.GRPC    = (*Block)(nil)
+	_ block.Checker = (*Block)(nil)
+	_ block.Applier = (*Block)(nil)
+	_ block.Closer  = (*Block)(nil)
+)
 
 var _ peer.Handler = (*Block)(nil)
 

@@ -11,6 +11,7 @@ import (
 	contrib "github.com/dapr/components-contrib/lock"
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -40,6 +41,12 @@ type Block struct {
 	metrics *telemetry.ComponentMetrics
 	stores  *component.Set[*store]
 }
+
+var (
+	_ block.ComponentOwner = (*Block)(nil)
+	_ block.HTTP           = (*Block)(nil)
+	_ block.GRPC           = (*Block)(nil)
+)
 
 type store struct {
 	contrib.Store

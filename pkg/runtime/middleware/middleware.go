@@ -13,6 +13,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/middleware"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -26,6 +27,11 @@ type Block struct {
 	handlers *component.Set[*handler]
 	strict   atomic.Bool // spec.wasm.strictSandbox
 }
+
+var (
+	_ block.ComponentOwner = (*Block)(nil)
+	_ block.Applier        = (*Block)(nil)
+)
 
 // handler is an open middleware component.
 type handler struct {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -67,6 +68,17 @@ type Block struct {
 	ending context.Context //nolint:containedctx // it ends with the block
 	end    context.CancelFunc
 }
+
+var (
+	_ block.ComponentOwner  = (*Block)(nil)
+	_ block.HTTP            = (*Block)(nil)
+	_ block.GRPC            = (*Block)(nil)
+	_ block.Describer       = (*Block)(nil)
+	_ block.ResourceChecker = (*Block)(nil)
+	_ block.Applier         = (*Block)(nil)
+	_ block.Receiver        = (*Block)(nil)
+	_ block.Streamer        = (*Block)(nil)
+)
 
 // New returns a Block without brokers. Components opens them.
 func New(o Options) *Block {

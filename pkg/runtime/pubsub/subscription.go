@@ -173,3 +173,6 @@ func (b *Block) Subscriptions() []*runtimev1.PubsubSubscription {
 	}
 	return all
 }
+
+// Describe adds the subscriptions to the metadata.
+func (b *Block) Describe(res *runtimev1.GetMetadataResponse) { res.Subscriptions = b.Subscriptions() }

@@ -16,6 +16,7 @@ import (
 	"github.com/dapr/components-contrib/secretstores"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -44,6 +45,13 @@ type Block struct {
 	scopes  atomic.Pointer[scopes]
 	stores  *component.Set[*store]
 }
+
+var (
+	_ block.ComponentOwner = (*Block)(nil)
+	_ block.HTTP           = (*Block)(nil)
+	_ block.GRPC           = (*Block)(nil)
+	_ block.Applier        = (*Block)(nil)
+)
 
 type store struct {
 	secretstores.SecretStore

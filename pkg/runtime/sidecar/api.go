@@ -63,7 +63,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 	api.Routes = slices.Concat(api.Routes, s.pauseRoutes())
 	v.http = httpapi.New(api)
 	v.grpc = grpcapi.New(grpcapi.Options{
-		Methods: methods(s.blocks), Unknown: s.invoke.ProxyFromApp, Token: o.APIToken,
+		Methods: methods(s.blocks), Services: services(s.blocks), Unknown: s.invoke.ProxyFromApp, Token: o.APIToken,
 		MaxMessage: o.messageLimit(), MaxHeader: int(o.ReadBufferSize) + moreHeader, Grace: o.GracefulShutdown,
 		Log: telemetry.Scope(s.base, "dapr.runtime.grpc.api"),
 		Extra: []grpc.ServerOption{

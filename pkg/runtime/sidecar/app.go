@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
@@ -21,7 +23,7 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	if o.AppPort == 0 {
 		return nil, nil //nolint:nilnil // an app is optional
 	}
-	s.ready.set(targetApp, fmt.Sprintf("not listening on port %d yet", o.AppPort))
+	s.ready.Set(health.TargetApp, fmt.Sprintf("not listening on port %d yet", o.AppPort))
 	options := app.Options{
 		Protocol: app.Protocol(o.AppProtocol), Host: o.AppChannelAddress, Port: o.AppPort, MaxConcurrency: o.AppMaxConcurrency,
 		Token: o.AppAPIToken, MaxBodySize: o.messageLimit(), Observe: s.observeAppCall, Logger: s.log,
@@ -60,7 +62,7 @@ func (s *Sidecar) appHealthy(healthy bool) {
 	if !healthy {
 		reason = "unhealthy: its health checks fail"
 	}
-	s.ready.set(targetAppHealth, reason)
+	s.ready.Set(health.TargetAppHealth, reason)
 }
 
 // receive lets the blocks receive events whenever the app can take them, until ctx ends.
@@ -69,11 +71,11 @@ func (s *Sidecar) receive(ctx, ending context.Context) error {
 	if s.app == nil {
 		return nil
 	}
-	for s.ready.waitApp(ctx, true) == nil && ctx.Err() == nil {
+	for s.ready.WaitApp(ctx, true) == nil && ctx.Err() == nil {
 		healthy, pause := context.WithCancel(ctx)
 		var group sync.WaitGroup
-		each(s.blocks, func(b receiver) { group.Go(func() { b.Receive(healthy) }) })
-		_ = s.ready.waitApp(ctx, false) // it only fails when ctx has ended
+		each(s.blocks, func(b block.Receiver) { group.Go(func() { b.Receive(healthy) }) })
+		_ = s.ready.WaitApp(ctx, false) // it only fails when ctx has ended
 		pause()
 		ended := make(chan struct{})
 		go func() {
@@ -104,15 +106,15 @@ func (s *Sidecar) watchApp(ctx context.Context) error {
 	if err := s.app.WaitListening(ctx); err != nil {
 		return nil //nolint:nilerr // the sidecar ends
 	}
-	health := s.app.Health()
-	if health != nil {
-		s.ready.set(targetAppHealth, "not probed yet")
+	probe := s.app.Health()
+	if probe != nil {
+		s.ready.Set(health.TargetAppHealth, "not probed yet")
 	}
-	s.ready.set(targetApp, "")
-	if health == nil {
+	s.ready.Set(health.TargetApp, "")
+	if probe == nil {
 		return nil
 	}
-	if err := health.Run(ctx); !errors.Is(err, context.Canceled) {
+	if err := probe.Run(ctx); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil

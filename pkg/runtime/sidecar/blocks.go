@@ -14,65 +14,39 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation"
 	"github.com/hyperdapr/dapr/pkg/runtime/crypto"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
+	"github.com/hyperdapr/dapr/pkg/runtime/metadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/secret"
+	"github.com/hyperdapr/dapr/pkg/runtime/shutdown"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// A building block implements any of these interfaces.
-type (
-	// componentOwner has components.
-	componentOwner interface{ Components() component.Owner }
-	// httpPart has routes of the HTTP API.
-	httpPart interface{ Routes() []httpapi.Route }
-	// grpcPart has methods of the gRPC API.
-	grpcPart interface{ Methods() grpcapi.Methods }
-	// checker checks new settings before anything uses them.
-	checker interface {
-		Check(*resource.Settings) error
-	}
-	// resourceChecker returns a mistake in a resource, or nil. The sidecar leaves out a
-	// resource with a mistake.
-	resourceChecker interface {
-		CheckResource(resource.Resource) *resource.Error
-	}
-	// applier takes new settings while it runs. Apply is called from one
-	// goroutine. An error says what could not be opened; the old version of
-	// that stays in use.
-	applier interface {
-		Apply(context.Context, *resource.Settings) error
-	}
-	// receiver receives events from outside and passes them to the app.
-	receiver interface {
-		// Receive passes events to the app until the context ends. Then it takes no
-		// new events, and returns after the app has answered the running ones. The
-		// sidecar calls it again when the app is healthy again.
-		Receive(context.Context)
-	}
-	// worker does work of its own, also without an app. Work returns when the context has ended.
-	worker interface{ Work(context.Context) }
-	// streamer has calls that last as long as the caller wants. EndStreams is called
-	// before the servers stop, which wait for running calls.
-	streamer interface{ EndStreams() }
-	// closer is closed after the servers and the components.
-	closer interface{ Close(context.Context) error }
+// Each block asserts its interfaces in its own package, except these two: the servers and outbound import
+// them, so they must not import the servers.
+var (
+	_ block.ResourceChecker = (*resiliency.Rules)(nil)
+	_ block.Applier         = (*resiliency.Rules)(nil)
+	_ block.Applier         = (*tracing.Tracer)(nil)
+	_ block.Closer          = (*tracing.Tracer)(nil)
 )
 
 // newBlocks lists the building blocks. A new block is one line here.
-func (s *Sidecar) newBlocks() []any {
+func (s *Sidecar) newBlocks() []block.Block {
 	rules := resiliency.NewRules(s.o.Namespace, s.metrics, telemetry.Scope(s.base, "dapr.runtime.resiliency"))
 	s.tracer = tracing.New(tracing.Options{AppID: s.o.AppID, Env: s.env(nil), Log: telemetry.Scope(s.base, "dapr.runtime.trace")})
 	s.secrets = secret.New(secret.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
@@ -81,20 +55,20 @@ func (s *Sidecar) newBlocks() []any {
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
 		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
 	})
-	s.pubsub = pubsub.New(pubsub.Options{
+	events := pubsub.New(pubsub.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
-		SetReady: func(reason string) { s.ready.set(targetSubscriptions, reason) }, Grace: s.o.GracefulShutdown,
+		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: s.o.GracefulShutdown,
 		Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics,
 	})
-	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: s.pubsub, Rules: rules, Log: s.base, Metrics: s.metrics})
+	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics})
 	cryptography := crypto.New(crypto.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
-	return []any{
+	return []block.Block{
 		rules,
 		s.tracer,
 		s.secrets,
 		s.middleware,
 		s.invoke,
-		s.pubsub,
+		events,
 		states,
 		binding.New(binding.Options{
 			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: s.o.GracefulShutdown,
@@ -106,8 +80,8 @@ func (s *Sidecar) newBlocks() []any {
 		conversation.New(conversation.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		lock.New(lock.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		s.ready,
-		&metadata{describe: s.describe, extended: &s.extended},
-		shutdown{stop: func() { s.end(nil) }, force: func() { s.end(errForced) }},
+		metadata.New(s.describe, &s.extended),
+		shutdown.Block{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }},
 	}
 }
 
@@ -120,7 +94,7 @@ var notAvailable = map[string]string{
 }
 
 // each calls f for every block that implements T.
-func each[T any](blocks []any, f func(T)) {
+func each[T any](blocks []block.Block, f func(T)) {
 	for _, b := range blocks {
 		if t, ok := b.(T); ok {
 			f(t)
@@ -129,28 +103,35 @@ func each[T any](blocks []any, f func(T)) {
 }
 
 // owners returns the owners of components by category, such as "state".
-func owners(blocks []any) map[string]component.Owner {
+func owners(blocks []block.Block) map[string]component.Owner {
 	all := make(map[string]component.Owner)
-	each(blocks, func(b componentOwner) { all[b.Components().Category()] = b.Components() })
+	each(blocks, func(b block.ComponentOwner) { all[b.Components().Category()] = b.Components() })
 	return all
 }
 
 // routes returns the HTTP routes of all blocks.
-func routes(blocks []any) []httpapi.Route {
+func routes(blocks []block.Block) []httpapi.Route {
 	var all []httpapi.Route
-	each(blocks, func(b httpPart) { all = append(all, b.Routes()...) })
+	each(blocks, func(b block.HTTP) { all = append(all, b.Routes()...) })
 	return all
 }
 
 // methods returns the gRPC methods of all blocks.
-func methods(blocks []any) []grpcapi.Methods {
+func methods(blocks []block.Block) []grpcapi.Methods {
 	var all []grpcapi.Methods
-	each(blocks, func(b grpcPart) { all = append(all, b.Methods()) })
+	each(blocks, func(b block.GRPC) { all = append(all, b.Methods()) })
+	return all
+}
+
+// services returns the gRPC services that blocks have of their own.
+func services(blocks []block.Block) []grpcapi.Service {
+	var all []grpcapi.Service
+	each(blocks, func(b block.GRPCServices) { all = append(all, b.Services()...) })
 	return all
 }
 
 // operations returns what the Configuration's API lists can allow and deny.
-func operations(blocks []any) []apifilter.Operation {
+func operations(blocks []block.Block) []apifilter.Operation {
 	var all []apifilter.Operation
 	for _, r := range routes(blocks) {
 		all = append(all, r.Operation())
@@ -159,6 +140,9 @@ func operations(blocks []any) []apifilter.Operation {
 		for _, name := range m.Names {
 			all = append(all, m.Operation(name))
 		}
+	}
+	for _, service := range services(blocks) {
+		all = append(all, service.Operation())
 	}
 	return all
 }
@@ -171,9 +155,9 @@ func orNotAvailable(fallback httpapi.HandlerFunc) httpapi.HandlerFunc {
 		if errors.Is(err, invoke.ErrNoTarget) {
 			version, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 			group, _, _ := strings.Cut(rest, "/")
-			if block := notAvailable[group]; block != "" && strings.HasPrefix(version, "v1.0") {
+			if name := notAvailable[group]; name != "" && strings.HasPrefix(version, "v1.0") {
 				return apierror.New("ERR_NOT_IMPLEMENTED", http.StatusNotImplemented, codes.Unimplemented,
-					"the building block %q is not available yet", block)
+					"the building block %q is not available yet", name)
 			}
 		}
 		return err

@@ -5,16 +5,22 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
+	"github.com/hyperdapr/dapr/pkg/runtime/opener"
 )
+
+// openTimeout limits the time to resolve the references of a resource, to open an HTTP endpoint,
+// and to apply settings.
+const openTimeout = 5 * time.Second
 
 // declaredIn returns the resources that the sidecar opens: components and HTTP
 // endpoints.
-func (s *Sidecar) declaredIn(set *resource.Settings) []declared {
-	var all []declared
+func (s *Sidecar) declaredIn(set *resource.Settings) []opener.Resource {
+	var all []opener.Resource
 	for _, c := range resource.Select[*resource.Component](set.Resources) {
 		all = append(all, s.declaredComponent(c))
 	}
@@ -24,18 +30,18 @@ func (s *Sidecar) declaredIn(set *resource.Settings) []declared {
 	return all
 }
 
-func (s *Sidecar) declaredComponent(c *resource.Component) declared {
+func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 	spec := specOf(c)
 	owner := s.owners[spec.Category()]
 	shown := spec
 	shown.Version = c.Spec.Version // without the default
-	d := declared{
-		target: componentTarget(c.Name()), label: spec.LogName(), content: []any{c.Spec, c.Auth, c.Namespace()}, owner: owner, spec: shown,
-		secretStore: componentTarget(c.SecretStore(s.defaultSecretStore())), optional: c.Spec.IgnoreErrors,
-		notOpen: func(reason error) { owner.NotOpen(c.Name(), reason) },
-		close:   func(ctx context.Context) error { return owner.Close(ctx, c.Name()) },
+	d := opener.Resource{
+		Target: componentTarget(c.Name()), Label: spec.LogName(), Content: []any{c.Spec, c.Auth, c.Namespace()}, Owner: owner, Spec: shown,
+		SecretStore: componentTarget(c.SecretStore(s.defaultSecretStore())), Optional: c.Spec.IgnoreErrors,
+		NotOpen: func(reason error) { owner.NotOpen(c.Name(), reason) },
+		Close:   func(ctx context.Context) error { return owner.Close(ctx, c.Name()) },
 	}
-	d.open = func(ctx context.Context) error {
+	d.Open = func(ctx context.Context) error {
 		resolveCtx, cancel := context.WithTimeout(ctx, openTimeout)
 		defer cancel()
 		resolved, err := c.Resolve(resolveCtx, s.env(s.secrets.Resolve))
@@ -67,11 +73,11 @@ func specOf(c *resource.Component) component.Spec {
 	return spec
 }
 
-func (s *Sidecar) declaredEndpoint(e *resource.HTTPEndpoint) declared {
-	return declared{
-		target: "HTTP endpoint " + e.Name(), label: e.Name() + " (HTTPEndpoint)", content: []any{e.Spec, e.Auth},
-		secretStore: componentTarget(e.SecretStore(s.defaultSecretStore())),
-		open: func(ctx context.Context) error {
+func (s *Sidecar) declaredEndpoint(e *resource.HTTPEndpoint) opener.Resource {
+	return opener.Resource{
+		Target: "HTTP endpoint " + e.Name(), Label: e.Name() + " (HTTPEndpoint)", Content: []any{e.Spec, e.Auth},
+		SecretStore: componentTarget(e.SecretStore(s.defaultSecretStore())),
+		Open: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, openTimeout)
 			defer cancel()
 			resolved, err := e.Resolve(ctx, s.env(s.secrets.Resolve))
@@ -84,8 +90,8 @@ func (s *Sidecar) declaredEndpoint(e *resource.HTTPEndpoint) declared {
 			}
 			return s.invoke.OpenEndpoint(ctx, endpoint)
 		},
-		notOpen: func(reason error) { s.invoke.EndpointNotOpen(e.Name(), reason) },
-		close:   func(ctx context.Context) error { return s.invoke.CloseEndpoint(ctx, e.Name()) },
+		NotOpen: func(reason error) { s.invoke.EndpointNotOpen(e.Name(), reason) },
+		Close:   func(ctx context.Context) error { return s.invoke.CloseEndpoint(ctx, e.Name()) },
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
+	"github.com/hyperdapr/dapr/pkg/runtime/opener"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -85,10 +88,10 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	}
 
 	openCtx, startOpening, stopOpening := phase()
-	updates, tried := make(chan []declared), make(chan struct{})
-	s.ready.set(targetServers, "starting")
+	updates, tried := make(chan []opener.Resource), make(chan struct{})
+	s.ready.Set(health.TargetServers, "starting")
 	startOpening(func() error {
-		return s.opener.run(openCtx, s.declaredIn(set), updates, func() { close(tried) })
+		return s.opener.Run(openCtx, s.declaredIn(set), updates, func() { close(tried) })
 	})
 	startOpening(func() error { return s.watchApp(openCtx) })
 
@@ -100,10 +103,10 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	if err == nil && ctx.Err() == nil {
 		s.announcePause()
 		s.serve(serveCtx, startServing)
-		s.ready.set(targetServers, "")
+		s.ready.Set(health.TargetServers, "")
 		startServing(func() error { return s.announceReady(serveCtx) })
 		startReceiving(func() error { return s.receive(receiveCtx, ending) })
-		each(s.blocks, func(b worker) {
+		each(s.blocks, func(b block.Worker) {
 			startReceiving(func() error {
 				b.Work(receiveCtx)
 				return nil
@@ -111,7 +114,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 		})
 		err = s.follow(ctx, updates, reload, failed)
 		if err == nil && s.o.BlockShutdown > 0 {
-			each(s.blocks, func(b streamer) { b.EndStreams() })
+			each(s.blocks, func(b block.Streamer) { b.EndStreams() })
 			go stopReceiving() //nolint:errcheck // its error is read below
 			s.blockShutdown()
 		}
@@ -121,8 +124,8 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 		return err
 	}
 	s.log.Info("Dapr is shutting down")
-	s.ready.set(targetRunning, "shutting down")
-	each(s.blocks, func(b streamer) { b.EndStreams() })
+	s.ready.Set(health.TargetRunning, "shutting down")
+	each(s.blocks, func(b block.Streamer) { b.EndStreams() })
 	return errors.Join(firstOf(err, stopReceiving(), stopServing(), stopOpening()), s.closeParts(ctx))
 }
 
@@ -150,7 +153,7 @@ func waitFirst(ctx context.Context, tried <-chan struct{}, failed <-chan error) 
 }
 
 // follow applies new settings until the sidecar ends.
-func (s *Sidecar) follow(ctx context.Context, updates chan<- []declared, reload <-chan struct{}, failed <-chan error) error {
+func (s *Sidecar) follow(ctx context.Context, updates chan<- []opener.Resource, reload <-chan struct{}, failed <-chan error) error {
 	changed := make(chan struct{}, 1)
 	if s.settings.Load().Configuration.FeatureEnabled("HotReload") {
 		watchCtx, stop := context.WithCancel(ctx)
@@ -192,7 +195,7 @@ func (s *Sidecar) follow(ctx context.Context, updates chan<- []declared, reload 
 }
 
 // reload reads the settings and applies them if they are valid.
-func (s *Sidecar) reload(ctx context.Context, updates chan<- []declared) bool {
+func (s *Sidecar) reload(ctx context.Context, updates chan<- []opener.Resource) bool {
 	set, err := s.load(ctx)
 	switch {
 	case ctx.Err() != nil:
@@ -215,8 +218,8 @@ func (s *Sidecar) reload(ctx context.Context, updates chan<- []declared) bool {
 func (s *Sidecar) closeParts(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(s.o.GracefulShutdown, time.Second))
 	defer cancel()
-	errs := []error{s.opener.close(ctx)}
-	each(s.blocks, func(b closer) { errs = append(errs, b.Close(ctx)) })
+	errs := []error{s.opener.Close(ctx)}
+	each(s.blocks, func(b block.Closer) { errs = append(errs, b.Close(ctx)) })
 	if s.app != nil {
 		errs = append(errs, s.app.Close())
 	}
@@ -225,7 +228,7 @@ func (s *Sidecar) closeParts(ctx context.Context) error {
 
 // announceReady logs the line that users and tools wait for.
 func (s *Sidecar) announceReady(ctx context.Context) error {
-	if s.ready.wait(ctx) == nil {
+	if s.ready.Wait(ctx) == nil {
 		s.log.Info(fmt.Sprintf("dapr initialized. Status: Running. Init Elapsed %dms", time.Since(s.started).Milliseconds()))
 	}
 	return nil

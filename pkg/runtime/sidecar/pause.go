@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
@@ -33,7 +34,7 @@ type pause struct {
 	// because "dapr stop" does not know them.
 	key   string
 	gate  app.Gate
-	ready *readiness
+	ready *health.Readiness
 	log   *slog.Logger
 	// noEvents is set while the app gets no events.
 	noEvents atomic.Bool
@@ -98,7 +99,7 @@ func (p *pause) setNoEvents(none bool) {
 		reason = "the app is being stopped"
 	}
 	p.noEvents.Store(none)
-	p.ready.set(targetPause, reason)
+	p.ready.Set(health.TargetPause, reason)
 }
 
 // intercept makes the events of streaming subscriptions pass the gate. The streams stay open in a

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
 )
 
 // consumer is a block that receives events. After its context has ended, the app needs
@@ -29,8 +31,8 @@ func (c *consumer) Receive(ctx context.Context) {
 func TestBlocksReceiveEventsWhileTheAppIsReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &consumer{last: time.Second}
-		s := &Sidecar{o: &Options{GracefulShutdown: 5 * time.Second}, app: new(app.Channel), ready: newReadiness("a"), blocks: []any{c}}
-		s.ready.set(targetAppHealth, "not probed yet")
+		s := &Sidecar{o: &Options{GracefulShutdown: 5 * time.Second}, app: new(app.Channel), ready: health.New("a"), blocks: []block.Block{c}}
+		s.ready.Set(health.TargetAppHealth, "not probed yet")
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- s.receive(ctx, ctx) }()
@@ -51,19 +53,10 @@ func TestBlocksReceiveEventsWhileTheAppIsReady(t *testing.T) {
 	})
 }
 
-func TestHealthOfTheAppIsNotThatOfTheSidecar(t *testing.T) {
-	r := newReadiness("a")
-	r.set(targetSubscriptions, "not known yet")
-	require.Equal(t, []string{"subscriptions: not known yet"}, r.missing())
-	r.set(targetAppHealth, "unhealthy")
-	require.Empty(t, r.missing())
-	require.NoError(t, r.wait(t.Context()))
-}
-
 func TestEventsAreCutOffAfterTheGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &consumer{last: time.Minute}
-		s := &Sidecar{o: &Options{GracefulShutdown: 5 * time.Second}, app: new(app.Channel), ready: newReadiness("a"), blocks: []any{c}}
+		s := &Sidecar{o: &Options{GracefulShutdown: 5 * time.Second}, app: new(app.Channel), ready: health.New("a"), blocks: []block.Block{c}}
 		ctx, stop := context.WithCancel(t.Context())
 		start := time.Now()
 		time.AfterFunc(time.Second, stop)

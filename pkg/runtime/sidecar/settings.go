@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -47,7 +48,7 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 		loaded.Mistakes = append(loaded.Mistakes, unknown...)
 	}
 	s.reportMistakes(loaded)
-	s.opener.setIgnored(componentsWith(loaded.Mistakes, declared))
+	s.opener.SetIgnored(componentsWith(loaded.Mistakes, declared))
 	loaded = loaded.KeepOld(s.loaded)
 	config := loaded.Configuration
 	if config == nil {
@@ -64,7 +65,7 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 		set.Resources = append(set.Resources, builtinSecrets())
 	}
 	errs = append(errs, s.checkAPI(config))
-	each(s.blocks, func(b checker) { errs = append(errs, b.Check(set)) })
+	each(s.blocks, func(b block.Checker) { errs = append(errs, b.Check(set)) })
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ func (s *Sidecar) apply(ctx context.Context, set *resource.Settings) error {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	errs := []error{s.servers.apply(s, set.Configuration)}
-	each(s.blocks, func(b applier) { errs = append(errs, b.Apply(ctx, set)) })
+	each(s.blocks, func(b block.Applier) { errs = append(errs, b.Apply(ctx, set)) })
 	s.settings.Store(set)
 	return errors.Join(errs...)
 }
@@ -92,7 +93,7 @@ func (s *Sidecar) withoutMistakes(loaded resource.Loaded) (resource.Loaded, []*r
 		c, ok := r.(*resource.Component)
 		if !ok {
 			known := len(mistakes)
-			each(s.blocks, func(b resourceChecker) {
+			each(s.blocks, func(b block.ResourceChecker) {
 				if mistake := b.CheckResource(r); mistake != nil {
 					mistakes = append(mistakes, mistake)
 				}

@@ -16,10 +16,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
+	"github.com/hyperdapr/dapr/pkg/runtime/metadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/opener"
 	"github.com/hyperdapr/dapr/pkg/runtime/secret"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -48,25 +51,24 @@ type Sidecar struct {
 	operatorConn *grpc.ClientConn
 	// registration is the entry in the registry of this machine, or nil.
 	registration *instances.Registration
-	extended     extended
+	extended     metadata.Extended
 
 	// secret is what other sidecars must send with their calls; empty unless
 	// Options.SameUserOnly is set. Only the same user can read it in the registry.
 	secret string
 
-	ready      *readiness
+	ready      *health.Readiness
 	pause      *pause
 	metrics    *telemetry.Metrics
 	tracer     *tracing.Tracer
 	app        *app.Channel // nil when the app takes no calls
-	blocks     []any
+	blocks     []block.Block
 	secrets    *secret.Block
 	middleware *middleware.Block
 	invoke     *invoke.Block
-	pubsub     *pubsub.Block
 	owners     map[string]component.Owner // by category
 	servers    *servers
-	opener     *opener
+	opener     *opener.Opener
 	settings   atomic.Pointer[resource.Settings]
 
 	// end ends Run: gracefully with nil, at once with errForced.
@@ -76,6 +78,11 @@ type Sidecar struct {
 // New opens the ports, adds the sidecar to the registry of this machine and
 // creates its parts. Call Close at the end.
 func New(o *Options, env LookupEnv, log *slog.Logger) (*Sidecar, error) {
+	return newWith(nil, o, env, log)
+}
+
+// newWith is New for a sidecar that has more blocks than those of newBlocks.
+func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*Sidecar, error) {
 	inherited, err := freeport.Adopt(env.get(freeport.Env))
 	if err != nil {
 		return nil, err
@@ -92,14 +99,14 @@ func New(o *Options, env LookupEnv, log *slog.Logger) (*Sidecar, error) {
 	}
 	s := &Sidecar{
 		o: o, lookupEnv: env, base: log, log: telemetry.Scope(log, scopeRuntime), started: time.Now(),
-		listeners: l, warned: make(map[string]bool), ready: newReadiness(o.AppID), metrics: telemetry.NewMetrics(o.AppID),
+		listeners: l, warned: make(map[string]bool), ready: health.New(o.AppID), metrics: telemetry.NewMetrics(o.AppID),
 		source: disk(o),
 	}
 	if o.SameUserOnly && o.Mode == ModeStandalone {
 		s.secret = rand.Text()
 	}
 	if err = s.join(); err == nil {
-		err = s.build()
+		err = s.build(more)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -124,16 +131,17 @@ func (s *Sidecar) join() (err error) {
 }
 
 // build creates the parts, but starts none of them.
-func (s *Sidecar) build() (err error) {
+func (s *Sidecar) build(more []block.Block) (err error) {
 	s.pause = &pause{key: rand.Text(), ready: s.ready, log: s.log}
 	if s.app, err = s.newApp(); err != nil {
 		return err
 	}
-	s.blocks = s.newBlocks()
+	s.blocks = append(s.newBlocks(), more...)
 	s.owners = owners(s.blocks)
-	s.opener = &opener{log: s.log, ready: s.ready, strict: s.o.StrictComponents, metrics: newComponentMetrics(s.metrics)}
-	s.opener.reportOutdated = func(text string) {
-		if err := s.extended.setOutdated(text); err != nil {
+	s.opener = opener.New(s.ready, s.metrics, s.log)
+	s.opener.Strict = s.o.StrictComponents
+	s.opener.ReportOutdated = func(text string) {
+		if err := s.extended.SetOutdated(text); err != nil {
 			s.log.Warn("`dapr list` does not show which components are outdated: " + err.Error())
 		}
 	}
@@ -164,8 +172,8 @@ func (s *Sidecar) register() {
 		return
 	}
 	s.registration = r
-	s.extended.stored = r.SetExtended
-	s.opener.reportComponents = func(all []instances.Component) {
+	s.extended.Stored = r.SetExtended
+	s.opener.ReportComponents = func(all []instances.Component) {
 		if err := r.SetComponents(all); err != nil {
 			s.log.Warn("`dapr components` does not show this app's components: " + err.Error())
 		}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
@@ -47,6 +48,12 @@ type running struct {
 // startSidecar starts a sidecar with the resource files.
 func startSidecar(t *testing.T, home string, resources map[string]string, args ...string) *running {
 	t.Helper()
+	return startWith(t, nil, home, resources, args...)
+}
+
+// startWith is startSidecar with more blocks.
+func startWith(t *testing.T, more []block.Block, home string, resources map[string]string, args ...string) *running {
+	t.Helper()
 	dir := t.TempDir()
 	for name, text := range resources {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
@@ -60,7 +67,7 @@ func startSidecar(t *testing.T, home string, resources map[string]string, args .
 	require.NoError(t, err)
 	r := &running{t: t, log: &lockedbuffer.Buffer{}, reload: make(chan struct{}, 1)}
 	lookup := env("HOME", home, "SECRET", "from the environment")
-	r.s, err = New(o, lookup, telemetry.NewLogger(r.log, telemetry.LogOptions{AppID: o.AppID}))
+	r.s, err = newWith(more, o, lookup, telemetry.NewLogger(r.log, telemetry.LogOptions{AppID: o.AppID}))
 	require.NoError(t, err)
 	r.base = fmt.Sprintf("http://127.0.0.1:%d", portOf(r.s.listeners.http...))
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // the sidecar ends after the test's cleanup

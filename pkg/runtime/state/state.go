@@ -13,6 +13,7 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -52,6 +53,13 @@ type Block struct {
 	actorsStore  string // the store that keeps actors' state
 	actorsClaims int    // how many versions of actorsStore are open or being opened
 }
+
+var (
+	_ block.ComponentOwner = (*Block)(nil)
+	_ block.HTTP           = (*Block)(nil)
+	_ block.GRPC           = (*Block)(nil)
+	_ block.Worker         = (*Block)(nil)
+)
 
 // New returns a Block without stores. Components opens them.
 func New(o Options) *Block {

@@ -1,4 +1,5 @@
-package sidecar
+// Package health records which parts of the sidecar are not ready, and answers its health checks.
+package health
 
 import (
 	"context"
@@ -13,11 +14,12 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
-// readiness records which parts are not ready, each with a reason.
-type readiness struct {
+// Readiness records which parts are not ready, each with a reason. It is safe for concurrent use.
+type Readiness struct {
 	appID string
 
 	mu      sync.RWMutex
@@ -25,27 +27,30 @@ type readiness struct {
 	changed chan struct{} // closed and replaced at every change
 }
 
+var _ block.HTTP = (*Readiness)(nil)
+
 // The targets besides the components.
 const (
-	targetServers = "api servers"
-	targetApp     = "app"
-	// targetAppHealth is ready while the health checks of the app succeed. The health of
+	TargetServers = "api servers"
+	TargetApp     = "app"
+	// TargetAppHealth is ready while the health checks of the app succeed. The health of
 	// the sidecar does not depend on it.
-	targetAppHealth = "app health"
-	// targetSubscriptions is ready when the app receives events.
-	targetSubscriptions = "subscriptions"
-	// targetPause is not ready while the app gets no events, because it is being stopped.
-	targetPause   = "pause"
-	targetRunning = "runtime"
+	TargetAppHealth = "app health"
+	// TargetSubscriptions is ready when the app receives events.
+	TargetSubscriptions = "subscriptions"
+	// TargetPause is not ready while the app gets no events, because it is being stopped.
+	TargetPause   = "pause"
+	TargetRunning = "runtime"
 )
 
-func newReadiness(appID string) *readiness {
-	return &readiness{appID: appID, reasons: make(map[string]string), changed: make(chan struct{})}
+// New returns the readiness of the sidecar of an app. Every target is ready until Set says otherwise.
+func New(appID string) *Readiness {
+	return &Readiness{appID: appID, reasons: make(map[string]string), changed: make(chan struct{})}
 }
 
-// set records why a target is not ready. An empty reason means that it is
+// Set records why a target is not ready. An empty reason means that it is
 // ready.
-func (r *readiness) set(target, reason string) {
+func (r *Readiness) Set(target, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if reason == "" {
@@ -57,9 +62,9 @@ func (r *readiness) set(target, reason string) {
 	r.changed = make(chan struct{})
 }
 
-// missing returns the targets that are not ready, each with its reason, except
+// Missing returns the targets that are not ready, each with its reason, except
 // the targets in but.
-func (r *readiness) missing(but ...string) []string {
+func (r *Readiness) Missing(but ...string) []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	var list []string
@@ -72,8 +77,8 @@ func (r *readiness) missing(but ...string) []string {
 	return list
 }
 
-// wait returns when the sidecar is ready or the context ends.
-func (r *readiness) wait(ctx context.Context) error {
+// Wait returns when the sidecar is ready or the context ends.
+func (r *Readiness) Wait(ctx context.Context) error {
 	return r.until(ctx, func(reasons map[string]string) bool {
 		for target := range reasons {
 			if matters(target, reasons) {
@@ -87,19 +92,19 @@ func (r *readiness) wait(ctx context.Context) error {
 // matters reports whether the sidecar is not ready because the target is not. An app that
 // fails its health checks receives no events, and the sidecar is ready nevertheless.
 func matters(target string, reasons map[string]string) bool {
-	return target != targetAppHealth && (target != targetSubscriptions || reasons[targetAppHealth] == "")
+	return target != TargetAppHealth && (target != TargetSubscriptions || reasons[TargetAppHealth] == "")
 }
 
-// waitApp returns when the app has become ready, or unready, or the context ends.
-func (r *readiness) waitApp(ctx context.Context, ready bool) error {
+// WaitApp returns when the app has become ready, or unready, or the context ends.
+func (r *Readiness) WaitApp(ctx context.Context, ready bool) error {
 	return r.until(ctx, func(reasons map[string]string) bool {
-		return (reasons[targetApp]+reasons[targetAppHealth]+reasons[targetPause] == "") == ready
+		return (reasons[TargetApp]+reasons[TargetAppHealth]+reasons[TargetPause] == "") == ready
 	})
 }
 
 // until returns when the condition is true for the reasons, by target, or the context
 // ends.
-func (r *readiness) until(ctx context.Context, condition func(map[string]string) bool) error {
+func (r *Readiness) until(ctx context.Context, condition func(map[string]string) bool) error {
 	for {
 		r.mu.RLock()
 		done, changed := condition(r.reasons), r.changed
@@ -116,7 +121,7 @@ func (r *readiness) until(ctx context.Context, condition func(map[string]string)
 }
 
 // Routes returns the health checks.
-func (r *readiness) Routes() []httpapi.Route {
+func (r *Readiness) Routes() []httpapi.Route {
 	route := func(path, name string, h httpapi.HandlerFunc) httpapi.Route {
 		return httpapi.Route{
 			Methods: []string{http.MethodGet}, Path: path, Group: "healthz", Version: "v1", ErrorCategory: "health", Name: name,
@@ -129,8 +134,8 @@ func (r *readiness) Routes() []httpapi.Route {
 	}
 }
 
-func (r *readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
-	if missing := r.missing(); len(missing) > 0 {
+func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
+	if missing := r.Missing(); len(missing) > 0 {
 		return apierror.New("ERR_HEALTH_NOT_READY", http.StatusInternalServerError, codes.Internal, "dapr is not ready: [%s]", strings.Join(missing, "; "))
 	}
 	if id := req.URL.Query().Get("appid"); id != "" && id != r.appID {
@@ -141,16 +146,16 @@ func (r *readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
 
 // getOutbound answers whether the app can call the sidecar. The app itself need
 // not be ready.
-func (r *readiness) getOutbound(w http.ResponseWriter, _ *http.Request) error {
-	if missing := r.missing(targetApp, targetSubscriptions, targetPause); len(missing) > 0 {
+func (r *Readiness) getOutbound(w http.ResponseWriter, _ *http.Request) error {
+	if missing := r.Missing(TargetApp, TargetSubscriptions, TargetPause); len(missing) > 0 {
 		return apierror.New("ERR_OUTBOUND_HEALTH_NOT_READY", http.StatusInternalServerError, codes.Internal, "dapr outbound is not ready: [%s]", strings.Join(missing, "; "))
 	}
 	return httpapi.Empty(w)
 }
 
-// waitOutbound implements --wait: it returns when the sidecar on the port is
+// WaitOutbound implements --wait: it returns when the sidecar on the port is
 // ready for calls of its app.
-func waitOutbound(ctx context.Context, port int) error {
+func WaitOutbound(ctx context.Context, port int) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	url := fmt.Sprintf("http://127.0.0.1:%d/v1.0/healthz/outbound", port)

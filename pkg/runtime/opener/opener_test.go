@@ -1,4 +1,4 @@
-package sidecar
+package opener
 
 import (
 	"context"
@@ -8,9 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -63,17 +65,19 @@ func (b *fakeOwner) events() []string {
 }
 
 // declare returns a component of the owner. version is its specification.
-func declare(b *fakeOwner, name, version string) declared {
+func declare(b *fakeOwner, name, version string) Resource {
 	spec := component.Spec{Name: name, Type: b.category + ".fake", Version: version}
-	return declared{
-		target: "component " + name, label: spec.LogName(), content: version, owner: b, spec: spec,
-		open:    func(ctx context.Context) error { return b.Open(ctx, spec) },
-		notOpen: func(reason error) { b.NotOpen(name, reason) },
-		close:   func(ctx context.Context) error { return b.Close(ctx, name) },
+	return Resource{
+		Target: "component " + name, Label: spec.LogName(), Content: version, Owner: b, Spec: spec,
+		Open:    func(ctx context.Context) error { return b.Open(ctx, spec) },
+		NotOpen: func(reason error) { b.NotOpen(name, reason) },
+		Close:   func(ctx context.Context) error { return b.Close(ctx, name) },
 	}
 }
 
-func newOpener() *opener { return &opener{log: telemetry.Discard(), ready: newReadiness("app")} }
+func newOpener() *Opener {
+	return New(health.New("app"), prometheus.NewRegistry(), telemetry.Discard())
+}
 
 func (b *fakeOwner) waitFor(t *testing.T, event string) {
 	t.Helper()
@@ -81,30 +85,30 @@ func (b *fakeOwner) waitFor(t *testing.T, event string) {
 }
 
 // start runs the opener and returns a function that stops it.
-func start(t *testing.T, m *opener, declared ...declared) (firstDone chan struct{}, end func() error) {
+func start(t *testing.T, m *Opener, declared ...Resource) (firstDone chan struct{}, end func() error) {
 	t.Helper()
 	return startUpdated(t, m, nil, declared...)
 }
 
 // startUpdated is like start, and also returns a channel for new lists.
-func startUpdated(t *testing.T, m *opener, updates <-chan []declared, declared ...declared) (firstDone chan struct{}, end func() error) {
+func startUpdated(t *testing.T, m *Opener, updates <-chan []Resource, declared ...Resource) (firstDone chan struct{}, end func() error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	firstDone = make(chan struct{})
 	result := make(chan error, 1)
-	go func() { result <- m.run(ctx, declared, updates, func() { close(firstDone) }) }()
+	go func() { result <- m.Run(ctx, declared, updates, func() { close(firstDone) }) }()
 	return firstDone, func() error { cancel(); return <-result }
 }
 
 func TestSecretStoresOpenFirstAndEverythingClosesInReverse(t *testing.T) {
 	secrets, m := &fakeOwner{}, newOpener() // one log shows the order
 	needy := declare(secrets, "store", "v1")
-	needy.secretStore = "component vault"
+	needy.SecretStore = "component vault"
 	done, end := start(t, m, needy, declare(secrets, "vault", "v1"))
 	<-done
 	require.NoError(t, end())
 	require.Equal(t, []string{"open vault", "open store"}, secrets.events())
-	require.NoError(t, m.close(t.Context()))
+	require.NoError(t, m.Close(t.Context()))
 	require.Equal(t, []string{"open vault", "open store", "close store", "close vault"}, secrets.events())
 }
 
@@ -114,36 +118,36 @@ func TestFailedComponentIsRetried(t *testing.T) {
 	done, end := start(t, m, declare(b, "store", "v1"), declare(b, "other", "v1"))
 	<-done
 	require.Equal(t, []string{"open other"}, b.events(), "one failing component holds no other back")
-	require.Equal(t, []string{"component store: connection refused"}, m.ready.missing())
+	require.Equal(t, []string{"component store: connection refused"}, m.ready.Missing())
 	b.mu.Lock()
 	require.EqualError(t, b.notOpen["store"], "connection refused")
 	b.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	require.NoError(t, m.ready.wait(ctx))
+	require.NoError(t, m.ready.Wait(ctx))
 	require.Equal(t, []string{"open other", "open store"}, b.events())
-	require.Len(t, m.components(), 2)
+	require.Len(t, m.Components(), 2)
 	require.NoError(t, end())
 }
 
 func TestIgnoredErrorsDoNotHoldReadinessBack(t *testing.T) {
 	b := &fakeOwner{category: "state", failures: map[string]int{"store": 100}, err: errors.New("down")}
 	m := newOpener()
-	m.strict = true
+	m.Strict = true
 	c := declare(b, "store", "v1")
-	c.optional = true
+	c.Optional = true
 	done, end := start(t, m, c)
 	<-done
-	require.Empty(t, m.ready.missing())
+	require.Empty(t, m.ready.Missing())
 	require.NoError(t, end())
 }
 
 func TestStrictModeEndsTheSidecar(t *testing.T) {
 	b := &fakeOwner{category: "state", failures: map[string]int{"store": 1}, err: errors.New("down")}
 	m := newOpener()
-	m.strict = true
-	err := m.run(t.Context(), []declared{declare(b, "store", "v1")}, nil, func() {})
+	m.Strict = true
+	err := m.Run(t.Context(), []Resource{declare(b, "store", "v1")}, nil, func() {})
 	require.EqualError(t, err, "component store (state.fake/v1) cannot be opened: down; fix it, or set spec.ignoreErrors to start without it")
 }
 
@@ -156,7 +160,7 @@ func TestNoComponents(t *testing.T) {
 func TestChangedListsOpenReplaceAndClose(t *testing.T) {
 	b := &fakeOwner{category: "state"}
 	m := newOpener()
-	updates := make(chan []declared)
+	updates := make(chan []Resource)
 	same, changed := declare(b, "same", "v1"), declare(b, "changed", "v1")
 	done, end := startUpdated(t, m, updates, same, changed, declare(b, "gone", "v1"))
 	<-done
@@ -165,13 +169,13 @@ func TestChangedListsOpenReplaceAndClose(t *testing.T) {
 	b.mu.Unlock()
 
 	newer := declare(b, "changed", "v2")
-	updates <- []declared{declare(b, "same", "v1"), newer, declare(b, "added", "v1")}
+	updates <- []Resource{declare(b, "same", "v1"), newer, declare(b, "added", "v1")}
 	b.waitFor(t, "open changed")
 	b.waitFor(t, "open added")
 	b.waitFor(t, "close gone")
 	require.NotContains(t, b.events(), "open same")
 	require.NotContains(t, b.events(), "close changed", "the block replaces it without a gap")
-	require.Eventually(t, func() bool { return len(m.components()) == 3 }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return len(m.Components()) == 3 }, 5*time.Second, time.Millisecond)
 	require.NoError(t, end())
 }
 
@@ -179,17 +183,17 @@ func TestChangedListsOpenReplaceAndClose(t *testing.T) {
 func TestChangeDuringTheStart(t *testing.T) {
 	b, m, release := &fakeOwner{category: "state"}, newOpener(), make(chan struct{})
 	vault := declare(b, "vault", "v1")
-	open := vault.open
-	vault.open = func(ctx context.Context) error { <-release; return open(ctx) }
-	needy := func(version string) declared {
+	open := vault.Open
+	vault.Open = func(ctx context.Context) error { <-release; return open(ctx) }
+	needy := func(version string) Resource {
 		d := declare(b, "store", version)
-		d.secretStore = vault.target
+		d.SecretStore = vault.Target
 		return d
 	}
-	updates := make(chan []declared)
+	updates := make(chan []Resource)
 	done, end := startUpdated(t, m, updates, vault, needy("v1"))
-	updates <- []declared{vault, needy("v2")}
-	updates <- []declared{vault, needy("v2")} // it is received after the first one has had its effect
+	updates <- []Resource{vault, needy("v2")}
+	updates <- []Resource{vault, needy("v2")} // it is received after the first one has had its effect
 	close(release)
 	select {
 	case <-done:
@@ -203,23 +207,23 @@ func TestChangeDuringTheStart(t *testing.T) {
 func TestAFailingUpdateLeavesTheOldComponentInUse(t *testing.T) {
 	b := &fakeOwner{category: "state", failures: map[string]int{}, err: errors.New("down")}
 	m := newOpener()
-	m.strict = true
+	m.Strict = true
 	outdated := make(chan string, 10)
-	m.reportOutdated = func(text string) { outdated <- text }
-	updates := make(chan []declared)
+	m.ReportOutdated = func(text string) { outdated <- text }
+	updates := make(chan []Resource)
 	done, end := startUpdated(t, m, updates, declare(b, "store", "v1"))
 	<-done
 	b.mu.Lock()
 	b.failures["store"] = 1000
 	b.mu.Unlock()
 	newer := declare(b, "store", "v2")
-	updates <- []declared{newer}
+	updates <- []Resource{newer}
 	require.Eventually(t, func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		return b.failures["store"] < 1000
 	}, 5*time.Second, time.Millisecond)
-	require.Empty(t, m.ready.missing())
+	require.Empty(t, m.ready.Missing())
 	require.NotContains(t, b.events(), "close store")
 	require.Equal(t, "component store: down", <-outdated)
 

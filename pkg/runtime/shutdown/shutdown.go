@@ -1,4 +1,5 @@
-package sidecar
+// Package shutdown is the part of the API that ends the sidecar.
+package shutdown
 
 import (
 	"context"
@@ -6,9 +7,11 @@ import (
 	"time"
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	kitstrings "github.com/dapr/kit/strings"
 	grpcmetadata "google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
@@ -16,25 +19,30 @@ import (
 // forceHeader ends the sidecar at once if its value is true.
 const forceHeader = "dapr-force-shutdown"
 
-// shutdown is the part of the API that ends the sidecar.
-type shutdown struct {
-	// stop ends it gracefully.
-	stop func()
-	// force ends it at once, with exit code 1.
-	force func()
+// Block serves the shutdown API. Both functions are required, and may be called more than once.
+type Block struct {
+	// Stop ends the sidecar gracefully.
+	Stop func()
+	// Force ends it at once, with exit code 1.
+	Force func()
 }
 
+var (
+	_ block.HTTP = Block{}
+	_ block.GRPC = Block{}
+)
+
 // Routes returns the HTTP operations.
-func (s shutdown) Routes() []httpapi.Route {
+func (s Block) Routes() []httpapi.Route {
 	return []httpapi.Route{{
 		Methods: []string{http.MethodPost}, Path: "/v1.0/shutdown", Group: "shutdown", ErrorCategory: "common", Version: "v1", Name: "Shutdown", Handler: s.postShutdown,
 	}}
 }
 
-func (s shutdown) postShutdown(w http.ResponseWriter, r *http.Request) error {
-	end := s.stop
-	if truthy(r.Header.Get(forceHeader)) {
-		end = s.force
+func (s Block) postShutdown(w http.ResponseWriter, r *http.Request) error {
+	end := s.Stop
+	if kitstrings.IsTruthy(r.Header.Get(forceHeader)) {
+		end = s.Force
 	}
 	err := httpapi.Empty(w)
 	endSoon(end)
@@ -45,20 +53,20 @@ func (s shutdown) postShutdown(w http.ResponseWriter, r *http.Request) error {
 func endSoon(end func()) { time.AfterFunc(100*time.Millisecond, end) }
 
 // Methods returns the gRPC operations.
-func (s shutdown) Methods() grpcapi.Methods {
+func (s Block) Methods() grpcapi.Methods {
 	return grpcapi.Methods{Group: "shutdown", ErrorCategory: "common", Server: shutdownRPC{s: s}, Names: []string{"Shutdown"}}
 }
 
 type shutdownRPC struct {
 	runtimev1.UnimplementedDaprServer
-	s shutdown
+	s Block
 }
 
 // Shutdown implements runtimev1.DaprServer.
 func (r shutdownRPC) Shutdown(ctx context.Context, _ *runtimev1.ShutdownRequest) (*emptypb.Empty, error) {
-	end := r.s.stop
-	if force := grpcmetadata.ValueFromIncomingContext(ctx, forceHeader); len(force) > 0 && truthy(force[0]) {
-		end = r.s.force
+	end := r.s.Stop
+	if force := grpcmetadata.ValueFromIncomingContext(ctx, forceHeader); len(force) > 0 && kitstrings.IsTruthy(force[0]) {
+		end = r.s.Force
 	}
 	endSoon(end)
 	return &emptypb.Empty{}, nil

@@ -1,0 +1,39 @@
+package grpcapi
+
+import (
+	"cmp"
+
+	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
+)
+
+// Service is a gRPC service that a building block offers beside the Dapr service. Its calls need
+// the API token, follow the API lists, and are measured, logged and traced like all others.
+type Service struct {
+	// Desc is the generated description of the service, and Server implements it.
+	Desc   *grpc.ServiceDesc
+	Server any
+	// Group names all its methods in the Configuration's API allow and deny lists, such as
+	// "workflows", and is the category of their errors in dapr_error_code_total. It is required.
+	Group string
+	// Version is their version in these lists. The default is "v1".
+	Version string
+}
+
+// Operation returns what the allow and deny lists know about each method of the service.
+func (s Service) Operation() apifilter.Operation {
+	return apifilter.Operation{Protocol: apifilter.GRPC, Group: s.Group, Version: cmp.Or(s.Version, "v1")}
+}
+
+// register registers the service, and adds its methods to methods by their full names.
+func (s Service) register(server *grpc.Server, methods map[string]method) {
+	server.RegisterService(s.Desc, s.Server)
+	prefix, each := "/"+s.Desc.ServiceName+"/", method{s.Operation(), s.Group}
+	for _, m := range s.Desc.Methods {
+		methods[prefix+m.MethodName] = each
+	}
+	for _, m := range s.Desc.Streams {
+		methods[prefix+m.StreamName] = each
+	}
+}

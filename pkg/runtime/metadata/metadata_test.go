@@ -1,0 +1,65 @@
+package metadata
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/stretchr/testify/require"
+)
+
+func TestExtendedMetadataIsLimited(t *testing.T) {
+	e := new(Extended)
+	require.ErrorContains(t, e.set("", "v"), "the metadata key is empty")
+	require.ErrorContains(t, e.set(strings.Repeat("k", 257), "v"), "the metadata key has 257 bytes; the limit is 256")
+	require.ErrorContains(t, e.set("k", strings.Repeat("v", 64<<10+1)), `the value of metadata "k" has 65537 bytes; the limit is 65536`)
+	for n := range 100 {
+		require.NoError(t, e.set(strconv.Itoa(n), "v"))
+	}
+	require.ErrorContains(t, e.set("one more", "v"), `metadata "one more" is not set, because there are 100 keys already`)
+	require.NoError(t, e.set("7", "new"), "known keys can still change")
+	require.Len(t, e.all(), 100)
+	require.Equal(t, "new", e.all()["7"])
+}
+
+func TestJSON(t *testing.T) {
+	type (
+		response = runtimev1.GetMetadataResponse
+		rules    = runtimev1.PubsubSubscriptionRules
+	)
+	for name, tt := range map[string]struct {
+		res  *response
+		want string
+	}{
+		"empty": {&response{}, `{}`},
+		"no actors": {
+			&response{Id: "a", ActorRuntime: &runtimev1.ActorRuntime{RuntimeStatus: runtimev1.ActorRuntime_DISABLED, Placement: "placement: disconnected"}},
+			`{"id":"a","actorRuntime":{"hostReady":false,"runtimeStatus":"DISABLED","placement":"placement: disconnected"}}`,
+		},
+		"actors that start": {&response{ActorRuntime: &runtimev1.ActorRuntime{}}, `{"actorRuntime":{"hostReady":false}}`},
+		"actors that run": {
+			&response{ActorRuntime: &runtimev1.ActorRuntime{RuntimeStatus: runtimev1.ActorRuntime_RUNNING, HostReady: true}},
+			`{"actorRuntime":{"runtimeStatus":"RUNNING","hostReady":true}}`,
+		},
+		"rules": {
+			&response{Subscriptions: []*runtimev1.PubsubSubscription{
+				{Topic: "a", Rules: &rules{Rules: []*runtimev1.PubsubSubscriptionRule{{Match: `x < 1 && y == "]}"`, Path: "/x"}, {Path: "/"}}}},
+				{Metadata: map[string]string{"rules": "r"}, Rules: &rules{}, Type: runtimev1.PubsubSubscriptionType_DECLARATIVE},
+				{Topic: "c"},
+			}},
+			`{"subscriptions":[{"topic":"a","rules":[{"match":"x < 1 && y == \"]}\"","path":"/x"},{"path":"/"}]},` +
+				`{"metadata":{"rules":"r"},"rules":{},"type":"DECLARATIVE"},{"topic":"c"}]}`,
+		},
+		"text": {
+			&response{ExtendedMetadata: map[string]string{"b": "<ü>\u2028\n", "actorRuntime": "{"}},
+			`{"extended":{"actorRuntime":"{","b":"<ü>` + "\u2028" + `\n"}}`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, err := marshal(tt.res)
+			require.NoError(t, err)
+			require.Equal(t, tt.want, string(got))
+		})
+	}
+}
