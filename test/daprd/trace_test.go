@@ -111,6 +111,24 @@ func TestTraceOfACall(t *testing.T) {
 	require.Contains(t, next(t, seen), from.TraceID)
 }
 
+func TestTheCalledAppGetsASpanOfItsOwnWithoutAnExporter(t *testing.T) {
+	t.Parallel()
+	home, config := t.TempDir(), configuration("  tracing:\n    samplingRate: \"1\"\n")
+	start(t, "callee", given{home: home, config: config, args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, r.Header.Get("Traceparent"))
+	})}})
+	caller := start(t, "caller", given{home: home, config: config})
+
+	const trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-"
+	const sent = trace + "00f067aa0ba902b7-01"
+	a := caller.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "", "Traceparent: "+sent)
+	ofCaller, ofCallee := a.header.Get("Traceparent"), a.body
+	require.Regexp(t, "^"+trace+"[0-9a-f]{16}-01$", ofCaller)
+	require.Regexp(t, "^"+trace+"[0-9a-f]{16}-01$", ofCallee)
+	require.NotContains(t, []string{sent, ofCaller}, ofCallee)
+	require.Regexp(t, "^00-[0-9a-f]{32}-[0-9a-f]{16}-01$", caller.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").body)
+}
+
 func TestTraceOfAGRPCCall(t *testing.T) {
 	t.Parallel()
 	spans := newCollector(t)

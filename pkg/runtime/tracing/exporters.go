@@ -5,35 +5,36 @@ import (
 	"context"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdkresource "go.opentelemetry.io/otel/sdk/resource"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
-// exporters returns one exporter for each place to which the settings send spans. An exporter that
+// batches returns one batch for each place to which the settings send spans. An exporter that
 // does not start is only a line in the log, because the app works without traces.
-func (t *Tracer) exporters(ctx context.Context, spec resource.Tracing) []exporter {
-	var all []exporter
-	app := t.app()
+func (t *Tracer) batches(ctx context.Context, spec resource.Tracing, app *sdkresource.Resource) []*batch {
+	var all []*batch
 	name, _ := app.Set().Value("service.name")
+	endpoint := &zipkin.Endpoint{ServiceName: name.AsString()}
 	if spec.Stdout {
-		all = append(all, &zipkinExporter{name.AsString(), t.toLog})
+		all = append(all, newBatch(&zipkinExporter{endpoint, t.toLog}, "the log", t.o.Log))
 	}
 	if address := spec.Zipkin.EndpointAddress; address != "" {
-		all = append(all, t.reporting(address, &zipkinExporter{name.AsString(), toServer(address)}))
+		all = append(all, newBatch(&zipkinExporter{endpoint, toServer(address)}, address, t.o.Log))
 	}
-	collector, err := t.collector(ctx, spec.Otel, app)
+	collector, err := t.collector(ctx, spec.Otel)
 	if err != nil {
 		t.o.Log.Error("traces are not sent to the collector", "error", err)
 	}
 	if collector != nil {
-		all = append(all, t.reporting(cmp.Or(spec.Otel.EndpointAddress, "the collector"), collector))
+		all = append(all, newBatch(collector, cmp.Or(spec.Otel.EndpointAddress, "the collector"), t.o.Log))
 	}
 	return all
 }
@@ -51,7 +52,7 @@ func (t *Tracer) app() *sdkresource.Resource {
 
 // collector returns the exporter for an OpenTelemetry collector, or nil. Without an address in the
 // settings, the exporter reads the standard environment variables.
-func (t *Tracer) collector(ctx context.Context, o resource.Otel, app *sdkresource.Resource) (exporter, error) {
+func (t *Tracer) collector(ctx context.Context, o resource.Otel) (*otlptrace.Exporter, error) {
 	variable := func(name string) string {
 		value, _ := t.o.Env.LookupEnv(name)
 		return value
@@ -69,9 +70,9 @@ func (t *Tracer) collector(ctx context.Context, o resource.Otel, app *sdkresourc
 		if u, err := url.Parse(address); err == nil && u.Host != "" && (u.Path == "" || u.Path == "/") {
 			o.EndpointAddress = u.JoinPath("v1/traces").String() // the exporter takes a URL as it is
 		}
-		return newOTLPExporter(ctx, otlptracehttp.NewClient(options(o, headers, httpOptions)...), app)
+		return otlptrace.New(ctx, utf8Client{otlptracehttp.NewClient(options(o, headers, httpOptions)...)})
 	}
-	return newOTLPExporter(ctx, otlptracegrpc.NewClient(options(o, headers, grpcOptions)...), app)
+	return otlptrace.New(ctx, utf8Client{otlptracegrpc.NewClient(options(o, headers, grpcOptions)...)})
 }
 
 // otlpOptions are the same options of one of the two exporters.
@@ -105,28 +106,4 @@ func options[O any](o resource.Otel, headers map[string]string, with otlpOptions
 		all = append(all, with.timeout(time.Duration(o.Timeout)))
 	}
 	return all
-}
-
-// reportingExporter logs once that spans are lost, and once that they arrive again.
-type reportingExporter struct {
-	exporter
-	tracer *Tracer
-	to     string
-	failed atomic.Bool
-}
-
-func (t *Tracer) reporting(to string, e exporter) exporter {
-	return &reportingExporter{exporter: e, tracer: t, to: to}
-}
-
-func (e *reportingExporter) send(ctx context.Context, spans []byte) error {
-	err := e.exporter.send(ctx, spans)
-	if failed := err != nil; e.failed.Swap(failed) != failed {
-		if failed {
-			e.tracer.o.Log.Warn("traces are lost until "+e.to+" accepts them", "error", err)
-		} else {
-			e.tracer.o.Log.Info("traces are sent to " + e.to + " again")
-		}
-	}
-	return nil
 }

@@ -1,5 +1,5 @@
-// Package tracing makes the spans of the sidecar and sends them where the Configuration says. It
-// passes the trace context from the caller's request to whatever the sidecar calls.
+// Package tracing makes the spans of the sidecar with OpenTelemetry's SDK and sends them where the
+// Configuration says. It passes the trace context from the caller's request to whatever the sidecar calls.
 package tracing
 
 import (
@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"reflect"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,9 +42,8 @@ type Tracer struct {
 // provider makes the spans for one version of the settings.
 type provider struct {
 	spec    resource.Tracing
-	sampler sdktrace.Sampler
-	batches []*batch  // one for each exporter
-	rooms   sync.Pool // of *room
+	tracer  trace.Tracer
+	batches []*batch // one for each exporter; without any, spans only give their IDs to the called side
 }
 
 // New returns a Tracer. It makes spans after Apply.
@@ -52,7 +53,7 @@ func New(o Options) *Tracer { return &Tracer{o: o} }
 // the last spans are sent.
 const flushTime = 2 * time.Second
 
-// Apply replaces the settings. Spans that have begun are still sent to where they belong.
+// Apply replaces the settings. Spans that have ended are still sent to where they belong.
 func (t *Tracer) Apply(ctx context.Context, s *resource.Settings) error {
 	old, spec := t.current.Load(), s.Configuration.Spec.Tracing
 	if old != nil && reflect.DeepEqual(old.spec, spec) {
@@ -64,27 +65,42 @@ func (t *Tracer) Apply(ctx context.Context, s *resource.Settings) error {
 	}
 	var next *provider
 	if share > 0 {
-		if exporters := t.exporters(ctx, spec); len(exporters) > 0 {
-			next = &provider{spec: spec, sampler: sdktrace.TraceIDRatioBased(share)}
-			for _, e := range exporters {
-				next.batches = append(next.batches, newBatch(e, t.o.Log))
-			}
-		}
+		next = t.newProvider(ctx, spec, share)
 	}
 	t.current.Store(next)
 	return old.close(ctx)
 }
 
-// close sends the last spans.
+// newProvider records a share of the traces that begin here. For a trace that the caller has begun, the
+// caller has decided that.
+func (t *Tracer) newProvider(ctx context.Context, spec resource.Tracing, share float64) *provider {
+	app, limits := t.app(), sdktrace.NewSpanLimits()
+	if limits.AttributeValueLengthLimit < 0 {
+		limits.AttributeValueLengthLimit = longestText
+	}
+	sdk := sdktrace.NewTracerProvider(
+		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(share))), sdktrace.WithResource(app), sdktrace.WithRawSpanLimits(limits),
+	)
+	p := &provider{spec: spec, tracer: sdk.Tracer("dapr"), batches: t.batches(ctx, spec, app)}
+	for _, b := range p.batches {
+		sdk.RegisterSpanProcessor(b)
+	}
+	return p
+}
+
+// close sends the last spans. The SDK's provider would stop one batch after another, and skip the
+// rest after a server that does not answer.
 func (p *provider) close(ctx context.Context) error {
 	if p == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTime)
 	defer cancel()
+	var stopping sync.WaitGroup
 	for _, b := range p.batches {
-		b.close(ctx)
+		stopping.Go(func() { _ = b.Shutdown(ctx) }) // the app works without traces
 	}
+	stopping.Wait()
 	return nil
 }
 
@@ -106,33 +122,10 @@ func (t *Tracer) Start(ctx context.Context, kind trace.SpanKind, name string, ca
 		}
 		return ctx, caller, noSpan
 	}
-	parent := caller.context()
-	ids := p.newContext(parent)
-	if !ids.IsSampled() {
-		ctx = trace.ContextWithSpanContext(ctx, ids)
-		return ctx, newLink(ids), trace.SpanFromContext(ctx)
-	}
-	s := &span{context: ids, parent: parent.SpanID(), kind: kind, start: time.Now(), provider: p, name: name}
-	if s.room, _ = p.rooms.Get().(*room); s.room == nil {
-		s.room = new(room)
-	}
-	s.attributes = s.room[:0]
-	s.SetAttributes(attributes...)
-	return trace.ContextWithSpan(ctx, s), newLink(ids), s
-}
-
-// newContext returns the IDs of a new span, and whether it is recorded. For a trace that the caller has begun, the
-// caller has decided that.
-func (p *provider) newContext(parent trace.SpanContext) trace.SpanContext {
-	if parent.IsValid() {
-		return parent.WithSpanID(newSpanID()).WithRemote(false)
-	}
-	id := newTraceID()
-	root := trace.NewSpanContext(trace.SpanContextConfig{TraceID: id, SpanID: newSpanID()})
-	if p.sampler.ShouldSample(sdktrace.SamplingParameters{TraceID: id}).Decision == sdktrace.RecordAndSample {
-		return root.WithTraceFlags(trace.FlagsSampled)
-	}
-	return root
+	ctx = trace.ContextWithRemoteSpanContext(ctx, caller.context()) // also an empty one: only the caller names the parent
+	ctx, span := p.tracer.Start(ctx, shorten(name), trace.WithSpanKind(kind))
+	setAttributes(span, attributes)
+	return ctx, newLink(span.SpanContext()), span
 }
 
 // newTraceID returns a random ID, which is never 0.
@@ -156,33 +149,55 @@ func (t *Tracer) On() bool { return t != nil && t.current.Load() != nil }
 // End ends a span. A failed call is marked as an error.
 func End(span trace.Span, err error) {
 	if err != nil && span.IsRecording() {
-		span.SetStatus(codes.Error, err.Error())
+		span.SetStatus(codes.Error, shorten(err.Error()))
 	}
 	span.End()
 }
 
 // SetStatus adds the HTTP status of a call to its span, and other attributes.
-func SetStatus(of trace.Span, status int, attributes ...attribute.KeyValue) {
-	s, ok := of.(*span) // without the interface, the attributes need no memory of their own
-	if !ok {
+func SetStatus(span trace.Span, status int, attributes ...attribute.KeyValue) {
+	if !span.IsRecording() {
 		return
 	}
-	s.SetAttributes(attributes...)
-	s.SetAttributes(attribute.Int("dapr.status_code", status))
+	setAttributes(span, attributes, attribute.Int("dapr.status_code", status))
 	if status >= http.StatusBadRequest {
-		s.SetStatus(codes.Error, fmt.Sprintf("Code(%d): %s", status, http.StatusText(status)))
+		span.SetStatus(codes.Error, fmt.Sprintf("Code(%d): %s", status, http.StatusText(status)))
 	}
 }
 
 // Describe names the span of the API call that ctx belongs to, if there is one, and adds
 // attributes. Blocks call it, because only they know what a call is about.
 func Describe(ctx context.Context, name string, attributes ...attribute.KeyValue) {
-	s, ok := trace.SpanFromContext(ctx).(*span)
-	if !ok {
+	span := trace.SpanFromContext(ctx)
+	if name != "" && span.IsRecording() {
+		span.SetName(shorten(name))
+	}
+	setAttributes(span, attributes)
+}
+
+// setAttributes gives the span a copy of the attributes. So the caller's stay on its stack, and cost
+// no allocation while tracing is off.
+func setAttributes(span trace.Span, attributes []attribute.KeyValue, more ...attribute.KeyValue) {
+	if !span.IsRecording() {
 		return
 	}
-	if name != "" {
-		s.SetName(name)
+	all := slices.Concat(attributes, more)
+	for i, a := range all {
+		if a.Value.Type() == attribute.STRING {
+			all[i] = a.Key.String(shorten(a.Value.AsString()))
+		}
 	}
-	s.SetAttributes(attributes...)
+	span.SetAttributes(all...)
+}
+
+// longestText is the number of bytes that a span keeps of a name, an error or an attribute. It limits
+// the memory of waiting spans, and keeps a batch below the 4 MiB that collectors accept.
+const longestText = 1 << 10
+
+// shorten cuts a text to longestText. Unlike the SDK's limit, it does not keep the memory of the rest.
+func shorten(text string) string {
+	if len(text) <= longestText {
+		return text
+	}
+	return strings.Clone(strings.ToValidUTF8(text[:longestText], ""))
 }

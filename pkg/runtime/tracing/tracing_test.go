@@ -1,9 +1,11 @@
 package tracing_test
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
@@ -24,6 +26,27 @@ func TestCallsHaveAnIDWhileTracingIsOff(t *testing.T) {
 	require.Len(t, seen, 2)
 }
 
+func TestTracingThatIsOffAllocatesNothing(t *testing.T) {
+	ctx, tracer := t.Context(), newTracer(t, resource.Tracing{SamplingRate: "0", Stdout: true})
+	allocations := func(from tracing.Link) int {
+		return int(testing.AllocsPerRun(100, func() {
+			traced, _, span := tracer.Start(ctx, trace.SpanKindClient, "call", from, attribute.String("a", "b"))
+			tracing.Describe(traced, "name", attribute.String("c", "d"))
+			tracing.SetStatus(span, http.StatusNotFound, attribute.String("e", "f"))
+			tracing.End(span, http.ErrAbortHandler)
+		}))
+	}
+	require.Zero(t, allocations(tracing.Link{Parent: caller}))
+	require.Equal(t, 1, allocations(tracing.Link{}), "the new traceparent")
+}
+
+func TestOnlyTheCallerNamesTheParent(t *testing.T) {
+	tracer := newTracer(t, resource.Tracing{SamplingRate: "1"})
+	ctx, _, outer := tracer.Start(t.Context(), trace.SpanKindClient, "outer", tracing.Link{})
+	_, _, inner := tracer.Start(ctx, trace.SpanKindConsumer, "inner", tracing.Link{})
+	require.NotEqual(t, outer.SpanContext().TraceID(), inner.SpanContext().TraceID())
+}
+
 func TestSampling(t *testing.T) {
 	for name, tt := range map[string]struct {
 		share, caller string
@@ -37,7 +60,7 @@ func TestSampling(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			tracer := newTracer(t, resource.Tracing{SamplingRate: tt.share, Zipkin: resource.Zipkin{EndpointAddress: "http://127.0.0.1:1"}})
+			tracer := newTracer(t, resource.Tracing{SamplingRate: tt.share})
 			sampled := 0
 			for range 1000 {
 				_, link, span := tracer.Start(t.Context(), trace.SpanKindClient, "call", tracing.Link{Parent: tt.caller})

@@ -4,61 +4,87 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
-// zipkinExporter sends spans in Zipkin's format. OpenTelemetry's own exporter for Zipkin ends in 2027.
+// zipkinExporter sends spans in Zipkin's format. OpenTelemetry's exporter for Zipkin is deprecated,
+// drops links, and writes the names of spans and apps in lower case.
 type zipkinExporter struct {
-	service string // the name of the app in its spans
-	post    func(context.Context, []byte) error
+	app  *zipkin.Endpoint
+	post func(context.Context, []byte) error
 }
 
-// encode appends a zipkin.Span as JSON, after a comma. encoding/json needs twice the CPU time (BenchmarkSpan).
-func (e *zipkinExporter) encode(b []byte, s *span) []byte {
-	traceID, id := s.context.TraceID(), s.context.SpanID()
-	b = hex.AppendEncode(append(b, `,{"traceId":"`...), traceID[:])
-	b = hex.AppendEncode(append(b, `","id":"`...), id[:])
-	if s.parent.IsValid() {
-		b = hex.AppendEncode(append(b, `","parentId":"`...), s.parent[:])
+// ExportSpans implements sdktrace.SpanExporter.
+func (e *zipkinExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+	all := make([]zipkin.Span, len(spans))
+	for i, s := range spans {
+		all[i] = e.convert(s)
 	}
-	b = jsontext.AppendString(append(b, `","name":`...), s.name)
-	if s.kind != trace.SpanKindInternal {
-		b = jsontext.AppendString(append(b, `,"kind":`...), strings.ToUpper(s.kind.String()))
+	body, err := json.Marshal(all)
+	if err != nil {
+		return err
 	}
-	b = strconv.AppendInt(append(b, `,"timestamp":`...), s.start.UnixMicro(), 10)
-	b = strconv.AppendInt(append(b, `,"duration":`...), max(s.end.Sub(s.start).Microseconds(), 1), 10)
-	b = jsontext.AppendString(append(b, `,"localEndpoint":{"serviceName":`...), e.service)
-	b = append(b, `},"tags":{`...)
-	for _, a := range s.attributes {
-		b = append(jsontext.AppendString(b, string(a.Key)), ':')
-		b = append(jsontext.AppendString(b, a.Value.String()), ',')
-	}
-	if s.failed {
-		b = jsontext.AppendString(append(b, `"`+zipkin.ErrorTag+`":`...), cmp.Or(s.failure, "true"))
-	}
-	return append(bytes.TrimSuffix(b, []byte(",")), "}}"...)
+	return e.post(ctx, body)
 }
 
-// send makes the spans a JSON array.
-func (e *zipkinExporter) send(ctx context.Context, spans []byte) error {
-	spans[0] = '['
-	return e.post(ctx, append(spans, ']'))
+// Shutdown implements sdktrace.SpanExporter.
+func (e *zipkinExporter) Shutdown(context.Context) error { return nil }
+
+// convert makes events annotations. Links become annotations too, because the format has none.
+func (e *zipkinExporter) convert(s sdktrace.ReadOnlySpan) zipkin.Span {
+	out := zipkin.Span{
+		TraceID: s.SpanContext().TraceID().String(), ID: s.SpanContext().SpanID().String(), Name: s.Name(),
+		Timestamp: s.StartTime().UnixMicro(), Duration: max(s.EndTime().Sub(s.StartTime()).Microseconds(), 1),
+		LocalEndpoint: e.app, Tags: tags(s.Attributes()),
+	}
+	if s.Parent().IsValid() {
+		out.ParentID = s.Parent().SpanID().String()
+	}
+	if s.SpanKind() != trace.SpanKindInternal {
+		out.Kind = strings.ToUpper(s.SpanKind().String())
+	}
+	if s.Status().Code == codes.Error {
+		out.Tags[zipkin.ErrorTag] = cmp.Or(s.Status().Description, "true")
+	}
+	for _, l := range s.Links() {
+		name := "link " + l.SpanContext.TraceID().String() + "-" + l.SpanContext.SpanID().String()
+		out.Annotations = append(out.Annotations, annotation(s.StartTime(), name, l.Attributes))
+	}
+	for _, event := range s.Events() {
+		out.Annotations = append(out.Annotations, annotation(event.Time, event.Name, event.Attributes))
+	}
+	return out
 }
 
-func (e *zipkinExporter) close(context.Context) {}
+func tags(attributes []attribute.KeyValue) map[string]string {
+	all := make(map[string]string, len(attributes))
+	for _, a := range attributes {
+		all[string(a.Key)] = a.Value.String()
+	}
+	return all
+}
+
+// annotation returns an annotation such as `retry: {"attempt":"2"}`.
+func annotation(at time.Time, name string, attributes []attribute.KeyValue) zipkin.Annotation {
+	if len(attributes) > 0 {
+		text, _ := json.Marshal(tags(attributes)) // a map of strings cannot fail
+		name += ": " + string(text)
+	}
+	return zipkin.Annotation{Timestamp: at.UnixMicro(), Value: name}
+}
 
 // toLog writes spans to the log, which is the standard output.
 func (t *Tracer) toLog(_ context.Context, spans []byte) error {
@@ -69,19 +95,10 @@ func (t *Tracer) toLog(_ context.Context, spans []byte) error {
 func toServer(address string) func(context.Context, []byte) error {
 	client := &http.Client{Timeout: 10 * time.Second}
 	return func(ctx context.Context, spans []byte) error {
-		// The client can read the body even after it has returned the response.
-		var open sync.WaitGroup
-		defer open.Wait()
-		body := func() (io.ReadCloser, error) {
-			open.Add(1)
-			return &closer{bytes.NewReader(spans), sync.OnceFunc(open.Done)}, nil
-		}
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, nil)
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(spans))
 		if err != nil {
 			return err
 		}
-		req.ContentLength, req.GetBody = int64(len(spans)), body
-		req.Body, _ = body()
 		req.Header.Set("Content-Type", "application/json")
 		resp, err := client.Do(req)
 		if err != nil {
@@ -94,16 +111,4 @@ func toServer(address string) func(context.Context, []byte) error {
 		}
 		return nil
 	}
-}
-
-// closer is a reader that calls done when it is closed.
-type closer struct {
-	io.Reader
-	done func()
-}
-
-// Close implements io.Closer.
-func (c *closer) Close() error {
-	c.done()
-	return nil
 }
