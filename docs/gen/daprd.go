@@ -69,7 +69,7 @@ func daprd() ([]byte, error) {
 		}
 		name, typ, about, value := m[1], m[2], m[3], ""
 		if typ == "" {
-			typ = "true or false"
+			typ = "boolean"
 		}
 		if d := byDefault.FindStringSubmatch(about); d != nil {
 			about, value = strings.TrimSuffix(about, d[0]), d[1]+d[2]

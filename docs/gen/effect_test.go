@@ -6,8 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -29,7 +27,7 @@ spec:
     rules: [{name: a, labels: [{name: b, regex: {c: d}}]}]
     workflow: {latencyDistributionUnits: ms}
     http: {excludeVerbs: true}
-  accessControl: {defaultAction: allow}
+  accessControl: {defaultAction: allow, trustDomain: shop}
   secrets: {scopes: [{storeName: a, defaultAccess: deny}]}
   api: {denied: [{name: actors, version: v1}]}
   components: {deny: [bindings.cron]}
@@ -99,9 +97,7 @@ func TestNoEffectMatchesWarningsOfSidecar(t *testing.T) {
 			warnings = append(warnings, m[2])
 		}
 	}
-	// The sidecar warns about sections, not about single fields of a section.
-	want := slices.DeleteFunc(slices.Clone(noEffect), func(path string) bool { return strings.Contains(path, "accessControl") })
-	require.ElementsMatch(t, want, warnings, log.text.String())
+	require.ElementsMatch(t, noEffect, warnings, log.text.String())
 }
 
 // untilStarted stores a log and calls started when the sidecar has started.

@@ -43,7 +43,7 @@ var noEffect = []string{
 	"MCPServer", "WorkflowAccessPolicy",
 	"Configuration.spec.httpPipeline.handlers[].selector", "Configuration.spec.appHttpPipeline.handlers[].selector",
 	"Configuration.spec.metrics.rules", "Configuration.spec.metrics.workflow",
-	"Configuration.spec.accessControl.trustDomain", "Configuration.spec.workflow",
+	"Configuration.spec.workflow",
 }
 
 // controlPlaneOnly is a section that sidecars do not use.
@@ -215,18 +215,18 @@ func shapeOf(t ast.Expr) (shape, elem, suffix string) {
 		return "list of " + plural(shape), elem, "[]" + suffix
 	case *ast.MapType:
 		shape, elem, suffix = shapeOf(t.Value)
-		return plural(shape) + " by name", elem, ".NAME" + suffix
+		return "map of " + plural(shape), elem, ".NAME" + suffix
 	}
 	name := typeName(t)
-	scalars := map[string]string{"string": "text", "int": "number", "bool": "true or false", "Duration": "duration", "Value": "any", "any": "any"}
+	scalars := map[string]string{"string": "string", "int": "integer", "bool": "boolean", "Duration": "duration", "Value": "any", "any": "any"}
 	if word, ok := scalars[name]; ok {
 		return word, "", ""
 	}
-	return "section", name, ""
+	return "object", name, ""
 }
 
 func plural(shape string) string {
-	if shape == "any" || strings.HasPrefix(shape, "list of") || strings.HasSuffix(shape, "by name") {
+	if shape == "any" || strings.HasPrefix(shape, "list of") || strings.HasPrefix(shape, "map of") {
 		return shape
 	}
 	return shape + "s"

@@ -204,7 +204,8 @@ type SecretsScope struct {
 type AccessControl struct {
 	// DefaultAction is either allow or deny. It applies to apps without a policy.
 	DefaultAction string `json:"defaultAction,omitempty"`
-	// TrustDomain is the trust domain of this app. Default: public.
+	// TrustDomain is the trust domain in the certificate of this app, in Kubernetes. On one machine,
+	// the certificate always has the default. Default: public.
 	TrustDomain string `json:"trustDomain,omitempty"`
 	// Policies has an entry for each calling app.
 	Policies []AccessPolicy `json:"policies,omitempty"`
