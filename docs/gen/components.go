@@ -19,8 +19,9 @@ type experience struct{ tested, notes string }
 
 const (
 	server   = "its server"
+	local    = "needs no server"
 	mock     = "a mock server"
-	unopened = "requests only"
+	unopened = "never run; requests checked"
 	never    = "never run"
 )
 
@@ -40,25 +41,25 @@ var experiences = map[string]experience{
 	"bindings.azure.servicebusqueues": {mock, "also sends events. By default, Service Bus moves an event to the queue's dead letters after 10 failures"},
 	"bindings.azure.signalr":          {mock, ""},
 	"bindings.azure.storagequeues":    {"`azurite`", "also sends events, one at a time. An event expires after 10 minutes unless you set `ttlInSeconds`"},
-	"bindings.cron":                   {"yes", "a timer that sends events to your app"},
+	"bindings.cron":                   {local, "a timer that sends events to your app"},
 	"bindings.gcp.bucket":             {mock, "Google Cloud Storage. `metadata.key` is the name of the object. `bulkGet` reads the whole bucket into memory"},
 	"bindings.gcp.pubsub":             {"`pstest`", "also sends events. The topic and the subscription must exist"},
 	"bindings.http":                   {server, "calls a web service. `metadata.path` is added to the URL. `create` is the same as `post`"},
 	"bindings.kafka":                  {"`kfake`", "also sends events. A failed event [holds up its partition](bindings.md#when-an-event-fails)"},
 	"bindings.kubernetes":             {mock, "sends the Events of a namespace to your app: `event` is `add`, `update` or `delete`. Works only in a pod, whose service account needs a Role that allows `list` and `watch` on `events`"},
-	"bindings.localstorage":           {"yes", "files in one folder of this machine. Data that is valid base64, such as `test`, is decoded before it is stored"},
+	"bindings.localstorage":           {local, "files in one folder of this machine. Data that is valid base64, such as `test`, is decoded before it is stored"},
 	"bindings.mqtt3":                  {server, "also sends events. A failed event [is repeated](bindings.md#when-an-event-fails). `metadata.topic` chooses the topic of a call, which succeeds when the server has confirmed it"},
 	"bindings.mysql":                  {server, "as for PostgreSQL"},
 	"bindings.postgres":               {server, "`metadata.sql` is the statement. After `close`, calls fail until the sidecar restarts"},
 	"bindings.postgresql":             {server, "as `bindings.postgres`"},
-	"bindings.rabbitmq":               {server, "also sends events, one at a time. A call succeeds when the queue has the message. Its metadata become headers, of at most 128,000 bytes together"},
+	"bindings.rabbitmq":               {server, "also sends events, one at a time. A call succeeds when the queue has the message. Its metadata become headers"},
 	"bindings.redis":                  {server, ""},
 	"bindings.sftp":                   {"`pkg/sftp`", "files on an SFTP server. Over HTTP, a file gets the JSON of the data, so a string keeps its quotes"},
 	"bindings.smtp":                   {mock, "sends e-mails. `metadata.emailTo` is the recipient, and the data is the text in HTML"},
 	"bindings.twilio.sendgrid":        {unopened, "sends e-mails. The data is the text in HTML"},
 	"bindings.twilio.sms":             {unopened, "the data is the text. A `toNumber` in the component takes precedence over that of the call"},
 	"bindings.zeebe.command":          {mock, "for `withResult` or a `requestTimeout` of more than 5 seconds, declare a longer [time-out](resiliency.md)"},
-	"bindings.zeebe.jobworker":        {mock, "sends the jobs of Zeebe to your app. If your app answers with a JSON object of up to 4 MiB, its fields become variables of the process"},
+	"bindings.zeebe.jobworker":        {mock, "sends the jobs of Zeebe to your app. If your app answers with a JSON object, its fields become variables of the process"},
 
 	"configuration.azure.appconfig": {mock, "to subscribe, give `metadata.sentinelKey`, a key that you change after other keys"},
 	"configuration.kubernetes":      {mock, "`configMapName` is a ConfigMap in the namespace of the pod. Its service account needs a Role that allows `list` and `watch` on `configmaps`"},
@@ -66,10 +67,10 @@ var experiences = map[string]experience{
 	"configuration.postgresql":      {server, "`table` has the columns `key`, `value`, `version` and `metadata`. To report changes, it needs [a trigger](configuration.md#postgresql). Keys in requests have only ASCII letters, digits, dots, slashes and underscores"},
 	"configuration.redis":           {server, "an item is a string, such as `on`, or `on\\|\\|2` with the version 2. In a Redis Cluster, your app gets only some of the changes"},
 
-	"conversation.anthropic":   {"`aimock`", "Claude, by default `claude-sonnet-4-6`. `maxTokens` limits an answer with its thoughts, by default to 4096 tokens"},
+	"conversation.anthropic":   {"`aimock`", "Claude, by default `claude-sonnet-4-6`. `maxTokens` limits an answer with its reasoning, by default to 4096 tokens"},
 	"conversation.aws.bedrock": {"`aimock`", ""},
 	"conversation.deepseek":    {"`aimock`", "DeepSeek, by default `deepseek-flash` without thinking. A model that you name thinks"},
-	"conversation.echo":        {"yes", "answers with the text that it gets. For tests, without a model"},
+	"conversation.echo":        {local, "answers with the text that it gets. For tests, without a model"},
 	"conversation.googleai":    {"`aimock`", "Gemini"},
 	"conversation.huggingface": {"`aimock`", "Hugging Face"},
 	"conversation.mistral":     {"`aimock`", ""},
@@ -77,35 +78,35 @@ var experiences = map[string]experience{
 	"conversation.openai":      {"`aimock`", "also Azure OpenAI, with `apiType: azure`, and all products with the same API, with their address as `endpoint`"},
 
 	"crypto.azure.keyvault":          {unopened, "the keys stay in the vault"},
-	"crypto.dapr.jwks":               {"yes", "a set of JSON Web Keys: a text, a file or a URL. The `kid` is the name of the key"},
+	"crypto.dapr.jwks":               {local, "a set of JSON Web Keys: inline, in a file or at a URL. The `kid` is the name of the key"},
 	"crypto.dapr.kubernetes.secrets": {mock, "Secrets of the cluster. The name of the key is `secret/key` or `namespace/secret/key`. Works only in a pod, whose service account needs a Role that allows `get` on `secrets`"},
-	"crypto.dapr.localstorage":       {"yes", "files in one folder. The name of the file is the name of the key"},
+	"crypto.dapr.localstorage":       {local, "files in one folder. The name of the file is the name of the key"},
 
 	"lock.redis": {server, "one Redis server, or several with `failover: \"true\"`. A Redis Cluster or a server with replicas is refused, because it could lose a lock"},
 
-	"middleware.http.bearer":                  {mock, "asks for a token of an OpenID Connect server"},
+	"middleware.http.bearer":                  {mock, "requires a bearer token of an OpenID Connect provider"},
 	"middleware.http.oauth2":                  {mock, "sends users to the login page of an OAuth 2.0 server, with PKCE, and adds their tokens to their requests. Sessions end when the sidecar stops"},
-	"middleware.http.oauth2clientcredentials": {mock, "adds a token of the app itself to each request"},
-	"middleware.http.opa":                     {"yes", "applies rules in Rego, the language of the Open Policy Agent"},
-	"middleware.http.ratelimit":               {"yes", "limits the requests per second, for each caller and path"},
-	"middleware.http.routeralias":             {"yes", "gives paths of the API other names. If several patterns match, the one with the longest fixed text counts"},
-	"middleware.http.routerchecker":           {"yes", "refuses paths that do not match a regular expression"},
-	"middleware.http.sentinel":                {"yes", "limits requests with the rules of Sentinel, which writes files to `logDir`, by default `~/logs/csp`. Use only one such component"},
-	"middleware.http.uppercase":               {"yes", "changes the bodies of requests to upper case, to try a pipeline"},
-	"middleware.http.wasm":                    {"yes", "runs your own WebAssembly module, made for [http-wasm](https://http-wasm.io)"},
+	"middleware.http.oauth2clientcredentials": {mock, "adds a token from the client credentials flow to each request"},
+	"middleware.http.opa":                     {local, "applies rules in Rego, the language of the Open Policy Agent"},
+	"middleware.http.ratelimit":               {local, "limits the requests per second, for each caller and path"},
+	"middleware.http.routeralias":             {local, "gives paths of the API other names. If several patterns match, the one with the longest fixed text counts"},
+	"middleware.http.routerchecker":           {local, "refuses paths that do not match a regular expression"},
+	"middleware.http.sentinel":                {local, "limits requests with the rules of Sentinel, which writes files to `logDir`, by default `~/logs/csp`. Use only one such component"},
+	"middleware.http.uppercase":               {local, "changes the bodies of requests to upper case, to try a pipeline"},
+	"middleware.http.wasm":                    {local, "runs your own WebAssembly module, made for [http-wasm](https://http-wasm.io)"},
 
 	"pubsub.aws.snssqs":              {"`moto`", "SNS and SQS. An event arrives again if your app needs longer than `messageVisibilityTimeout`. `messageRetryLimit` has no default, unless you set `sqsDeadLettersQueueName`"},
 	"pubsub.azure.eventhubs":         {mock, "`enableInOrderMessageDelivery` is `true` unless you set it. With `false`, running events are lost when the sidecar stops"},
 	"pubsub.azure.servicebus.queues": {mock, "all apps that subscribe to a topic share its events, whatever their `consumerID`"},
 	"pubsub.azure.servicebus.topics": {mock, "the sidecar keeps a failed event for up to `handlerTimeoutInSec`, by default a day. Then the broker counts one delivery"},
 	"pubsub.gcp.pubsub":              {"`pstest`", ""},
-	"pubsub.in-memory":               {"yes", "for one app and for tests. Loses its events when the sidecar stops, and when the component or the metadata of a subscription changes. Keeps 1000 waiting events and 256 MiB of failed ones for each subscription"},
-	"pubsub.jetstream":               {server, "NATS. `dapr init` installs it as `pubsub`, with a [broker on your machine](self-hosted.md#the-local-broker). On another server, make the stream for your topics first. NATS drops an event if its topic had one with the same `source` and `id` in the last two minutes. So events in a dead-letter topic have their own `id`. `ackWait` is 10 s and `maxAckPending` has no limit unless you set them"},
+	"pubsub.in-memory":               {local, "for one app and for tests. Loses its events when the sidecar stops, and when the component or the metadata of a subscription changes"},
+	"pubsub.jetstream":               {server, "NATS. `dapr init` installs it as `pubsub`, with a [broker on your machine](self-hosted.md#the-local-broker). On another server, make the stream for your topics first. NATS drops an event if its topic had one with the same `source` and `id` in the last two minutes. So events in a dead-letter topic have their own `id`"},
 	"pubsub.kafka":                   {"`kfake`", ""},
 	"pubsub.mqtt3":                   {server, "every instance of your app gets all events, and needs its own `consumerID`, such as `{podName}`. Each topic has a connection with the client ID `CONSUMERID-TOPIC`. With `clientID`, all topics share one connection with exactly that ID, as in Dapr. The sidecar does the same with the `consumerID` if the server refuses other IDs"},
 	"pubsub.pulsar":                  {mock, ""},
 	"pubsub.rabbitmq":                {server, "set `deletedWhenUnused: \"false\"`. Otherwise RabbitMQ deletes the queue while your app is away, with its events. `publisherConfirm` is `true` and `deliveryMode` is `2` unless you set them, so that no event is lost. Failed events wait in a second queue, `QUEUE.retry-HASH`. For it, the account needs the right to declare it and to write to `amq.default`"},
-	"pubsub.redis":                   {server + ": alone and as a cluster", "Redis streams. Each subscription is a consumer of its own in the group `consumerID`. It reads `queueDepth` events at a time (20), and looks for those of ended instances every `redeliverInterval` (1 s)"},
+	"pubsub.redis":                   {server + ": alone and as a cluster", "Redis streams. Each subscription is a consumer of its own in the group `consumerID`"},
 	"pubsub.solace.amqp":             {mock, "every instance of your app gets all events of a topic, and none are kept while it is away. Subscribe to `queue:NAME` to share and keep them. After a lost connection, restart the sidecar"},
 
 	"secretstores.aws.parameterstore": {"`moto`", ""},
@@ -114,27 +115,27 @@ var experiences = map[string]experience{
 	"secretstores.gcp.secretmanager":  {unopened, "a bulk read names secrets `projects/NUMBER/secrets/NAME`, and `allowedSecrets` must list them so for it"},
 	"secretstores.hashicorp.vault":    {server, "needs a key-value engine of version 2. The token is read once, when the component opens"},
 	"secretstores.kubernetes":         {server, "Secrets of the cluster. Every sidecar in Kubernetes has it, with the name `kubernetes`"},
-	"secretstores.local.env":          {"yes", "environment variables of the sidecar"},
-	"secretstores.local.file":         {"yes", "a JSON file, for development"},
+	"secretstores.local.env":          {local, "environment variables of the sidecar"},
+	"secretstores.local.file":         {local, "a JSON file, for development"},
 
-	"state.aws.dynamodb":         {"`dynalite`; transactions with `moto`", "needs a table whose key is a string with the name `key`. Keys up to 2048 bytes, values up to 400 KB. Values expire only if you set `ttlAttributeName`"},
-	"state.azure.blobstorage":    {"`azurite`", "v1 stores keys without their prefix, so all apps share them: use v2 for new stores. Keys have up to 1024 characters, without `\\` and control characters"},
-	"state.azure.cosmosdb":       {"`cosmosdb-server`, without expiry and rollback", "needs a container with the partition key `/partitionKey`. A transaction with several keys needs the metadata `partitionKey`, and so do the reads of these keys. Keys have up to 1023 bytes, without `/`, `\\`, control characters and emoji; Azure also advises against `?` and `#`. Bytes that are a JSON object are stored as JSON and lose their spaces, unless `contentType` is not JSON. A query reads its results twice, to get all digits of their numbers"},
-	"state.azure.tablestorage":   {"`azurite`", "keys up to 512 characters, without `/`, `\\`, `#`, `?` and control characters. Values up to 32,768 characters. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode. A write with an etag can bring back a key that is deleted at the same moment"},
-	"state.cassandra":            {mock, "keys up to 65,535 bytes. A read or save that names a consistency opens new connections, which is slow"},
-	"state.cloudflare.workerskv": {mock, "keys up to 512 bytes after they are escaped for a URL. The shortest time to live is 60 seconds"},
-	"state.cockroachdb":          {"PostgreSQL in its place", "keys must not contain NUL"},
+	"state.aws.dynamodb":         {"`dynalite`; transactions with `moto`", "needs a table whose key is a string with the name `key`. Values expire only if you set `ttlAttributeName`"},
+	"state.azure.blobstorage":    {"`azurite`", "v1 stores keys without their prefix, so all apps share them: use v2 for new stores. Keys must not contain `\\` and control characters"},
+	"state.azure.cosmosdb":       {"`cosmosdb-server`, without expiry and rollback", "needs a container with the partition key `/partitionKey`. A transaction with several keys needs the metadata `partitionKey`, and so do the reads of these keys. Keys must not contain `/`, `\\`, control characters and emoji; Azure also advises against `?` and `#`. Bytes that are a JSON object are stored as JSON and lose their spaces, unless `contentType` is not JSON. A query reads its results twice, to get all digits of their numbers"},
+	"state.azure.tablestorage":   {"`azurite`", "keys must not contain `/`, `\\`, `#`, `?` and control characters. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode. A write with an etag can bring back a key that is deleted at the same moment"},
+	"state.cassandra":            {mock, "a read or save that names a consistency opens new connections, which is slow"},
+	"state.cloudflare.workerskv": {mock, "the shortest TTL is 60 seconds"},
+	"state.cockroachdb":          {"PostgreSQL, not CockroachDB", "keys must not contain NUL"},
 	"state.etcd":                 {server, "use version `v2` for new stores: it also returns when a value expires"},
-	"state.gcp.firestore":        {mock, "needs Datastore mode. Keys up to 1500 bytes. Values up to 1500 bytes, or 1 MB with `noIndex: true`. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
-	"state.in-memory":            {"yes", "loses its data when the sidecar stops"},
-	"state.memcached":            {server, "values below 1 MB. Keys have up to 250 bytes, without spaces and control characters. A full server deletes old values"},
-	"state.mongodb":              {server, "transactions need a replica set, which can have one member. Queries see the fields of values that were saved as JSON. They do not see those of a value that the first release saved over HTTP, until you save it again"},
-	"state.mysql":                {server, "keys have up to 1020 bytes and are case-sensitive. In a table that Dapr has created, [they may not be](state.md#keys-in-the-database): the sidecar then logs a warning"},
-	"state.postgres":             {server, "PostgreSQL. Keys have up to 2692 bytes, without NUL"},
-	"state.postgresql":           {server, "PostgreSQL. Keys have up to 2692 bytes, without NUL"},
+	"state.gcp.firestore":        {mock, "needs Datastore mode. Values above 1500 bytes need `noIndex: true`. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
+	"state.in-memory":            {local, "loses its data when the sidecar stops"},
+	"state.memcached":            {server, "keys must not contain spaces and control characters. A full server evicts old values"},
+	"state.mongodb":              {server, "transactions need a replica set, which can have one member. Queries see the fields of values that were saved as JSON"},
+	"state.mysql":                {server, "keys are case-sensitive. In a table that Dapr has created, [they may not be](state.md#keys-in-the-database): the sidecar then logs a warning"},
+	"state.postgres":             {server, "PostgreSQL. Keys must not contain NUL"},
+	"state.postgresql":           {server, "PostgreSQL. Keys must not contain NUL"},
 	"state.redis":                {server + ": alone, with Sentinel, and as a cluster", "on a Redis Cluster, all keys of a transaction must be in the same hash slot, and keys cannot be listed. A write with strong consistency fails if [the replicas](state.md#wait-for-replicas) do not confirm it"},
-	"state.sqlite":               {"yes", "`dapr init` installs it as `statestore`"},
-	"state.sqlserver":            {"a mock server that checks the writes and executes no SQL", "keys have up to `keyLength` characters (200), and must not end with a space. With the server's default collation, keys that differ only in case are the same key. v1 stores a value that is not UTF-8 in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
+	"state.sqlite":               {local, "`dapr init` installs it as `statestore`"},
+	"state.sqlserver":            {"a mock server that checks the writes and executes no SQL", "keys must not end with a space. With the server's default collation, keys that differ only in case are the same key. v1 stores a value that is not UTF-8 in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
 }
 
 // What the capabilities of state stores are called on the page.
@@ -172,7 +173,7 @@ func componentTable(of string) []byte {
 	var b bytes.Buffer
 	row := func(cells ...string) { fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | ")) }
 	feature := map[string]string{"bindings": "operations", "state": "features"}[of]
-	header := []string{"type", "version", "tested with", "notes"}
+	header := []string{"type", "version", "tested against", "notes"}
 	if feature != "" {
 		header = slices.Insert(header, 2, feature)
 	}
