@@ -33,8 +33,7 @@ import (
 // ways.
 var notRun = map[string]map[string]string{
 	"README.md": {
-		"curl -fsSL https://github.com/hyperdapr/dapr/releases/latest/download/install.sh | sh": "test/install runs it",
-		"make demo       # builds dapr and runs two apps that work together":                    "the demo has its own test",
+		"git clone https://github.com/hyperdapr/dapr && cd dapr": "test/install and the demo have their own tests",
 	},
 	"docs/architecture.md": {
 		"pkg/runtime/state/": "a list of files",
