@@ -73,7 +73,7 @@ func TestOwnProcess(t *testing.T) {
 	}
 	m, err := memoryOf(os.Getpid())
 	require.NoError(t, err)
-	require.Greater(t, m.resident, m.anonymous)
+	require.Greater(t, m, memory(100<<10))
 
 	ticks, err := cpuTicks(os.Getpid())
 	require.NoError(t, err)

@@ -3,6 +3,8 @@
 //
 //	go run ./test/bench [-daprd bin/daprd] [-duration 3s] [-connections 1,32] [-only state]
 //
+// With -against PROGRAM, it measures two builds of the sidecar in turns instead.
+//
 // With -soak 30m, it calls two sidecars for this time instead, and fails if one of them
 // needs more and more memory.
 //
@@ -17,6 +19,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -38,20 +41,24 @@ func main() {
 
 // options are what the command line says.
 type options struct {
-	daprd, only string
+	daprd       string
+	only        *regexp.Regexp
 	duration    time.Duration
+	turn        time.Duration // of each sidecar in a comparison
 	soak        time.Duration // 0: measure
 	connections []int
 }
 
 func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	var o options
-	var connections, role, target string
+	var connections, only, against, role, target string
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&o.daprd, "daprd", "bin/daprd", "the sidecar's program")
 	flags.DurationVar(&o.duration, "duration", 3*time.Second, "how long each row is measured")
 	flags.StringVar(&connections, "connections", "1,32", "numbers of connections to measure with")
-	flags.StringVar(&o.only, "only", "", "measure only what has this text in its title, such as state")
+	flags.StringVar(&only, "only", "", "measure only titles that match this regular expression, such as state")
+	flags.StringVar(&against, "against", "", "another build of the sidecar to compare with")
+	flags.DurationVar(&o.turn, "turn", 50*time.Millisecond, "with -against: how long one sidecar is measured before the other")
 	flags.DurationVar(&o.soak, "soak", 0, "call the sidecars for this time, and compare their memory")
 	flags.StringVar(&role, "role", "", "what a child process is: app, bare or proxy")
 	flags.StringVar(&target, "target", "", "where the proxy sends requests")
@@ -60,6 +67,13 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	}
 	if role != "" {
 		return serve(ctx, role, target, out)
+	}
+	if o.turn <= 0 {
+		return fmt.Errorf("-turn: %s is not a positive time", o.turn)
+	}
+	var err error
+	if o.only, err = regexp.Compile(only); err != nil {
+		return fmt.Errorf("-only: %w", err)
 	}
 	for field := range strings.SplitSeq(connections, ",") {
 		n, err := strconv.Atoi(field)
@@ -74,6 +88,10 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	return within(ctx, o, progress, func(ctx context.Context, b *bench) error {
 		if o.soak > 0 {
 			return b.runSoak(ctx, out)
+		}
+		if against != "" {
+			o.daprd = against
+			return within(ctx, o, progress, func(ctx context.Context, other *bench) error { return b.compare(ctx, other, out) })
 		}
 		r, err := b.measure(ctx)
 		if err != nil {

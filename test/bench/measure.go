@@ -34,11 +34,8 @@ const (
 	eventGoal    = 60. / (167 / 2.) // one reverse proxy
 )
 
-// readyGoal and idleGoal are those of a sidecar with an in-memory store.
-const (
-	readyGoal = 30 * time.Millisecond
-	idleGoal  = 15 << 20
-)
+// readyGoal is that of a sidecar with an in-memory store.
+const readyGoal = 30 * time.Millisecond
 
 const (
 	warmUp = 500 * time.Millisecond
@@ -126,24 +123,12 @@ func (b *bench) measure(ctx context.Context) (_ *report, err error) {
 	if r.ready, r.idle, err = b.startUp(ctx); err != nil {
 		return nil, err
 	}
-	redis, err := b.keep(startRedis(ctx, b.home))
+	groups, sidecars, err := b.groups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	state, sidecars, err := b.stateGroups(ctx, redis.addr)
-	if err != nil {
-		return nil, err
-	}
-	invoke, err := b.invokeGroup(ctx)
-	if err != nil {
-		return nil, err
-	}
-	messages, err := b.messageGroup(ctx, redis.addr)
-	if err != nil {
-		return nil, err
-	}
-	for _, g := range append(state, invoke, messages) {
-		if !strings.Contains(g.title, b.only) {
+	for _, g := range groups {
+		if !b.only.MatchString(g.title) {
 			continue
 		}
 		rows, err := b.measureGroup(ctx, g)
@@ -152,8 +137,6 @@ func (b *bench) measure(ctx context.Context) (_ *report, err error) {
 		}
 		r.rows = append(r.rows, rows...)
 	}
-	invokers := invoke.subjects[2].measured
-	sidecars = append(sidecars, named{"caller", invokers[0]}, named{"callee", invokers[1]})
 	for _, s := range sidecars {
 		m, err := memoryOf(s.pid())
 		if err != nil {
@@ -162,6 +145,28 @@ func (b *bench) measure(ctx context.Context) (_ *report, err error) {
 		r.afterLoad = append(r.afterLoad, namedMemory{s.name, m})
 	}
 	return r, nil
+}
+
+// groups starts everything that can be measured. It also returns the sidecars whose memory is reported.
+func (b *bench) groups(ctx context.Context) ([]group, []named, error) {
+	redis, err := b.keep(startRedis(ctx, b.home))
+	if err != nil {
+		return nil, nil, err
+	}
+	state, sidecars, err := b.stateGroups(ctx, redis.addr)
+	if err != nil {
+		return nil, nil, err
+	}
+	invoke, err := b.invokeGroup(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	messages, err := b.messageGroup(ctx, redis.addr)
+	if err != nil {
+		return nil, nil, err
+	}
+	invokers := invoke.subjects[2].measured
+	return append(state, invoke, messages), append(sidecars, named{"caller", invokers[0]}, named{"callee", invokers[1]}), nil
 }
 
 func joinRemove(err error, dir string) error {
@@ -184,12 +189,12 @@ func (b *bench) startUp(ctx context.Context) (ready []time.Duration, idle memory
 	fmt.Fprintln(b.progress, "start-up")
 	resources, err := b.component("statestore", "state.in-memory", nil)
 	if err != nil {
-		return nil, memory{}, err
+		return nil, 0, err
 	}
 	for i := range starts {
 		p, took, err := b.sidecar(ctx, "startup", "--resources-path", resources)
 		if err != nil {
-			return nil, memory{}, err
+			return nil, 0, err
 		}
 		ready = append(ready, took)
 		if i == starts-1 {
@@ -198,7 +203,7 @@ func (b *bench) startUp(ctx context.Context) (ready []time.Duration, idle memory
 		}
 		p.stop()
 		if err != nil {
-			return nil, memory{}, err
+			return nil, 0, err
 		}
 	}
 	slices.Sort(ready)
@@ -369,7 +374,11 @@ func (b *bench) measureGroup(ctx context.Context, g group) ([]row, error) {
 		perRequest := make(map[string]time.Duration)
 		for _, s := range g.subjects {
 			fmt.Fprintf(b.progress, "%s: %s, %d connections\n", g.title, s.title, connections)
-			r, err := b.measureSubject(ctx, s, connections)
+			var r row
+			_, err := send(ctx, s.connect, connections, warmUp)
+			if err == nil {
+				r, err = measureSubject(ctx, s, connections, b.duration)
+			}
 			if err != nil {
 				return nil, fmt.Errorf("%s: %s, %s connections: %w", g.title, s.title, strconv.Itoa(connections), err)
 			}
@@ -390,15 +399,12 @@ func (b *bench) measureGroup(ctx context.Context, g group) ([]row, error) {
 	return rows, nil
 }
 
-func (b *bench) measureSubject(ctx context.Context, s subject, connections int) (row, error) {
-	if _, err := send(ctx, s.connect, connections, warmUp); err != nil {
-		return row{}, err
-	}
+func measureSubject(ctx context.Context, s subject, connections int, d time.Duration) (row, error) {
 	before, err := totalCPU(s.measured)
 	if err != nil {
 		return row{}, err
 	}
-	l, err := send(ctx, s.connect, connections, b.duration)
+	l, err := send(ctx, s.connect, connections, d)
 	if err != nil {
 		return row{}, err
 	}

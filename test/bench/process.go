@@ -253,32 +253,19 @@ func cpuTicks(pid int) (time.Duration, error) {
 	return time.Duration(ticks) * 10 * time.Millisecond, nil
 }
 
-// memory is what a process keeps in memory, in bytes.
-type memory struct {
-	resident, anonymous int64
-}
+// memory is the private memory of a process (RssAnon), in bytes. It leaves out the pages of the program's
+// file: all sidecars of a machine share them, and the kernel drops them when it needs the room.
+type memory int64
 
 func memoryOf(pid int) (memory, error) {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
-		return memory{}, fmt.Errorf("read the memory in use (Linux only): %w", err)
+		return 0, fmt.Errorf("read the memory in use (Linux only): %w", err)
 	}
-	var m memory
-	for line := range strings.Lines(string(data)) {
-		name, rest, _ := strings.Cut(line, ":")
-		var kib int64
-		switch name {
-		case "VmRSS", "RssAnon":
-			if _, err := fmt.Sscanf(rest, "%d kB", &kib); err != nil {
-				return memory{}, fmt.Errorf("/proc/%d/status: %s: %w", pid, name, err)
-			}
-		}
-		switch name {
-		case "VmRSS":
-			m.resident = kib << 10
-		case "RssAnon":
-			m.anonymous = kib << 10
-		}
+	_, rest, _ := strings.Cut(string(data), "\nRssAnon:")
+	var kib memory
+	if _, err := fmt.Sscanf(rest, "%d kB", &kib); err != nil {
+		return 0, fmt.Errorf("/proc/%d/status: RssAnon: %w", pid, err)
 	}
-	return m, nil
+	return kib << 10, nil
 }

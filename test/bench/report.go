@@ -41,10 +41,10 @@ func (r *report) write(w io.Writer) error {
 		{"sidecar", "", "goal"},
 		{"time to ready", fmt.Sprintf("%.1f ms (median of %d; %.1f to %.1f)", millis(ready), len(r.ready), millis(r.ready[0]), millis(r.ready[len(r.ready)-1])),
 			fmt.Sprintf("≤ %.0f ms: %s", millis(readyGoal), met(ready <= readyGoal))},
-		{"memory, idle", r.idle.String(), fmt.Sprintf("≤ %d MiB: %s", idleGoal>>20, met(r.idle.resident <= idleGoal))},
+		{"private memory, idle", r.idle.String(), ""},
 	}
 	for _, m := range r.afterLoad {
-		rows = append(rows, []string{"memory after load, " + m.name, m.String(), ""})
+		rows = append(rows, []string{"private memory after load, " + m.name, m.String(), ""})
 	}
 	table(&b, rows)
 	_, err := io.WriteString(w, b.String())
@@ -52,7 +52,7 @@ func (r *report) write(w io.Writer) error {
 }
 
 func (m memory) String() string {
-	return fmt.Sprintf("%.1f MiB resident, %.1f of it not shared with a file", mebi(m.resident), mebi(m.anonymous))
+	return fmt.Sprintf("%.1f MiB", mebi(int64(m)))
 }
 
 func met(ok bool) string {

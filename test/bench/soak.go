@@ -76,7 +76,7 @@ func (b *bench) runSoak(ctx context.Context, out io.Writer) error {
 	}
 	table(&text, rows)
 	text.WriteString("\nNo call failed. First and last are the first and the last third of the time.\n\n")
-	rows = [][]string{{"memory", "first", "last", "goal"}}
+	rows = [][]string{{"private memory", "first", "last", "goal"}}
 	flat := true
 	for i, s := range sidecars {
 		before, after := used[0][i], used[parts-1][i]
@@ -110,7 +110,7 @@ func sendAll(ctx context.Context, calls []subject, pauses []time.Duration, d tim
 	return loads, group.Wait()
 }
 
-// meanMemory returns the mean resident memory of each process until the context ends.
+// meanMemory returns the mean private memory of each process until the context ends.
 func meanMemory(ctx context.Context, processes []named) []int64 {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -118,7 +118,7 @@ func meanMemory(ctx context.Context, processes []named) []int64 {
 	for n := int64(1); ; n++ {
 		for i, p := range processes {
 			m, _ := memoryOf(p.pid()) // a process that has ended fails the calls
-			total[i] += m.resident
+			total[i] += int64(m)
 		}
 		select {
 		case <-tick.C:

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// compare measures the sidecars of b and those of other in turns, so that a change in the load of the
+// machine meets both. It prints the medians of the turns.
+func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error {
+	ours, _, err := b.groups(ctx)
+	if err != nil {
+		return err
+	}
+	theirs, _, err := other.groups(ctx)
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"", "connections", "CPU µs/request", "the other", "difference", "requests/s", "the other", "difference"}}
+	for i, g := range ours {
+		for j, s := range g.subjects {
+			title := g.title + ": " + s.title
+			if s.baseline == "" || !b.only.MatchString(title) { // only sidecars have a baseline
+				continue
+			}
+			for _, connections := range b.connections {
+				fmt.Fprintf(b.progress, "%s, %d connections\n", title, connections)
+				cpu, rate, err := b.inTurns(ctx, [2]subject{s, theirs[i].subjects[j]}, connections)
+				if err != nil {
+					return fmt.Errorf("%s, %d connections: %w", title, connections, err)
+				}
+				rows = append(rows, slices.Concat([]string{title, strconv.Itoa(connections)}, difference("%.1f", cpu), difference("%.0f", rate)))
+			}
+		}
+	}
+	var text strings.Builder
+	table(&text, rows)
+	_, err = io.WriteString(out, text.String())
+	return err
+}
+
+// inTurns returns the CPU time of a request in µs, and the requests in a second, of both subjects.
+func (b *bench) inTurns(ctx context.Context, pair [2]subject, connections int) (cpu, rate [2]float64, err error) {
+	var cpus, rates [2][]float64
+	for round := range max(b.duration/b.turn, 1) + 1 {
+		for i, s := range pair {
+			r, err := measureSubject(ctx, s, connections, b.turn)
+			if err != nil {
+				return cpu, rate, err
+			}
+			if round > 0 { // the first one warms up
+				cpus[i] = append(cpus[i], float64(r.cpu)/float64(time.Microsecond))
+				rates[i] = append(rates[i], r.load.perSecond())
+			}
+		}
+	}
+	return [2]float64{median(cpus[0]), median(cpus[1])}, [2]float64{median(rates[0]), median(rates[1])}, nil
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+// difference returns two values, and the first one's difference in percent of the second.
+func difference(format string, v [2]float64) []string {
+	return []string{fmt.Sprintf(format, v[0]), fmt.Sprintf(format, v[1]), fmt.Sprintf("%+.0f %%", 100*(v[0]/v[1]-1))}
+}
