@@ -32,6 +32,12 @@ var removed = []string{
 	// The package freed no memory. It only lowered the resident size that top shows.
 	"system/filepages Release",
 	"system/filepages ReleaseAfter",
+	// The package kept a sidecar on one core, which cost throughput and delayed bursts.
+	"system/processors Adapt",
+	"system/processors Measure",
+	"system/processors Usage",
+	"system/processors Usage.CPU",
+	"system/processors Usage.Work",
 }
 
 // Each function lists one kind of things that users rely on. Its list must have every line of the list
