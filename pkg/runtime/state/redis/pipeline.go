@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -82,7 +81,7 @@ func (p *pipeline) dial(ctx context.Context, address string, dialer *net.Dialer,
 	if err != nil {
 		return nil, err
 	}
-	conn = &yieldingConn{socket.Conn(conn), &p.open}
+	conn = &listedConn{socket.Conn(conn), &p.open}
 	p.open.Store(conn, time.Now())
 	if secure == nil {
 		return conn, nil
@@ -96,24 +95,13 @@ func (p *pipeline) dial(ctx context.Context, address string, dialer *net.Dialer,
 	return client, nil
 }
 
-// yieldingConn lets the goroutines run that are ready before it asks the kernel to send or receive. They add their
-// commands to the next batch, so that fewer and larger batches are sent.
-type yieldingConn struct {
+// listedConn is a connection that leaves the list of open ones when it is closed.
+type listedConn struct {
 	net.Conn
 	open *sync.Map // see pipeline
 }
 
-func (c *yieldingConn) Read(p []byte) (int, error) {
-	runtime.Gosched()
-	return c.Conn.Read(p)
-}
-
-func (c *yieldingConn) Write(p []byte) (int, error) {
-	runtime.Gosched()
-	return c.Conn.Write(p)
-}
-
-func (c *yieldingConn) Close() error {
+func (c *listedConn) Close() error {
 	c.open.Delete(c)
 	return c.Conn.Close()
 }
