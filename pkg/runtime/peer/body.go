@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"google.golang.org/grpc/mem"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 )
 
 // body is the part of a request or response body that follows the first message
@@ -28,7 +30,7 @@ type body struct {
 func (b *body) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for len(b.frame.data) == 0 {
+	for len(b.frame.Data) == 0 {
 		if b.err == nil {
 			b.err = b.next()
 		}
@@ -37,17 +39,17 @@ func (b *body) Read(p []byte) (int, error) {
 			return 0, b.err
 		}
 	}
-	n := copy(p, b.frame.data)
-	b.frame.data = b.frame.data[n:]
+	n := copy(p, b.frame.Data)
+	b.frame.Data = b.frame.Data[n:]
 	return n, nil
 }
 
 // next receives the next payload. io.EOF is the end of the body.
 func (b *body) next() error {
-	if err := b.seq.receive(b.stream, &b.frame, false); err != nil || len(b.frame.data) > 0 {
+	if err := b.seq.receive(b.stream, &b.frame, false); err != nil || len(b.frame.Data) > 0 {
 		return err
 	}
-	return parseTrailer(b.frame.memory.ReadOnlyData(), b.trailer)
+	return wire.ParseTrailer(b.frame.memory.ReadOnlyData(), b.trailer)
 }
 
 // Close ends the stream before it takes the lock, so that a waiting Read returns.
@@ -70,7 +72,7 @@ var errClosed = errors.New("read on a closed body")
 // has the sequence number seq.
 func sendBody(stream interface{ SendMsg(any) error }, seq uint64, from io.Reader, trailer http.Header) error {
 	for {
-		b := mem.DefaultBufferPool().Get(chunkSize)
+		b := mem.DefaultBufferPool().Get(wire.ChunkSize)
 		n, err := from.Read(*b)
 		*b = (*b)[:n]
 		if n == 0 {
@@ -82,8 +84,8 @@ func sendBody(stream interface{ SendMsg(any) error }, seq uint64, from io.Reader
 			seq++
 		}
 		if err == io.EOF {
-			if hasValues(trailer) {
-				return stream.SendMsg(trailerFrame(seq, trailer))
+			if wire.HasValues(trailer) {
+				return stream.SendMsg(&frame{encoded: mem.BufferSlice{mem.SliceBuffer(wire.AfterChunks(seq, trailer))}})
 			}
 			return nil
 		}

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 )
 
 func serve(t *testing.T, register func(grpc.ServiceRegistrar), o ...grpc.ServerOption) Target {
@@ -67,6 +68,14 @@ func read(t *testing.T, r *app.Response) string {
 	require.NoError(t, r.Close())
 	require.NoError(t, r.Close(), "twice is fine")
 	return string(data)
+}
+
+func list(values ...string) *internalsv1.ListStringValue {
+	return &internalsv1.ListStringValue{Values: values}
+}
+
+func payload(seq uint64, data string) *commonv1.StreamPayload {
+	return &commonv1.StreamPayload{Data: []byte(data), Seq: seq}
 }
 
 // generated is a sidecar made of the generated types; it keeps what it receives
@@ -429,7 +438,7 @@ func TestPool(t *testing.T) {
 	p := pool{dial: func(t Target) (*conn, error) {
 		dialled++
 		c, err := grpc.NewClient("passthrough:///"+t.Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		return &conn{ClientConn: c}, err
+		return &conn{ClientConn: c, direct: new(direct.Client)}, err
 	}}
 	get := func(address string) *conn {
 		c, err := p.get(Target{Address: address})

@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -19,6 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 )
 
 // ClientOptions configures a Client. The zero value uses no TLS.
@@ -29,12 +30,12 @@ type ClientOptions struct {
 	// MaxBodySize is the size limit of a body that is sent in one message, in
 	// bytes. 0 means 4 MiB.
 	MaxBodySize int
+	// DisableDirect sends all calls over gRPC, also to sidecars that accept direct connections.
+	DisableDirect bool
 }
 
 const (
 	defaultMaxBodySize = 4 << 20
-	// headerRoom is how much larger than its body a message may be, in bytes.
-	headerRoom = 1 << 20
 
 	streamWindow = 1 << 20
 	connWindow   = 8 << 20
@@ -45,6 +46,7 @@ const (
 type Client struct {
 	pool    pool
 	maxBody int
+	direct  bool
 }
 
 // NewClient returns a client. It connects on the first call of a sidecar and
@@ -53,7 +55,7 @@ func NewClient(o ClientOptions) *Client {
 	if o.MaxBodySize <= 0 {
 		o.MaxBodySize = defaultMaxBodySize
 	}
-	return &Client{maxBody: o.MaxBodySize, pool: pool{dial: func(t Target) (*conn, error) {
+	return &Client{maxBody: o.MaxBodySize, direct: !o.DisableDirect, pool: pool{dial: func(t Target) (*conn, error) {
 		creds := insecure.NewCredentials()
 		if o.Credentials != nil {
 			creds = o.Credentials(t)
@@ -61,7 +63,7 @@ func NewClient(o ClientOptions) *Client {
 		options := append(app.WithSendTracking(creds),
 			grpc.WithDefaultCallOptions(
 				grpc.ForceCodecV2(Codec()),
-				grpc.MaxCallRecvMsgSize(o.MaxBodySize+headerRoom), grpc.MaxCallSendMsgSize(o.MaxBodySize+headerRoom)),
+				grpc.MaxCallRecvMsgSize(o.MaxBodySize+wire.HeaderRoom), grpc.MaxCallSendMsgSize(o.MaxBodySize+wire.HeaderRoom)),
 			grpc.WithInitialWindowSize(streamWindow), grpc.WithInitialConnWindowSize(connWindow),
 			grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(socketBuffer),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 5 * time.Second}, MinConnectTimeout: 5 * time.Second}),
@@ -75,7 +77,7 @@ func NewClient(o ClientOptions) *Client {
 			options = append(options, grpc.WithPerRPCCredentials(secret(t.Secret)))
 		}
 		shared, err := grpc.NewClient(t.Address, options...)
-		return &conn{ClientConn: shared, direct: directClient{target: t, credentials: creds, maxMessage: o.MaxBodySize + headerRoom}}, err
+		return &conn{ClientConn: shared, direct: direct.NewClient(t.Address, t.Secret, creds, o.MaxBodySize+wire.HeaderRoom)}, err
 	}}}
 }
 
@@ -112,10 +114,10 @@ var (
 // are gRPC statuses, from the other sidecar or from the connection. Unavailable wraps
 // app.ErrInterrupted if the app may have got the request.
 func (c *Client) Invoke(ctx context.Context, t Target, req *app.Request) (*app.Response, error) {
-	if err := checkVerb(req.Verb); err != nil {
+	if err := wire.CheckVerb(req.Verb); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	validUTF8(req.Header)
+	wire.ValidUTF8(req.Header)
 	if req.Replayable() && (len(req.Data) > 0 || !bodiless(req.Verb)) {
 		setContentLength(req.Header, len(req.Data)) // tells the other sidecar that no payload follows
 	}
@@ -124,7 +126,7 @@ func (c *Client) Invoke(ctx context.Context, t Target, req *app.Request) (*app.R
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	if req.Replayable() {
-		if resp, sent, err := conn.direct.call(ctx, req); sent {
+		if resp, sent, err := conn.direct.Call(ctx, req); sent {
 			conn.release()
 			return resp, app.AfterSending(err)
 		}
@@ -163,7 +165,7 @@ func (c *Client) stream(ctx context.Context, conn *conn, req *app.Request) (*app
 		return nil, connectError{err}
 	}
 	// io.EOF means that the call has ended. Receiving returns the reason.
-	if err := stream.SendMsg(requestFrame(req)); err != nil && !errors.Is(err, io.EOF) {
+	if err := stream.SendMsg(&frame{encoded: pooled(wire.FirstRequest(req))}); err != nil && !errors.Is(err, io.EOF) {
 		cancel()
 		return nil, err
 	}
@@ -182,8 +184,8 @@ func (c *Client) stream(ctx context.Context, conn *conn, req *app.Request) (*app
 		cancel()
 		return nil, err
 	}
-	if md, _ := stream.Header(); len(md[directHeader]) > 0 { // Header does not wait after the first message
-		conn.direct.enable()
+	if md, _ := stream.Header(); c.direct && len(md[direct.Header]) > 0 { // Header does not wait after the first message
+		conn.direct.Enable()
 	}
 	if isComplete(req.Verb, resp) {
 		err := b.next() // reads the end of the stream
@@ -194,7 +196,7 @@ func (c *Client) stream(ctx context.Context, conn *conn, req *app.Request) (*app
 		return resp, nil
 	}
 	b.stop = func() { cancel(); conn.release() }
-	resp.Body, b.trailer = b, trailerOf(resp)
+	resp.Body, b.trailer = b, wire.TrailerOf(resp)
 	return resp, nil
 }
 
@@ -216,18 +218,14 @@ func (b *body) first() (*app.Response, error) {
 		}
 		return nil, err
 	}
-	resp, err := parseResponse(b.frame.head)
+	resp, err := wire.ParseResponse(b.frame.Head)
 	if err != nil {
-		return nil, errResponse(err)
+		return nil, err
 	}
-	if b.frame.hasPayload {
+	if b.frame.HasPayload {
 		resp.Data = b.frame.clone()
 	}
 	return resp, nil
-}
-
-func errResponse(err error) error {
-	return status.Error(codes.Internal, fmt.Sprintf("response of the other sidecar: %v", err))
 }
 
 // isComplete reports whether the first message holds the whole response.
@@ -268,18 +266,12 @@ func bodiless(verb string) bool {
 
 // unary calls a sidecar that is too old for CallLocalStream.
 func (c *Client) unary(ctx context.Context, conn *conn, req *app.Request) (*app.Response, error) {
-	b := newBuffer(sizeRequest(req, req.Data))
-	*b = appendRequest(*b, req, req.Data)
 	var in unary
-	err := conn.Invoke(withTrace(ctx, req.Header), internalsv1.ServiceInvocation_CallLocal_FullMethodName, &unary{encoded: pooled(b)}, &in)
+	err := conn.Invoke(withTrace(ctx, req.Header), internalsv1.ServiceInvocation_CallLocal_FullMethodName, &unary{encoded: pooled(wire.Request(0, req, false))}, &in)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := parseResponse(in.received)
-	if err != nil {
-		return nil, errResponse(err)
-	}
-	return resp, nil
+	return wire.ParseResponse(in.received)
 }
 
 // withTrace copies the trace context of the header to the metadata of the gRPC

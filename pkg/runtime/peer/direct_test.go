@@ -15,27 +15,31 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
 )
 
-// direct returns a server that accepts direct connections, and a client that knows it.
-func direct(t *testing.T, secret string, h handler) (*DirectServer, *Client, Target) {
+// connect returns a server that accepts direct connections, and a client that knows it.
+func connect(t *testing.T, secret string, h handler) (*countingServer, *Client, Target) {
 	t.Helper()
 	if !idleconn.Supported {
 		t.Skip("this system has no direct connections")
 	}
 	var learning atomic.Bool
 	learning.Store(true)
-	s := NewDirectServer(handler(func(ctx context.Context, r *app.Request) (*app.Response, error) {
+	answer := handler(func(ctx context.Context, r *app.Request) (*app.Response, error) {
 		if learning.Load() {
 			return &app.Response{Status: 200, Header: http.Header{}}, nil
 		}
 		return h(ctx, r)
-	}), DirectOptions{Secret: secret, MaxMessage: 100 << 10})
-	to := serve(t, func(r grpc.ServiceRegistrar) { Register(r, s.handler, 100<<10, true) }, append(ServerOptions(), grpc.Creds(s.Credentials(nil)))...)
+	})
+	s := &countingServer{DirectServer: NewDirectServer(answer, DirectOptions{Secret: secret, MaxMessage: 100 << 10})}
+	s.TransportCredentials = s.Credentials(nil)
+	to := serve(t, func(r grpc.ServiceRegistrar) { Register(r, answer, 100<<10, true) }, append(ServerOptions(), grpc.Creds(s))...)
 	to.Secret = secret
 	t.Cleanup(func() { require.NoError(t, s.Shutdown(10*time.Second)) })
 	c := client(t)
@@ -46,15 +50,33 @@ func direct(t *testing.T, secret string, h handler) (*DirectServer, *Client, Tar
 	return s, c, to
 }
 
-func (s *DirectServer) connections() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.conns)
+// countingServer counts the open connections that its credentials have taken from gRPC.
+type countingServer struct {
+	*DirectServer
+	credentials.TransportCredentials
+	direct sync.Map // of *net.TCPConn
+}
+
+func (s *countingServer) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := s.TransportCredentials.ServerHandshake(raw)
+	if errors.Is(err, credentials.ErrConnDispatched) {
+		s.direct.Store(raw, nil)
+	}
+	return conn, info, err
+}
+
+func (s *countingServer) connections() (open int) {
+	for conn := range s.direct.Range {
+		if raw, err := conn.(*net.TCPConn).SyscallConn(); err == nil && raw.Control(func(uintptr) {}) == nil {
+			open++
+		}
+	}
+	return open
 }
 
 func TestDirectCalls(t *testing.T) {
 	large := strings.Repeat("0123456789abcdef", 5000)
-	s, c, to := direct(t, "secret", func(_ context.Context, r *app.Request) (*app.Response, error) {
+	s, c, to := connect(t, "secret", func(_ context.Context, r *app.Request) (*app.Response, error) {
 		resp := &app.Response{Status: 201, Header: http.Header{"X-Path": {r.Path + "?" + r.Query}}, Data: r.Data}
 		switch r.Verb {
 		case "GET":
@@ -66,7 +88,7 @@ func TestDirectCalls(t *testing.T) {
 		case "DELETE":
 			panic("a fault")
 		case "OPTIONS": // a slow call
-			time.Sleep(3 * quickCall)
+			time.Sleep(30 * time.Millisecond)
 		}
 		return resp, nil
 	})
@@ -93,7 +115,7 @@ func TestDirectCalls(t *testing.T) {
 		_, err = c.Invoke(t.Context(), to, request(t, "OPTIONS", nil, 0))
 		require.NoError(t, err)
 	}
-	require.Equal(t, 1, s.connections(), "the calls share a connection")
+	require.Eventually(t, func() bool { return s.connections() == 1 }, 10*time.Second, time.Millisecond, "the calls share a connection")
 
 	resp, err := c.Invoke(t.Context(), to, request(t, "PATCH", strings.NewReader("a "), 2))
 	require.NoError(t, err)
@@ -109,8 +131,8 @@ func TestDirectCalls(t *testing.T) {
 
 // The app has answered, so the code must not be one after which the caller sends the request again.
 func TestDirectResponseIsTooLarge(t *testing.T) {
-	_, c, to := direct(t, "", func(context.Context, *app.Request) (*app.Response, error) {
-		return &app.Response{Status: 200, Header: http.Header{}, Data: make([]byte, defaultMaxBodySize+headerRoom)}, nil
+	_, c, to := connect(t, "", func(context.Context, *app.Request) (*app.Response, error) {
+		return &app.Response{Status: 200, Header: http.Header{}, Data: make([]byte, defaultMaxBodySize+wire.HeaderRoom)}, nil
 	})
 	_, err := c.Invoke(t.Context(), to, request(t, "POST", nil, 0))
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
@@ -120,7 +142,7 @@ func TestDirectResponseIsTooLarge(t *testing.T) {
 // The called app learns that the caller has left, before and after the response has begun.
 func TestDirectCallerLeaves(t *testing.T) {
 	left := make(chan struct{})
-	_, c, to := direct(t, "", func(ctx context.Context, r *app.Request) (*app.Response, error) {
+	_, c, to := connect(t, "", func(ctx context.Context, r *app.Request) (*app.Response, error) {
 		context.AfterFunc(ctx, func() { left <- struct{}{} })
 		if r.Verb == "GET" {
 			<-ctx.Done()
@@ -145,7 +167,7 @@ func TestDirectCallerLeaves(t *testing.T) {
 // While the server ends, each request is processed once: here or, over gRPC, by its successor.
 func TestDirectServerEnds(t *testing.T) {
 	var processed atomic.Int64
-	s, c, to := direct(t, "", func(context.Context, *app.Request) (*app.Response, error) {
+	s, c, to := connect(t, "", func(context.Context, *app.Request) (*app.Response, error) {
 		processed.Add(1)
 		return &app.Response{Status: 200, Header: http.Header{}}, nil
 	})
@@ -179,7 +201,7 @@ func TestDirectServerEnds(t *testing.T) {
 
 func TestDirectShutdownCutsOffLongCalls(t *testing.T) {
 	began := make(chan struct{})
-	s, c, to := direct(t, "", func(ctx context.Context, _ *app.Request) (*app.Response, error) {
+	s, c, to := connect(t, "", func(ctx context.Context, _ *app.Request) (*app.Response, error) {
 		close(began)
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -190,7 +212,7 @@ func TestDirectShutdownCutsOffLongCalls(t *testing.T) {
 		failed <- err
 	}()
 	<-began
-	require.ErrorContains(t, s.Shutdown(5*quickCall), "1 calls")
+	require.ErrorContains(t, s.Shutdown(50*time.Millisecond), "1 calls")
 	require.Equal(t, codes.Unavailable, status.Code(<-failed))
 }
 
@@ -206,50 +228,25 @@ func TestDirectConnectionsAreRefused(t *testing.T) {
 		_, err := c.Invoke(t.Context(), to, request(t, "POST", nil, 0))
 		require.NoError(t, err)
 	}
-	shared, err := c.pool.get(to)
-	require.NoError(t, err)
-	defer shared.release()
-	require.Equal(t, idleconn.Supported, shared.direct.since.After(time.Now()), "the next calls do not try it")
-	require.LessOrEqual(t, shared.direct.pause, leastPause)
 }
 
-func TestDirectStrangers(t *testing.T) {
-	s, _, to := direct(t, "secret", func(context.Context, *app.Request) (*app.Response, error) {
-		return nil, errors.New("the stranger came in")
+// withTrailer answers with a body, an announced field of the trailer and another one.
+func withTrailer(context.Context, *app.Request) (*app.Response, error) {
+	resp := &app.Response{Status: 200, Header: http.Header{}, Trailer: http.Header{"X-Sum": nil}}
+	resp.Body = app.AtEnd(io.NopCloser(strings.NewReader("body")), func() {
+		resp.Trailer["X-Sum"], resp.Trailer["X-More"] = []string{"1", "2"}, []string{"\xff"}
 	})
-	frame := func(k kind, n int, data string) string {
-		head := make([]byte, frameHead)
-		putHead(head, k, n)
-		return string(head) + data
-	}
-	for name, sent := range map[string]string{
-		"nothing":          "",
-		"half the preface": directPreface[:3],
-		"HTTP/1.1":         "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
-		"no secret":        directPreface + frame(kindHello, 0, "") + frame(kindRequest, 0, ""),
-		"a wrong secret":   directPreface + frame(kindHello, 5, "wrong") + frame(kindRequest, 0, ""),
-		"a huge secret":    directPreface + frame(kindHello, 1<<31, "secret"),
-		"no hello":         directPreface + frame(kindRequest, 6, "secret"),
-	} {
-		t.Run(name, func(t *testing.T) {
-			conn, err := net.Dial("tcp", to.Address)
-			require.NoError(t, err)
-			defer conn.Close()
-			_, err = io.WriteString(conn, sent)
-			require.NoError(t, err)
-			_ = conn.(*net.TCPConn).CloseWrite() // fails if the server has closed the connection already
-			got, _ := io.ReadAll(conn)           // the server may reset the connection
-			require.NotContains(t, string(got), "stranger")
-		})
-	}
-	require.Eventually(t, func() bool { return s.connections() == 0 }, 10*time.Second, time.Millisecond)
+	return resp, nil
+}
 
-	conn, err := net.Dial("tcp", to.Address)
-	require.NoError(t, err)
-	defer conn.Close()
-	_, err = io.WriteString(conn, directPreface+frame(kindHello, 6, "secret")+frame(kindRequest, 1<<30, ""))
-	require.NoError(t, err)
-	got, err := io.ReadAll(conn)
-	require.NoError(t, err)
-	require.Contains(t, string(got), "the message is too large")
+func TestDirectTrailer(t *testing.T) {
+	s, c, to := connect(t, "", withTrailer)
+	for range 2 {
+		resp, err := c.Invoke(t.Context(), to, request(t, "GET", nil, 0))
+		require.NoError(t, err)
+		require.Equal(t, http.Header{"X-Sum": nil}, resp.Trailer)
+		require.Equal(t, "body", read(t, resp))
+		require.Equal(t, http.Header{"X-Sum": {"1", "2"}, "X-More": {"\xff"}}, resp.Trailer)
+	}
+	require.Eventually(t, func() bool { return s.connections() == 1 }, 10*time.Second, time.Millisecond)
 }

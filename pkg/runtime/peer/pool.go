@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 )
 
 // idleAfter is how long an unused connection stays open.
@@ -26,7 +28,7 @@ var errClientClosed = errors.New("the client is closed")
 // conn is a connection that many calls share, and the direct connections beside it.
 type conn struct {
 	*grpc.ClientConn
-	direct  directClient
+	direct  *direct.Client
 	calls   atomic.Int64 // running now
 	used    atomic.Int64 // end of the last call, in Unix seconds
 	dropped atomic.Bool  // it left the pool: the last call closes it
@@ -41,7 +43,7 @@ func (c *conn) release() {
 
 func (c *conn) close() {
 	_ = c.Close() // fails only if it is closed already
-	c.direct.close()
+	c.direct.Close()
 }
 
 // get returns the connection to t, or a new one. It stays open until release.

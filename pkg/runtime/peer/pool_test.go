@@ -7,6 +7,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 )
 
 func TestDroppedConnectionStaysOpenForRunningCalls(t *testing.T) {
@@ -14,7 +16,7 @@ func TestDroppedConnectionStaysOpenForRunningCalls(t *testing.T) {
 	p := pool{dial: func(t Target) (*conn, error) {
 		dialled++
 		c, err := grpc.NewClient(t.Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		return &conn{ClientConn: c}, err
+		return &conn{ClientConn: c, direct: new(direct.Client)}, err
 	}}
 	defer p.close()
 	target := Target{Address: "127.0.0.1:1", AppID: "a"}

@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 
@@ -14,6 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 )
 
 // ServerOptions returns the options of a gRPC server that serves Register: the
@@ -55,7 +56,7 @@ type server struct {
 	direct  bool
 }
 
-var acceptsDirect = metadata.Pairs(directHeader, "1")
+var acceptsDirect = metadata.Pairs(direct.Header, "1")
 
 func callLocalStream(srv any, stream grpc.ServerStream) error {
 	if srv.(*server).direct {
@@ -70,14 +71,14 @@ func callLocalStream(srv any, stream grpc.ServerStream) error {
 	}
 	resp, err := srv.(*server).handler.ServeInvoke(stream.Context(), req)
 	if err != nil {
-		return asStatus(err)
+		return wire.AsStatus(err)
 	}
 	defer resp.Close()
-	validUTF8(resp.Header)
+	wire.ValidUTF8(resp.Header)
 	if _, set := resp.Header[lengthHeader]; !set && resp.Body == nil {
 		setContentLength(resp.Header, len(resp.Data)) // tells the other sidecar that no payload follows
 	}
-	if err := stream.SendMsg(responseFrame(resp)); err != nil {
+	if err := stream.SendMsg(&frame{encoded: pooled(wire.FirstResponse(resp))}); err != nil {
 		return err
 	}
 	if resp.Body == nil {
@@ -87,7 +88,7 @@ func callLocalStream(srv any, stream grpc.ServerStream) error {
 	if isComplete(req.Verb, resp) { // the other sidecar expects no further message
 		trailer = nil
 	}
-	return asStatus(sendBody(stream, firstSeq(resp.Data), resp.Body, trailer))
+	return wire.AsStatus(sendBody(stream, firstSeq(resp.Data), resp.Body, trailer))
 }
 
 // request receives the first message of a call. The request has a Body if more
@@ -131,11 +132,11 @@ func (b *body) firstRequest() (*app.Request, error) {
 		}
 		return nil, err
 	}
-	req, err := parseRequest(b.frame.head)
+	req, err := wire.ParseRequest(b.frame.Head)
 	if err != nil {
-		return nil, errRequest(err)
+		return nil, err
 	}
-	if b.frame.hasPayload {
+	if b.frame.HasPayload {
 		req.Data = b.frame.clone()
 	}
 	return req, nil
@@ -154,36 +155,19 @@ func callLocal(srv any, ctx context.Context, decode func(any) error, intercept g
 }
 
 func (s *server) callLocal(ctx context.Context, encoded string) (*unary, error) {
-	req, err := parseRequest(encoded)
+	req, err := wire.ParseRequest(encoded)
 	if err != nil {
-		return nil, errRequest(err)
+		return nil, err
 	}
 	req.ContentLength = int64(len(req.Data))
 	resp, err := s.handler.ServeInvoke(ctx, req)
 	if err != nil {
-		return nil, asStatus(err)
+		return nil, wire.AsStatus(err)
 	}
 	data, err := resp.ReadAll(s.maxBody)
 	if err != nil {
-		return nil, asStatus(err)
+		return nil, wire.AsStatus(err)
 	}
-	validUTF8(resp.Header)
-	b := newBuffer(sizeResponse(resp, data))
-	*b = appendResponse(*b, resp, data)
-	return &unary{encoded: pooled(b)}, nil
-}
-
-func errRequest(err error) error {
-	return status.Error(codes.InvalidArgument, fmt.Sprintf("request of the other sidecar: %v", err))
-}
-
-// asStatus gives an error without a gRPC status the code Internal.
-func asStatus(err error) error {
-	if err == nil {
-		return nil
-	}
-	if _, ok := status.FromError(err); ok {
-		return err
-	}
-	return status.Error(codes.Internal, err.Error())
+	wire.ValidUTF8(resp.Header)
+	return &unary{encoded: pooled(wire.Response(0, resp, data))}, nil
 }

@@ -1,4 +1,4 @@
-package peer
+package wire
 
 import (
 	"net/http"
@@ -132,6 +132,21 @@ func TestResponseOnTheWire(t *testing.T) {
 	}
 }
 
+// The baseline of the benchmark does the same work.
+func TestGeneratedTypesAgree(t *testing.T) {
+	req := *requests["everything"].request
+	req.Data = []byte("data")
+	gotRequest, err := unmarshalRequest(string(*marshal(0, generatedRequest(&req))))
+	require.NoError(t, err)
+	require.Equal(t, &req, gotRequest)
+
+	resp := *responses["HTTP"].response
+	resp.Data = []byte("data")
+	gotResponse, err := unmarshalResponse(string(*marshal(0, generatedResponse(&resp, resp.Data))))
+	require.NoError(t, err)
+	require.Equal(t, &resp, gotResponse)
+}
+
 func TestHeaderNamesBecomeCanonical(t *testing.T) {
 	encoded, err := proto.Marshal(&internalsv1.InternalInvokeRequest{Metadata: map[string]*internalsv1.ListStringValue{"x-lower": list("1")}})
 	require.NoError(t, err)
@@ -143,15 +158,15 @@ func TestHeaderNamesBecomeCanonical(t *testing.T) {
 func TestValuesAreMadeValidUTF8(t *testing.T) {
 	shared := []string{"a\xffb"}
 	h := http.Header{"X": shared, "Y": {"ü"}}
-	validUTF8(h)
+	ValidUTF8(h)
 	require.Equal(t, http.Header{"X": {"a\uFFFDb"}, "Y": {"ü"}}, h)
 	require.Equal(t, "a\xffb", shared[0], "the caller's values stay")
 }
 
 func TestVerbs(t *testing.T) {
-	require.NoError(t, checkVerb("GET"))
-	require.NoError(t, checkVerb(""))
-	require.ErrorContains(t, checkVerb("PROPFIND"), `HTTP method "PROPFIND" cannot be carried between sidecars`)
+	require.NoError(t, CheckVerb("GET"))
+	require.NoError(t, CheckVerb(""))
+	require.ErrorContains(t, CheckVerb("PROPFIND"), `HTTP method "PROPFIND" cannot be carried between sidecars`)
 }
 
 // Whatever comes in, parsing ends with an error or a message; where the protobuf
@@ -174,6 +189,7 @@ func FuzzParse(f *testing.F) {
 			require.Equal(t, message.GetMessage().GetHttpExtension().GetQuerystring(), got.Query)
 		}
 		_, _ = parseResponse(string(in))
+		_ = new(Part).Parse(in)
 	})
 }
 

@@ -1,9 +1,7 @@
-package peer
+package wire
 
 import (
 	"net/http"
-
-	"google.golang.org/grpc/mem"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
@@ -13,14 +11,14 @@ import (
 const (
 	// requestTrailer, in an InternalInvokeRequest, has the announced names, in the form of a header.
 	requestTrailer = 1000
-	// requestReadsTrailer, in a request on a direct connection, says that the client knows kindTrailer.
+	// requestReadsTrailer, in a request on a direct connection, says that the client knows the frame with a trailer.
 	requestReadsTrailer = 1001
 	// streamTrailer is the trailer, in the last message of a stream. That message has an empty payload.
 	streamTrailer = 1000
 )
 
-// hasValues reports whether a trailer has more than announced names.
-func hasValues(trailer http.Header) bool {
+// HasValues reports whether a trailer has more than announced names.
+func HasValues(trailer http.Header) bool {
 	for _, values := range trailer {
 		if len(values) > 0 {
 			return true
@@ -29,15 +27,13 @@ func hasValues(trailer http.Header) bool {
 	return false
 }
 
-// trailerFrame returns the message that follows the last chunk of a body.
-func trailerFrame(seq uint64, trailer http.Header) *frame {
-	b := appendLen(nil, streamPayload, sizeVarint(payloadSeq, seq))
-	b = appendVarint(b, payloadSeq, seq)
-	return &frame{encoded: mem.BufferSlice{mem.SliceBuffer(appendHeader(b, streamTrailer, trailer))}}
+// AppendTrailer appends the fields that ParseTrailer reads.
+func AppendTrailer(b []byte, trailer http.Header) []byte {
+	return appendHeader(b, streamTrailer, trailer)
 }
 
-// parseTrailer adds the fields streamTrailer of a message to a trailer, unless that is nil.
-func parseTrailer(message []byte, trailer http.Header) error {
+// ParseTrailer adds the fields streamTrailer of a message to a trailer, unless that is nil.
+func ParseTrailer(message []byte, trailer http.Header) error {
 	if trailer == nil {
 		return nil
 	}
@@ -53,8 +49,8 @@ func parseTrailer(message []byte, trailer http.Header) error {
 	return nil
 }
 
-// readsTrailer reports whether a valid request has the field requestReadsTrailer.
-func readsTrailer(request string) bool {
+// ReadsTrailer reports whether a valid request has the field requestReadsTrailer.
+func ReadsTrailer(request string) bool {
 	for f, err := range fields(request) {
 		if err == nil && f.num == requestReadsTrailer {
 			return true
@@ -63,8 +59,8 @@ func readsTrailer(request string) bool {
 	return false
 }
 
-// trailerOf returns the trailer of a response whose body follows, for the values that come after that.
-func trailerOf(resp *app.Response) http.Header {
+// TrailerOf returns the trailer of a response whose body follows, for the values that come after that.
+func TrailerOf(resp *app.Response) http.Header {
 	if resp.Trailer == nil {
 		resp.Trailer = make(http.Header)
 	}

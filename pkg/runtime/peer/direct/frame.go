@@ -1,4 +1,4 @@
-package peer
+package direct
 
 import (
 	"bufio"
@@ -12,18 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-)
-
-// Two sidecars of this project call each other over direct connections, which take much less CPU
-// time than gRPC. They carry the same messages. A sidecar says in the gRPC header directHeader of
-// its answers that it accepts them, on the same port and with the same TLS settings.
-//
-// A direct connection begins with directPreface and a frame kindHello in both directions. The one from
-// the client holds the secret (see RequireSecret). Then the client sends one request at a time and
-// waits for the response. Requests with a streamed body use gRPC.
-const (
-	directPreface = "DAPR/1\r\n" // HTTP/2, and so gRPC, begins with other bytes
-	directHeader  = "dapr-direct"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 )
 
 // kind says what a frame contains.
@@ -43,8 +32,7 @@ const (
 	// kindGoodbye: the server closes the connection. It has not read a request that the client may just
 	// have sent.
 	kindGoodbye
-	// kindTrailer may come before kindEnd, if the request has the field requestReadsTrailer. It has
-	// fields streamTrailer.
+	// kindTrailer may come before kindEnd, if the request asks for it. See wire.ReadsTrailer.
 	kindTrailer
 )
 
@@ -87,11 +75,9 @@ func readFrame(in *bufio.Reader, limit int) (kind, []byte, error) {
 	return k, data, err
 }
 
-// writeFrame sends a frame whose content of n bytes is appended by the function.
-func writeFrame(out io.Writer, k kind, n int, appendTo func([]byte) []byte) error {
-	b := newBuffer(frameHead + n)
+// writeFrame sends a buffer whose first frameHead bytes are free, and returns it to the pool.
+func writeFrame(out io.Writer, k kind, b *[]byte) error {
 	defer mem.DefaultBufferPool().Put(b)
-	*b = appendTo((*b)[:frameHead])
 	putHead(*b, k, len(*b)-frameHead)
 	_, err := out.Write(*b)
 	return err
@@ -103,17 +89,17 @@ func putHead(b []byte, k kind, n int) {
 }
 
 func writeBytes(out io.Writer, k kind, data []byte) error {
-	return writeFrame(out, k, len(data), func(b []byte) []byte { return append(b, data...) })
+	b := wire.NewBuffer(frameHead, len(data))
+	*b = append(*b, data...)
+	return writeFrame(out, k, b)
 }
 
 func writeRequest(out io.Writer, r *app.Request) error {
-	return writeFrame(out, kindRequest, sizeRequest(r, r.Data)+sizeVarint(requestReadsTrailer, 1), func(b []byte) []byte {
-		return appendVarint(appendRequest(b, r, r.Data), requestReadsTrailer, 1)
-	})
+	return writeFrame(out, kindRequest, wire.Request(frameHead, r, true))
 }
 
 func writeResponse(out io.Writer, k kind, r *app.Response) error {
-	return writeFrame(out, k, sizeResponse(r, r.Data), func(b []byte) []byte { return appendResponse(b, r, r.Data) })
+	return writeFrame(out, k, wire.Response(frameHead, r, r.Data))
 }
 
 func writeFailure(out io.Writer, s *spb.Status) error {

@@ -1,4 +1,4 @@
-package peer
+package direct
 
 import (
 	"bufio"
@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
 	"github.com/hyperdapr/dapr/pkg/system/socket"
 )
@@ -33,12 +34,12 @@ const (
 	leastPause, mostPause = 5 * time.Second, 10 * time.Minute
 )
 
-// directClient keeps the direct connections to one sidecar, or to the sidecars of all replicas of
-// an app, which share a host name. The replicas get calls in turn.
-type directClient struct {
-	target      Target
-	credentials credentials.TransportCredentials
-	maxMessage  int
+// Client keeps the direct connections to one sidecar, or to the sidecars of all replicas of
+// an app, which share a host name. The replicas get calls in turn. It is safe for concurrent use.
+type Client struct {
+	address, secret string
+	credentials     credentials.TransportCredentials
+	maxMessage      int
 
 	mu       sync.Mutex
 	enabled  bool      // the sidecar accepts direct connections
@@ -64,14 +65,21 @@ type directConn struct {
 	uncancel func() bool     // the connection is not closed any more when ctx ends
 }
 
-// enable is called when the sidecar has said that it accepts direct connections.
-func (d *directClient) enable() {
+// NewClient returns a client for the sidecar at "host:port". It makes no calls before Enable. secret may
+// be empty. maxMessage is the size limit of a response that is not streamed, in bytes.
+func NewClient(address, secret string, creds credentials.TransportCredentials, maxMessage int) *Client {
+	return &Client{address: address, secret: secret, credentials: creds, maxMessage: maxMessage}
+}
+
+// Enable is called when the sidecar has said that it accepts direct connections.
+func (d *Client) Enable() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.enabled = idleconn.Supported
 }
 
-func (d *directClient) close() {
+// Close closes the idle connections. Running calls continue.
+func (d *Client) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.enabled = false
@@ -80,9 +88,9 @@ func (d *directClient) close() {
 	}
 }
 
-// call sends a request whose body is complete. If sent is false, no sidecar has read the request:
+// Call sends a request whose body is complete. If sent is false, no sidecar has read the request:
 // call over gRPC.
-func (d *directClient) call(ctx context.Context, req *app.Request) (resp *app.Response, sent bool, err error) {
+func (d *Client) Call(ctx context.Context, req *app.Request) (resp *app.Response, sent bool, err error) {
 	for {
 		c := d.conn(ctx)
 		if c == nil {
@@ -109,7 +117,7 @@ func (d *directClient) call(ctx context.Context, req *app.Request) (resp *app.Re
 }
 
 // conn returns a connection to the next replica, or nil if there is none.
-func (d *directClient) conn(ctx context.Context) *directConn {
+func (d *Client) conn(ctx context.Context) *directConn {
 	r := d.replica(ctx)
 	if r == nil {
 		return nil
@@ -125,7 +133,7 @@ func (d *directClient) conn(ctx context.Context) *directConn {
 }
 
 // opened notes that a connection could be opened, or why not.
-func (d *directClient) opened(err error) {
+func (d *Client) opened(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
@@ -138,7 +146,7 @@ func (d *directClient) opened(err error) {
 	}
 }
 
-func (d *directClient) replica(ctx context.Context) *replica {
+func (d *Client) replica(ctx context.Context) *replica {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.enabled {
@@ -151,7 +159,7 @@ func (d *directClient) replica(ctx context.Context) *replica {
 	if now.Sub(d.lookedUp) > lookupAgain {
 		d.lookedUp = now // the others use what is known
 		d.mu.Unlock()
-		addresses := lookUp(ctx, d.target.Address)
+		addresses := lookUp(ctx, d.address)
 		d.mu.Lock()
 		d.update(addresses)
 	}
@@ -175,7 +183,7 @@ func lookUp(ctx context.Context, address string) []string {
 	return hosts
 }
 
-func (d *directClient) update(addresses []string) {
+func (d *Client) update(addresses []string) {
 	if len(addresses) == 0 {
 		return
 	}
@@ -193,7 +201,7 @@ func (d *directClient) update(addresses []string) {
 	}
 }
 
-func (d *directClient) dial(ctx context.Context, r *replica) (_ *directConn, err error) {
+func (d *Client) dial(ctx context.Context, r *replica) (_ *directConn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	raw, err := new(net.Dialer).DialContext(ctx, "tcp", r.address)
@@ -212,15 +220,15 @@ func (d *directClient) dial(ctx context.Context, r *replica) (_ *directConn, err
 	}
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	defer stop()
-	secure, _, err := d.credentials.ClientHandshake(ctx, d.target.Address, raw)
+	secure, _, err := d.credentials.ClientHandshake(ctx, d.address, raw)
 	if err != nil {
 		return nil, err
 	}
 	c := &directConn{Conn: secure, Checker: checker, in: bufio.NewReader(secure), replica: r}
-	if _, err := io.WriteString(c, directPreface); err != nil {
+	if _, err := io.WriteString(c, preface); err != nil {
 		return nil, err
 	}
-	if err := writeBytes(c, kindHello, []byte(d.target.Secret)); err != nil {
+	if err := writeBytes(c, kindHello, []byte(d.secret)); err != nil {
 		return nil, err
 	}
 	k, _, err := readFrame(c.in, 0)
@@ -253,22 +261,22 @@ func (c *directConn) exchange(ctx context.Context, req *app.Request, limit int) 
 func (c *directConn) parse(k kind, message []byte) (*app.Response, error) {
 	switch k {
 	case kindResponse, kindBeginning:
-		resp, err := parseResponse(string(message))
+		resp, err := wire.ParseResponse(string(message))
 		if err != nil {
-			return nil, errResponse(err)
+			return nil, err
 		}
 		if k == kindBeginning {
-			resp.Body = &directBody{conn: c, trailer: trailerOf(resp)}
+			resp.Body = &directBody{conn: c, trailer: wire.TrailerOf(resp)}
 		}
 		return resp, nil
 	case kindFailure:
 		s := new(spb.Status)
 		if err := proto.Unmarshal(message, s); err != nil {
-			return nil, errResponse(err)
+			return nil, wire.BadResponse(err)
 		}
 		return nil, status.ErrorProto(s)
 	default:
-		return nil, errResponse(fmt.Errorf("frame %d is not known", k))
+		return nil, wire.BadResponse(fmt.Errorf("frame %d is not known", k))
 	}
 }
 
@@ -296,6 +304,8 @@ func (c *directConn) fail(err error) error {
 	}
 	return status.Errorf(code, "connection to the sidecar at %s: %v", c.replica.address, err)
 }
+
+var errClosed = errors.New("read on a closed body")
 
 // directBody is the part of a response body that follows the first frame. Read and Close may be
 // called at the same time.
@@ -336,12 +346,12 @@ func (b *directBody) next() error {
 	case k == kindEnd:
 		b.ended.Do(func() { b.conn.release(true) })
 		return io.EOF
-	case k == kindTrailer && n > headerRoom:
-		return b.cut(fmt.Errorf("%w: a trailer of %d bytes, the limit is %d", errFrameSize, n, headerRoom))
+	case k == kindTrailer && n > wire.HeaderRoom:
+		return b.cut(fmt.Errorf("%w: a trailer of %d bytes, the limit is %d", errFrameSize, n, wire.HeaderRoom))
 	case k == kindTrailer:
 		message := make([]byte, n)
 		if _, err = io.ReadFull(b.conn.in, message); err == nil {
-			err = parseTrailer(message, b.trailer)
+			err = wire.ParseTrailer(message, b.trailer)
 		}
 		if err != nil {
 			return b.cut(err)

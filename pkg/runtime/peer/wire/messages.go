@@ -1,4 +1,4 @@
-package peer
+package wire
 
 import (
 	"fmt"
@@ -16,10 +16,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
-
-// This file encodes the messages of dapr.proto.internals.v1 without the generated
-// types, which would take more time than the rest of a call. The tests compare the
-// result with that of the generated types.
 
 // The field numbers of each message.
 const (
@@ -64,8 +60,8 @@ const (
 
 const contentType = "Content-Type"
 
-// checkVerb returns an error for HTTP methods that the protocol has no number for.
-func checkVerb(verb string) error {
+// CheckVerb returns an error for HTTP methods that the protocol has no number for.
+func CheckVerb(verb string) error {
 	if _, ok := commonv1.HTTPExtension_Verb_value[verb]; !ok && verb != "" {
 		return fmt.Errorf("HTTP method %q cannot be carried between sidecars: use one of GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, TRACE, CONNECT", verb)
 	}
@@ -369,9 +365,9 @@ func appendHeader(b []byte, num protowire.Number, h http.Header) []byte {
 	return b
 }
 
-// validUTF8 replaces invalid UTF-8 in header values. Otherwise the other sidecar
+// ValidUTF8 replaces invalid UTF-8 in header values. Otherwise the other sidecar
 // would refuse the whole message.
-func validUTF8(h http.Header) {
+func ValidUTF8(h http.Header) {
 	for name, values := range h {
 		if slices.ContainsFunc(values, func(v string) bool { return !utf8.ValidString(v) }) {
 			fixed := make([]string, len(values))

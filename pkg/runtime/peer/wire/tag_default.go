@@ -1,0 +1,5 @@
+//go:build !generatedproto
+
+package wire
+
+const useGenerated = false
