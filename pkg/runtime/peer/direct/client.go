@@ -274,6 +274,9 @@ func (c *directConn) parse(k kind, message []byte) (*app.Response, error) {
 		if err := proto.Unmarshal(message, s); err != nil {
 			return nil, wire.BadResponse(err)
 		}
+		if s.GetCode() == int32(codes.OK) {
+			return nil, wire.BadResponse(errors.New("a failure has no error code"))
+		}
 		return nil, status.ErrorProto(s)
 	default:
 		return nil, wire.BadResponse(fmt.Errorf("frame %d is not known", k))
@@ -357,7 +360,9 @@ func (b *directBody) next() error {
 			return b.cut(err)
 		}
 		return nil
-	case k != kindChunk:
+	case k != kindChunk && k != kindFailure:
+		return b.cut(fmt.Errorf("frame %d in the middle of a body", k))
+	case k == kindFailure:
 		message := make([]byte, min(n, firstRead))
 		if _, err := io.ReadFull(b.conn.in, message); err != nil {
 			return b.cut(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
@@ -161,5 +162,43 @@ func FuzzServer(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, sent string) {
 		require.Equal(t, strings.HasPrefix(sent, hello), len(answers(t, sent)) > 0)
+	})
+}
+
+// Whatever a server answers, the call ends with a response or a gRPC status, and a body ends.
+func FuzzClient(f *testing.F) {
+	head := string(*wire.Response(0, &app.Response{Status: 200, Header: http.Header{"X": {"1"}}}, []byte("data")))
+	begun := whole(kindBeginning, head) + whole(kindChunk, "more")
+	for _, seed := range []string{
+		whole(kindResponse, head), whole(kindFailure, "\x08\x05"), whole(kindFailure, ""), frame(kindResponse, 1<<30, ""), whole(kindHello, ""),
+		begun + whole(kindTrailer, string(wire.AppendTrailer(nil, http.Header{"X": {"1"}}))) + whole(kindEnd, ""),
+		begun + whole(kindFailure, "\x08\x05"), begun + whole(kindFailure, ""), begun + whole(kindResponse, head) + whole(kindEnd, ""),
+		begun + frame(kindChunk, 1<<30, "short"),
+	} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, answer string) {
+		conn := &script{in: strings.NewReader(answer)}
+		c := &directConn{Conn: conn, in: bufio.NewReader(conn), replica: new(replica)}
+		defer c.replica.idle.Close()
+		k, message, err := c.exchange(t.Context(), &app.Request{}, limit)
+		if err != nil {
+			return
+		}
+		resp, err := c.parse(k, message)
+		if err != nil {
+			_, isStatus := status.FromError(err)
+			require.True(t, isStatus, err)
+			return
+		}
+		require.NotNil(t, resp)
+		if body, ok := resp.Body.(*directBody); ok {
+			data, err := io.ReadAll(body)
+			require.Less(t, len(data), len(answer))
+			if err == nil {
+				require.Contains(t, answer, string([]byte{byte(kindEnd)}), "only this frame ends a body")
+			}
+			require.NoError(t, body.Close())
+		}
 	})
 }
