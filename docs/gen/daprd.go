@@ -40,6 +40,7 @@ const daprdEnvironment = `
 | ` + "`DAPR_ENV_KEYS`" + ` | names of the variables that ` + "`envRef`" + ` may use, separated by spaces; set by the injector |
 | ` + "`DAPR_SAME_USER_ONLY`" + ` | ` + "`true`" + ` refuses calls from sidecars of other users and machines, and from [websites](security.md#websites). ` + "`dapr run`" + ` sets it, unless you set it to ` + "`false`" + ` |
 | ` + "`DAPR_HTTP_DISABLE_H2C`" + ` | ` + "`true`" + ` turns off HTTP/2 without TLS |
+| ` + "`DAPR_DISABLE_DIRECT_CONNECTIONS`" + ` | ` + "`true`" + ` turns off [direct connections](security.md#direct-connections), as the flag with the same name does |
 | ` + "`DAPR_CONTROLPLANE_TRUST_DOMAIN`, `DAPR_CONTROLPLANE_NAMESPACE`" + ` | defaults of the flags with the same names |
 
 ## Exit codes

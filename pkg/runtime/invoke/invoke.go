@@ -53,6 +53,8 @@ type Options struct {
 	// Credentials returns the TLS credentials for the connection to a sidecar. Nil
 	// means no TLS.
 	Credentials func(peer.Target) credentials.TransportCredentials
+	// DisableDirect sends all calls of other sidecars over gRPC.
+	DisableDirect bool
 	// MaxBodySize is the size limit of bodies that do not fit in a stream, in bytes.
 	// 0 means 4 MiB.
 	MaxBodySize int
@@ -109,7 +111,7 @@ func New(o Options) *Block {
 	o.Namespace = cmp.Or(o.Namespace, "default")
 	b := &Block{
 		o:         o,
-		peers:     peer.NewClient(peer.ClientOptions{Credentials: o.Credentials, MaxBodySize: o.MaxBodySize}),
+		peers:     peer.NewClient(peer.ClientOptions{Credentials: o.Credentials, MaxBodySize: o.MaxBodySize, DisableDirect: o.DisableDirect}),
 		endpoints: component.NewSet(component.Kind[*endpoint]{Log: o.Log}),
 		chains:    chains{running: make(map[string]*chain)},
 		resolvers: component.NewSet(component.Kind[nameresolution.Resolver]{Log: o.Log}),

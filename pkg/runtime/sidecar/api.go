@@ -77,11 +77,15 @@ func (s *Sidecar) newServers() (*servers, error) {
 	}
 	log := telemetry.Scope(s.base, "dapr.runtime.grpc.internal")
 	v.direct = peer.NewDirectServer(s.invoke, peer.DirectOptions{Secret: s.secret, MaxMessage: o.messageLimit() + envelope, Log: log})
+	creds := s.identity.server()
+	if !o.DisableDirect {
+		creds = v.direct.Credentials(creds)
+	}
 	v.internal = grpcapi.New(grpcapi.Options{
-		Credentials: v.direct.Credentials(s.identity.server()), Unknown: s.invoke.ProxyFromPeer, MaxMessage: o.messageLimit() + envelope, Grace: o.GracefulShutdown,
+		Credentials: creds, Unknown: s.invoke.ProxyFromPeer, MaxMessage: o.messageLimit() + envelope, Grace: o.GracefulShutdown,
 		Log: log, Extra: extra,
 	})
-	peer.Register(v.internal, s.invoke, o.messageLimit(), true)
+	peer.Register(v.internal, s.invoke, o.messageLimit(), !o.DisableDirect)
 	return v, nil
 }
 

@@ -53,7 +53,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	s.middleware = middleware.New(s.base)
 	s.invoke = invoke.New(invoke.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
-		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
+		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), DisableDirect: s.o.DisableDirect, MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
 	})
 	events := pubsub.New(pubsub.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),

@@ -94,6 +94,9 @@ type Options struct {
 	// DAPR_COMPONENTS_SOCKETS_FOLDER. Empty means /tmp/dapr-components-sockets.
 	ComponentSockets string
 
+	// DisableDirect makes calls from and to other sidecars use only gRPC.
+	DisableDirect bool
+
 	// EnableMTLS secures calls between sidecars with certificates. It needs
 	// SentryAddress and TrustAnchors.
 	EnableMTLS    bool
@@ -231,6 +234,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.Var(&grpcPort, "dapr-grpc-port", "port of the gRPC API")
 	f.Var(&internalPort, "dapr-internal-grpc-port", "port for calls from other sidecars; the default is a free port")
 	f.StringVar(&o.InternalAddress, "dapr-internal-grpc-listen-address", "", "address for calls from other sidecars; the default is every address")
+	f.BoolVar(&o.DisableDirect, "disable-direct-connections", truthy(env.get("DAPR_DISABLE_DIRECT_CONNECTIONS")), "use only gRPC for calls from and to other sidecars")
 	f.Var(&publicPort, "dapr-public-port", "port for health checks and metadata without authentication; off by default")
 	f.StringVar(&o.PublicAddress, "dapr-public-listen-address", "", "address of the public port; the default is every address")
 	f.StringVar(&listenAddresses, "dapr-listen-addresses", "", "addresses of the HTTP and gRPC APIs, separated by commas; the default is every address")

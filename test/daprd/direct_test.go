@@ -1,0 +1,85 @@
+package daprd
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
+	"github.com/hyperdapr/dapr/pkg/system/idleconn"
+)
+
+// transportName answers calls of sidecars with itself.
+type transportName string
+
+func (n transportName) ServeInvoke(context.Context, *app.Request) (*app.Response, error) {
+	return &app.Response{Status: http.StatusOK, Header: http.Header{}, Data: []byte(n)}, nil
+}
+
+// registerWitness plays the sidecar of the app "witness", whose answers say how the call came.
+func registerWitness(t *testing.T, home string) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	d := peer.NewDirectServer(transportName("direct"), peer.DirectOptions{MaxMessage: 1 << 20})
+	s := grpc.NewServer(append(peer.ServerOptions(), grpc.Creds(d.Credentials(nil)))...)
+	peer.Register(s, transportName("gRPC"), 1<<20, true)
+	go s.Serve(l)
+	entry, err := instances.Register(registry(home), instances.Instance{AppID: "witness", PID: os.Getpid(), Address: l.Addr().String(), Started: time.Now()})
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		_ = entry.Close()
+		s.Stop()
+		require.NoError(t, d.Shutdown(10*time.Second))
+	})
+}
+
+func TestSwitchForDirectConnections(t *testing.T) {
+	t.Parallel()
+	if !idleconn.Supported {
+		t.Skip("this system has no direct connections")
+	}
+	for name, g := range map[string]given{
+		"default":  {},
+		"flag":     {args: []string{"--disable-direct-connections"}},
+		"variable": {env: []string{"DAPR_DISABLE_DIRECT_CONNECTIONS=true"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g.home, g.args = t.TempDir(), append(g.args, "--app-port", httpApp(t, echo))
+			registerWitness(t, g.home)
+			s := start(t, "a", g)
+			s.waitFor("/v1.0/healthz")
+			outgoing := func() string { return s.call(http.MethodGet, "/v1.0/invoke/witness/method/m", "").body }
+			incoming := func() bool {
+				c := direct.NewClient(s.Address, s.Secret, insecure.NewCredentials(), 1<<20)
+				defer c.Close()
+				c.Enable()
+				_, sent, err := c.Call(t.Context(), &app.Request{Verb: http.MethodGet, Path: "m"})
+				return sent && err == nil
+			}
+			require.Equal(t, "gRPC", outgoing(), "the first call")
+			if name == "default" {
+				eventually(t, "the sidecar opens no direct connection", func() bool { return outgoing() == "direct" })
+				eventually(t, "the sidecar accepts no direct connection", incoming)
+				return
+			}
+			require.False(t, incoming())
+			other := start(t, "b", given{home: g.home})
+			for range 3 {
+				require.Equal(t, "gRPC", outgoing())
+				require.Equal(t, http.StatusOK, other.call(http.MethodGet, "/v1.0/invoke/a/method/m", "").status)
+			}
+		})
+	}
+}
