@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
@@ -44,7 +45,7 @@ type Client struct {
 	mu       sync.Mutex
 	enabled  bool      // the sidecar accepts direct connections
 	since    time.Time // when calls may use them
-	pause    time.Duration
+	pauses   backoff.Doubling
 	lookedUp time.Time
 	replicas []*replica
 	next     int
@@ -68,7 +69,10 @@ type directConn struct {
 // NewClient returns a client for the sidecar at "host:port". It makes no calls before Enable. secret may
 // be empty. maxMessage is the size limit of a response that is not streamed, in bytes.
 func NewClient(address, secret string, creds credentials.TransportCredentials, maxMessage int) *Client {
-	return &Client{address: address, secret: secret, credentials: creds, maxMessage: maxMessage}
+	return &Client{
+		address: address, secret: secret, credentials: creds, maxMessage: maxMessage,
+		pauses: backoff.Doubling{First: leastPause, Longest: mostPause},
+	}
 }
 
 // Enable is called when the sidecar has said that it accepts direct connections.
@@ -139,10 +143,9 @@ func (d *Client) opened(err error) {
 	now := time.Now()
 	switch {
 	case err == nil:
-		d.pause = 0
+		d.pauses.Reset()
 	case now.After(d.since): // otherwise another call has failed at the same time
-		d.pause = min(max(2*d.pause, leastPause), mostPause)
-		d.since, d.lookedUp = now.Add(d.pause), time.Time{}
+		d.since, d.lookedUp = now.Add(d.pauses.Next()), time.Time{}
 	}
 }
 

@@ -112,7 +112,7 @@ func TestClientPausesAfterARefusal(t *testing.T) {
 		require.False(t, sent)
 	}
 	require.Equal(t, idleconn.Supported, c.since.After(time.Now()), "the next calls do not try it")
-	require.LessOrEqual(t, c.pause, leastPause)
+	require.LessOrEqual(t, time.Until(c.since), leastPause)
 }
 
 // script is a connection from which a fixed text is read.
