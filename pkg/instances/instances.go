@@ -51,7 +51,7 @@ type Instance struct {
 	ReadBufferSize int64 `json:"readBufferSize,omitempty"`
 
 	// Extended is the extended metadata of the sidecar, such as cliPID and appCommand.
-	// PUT /v1.0/metadata/{key} changes it.
+	// PUT /v1.0/metadata/{key} changes it. Readers also get the values of WriteRecord here.
 	Extended map[string]string `json:"extended,omitempty"`
 	// Components are those of the app, sorted by name.
 	Components []Component `json:"components,omitempty"`
@@ -162,6 +162,7 @@ func (r *Registration) Close() error {
 }
 
 func remove(path string, release func() error) error {
+	removeRecord(path)
 	err := atomicfile.Remove(path + entrySuffix)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -196,7 +197,7 @@ type Entry struct {
 // Inspect returns all entries, sorted by name. Unlike List, it does not remove the
 // entries of sidecars that have ended.
 func Inspect(folder string) ([]Entry, error) {
-	names, err := entries(folder)
+	names, _, err := entries(folder)
 	if err != nil {
 		return nil, err
 	}
@@ -213,22 +214,23 @@ func Inspect(folder string) ([]Entry, error) {
 	return all, nil
 }
 
-// entries returns the names of all entries.
-func entries(folder string) ([]string, error) {
+// entries returns the names of all entries and of all records.
+func entries(folder string) (names, records []string, err error) {
 	files, err := os.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read registry folder: %w", err)
+		return nil, nil, fmt.Errorf("read registry folder: %w", err)
 	}
-	var names []string
 	for _, f := range files {
 		if name, isEntry := strings.CutSuffix(f.Name(), lockSuffix); isEntry {
 			names = append(names, name)
+		} else if name, isRecord := strings.CutSuffix(f.Name(), recordSuffix); isRecord {
+			records = append(records, name)
 		}
 	}
-	return names, nil
+	return names, records, nil
 }
 
 // read returns an error that wraps fs.ErrNotExist if the sidecar has not written
@@ -242,14 +244,16 @@ func read(path string) (Instance, error) {
 	if err := json.Unmarshal(data, &inst); err != nil {
 		return Instance{}, fmt.Errorf("registry entry %s: %w", path+entrySuffix, err)
 	}
+	inst.Extended = withRecord(path, inst.Extended)
 	return inst, nil
 }
 
 func list(folder string, want func(name string) bool) ([]Instance, error) {
-	names, err := entries(folder)
+	names, records, err := entries(folder)
 	if err != nil {
 		return nil, err
 	}
+	removeOrphans(folder, records)
 	var found []Instance
 	for _, name := range names {
 		path := filepath.Join(folder, name)

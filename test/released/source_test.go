@@ -61,6 +61,9 @@ func fields(m *machine) (all []string) {
 		all = append(all, "component type: "+name[1])
 	}
 	m.goFiles(func(folder string, file *ast.File) {
+		if path.Dir(folder) == "pkg/cli/standalone" { // the released version has them in one package
+			folder = path.Dir(folder)
+		}
 		for node := range ast.Preorder(file) {
 			if f, ok := node.(*ast.Field); ok && f.Tag != nil && strings.HasPrefix(folder, "pkg/cli/") {
 				if name, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ","); name != "" && name != "-" {

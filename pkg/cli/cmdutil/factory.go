@@ -13,7 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 )
 
 // Factory holds the dependencies of the commands; tests replace them. Those that
@@ -31,7 +32,7 @@ type Factory struct {
 
 	// Layout returns the runtime folder: below --runtime-path, else below
 	// DAPR_RUNTIME_PATH, else below the home folder.
-	Layout func() (standalone.Layout, error)
+	Layout func() (layout.Layout, error)
 	// TakeSignals returns the signals that ask the program to end, and leaves it to
 	// the caller to handle them. Unless a command calls it, the first signal cancels
 	// the command's context and the second ends the program.
@@ -39,7 +40,7 @@ type Factory struct {
 	// Executable returns the path of the running CLI, with links resolved.
 	Executable func() (string, error)
 	// Source returns where the runtime's programs are installed from.
-	Source func() (standalone.Source, error)
+	Source func() (install.Source, error)
 	// Cluster returns a client of the Kubernetes cluster that flags and environment
 	// choose. It does not connect yet.
 	Cluster func() (*kubernetes.Client, error)
@@ -66,15 +67,15 @@ func NewFactory(env Env, streams *iostreams.IOStreams) *Factory {
 	return f
 }
 
-func (f *Factory) source() (standalone.Source, error) {
+func (f *Factory) source() (install.Source, error) {
 	path, err := f.Executable()
 	if err != nil {
-		return standalone.Source{}, err
+		return install.Source{}, err
 	}
-	return standalone.NewSource(path), nil
+	return install.NewSource(path), nil
 }
 
-func (f *Factory) layout() (standalone.Layout, error) {
+func (f *Factory) layout() (layout.Layout, error) {
 	parent := f.RuntimePath
 	if parent == "" {
 		parent = f.Env.Get("DAPR_RUNTIME_PATH")
@@ -82,19 +83,19 @@ func (f *Factory) layout() (standalone.Layout, error) {
 	if parent == "" {
 		var name string
 		if parent, name = f.Env.Home(); parent == "" {
-			return standalone.Layout{}, fmt.Errorf("%w: the environment variable %s is not set; set it, or use --runtime-path FOLDER", ErrNoHome, name)
+			return layout.Layout{}, fmt.Errorf("%w: the environment variable %s is not set; set it, or use --runtime-path FOLDER", ErrNoHome, name)
 		}
 	}
 	parent, err := filepath.Abs(parent)
 	if err != nil {
-		return standalone.Layout{}, fmt.Errorf("runtime path: %w", err)
+		return layout.Layout{}, fmt.Errorf("runtime path: %w", err)
 	}
 	if info, err := os.Stat(parent); err == nil && !info.IsDir() {
-		return standalone.Layout{}, fmt.Errorf("runtime path %s is not a folder; choose a folder with --runtime-path", parent)
+		return layout.Layout{}, fmt.Errorf("runtime path %s is not a folder; choose a folder with --runtime-path", parent)
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return standalone.Layout{}, fmt.Errorf("runtime path: %w", err)
+		return layout.Layout{}, fmt.Errorf("runtime path: %w", err)
 	}
-	return standalone.Layout{Root: filepath.Join(parent, standalone.FolderName)}, nil
+	return layout.Layout{Root: filepath.Join(parent, layout.FolderName)}, nil
 }
 
 // RunFile returns the run file with the path that the user gave: a file, a folder, or "-".

@@ -6,15 +6,18 @@ import (
 	"os"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
 // Machine is a machine to check. Tests replace the functions.
 type Machine struct {
-	Layout standalone.Layout
-	Source standalone.Source
+	Layout layout.Layout
+	Source install.Source
 	// Env is the environment of the CLI, and Getenv reads from it.
 	Env    []string
 	Getenv func(string) string
@@ -37,16 +40,18 @@ type Machine struct {
 }
 
 // ThisMachine returns the machine that the program runs on.
-func ThisMachine(l standalone.Layout, s standalone.Source, env []string, getenv func(string) string, now func() time.Time) *Machine {
+func ThisMachine(l layout.Layout, s install.Source, env []string, getenv func(string) string, now func() time.Time) *Machine {
 	return &Machine{
 		Layout: l, Source: s, Env: env, Getenv: getenv, Now: now, UserID: os.Getuid(),
 		Dial:      (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		Resolve:   net.DefaultResolver.LookupHost,
 		PortOwner: freeport.Owner,
-		Processes: standalone.Processes,
+		Processes: install.Processes,
 		DiskFree:  diskFree,
-		Abandoned: standalone.Abandoned,
-		Outbound:  standalone.Outbound,
+		Abandoned: apps.Abandoned,
+		Outbound: func(ctx context.Context, i instances.Instance) (bool, string, error) {
+			return sidecarapi.Of(i).Outbound(ctx)
+		},
 	}
 }
 

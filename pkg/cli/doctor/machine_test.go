@@ -19,7 +19,8 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/embed/embedtest"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -27,10 +28,10 @@ import (
 // program answers with its version, as the real one does.
 func program(version string) string { return "#!/bin/sh\necho " + version + "\n" }
 
-func source(t *testing.T, version string) standalone.Source {
+func source(t *testing.T, version string) install.Source {
 	t.Helper()
 	programs := map[string]string{"daprd": program(version), "controlplane": program(version)}
-	return standalone.Source{Payload: embedtest.Payload(t, version, programs), Beside: t.TempDir(), Version: version}
+	return install.Source{Payload: embedtest.Payload(t, version, programs), Beside: t.TempDir(), Version: version}
 }
 
 // healthy is a machine on which nothing is wrong: the runtime is installed, and
@@ -40,7 +41,7 @@ func healthy(t *testing.T) *Machine {
 	if runtime.GOOS == "windows" {
 		t.Skip("the programs of this test are shell scripts")
 	}
-	l := standalone.Layout{Root: filepath.Join(t.TempDir(), standalone.FolderName)}
+	l := layout.Layout{Root: filepath.Join(t.TempDir(), layout.FolderName)}
 	m := ThisMachine(l, source(t, "1.2.3"), []string{"PATH=" + os.Getenv("PATH")}, func(string) string { return "" }, time.Now)
 	// Other programs of the machine that runs the test must not show up.
 	m.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -57,7 +58,7 @@ func healthy(t *testing.T) *Machine {
 	m.DiskFree = func(string) (uint64, error) { return 8 << 30, nil }
 	m.Outbound = func(context.Context, instances.Instance) (bool, string, error) { return true, "", nil }
 	m.PortOwner = func(int) (string, int, bool) { return "", 0, false }
-	_, err := standalone.Init(t.Context(), l, m.Source, standalone.InitOptions{})
+	_, err := install.Init(t.Context(), l, m.Source, install.InitOptions{})
 	require.NoError(t, err)
 	return m
 }
@@ -235,7 +236,7 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 			m.PortOwner = func(int) (string, int, bool) { return "nginx", 12, true }
 		}, Error, "(gRPC API), but nginx (process 12) does", "dapr stop --app-id orders", false},
 		{"a sidecar that hangs", "sidecars", func(m testMachine) {
-			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, Address: local(servers.FreePortNumber(m.t))})
+			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, Address: onLoopback(servers.FreePortNumber(m.t))})
 		}, Error, "(calls from other sidecars)", "dapr logs --app-id orders", false},
 		{"a sidecar that is not ready", "sidecars", func(m testMachine) {
 			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7})
@@ -369,7 +370,7 @@ func TestFew(t *testing.T) {
 func TestARuntimeFolderThatCannotBeMade(t *testing.T) {
 	m := healthy(t)
 	home := t.TempDir()
-	m.Layout.Root = filepath.Join(home, standalone.FolderName)
+	m.Layout.Root = filepath.Join(home, layout.FolderName)
 	target := filepath.Join(home, "gone")
 	require.NoError(t, os.Symlink(target, m.Layout.Root))
 	found := of(t, m, "folder")

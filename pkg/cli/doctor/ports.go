@@ -39,7 +39,7 @@ func checkPorts(ctx context.Context, m *Machine) ([]Finding, error) {
 	for _, w := range wellKnown {
 		app, isOurs := ours[w.port]
 		switch {
-		case !m.answers(ctx, local(w.port)):
+		case !m.answers(ctx, onLoopback(w.port)):
 			free = append(free, strconv.Itoa(w.port))
 		case isOurs:
 			found = append(found, info("the sidecar of %s has port %d (%s)", app, w.port, w.use))
@@ -55,7 +55,7 @@ func checkPorts(ctx context.Context, m *Machine) ([]Finding, error) {
 	return found, nil
 }
 
-func local(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func onLoopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // takenBy returns the end of the sentence "port … is taken".
 func (m *Machine) takenBy(port int) string {
@@ -94,7 +94,7 @@ func checkSidecars(ctx context.Context, m *Machine) ([]Finding, error) {
 		if len(bad) == 0 {
 			bad = m.ready(ctx, i)
 		}
-		if i.AppPort > 0 && !m.answers(ctx, local(i.AppPort)) {
+		if i.AppPort > 0 && !m.answers(ctx, onLoopback(i.AppPort)) {
 			bad = append(bad, warn("the app %s does not listen on port %d", i.AppID, i.AppPort).
 				effect("calls to it fail").
 				fix("make the app listen there, or give its real port with \"dapr run --app-id %s --app-port PORT\"", i.AppID))
@@ -116,7 +116,7 @@ func (m *Machine) listens(ctx context.Context, i instances.Instance) []Finding {
 		case known && pid != i.PID:
 			found = append(found, problem("the sidecar of %s (process %d) should listen on port %d (%s), but %s (process %d) does", i.AppID, i.PID, c.port, c.use, name, pid).
 				effect("calls reach the wrong program").fix("dapr stop --app-id %s, and run it again", i.AppID))
-		case !known && !m.answers(ctx, local(c.port)):
+		case !known && !m.answers(ctx, onLoopback(c.port)):
 			found = append(found, problem("the sidecar of %s (process %d) does not answer on port %d (%s)", i.AppID, i.PID, c.port, c.use).
 				effect("it hangs, or has not finished starting").fix("dapr logs --app-id %s; dapr stop --app-id %s, and run it again", i.AppID, i.AppID))
 		}

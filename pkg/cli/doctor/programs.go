@@ -5,7 +5,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
@@ -14,12 +14,12 @@ func checkVersion(ctx context.Context, m *Machine) ([]Finding, error) {
 	if m.Layout.CheckOwner() != nil && exists(m.Layout.Daprd()) {
 		return nil, nil // checkFolder reports it
 	}
-	found, err := standalone.Inspect(m.Layout, m.Source)
+	found, err := install.Inspect(m.Layout, m.Source)
 	if err != nil {
 		return nil, err
 	}
 	cli := m.Source.Version
-	answer := standalone.RuntimeVersion(ctx, m.Layout, m.Env)
+	answer := install.RuntimeVersion(ctx, m.Layout, m.Env)
 	switch {
 	case found.Version == "" && answer == "n/a":
 		return []Finding{info("the CLI has version %s, and no runtime is installed", cli).fix("dapr init")}, nil
@@ -52,12 +52,12 @@ func checkPayload(ctx context.Context, m *Machine) ([]Finding, error) {
 
 // checkPrograms checks that the installed programs have not changed.
 func checkPrograms(_ context.Context, m *Machine) ([]Finding, error) {
-	installed, err := standalone.Inspect(m.Layout, m.Source)
+	installed, err := install.Inspect(m.Layout, m.Source)
 	if err != nil || installed.Version == "" {
 		return nil, err
 	}
 	repair := func(ctx context.Context) (string, error) {
-		if _, err := standalone.Repair(ctx, m.Layout, m.Source); err != nil {
+		if _, err := install.Repair(ctx, m.Layout, m.Source); err != nil {
 			return "", err
 		}
 		return "installed the programs of version " + installed.Carried, nil
@@ -67,12 +67,12 @@ func checkPrograms(_ context.Context, m *Machine) ([]Finding, error) {
 	for _, p := range installed.Programs {
 		var f Finding
 		switch p.Condition {
-		case standalone.Missing:
+		case install.Missing:
 			f = problem("%s is missing", p.Path)
-		case standalone.Damaged:
+		case install.Damaged:
 			f = problem("%s has changed since it was installed: its SHA-256 differs", p.Path).
 				effect("it was damaged, or somebody has replaced it")
-		case standalone.Foreign:
+		case install.Foreign:
 			f = warn("%s was not installed by this dapr", p.Path)
 		default:
 			unchanged++
@@ -96,7 +96,7 @@ func alreadyDone(context.Context) (string, error) { return "fixed together with 
 
 // checkLeftovers looks for temporary files of an interrupted installation.
 func checkLeftovers(_ context.Context, m *Machine) ([]Finding, error) {
-	left, err := standalone.Leftovers(m.Layout)
+	left, err := install.Leftovers(m.Layout)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func checkLeftovers(_ context.Context, m *Machine) ([]Finding, error) {
 	return []Finding{warn("%s left by an interrupted installation: %s", quantity.Count(len(left), "file"), few(left)).
 		effect("they only use disk space").fix(fixCommand).
 		repairWith(func(context.Context) (string, error) {
-			_, err := standalone.RemoveLeftovers(m.Layout)
+			_, err := install.RemoveLeftovers(m.Layout)
 			return "removed " + few(left), err
 		})}, nil
 }

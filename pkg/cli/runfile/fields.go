@@ -15,7 +15,8 @@ import (
 	"github.com/subosito/gotenv"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -108,7 +109,7 @@ func (o *others) UnmarshalYAML(n *yaml.Node) error {
 	}
 	*o = make(others)
 	for _, id := range ids {
-		(*o)[strings.TrimSpace(id)] = string(standalone.Started)
+		(*o)[strings.TrimSpace(id)] = string(runner.Started)
 	}
 	return nil
 }
@@ -230,14 +231,14 @@ func (r *reader) app(field, base string, f one, common shared) App {
 	if dir != "" {
 		r.resolve(field, dir, &f.shared)
 		// Files in the folder .dapr of the app come before those of the section common.
-		f.useDefaults(filepath.Join(dir, standalone.FolderName), "resources")
+		f.useDefaults(filepath.Join(dir, layout.FolderName), "resources")
 		f.AppID = cmp.Or(f.AppID, filepath.Base(dir))
 	}
 	f.inherit(common)
 	if f.RuntimePath != "" {
-		f.useDefaults(filepath.Join(f.RuntimePath, standalone.FolderName), "components")
+		f.useDefaults(filepath.Join(f.RuntimePath, layout.FolderName), "components")
 	}
-	o := standalone.RunOptions{
+	o := runner.RunOptions{
 		Key: keyOf, Command: f.Command, Dir: dir,
 		AppID: f.AppID, AppProtocol: f.AppProtocol, AppChannelAddress: cmp.Or(f.AppChannelAddress, "127.0.0.1"),
 		AppMaxConcurrency: f.AppMaxConcurrency, AppSSL: isTrue(f.AppSSL),
@@ -248,19 +249,19 @@ func (r *reader) app(field, base string, f one, common shared) App {
 		ListenAddresses: f.APIListenAddresses, UnixDomainSocket: f.UnixDomainSocket,
 		Config: f.ConfigFilePath, ResourcesPaths: f.ResourcesPaths,
 		MaxBodySize: f.MaxBodySize, ReadBufferSize: f.ReadBufferSize, LogLevel: f.LogLevel, EnableAPILogging: isTrue(f.EnableAPILogging),
-		Restart:    standalone.Restart(r.choice(field+".restart", f.Restart, string(standalone.RestartNever), string(standalone.RestartOnFailure), string(standalone.RestartAlways))),
-		LogFolder:  filepath.Join(dir, standalone.FolderName, "logs"),
-		AppLog:     standalone.Destination(r.choice(field+".appLogDestination", f.AppLogDestination, standalone.Destinations()...)),
-		SidecarLog: standalone.Destination(r.choice(field+".daprdLogDestination", cmp.Or(f.DaprdLogDestination, string(standalone.ToFile)), standalone.Destinations()...)),
+		Restart:    runner.Restart(r.choice(field+".restart", f.Restart, string(runner.RestartNever), string(runner.RestartOnFailure), string(runner.RestartAlways))),
+		LogFolder:  filepath.Join(dir, layout.FolderName, "logs"),
+		AppLog:     runner.Destination(r.choice(field+".appLogDestination", f.AppLogDestination, runner.Destinations()...)),
+		SidecarLog: runner.Destination(r.choice(field+".daprdLogDestination", cmp.Or(f.DaprdLogDestination, string(runner.ToFile)), runner.Destinations()...)),
 	}
 	if f.AppPort != nil {
 		o.AppPort, o.FreeAppPort = max(*f.AppPort, 0), *f.AppPort == 0
 	}
 	for id, stage := range f.DependsOn {
 		if o.DependsOn == nil {
-			o.DependsOn = make(map[string]standalone.Stage)
+			o.DependsOn = make(map[string]runner.Stage)
 		}
-		o.DependsOn[id] = standalone.Stage(r.choice(field+".dependsOn."+id, stage, string(standalone.Started), string(standalone.Healthy), string(standalone.Completed)))
+		o.DependsOn[id] = runner.Stage(r.choice(field+".dependsOn."+id, stage, string(runner.Started), string(runner.Healthy), string(runner.Completed)))
 	}
 	for i, path := range f.Watch {
 		if path = r.existing(fmt.Sprintf("%s.watch[%d]", field, i), dir, strings.TrimSpace(path)); path != "" {

@@ -13,7 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -22,7 +23,7 @@ const Name = "dapr.yaml"
 
 // File is a run file.
 type File struct {
-	// Path is absolute, or standalone.StandardInput.
+	// Path is absolute, or apps.StandardInput.
 	Path string
 	// Name is the name that the file gives itself, or "".
 	Name string
@@ -34,7 +35,7 @@ type File struct {
 type App struct {
 	// RunOptions has what the file says. Its Env has only the variables in the file, and its
 	// paths are absolute.
-	standalone.RunOptions
+	runner.RunOptions
 	// RuntimePath is the folder of the .dapr folder with the sidecar's program, or "".
 	RuntimePath string
 
@@ -46,7 +47,7 @@ type App struct {
 
 // Source says where a run file is.
 type Source struct {
-	// Path is a file, a folder that has a dapr.yaml, or standalone.StandardInput.
+	// Path is a file, a folder that has a dapr.yaml, or apps.StandardInput.
 	Path string
 	// Home is the folder that "~/" means, or "".
 	Home  string
@@ -55,7 +56,7 @@ type Source struct {
 
 // AbsolutePath returns the path of the run file. The file may not exist.
 func (s Source) AbsolutePath() (string, error) {
-	if s.Path == standalone.StandardInput {
+	if s.Path == apps.StandardInput {
 		return s.Path, nil
 	}
 	path := s.Path
@@ -79,7 +80,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	}
 	name, folder := s.Path, filepath.Dir(path)
 	switch {
-	case path == standalone.StandardInput:
+	case path == apps.StandardInput:
 		name = "standard input"
 		if folder, err = os.Getwd(); err != nil {
 			return nil, err
@@ -116,7 +117,7 @@ func (s Source) open() (path string, text []byte, err error) {
 	if path, err = s.AbsolutePath(); err != nil {
 		return "", nil, err
 	}
-	if path == standalone.StandardInput {
+	if path == apps.StandardInput {
 		text, err = io.ReadAll(io.LimitReader(s.Stdin, maxSize))
 		return path, text, err
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/test/golden"
 )
 
@@ -106,7 +106,7 @@ apps:
 		file.Apps[i].Key = nil
 	}
 	require.Equal(t, App{
-		RunOptions: standalone.RunOptions{
+		RunOptions: runner.RunOptions{
 			Command: []string{"node", "app.js", "5"}, Dir: node, Env: []string{"A=own", "B=common", "SECRET=a b", "TRACE=true", "VERSION=1.10"},
 			AppID: "nodeapp", AppPort: 3000, AppProtocol: "grpc", AppChannelAddress: "localhost", AppMaxConcurrency: 2, AppSSL: true,
 			EnableAppHealthCheck: true, AppHealthCheckPath: "/health", AppHealthProbeInterval: 3, AppHealthProbeTimeout: 4, AppHealthThreshold: 5,
@@ -114,19 +114,19 @@ apps:
 			ListenAddresses: "127.0.0.1", UnixDomainSocket: "/tmp/s", Config: filepath.Join(node, "own.yaml"),
 			ResourcesPaths:       []string{filepath.Join(node, "a"), filepath.Join(home, "b"), filepath.Join(node, "old")},
 			SchedulerHostAddress: "s:2", MaxBodySize: "8Mi", ReadBufferSize: "8Ki", LogLevel: "debug",
-			LogFolder: filepath.Join(node, ".dapr", "logs"), AppLog: standalone.ToFile, SidecarLog: standalone.ToConsole,
+			LogFolder: filepath.Join(node, ".dapr", "logs"), AppLog: runner.ToFile, SidecarLog: runner.ToConsole,
 			Watch:   []string{filepath.Join(node, "a"), filepath.Join(node, "own.yaml")},
-			Restart: standalone.RestartOnFailure, DependsOn: map[string]standalone.Stage{"cart": standalone.Healthy},
+			Restart: runner.RestartOnFailure, DependsOn: map[string]runner.Stage{"cart": runner.Healthy},
 		},
 		Image: "r/node:1", PullPolicy: "Never", CreateService: true,
 	}, file.Apps[1])
 	require.Equal(t, App{
-		RunOptions: standalone.RunOptions{
+		RunOptions: runner.RunOptions{
 			Dir: python, Env: []string{"A=common", "B=common"}, AppID: "python", AppChannelAddress: "127.0.0.1",
 			Config: filepath.Join(python, ".dapr", "config.yaml"), ResourcesPaths: []string{filepath.Join(python, ".dapr", "resources")},
 			PlacementHostAddress: "other:1", LogLevel: "debug", EnableAPILogging: true,
-			LogFolder: filepath.Join(python, ".dapr", "logs"), AppLog: standalone.ToBoth, SidecarLog: standalone.ToFile,
-			FreeAppPort: true, Restart: standalone.RestartNever, DependsOn: map[string]standalone.Stage{"cart": standalone.Started},
+			LogFolder: filepath.Join(python, ".dapr", "logs"), AppLog: runner.ToBoth, SidecarLog: runner.ToFile,
+			FreeAppPort: true, Restart: runner.RestartNever, DependsOn: map[string]runner.Stage{"cart": runner.Started},
 		},
 		PullPolicy: "Always",
 	}, file.Apps[2])
@@ -224,7 +224,7 @@ func TestInvalidRunFiles(t *testing.T) {
 
 func TestManifests(t *testing.T) {
 	app := App{
-		RunOptions: standalone.RunOptions{
+		RunOptions: runner.RunOptions{
 			AppID: "nodeapp", Dir: t.TempDir(), AppPort: 3000, MetricsPort: 9091, UnixDomainSocket: "/tmp/s", Env: []string{"A=1", "B=2"},
 			AppProtocol: "grpc", AppSSL: true, AppMaxConcurrency: 5,
 			EnableAppHealthCheck: true, AppHealthCheckPath: "/ready", AppHealthProbeInterval: 1, AppHealthProbeTimeout: 2, AppHealthThreshold: 4,
@@ -259,8 +259,8 @@ func TestManifests(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "dapr.io/config")
 
-	_, err = App{RunOptions: standalone.RunOptions{Dir: app.Dir}}.WriteManifests("")
+	_, err = App{RunOptions: runner.RunOptions{Dir: app.Dir}}.WriteManifests("")
 	require.EqualError(t, err, "containerImage is missing: write the container image of the app")
-	_, err = App{RunOptions: standalone.RunOptions{Dir: app.Dir}, Image: "x", CreateService: true}.WriteManifests("")
+	_, err = App{RunOptions: runner.RunOptions{Dir: app.Dir}, Image: "x", CreateService: true}.WriteManifests("")
 	require.EqualError(t, err, "createService needs appPort, the port that the app listens on")
 }

@@ -22,6 +22,8 @@ const (
 type Extended struct {
 	// Stored, if set before the first use, is called for every new value.
 	Stored func(key, value string) error
+	// With, if set before the first use, returns the values together with those of another source.
+	With func(values map[string]string) map[string]string
 
 	mu     sync.RWMutex
 	values map[string]string
@@ -29,8 +31,11 @@ type Extended struct {
 
 func (e *Extended) all() map[string]string {
 	e.mu.RLock()
-	defer e.mu.RUnlock()
 	all := maps.Clone(e.values)
+	e.mu.RUnlock()
+	if e.With != nil {
+		all = e.With(all)
+	}
 	if all == nil {
 		all = make(map[string]string)
 	}

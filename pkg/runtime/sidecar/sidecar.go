@@ -172,7 +172,7 @@ func (s *Sidecar) register() {
 		return
 	}
 	s.registration = r
-	s.extended.Stored = r.SetExtended
+	s.extended.Stored, s.extended.With = r.SetExtended, r.WithRecord
 	s.opener.ReportComponents = func(all []instances.Component) {
 		if err := r.SetComponents(all); err != nil {
 			s.log.Warn("`dapr components` does not show this app's components: " + err.Error())

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -38,7 +38,7 @@ func buildInfoRun(ctx context.Context, opts *buildInfoOptions) error {
 	if err != nil && !errors.Is(err, cmdutil.ErrNoHome) { // without a home folder the CLI still has a version
 		return err
 	}
-	runtime := strings.ReplaceAll(standalone.RuntimeBuildInfo(ctx, l, opts.Env), "\n", "\n\t")
+	runtime := strings.ReplaceAll(install.RuntimeBuildInfo(ctx, l, opts.Env), "\n", "\n\t")
 	_, err = fmt.Fprintf(opts.IOStreams.Out, "CLI:\n\tVersion: %s\n\tGit Commit: %s\n\tGit Version: %s\nRuntime:\n\t%s\n",
 		version.Version(), version.Commit(), version.GitVersion(), runtime)
 	return err

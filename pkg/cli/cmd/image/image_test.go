@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/embed/embedtest"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 )
 
 // carried is a payload with programs that look like ones for Linux.
@@ -32,9 +32,9 @@ func save(t *testing.T, target string, carried ...fs.FS) (out, errOut string) {
 	t.Helper()
 	streams, _, outBuf, errBuf := iostreams.Test()
 	f := cmdutil.NewFactory(nil, streams)
-	f.Source = func() (standalone.Source, error) {
+	f.Source = func() (install.Source, error) {
 		mac := embedtest.Payload(t, "1.0.0", map[string]string{"daprd": "a program for macOS"})
-		return standalone.Source{Payload: mac, LinuxPayloads: carried, Beside: t.TempDir()}, nil
+		return install.Source{Payload: mac, LinuxPayloads: carried, Beside: t.TempDir()}, nil
 	}
 	cmd := NewCmdSave(f)
 	cmd.SetArgs([]string{target})

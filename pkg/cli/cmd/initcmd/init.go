@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -95,7 +96,7 @@ func initRun(ctx context.Context, opts *initOptions) error {
 	for _, note := range opts.notes {
 		opts.Status.Info("%s", note)
 	}
-	report, err := standalone.Init(ctx, l, source, standalone.InitOptions{Slim: opts.slim})
+	report, err := install.Init(ctx, l, source, install.InitOptions{Slim: opts.slim})
 	if err != nil {
 		return err
 	}
@@ -103,7 +104,7 @@ func initRun(ctx context.Context, opts *initOptions) error {
 	return nil
 }
 
-func show(p *cmdutil.Printer, l standalone.Layout, r *standalone.InitReport) {
+func show(p *cmdutil.Printer, l layout.Layout, r *install.InitReport) {
 	p.Info("Runtime version: %s", r.Version)
 	for _, path := range r.Replaced {
 		p.Success("Replaced %s", path)
@@ -112,21 +113,21 @@ func show(p *cmdutil.Printer, l standalone.Layout, r *standalone.InitReport) {
 		p.Success("Created %s", path)
 	}
 	switch r.Outcome {
-	case standalone.Installed:
+	case install.Installed:
 		for _, path := range r.Kept {
 			p.Info("Kept %s", path)
 		}
 		p.Success("Success! The runtime is installed in %s. Try: dapr run --app-id myapp --app-port 3000 -- node app.js", l.Root)
 		p.Info("To get started: https://github.com/%s/dapr/blob/main/docs/getting-started.md", version.Owner)
-	case standalone.Upgraded:
+	case install.Upgraded:
 		p.Success("Success! Upgraded from %s to %s. Restart running apps to use it", r.Previous, r.Version)
-	case standalone.Downgraded:
+	case install.Downgraded:
 		p.Success("Success! Downgraded from %s to %s. Restart running apps to use it", r.Previous, r.Version)
-	case standalone.Replaced:
+	case install.Replaced:
 		p.Success("Success! Replaced another build of version %s. Restart running apps to use it", r.Version)
-	case standalone.Repaired:
+	case install.Repaired:
 		p.Success("Success! Restored the missing files in %s", l.Root)
-	case standalone.Unchanged:
+	case install.Unchanged:
 		p.Success("Nothing to do: %s is complete and up to date", l.Root)
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
 type invokeOptions struct {
@@ -18,7 +19,7 @@ type invokeOptions struct {
 	kubernetes bool
 	namespace  string
 
-	call     standalone.Call
+	call     sidecarapi.Call
 	data     string
 	dataFile string
 }
@@ -75,7 +76,7 @@ API server, so the app needs no public address.`,
 }
 
 func invokeRun(ctx context.Context, opts *invokeOptions) error {
-	var l standalone.Layout
+	var l layout.Layout
 	var err error
 	if opts.kubernetes {
 		stop, err := opts.forward(ctx)
@@ -86,7 +87,7 @@ func invokeRun(ctx context.Context, opts *invokeOptions) error {
 	} else if l, err = opts.Layout(); err != nil {
 		return err
 	}
-	answer, err := standalone.Invoke(ctx, l, opts.call)
+	answer, err := sidecarapi.Invoke(ctx, l, opts.call)
 	if err != nil {
 		return err
 	}

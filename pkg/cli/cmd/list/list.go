@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 )
 
 type listOptions struct {
@@ -63,7 +63,7 @@ func listRun(ctx context.Context, opts *listOptions) error {
 	if err != nil {
 		return err
 	}
-	running, err := standalone.List(l)
+	running, err := apps.List(l)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func listRun(ctx context.Context, opts *listOptions) error {
 
 // shortTable fits a terminal with 100 columns. It leaves out the files, the time of the start
 // and the process of the CLI.
-func shortTable(running []standalone.Instance) cmdutil.Table {
+func shortTable(running []apps.Instance) cmdutil.Table {
 	t := cmdutil.Table{Headers: []string{"APP ID", "HTTP PORT", "GRPC PORT", "APP PORT", "COMMAND", "AGE", "DAPRD PID", "APP PID"}}
 	for _, i := range running {
 		t.Rows = append(t.Rows, []string{
@@ -110,7 +110,7 @@ func shortTable(running []standalone.Instance) cmdutil.Table {
 	return t
 }
 
-func table(running []standalone.Instance) cmdutil.Table {
+func table(running []apps.Instance) cmdutil.Table {
 	t := cmdutil.Table{Headers: []string{
 		"APP ID", "HTTP PORT", "GRPC PORT", "APP PORT", "COMMAND", "AGE", "CREATED", "DAPRD PID", "CLI PID", "APP PID",
 		"RUN_TEMPLATE_PATH", "APP_LOG_PATH", "DAPRD_LOG_PATH", "RunTemplateName",

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
@@ -69,7 +69,7 @@ lone    0          0          0         0s   2026-01-02 03:04.05  9          0  
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			l := standalone.Layout{Root: t.TempDir()}
+			l := layout.Layout{Root: t.TempDir()}
 			for _, i := range tt.running {
 				r, err := instances.Register(l.Instances(), i)
 				require.NoError(t, err)
@@ -77,7 +77,7 @@ lone    0          0          0         0s   2026-01-02 03:04.05  9          0  
 			}
 			streams, _, out, _ := iostreams.Test()
 			f := cmdutil.NewFactory(nil, streams)
-			f.Layout = func() (standalone.Layout, error) { return l, nil }
+			f.Layout = func() (layout.Layout, error) { return l, nil }
 			f.Now = func() time.Time { return now }
 			cmd := NewCmdList(f)
 			cmd.SetArgs(append([]string{}, tt.args...))
@@ -88,7 +88,7 @@ lone    0          0          0         0s   2026-01-02 03:04.05  9          0  
 }
 
 func TestAListOnATerminalFits(t *testing.T) {
-	l := standalone.Layout{Root: t.TempDir()}
+	l := layout.Layout{Root: t.TempDir()}
 	r, err := instances.Register(l.Instances(), instances.Instance{
 		AppID: "an-app-with-a-long-id", PID: 4194304, Started: time.Now(), HTTPPort: 65535, GRPCPort: 65535, AppPort: 65535,
 		Extended: map[string]string{"appPID": "4194304", "appCommand": "node --inspect app.js", "appLogPath": "/home/ada/.dapr/logs/a.log"},
@@ -98,7 +98,7 @@ func TestAListOnATerminalFits(t *testing.T) {
 	streams, _, out, _ := iostreams.Test()
 	streams.SetTTY(true, true, true)
 	f := cmdutil.NewFactory(nil, streams)
-	f.Layout = func() (standalone.Layout, error) { return l, nil }
+	f.Layout = func() (layout.Layout, error) { return l, nil }
 	cmd := NewCmdList(f)
 	cmd.SetArgs([]string{})
 	require.NoError(t, cmd.ExecuteContext(t.Context()))

@@ -7,13 +7,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 )
 
 type logsOptions struct {
 	*cmdutil.Factory
 
-	logs       standalone.LogsOptions
+	logs       logs.ShowOptions
 	kubernetes bool
 	namespace  string
 	pod        string
@@ -77,5 +77,5 @@ func logsRun(ctx context.Context, opts *logsOptions) error {
 	if err != nil {
 		return err
 	}
-	return standalone.Logs(ctx, l, opts.IOStreams.Out, opts.logs)
+	return logs.Show(ctx, l, opts.IOStreams.Out, opts.logs)
 }

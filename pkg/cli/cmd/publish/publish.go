@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
 // NewCmdPublish returns the command "dapr publish".
 func NewCmdPublish(f *cmdutil.Factory) *cobra.Command {
-	var call standalone.Call
-	var event standalone.Event
+	var call sidecarapi.Call
+	var event sidecarapi.Event
 	var data, dataFile, metadata string
 	cmd := &cobra.Command{
 		Use:   "publish",
@@ -45,7 +45,7 @@ type and data, it is published as it is.`,
 				return err
 			}
 			call.Token = f.Env.Get("DAPR_API_TOKEN")
-			if err := standalone.Publish(cmd.Context(), l, call, event); err != nil {
+			if err := sidecarapi.Publish(cmd.Context(), l, call, event); err != nil {
 				return err
 			}
 			if begin := bytes.TrimSpace(call.Data); len(begin) > 0 && strings.ContainsRune("{[", rune(begin[0])) && !json.Valid(begin) {

@@ -25,7 +25,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/test/golden"
 )
@@ -71,8 +72,8 @@ func (p *person) run(args ...string) (out, errOut string, code int) {
 	f := cmdutil.NewFactory(p.env, streams)
 	f.Now = func() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
 	f.Status = cmdutil.NewPrinter(streams, f.Now, func() bool { return f.LogAsJSON })
-	f.Source = func() (standalone.Source, error) {
-		return standalone.Source{Payload: p.payload, Beside: p.home, Version: "1.0.0"}, nil
+	f.Source = func() (install.Source, error) {
+		return install.Source{Payload: p.payload, Beside: p.home, Version: "1.0.0"}, nil
 	}
 	if p.cluster != nil {
 		f.Cluster = func() (*kubernetes.Client, error) { return p.cluster, nil }
@@ -81,8 +82,8 @@ func (p *person) run(args ...string) (out, errOut string, code int) {
 	return outBuf.String(), errBuf.String(), code
 }
 
-func (p *person) layout() standalone.Layout {
-	return standalone.Layout{Root: filepath.Join(p.home, standalone.FolderName)}
+func (p *person) layout() layout.Layout {
+	return layout.Layout{Root: filepath.Join(p.home, layout.FolderName)}
 }
 
 // payload holds a program that tells its version.

@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 )
 
 // backgroundFlag is a hidden flag. It tells "dapr run" that another one waits for it.
@@ -23,12 +24,12 @@ func detach(opts *runOptions) error {
 		return err
 	}
 	var in io.Reader
-	if opts.runFile == standalone.StandardInput {
+	if opts.runFile == apps.StandardInput {
 		in = opts.IOStreams.In
 	}
 	// --detach=false, because the environment may set the flag.
 	command := append([]string{executable, "run", "--" + backgroundFlag, "--detach=false"}, opts.arguments...)
-	return exit(standalone.Detach(command, opts.Env, in, opts.IOStreams.Out, opts.TakeSignals()))
+	return exit(runner.Detach(command, opts.Env, in, opts.IOStreams.Out, opts.TakeSignals()))
 }
 
 // arguments returns the flags and arguments of a command for another process, without --detach.

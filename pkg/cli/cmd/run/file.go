@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 )
 
 // fileRun runs the apps of a run file on this machine.
@@ -25,19 +26,19 @@ func fileRun(ctx context.Context, opts *runOptions) error {
 	if err := opts.prepare(ctx); err != nil {
 		return err
 	}
-	f := standalone.RunFile{Path: file.Path, Name: file.Name}
+	f := runner.RunFile{Path: file.Path, Name: file.Name}
 	for _, app := range file.Apps {
 		o := app.RunOptions
 		o.Watchdog, o.Daprd, o.LogAsJSON = opts.run.Watchdog, opts.run.Daprd, opts.LogAsJSON
 		o.NoLocalRedis = opts.run.NoLocalRedis
 		o.Env = slices.Concat(opts.Env, o.Env)
 		if app.RuntimePath != "" {
-			other := standalone.Layout{Root: filepath.Join(app.RuntimePath, standalone.FolderName)}
+			other := layout.Layout{Root: filepath.Join(app.RuntimePath, layout.FolderName)}
 			if o.Daprd, err = opts.sidecar(ctx, other); err != nil {
 				return err
 			}
 		}
 		f.Apps = append(f.Apps, o)
 	}
-	return exit(standalone.RunTogether(context.WithoutCancel(ctx), f, opts.streams()))
+	return exit(runner.RunTogether(context.WithoutCancel(ctx), f, opts.streams()))
 }

@@ -14,13 +14,15 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 )
 
 type runOptions struct {
 	*cmdutil.Factory
 
-	run            standalone.RunOptions
+	run            runner.RunOptions
 	componentsPath string
 	runFile        string
 	kubernetes     bool
@@ -28,7 +30,7 @@ type runOptions struct {
 	detach, inBackground bool
 	arguments            []string
 	// background is the output of a "dapr run" in the background, or nil.
-	background *standalone.Background
+	background *runner.Background
 	// fullLog tells that the user asked for more of the sidecar's log than warnings.
 	fullLog bool
 	// localRedis allows the stand-in for a Redis server.
@@ -145,7 +147,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 
 	flags.StringVarP(&o.AppID, "app-id", "a", "", "Id of the app, which other apps use to call it (default: a generated id)")
 	flags.IntVarP(&o.AppPort, "app-port", "p", -1, "Port that the app listens on; -1 if it listens on none")
-	cmdutil.EnumVar(cmd, &o.AppProtocol, "app-protocol", "P", "http", "Protocol of the app", standalone.AppProtocols()...)
+	cmdutil.EnumVar(cmd, &o.AppProtocol, "app-protocol", "P", "http", "Protocol of the app", runner.AppProtocols()...)
 	flags.StringVar(&o.AppChannelAddress, "app-channel-address", "127.0.0.1", "Address that the app listens on")
 	flags.IntVar(&o.AppMaxConcurrency, "app-max-concurrency", -1, "Largest number of simultaneous calls to the app; -1 means no limit")
 	flags.BoolVar(&o.AppSSL, "app-ssl", false, "Deprecated: use --app-protocol https or grpcs")
@@ -175,7 +177,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 
 	flags.StringVar(&o.MaxBodySize, "max-body-size", "4Mi", "Largest size of a request body")
 	flags.StringVar(&o.ReadBufferSize, "read-buffer-size", "4Ki", "Largest size of the request headers")
-	cmdutil.EnumVar(cmd, &o.LogLevel, "log-level", "", "info", "Lowest level of messages in the sidecar's log", standalone.LogLevels()...)
+	cmdutil.EnumVar(cmd, &o.LogLevel, "log-level", "", "info", "Lowest level of messages in the sidecar's log", runner.LogLevels()...)
 	flags.BoolVar(&o.EnableAPILogging, "enable-api-logging", false, "Log every call to the sidecar's APIs")
 
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Run all apps of this run file: a file, a folder that has a dapr.yaml, or - for standard input")
@@ -223,7 +225,7 @@ func runRun(ctx context.Context, opts *runOptions) error {
 		return detach(opts)
 	}
 	if opts.inBackground {
-		opts.background = standalone.NewBackground(opts.IOStreams.Out)
+		opts.background = runner.NewBackground(opts.IOStreams.Out)
 		opts.IOStreams.Out, opts.IOStreams.ErrOut = opts.background, opts.background
 	}
 	for _, w := range opts.warnings {
@@ -241,12 +243,12 @@ func runRun(ctx context.Context, opts *runOptions) error {
 	}
 	streams.InTerminal = opts.IOStreams.IsStdinTTY()
 	streams.OnlyWarnings = opts.IOStreams.IsStdoutTTY() && !opts.fullLog
-	return exit(standalone.Run(context.WithoutCancel(ctx), opts.run, streams))
+	return exit(runner.Run(context.WithoutCancel(ctx), opts.run, streams))
 }
 
 // streams returns the output streams of a run, which handles the signals from now on.
-func (opts *runOptions) streams() standalone.Streams {
-	s := standalone.Streams{
+func (opts *runOptions) streams() runner.Streams {
+	s := runner.Streams{
 		Out:        opts.IOStreams.Out,
 		Err:        opts.IOStreams.ErrOut,
 		Color:      opts.IOStreams.ColorEnabled(),
@@ -285,16 +287,16 @@ func (opts *runOptions) prepare(ctx context.Context) error {
 }
 
 // sidecar returns the sidecar's program. It installs the runtime first if needed.
-func (opts *runOptions) sidecar(ctx context.Context, l standalone.Layout) (string, error) {
+func (opts *runOptions) sidecar(ctx context.Context, l layout.Layout) (string, error) {
 	source, err := opts.Source()
 	if err != nil {
 		return "", err
 	}
-	if !standalone.Initialised(l) {
-		if _, err := standalone.Init(ctx, l, source, standalone.InitOptions{}); err != nil {
+	if !install.Initialised(l) {
+		if _, err := install.Init(ctx, l, source, install.InitOptions{}); err != nil {
 			return "", err
 		}
 		opts.Status.Info("Installed the runtime in %s, as \"dapr init\" does", l.Root)
 	}
-	return standalone.FindDaprd(ctx, l, source)
+	return install.FindDaprd(ctx, l, source)
 }

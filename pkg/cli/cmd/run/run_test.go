@@ -8,11 +8,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 )
 
 func TestFlags(t *testing.T) {
-	defaults := standalone.RunOptions{
+	defaults := runner.RunOptions{
 		AppPort: -1, AppProtocol: "http", AppChannelAddress: "127.0.0.1", AppMaxConcurrency: -1,
 		HTTPPort: -1, GRPCPort: -1, InternalGRPCPort: -1, MetricsPort: -1, ProfilePort: -1,
 		MaxBodySize: "4Mi", ReadBufferSize: "4Ki", LogLevel: "info",
@@ -20,20 +20,20 @@ func TestFlags(t *testing.T) {
 	}
 	tests := map[string]struct {
 		args     []string
-		want     func(*standalone.RunOptions)
+		want     func(*runner.RunOptions)
 		warnings []string
 	}{
-		"none": {nil, func(*standalone.RunOptions) {}, nil},
+		"none": {nil, func(*runner.RunOptions) {}, nil},
 		"the app's own flags come after --": {
 			[]string{"-a", "shop", "-p", "3000", "--", "node", "app.js", "-p", "1"},
-			func(o *standalone.RunOptions) {
+			func(o *runner.RunOptions) {
 				o.AppID, o.AppPort, o.Command = "shop", 3000, []string{"node", "app.js", "-p", "1"}
 			},
 			nil,
 		},
 		"shorthands": {
 			[]string{"-H", "1", "-G", "2", "-I", "3", "-M", "4", "-P", "grpc", "-c", "c.yaml", "-u", "s"},
-			func(o *standalone.RunOptions) {
+			func(o *runner.RunOptions) {
 				o.HTTPPort, o.GRPCPort, o.InternalGRPCPort, o.MetricsPort = 1, 2, 3, 4
 				o.AppProtocol, o.Config, o.UnixDomainSocket = "grpc", "c.yaml", "s"
 			},
@@ -41,22 +41,22 @@ func TestFlags(t *testing.T) {
 		},
 		"folders of resources, repeated and listed": {
 			[]string{"--resources-path", "a,b", "--resources-path", "c"},
-			func(o *standalone.RunOptions) { o.ResourcesPaths = []string{"a", "b", "c"} },
+			func(o *runner.RunOptions) { o.ResourcesPaths = []string{"a", "b", "c"} },
 			nil,
 		},
 		"the old name of it": {
 			[]string{"-d", "old"},
-			func(o *standalone.RunOptions) { o.ResourcesPaths = []string{"old"} },
+			func(o *runner.RunOptions) { o.ResourcesPaths = []string{"old"} },
 			[]string{"--components-path is deprecated: use --resources-path"},
 		},
 		"the old name gives way": {
 			[]string{"-d", "old", "--resources-path", "new"},
-			func(o *standalone.RunOptions) { o.ResourcesPaths = []string{"new"} },
+			func(o *runner.RunOptions) { o.ResourcesPaths = []string{"new"} },
 			[]string{"--components-path is deprecated: use --resources-path"},
 		},
 		"TLS to the app": {
 			[]string{"--app-ssl"},
-			func(o *standalone.RunOptions) { o.AppSSL = true },
+			func(o *runner.RunOptions) { o.AppSSL = true },
 			[]string{"--app-ssl is deprecated: use --app-protocol https or grpcs"},
 		},
 	}

@@ -13,7 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -75,7 +77,7 @@ func statusRun(ctx context.Context, opts *statusOptions) error {
 	if err != nil {
 		return err
 	}
-	if !standalone.Initialised(l) {
+	if !install.Initialised(l) {
 		return fmt.Errorf("the runtime is not installed in %s; run \"dapr init\"", l.Root)
 	}
 	s, err := readStatus(ctx, l, opts.Env)
@@ -94,10 +96,10 @@ func statusRun(ctx context.Context, opts *statusOptions) error {
 	}.Write(opts.IOStreams.Out)
 }
 
-func readStatus(ctx context.Context, l standalone.Layout, env cmdutil.Env) (runtimeStatus, error) {
+func readStatus(ctx context.Context, l layout.Layout, env cmdutil.Env) (runtimeStatus, error) {
 	s := runtimeStatus{
 		CLIVersion:     version.Version(),
-		RuntimeVersion: standalone.RuntimeVersion(ctx, l, env),
+		RuntimeVersion: install.RuntimeVersion(ctx, l, env),
 		Folder:         l.Root,
 		Apps:           []string{},
 	}
@@ -120,7 +122,7 @@ func readStatus(ctx context.Context, l standalone.Layout, env cmdutil.Env) (runt
 		s.Apps = append(s.Apps, i.AppID)
 	}
 	// If the service does not answer, "dapr doctor" says why.
-	if local, pid, _ := standalone.LocalStatus(ctx, l); pid != 0 {
+	if local, pid, _ := local.Status(ctx, l); pid != 0 {
 		s.Services = append(s.Services, "broker")
 		for _, port := range local.Redis {
 			s.Services = append(s.Services, "redis:"+strconv.Itoa(port))

@@ -9,7 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 )
 
 type stopOptions struct {
@@ -93,7 +94,7 @@ func stopRun(ctx context.Context, opts *stopOptions) error {
 		return stopFile(ctx, opts, l)
 	}
 	for _, id := range opts.appIDs {
-		if err := standalone.Stop(ctx, l, id); err != nil {
+		if err := apps.Stop(ctx, l, id); err != nil {
 			opts.Status.Failure("failed to stop app id %s: %v", id, err)
 			continue
 		}
@@ -104,14 +105,14 @@ func stopRun(ctx context.Context, opts *stopOptions) error {
 
 // stopFile stops the apps of a run file on this machine. The file may have changed since the apps
 // started, or be gone.
-func stopFile(ctx context.Context, opts *stopOptions, l standalone.Layout) error {
+func stopFile(ctx context.Context, opts *stopOptions, l layout.Layout) error {
 	source := opts.RunFile(opts.runFile)
 	path, err := source.AbsolutePath()
 	if err != nil {
 		return err
 	}
 	var ids []string
-	if path == standalone.StandardInput {
+	if path == apps.StandardInput {
 		file, err := source.Read(nil)
 		if err != nil {
 			return err
@@ -120,7 +121,7 @@ func stopFile(ctx context.Context, opts *stopOptions, l standalone.Layout) error
 			ids = append(ids, app.AppID)
 		}
 	}
-	stopped, err := standalone.StopFile(ctx, l, path, ids)
+	stopped, err := apps.StopFile(ctx, l, path, ids)
 	if err != nil {
 		opts.Status.Failure("failed to stop the apps of %s: %v", opts.runFile, err)
 		return nil

@@ -12,13 +12,13 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
 type subscribeOptions struct {
 	*cmdutil.Factory
 
-	call          standalone.Call
+	call          sidecarapi.Call
 	pubsub, topic string
 	count         int
 	output        string
@@ -72,7 +72,7 @@ func subscribeRun(ctx context.Context, opts *subscribeOptions) error {
 		return err
 	}
 	opts.call.Token = opts.Env.Get("DAPR_API_TOKEN")
-	lines, err := standalone.Subscribe(ctx, l, opts.call, opts.pubsub, opts.topic)
+	lines, err := sidecarapi.Subscribe(ctx, l, opts.call, opts.pubsub, opts.topic)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -22,7 +22,7 @@ type traceOptions struct {
 	*cmdutil.Factory
 
 	id     string
-	query  standalone.TraceQuery
+	query  local.TraceQuery
 	follow bool
 	output string
 }
@@ -83,8 +83,8 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 	if err != nil {
 		return err
 	}
-	traces, err := standalone.Traces(ctx, l, opts.Env, opts.query)
-	if errors.Is(err, standalone.ErrNoTraces) || err == nil && len(traces) == 0 {
+	traces, err := local.Traces(ctx, l, opts.Env, opts.query)
+	if errors.Is(err, local.ErrNoTraces) || err == nil && len(traces) == 0 {
 		opts.Status.Info("No traces found. The apps of \"dapr run\" make them when they call each other, use state or publish events.")
 	} else if err != nil {
 		return err
@@ -110,11 +110,11 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 		case now := <-tick.C:
 			query := opts.query
 			query.Since, query.Limit = now.Add(-time.Minute), 1000
-			found, err := standalone.Traces(ctx, l, opts.Env, query)
+			found, err := local.Traces(ctx, l, opts.Env, query)
 			if ctx.Err() != nil {
 				continue // the next round ends the command
 			}
-			if err != nil && !errors.Is(err, standalone.ErrNoTraces) {
+			if err != nil && !errors.Is(err, local.ErrNoTraces) {
 				return err
 			}
 			found = slices.DeleteFunc(found, func(t []zipkin.Span) bool {
@@ -198,7 +198,7 @@ func oneRun(ctx context.Context, opts *traceOptions) error {
 	if err != nil {
 		return err
 	}
-	spans, err := standalone.Trace(ctx, l, opts.Env, opts.id)
+	spans, err := local.Trace(ctx, l, opts.Env, opts.id)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
@@ -115,7 +116,7 @@ func uninstallRun(ctx context.Context, opts *uninstallOptions) error {
 	for _, note := range opts.notes {
 		p.Info("%s", note)
 	}
-	plan, err := standalone.PlanRemoval(l, opts.all)
+	plan, err := install.PlanRemoval(l, opts.all)
 	if err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func uninstallRun(ctx context.Context, opts *uninstallOptions) error {
 		return err
 	}
 	p.Info("Removing Dapr from %s", l.Root)
-	if err := errors.Join(standalone.StopLocal(ctx, l), plan.Do()); err != nil {
+	if err := errors.Join(local.Stop(ctx, l), plan.Do()); err != nil {
 		// Existing scripts expect exit code 0 here, and run "dapr init" next.
 		p.Failure("Error removing Dapr: %v", err)
 		return nil
@@ -246,7 +247,7 @@ func showRemoval(p *cmdutil.Printer, r *installer.UninstallPlan, all bool) {
 	}
 }
 
-func refuseRunning(plan *standalone.Removal) error {
+func refuseRunning(plan *install.Removal) error {
 	if len(plan.Running) == 0 {
 		return nil
 	}
@@ -254,7 +255,7 @@ func refuseRunning(plan *standalone.Removal) error {
 		strings.Join(plan.Running, ", "), strings.Join(plan.Running, " "))
 }
 
-func showKept(p *cmdutil.Printer, plan *standalone.Removal) {
+func showKept(p *cmdutil.Printer, plan *install.Removal) {
 	for _, k := range plan.Keep {
 		p.Info("Kept %s: %s", k.Path, k.Why)
 	}

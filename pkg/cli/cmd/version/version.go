@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -63,7 +63,7 @@ func versionRun(ctx context.Context, opts *versionOptions) error {
 	if !opts.kubernetes {
 		skew = opts.checkSkew(ctx)
 	}
-	v := versions{CLI: version.Version(), Runtime: standalone.RuntimeVersion(ctx, l, opts.Env)}
+	v := versions{CLI: version.Version(), Runtime: install.RuntimeVersion(ctx, l, opts.Env)}
 	warning := ""
 	if opts.kubernetes {
 		if v.ControlPlane, warning, err = opts.controlPlane(ctx); err != nil {

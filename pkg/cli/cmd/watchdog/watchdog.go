@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 )
 
 // Name is the name of the command.
@@ -26,7 +26,7 @@ func NewCmdWatchdog(f *cmdutil.Factory) *cobra.Command {
 			// Ignore signals: those for "dapr run" may reach the watchdog too, which must
 			// not end before it.
 			f.TakeSignals()
-			return standalone.Watch(context.WithoutCancel(cmd.Context()), f.IOStreams.In)
+			return process.Watch(context.WithoutCancel(cmd.Context()), f.IOStreams.In)
 		},
 	}
 }

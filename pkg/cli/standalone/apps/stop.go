@@ -1,0 +1,125 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+const (
+	// pauseTime is the longest wait for the running work of an app, and endTime for the whole end of a run.
+	pauseTime = process.DefaultGrace + process.PauseMargin
+	endTime   = pauseTime + process.DefaultGrace
+	// stopTimeout is how long Stop waits: the end of a run, and more for a busy machine.
+	stopTimeout = endTime + 5*time.Second
+)
+
+// Stop ends all runs of an app and waits until their processes have ended. It returns
+// ErrAppNotFound if the app does not run.
+func Stop(ctx context.Context, l layout.Layout, appID string) error {
+	running, err := instances.List(l.Instances())
+	if err != nil {
+		return err
+	}
+	found := slices.DeleteFunc(slices.Clone(running), func(i instances.Instance) bool { return i.AppID != appID })
+	if len(found) == 0 {
+		return sidecarapi.AppNotFound(appID, running)
+	}
+	return stop(ctx, l, found, stopTimeout, Instance.stopPID)
+}
+
+// StopFile ends all apps of a run file and waits until their processes have ended. It returns the
+// ids of the apps. Of a file from the standard input, whose apps cannot be told from those of
+// others, it ends the apps with the given ids.
+func StopFile(ctx context.Context, l layout.Layout, path string, appIDs []string) ([]string, error) {
+	running, err := instances.List(l.Instances())
+	if err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(running, func(i instances.Instance) bool {
+		return i.Extended[instances.KeyRunFile] != path || path == StandardInput && !slices.Contains(appIDs, i.AppID)
+	})
+	if len(found) == 0 {
+		return nil, fmt.Errorf("no app of %s is running", path)
+	}
+	var stopped []string
+	for _, i := range found {
+		stopped = append(stopped, i.AppID)
+	}
+	// The apps finish their running work together, and end one after the other.
+	limit := pauseTime + stopTimeout + time.Duration(len(found)-1)*endTime
+	return stopped, stop(ctx, l, found, limit, func(i Instance) int { return cmp.Or(i.CLIPID, i.DaprdPID) })
+}
+
+// stop ends runs. target returns the process that is asked to end a run.
+func stop(ctx context.Context, l layout.Layout, found []instances.Instance, limit time.Duration, target func(Instance) int) error {
+	var errs []error
+	var ending []int
+	for _, entry := range found {
+		i := describe(entry)
+		if i.abandoned() {
+			if ended, err := process.EndAbandoned(ctx, l, entry); ended || err != nil {
+				errs = append(errs, err)
+				continue
+			}
+		}
+		pid := target(i)
+		if slices.Contains(ending, pid) {
+			ending = append(ending, i.DaprdPID, i.AppPID)
+			continue // the CLI ends all its runs, and would take a second request as an order to hurry
+		}
+		if err := i.askToEnd(ctx, l, pid); err != nil && process.Alive(pid) {
+			errs = append(errs, fmt.Errorf("stop process %d: %w", pid, err))
+			continue
+		}
+		ending = append(ending, pid, i.DaprdPID, i.AppPID)
+	}
+	if err := awaitEnd(ctx, ending, limit); err != nil {
+		return errors.Join(append(errs, err)...)
+	}
+	_, err := instances.List(l.Instances()) // removes the entries of sidecars that were killed
+	return errors.Join(append(errs, err)...)
+}
+
+// askToEnd asks the CLI or the sidecar to end the run.
+func (i Instance) askToEnd(ctx context.Context, l layout.Layout, pid int) error {
+	if pid == i.DaprdPID {
+		// Only the CLI can end the app before the sidecar.
+		if process.IsChild(pid, i.CLIPID) && process.AskByFile(process.StopFile(l.Instances(), pid)) == nil {
+			return nil
+		}
+		process.SidecarOnly(l, process.DefaultGrace, pid).Pause(ctx, instances.PauseEvents, instances.PauseCalls)
+	}
+	return process.RequestStop(pid)
+}
+
+// stopPID returns the process that Stop asks to end: the CLI, or the sidecar if the CLI has
+// ended, did not start it, or runs other apps too.
+func (i Instance) stopPID() int {
+	if i.CLIPID > 0 && i.RunTemplatePath == "" && process.IsChild(i.DaprdPID, i.CLIPID) {
+		return i.CLIPID
+	}
+	return i.DaprdPID
+}
+
+// awaitEnd waits until all processes have ended.
+func awaitEnd(ctx context.Context, pids []int, limit time.Duration) error {
+	var left []int
+	err := process.Poll(ctx, time.Now().Add(limit), func() (bool, error) {
+		left = slices.DeleteFunc(slices.Clone(pids), func(pid int) bool { return pid == 0 || !process.Alive(pid) })
+		return len(left) == 0, nil
+	})
+	if err == nil && len(left) > 0 {
+		slices.Sort(left)
+		err = fmt.Errorf("still running: processes %v", slices.Compact(left))
+	}
+	return err
+}

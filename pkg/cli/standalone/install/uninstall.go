@@ -1,0 +1,158 @@
+package install
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+// Removal is the plan of an uninstall.
+type Removal struct {
+	// Running are the ids of the running apps.
+	Running []string
+	// Remove are absolute paths in the order of their removal.
+	Remove []string
+	// trees are the folders in Remove that are removed with their content. The others are
+	// removed only if they are empty.
+	trees map[string]bool
+	// Keep lists the files in the runtime folder that are kept.
+	Keep []Kept
+}
+
+// Kept is a file or folder that is kept.
+type Kept struct {
+	// Path is absolute.
+	Path string
+	// Why ends the sentence "… is kept: ".
+	Why string
+}
+
+// PlanRemoval plans to remove what Init created, except for files that were changed since. With
+// all, it includes these files, the apps' data and the logs.
+func PlanRemoval(l layout.Layout, all bool) (*Removal, error) {
+	inv, err := readInventory(l)
+	if err != nil {
+		return nil, err
+	}
+	running, err := instances.List(l.Instances())
+	if err != nil {
+		return nil, err
+	}
+	p := planner{layout: l, inventory: inv, all: all, plan: Removal{trees: make(map[string]bool)}}
+	for _, i := range running {
+		p.plan.Running = append(p.plan.Running, i.AppID)
+	}
+	p.plan.Running = slices.Compact(p.plan.Running) // List sorts
+	if layout.Exists(l.Root) {
+		if _, err := p.folder(l.Root); err != nil {
+			return nil, fmt.Errorf("read the runtime folder: %w", err)
+		}
+	}
+	return &p.plan, nil
+}
+
+type planner struct {
+	layout    layout.Layout
+	inventory inventory
+	all       bool
+	plan      Removal
+}
+
+// folder plans the removal of the content of a folder, and of the folder itself if it would be
+// empty. It reports whether the folder will be removed.
+func (p *planner) folder(path string) (removed bool, err error) {
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return false, err
+	}
+	empty := true
+	for _, e := range entries {
+		child := filepath.Join(path, e.Name())
+		removed := false
+		switch why, remove := p.decide(child, e); {
+		case e.IsDir() && why == "" && !remove:
+			removed, err = p.folder(child)
+		case remove:
+			removed = true
+			p.plan.Remove = append(p.plan.Remove, child)
+			p.plan.trees[child] = e.IsDir()
+		default:
+			p.plan.Keep = append(p.plan.Keep, Kept{Path: child, Why: why})
+		}
+		if err != nil {
+			return false, err
+		}
+		empty = empty && removed
+	}
+	if !empty || !p.isOurs(path) {
+		return false, nil
+	}
+	p.plan.Remove = append(p.plan.Remove, path)
+	return true, nil
+}
+
+// decide reports whether to remove a file or folder, or why to keep it. For a folder whose
+// content decides, it returns "" and false.
+func (p *planner) decide(path string, e fs.DirEntry) (why string, remove bool) {
+	l := p.layout
+	switch {
+	case path == l.Data() && !isEmpty(path):
+		return "it holds the state of your apps; --all removes it", p.all
+	case path == l.Logs() && !isEmpty(path):
+		return "it holds the logs of your apps; --all removes it", p.all
+	case path == l.Instances(), path == l.Inventory():
+		return "", true
+	case filepath.Dir(path) == l.Bin() && isTemporary(e.Name()):
+		return "", true
+	case e.IsDir():
+		return "", false
+	}
+	rel := l.Relative(path)
+	isDefault := slices.Contains(defaults, rel)
+	made, ok := p.inventory.find(rel)
+	switch {
+	case !ok && !isDefault:
+		return "it was not created by dapr init", false
+	case isDefault && !p.all && (!ok || isChanged(path, made)):
+		return "it was changed since dapr init created it; --all removes it", false
+	}
+	return "", true
+}
+
+func (p *planner) isOurs(folder string) bool {
+	l := p.layout
+	_, ok := p.inventory.find(l.Relative(folder))
+	return ok || p.all && slices.Contains([]string{l.Root, l.Bin(), l.Components(), l.Data(), l.Logs()}, folder)
+}
+
+// isChanged also returns true for a file that cannot be read.
+func isChanged(path string, made item) bool {
+	sum, _, err := hashFile(path)
+	return err != nil || sum != made.SHA256
+}
+
+func isEmpty(folder string) bool {
+	entries, err := os.ReadDir(folder)
+	return err == nil && len(entries) == 0
+}
+
+// Do carries out the plan. It continues after errors and returns all of them.
+func (r *Removal) Do() error {
+	var errs []error
+	for _, path := range r.Remove {
+		remove := os.Remove
+		if r.trees[path] {
+			remove = os.RemoveAll
+		}
+		if err := remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,110 @@
+// Package layout knows the paths in the runtime folder, and who may write to it.
+package layout
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+
+	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/localservice"
+)
+
+// Layout has the paths of all files in the runtime folder.
+type Layout struct {
+	// Root is the absolute path of the runtime folder, by default ~/.dapr.
+	Root string
+}
+
+// FolderName is the name of the runtime folder in the home folder or in the folder of
+// --runtime-path.
+const FolderName = ".dapr"
+
+// Bin is the folder of the programs.
+func (l Layout) Bin() string { return filepath.Join(l.Root, "bin") }
+
+// Daprd is the program of the sidecar.
+func (l Layout) Daprd() string { return l.Program(Daprd) }
+
+// DaprdAll is the program of the sidecar with every driver.
+func (l Layout) DaprdAll() string { return l.Program(DaprdAll) }
+
+// ControlPlane is the program of the control plane's services.
+func (l Layout) ControlPlane() string { return l.Program(ControlPlane) }
+
+// Program returns the path of an installed program. name has no ".exe".
+func (l Layout) Program(name string) string { return filepath.Join(l.Bin(), ExecutableName(name)) }
+
+// Components is the folder of the resources that apps use by default.
+func (l Layout) Components() string { return filepath.Join(l.Root, "components") }
+
+// Config is the file of the Configuration that apps use by default.
+func (l Layout) Config() string { return l.Absolute("config.yaml") }
+
+// Instances is the folder of the registry of running sidecars.
+func (l Layout) Instances() string { return instances.Folder(l.Root) }
+
+// Logs is the folder of the logs of apps and sidecars.
+func (l Layout) Logs() string { return filepath.Join(l.Root, "logs") }
+
+// Data is the folder of the databases of the default components.
+func (l Layout) Data() string { return filepath.Join(l.Root, "data") }
+
+// StateDB is the database of the default state store.
+func (l Layout) StateDB() string { return filepath.Join(l.Data(), "statestore.db") }
+
+// Inventory is the file that lists what Init created.
+func (l Layout) Inventory() string { return filepath.Join(l.Root, "inventory.json") }
+
+// CLIConfig is the configuration file of the CLI.
+func (l Layout) CLIConfig() string { return filepath.Join(l.Root, "cli.yaml") }
+
+// ExecutableName returns the name of a program's file on this system.
+func ExecutableName(program string) string {
+	if runtime.GOOS == "windows" {
+		return program + ".exe"
+	}
+	return program
+}
+
+// The names of the programs, without ".exe".
+const (
+	Daprd        = "daprd"
+	DaprdAll     = "daprd-all"
+	ControlPlane = "controlplane"
+)
+
+// LocalService is the folder of the service that runs once for all apps of the user.
+func (l Layout) LocalService() string { return localservice.Folder(l.Data()) }
+
+// Relative returns a path below Root as the inventory has it: relative to Root, with slashes.
+func (l Layout) Relative(path string) string {
+	rel, err := filepath.Rel(l.Root, path)
+	if err != nil {
+		panic(err) // not possible: path is below Root
+	}
+	return filepath.ToSlash(rel)
+}
+
+// Absolute is the inverse of Relative.
+func (l Layout) Absolute(rel string) string {
+	return filepath.Join(l.Root, filepath.FromSlash(rel))
+}
+
+// AdviseFolder adds advice to an error about a runtime folder that the user may not write to.
+func AdviseFolder(err error) error {
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf("you cannot write to the runtime folder: choose another with --runtime-path FOLDER or the environment variable DAPR_RUNTIME_PATH: %w", err)
+	}
+	return err
+}
+
+// Exists reports whether there is a file, a folder or a link with this path.
+func Exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}

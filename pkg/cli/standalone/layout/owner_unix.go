@@ -1,0 +1,33 @@
+//go:build !windows
+
+package layout
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// CheckOwner returns an error if other users can replace the installed programs: if the
+// runtime folder belongs to another user than this one or root, or if others can write to it.
+func (l Layout) CheckOwner() error {
+	for _, path := range []string{l.Root, l.Bin(), l.Daprd(), l.DaprdAll()} {
+		info, err := os.Stat(path)
+		if errors.Is(err, fs.ErrNotExist) && path == l.DaprdAll() {
+			continue // a daprd that was built by hand works without it
+		}
+		if err != nil {
+			return err
+		}
+		owner := int(info.Sys().(*syscall.Stat_t).Uid)
+		if owner != 0 && owner != os.Geteuid() {
+			return fmt.Errorf("%s belongs to another user (%d), who could change the programs in it: choose your own folder with --runtime-path", path, owner)
+		}
+		if info.Mode().Perm()&0o022 != 0 {
+			return fmt.Errorf("other users can write to %s and change the programs in it: run \"chmod go-w %s\", or choose another folder with --runtime-path", path, path)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,285 @@
+// Package local starts, asks and stops the service that runs once for all apps of a user: the message
+// broker, the stand-in for Redis, the store of traces and the certificate authority.
+package local
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
+)
+
+// Components read the address of the local service's broker, and the key for it, from
+// these variables of the sidecar. So the files of the components have neither.
+const (
+	brokerURL = "LOCAL_BROKER_URL"
+	brokerKey = "LOCAL_BROKER_KEY"
+)
+
+const (
+	// Timeout is the time in which the local service must start or end.
+	Timeout = 30 * time.Second
+	// localPause is the least time between two starts of the local service. It doubles after each start
+	// that fails, up to longestLocalPause.
+	localPause, longestLocalPause = 500 * time.Millisecond, 4 * time.Second
+)
+
+// usesBroker returns the first component that needs the broker of the local service, or nil.
+func usesBroker(components []*resource.Component) *resource.Component {
+	i := slices.IndexFunc(components, func(c *resource.Component) bool {
+		return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == brokerURL })
+	})
+	if i < 0 {
+		return nil
+	}
+	return components[i]
+}
+
+// need is a port of this machine on which an app expects a server.
+type need struct {
+	port int
+	// component expects a Redis server. It is empty for a port that gets traces.
+	component string
+}
+
+// path starts the stand-in for the server.
+func (n need) path() string {
+	if n.component == "" {
+		return "/traces/" + strconv.Itoa(n.port)
+	}
+	return "/redis/" + strconv.Itoa(n.port)
+}
+
+// needsRedis returns the needs of the components, one for each port.
+func needsRedis(components []*resource.Component) []need {
+	var all []need
+	for _, c := range components {
+		port := RedisPort(c)
+		if port != 0 && !slices.ContainsFunc(all, func(n need) bool { return n.port == port }) {
+			all = append(all, need{port, c.Name()})
+		}
+	}
+	return all
+}
+
+// RedisPort returns the port on this machine where a component expects a single Redis server
+// without TLS, or 0. Start starts a stand-in there if nothing listens, and no Redis server ever has.
+func RedisPort(c *resource.Component) int {
+	if !strings.HasSuffix(strings.ToLower(c.Spec.Type), ".redis") {
+		return 0
+	}
+	port := 0
+	for _, p := range c.Spec.Metadata {
+		if p.Value == nil {
+			continue
+		}
+		value := string(*p.Value)
+		switch strings.ToLower(p.Name) {
+		case "redishost":
+			if host, text, _ := net.SplitHostPort(value); freeport.IsLoopback(host) {
+				port, _ = strconv.Atoi(text) // the sidecar reports a wrong port
+			}
+		case "enabletls", "failover":
+			if on, _ := strconv.ParseBool(value); on {
+				return 0
+			}
+		case "redistype":
+			if strings.EqualFold(value, "cluster") {
+				return 0
+			}
+		}
+	}
+	return port
+}
+
+// Use is what one app uses of the local service. Set the fields up to Warn, and call Start.
+type Use struct {
+	Layout layout.Layout
+	// Program is the program of the control plane, and Env its environment.
+	Program string
+	Env     []string
+	// Config is the file of the app's Configuration, or "".
+	Config     string
+	Components []*resource.Component
+	// NoLocalRedis prevents the stand-in for Redis.
+	NoLocalRedis bool
+	// Info and Warn print status lines. They are called from several goroutines, until Close returns.
+	Info, Warn func(text string)
+
+	// SidecarEnv and SidecarArgs tell the sidecar where the broker and the certificate authority
+	// are. Start sets them.
+	SidecarEnv, SidecarArgs []string
+	// stop is nil if the app does not use the service.
+	stop func()
+}
+
+// Close ends the use. The service ends when no app uses it.
+func (u *Use) Close() {
+	if u.stop != nil {
+		u.stop()
+	}
+}
+
+// needs returns the ports of this machine on which the app expects a server and nothing listens.
+func (u *Use) needs(c *resource.Configuration) []need {
+	all := slices.DeleteFunc(needsRedis(u.Components), func(n need) bool { return !u.standsIn(n) })
+	for _, port := range tracePorts(c) {
+		all = append(all, need{port: port})
+	}
+	// If the service runs, it may itself be what answers.
+	running := localservice.Running(u.Layout.LocalService())
+	return slices.DeleteFunc(all, func(n need) bool {
+		return !running && freeport.Answers(net.JoinHostPort("localhost", strconv.Itoa(n.port)))
+	})
+}
+
+// standsIn reports whether the stand-in may serve a component that expects Redis. It warns if the app
+// will not find the data that it had the last time.
+func (u *Use) standsIn(n need) bool {
+	folder := u.Layout.LocalService()
+	data, mark := localservice.RedisData(folder, n.port), localservice.RedisMark(folder, n.port)
+	switch found := localservice.ProbeRedis(n.port); {
+	case found == localservice.RealRedis:
+		if err := localservice.MarkRedis(folder, n.port); err != nil {
+			u.Warn(fmt.Sprintf("A stand-in may take port %d while its Redis server is down (to prevent this: --local-redis=false): %v", n.port, err))
+		}
+		if info, err := os.Stat(data); err == nil && info.Size() > 0 {
+			u.Warn(fmt.Sprintf("The component %s uses the Redis server on port %d, which does not have the data that apps saved in the stand-in. "+
+				"To get that data back, stop the server and delete %s. To discard it, delete %s", n.component, n.port, mark, data))
+		}
+	case !u.NoLocalRedis && !layout.Exists(mark):
+		return true
+	case found == localservice.StandInRedis:
+		u.Warn(fmt.Sprintf("The component %s uses a stand-in, not a Redis server: another app has started one on port %d. Stop all apps to free the port", n.component, n.port))
+	case !u.NoLocalRedis:
+		u.Warn(fmt.Sprintf("The Redis server on port %d, which the component %s needs, does not answer: start it. "+
+			"A stand-in would not have its data. To use one anyway, delete %s", n.port, n.component, mark))
+	}
+	return false
+}
+
+// Start starts what the app needs of the local service, and starts it again if it ends
+// before Close. It returns an error only if the app needs mTLS: without the rest of the service,
+// the app can still use its other components.
+func (u *Use) Start(ctx context.Context) error {
+	config := resource.NewConfiguration()
+	if u.Config != "" {
+		if c, err := resource.LoadConfiguration(u.Config); err == nil { // the sidecar reports the error
+			config = c
+		}
+	}
+	mtls := wantsMTLS(config)
+	if mtls && process.Lookup(u.Env, trustAnchors) != "" {
+		u.useOwnAuthority(config.Spec.MTLS.SentryAddress)
+		mtls = false
+	}
+	broker := usesBroker(u.Components)
+	if process.Lookup(u.Env, brokerURL) != "" {
+		broker = nil
+	}
+	needs := u.needs(config)
+	if broker == nil && len(needs) == 0 && !mtls {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	s, wait, err := u.openServices(ctx, needs)
+	if err != nil && ctx.Err() == nil {
+		u.Warn(fmt.Sprintf("The message broker and the stand-ins for Redis and Zipkin did not start, so some components and traces will not work: %v", err))
+	}
+	var authority localservice.Authority
+	if err == nil && mtls {
+		authority, err = openAuthority(ctx, s)
+		u.useAuthority(authority)
+	}
+	if err != nil {
+		cancel()
+		if !mtls {
+			return nil // the warning above has it
+		}
+		return fmt.Errorf("spec.mtls.enabled is true in %s, but there is no certificate authority: %w", u.Config, err)
+	}
+	if broker != nil {
+		u.SidecarEnv = append(u.SidecarEnv, brokerURL+"=nats://"+s.Broker, brokerKey+"="+s.BrokerKey)
+	}
+	done := make(chan struct{})
+	u.stop = func() {
+		cancel()
+		<-done
+	}
+	go func() {
+		defer close(done)
+		u.keepServices(ctx, needs, wait, func(now localservice.Service) {
+			if broker != nil && now.Broker != s.Broker {
+				u.Warn("Another program has taken the port of the message broker: start this app again to publish and receive events")
+			}
+			if mtls {
+				if again, err := openAuthority(ctx, now); err != nil || again.Address != authority.Address {
+					u.Warn("The certificate authority has moved or does not answer. Restart this app before its certificate expires (within a day)")
+				}
+			}
+		})
+	}()
+	return nil
+}
+
+// keepServices starts the local service again each time it ends, and then calls started. wait returns when
+// the service ends.
+func (u *Use) keepServices(ctx context.Context, needs []need, wait func(), started func(localservice.Service)) {
+	var earliest time.Time // of the next start
+	for pause := localPause; ; earliest = time.Now().Add(pause) {
+		wait()
+		select {
+		case <-time.After(time.Until(earliest)):
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil || !layout.Exists(u.Layout.LocalService()) { // the user has deleted it
+			return
+		}
+		// A Redis server may have taken the port of a stand-in.
+		needs = slices.DeleteFunc(needs, func(n need) bool { return n.component != "" && !u.standsIn(n) })
+		now, ended, err := u.openServices(ctx, needs)
+		if err != nil {
+			if pause == localPause && ctx.Err() == nil {
+				u.Warn(fmt.Sprintf("The local service (message broker, stand-ins for Redis and Zipkin) does not run. Trying again every few seconds: %v", err))
+			}
+			wait, pause = func() {}, min(2*pause, longestLocalPause)
+			continue
+		}
+		wait, pause = ended, localPause
+		u.Warn("The local service had ended and was started again")
+		started(now)
+	}
+}
+
+// openServices starts the local service, unless it runs, and its stand-ins for other servers. wait
+// returns when ctx or the service has ended.
+func (u *Use) openServices(ctx context.Context, needs []need) (s localservice.Service, wait func(), err error) {
+	s, wait, err = startLocal(ctx, u.Layout, u.Program, u.Env)
+	if err != nil {
+		return s, nil, err
+	}
+	for _, n := range needs {
+		var answer localservice.Server
+		err := s.Call(ctx, http.MethodPut, n.path(), &answer)
+		switch {
+		case err != nil:
+			u.Warn(fmt.Sprintf("The stand-in for the server on port %d did not start: %v", n.port, err))
+		case answer.Started && n.component != "":
+			u.Info(fmt.Sprintf("No Redis server runs on port %d, which the component %s needs: using a stand-in (to prevent this: --local-redis=false)", n.port, n.component))
+		case n.component != "":
+			u.standsIn(n) // a Redis server may have been quicker
+		}
+	}
+	return s, wait, nil
+}

@@ -1,0 +1,132 @@
+package local
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/system/filelock"
+)
+
+// startLocal returns the running local service, and starts it if necessary. The service runs
+// at least until ctx ends. wait returns when ctx or the service has ended.
+func startLocal(ctx context.Context, l layout.Layout, program string, env []string) (s localservice.Service, wait func(), err error) {
+	folder := l.LocalService()
+	start, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return s, nil, err
+	}
+	// Several "dapr run" may start it at the same time.
+	release, err := filelock.AcquireContext(start, folder+".start.lock")
+	if err != nil {
+		return s, nil, err
+	}
+	defer func() { err = errors.Join(err, release()) }()
+
+	var ended <-chan struct{}
+	err = process.Poll(start, time.Now().Add(Timeout), func() (bool, error) {
+		if localservice.Running(folder) {
+			// It may be starting, or about to end.
+			if s, err = localservice.Read(folder); err == nil && s.API != "" {
+				wait, _ = s.Use(ctx)
+			}
+			return wait != nil, nil
+		}
+		if ended == nil {
+			ended, err = launchLocal(program, folder, env)
+			return false, err
+		}
+		select {
+		case <-ended:
+			return true, fmt.Errorf("%s ended: %s", program, cmp.Or(lastLine(localservice.Log(folder)), `no reason given; "dapr doctor" looks for one, such as a full disk`))
+		default:
+			return false, nil
+		}
+	})
+	if err == nil && wait == nil {
+		err = fmt.Errorf("it is not ready after %s: see %s", Timeout, localservice.Log(folder))
+	}
+	return s, wait, err
+}
+
+// launchLocal starts the local service as a process that belongs to no run.
+func launchLocal(program, folder string, env []string) (ended <-chan struct{}, err error) {
+	log, err := os.OpenFile(localservice.Log(folder), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close() // the service has its own copy
+	cmd := exec.Command(program, "local", "--folder", folder)
+	_, cmd.Env = process.TakeMarker(env)
+	cmd.Dir = folder
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.SysProcAttr = process.OwnSession()
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	done := make(chan struct{})
+	go func() { // ends with the service or with this process
+		_ = cmd.Wait() // the log has the reason
+		close(done)
+	}()
+	return done, nil
+}
+
+// lastLine returns the last line of a short file.
+func lastLine(path string) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return err.Error()
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(io.LimitReader(f, 64<<10))
+	lines := strings.TrimSpace(string(text))
+	return lines[strings.LastIndexByte(lines, '\n')+1:]
+}
+
+// Status returns the state of the local service, and its process id. Both are empty if it
+// does not run.
+func Status(ctx context.Context, l layout.Layout) (status localservice.Status, pid int, err error) {
+	folder := l.LocalService()
+	if !localservice.Running(folder) {
+		return status, 0, nil
+	}
+	s, err := localservice.Read(folder)
+	if err == nil {
+		err = s.Call(ctx, http.MethodGet, "/status", &status)
+	}
+	return status, s.PID, err
+}
+
+// Stop ends the local service if it runs. Its data is kept.
+func Stop(ctx context.Context, l layout.Layout) error {
+	folder := l.LocalService()
+	if !localservice.Running(folder) {
+		return nil
+	}
+	s, err := localservice.Read(folder)
+	if err != nil {
+		return err
+	}
+	asked := s.Call(ctx, http.MethodPost, "/stop", nil)
+	running := true
+	err = process.Poll(ctx, time.Now().Add(Timeout), func() (bool, error) {
+		running = localservice.Running(folder)
+		return !running || asked != nil, nil
+	})
+	if err == nil && running {
+		err = fmt.Errorf("the local service (pid %d) does not stop: end this process and try again", s.PID)
+	}
+	return errors.Join(err, asked)
+}

@@ -1,0 +1,75 @@
+package logs
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+// A folder keeps the logs of this many runs that have ended, and this many bytes of them.
+const (
+	oldRuns     = 100
+	oldLogBytes = 200 << 20
+)
+
+// logName matches the names of all logs of runs. Its groups are the app id and the time of the run.
+var logName = regexp.MustCompile(`^(.+)_(?:run|app|daprd)_(\d{14})\.log(?:\.1)?$`)
+
+// runLogs are the files of one run in a folder.
+type runLogs struct {
+	names   []string
+	size    int64
+	written time.Time
+}
+
+// removeOldLogs keeps the logs of running apps, and of the others the newest that fit into the limits.
+// It touches no other file. What it cannot remove stays until the next run.
+func removeOldLogs(folder string, running []instances.Instance) {
+	entries, _ := os.ReadDir(folder)
+	runs := make(map[[2]string]*runLogs)
+	for _, e := range entries {
+		name := logName.FindStringSubmatch(e.Name())
+		if name == nil || isRunning(running, name[1], name[2]) {
+			continue
+		}
+		info, err := e.Info()
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		key := [2]string(name[1:])
+		if runs[key] == nil {
+			runs[key] = &runLogs{}
+		}
+		run := runs[key]
+		run.names, run.size = append(run.names, e.Name()), run.size+info.Size()
+		if info.ModTime().After(run.written) {
+			run.written = info.ModTime()
+		}
+	}
+	kept, size := 0, int64(0)
+	for _, run := range slices.SortedFunc(maps.Values(runs), func(a, b *runLogs) int { return b.written.Compare(a.written) }) {
+		if kept < oldRuns && size+run.size <= oldLogBytes {
+			kept, size = kept+1, size+run.size
+			continue
+		}
+		for _, name := range run.names {
+			_ = os.Remove(filepath.Join(folder, name))
+		}
+	}
+}
+
+// isRunning reports whether the logs with this app id and time may be those of a running sidecar. A run
+// creates its logs, waits for the local service, and then starts the sidecar.
+func isRunning(running []instances.Instance, appID, stamp string) bool {
+	return slices.ContainsFunc(running, func(i instances.Instance) bool {
+		// Started has the time zone of the sidecar, which has the environment of its CLI.
+		return i.AppID == appID && stamp <= i.Started.Format(logTime) && stamp >= i.Started.Add(-local.Timeout-sidecarapi.AnswerTimeout).Format(logTime)
+	})
+}

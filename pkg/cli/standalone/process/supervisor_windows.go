@@ -1,0 +1,215 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+// Session is what all runs of this process share: a job object, which Windows ends when the
+// CLI ends, even if the CLI is killed. No watchdog is needed.
+type Session struct{ job windows.Handle }
+
+// NewSession creates the job object.
+func NewSession(_, _ []string) (*Session, error) {
+	name, err := windows.UTF16PtrFromString(jobName(os.Getpid()))
+	if err != nil {
+		return nil, err
+	}
+	job, err := newJob(name)
+	return &Session{job}, err
+}
+
+// OwnSession starts a process that the end of the console does not reach. The process gets a console
+// without a window, because requests to end reach its apps through a console.
+func OwnSession() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NO_WINDOW | windows.CREATE_NEW_PROCESS_GROUP}
+}
+
+// Close closes the job object, which ends the processes that are left in it.
+func (s *Session) Close() error { return windows.CloseHandle(s.job) }
+
+// Supervisor starts and ends the processes of one run.
+type Supervisor struct {
+	footprint Footprint
+	session   *Session
+	// job is the job object of this run.
+	job windows.Handle
+	// asked has the process groups that were asked to end, and whether that worked.
+	asked map[int]bool
+}
+
+// NewSupervisor returns the supervisor of a run in the session.
+func NewSupervisor(f Footprint, s *Session) (*Supervisor, error) {
+	job, err := newJob(nil)
+	return &Supervisor{footprint: f, session: s, job: job, asked: make(map[int]bool)}, err
+}
+
+// newJob creates a job object whose processes end when its last handle is closed.
+// Processes cannot leave it. Only the user and the system have access, and child
+// processes do not inherit the handle.
+func newJob(name *uint16) (windows.Handle, error) {
+	job, err := windows.CreateJobObject(nil, name)
+	if err != nil {
+		return 0, fmt.Errorf("create a job object: %w", err)
+	}
+	limits := windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION{
+		BasicLimitInformation: windows.JOBOBJECT_BASIC_LIMIT_INFORMATION{
+			LimitFlags: windows.JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE,
+		},
+	}
+	if _, err := windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation,
+		uintptr(unsafe.Pointer(&limits)), uint32(unsafe.Sizeof(limits))); err != nil {
+		return 0, errors.Join(fmt.Errorf("set up a job object: %w", err), windows.CloseHandle(job))
+	}
+	return job, nil
+}
+
+// start starts cmd suspended and resumes it when it is in the job objects. All processes
+// that it starts are then in them too.
+func (s *Supervisor) start(which Part, cmd *exec.Cmd) error {
+	cmd.Env = s.footprint.mark(cmd.Env)
+	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED | windows.CREATE_NEW_PROCESS_GROUP}
+	if isBatch(cmd.Path) {
+		if err := throughShell(cmd); err != nil {
+			return err
+		}
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	var assigned error
+	err := cmd.Process.WithHandle(func(handle uintptr) {
+		process := windows.Handle(handle)
+		for _, job := range []windows.Handle{s.session.job, s.job} {
+			if assigned = windows.AssignProcessToJobObject(job, process); assigned != nil {
+				return
+			}
+		}
+		assigned = resume(process)
+	})
+	if err = errors.Join(err, assigned); err != nil {
+		err = errors.Join(fmt.Errorf("put process %d into the job: %w", cmd.Process.Pid, err), cmd.Process.Kill())
+		_ = cmd.Wait() // it reports the kill
+		return err
+	}
+	if which == AppPart {
+		s.footprint.App = cmd.Process.Pid
+	} else {
+		s.footprint.Sidecar = cmd.Process.Pid
+	}
+	return nil
+}
+
+// throughShell makes cmd run a batch file with cmd.exe and correctly quoted arguments.
+func throughShell(cmd *exec.Cmd) error {
+	line, err := batchLine(cmd.Path, cmd.Args[1:])
+	if err != nil {
+		return err
+	}
+	system, err := windows.GetSystemDirectory()
+	if err != nil {
+		return fmt.Errorf("find the shell: %w", err)
+	}
+	cmd.Path = filepath.Join(system, "cmd.exe")
+	cmd.SysProcAttr.CmdLine = line
+	return nil
+}
+
+func resume(process windows.Handle) error {
+	status, _, _ := windows.NewLazySystemDLL("ntdll.dll").NewProc("NtResumeProcess").Call(uintptr(Process))
+	if status != 0 {
+		return fmt.Errorf("resume: %w", windows.NTStatus(status))
+	}
+	return nil
+}
+
+// Members lists the running processes of a part. The sidecar starts no processes.
+func (s *Supervisor) Members(which Part) ([]int, error) {
+	// JOBOBJECT_BASIC_PROCESS_ID_LIST with space for 4096 processes.
+	var list struct {
+		Assigned, Count uint32
+		PIDs            [4096]uintptr
+	}
+	err := windows.QueryInformationJobObject(s.job, windows.JobObjectBasicProcessIdList,
+		uintptr(unsafe.Pointer(&list)), uint32(unsafe.Sizeof(list)), nil)
+	if err != nil && !errors.Is(err, windows.ERROR_MORE_DATA) {
+		return nil, fmt.Errorf("list the job's processes: %w", err)
+	}
+	var pids []int
+	for _, pid := range list.PIDs[:list.Count] {
+		if (int(pid) == s.footprint.Sidecar) == (which == SidecarPart) {
+			pids = append(pids, int(pid))
+		}
+	}
+	return pids, nil
+}
+
+// ask asks the group of a process to end, with a Ctrl-Break event. It asks each group only
+// once, because many programs end at once after a second event. It returns false without a
+// console, which the event needs.
+func (s *Supervisor) ask(pid int) bool {
+	group := s.footprint.App
+	if pid == s.footprint.Sidecar {
+		group = pid
+	}
+	if _, known := s.asked[group]; !known {
+		s.asked[group] = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(group)) == nil
+	}
+	return s.asked[group]
+}
+
+// kill ends all processes in the job at once, so that none can start another meanwhile.
+func (s *Supervisor) kill([]int) { _ = windows.TerminateJobObject(s.job, killedCode) }
+
+// Close closes the job object, which ends the processes that are left in it.
+func (s *Supervisor) Close() error { return windows.CloseHandle(s.job) }
+
+// Watch does nothing: Windows needs no watchdog.
+func Watch(context.Context, io.Reader) error { return nil }
+
+// EndAbandoned does nothing: Windows ends a run with its CLI.
+func EndAbandoned(context.Context, layout.Layout, instances.Instance) (ended bool, err error) {
+	return false, nil
+}
+
+// IsChild reports whether parent is running and started pid, which is running too.
+func IsChild(pid, parent int) bool {
+	if !Alive(pid) || !Alive(parent) {
+		return false
+	}
+	snapshot, err := windows.CreateToolhelp32Snapshot(windows.TH32CS_SNAPPROCESS, 0)
+	if err != nil {
+		return false
+	}
+	defer windows.CloseHandle(snapshot)
+	entry := windows.ProcessEntry32{Size: uint32(unsafe.Sizeof(windows.ProcessEntry32{}))}
+	for err = windows.Process32First(snapshot, &entry); err == nil; err = windows.Process32Next(snapshot, &entry) {
+		if int(entry.ProcessID) == pid {
+			return int(entry.ParentProcessID) == parent
+		}
+	}
+	return false
+}
+
+// Alive reports whether a process is running.
+func Alive(pid int) bool {
+	h, err := windows.OpenProcess(windows.SYNCHRONIZE, false, uint32(pid))
+	if err != nil {
+		return false
+	}
+	defer windows.CloseHandle(h)
+	event, err := windows.WaitForSingleObject(h, 0)
+	return err == nil && event == uint32(windows.WAIT_TIMEOUT)
+}

@@ -1,0 +1,128 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
+)
+
+const (
+	// portInterval is the time between two checks of the app's port.
+	portInterval = 100 * time.Millisecond
+	// portWarning is the time after which an app that does not listen gets a warning.
+	portWarning = 5 * time.Second
+)
+
+// appPort checks whether the app listens on its port.
+type appPort struct {
+	addresses []string
+	port      int
+	option    func(flag string) string // names options in warnings
+	started   time.Time
+	// taken tells that another process has listened on the port since before the app
+	// started. holder is its process id, or 0 if the system does not tell it.
+	taken  bool
+	holder int
+	// open is the result of the last check.
+	open   bool
+	warned bool
+}
+
+// appAddresses returns where the sidecar calls the app. An app that listens on "localhost" may listen
+// only on IPv6.
+func appAddresses(o *RunOptions) []string {
+	const loopback = "127.0.0.1"
+	host, port := cmp.Or(strings.Trim(o.AppChannelAddress, "[]"), loopback), strconv.Itoa(o.AppPort)
+	all := []string{net.JoinHostPort(host, port)}
+	if host == loopback {
+		all = append(all, net.JoinHostPort("::1", port))
+	}
+	return all
+}
+
+func (p *appPort) answers() bool { return slices.ContainsFunc(p.addresses, freeport.Answers) }
+
+// newAppPort checks the port before the app starts. The warning is not "" if another process
+// listens on it.
+func newAppPort(o *RunOptions) (p *appPort, warning string) {
+	p = &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, started: time.Now()}
+	if p.taken = p.answers(); !p.taken {
+		return p, ""
+	}
+	name, pid, known := freeport.Owner(p.port)
+	p.holder = pid
+	by := "another program"
+	if known {
+		by = fmt.Sprintf("%s (pid %d)", name, pid)
+	}
+	return p, fmt.Sprintf("%s already listens on port %d, the port of the app: stop it, or choose another port with %s", by, p.port, o.option("app-port"))
+}
+
+// listens reports whether the app has listened for two checks in a row. The first check may
+// come before the app has printed that it listens.
+func (p *appPort) listens() bool {
+	before := p.open
+	p.open = p.answers()
+	if !p.open {
+		p.taken = false
+	}
+	if p.taken {
+		_, pid, _ := freeport.Owner(p.port)
+		p.open = pid != p.holder
+	}
+	return before && p.open
+}
+
+// healthy reports whether an app that listens on its port answers its health check. Only those over
+// HTTP are checked here.
+func (r *run) healthy(ctx context.Context) bool {
+	if !r.EnableAppHealthCheck || r.AppProtocol != "http" {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	path := "/" + strings.TrimPrefix(cmp.Or(r.AppHealthCheckPath, "/healthz"), "/")
+	return slices.ContainsFunc(appAddresses(&r.RunOptions), func(address string) bool {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, http.NoBody)
+		if err != nil {
+			return false
+		}
+		res, err := sidecarapi.HTTPClient("tcp", address).Do(req)
+		if err != nil {
+			return false
+		}
+		defer res.Body.Close()
+		return res.StatusCode < 300
+	})
+}
+
+// warning explains once, after some seconds, why the app cannot be called. members returns the
+// processes of the app.
+func (p *appPort) warning(members func() []int) string {
+	if p.warned || p.taken || p.open || time.Since(p.started) < portWarning {
+		return ""
+	}
+	p.warned = true
+	text := fmt.Sprintf("The app does not listen on port %d yet", p.port)
+	ports := freeport.PortsOf(members())
+	switch {
+	case slices.Contains(ports, p.port):
+		return fmt.Sprintf("The app listens on port %d, but not on the address %s: change it, or use %s", p.port, p.addresses[0], p.option("app-channel-address"))
+	case len(ports) > 0:
+		var list []string
+		for _, port := range ports {
+			list = append(list, strconv.Itoa(port))
+		}
+		text += "; it listens on " + strings.Join(list, ", ") + ". If that is right, use " + p.option("app-port") + " " + list[0]
+	}
+	return text
+}

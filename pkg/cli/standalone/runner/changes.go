@@ -1,0 +1,90 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fsnotify/fsnotify"
+)
+
+// quietPeriod is the time without changes after which an app starts again. Editors and tools write
+// several files in a row.
+const quietPeriod = 200 * time.Millisecond
+
+// followChanges sends the name of a changed file to changed until ctx ends. The paths are files and
+// folders with everything below them, except for what ignored leaves out.
+func followChanges(ctx context.Context, paths []string, changed chan<- string) error {
+	w, err := fsnotify.NewWatcher()
+	if err != nil {
+		return fmt.Errorf("watch files: %w", err)
+	}
+	defer w.Close()
+	for _, path := range paths {
+		if err := watchBelow(w, path); err != nil {
+			return fmt.Errorf("watch files: %w", err)
+		}
+		_ = w.Add(filepath.Dir(path)) // shows when a build deletes the folder and makes it again
+	}
+	quiet := time.NewTimer(quietPeriod)
+	quiet.Stop()
+	last := ""
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-w.Errors:
+			return fmt.Errorf("watch files: %w", err)
+		case event := <-w.Events:
+			concerns := func(path string) bool {
+				return event.Name == path || strings.HasPrefix(event.Name, path+string(filepath.Separator)) && !ignored(event.Name)
+			}
+			if event.Op == fsnotify.Chmod || !slices.ContainsFunc(paths, concerns) {
+				continue
+			}
+			if info, err := os.Stat(event.Name); err == nil && info.IsDir() {
+				_ = watchBelow(w, event.Name) // the folder may be gone again
+			}
+			last = event.Name
+			quiet.Reset(quietPeriod)
+		case <-quiet.C:
+			select {
+			case changed <- last:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// watchBelow watches a folder and those below it, or the folder of a file, because editors replace
+// files.
+func watchBelow(w *fsnotify.Watcher, path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() {
+		return w.Add(filepath.Dir(path))
+	}
+	return filepath.WalkDir(path, func(below string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil || !entry.IsDir():
+			return err
+		case below != path && ignored(below):
+			return filepath.SkipDir
+		}
+		return w.Add(below)
+	})
+}
+
+// ignored reports whether a file or folder is no source code: hidden ones, and those that package
+// managers and Python write.
+func ignored(path string) bool {
+	name := filepath.Base(path)
+	return strings.HasPrefix(name, ".") || name == "node_modules" || name == "__pycache__"
+}

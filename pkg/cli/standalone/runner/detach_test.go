@@ -1,0 +1,77 @@
+//go:build !windows
+
+package runner
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
+	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+func TestDetachDoesNotWaitForever(t *testing.T) {
+	closed, open := servers.FreePortNumber(t), servers.FreePortNumber(t)
+	noPort := fmt.Sprintf("it does not listen on port %d", closed)
+	for name, tt := range map[string]struct {
+		app    []string
+		change func(*RunOptions)
+		reason string
+	}{
+		"wrong port":     {[]string{"wait"}, func(o *RunOptions) { o.AppPort = closed }, noPort},
+		"keeps crashing": {[]string{"crash"}, func(o *RunOptions) { o.AppPort, o.Restart = closed, RestartOnFailure }, noPort},
+		"waits for a change": {
+			nil,
+			func(o *RunOptions) { o.Command, o.Watch = []string{"false"}, []string{t.TempDir()} },
+			"it exits right after its start",
+		},
+		"never healthy": {
+			[]string{"listen", fmt.Sprintf("127.0.0.1:%d", open), "wait"},
+			func(o *RunOptions) { o.AppPort, o.EnableAppHealthCheck = open, true },
+			"it does not pass its health check",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			root := t.TempDir()
+			shop, cart := testOptions(root, "shop", tt.app...), testOptions(root, "cart", "wait")
+			tt.change(&shop)
+			cart.DependsOn = map[string]Stage{"shop": Healthy}
+
+			var pipe, screen iostreams.Buffer
+			b := NewBackground(&pipe)
+			require.Equal(t, time.Minute, b.timeout)
+			b.timeout = 3 * time.Second
+			begun := time.Now()
+			signals, done := make(chan os.Signal, 1), make(chan struct{})
+			go func() {
+				f := RunFile{Path: "dapr.yaml", Apps: []RunOptions{shop, cart}}
+				_, err := RunTogether(t.Context(), f, Streams{Out: b, Err: b, Report: printer{b}, Background: b, Signals: signals})
+				assert.NoError(t, err)
+				close(done)
+			}()
+			eventually(t, &pipe, string(gaveUp))
+			require.GreaterOrEqual(t, time.Since(begun), b.timeout)
+			require.Equal(t, gaveUp, copyStatus(&screen, &pipe))
+			require.Contains(t, screen.String(), "failure: The app shop is not ready after a minute: "+tt.reason+
+				". Nothing was stopped. To see the logs: dapr logs shop. To stop: dapr stop -f dapr.yaml\n")
+			sidecars, err := instances.List(shop.Layout.Instances())
+			require.NoError(t, err)
+			require.Len(t, sidecars, 1)
+
+			signals <- syscall.SIGINT
+			<-done
+			require.Equal(t, 1, strings.Count(screen.String(), "failure:"))
+			require.Empty(t, pipe.String(), "the run writes nothing after Detach has returned")
+			requireNothingLeft(t, shop.Layout)
+		})
+	}
+}

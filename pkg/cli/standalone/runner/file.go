@@ -1,0 +1,116 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+// RunFile is a list of apps that run together.
+type RunFile struct {
+	// Path is the absolute path of the file, or apps.StandardInput.
+	Path string
+	// Name is the name that the file gives itself, or "".
+	Name string
+	Apps []RunOptions
+}
+
+// appStyles are the colours of the apps of a run file. Red is for errors.
+var appStyles = []string{"36", "33", "32", "35", "34", "96", "93", "92", "95", "94"}
+
+// RunTogether runs all apps of a run file until the last one has ended or a signal arrives. The
+// apps start in the order of the file and are stopped in reverse order. If one cannot start, the
+// others are stopped. If one ends later, the others go on.
+//
+// After it returns, no process, socket or registry entry of the apps is left. code is 1 if an app
+// has failed.
+func RunTogether(ctx context.Context, f RunFile, s Streams) (code int, err error) {
+	for i := range f.Apps {
+		if err := f.Apps[i].Complete(); err != nil {
+			return 1, fmt.Errorf("app %s: %w", f.Apps[i].AppID, err)
+		}
+	}
+	if err := f.checkNotRunning(); err != nil {
+		return 1, err
+	}
+	c := &logs.Console{Color: s.Color}
+	t := &together{Streams: s, console: c, voice: fileVoice{f, s, c}, stopFiles: true}
+	if err := t.run(ctx, f.Apps); err != nil || slices.ContainsFunc(t.members, (*member).failed) {
+		return 1, err
+	}
+	return 0, nil
+}
+
+// checkNotRunning returns an error if the apps of the file run already.
+func (f *RunFile) checkNotRunning() error {
+	running, err := instances.List(f.Apps[0].Layout.Instances())
+	if err != nil || f.Path == apps.StandardInput {
+		return err
+	}
+	for _, i := range running {
+		if i.Extended[instances.KeyRunFile] == f.Path && !apps.Abandoned(i) {
+			return fmt.Errorf("the apps of %s are already running: stop them with \"dapr stop -f %s\"", f.Path, f.Path)
+		}
+	}
+	return nil
+}
+
+// fileVoice has the messages of a run file, which name the app.
+type fileVoice struct {
+	RunFile
+	Streams
+	console *logs.Console
+}
+
+func (v fileVoice) introduce(r *run, place int) {
+	style := appStyles[place%len(appStyles)]
+	r.label, r.stopCommand = r.AppID+": ", "dapr stop -f "+v.Path
+	r.appPrefix, r.appStyle = "== APP - "+r.AppID+" == ", style+";1"
+	r.sidecarPrefix, r.sidecarStyle = "== DAPR - "+r.AppID+" == ", style
+	r.record[instances.KeyRunFile] = v.Path
+	if v.Name != "" {
+		r.record[instances.KeyRunName] = v.Name
+	}
+	r.say(r.Report.Info, "Validating config and starting app %q", r.AppID)
+}
+
+func (fileVoice) sidecarStarted(r *run, _ bool) {
+	r.say(r.Report.Info, "Started Dapr with app id %q. HTTP Port: %d. gRPC Port: %d", r.AppID, r.ports.http, r.ports.grpc)
+	r.say(r.Report.Info, "Writing log files to directory : %s", r.LogFolder)
+	if len(r.Command) == 0 {
+		r.warn("it has no command, so only its sidecar runs")
+	}
+}
+
+func (v fileVoice) up(r *run, last bool) {
+	switch {
+	case !last:
+	case v.Background != nil:
+		r.say(r.Report.Success, "You're up and running in the background! To stop all apps: dapr stop -f %s", v.Path)
+		v.Background.leave(allUp)
+	default:
+		r.say(r.Report.Success, "You're up and running! Press Ctrl-C to stop all apps.")
+	}
+}
+
+func (v fileVoice) notStarted(appID string, err error) {
+	v.console.Say(v.Report.Failure, "App %s did not start: %v", appID, err)
+}
+
+func (fileVoice) ended(r *run, result result, request *stopRequest) {
+	switch {
+	case result.err != nil:
+		r.say(r.Report.Failure, "App %s: %v", r.AppID, result.err)
+	case !result.complete: // stopped before it started
+	case result.code == 0:
+		r.say(r.Report.Success, "%sExited App successfully", r.label)
+	case request != nil:
+		r.say(r.Report.Failure, "App %s exited with code %d", r.AppID, result.code)
+	default:
+		r.say(r.Report.Failure, "App %s exited with code %d%s", r.AppID, result.code, r.tail())
+	}
+}

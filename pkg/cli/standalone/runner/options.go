@@ -1,0 +1,308 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/resource"
+)
+
+// RunOptions are options of Run. For ports of 0 or less, Run chooses free ones.
+type RunOptions struct {
+	// Layout is the runtime folder. Required.
+	Layout layout.Layout
+	// Daprd is the program of the sidecar. Required.
+	Daprd string
+	// Watchdog is a command that calls Watch with its standard input. It ends the run if
+	// this process is killed. Required, but not used on Windows.
+	Watchdog []string
+	// Env is the environment of both programs, in the form of os.Environ.
+	Env []string
+	// Command is the command line of the app. If it is empty, only the sidecar runs.
+	Command []string
+	// Dir is the working folder of both programs; empty means that of this process.
+	Dir string
+	// Grace is the time for each step of the run's end, as process.DefaultGrace describes; 0 means process.DefaultGrace.
+	Grace time.Duration
+	// Key returns the name of an option in error messages. Its argument is the flag of "dapr
+	// run" without dashes. Without Key, messages name the flag.
+	Key func(flag string) string
+
+	// AppID is generated if it is empty.
+	AppID string
+	// AppPort is the port that the app listens on; 0 or less if it listens on none.
+	AppPort           int
+	AppProtocol       string
+	AppChannelAddress string
+	AppMaxConcurrency int
+	AppSSL            bool
+
+	EnableAppHealthCheck bool
+	AppHealthCheckPath   string
+	// AppHealthProbeInterval is in seconds, AppHealthProbeTimeout in milliseconds. 0 means
+	// the sidecar's default.
+	AppHealthProbeInterval int
+	AppHealthProbeTimeout  int
+	AppHealthThreshold     int
+
+	HTTPPort         int
+	GRPCPort         int
+	InternalGRPCPort int
+	MetricsPort      int
+	ProfilePort      int
+	EnableProfiling  bool
+	// ListenAddresses is a list separated by commas; empty means this machine only.
+	ListenAddresses string
+	// AllowedOrigins lists the websites that may call the sidecar, separated by commas.
+	AllowedOrigins string
+	// UnixDomainSocket is a folder for Unix domain sockets, which the APIs then use instead
+	// of the HTTP and gRPC ports.
+	UnixDomainSocket string
+
+	// Config is the file of the Configuration; empty means the default one, if it exists.
+	Config string
+	// ResourcesPaths are folders with resources; none means the default folder.
+	ResourcesPaths []string
+	// NoLocalRedis prevents the stand-in for a Redis server that a component expects on this
+	// machine.
+	NoLocalRedis bool
+	// PlacementHostAddress and SchedulerHostAddress are optional.
+	PlacementHostAddress string
+	SchedulerHostAddress string
+
+	// MaxBodySize and ReadBufferSize are sizes such as 4Mi.
+	MaxBodySize      string
+	ReadBufferSize   string
+	LogLevel         string
+	LogAsJSON        bool
+	EnableAPILogging bool
+
+	// LogFolder is the folder of the logs of the app and of the sidecar; empty means that of
+	// Layout. The log with the lines of both is always in Layout.
+	LogFolder string
+	// AppLog and SidecarLog are where the output goes; empty means ToBoth.
+	AppLog, SidecarLog Destination
+
+	// FreeAppPort chooses a free port for the app, which reads it from APP_PORT.
+	FreeAppPort bool
+	// Restart tells when the app starts again after it has ended; empty means never.
+	Restart Restart
+	// Watch has the absolute paths of files and folders. When one of them changes, the app starts
+	// again.
+	Watch []string
+	// DependsOn has the ids of the apps in the same run file that this one waits for.
+	DependsOn map[string]Stage
+
+	// components are those that the app uses.
+	components []*resource.Component
+}
+
+// Restart tells when an app starts again.
+type Restart string
+
+// The values of Restart.
+const (
+	RestartNever     Restart = "no"
+	RestartOnFailure Restart = "on-failure"
+	RestartAlways    Restart = "always"
+)
+
+// Stage is how far an app must have come before the apps that depend on it start.
+type Stage string
+
+// The stages.
+const (
+	Started   Stage = "started"
+	Healthy   Stage = "healthy"   // listens on its port, and answers its health check
+	Completed Stage = "completed" // has ended with exit code 0
+)
+
+// Destination is where the output of a program goes.
+type Destination string
+
+// The destinations.
+const (
+	ToBoth    Destination = "fileAndConsole"
+	ToFile    Destination = "file"
+	ToConsole Destination = "console"
+)
+
+// Destinations returns the names of all destinations.
+func Destinations() []string { return []string{string(ToBoth), string(ToFile), string(ToConsole)} }
+
+var (
+	appProtocols = []string{"grpc", "grpcs", "http", "https", "h2c"}
+	logLevels    = []string{"debug", "info", "warn", "error", "fatal"}
+)
+
+// AppProtocols returns the supported protocols of apps.
+func AppProtocols() []string { return slices.Clone(appProtocols) }
+
+// LogLevels returns the log levels of the sidecar, from the most to the least detailed.
+func LogLevels() []string { return slices.Clone(logLevels) }
+
+// option returns the name of an option in error messages.
+func (o *RunOptions) option(flag string) string {
+	if o.Key != nil {
+		return o.Key(flag)
+	}
+	return "--" + flag
+}
+
+// Complete sets defaults and returns all mistakes in the options. Run calls it too.
+func (o *RunOptions) Complete() error {
+	o.AppPort = max(o.AppPort, 0)
+	o.AppProtocol = strings.ToLower(o.AppProtocol)
+	if o.ListenAddresses == "" {
+		o.ListenAddresses = loopback()
+	}
+	var folderErr error
+	if o.UnixDomainSocket != "" && !filepath.IsAbs(o.UnixDomainSocket) {
+		o.UnixDomainSocket, folderErr = filepath.Abs(filepath.Join(o.Dir, o.UnixDomainSocket))
+	}
+	return errors.Join(
+		folderErr,
+		o.checkID(),
+		o.oneOf("app-protocol", &o.AppProtocol, "http", appProtocols),
+		o.oneOf("log-level", &o.LogLevel, "info", logLevels),
+		o.checkSize("max-body-size", o.MaxBodySize),
+		o.checkSize("read-buffer-size", o.ReadBufferSize),
+		o.checkHealth(),
+		o.distinctPorts(),
+		o.checkCommand(),
+		o.completeFiles(),
+	)
+}
+
+func (o *RunOptions) checkID() error {
+	name := o.option("app-id")
+	if o.AppID == "" {
+		return fmt.Errorf("%s is empty: use an id such as orders", name)
+	}
+	if i := strings.IndexAny(o.AppID, "./\\|# ?*:@\"<>"); i >= 0 {
+		return fmt.Errorf("%s %q must not contain %q: use letters, digits and dashes", name, o.AppID, o.AppID[i])
+	}
+	return nil
+}
+
+func (o *RunOptions) checkSize(flag, size string) error {
+	if size == "" {
+		return nil
+	}
+	if _, err := quantity.Parse(size); err != nil {
+		return fmt.Errorf("%s: %w", o.option(flag), err)
+	}
+	return nil
+}
+
+func (o *RunOptions) checkHealth() error {
+	if o.EnableAppHealthCheck && o.AppPort == 0 && !o.FreeAppPort {
+		return fmt.Errorf("%s needs %s, the port of the health check", o.option("enable-app-health-check"), o.option("app-port"))
+	}
+	return nil
+}
+
+func (o *RunOptions) checkCommand() error {
+	if len(o.Command) == 0 {
+		return nil
+	}
+	path := o.Command[0]
+	if filepath.Base(path) != path && !filepath.IsAbs(path) && o.Dir != "" {
+		path = filepath.Join(o.Dir, path)
+	}
+	if _, err := exec.LookPath(path); err != nil {
+		return notFound(o.Command[0], err)
+	}
+	return nil
+}
+
+// notFound explains why an app's command was not found. Go does not run programs from the
+// current folder unless they are given with a path.
+func notFound(command string, err error) error {
+	if errors.Is(err, exec.ErrDot) {
+		return fmt.Errorf("the app's command %q is in the current folder, not in the PATH: use %s", command, "."+string(filepath.Separator)+command)
+	}
+	return fmt.Errorf("the app's command %q was not found: %w", command, errors.Unwrap(err))
+}
+
+func (o *RunOptions) oneOf(flag string, value *string, fallback string, known []string) error {
+	if *value == "" {
+		*value = fallback
+	}
+	if slices.Contains(known, *value) {
+		return nil
+	}
+	hint := "use " + strings.Join(known, ", ")
+	if n := nearest.Name(*value, known); n != "" {
+		hint = fmt.Sprintf("did you mean %s? (%s)", n, hint)
+	}
+	return fmt.Errorf("%s %q is not known: %s", o.option(flag), *value, hint)
+}
+
+// ChosenPorts returns the flags and the numbers of the ports that the user chose.
+func (o *RunOptions) ChosenPorts() iter.Seq2[string, int] {
+	return func(yield func(string, int) bool) {
+		for _, p := range []struct {
+			flag string
+			port int
+		}{
+			{"app-port", o.AppPort},
+			{"dapr-http-port", o.HTTPPort},
+			{"dapr-grpc-port", o.GRPCPort},
+			{"dapr-internal-grpc-port", o.InternalGRPCPort},
+			{"metrics-port", o.MetricsPort},
+			{"profile-port", o.ProfilePort},
+		} {
+			if p.port > 0 && !yield(p.flag, p.port) {
+				return
+			}
+		}
+	}
+}
+
+func (o *RunOptions) distinctPorts() error {
+	taken := make(map[int]string)
+	for flag, port := range o.ChosenPorts() {
+		name := o.option(flag)
+		if port > 65535 {
+			return fmt.Errorf("%s %d is out of range: use a port from 1 to 65535", name, port)
+		}
+		if other, ok := taken[port]; ok {
+			return fmt.Errorf("%s and %s are both %d: give each its own port", other, name, port)
+		}
+		taken[port] = name
+	}
+	return nil
+}
+
+// completeFiles sets the default files. The sidecar reports errors in them.
+func (o *RunOptions) completeFiles() error {
+	var errs []error
+	if o.Config != "" {
+		if _, err := os.Stat(o.Config); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", o.option("config"), err))
+		}
+	} else if layout.Exists(o.Layout.Config()) {
+		o.Config = o.Layout.Config()
+	}
+	if len(o.ResourcesPaths) == 0 && layout.Exists(o.Layout.Components()) {
+		o.ResourcesPaths = []string{o.Layout.Components()}
+	}
+	loaded, err := resource.Disk{Folders: o.ResourcesPaths, Filter: resource.Filter{AppID: o.AppID}}.Load(context.Background())
+	if err != nil {
+		errs = append(errs, fmt.Errorf("%s: %w", o.option("resources-path"), err))
+	}
+	o.components = resource.Select[*resource.Component](loaded.Resources)
+	return errors.Join(errs...)
+}

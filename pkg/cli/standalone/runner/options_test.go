@@ -1,0 +1,38 @@
+package runner
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+)
+
+func TestACommandThatIsNotFound(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("PATH", ".") // as Windows has it anyway
+	program := layout.ExecutableName("app")
+	require.NoError(t, os.WriteFile(program, nil, 0o700))
+	_, err := exec.LookPath("app")
+	require.ErrorIs(t, err, exec.ErrDot)
+	require.EqualError(t, notFound("app", err), `the app's command "app" is in the current folder, not in the PATH: use .`+string(filepath.Separator)+"app")
+
+	_, err = exec.LookPath("none")
+	require.ErrorContains(t, notFound("none", err), `the app's command "none" was not found`)
+}
+
+// Commands in other folders must find the sockets.
+func TestTheFolderOfSocketsIsAbsolute(t *testing.T) {
+	t.Chdir(t.TempDir())
+	here, err := os.Getwd()
+	require.NoError(t, err)
+	app := t.TempDir()
+	for dir, want := range map[string]string{"": here, app: app} {
+		o := RunOptions{AppID: "shop", Dir: dir, UnixDomainSocket: "s"}
+		require.NoError(t, o.Complete())
+		require.Equal(t, filepath.Join(want, "s"), o.UnixDomainSocket)
+	}
+}

@@ -1,0 +1,100 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+)
+
+// firstPause and longestPause are the limits of the pause before an app starts again.
+const (
+	firstPause   = time.Second
+	longestPause = 30 * time.Second
+)
+
+// wait waits until the app ends for good, or the sidecar ends, or asked does. err tells why the app
+// could not start again.
+func (r *run) wait(asked context.Context) (err error) {
+	ctx, stop := context.WithCancel(asked)
+	changes := make(chan string)
+	var following sync.WaitGroup
+	defer following.Wait()
+	defer stop()
+	if len(r.Watch) > 0 && r.app != nil {
+		following.Go(func() {
+			if err := followChanges(ctx, r.Watch, changes); err != nil {
+				r.warn("cannot watch files, so changes will not restart the app: " + err.Error())
+			}
+		})
+	}
+	cancel := r.Background.afterTimeout(r.giveUpUnlessUp)
+	defer cancel()
+	pause := firstPause
+	for err == nil {
+		begun := time.Now()
+		file := r.waitOnce(asked, changes)
+		if time.Since(begun) > longestPause {
+			pause = firstPause
+		}
+		if !r.startsAgain(asked, file, changes, pause) {
+			return nil
+		}
+		pause = min(2*pause, longestPause)
+		if err = r.restartApp(asked); err != nil && len(r.Watch) > 0 {
+			r.warn(err.Error()) // the app's program may be missing until a build has ended
+			err = nil
+		}
+	}
+	return err
+}
+
+// startsAgain reports whether the app must start again, after a pause if it has ended. file is the
+// one that has changed while the app was running, or "".
+func (r *run) startsAgain(asked context.Context, file string, changes <-chan string, pause time.Duration) bool {
+	if r.app == nil || r.sidecar.Ended() || asked.Err() != nil {
+		return false
+	}
+	if file == "" {
+		code := process.ExitCode(r.app.State)
+		var over <-chan time.Time // stays nil if only a change starts the app
+		when := "when a file changes"
+		switch {
+		case r.Restart == RestartAlways, r.Restart == RestartOnFailure && code != 0:
+			over, when = time.After(pause), "in "+pause.String()
+		case len(r.Watch) == 0:
+			return false
+		}
+		r.app.Drain() // its last lines come before the message
+		r.warn(fmt.Sprintf("the app exited with code %d and starts again %s", code, when))
+		select {
+		case <-over:
+			return true
+		case file = <-changes:
+		case <-r.sidecar.Done:
+			return false
+		case <-asked.Done():
+			return false
+		}
+	}
+	r.say(r.Report.Info, "%s%s has changed, and the app starts again", r.label, file)
+	return true
+}
+
+// restartApp ends what is left of the app and starts it again. The sidecar keeps running.
+func (r *run) restartApp(asked context.Context) error {
+	if err := r.supervisor.EndApp(asked); err != nil || asked.Err() != nil {
+		return err
+	}
+	r.app.Drain()
+	logs.CloseOutputs(r.outputs[1:]) // all but that of the sidecar
+	r.outputs = r.outputs[:1:1]
+	if err := sidecarapi.Resume(asked, r.Layout.Instances(), r.sidecar.PID); err != nil && asked.Err() == nil && !r.sidecar.Ended() {
+		return fmt.Errorf("tell the sidecar that the app starts again: %w", err)
+	}
+	return r.openApp(asked)
+}

@@ -1,0 +1,431 @@
+// Package runner runs apps with their sidecars. A single app runs like a run file with one app.
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+// Streams are the inputs and outputs of a run.
+type Streams struct {
+	// In is the standard input of the app, or nil.
+	In *os.File
+	// InTerminal tells that In is a terminal.
+	InTerminal bool
+	Out, Err   io.Writer
+	// Color tells that Out and Err support colours.
+	Color bool
+	// OnlyWarnings hides messages of the sidecar below the level warning if it runs with an
+	// app. The log files still have them.
+	OnlyWarnings bool
+	// Background is set if Detach waits until all apps can be called. An app that fails while it
+	// waits ends all apps.
+	Background *Background
+	// Signals delivers requests to end. The first ends the run, the second ends it without
+	// grace.
+	Signals <-chan os.Signal
+	Report  Reporter
+}
+
+// Reporter prints status lines.
+type Reporter interface {
+	Info(format string, args ...any)
+	Success(format string, args ...any)
+	Warning(format string, args ...any)
+	Failure(format string, args ...any)
+}
+
+const (
+	// readyTimeout is how long the start of the app waits for components.
+	readyTimeout = 5 * time.Second
+	// survivalTime is how long an app without a port must run in the background to count as started.
+	survivalTime = time.Second
+	// tailLines is the number of lines of an app that an error message repeats.
+	tailLines = 10
+)
+
+// run is one app with its sidecar.
+type run struct {
+	RunOptions
+	Streams
+	// label begins the warnings of the run. It is empty if there is only one run.
+	label string
+	// stopCommand ends this run and those that run with it.
+	stopCommand string
+	// prefixes and styles of the output of the app and of the sidecar
+	appPrefix, sidecarPrefix string
+	appStyle, sidecarStyle   string
+	ports                    ports
+	api                      sidecarapi.Client
+	supervisor               *process.Supervisor
+	logs                     *logs.Files
+	console                  *logs.Console
+	outputs                  []*logs.Output
+	// lastLine is the last line of the sidecar's log.
+	lastLine atomic.Pointer[string]
+	// lastLines are the last lines of the app, which lastLock protects.
+	lastLines []string
+	lastLock  sync.Mutex
+
+	services local.Use
+	// record is what the registry has about the run.
+	record map[string]string
+
+	sidecar, app *process.Process
+	// appPort is nil if the app has no port, or listens on it.
+	appPort *appPort
+	// onUp is called when the app can be called.
+	onUp func()
+	// wasUp tells that the app could be called at least once.
+	wasUp atomic.Bool
+}
+
+// newRun prepares a run. It takes over the ports.
+func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.Console) (*run, error) {
+	r := &run{RunOptions: o, Streams: s, ports: p, console: c, record: make(map[string]string)}
+	r.services = local.Use{
+		Layout: o.Layout, Program: filepath.Join(filepath.Dir(o.Daprd), layout.ExecutableName(layout.ControlPlane)), Env: o.Env,
+		Config: o.Config, Components: o.components, NoLocalRedis: o.NoLocalRedis,
+		Info: func(text string) { r.say(r.Report.Info, "%s", text) }, Warn: r.warn,
+	}
+	files := logs.Options{Layout: o.Layout, AppID: o.AppID, Folder: o.LogFolder, NoApp: o.AppLog == ToConsole, NoSidecar: o.SidecarLog == ToConsole}
+	var err error
+	if r.logs, err = logs.Create(files, time.Now()); err != nil {
+		return nil, errors.Join(err, p.close())
+	}
+	network, address := o.apiAddress(r.ports)
+	r.api = sidecarapi.Client{Network: network, Address: address, Token: process.Lookup(o.Env, "DAPR_API_TOKEN")}
+	if r.supervisor, err = process.NewSupervisor(process.NewFootprint(o.Layout.Instances(), o.Grace, sidecarapi.Sockets(o.UnixDomainSocket, o.AppID)), session); err != nil {
+		return nil, errors.Join(err, r.logs.Close(), p.close())
+	}
+	return r, nil
+}
+
+func (r *run) close() error {
+	r.services.Close()
+	return errors.Join(r.supervisor.Close(), r.logs.Close())
+}
+
+// say prints a status line.
+func (r *run) say(line func(string, ...any), format string, args ...any) {
+	r.console.Say(line, format, args...)
+}
+
+func (r *run) warn(text string) { r.say(r.Report.Warning, "%s", r.label+text) }
+
+// openSidecar starts the sidecar and waits until it is ready. If ready is false, it has printed
+// the reason.
+func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
+	if err := r.services.Start(ctx); err != nil {
+		return false, err
+	}
+	if err := r.startSidecar(); err != nil {
+		return false, err
+	}
+	if ready, err = r.awaitSidecar(ctx); err != nil {
+		return false, err
+	}
+	r.record[instances.KeyCLIPID] = strconv.Itoa(os.Getpid())
+	r.register(instances.KeySidecarLog, r.logs.Sidecar)
+	return ready, nil
+}
+
+// openApp starts the app.
+func (r *run) openApp(ctx context.Context) error {
+	if r.AppPort > 0 {
+		var warning string
+		if r.appPort, warning = newAppPort(&r.RunOptions); warning != "" {
+			r.warn(warning)
+		}
+	}
+	if err := r.startApp(); err != nil {
+		return err
+	}
+	r.record[instances.KeyAppPID] = strconv.Itoa(r.app.PID)
+	r.record[instances.KeyAppCommand] = strings.Join(r.Command, " ")
+	r.register(instances.KeyAppLog, r.logs.App)
+	if r.appPort == nil && r.survives(ctx) {
+		r.markUp()
+	}
+	return nil
+}
+
+// survives reports whether an app without a port counts as started. In the background, it must
+// run for a moment first, because nobody would see that it fails.
+func (r *run) survives(ctx context.Context) bool {
+	if r.Background == nil {
+		return true
+	}
+	select {
+	case <-time.After(survivalTime):
+		return true
+	case <-r.app.Done:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// markUp notes that the app can be called.
+func (r *run) markUp() {
+	r.wasUp.Store(true)
+	r.onUp()
+}
+
+// checkPort prints once that the app listens on its port, or why it cannot be called.
+func (r *run) checkPort() {
+	if r.appPort.listens() {
+		r.appPort = nil
+		r.markUp()
+		return
+	}
+	if warning := r.appPort.warning(func() []int {
+		pids, _ := r.supervisor.Members(process.AppPart) // without them, the warning has no other ports
+		return pids
+	}); warning != "" {
+		r.warn(warning)
+	}
+}
+
+func (r *run) startSidecar() error {
+	cmd := exec.Command(r.Daprd, append(r.sidecarArgs(r.ports), r.services.SidecarArgs...)...)
+	cmd.Env = append(r.sidecarEnv(), r.services.SidecarEnv...)
+	cmd.Dir = r.Dir
+	release, err := r.ports.give(cmd)
+	if err != nil {
+		return err
+	}
+	out := r.output(r.sidecarPrefix, r.sidecarStyle, r.Out, r.logs.Sidecar)
+	out.OnLine = func(line string) { r.lastLine.Store(&line) }
+	switch {
+	case r.SidecarLog == ToFile:
+		out.Filter = logs.HideAll
+	case r.OnlyWarnings && len(r.Command) > 0:
+		out.Filter = logs.OnlyWarnings
+	}
+	r.sidecar, err = process.Launch(r.supervisor, process.SidecarPart, cmd, out, nil)
+	release()
+	if err != nil {
+		return fmt.Errorf("start the sidecar: %w", err)
+	}
+	return nil
+}
+
+func (r *run) startApp() error {
+	cmd := exec.Command(r.Command[0], r.Command[1:]...)
+	cmd.Env = r.appEnv(r.ports)
+	cmd.Dir = r.Dir
+	started, err := r.connectInput(cmd)
+	if err != nil {
+		return err
+	}
+	app, err := process.Launch(r.supervisor, process.AppPart, cmd, r.appOutput(r.Out), r.appOutput(r.Err))
+	started()
+	if err != nil {
+		return fmt.Errorf("start the app: %w", err)
+	}
+	r.app = app
+	return nil
+}
+
+// connectInput connects the standard input of the app. Call the returned function when the
+// app has started.
+//
+// The app cannot read from the terminal itself: it is in a background process group, and
+// the system stops such processes when they read from a terminal.
+func (r *run) connectInput(cmd *exec.Cmd) (started func(), err error) {
+	if r.In == nil || !r.InTerminal {
+		if r.In != nil {
+			cmd.Stdin = r.In
+		}
+		return func() {}, nil
+	}
+	pr, pw, err := os.Pipe()
+	if err != nil {
+		return nil, fmt.Errorf("make a pipe: %w", err)
+	}
+	cmd.Stdin = pr
+	return func() {
+		_ = pr.Close() // the app has its own copy
+		go func() {
+			process.ForwardTerminal(pw, r.In)
+			_ = pw.Close()
+		}()
+	}, nil
+}
+
+func (r *run) appOutput(screen io.Writer) *logs.Output {
+	out := r.output(r.appPrefix, r.appStyle, screen, r.logs.App)
+	out.OnLine = func(line string) {
+		r.lastLock.Lock()
+		defer r.lastLock.Unlock()
+		r.lastLines = append(r.lastLines[max(0, len(r.lastLines)-tailLines+1):], line)
+	}
+	if r.AppLog == ToFile {
+		out.Filter = logs.HideAll
+	}
+	return out
+}
+
+func (r *run) output(prefix, style string, screen io.Writer, log *logs.File) *logs.Output {
+	o := &logs.Output{Console: r.console, Prefix: prefix, Style: style, Screen: screen, Log: io.Discard, Merged: r.logs.Both}
+	if log != nil {
+		o.Log = log
+	}
+	r.outputs = append(r.outputs, o)
+	return o
+}
+
+// awaitSidecar waits until the sidecar is ready. If components are not ready after
+// readyTimeout, the app starts without them, because it may not need them.
+func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
+	begun := time.Now()
+	for {
+		ready, reason, err := r.api.Outbound(ctx)
+		waited := time.Since(begun)
+		switch {
+		case r.sidecar.Ended():
+			return false, r.sidecarEnded("before it was ready")
+		case ctx.Err() != nil:
+			return false, context.Cause(ctx)
+		case ready:
+			return true, nil
+		case err == nil && waited > readyTimeout:
+			r.warn("Dapr sidecar is up, but not ready: " + reason)
+			return false, nil
+		case waited > sidecarapi.AnswerTimeout:
+			return false, fmt.Errorf("the sidecar does not answer after %s: %w", sidecarapi.AnswerTimeout, err)
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-r.sidecar.Done:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (r *run) sidecarEnded(when string) error {
+	r.sidecar.Drain()
+	reason := ""
+	if line := r.lastLine.Load(); line != nil {
+		reason = ": " + *line
+	}
+	return fmt.Errorf("the sidecar ended %s (%s)%s", when, r.sidecar.State, reason)
+}
+
+// register adds the path of a log, which may be nil, to the record, and writes the record to the
+// registry for "dapr list" and "dapr stop".
+func (r *run) register(logKey string, log *logs.File) {
+	if log != nil {
+		r.record[logKey] = log.Path()
+	}
+	if err := instances.WriteRecord(r.Layout.Instances(), r.sidecar.PID, r.record); err != nil && !r.sidecar.Ended() {
+		r.warn(`"dapr list" will not show everything about this app: ` + err.Error())
+	}
+}
+
+// waitOnce waits until the app or the sidecar ends, or asked does, or a file has changed, which it
+// returns.
+func (r *run) waitOnce(asked context.Context, changes <-chan string) (file string) {
+	var appDone <-chan struct{} // stays nil without an app
+	if r.app != nil {
+		appDone = r.app.Done
+	}
+	ticker := time.NewTicker(portInterval)
+	defer ticker.Stop()
+	for {
+		var tick <-chan time.Time // stays nil when the port needs no more checks
+		if r.appPort != nil {
+			tick = ticker.C
+		}
+		select {
+		case <-appDone:
+			return ""
+		case <-r.sidecar.Done:
+			return ""
+		case <-asked.Done():
+			return ""
+		case file = <-changes:
+			return file
+		case <-tick:
+			r.checkPort()
+		}
+	}
+}
+
+// result tells how a run has ended.
+type result struct {
+	// code and err are the results of Run.
+	code int
+	err  error
+	// complete tells that the app, if there is one, was started, and that all has ended as it
+	// should.
+	complete bool
+}
+
+// end ends the run. request is nil if nobody asked for the end. startErr tells why the start
+// failed.
+func (r *run) end(forced context.Context, request *stopRequest, startErr error) result {
+	appFirst := r.app != nil && r.app.Ended()
+	sidecarFirst := !appFirst && r.sidecar != nil && r.sidecar.Ended()
+	endErr := r.supervisor.End(forced)
+	r.drain()
+	switch {
+	case request != nil && startErr != nil && r.app == nil:
+		return result{code: request.code(), err: endErr}
+	case startErr != nil:
+		return result{code: 1, err: errors.Join(startErr, endErr)}
+	case !r.sidecar.Ended(), r.app != nil && !r.app.Ended():
+		return result{code: 1, err: endErr} // which names the process that could not be killed
+	case sidecarFirst && r.sidecar.State.ExitCode() != 0 && request == nil:
+		return result{code: 1, err: errors.Join(r.sidecarEnded("unexpectedly"), endErr)}
+	}
+	code := 0
+	if r.app != nil {
+		code = process.ExitCode(r.app.State)
+	}
+	if (!appFirst || request != nil) && code == process.TerminatedCode {
+		code = 0
+	}
+	if code != 0 { // "dapr logs" shows it, also if the app ran in the background
+		fmt.Fprintf(r.logs.Both, "%sThe app exited with code %d\n", r.sidecarPrefix, code)
+	}
+	return result{code: code, err: endErr, complete: true}
+}
+
+// tail returns the last lines of the app, for the end of a status line. It returns "" if there are
+// none.
+func (r *run) tail() string {
+	r.lastLock.Lock()
+	defer r.lastLock.Unlock()
+	if len(r.lastLines) == 0 {
+		return ""
+	}
+	return ". Its last lines:\n  " + strings.Join(r.lastLines, "\n  ")
+}
+
+// drain waits for the last output of both programs.
+func (r *run) drain() {
+	for _, p := range []*process.Process{r.app, r.sidecar} {
+		if p != nil {
+			p.Drain()
+		}
+	}
+	logs.CloseOutputs(r.outputs)
+}

@@ -1,0 +1,279 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+)
+
+// voice prints the status lines of apps. Scripts read them, and they differ between a single app and a
+// run file. The goroutines of several apps call it at the same time.
+type voice interface {
+	// introduce names a run that is about to start. place is its index among the apps.
+	introduce(r *run, place int)
+	sidecarStarted(r *run, ready bool)
+	// up is called each time an app can be called, also after a restart. last is true once, when this
+	// completes the start of all apps.
+	up(r *run, last bool)
+	// notStarted is called instead of all others if an app has no run.
+	notStarted(appID string, err error)
+	ended(r *run, result result, request *stopRequest)
+}
+
+// together runs one or more apps.
+type together struct {
+	Streams
+	console *logs.Console
+	voice   voice
+	// stopFiles lets "dapr stop" end single apps.
+	stopFiles bool
+
+	session       *process.Session
+	asked, forced context.Context //nolint:containedctx // they end with the run
+	// running is the number of apps that have not ended, and notUp of those that cannot be
+	// called yet.
+	running, notUp atomic.Int64
+	members        []*member
+}
+
+// member is one of the apps.
+type member struct {
+	options RunOptions
+	ports   ports
+	// asked ends when the app must stop.
+	asked context.Context //nolint:containedctx // it ends with the app
+	stop  context.CancelCauseFunc
+	// turn is closed when the app may start: when the one before it in the file has started, or
+	// waits for others.
+	turn chan struct{}
+	// run is valid after started is closed.
+	run *run
+	// up is closed when the app can be called.
+	started, up, ended chan struct{}
+	// result is valid after ended is closed.
+	result result
+}
+
+func (m *member) failed() bool { return m.result.err != nil || m.result.complete && m.result.code != 0 }
+
+// run runs the apps until all have ended. Their results are in the members.
+func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
+	session, ports, err := prepare(apps)
+	if err != nil {
+		return err
+	}
+	t.session = session
+	defer func() { err = errors.Join(err, session.Close()) }()
+	defer func() { _ = closePorts(ports) }() // those of apps that have not started
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stopEvents, err := process.StopRequests(ctx)
+	if err != nil {
+		return err
+	}
+	t.asked, t.forced = watch(ctx, t.Signals, stopEvents)
+	// over ends when all apps must stop or have ended.
+	over, finish := context.WithCancel(t.asked)
+	defer finish()
+	t.running.Store(int64(len(apps)))
+	t.notUp.Store(int64(len(apps)))
+	for i, o := range apps {
+		m := &member{options: o, ports: ports[i]}
+		m.turn, m.started, m.up, m.ended = make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
+		m.asked, m.stop = context.WithCancelCause(ctx) //nolint:fatcontext // each app has its own
+		t.members = append(t.members, m)
+	}
+	close(t.members[0].turn)
+	for i := range t.members {
+		go t.live(i, finish)
+	}
+	<-over.Done()
+	request := requestOf(t.asked)
+	if request != nil {
+		t.console.Say(t.Report.Info, "terminated signal received: shutting down")
+	}
+	process.PauseEvents(t.forced, t.started())
+	for _, m := range slices.Backward(t.members) {
+		m.stop(cmp.Or(request, &stopRequest{}))
+		<-m.ended
+	}
+	return nil
+}
+
+// started returns what is needed to pause the apps that have started.
+func (t *together) started() []process.Footprint {
+	var all []process.Footprint
+	for _, m := range t.members {
+		if isClosed(m.started) && !isClosed(m.ended) {
+			all = append(all, process.SidecarOnly(m.options.Layout, m.options.Grace, m.run.sidecar.PID))
+		}
+	}
+	return all
+}
+
+// live runs one app. It calls finish if the app cannot start, or is the last one that ends.
+func (t *together) live(i int, finish func()) {
+	m := t.members[i]
+	defer close(m.ended)
+	defer func() {
+		if t.running.Add(-1) == 0 {
+			finish()
+		}
+	}()
+	select {
+	case <-m.turn:
+	case <-m.asked.Done():
+	}
+	if m.asked.Err() != nil {
+		m.result.code = 1
+		if request := requestOf(t.asked); request != nil {
+			m.result.code = request.code()
+		}
+		return
+	}
+	next := sync.OnceFunc(func() {
+		if i+1 < len(t.members) {
+			close(t.members[i+1].turn)
+		}
+	})
+	var err error
+	if len(m.options.DependsOn) > 0 {
+		next()
+		if err = t.await(m); m.asked.Err() != nil {
+			return
+		}
+	}
+	var r *run
+	if err == nil {
+		r, err = newRun(m.options, t.Streams, m.ports, t.session, t.console)
+	}
+	if err != nil {
+		t.voice.notStarted(m.options.AppID, err)
+		m.result = result{code: 1, err: err}
+		finish()
+		return
+	}
+	r.onUp = func() {
+		first := !isClosed(m.up) // an app that starts again is up several times
+		if first {
+			close(m.up)
+		}
+		t.voice.up(r, first && t.notUp.Add(-1) == 0)
+	}
+	m.run = r
+	startErr := t.start(m.asked, r, i)
+	if startErr == nil {
+		asked, done := m.asked, func() {}
+		if t.stopFiles {
+			asked, done = process.WatchStopFile(asked, process.StopFile(r.Layout.Instances(), r.sidecar.PID))
+		}
+		close(m.started)
+		next()
+		startErr = r.wait(asked)
+		done()
+	}
+	// A signal to all processes can end the app before its turn.
+	request := cmp.Or(requestOf(t.asked), requestOf(m.asked))
+	m.result = r.end(t.forced, request, startErr)
+	m.result.err = errors.Join(m.result.err, r.close())
+	t.voice.ended(r, m.result, request)
+	switch {
+	case startErr != nil, m.failed() && t.Background.isAwaited():
+		finish()
+	case !m.failed() && request == nil && t.running.Load() > 1:
+		r.markUp() // an app that has done its work before the others are up
+	}
+}
+
+// start starts the sidecar, waits until it is ready, and starts the app.
+func (t *together) start(ctx context.Context, r *run, place int) error {
+	t.voice.introduce(r, place)
+	ready, err := r.openSidecar(ctx)
+	if err != nil {
+		return err
+	}
+	t.voice.sidecarStarted(r, ready)
+	if len(r.Command) == 0 {
+		r.markUp()
+		return nil
+	}
+	return r.openApp(ctx)
+}
+
+// await waits for the apps that an app depends on. It returns an error if one of them has ended too
+// early.
+func (t *together) await(m *member) error {
+	for _, other := range t.members {
+		stage, depends := m.options.DependsOn[other.options.AppID]
+		if depends && !other.reaches(m.asked, stage) {
+			return fmt.Errorf("it depends on the app %s, which ended without reaching the state %q", other.options.AppID, stage)
+		}
+	}
+	return nil
+}
+
+// reaches waits until the app has reached a stage, and reports whether it has.
+func (m *member) reaches(ctx context.Context, stage Stage) bool {
+	reached := map[Stage]chan struct{}{Started: m.started, Healthy: m.up, Completed: m.ended}[stage]
+	select {
+	case <-reached:
+	case <-m.ended:
+	case <-ctx.Done():
+		return false
+	}
+	switch stage {
+	case Completed:
+		return !m.failed()
+	case Healthy:
+		if isClosed(m.ended) {
+			return false
+		}
+		cancel := m.run.Background.afterTimeout(func() { m.run.giveUp("it does not pass its health check") })
+		defer cancel()
+		for !isClosed(m.ended) && ctx.Err() == nil {
+			if m.run.healthy(ctx) {
+				return true
+			}
+			select {
+			case <-time.After(portInterval):
+			case <-ctx.Done():
+			}
+		}
+		return false
+	}
+	return isClosed(m.started)
+}
+
+func isClosed(c chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// prepare chooses the ports of the apps, binds those of the sidecars, and starts the session of the apps.
+func prepare(apps []RunOptions) (*process.Session, []ports, error) {
+	if err := chooseAppPorts(apps); err != nil {
+		return nil, nil, err
+	}
+	ports, err := reservePorts(apps)
+	if err != nil {
+		return nil, nil, err
+	}
+	session, err := process.NewSession(apps[0].Watchdog, apps[0].Env)
+	if err != nil {
+		return nil, nil, errors.Join(err, closePorts(ports))
+	}
+	return session, ports, nil
+}
