@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/localservice"
@@ -237,7 +238,8 @@ func (u *Use) Start(ctx context.Context) error {
 // the service ends.
 func (u *Use) keepServices(ctx context.Context, needs []need, wait func(), started func(localservice.Service)) {
 	var earliest time.Time // of the next start
-	for pause := localPause; ; earliest = time.Now().Add(pause) {
+	pauses := backoff.Doubling{First: localPause, Longest: longestLocalPause}
+	for warned := false; ; earliest = time.Now().Add(pauses.Next()) {
 		wait()
 		select {
 		case <-time.After(time.Until(earliest)):
@@ -250,13 +252,14 @@ func (u *Use) keepServices(ctx context.Context, needs []need, wait func(), start
 		needs = slices.DeleteFunc(needs, func(n need) bool { return n.component != "" && !u.standsIn(n) })
 		now, ended, err := u.openServices(ctx, needs)
 		if err != nil {
-			if pause == localPause && ctx.Err() == nil {
+			if !warned && ctx.Err() == nil {
 				u.Warn(fmt.Sprintf("The local service (message broker, stand-ins for Redis and Zipkin) does not run. Trying again every few seconds: %v", err))
 			}
-			wait, pause = func() {}, min(2*pause, longestLocalPause)
+			wait, warned = func() {}, true
 			continue
 		}
-		wait, pause = ended, localPause
+		wait, warned = ended, false
+		pauses.Reset()
 		u.Warn("The local service had ended and was started again")
 		started(now)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/system/unixsocket"
 )
@@ -180,8 +181,8 @@ func (f Footprint) sweep() error {
 // Poll calls check with growing pauses until it is done or returns an error. At the
 // deadline, or when ctx ends, poll returns nil.
 func Poll(ctx context.Context, deadline time.Time, check func() (done bool, err error)) error {
-	const longest = 50 * time.Millisecond
-	for pause := 2 * time.Millisecond; ; pause = min(2*pause, longest) {
+	pauses := backoff.Doubling{First: 2 * time.Millisecond, Longest: 50 * time.Millisecond}
+	for {
 		if done, err := check(); done || err != nil {
 			return err
 		}
@@ -192,7 +193,7 @@ func Poll(ctx context.Context, deadline time.Time, check func() (done bool, err 
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(min(pause, left)):
+		case <-time.After(min(pauses.Next(), left)):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -34,17 +35,16 @@ func (r *run) wait(asked context.Context) (err error) {
 	}
 	cancel := r.Background.afterTimeout(r.giveUpUnlessUp)
 	defer cancel()
-	pause := firstPause
+	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
 	for err == nil {
 		begun := time.Now()
 		file := r.waitOnce(asked, changes)
 		if time.Since(begun) > longestPause {
-			pause = firstPause
+			pauses.Reset()
 		}
-		if !r.startsAgain(asked, file, changes, pause) {
+		if !r.startsAgain(asked, file, changes, pauses.Next()) {
 			return nil
 		}
-		pause = min(2*pause, longestPause)
 		if err = r.restartApp(asked); err != nil && len(r.Watch) > 0 {
 			r.warn(err.Error()) // the app's program may be missing until a build has ended
 			err = nil
