@@ -2,12 +2,13 @@ package runner
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -17,20 +18,37 @@ import (
 // several files in a row.
 const quietPeriod = 200 * time.Millisecond
 
-// followChanges sends the name of a changed file to changed until ctx ends. The paths are files and
-// folders with everything below them, except for what ignored leaves out.
-func followChanges(ctx context.Context, paths []string, changed chan<- string) error {
+// watchChanges sends the name of a file that changes after it has returned to changed, until stop is
+// called. The paths are files and folders with everything below them, except for what ignored leaves
+// out. failed is called if the watching cannot begin or go on.
+func watchChanges(ctx context.Context, paths []string, changed chan<- string, failed func(error)) (stop func()) {
 	w, err := fsnotify.NewWatcher()
 	if err != nil {
-		return fmt.Errorf("watch files: %w", err)
+		failed(err)
+		return func() {}
 	}
-	defer w.Close()
 	for _, path := range paths {
 		if err := watchBelow(w, path); err != nil {
-			return fmt.Errorf("watch files: %w", err)
+			failed(errors.Join(err, w.Close()))
+			return func() {}
 		}
 		_ = w.Add(filepath.Dir(path)) // shows when a build deletes the folder and makes it again
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	var following sync.WaitGroup
+	following.Go(func() {
+		defer w.Close()
+		if err := followChanges(ctx, w, paths, changed); err != nil {
+			failed(err)
+		}
+	})
+	return func() {
+		cancel()
+		following.Wait()
+	}
+}
+
+func followChanges(ctx context.Context, w *fsnotify.Watcher, paths []string, changed chan<- string) error {
 	quiet := time.NewTimer(quietPeriod)
 	quiet.Stop()
 	last := ""
@@ -39,7 +57,7 @@ func followChanges(ctx context.Context, paths []string, changed chan<- string) e
 		case <-ctx.Done():
 			return nil
 		case err := <-w.Errors:
-			return fmt.Errorf("watch files: %w", err)
+			return err
 		case event := <-w.Events:
 			concerns := func(path string) bool {
 				return event.Name == path || strings.HasPrefix(event.Name, path+string(filepath.Separator)) && !ignored(event.Name)

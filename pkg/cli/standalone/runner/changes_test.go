@@ -18,16 +18,8 @@ func TestAFolderThatIsMadeAgainIsStillWatched(t *testing.T) {
 	file := filepath.Join(folder, "app.js")
 	require.NoError(t, os.Mkdir(folder, 0o700))
 	changes := make(chan string)
-	go followChanges(t.Context(), []string{folder}, changes)
-	for followed := false; !followed; { // it takes a moment to begin
-		require.NoError(t, os.WriteFile(file, nil, 0o600))
-		select {
-		case name := <-changes:
-			require.Equal(t, file, name)
-			followed = true
-		case <-time.After(2 * quietPeriod):
-		}
-	}
+	stop := watchChanges(t.Context(), []string{folder}, changes, func(err error) { t.Error(err) })
+	defer stop()
 	next := func() string {
 		select {
 		case name := <-changes:
@@ -36,6 +28,8 @@ func TestAFolderThatIsMadeAgainIsStillWatched(t *testing.T) {
 			return "nothing"
 		}
 	}
+	require.NoError(t, os.WriteFile(file, nil, 0o600)) // the very first change counts
+	require.Equal(t, file, next())
 	require.NoError(t, os.RemoveAll(folder))
 	require.Equal(t, folder, next())
 	require.NoError(t, os.Mkdir(folder, 0o700))

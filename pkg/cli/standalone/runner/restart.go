@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
@@ -21,28 +20,16 @@ const (
 // wait waits until the app ends for good, or the sidecar ends, or asked does. err tells why the app
 // could not start again.
 func (r *run) wait(asked context.Context) (err error) {
-	ctx, stop := context.WithCancel(asked)
-	changes := make(chan string)
-	var following sync.WaitGroup
-	defer following.Wait()
-	defer stop()
-	if len(r.Watch) > 0 && r.app != nil {
-		following.Go(func() {
-			if err := followChanges(ctx, r.Watch, changes); err != nil {
-				r.warn("cannot watch files, so changes will not restart the app: " + err.Error())
-			}
-		})
-	}
 	cancel := r.Background.afterTimeout(r.giveUpUnlessUp)
 	defer cancel()
 	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
 	for err == nil {
 		begun := time.Now()
-		file := r.waitOnce(asked, changes)
+		file := r.waitOnce(asked, r.changes)
 		if time.Since(begun) > longestPause {
 			pauses.Reset()
 		}
-		if !r.startsAgain(asked, file, changes, pauses.Next()) {
+		if !r.startsAgain(asked, file, r.changes, pauses.Next()) {
 			return nil
 		}
 		if err = r.restartApp(asked); err != nil && len(r.Watch) > 0 {

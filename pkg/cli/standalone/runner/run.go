@@ -89,6 +89,9 @@ type run struct {
 	record map[string]string
 
 	sidecar, app *process.Process
+	// changes has the names of changed files, and stopWatching ends them. Both are nil without Watch.
+	changes      chan string
+	stopWatching func()
 	// appPort is nil if the app has no port, or listens on it.
 	appPort *appPort
 	// onUp is called when the app can be called.
@@ -119,6 +122,9 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 }
 
 func (r *run) close() error {
+	if r.stopWatching != nil {
+		r.stopWatching()
+	}
 	r.services.Close()
 	return errors.Join(r.supervisor.Close(), r.logs.Close())
 }
@@ -149,6 +155,13 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 
 // openApp starts the app.
 func (r *run) openApp(ctx context.Context) error {
+	// The watcher starts first, so that it misses no change after the app has read its files.
+	if len(r.Watch) > 0 && r.changes == nil {
+		r.changes = make(chan string)
+		r.stopWatching = watchChanges(context.WithoutCancel(ctx), r.Watch, r.changes, func(err error) {
+			r.warn("cannot watch files, so changes will not restart the app: " + err.Error())
+		})
+	}
 	if r.AppPort > 0 {
 		var warning string
 		if r.appPort, warning = newAppPort(&r.RunOptions); warning != "" {
