@@ -38,6 +38,8 @@ var removed = []string{
 	"system/processors Usage",
 	"system/processors Usage.CPU",
 	"system/processors Usage.Work",
+	// Its type made every command link client-go. cli/cmdutil/kube.Connect gives the client.
+	"cli/cmdutil Factory.Cluster",
 }
 
 // Each function lists one kind of things that users rely on. Its list must have every line of the list

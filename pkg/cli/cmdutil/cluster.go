@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// ClusterFlags defines the flags that choose the cluster of f.Cluster.
+// ClusterFlags defines the flags that choose the cluster of kube.Connect.
 func ClusterFlags(cmd *cobra.Command, f *Factory) {
 	cmd.Flags().StringVar(&f.Kubeconfig, "kubeconfig", "", "Kubeconfig file of the cluster (default: the files in KUBECONFIG, else ~/.kube/config)")
 	cmd.Flags().StringVar(&f.KubeContext, "context", "", "Context in the kubeconfig (default: its current context)")

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
@@ -41,9 +40,8 @@ type Factory struct {
 	Executable func() (string, error)
 	// Source returns where the runtime's programs are installed from.
 	Source func() (install.Source, error)
-	// Cluster returns a client of the Kubernetes cluster that flags and environment
-	// choose. It does not connect yet.
-	Cluster func() (*kubernetes.Client, error)
+	// KubeClient is nil, or the *kubernetes.Client that kube.Connect returns in tests.
+	KubeClient any
 	// Now returns the current time.
 	Now func() time.Time
 	// Status prints status lines.
@@ -62,7 +60,6 @@ func NewFactory(env Env, streams *iostreams.IOStreams) *Factory {
 	}
 	f.Source = f.source
 	f.Layout = f.layout
-	f.Cluster = f.cluster
 	f.Status = NewPrinter(streams, func() time.Time { return f.Now() }, func() bool { return f.LogAsJSON })
 	return f
 }
@@ -102,15 +99,6 @@ func (f *Factory) layout() (layout.Layout, error) {
 func (f *Factory) RunFile(path string) runfile.Source {
 	home, _ := f.Env.Home()
 	return runfile.Source{Path: path, Home: home, Stdin: f.IOStreams.In}
-}
-
-func (f *Factory) cluster() (*kubernetes.Client, error) {
-	return kubernetes.Connect(kubernetes.Options{
-		Kubeconfig: f.Kubeconfig,
-		Context:    f.KubeContext,
-		Getenv:     f.Env.Get,
-		Warn:       func(text string) { f.Status.Warning("Warning from the cluster: %s", text) },
-	})
 }
 
 // executable resolves links: the CLI may have been started through a link, but

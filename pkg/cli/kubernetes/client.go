@@ -19,11 +19,12 @@ import (
 	clientset "k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes/managedby"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
 
 // FieldManager identifies this program as the owner of the fields it applies.
-const FieldManager = "dapr-cli"
+const FieldManager = managedby.Value
 
 // reachTimeout bounds the first request, because an unreachable cluster often drops
 // packets instead of refusing the connection.

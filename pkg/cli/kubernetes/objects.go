@@ -16,11 +16,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/dynamic"
+
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes/managedby"
 )
 
 // ManagedByLabel with the value FieldManager marks objects that this program created
 // outside a Helm release, and may delete.
-const ManagedByLabel = "app.kubernetes.io/managed-by"
+const ManagedByLabel = managedby.Label
 
 // CreatedHere reports whether this program created an object outside a Helm release.
 func CreatedHere(o *unstructured.Unstructured) bool {

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes/managedby"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
@@ -113,7 +113,7 @@ func (a App) service() *unstructured.Unstructured {
 
 func (a App) object(apiVersion, kind string, spec map[string]any) *unstructured.Unstructured {
 	labels := a.labels()
-	labels[kubernetes.ManagedByLabel] = kubernetes.FieldManager
+	labels[managedby.Label] = managedby.Value
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": apiVersion,
 		"kind":       kind,

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -117,7 +118,7 @@ func (opts *doctorOptions) target() (scope string, examine func(context.Context)
 // examineCluster returns the function that checks the cluster. Without a usable
 // kubeconfig the problem is a finding, so that it appears in JSON output too.
 func (opts *doctorOptions) examineCluster() func(context.Context) []doctor.Finding {
-	client, err := opts.Cluster()
+	client, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return func(context.Context) []doctor.Finding { return []doctor.Finding{doctor.Unreachable(err)} }
 	}

@@ -2,7 +2,7 @@ package doctor
 
 import (
 	"context"
-	"errors"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
-	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/test/golden"
 )
 
@@ -70,16 +69,16 @@ func TestTheLastLine(t *testing.T) {
 func TestNoClusterIsAFinding(t *testing.T) {
 	opts, out, _ := newOptions(false)
 	opts.kubernetes, opts.output = true, "json"
-	opts.Cluster = func() (*kubernetes.Client, error) { return nil, errors.New("no cluster to talk to") }
+	opts.Kubeconfig = filepath.Join(t.TempDir(), "no-kubeconfig")
 	require.ErrorIs(t, doctorRun(t.Context(), opts), cmdutil.ErrSilent)
 	require.Contains(t, out.String(), `"scope": "cluster"`)
-	require.Contains(t, out.String(), `"found": "no cluster to talk to"`)
+	require.Regexp(t, `"found": ".*no-kubeconfig`, out.String())
 }
 
 func TestInterruptedDoctorPrintsNothing(t *testing.T) {
 	opts, out, _ := newOptions(false)
 	opts.kubernetes = true
-	opts.Cluster = func() (*kubernetes.Client, error) { return nil, errors.New("no cluster") }
+	opts.Kubeconfig = filepath.Join(t.TempDir(), "no-kubeconfig")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, doctorRun(ctx, opts), context.Canceled)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
@@ -64,7 +65,7 @@ func clusterRun(ctx context.Context, opts *initOptions) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return err
 	}

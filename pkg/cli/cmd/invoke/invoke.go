@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
@@ -105,7 +106,7 @@ func invokeRun(ctx context.Context, opts *invokeOptions) error {
 
 // forward connects to the sidecar of the app in the cluster.
 func (opts *invokeOptions) forward(ctx context.Context) (stop func(), err error) {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return nil, err
 	}

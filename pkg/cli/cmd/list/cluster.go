@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
@@ -19,7 +20,7 @@ type clusterApp struct {
 }
 
 func clusterRun(ctx context.Context, opts *listOptions) error {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return err
 	}

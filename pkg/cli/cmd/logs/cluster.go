@@ -3,11 +3,12 @@ package logs
 import (
 	"context"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
 func clusterRun(ctx context.Context, opts *logsOptions) error {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
@@ -60,7 +61,7 @@ func needsCluster(given bool) error {
 }
 
 func mtlsRun(ctx context.Context, opts *mtlsOptions) error {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return err
 	}
@@ -80,7 +81,7 @@ func mtlsRun(ctx context.Context, opts *mtlsOptions) error {
 
 // bundle returns the cluster, its mTLS settings and its certificate authority.
 func (opts *mtlsOptions) bundle(ctx context.Context) (*kubernetes.Client, kubernetes.MTLS, *kubernetes.TrustBundle, error) {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return nil, kubernetes.MTLS{}, nil, err
 	}

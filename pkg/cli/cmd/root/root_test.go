@@ -76,7 +76,7 @@ func (p *person) run(args ...string) (out, errOut string, code int) {
 		return install.Source{Payload: p.payload, Beside: p.home, Version: "1.0.0"}, nil
 	}
 	if p.cluster != nil {
-		f.Cluster = func() (*kubernetes.Client, error) { return p.cluster, nil }
+		f.KubeClient = p.cluster
 	}
 	code = execute(p.t.Context(), f, NewCmdRoot(f), args)
 	return outBuf.String(), errBuf.String(), code

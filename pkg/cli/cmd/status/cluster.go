@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
@@ -24,7 +25,7 @@ type serviceStatus struct {
 }
 
 func clusterRun(ctx context.Context, opts *statusOptions) error {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
@@ -151,7 +152,7 @@ func uninstallRun(ctx context.Context, opts *uninstallOptions) error {
 
 func clusterRun(ctx context.Context, opts *uninstallOptions) error {
 	p := opts.Status
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -82,7 +83,7 @@ func (opts *upgradeOptions) check() error {
 }
 
 func upgradeRun(ctx context.Context, opts *upgradeOptions) error {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -101,7 +102,7 @@ const skewTimeout = time.Second
 // returned function waits for the result: a warning, or "" if the versions fit or the
 // cluster does not answer.
 func (opts *versionOptions) checkSkew(ctx context.Context) (skew func() string) {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil || !cluster.NeedsNoLogin() {
 		return func() string { return "" }
 	}
@@ -136,7 +137,7 @@ type versions struct {
 // controlPlane returns the version of the control plane, or "n/a" if there is none,
 // and a warning if the CLI does not support it.
 func (opts *versionOptions) controlPlane(ctx context.Context) (found, warning string, err error) {
-	cluster, err := opts.Cluster()
+	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return "", "", err
 	}
