@@ -100,8 +100,10 @@ func chartValues(m *machine) (all []string) {
 	return all
 }
 
-// exported lists the exported names in pkg, with the methods and fields of exported types.
+// exported lists the exported names in pkg, with the methods and fields of exported types. An alias
+// has those of the type that it names.
 func exported(m *machine) (all []string) {
+	aliases := make(map[string]string)
 	m.goFiles(func(folder string, file *ast.File) {
 		add := func(owner string, names ...*ast.Ident) {
 			for _, name := range names {
@@ -118,6 +120,9 @@ func exported(m *machine) (all []string) {
 				add("", n.Names...)
 			case *ast.TypeSpec:
 				add("", n.Name)
+				if to, ok := n.Type.(*ast.SelectorExpr); ok && n.Assign.IsValid() {
+					aliases[strings.TrimPrefix(folder, "pkg/")+" "+n.Name.Name+"."] = imported(file, to) + "."
+				}
 				if s, ok := n.Type.(*ast.StructType); ok {
 					for _, field := range s.Fields.List {
 						add(n.Name.Name+".", field.Names...)
@@ -129,7 +134,25 @@ func exported(m *machine) (all []string) {
 			return false
 		})
 	})
+	for alias, target := range aliases {
+		for _, name := range all {
+			if member, ok := strings.CutPrefix(name, target); ok {
+				all = append(all, alias+member)
+			}
+		}
+	}
 	return all
+}
+
+// imported returns a name of another package in pkg as exported lists it.
+func imported(file *ast.File, name *ast.SelectorExpr) string {
+	for _, i := range file.Imports {
+		_, folder, _ := strings.Cut(strings.Trim(i.Path.Value, `"`), "/pkg/")
+		if path.Base(folder) == name.X.(*ast.Ident).Name {
+			return folder + " " + name.Sel.Name
+		}
+	}
+	return ""
 }
 
 // receiver returns the type of a method and a dot, or "" for a function.
