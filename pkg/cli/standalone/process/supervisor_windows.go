@@ -128,7 +128,7 @@ func throughShell(cmd *exec.Cmd) error {
 }
 
 func resume(process windows.Handle) error {
-	status, _, _ := windows.NewLazySystemDLL("ntdll.dll").NewProc("NtResumeProcess").Call(uintptr(Process))
+	status, _, _ := windows.NewLazySystemDLL("ntdll.dll").NewProc("NtResumeProcess").Call(uintptr(process))
 	if status != 0 {
 		return fmt.Errorf("resume: %w", windows.NTStatus(status))
 	}
