@@ -51,7 +51,9 @@ func TestSourceGitURL(t *testing.T) {
 	git(t, repository, "commit", "-m", "copy")
 	git(t, repository, "tag", sourceTag)
 	bin := t.TempDir()
-	run(t, t.TempDir(), []string{"DAPR_INSTALL_DIR=" + bin, "GOPROXY=off", "MAKEFLAGS="},
+	// Go records the tag of a checkout in the module cache, too.
+	cache := borrowModules(t, strings.TrimSpace(run(t, checkout, nil, "go", "env", "GOMODCACHE")))
+	run(t, t.TempDir(), []string{"DAPR_INSTALL_DIR=" + bin, "GOMODCACHE=" + cache, "GOPROXY=off", "MAKEFLAGS="},
 		"sh", filepath.Join(repository, "install", "install.sh"), "file://"+repository)
 	require.Equal(t, []string{"dapr"}, list(t, bin))
 	assert.Equal(t, sourceTag, "v"+use(t, bin))
