@@ -31,6 +31,7 @@ import (
 // controlPlane is a certificate authority and an operator, with a fake API
 // server.
 type controlPlane struct {
+	daprd      program // of the sidecars
 	t          *testing.T
 	api        *kubeapitest.Server
 	kubeconfig string
@@ -46,7 +47,7 @@ func podToken(namespace, pod string) string {
 
 func startControlPlane(t *testing.T) *controlPlane {
 	t.Helper()
-	c := &controlPlane{t: t, api: kubeapitest.Start(t), kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
+	c := &controlPlane{daprd: daprdAlone, t: t, api: kubeapitest.Start(t), kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
 	require.NoError(t, os.WriteFile(c.kubeconfig, fmt.Appendf(nil,
 		`{"clusters":[{"name":"c","cluster":{"server":%q}}],"contexts":[{"name":"c","context":{"cluster":"c"}}],"current-context":"c"}`, c.api.Config().Host), 0o600))
 	c.api.Answer(http.MethodPost, "/apis/authentication.k8s.io/v1/tokenreviews", func(w http.ResponseWriter, r *http.Request) {
@@ -162,7 +163,7 @@ func (c *controlPlane) operator(port string) running {
 // sidecar starts the sidecar of the app a in the namespace shop. port is that of the operator.
 func (c *controlPlane) sidecar(port string, args ...string) *process {
 	c.t.Helper()
-	return spawn(c.t, c.t.TempDir(), append([]string{
+	return c.daprd.spawn(c.t, c.t.TempDir(), append([]string{
 		"--app-id", "a", "--mode", "kubernetes", "--control-plane-address", "127.0.0.1:" + port, "--sentry-address", c.sentry,
 		"--dapr-http-port", "0", "--dapr-grpc-port", "0", "--dapr-internal-grpc-port", "0", "--metrics-port", "0", "--dapr-public-port", "0",
 		"--dapr-listen-addresses", "127.0.0.1", "--disable-builtin-k8s-secret-store",
@@ -231,6 +232,7 @@ func TestClusterWithoutMTLS(t *testing.T) {
 			map[string]any{"name": "consumerID", "value": "shop"},
 		}},
 	})
+	c.daprd = daprdWithAll
 	s := c.sidecar(port, "--dapr-internal-grpc-port", internal)
 	s.waitLog("HTTP server is running on port")
 	res, err := http.Get("http://127.0.0.1:" + apiPort.FindStringSubmatch(s.log.String())[1] + "/v1.0/state/mem/k")

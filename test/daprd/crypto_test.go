@@ -22,7 +22,7 @@ func TestEncryptLargeStreams(t *testing.T) {
 	t.Parallel()
 	keys := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(keys, "aes"), bytes.Repeat([]byte{0xff}, 32), 0o600))
-	s := start(t, "a", given{resources: component("keys", "crypto.dapr.localstorage", "path="+keys)})
+	s := start(t, "a", given{program: plainDaprd, resources: component("keys", "crypto.dapr.localstorage", "path="+keys)})
 	const size, chunk = 200 << 20, 1 << 20
 
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, s.base+"/v1.0-alpha1/crypto/keys/encrypt", io.LimitReader(zeros{}, size))

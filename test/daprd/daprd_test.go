@@ -24,15 +24,45 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/test/programs"
 )
 
-// program returns the path of the daprd under test. The programs daprd-all and controlplane are in its folder.
-var program = sync.OnceValues(func() (string, error) {
-	folder, err := programs.Build("../..", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
-	return filepath.Join(folder, "daprd"), err
-})
+// program returns the path of a program under test. Each is built when a test first needs it.
+type program func() (string, error)
+
+var (
+	daprdAlone = lazily(programs.Build, "./cmd/daprd")
+	// daprdWithAll has daprd-all in its folder.
+	daprdWithAll = lazily(programs.Build, "./cmd/daprd", "./cmd/daprd-all")
+	// plainDaprd never has the race detector, which needs much memory.
+	plainDaprd          = lazily(programs.BuildPlain, "./cmd/daprd")
+	controlPlaneProgram = lazily(programs.Build, "./cmd/controlplane")
+)
+
+// lazily returns the program of the first package.
+func lazily(build func(string, ...string) (string, error), packages ...string) program {
+	return sync.OnceValues(func() (string, error) {
+		folder, err := build("../..", packages...)
+		return filepath.Join(folder, filepath.Base(packages[0])), err
+	})
+}
+
+func (p program) path(t *testing.T) string {
+	t.Helper()
+	path, err := p()
+	require.NoError(t, err)
+	return path
+}
+
+// daprdFor returns a daprd that has the drivers for the resources.
+func daprdFor(resources string) program {
+	if slices.ContainsFunc(catalog.All(), func(c catalog.Component) bool { return c.OnlyInAll && strings.Contains(resources, c.Type) }) {
+		return daprdWithAll
+	}
+	return daprdAlone
+}
 
 // given configures a sidecar. The zero value has no resources and its own home
 // folder.
@@ -44,6 +74,8 @@ type given struct {
 	resources, config string
 	// args and env are added to those that all sidecars in these tests have.
 	args, env []string
+	// program is by default a daprd that has the drivers for the resources.
+	program program
 }
 
 // deadline is long, because a busy machine must not make a test fail.
@@ -111,9 +143,12 @@ func (l logFile) String() string {
 // spawn starts daprd without the environment variables of the test.
 func spawn(t *testing.T, home string, args, env []string) *process {
 	t.Helper()
-	path, err := program()
-	require.NoError(t, err)
-	cmd := exec.Command(path, args...)
+	return daprdAlone.spawn(t, home, args, env)
+}
+
+func (p program) spawn(t *testing.T, home string, args, env []string) *process {
+	t.Helper()
+	cmd := exec.Command(p.path(t), args...)
 	cmd.Dir = home
 	cmd.Env = append([]string{"HOME=" + home, "USERPROFILE=" + home}, env...)
 	return run(t, cmd)
@@ -124,6 +159,7 @@ func run(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{t: t, cmd: cmd, log: newLogFile(t), exited: make(chan struct{})}
 	p.log.capture(p.cmd)
+	cmd.Env = append(cmd.Environ(), programs.WatchRaces(t))
 	endWithParent(p.cmd)
 	require.NoError(t, p.cmd.Start())
 	go func() {
@@ -255,7 +291,10 @@ func launch(t *testing.T, id string, g given) *sidecar {
 	}
 	// Otherwise tests that run at the same time would find each other's apps.
 	env := append([]string{"DAPR_SAME_USER_ONLY=true"}, g.env...)
-	s.process = spawn(t, g.home, append(args, g.args...), env)
+	if g.program == nil {
+		g.program = daprdFor(g.resources)
+	}
+	s.process = g.program.spawn(t, g.home, append(args, g.args...), env)
 	return s
 }
 

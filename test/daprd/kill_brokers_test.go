@@ -29,11 +29,10 @@ func killedRedis(t *testing.T, home string) (resource string, restart func()) {
 // localService starts "controlplane local". ready waits for the process that runs now.
 func localService(t *testing.T, home string) (service *victim, ready func() localservice.Service) {
 	t.Helper()
-	daprd, err := program()
-	require.NoError(t, err)
+	path := controlPlaneProgram.path(t)
 	folder := filepath.Join(home, "local")
 	service = newVictim(t, "broker", func() *exec.Cmd {
-		return exec.Command(filepath.Join(filepath.Dir(daprd), "controlplane"), "local", "--folder", folder)
+		return exec.Command(path, "local", "--folder", folder)
 	})
 	return service, func() (s localservice.Service) {
 		eventually(t, "the local service does not start", func() bool {

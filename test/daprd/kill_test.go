@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pluggable/pluggabletest"
+	"github.com/hyperdapr/dapr/test/programs"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -80,11 +81,13 @@ type victim struct {
 	start  func() *exec.Cmd
 	cmd    *exec.Cmd
 	output logFile
+	// races is the variable of programs.WatchRaces.
+	races string
 }
 
 func newVictim(t *testing.T, name string, start func() *exec.Cmd) *victim {
 	t.Helper()
-	v := &victim{start: start, output: newLogFile(t)}
+	v := &victim{start: start, output: newLogFile(t), races: programs.WatchRaces(t)}
 	v.run(t)
 	t.Cleanup(func() {
 		v.kill()
@@ -104,6 +107,7 @@ func (v *victim) restart(t *testing.T) {
 func (v *victim) run(t *testing.T) {
 	t.Helper()
 	v.cmd = v.start()
+	v.cmd.Env = append(v.cmd.Environ(), v.races)
 	v.output.capture(v.cmd)
 	endWithParent(v.cmd)
 	require.NoError(t, v.cmd.Start())
@@ -143,8 +147,7 @@ func killPrograms(t *testing.T, broker killedBroker, instances int, subscription
 	t.Helper()
 	home, file := t.TempDir(), filepath.Join(t.TempDir(), "events")
 	resource, restartBroker := broker(t, home)
-	path, err := program()
-	require.NoError(t, err)
+	path := daprdFor(resource).path(t)
 	var apps, sidecars []*victim
 	var apis []string
 	for i := range instances {

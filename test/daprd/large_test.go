@@ -83,7 +83,7 @@ func (p *process) memory() (now, peak int) {
 func TestLargeBodiesNeedLittleMemory(t *testing.T) {
 	t.Parallel()
 	home, unlimited := t.TempDir(), []string{"--max-body-size", "-1"}
-	callee := start(t, "callee", given{home: home, args: append(unlimited, "--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+	callee := start(t, "callee", given{program: plainDaprd, home: home, args: append(unlimited, "--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 		var both errgroup.Group
 		if r.URL.Path != "/upload" {
 			_ = http.NewResponseController(w).EnableFullDuplex()
@@ -96,7 +96,7 @@ func TestLargeBodiesNeedLittleMemory(t *testing.T) {
 			t.Error(r.URL.Path, err)
 		}
 	}))})
-	caller := start(t, "caller", given{home: home, args: unlimited})
+	caller := start(t, "caller", given{program: plainDaprd, home: home, args: unlimited})
 	call := func(path string, body io.Reader, check func(io.Reader) error) error {
 		res, err := caller.client.Post(caller.base+"/v1.0/invoke/callee/method/"+path, "application/octet-stream", body)
 		if err != nil {

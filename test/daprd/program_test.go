@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
-	"github.com/hyperdapr/dapr/test/programs"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -46,6 +45,7 @@ func TestProgram(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			tt.program = daprdWithAll
 			s := start(t, "shop", tt.given)
 			require.Equal(t, tt.want, s.runs())
 			taken := s.lines("takes over this process")
@@ -63,12 +63,10 @@ func TestProgram(t *testing.T) {
 // The ports that "dapr run" has opened must reach daprd-all.
 func TestProgramTakesInheritedPorts(t *testing.T) {
 	t.Parallel()
-	path, err := program()
-	require.NoError(t, err)
 	l, err := freeport.Listen("127.0.0.1", 0, "")
 	require.NoError(t, err)
 	address := l.Addr().String()
-	cmd := commandWith(t, path, needsAll(t, "orders"), "--dapr-http-port", strconv.Itoa(freeport.Port(l)))
+	cmd := commandWith(t, daprdWithAll.path(t), needsAll(t, "orders"), "--dapr-http-port", strconv.Itoa(freeport.Port(l)))
 	release, err := freeport.Inherit(cmd, map[string]net.Listener{"http": l})
 	require.NoError(t, err)
 	p := run(t, cmd)
@@ -84,22 +82,19 @@ func TestProgramTakesInheritedPorts(t *testing.T) {
 
 func TestProgramIsMissing(t *testing.T) {
 	t.Parallel()
-	folder, err := programs.Build("../..", "./cmd/daprd")
-	require.NoError(t, err)
-	p := run(t, commandWith(t, filepath.Join(folder, "daprd"), needsAll(t, "orders")))
+	path := daprdAlone.path(t)
+	p := run(t, commandWith(t, path, needsAll(t, "orders")))
 	p.waitLog("dapr initialized")
 	wrong := p.lines("bindings.mqtt3")
 	require.Len(t, wrong, 1)
 	require.Contains(t, wrong[0], "component orders: only the program daprd-all has a driver for type bindings.mqtt3, which is not installed: ")
-	require.Contains(t, wrong[0], filepath.Join(folder, "daprd-all"))
+	require.Contains(t, wrong[0], path+"-all")
 }
 
 // A template can call every method of every type, so the linker would keep all of them.
 func TestProgramRunsNoTemplates(t *testing.T) {
 	t.Parallel()
-	path, err := program()
-	require.NoError(t, err)
-	data, err := os.ReadFile(path)
+	data, err := os.ReadFile(plainDaprd.path(t))
 	require.NoError(t, err)
 	require.False(t, bytes.Contains(data, []byte("text/template.(*state).evalField")), "daprd is a third larger than it must be: go build -ldflags=-dumpdep ./cmd/daprd shows what calls this function")
 }
@@ -118,7 +113,7 @@ func commandWith(t *testing.T, program, resources string, args ...string) *exec.
 
 func TestProgramStaysOnReload(t *testing.T) {
 	t.Parallel()
-	s := start(t, "shop", given{resources: store("mem")})
+	s := start(t, "shop", given{resources: store("mem"), program: daprdWithAll})
 	s.write("orders.yaml", needsAll(t, "orders"))
 	s.reload()
 	wrong := s.lines("bindings.mqtt3")

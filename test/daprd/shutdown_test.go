@@ -2,6 +2,7 @@ package daprd
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"syscall"
@@ -168,7 +169,11 @@ func TestBlockShutdownEndsWithTheAppsHealth(t *testing.T) {
 // A signal during the start must end the process.
 func TestASignalWhileStarting(t *testing.T) {
 	t.Parallel()
-	resources := component("down", "state.redis", "redisHost=127.0.0.1:"+servers.FreePort(t)) + component("gone", "state.postgresql", "connectionString=postgres://u@192.0.2.1:5432/x")
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close()
+	resources := component("down", "state.redis", "redisHost=127.0.0.1:"+servers.FreePort(t)) +
+		component("gone", "state.postgresql", "connectionString=postgres://u@"+silent.Addr().String()+"/x")
 	for n := range 5 {
 		s := launch(t, "a", given{resources: resources, args: []string{"--app-port", servers.FreePort(t)}})
 		s.waitLog("app id: a")

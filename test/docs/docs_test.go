@@ -14,13 +14,13 @@
 package docs
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,19 +31,10 @@ import (
 
 const root = "../.."
 
-// bin is the folder with the programs under test.
-var bin string
-
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	var err error
-	if bin, err = programs.Build(root, "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane"); err != nil {
-		fmt.Println(err)
-		return 1
-	}
-	return m.Run()
-}
+// programFolder returns the folder with the programs under test. Only the pages with sessions need them.
+var programFolder = sync.OnceValues(func() (string, error) {
+	return programs.Build(root, "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
+})
 
 // page is the environment in which the commands of a page run.
 type page struct {
@@ -61,6 +52,8 @@ var portNumber = regexp.MustCompile(`(?:localhost:|127\.0\.0\.1:|port[= ]|PORT=)
 // newPage creates a home folder that contains only the samples, in ~/dapr.
 func newPage(t *testing.T, path string) *page {
 	t.Helper()
+	bin, err := programFolder()
+	require.NoError(t, err)
 	home := t.TempDir()
 	p := &page{home: home, folder: home, ports: make(map[string]string)}
 	for _, e := range os.Environ() {
@@ -70,7 +63,7 @@ func newPage(t *testing.T, path string) *page {
 			p.env = append(p.env, e)
 		}
 	}
-	p.env = append(p.env, "HOME="+home, "PATH="+bin+string(filepath.ListSeparator)+os.Getenv("PATH"), "LC_ALL=C.UTF-8")
+	p.env = append(p.env, "HOME="+home, "PATH="+bin+string(filepath.ListSeparator)+os.Getenv("PATH"), "LC_ALL=C.UTF-8", programs.WatchRaces(t))
 	// .ci/deps has compiled the Go SDK with these settings.
 	p.env = append(p.env, "CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=grpcnotrace")
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH"} { // by default in the home folder

@@ -17,9 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/test/signals"
 )
 
-// bin is the folder of the programs under test. The folder allDrivers also has daprd-all, whose size would
-// slow down every story.
-var bin, allDrivers string
+// bin is the folder of the programs under test. It lacks daprd-all, whose size would slow down every story.
+var bin string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -42,17 +41,17 @@ func run(m *testing.M) int {
 		fmt.Println(err)
 		return 1
 	}
-	if allDrivers, err = programs.Build("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane"); err != nil {
-		fmt.Println(err)
-		return 1
-	}
 	return m.Run()
 }
 
 func TestStories(t *testing.T) {
+	races := programs.WatchRaces(t)
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata",
-		Setup:               emptyHome,
+		Dir: "testdata",
+		Setup: func(env *testscript.Env) error {
+			env.Vars = append(env.Vars, races)
+			return emptyHome(env)
+		},
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -68,14 +67,21 @@ func TestStories(t *testing.T) {
 			"hangup":      hangUp,
 			"eventually":  eventually,
 			"broker":      broker,
+			"alldrivers":  allDrivers,
 		},
 	})
+}
+
+// allDrivers puts programs into PATH that have daprd-all beside them.
+func allDrivers(ts *testscript.TestScript, _ bool, _ []string) {
+	folder, err := programs.Build("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
+	ts.Check(err)
+	ts.Setenv("PATH", folder+string(filepath.ListSeparator)+ts.Getenv("PATH"))
 }
 
 func emptyHome(env *testscript.Env) error {
 	home := filepath.Join(env.WorkDir, "home")
 	env.Setenv("HOME", home)
-	env.Setenv("ALL_DRIVERS", allDrivers)
 	env.Setenv("PATH", bin+string(filepath.ListSeparator)+env.Getenv("PATH"))
 	env.Values[homeKey{}] = home
 	env.Values[terminalKey{}] = make(map[string]*terminal)

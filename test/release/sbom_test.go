@@ -45,7 +45,7 @@ type component struct{ Name, Version string }
 
 func TestSBOM(t *testing.T) {
 	write := sbomCommand(t)
-	folder, err := programs.Build(root, "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
+	folder, err := programs.BuildPlain(root, "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
 	require.NoError(t, err)
 	for _, program := range programNames {
 		t.Run(program, func(t *testing.T) {

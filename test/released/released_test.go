@@ -48,11 +48,12 @@ type machine struct {
 	t                   *testing.T
 	home                string
 	redisPort, spanPort string
+	races               string // the variable of programs.WatchRaces
 }
 
 func newMachine(t *testing.T) *machine {
 	t.Helper()
-	m := &machine{t: t, home: t.TempDir(), redisPort: servers.FreePort(t), spanPort: servers.FreePort(t)}
+	m := &machine{t: t, home: t.TempDir(), redisPort: servers.FreePort(t), spanPort: servers.FreePort(t), races: programs.WatchRaces(t)}
 	t.Cleanup(m.stopService)
 	return m
 }
@@ -75,7 +76,7 @@ func (m *machine) command(line ...string) *exec.Cmd {
 	folder, err := programFolder()
 	require.NoError(m.t, err)
 	cmd := exec.Command(filepath.Join(folder, line[0]), line[1:]...)
-	cmd.Dir, cmd.Env = m.home, []string{"HOME=" + m.home, "PATH=" + os.Getenv("PATH")}
+	cmd.Dir, cmd.Env = m.home, []string{"HOME=" + m.home, "PATH=" + os.Getenv("PATH"), m.races}
 	return cmd
 }
 

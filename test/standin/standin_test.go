@@ -43,6 +43,7 @@ var sides = []string{genuine, standIn}
 
 // world has the local service, a Redis server, a sidecar that uses both, and its app.
 type world struct {
+	races          string // the variable of programs.WatchRaces
 	t              *testing.T
 	random         *rand.Rand
 	bin, home      string
@@ -91,7 +92,7 @@ func newWorld(t *testing.T) *world {
 	bin, err := programs.Build("../..", "./cmd/daprd", "./cmd/controlplane")
 	require.NoError(t, err)
 	w := &world{
-		t: t, random: rand.New(rand.NewPCG(*seed, 0)), bin: bin, home: t.TempDir(), port: servers.FreePort(t), httpPort: servers.FreePort(t),
+		t: t, random: rand.New(rand.NewPCG(*seed, 0)), bin: bin, races: programs.WatchRaces(t), home: t.TempDir(), port: servers.FreePort(t), httpPort: servers.FreePort(t),
 		redis: make(map[string]*redis.Client), attempts: make(map[string]int), configured: make(map[string]string),
 	}
 	app := httptest.NewServer(http.HandlerFunc(w.serveApp))
@@ -125,7 +126,7 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) start(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(w.bin, program), args...)
-	cmd.Env = []string{"HOME=" + w.home}
+	cmd.Env = []string{"HOME=" + w.home, w.races}
 	cmd.Stdout, cmd.Stderr = &w.log, &w.log
 	require.NoError(w.t, cmd.Start())
 	return cmd
