@@ -1,14 +1,29 @@
-// Package brokers runs the tests of pubsubtest with real brokers.
+// Package brokers runs the tests of pubsubtest with real brokers. It registers only the drivers that it
+// needs, so that the race detector does not have to compile all of them.
 package brokers
 
 import (
+	"flag"
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	_ "github.com/hyperdapr/dapr/pkg/runtime/components/all" // the drivers
+	"github.com/hyperdapr/dapr/pkg/runtime/components"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/test/servers"
 )
+
+func TestMain(m *testing.M) {
+	pubsub.Drivers.Register("pubsub.mqtt3", components.Library(mqtt.New))
+	pubsub.Drivers.Register("pubsub.rabbitmq", components.Library(rabbitmq.New))
+	// The tests wait more than they work. The command line overrides this value.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
 
 func broker(typ string, metadata map[string]string) pubsubtest.Broker {
 	return pubsubtest.Broker{Component: component.Spec{Type: typ, Version: "v1", Metadata: metadata}}

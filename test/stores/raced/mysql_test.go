@@ -1,4 +1,4 @@
-package stores
+package raced
 
 import (
 	"database/sql"
