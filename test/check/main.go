@@ -1,0 +1,106 @@
+// Command check tests and lints what depends on the changed files. "make check" runs it in the root of the
+// repository, with the build settings of the Makefile.
+package main
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+)
+
+func main() {
+	base := flag.String("base", "main", "compare the files with the merge base of HEAD and this commit")
+	slow := flag.Bool("slow", false, "also run the slow tests that depend on the changes")
+	linter := flag.String("linter", "golangci-lint", "path of golangci-lint")
+	flag.Parse()
+	if err := run(*base, *slow, *linter); err != nil {
+		fmt.Fprintln(os.Stderr, "check:", err)
+		os.Exit(1)
+	}
+}
+
+func run(base string, slow bool, linter string) error {
+	changed, err := changedFiles(".", base)
+	if err != nil {
+		return err
+	}
+	if len(changed) == 0 {
+		fmt.Printf("No file differs from %s. BASE=HEAD~1 checks the last commit.\n", base)
+		return nil
+	}
+	files, err := git(".", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+	if err != nil {
+		return err
+	}
+	tree, err := readTree(os.DirFS("."), files)
+	if err != nil {
+		return err
+	}
+	p := tree.plan(changed)
+	if slow {
+		p.full, p.short, p.left = slices.Concat(p.full, p.short, p.left), nil, nil
+	}
+	fmt.Printf("changed files: %d, packages to test: %d, to lint: %d\n", len(changed), len(p.full)+len(p.short), len(p.lint))
+
+	// The linters run vet. Without -count, the go command repeats only the tests whose inputs have changed.
+	test := []string{"go", "test", "-vet=off", "-timeout=14m"}
+	var all errgroup.Group
+	all.Go(func() error { return runWith(test, p.full) })
+	all.Go(func() error { return runWith(append(slices.Clone(test), "-short"), p.short) })
+	all.Go(func() error { return runWith([]string{linter, "run", "--allow-serial-runners"}, p.lint) })
+	all.Go(func() error { return runWith([]string{"shellcheck"}, p.scripts) })
+	err = all.Wait()
+
+	if len(p.left) > 0 {
+		fmt.Println(`Left to "make check SLOW=1" or "make test":`, strings.Join(p.left, " "))
+	}
+	fmt.Println(`Only "make test" has the race detector, and only "make lint" checks other platforms.`)
+	return err
+}
+
+// runWith runs a command with the paths as further arguments, unless there are none. It prints the output
+// in one piece, because several commands run at once.
+func runWith(command, paths []string) error {
+	if len(paths) == 0 {
+		return nil
+	}
+	args := slices.Clone(command[1:])
+	for _, p := range paths {
+		args = append(args, "./"+p)
+	}
+	out, err := exec.Command(command[0], args...).CombinedOutput()
+	fmt.Printf("%s", out)
+	if err != nil {
+		return fmt.Errorf("%s: %w", strings.Join(command, " "), err)
+	}
+	return nil
+}
+
+// changedFiles returns the files that differ from the merge base of HEAD and base, committed or not, and
+// the untracked files. A renamed file counts with both names.
+func changedFiles(dir, base string) ([]string, error) {
+	changed, err := git(dir, "diff", "-z", "--name-only", "--no-renames", "--merge-base", base, "--")
+	if err != nil {
+		return nil, fmt.Errorf("compare with %q (BASE names another commit): %w", base, err)
+	}
+	untracked, err := git(dir, "ls-files", "-z", "--others", "--exclude-standard")
+	return append(changed, untracked...), err
+}
+
+// git returns the names that a command with -z prints.
+func git(dir string, args ...string) ([]string, error) {
+	cmd := exec.Command("git", args...)
+	cmd.Dir = dir
+	out, err := cmd.Output()
+	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+		return nil, fmt.Errorf("git %s: %s", args[0], bytes.TrimSpace(exit.Stderr))
+	}
+	return strings.FieldsFunc(string(out), func(r rune) bool { return r == 0 }), err
+}
