@@ -19,7 +19,7 @@ func TestOneVersion(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(makefile), "-X $(VERSION_PACKAGE).version=$(VERSION)", "the test must use the same flags as the Makefile")
 
-	cmd := exec.Command("go", "test", "-vet=off", "-trimpath", "-ldflags=-X "+modulePath()+"/pkg/version.version="+version,
+	cmd := exec.Command("go", "test", "-vet=off", "-trimpath", "-tags=grpcnotrace", "-ldflags=-X "+modulePath()+"/pkg/version.version="+version,
 		"-count=1", "-v", "-run=^TestEverythingHasTheBuildsVersion$", "./pkg/cli/installer")
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "WANT_VERSION="+version)
