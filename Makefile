@@ -35,12 +35,13 @@ EXE       := $(shell go env GOEXE)
 PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64
 
 # The packages whose tests run without the race detector. They link all drivers or Helm, and to compile
-# these a second time would take several minutes. With the detector, pkg/system/socket does nothing.
-WITHOUT_RACE := $(addprefix $(MODULE)/,cmd/daprd-all docs/gen docs/man embed/packchart pkg/cli/doctor pkg/cli/helm \
-	pkg/cli/installer $(addprefix pkg/cli/cmd/,doctor initcmd root uninstall upgrade) pkg/runtime/components/all \
-	pkg/system/socket test/brokers test/components test/docs test/stores)
-# "go test" also compiles the packages that have no tests, so leave them out. The slowest package starts first.
-WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./...))
+# these a second time would take several minutes. With the detector, pkg/system/socket does nothing, and
+# the library's driver for Kafka fails. The slowest packages start first.
+WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs test/brokers/kafka cmd/daprd-all docs/gen docs/man \
+	embed/packchart pkg/cli/doctor pkg/cli/helm pkg/cli/installer $(addprefix pkg/cli/cmd/,doctor initcmd root uninstall upgrade) \
+	pkg/runtime/components/all pkg/system/socket)
+# "go test" also compiles the packages that have no tests, so leave them out. The slowest packages start first.
+WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./test/e2e ./test/install ./test/brokers ./...))
 # Many tests wait for timers and servers, so run more packages at once than there are cores.
 PARALLEL = -p $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 2)))
 # With the race detector, Go uses the linker of the C compiler by default, which is slower.
@@ -53,7 +54,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image test fuzz test-kubernetes lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows site test-site
+.PHONY: help deps build payload image check test test-with-race test-without-race fuzz test-kubernetes lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows site test-site
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -86,11 +87,22 @@ image: build programs-linux_amd64 programs-linux_arm64 ## build the container im
 	mkdir -p dist
 	bin/dapr$(EXE) image save --bin-dir bin dist/dapr-image.tar
 
+BASE ?= main
+check: ## test and lint what depends on the changes since BASE (main); SLOW=1 adds the slow tests
+	@.ci/deps lint
+	@$(RUN) ./test/check -base '$(BASE)' -linter $(LINT) $(if $(SLOW),-slow)
+
 # Tests build the programs. Compile their packages first, so that this does not count as the time of a test.
 test: ## run all tests that need no cluster, with the race detector
 	@.ci/deps test
 	$(SETTINGS) go list $(LESS_GC) -buildvcs=false -export ./cmd/... >/dev/null
+	CGO_ENABLED=1 go list $(LESS_GC) -buildvcs=false -race -export ./cmd/daprd ./cmd/controlplane >/dev/null
+	@$(MAKE) --no-print-directory --keep-going -j1 test-with-race test-without-race
+
+test-with-race:
 	CGO_ENABLED=1 go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 14m $(WITH_RACE)
+
+test-without-race:
 	$(SETTINGS) $(TEST) $(PARALLEL) -timeout 14m $(WITHOUT_RACE)
 
 fuzz: ## run every fuzz test for FUZZTIME (1m)
@@ -114,10 +126,11 @@ lint: ## run golangci-lint and shellcheck, and check the code for other platform
 	cd test/cluster/kubeone && $(SETTINGS) go vet ./knode
 	cd test/cluster/testapp && $(SETTINGS) go vet ./...
 
+# The demo needs no daprd-all. A dapr without a payload installs the programs beside it.
 demo: ## run two apps in two languages with their sidecars
-	@.ci/deps apps
-	@$(MAKE) --no-print-directory build
-	test/demo/demo.sh
+	@.ci/deps demo
+	$(GOBUILD) -o .cache/demo/ ./cmd/dapr ./cmd/daprd ./cmd/controlplane
+	test/demo/demo.sh .cache/demo
 
 bench: build ## measure latency, throughput, CPU time and memory
 	$(RUN) ./test/bench
@@ -142,6 +155,6 @@ test-site: site ## test the website in a browser
 	$(TEST) -tags site ./test/site
 
 clean: ## remove all built files, but not the tools
-	rm -rf bin dist site .cache/cluster embed/payload/*_*
+	rm -rf bin dist site .cache/cluster .cache/demo .cache/programs embed/payload/*_*
 
 include install/release.mk

@@ -3,8 +3,10 @@
 # languages that share state and call each other through their sidecars, stop,
 # and nothing left. Then again with the apps' legacy routes, and with the state
 # in a real Redis. Needs no network. The exit code is not 0 when a step failed.
+# The argument is the folder of the programs (default: bin).
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
+programs=$(cd "${1:-$root/bin}" && pwd)
 sample=$root/samples/hello
 # Asked before HOME changes: a version manager finds its Python through HOME.
 python=$(python3 -c 'import sys; print(sys.executable)')
@@ -13,7 +15,7 @@ home=$(mktemp -d "${TMPDIR:-/tmp}/dapr-demo.XXXXXX")
 for name in $(compgen -e); do
 	case $name in DAPR_* | APP_* | LEGACY_ROUTES | STATE_STORE | NAMESPACE) unset "$name" ;; esac
 done
-export HOME=$home PATH=$root/bin:$home/bin:$PATH
+export HOME=$home PATH=$programs:$home/bin:$PATH
 mkdir "$home/bin"
 printf '#!/bin/sh\nexec "%s" "$@"\n' "$python" >"$home/bin/python3"
 chmod +x "$home/bin/python3"
