@@ -37,11 +37,11 @@ PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 # The packages whose tests run without the race detector. They link all drivers or Helm, and to compile
 # these a second time would take several minutes. With the detector, pkg/system/socket does nothing, and
 # the library's driver for Kafka fails. The slowest packages start first.
-WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs test/brokers/kafka cmd/daprd-all docs/gen docs/man \
+WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs test/brokers cmd/daprd-all docs/gen docs/man \
 	embed/packchart pkg/cli/doctor pkg/cli/helm pkg/cli/installer $(addprefix pkg/cli/cmd/,doctor initcmd root uninstall upgrade) \
 	pkg/runtime/components/all pkg/system/socket)
 # "go test" also compiles the packages that have no tests, so leave them out. The slowest packages start first.
-WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./test/e2e ./test/install ./test/brokers ./...))
+WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./test/e2e ./test/install ./test/brokers/raced ./...))
 # Many tests wait for timers and servers, so run more packages at once than there are cores.
 PARALLEL = -p $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 2)))
 # With the race detector, Go uses the linker of the C compiler by default, which is slower.

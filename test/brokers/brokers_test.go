@@ -1,5 +1,4 @@
-// Package brokers runs the tests of pubsubtest with real brokers. It registers only the drivers that it
-// needs, so that the race detector does not have to compile all of them.
+// Package brokers runs the tests of pubsubtest with real brokers.
 package brokers
 
 import (
@@ -8,16 +7,14 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
+	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
-	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestMain(m *testing.M) {
-	pubsub.Drivers.Register("pubsub.mqtt3", components.Library(mqtt.New))
-	pubsub.Drivers.Register("pubsub.rabbitmq", components.Library(rabbitmq.New))
+	pubsub.Drivers.Register("pubsub.kafka", components.Library(kafka.NewPubSub))
 	// The tests wait more than they work. The command line overrides this value.
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		panic(err)
@@ -69,22 +66,5 @@ func TestJetStream(t *testing.T) {
 	address, disconnect := breakable(t, servers.JetStream(t, pubsubtest.Topics...))
 	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + address, "deliverPolicy": "all", "ackWait": "4s"})
 	b.Disconnect, b.Durable, b.FixedTopics, b.Wildcard, b.Separator = disconnect, true, true, "wild.*", "."
-	pubsubtest.Run(t, b)
-}
-
-func TestRabbitMQ(t *testing.T) {
-	t.Parallel()
-	address, disconnect := breakable(t, servers.RabbitMQ(t))
-	t.Run("existing queues", func(t *testing.T) { existingQueues(t, address) })
-	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
-	b.Disconnect, b.Durable = disconnect, true
-	pubsubtest.Run(t, b)
-}
-
-func TestMQTT(t *testing.T) {
-	t.Parallel()
-	address, disconnect := breakable(t, servers.MQTT(t))
-	b := broker("pubsub.mqtt3", map[string]string{"url": "mqtt://" + address})
-	b.Copies, b.Blocks, b.NoHeaders, b.Disconnect, b.Wildcard, b.Separator = true, true, true, disconnect, "wild/+", "/"
 	pubsubtest.Run(t, b)
 }

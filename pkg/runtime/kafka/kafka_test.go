@@ -21,7 +21,7 @@ import (
 // processed.
 //
 // This is the only test here, because the race detector allows one driver in a process: each one sets
-// the logger of the Kafka client, a global variable. test/brokers/kafka and test/daprd have more tests.
+// the logger of the Kafka client, a global variable. test/brokers and test/daprd have more tests.
 func TestSubscriptionsComeAndGo(t *testing.T) {
 	address, _ := servers.Kafka(t, "busy", "other")
 	driver := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
