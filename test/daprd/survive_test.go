@@ -94,7 +94,8 @@ func (s *sidecar) usage(profiles string) usage {
 }
 
 // Programs are killed while an app is called. Only the calls fail that were running in the killed program, and
-// the other sidecars use no more afterwards than before.
+// the other sidecars use no more afterwards than before. The test measures time and memory, so the
+// sidecars have no race detector.
 func TestCallsWhileProgramsAreKilled(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -127,7 +128,7 @@ func killWhileCalling(t *testing.T, victim string, replica bool) {
 	}
 	runSidecar := func(id string, args ...string) *sidecar {
 		// A busy machine may need more than the three seconds of the built-in retries to start a program.
-		g := given{home: home, resources: `
+		g := given{program: plainDaprd, home: home, resources: `
 apiVersion: dapr.io/v1alpha1
 kind: Resiliency
 metadata: {name: patient}
