@@ -148,7 +148,16 @@ func (b *Block) watch(w http.ResponseWriter, r *http.Request) error {
 	defer remove()
 	control := http.NewResponseController(w)
 	// A client that reads nothing must not keep the server from stopping.
-	defer context.AfterFunc(b.ending, func() { _ = control.SetWriteDeadline(time.Now().Add(time.Second)) })()
+	limited := make(chan struct{})
+	stop := context.AfterFunc(b.ending, func() {
+		defer close(limited)
+		_ = control.SetWriteDeadline(time.Now().Add(time.Second))
+	})
+	defer func() {
+		if !stop() {
+			<-limited // another request gets the writer after this one
+		}
+	}()
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.WriteHeader(http.StatusOK)
 	for control.Flush() == nil {
