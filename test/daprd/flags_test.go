@@ -128,7 +128,7 @@ func TestHelpListsEveryFlag(t *testing.T) {
 	for _, f := range flags {
 		known[f.name] = true
 	}
-	known["strict-components"] = true // only this implementation has it
+	known["strict-components"], known["disable-direct-connections"] = true, true // only this implementation has them
 	for line := range strings.Lines(help) {
 		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "--"); ok {
 			name, _, _ = strings.Cut(name, " ")
