@@ -80,5 +80,6 @@ func probe(host string, port int) Redis {
 			return RealRedis
 		}
 	}
+	_ = lines.Err() // with or without an error, that was no answer of Redis
 	return NoRedis
 }

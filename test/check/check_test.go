@@ -66,7 +66,8 @@ func TestPlan(t *testing.T) {
 	} {
 		p := tree.plan(strings.Fields(changed))
 		join := func(list []string) string { return strings.Join(list, " ") }
-		require.Equal(t, w, want{join(p.full), join(p.short), join(p.left), join(p.lint), join(p.scripts)}, changed)
+		got := want{join(p.full), join(p.short), join(p.left), join(p.lint), join(p.scripts)}
+		require.Equal(t, w, got, changed)
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 
 func (b *bound) logs(t *testing.T, text string) {
 	t.Helper()
-	eventually.True(t, func() bool { return strings.Contains(b.log.String(), text) }, "the log says "+text)
+	eventually.True(t, func() bool { return strings.Contains(b.log.String(), text) }, "the log says %s", text)
 }
 
 // refuses requires that a call gets a 400 that states the rule.

@@ -9,20 +9,20 @@ import (
 // WatchRaces returns an environment variable, as "NAME=value", with which a program and its children write
 // the reports of the race detector to files. The test fails at its end if there is one, also from a process
 // that was killed. Call it before registering the cleanup that ends the processes.
-func WatchRaces(t testing.TB) string {
-	t.Helper()
-	folder := t.TempDir()
-	t.Cleanup(func() {
+func WatchRaces(tb testing.TB) string {
+	tb.Helper()
+	folder := tb.TempDir()
+	tb.Cleanup(func() {
 		reports, err := os.ReadDir(folder)
 		if err != nil {
-			t.Error(err)
+			tb.Error(err)
 		}
 		for _, report := range reports {
 			text, err := os.ReadFile(filepath.Join(folder, report.Name()))
 			if err != nil {
-				t.Error(err)
+				tb.Error(err)
 			}
-			t.Errorf("the race detector reports about %s:\n%s", report.Name(), text)
+			tb.Errorf("the race detector reports about %s:\n%s", report.Name(), text)
 		}
 	})
 	// By default, a program with the detector sleeps for a second before it exits.

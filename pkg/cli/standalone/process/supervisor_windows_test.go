@@ -225,7 +225,7 @@ func TestABatchFileGetsItsArguments(t *testing.T) {
 	var out strings.Builder
 	p, err := Launch(g, AppPart, cmd, &out, os.Stderr)
 	require.NoError(t, err)
-	<-p.done
+	<-p.Done
 	p.output.Wait()
 	require.Equal(t, strings.Join(args, "\n"), strings.TrimSpace(strings.ReplaceAll(out.String(), "\r", "")))
 	require.NoError(t, g.Close())

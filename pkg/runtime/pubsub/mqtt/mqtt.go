@@ -103,7 +103,7 @@ func refusesID(err error) bool {
 		errors.Is(err, packets.ErrorRefusedBadUsernameOrPassword)
 }
 
-// window is how many unacknowledged events mosquitto sends by default.
+// window is how many unacknowledged events the most common server sends by default.
 const window = 20
 
 // Behaviour implements pubsub.Declarer.
