@@ -85,10 +85,21 @@ type trackedConn struct {
 	socket    syscall.RawConn // may be nil
 	opened    time.Time
 	lastWrite atomic.Int64 // nanoseconds after opened
+	// greeted says that the server has sent its preface. There is no call before that, and the failure of a read
+	// says why the server refuses the connection.
+	greeted atomic.Bool
+}
+
+func (c *trackedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.greeted.Store(true)
+	}
+	return n, err
 }
 
 func (c *trackedConn) Write(p []byte) (int, error) {
-	if c.socket != nil && hasEnded(c.socket) {
+	if c.socket != nil && c.greeted.Load() && hasEnded(c.socket) {
 		return 0, io.ErrClosedPipe
 	}
 	c.lastWrite.Store(int64(time.Since(c.opened)))
