@@ -95,13 +95,17 @@ func checkSBOM(t *testing.T, document, program string, env []string) {
 	assert.Empty(t, doc.Metadata.Timestamp, "two builds of one commit must be equal")
 	assert.Empty(t, doc.SerialNumber, "two builds of one commit must be equal")
 
+	banned := forbidden[program]
+	if program == "daprd" && slices.Contains(env, "GOOS=windows") { // there it has every driver
+		banned = forbidden["daprd-all"]
+	}
 	var named []string
 	for _, c := range doc.Components {
 		require.NotEmpty(t, c.Version, c.Name)
 		if c.Name != "std" {
 			named = append(named, c.Name+" "+c.Version)
 		}
-		for _, module := range forbidden[program] {
+		for _, module := range banned {
 			assert.False(t, c.Name == module || strings.HasPrefix(c.Name, module+"/"), "%s links %s", program, c.Name)
 		}
 	}
