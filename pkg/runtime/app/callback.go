@@ -18,8 +18,13 @@ func Callback[Q, R any](ctx context.Context, c *Channel, method func(runtimev1.A
 		return none, err
 	}
 	defer release()
+	return method(runtimev1.NewAppCallbackClient(conn), c.authorized(ctx), in)
+}
+
+// authorized returns ctx with the token in its outgoing metadata.
+func (c *Channel) authorized(ctx context.Context) context.Context {
 	md, _ := metadata.FromOutgoingContext(ctx)
 	md = metadata.Join(md) // md is nil if ctx has none
 	c.Authorize(md)
-	return method(runtimev1.NewAppCallbackClient(conn), metadata.NewOutgoingContext(ctx, md), in)
+	return metadata.NewOutgoingContext(ctx, md)
 }

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
@@ -29,10 +28,7 @@ func (r *Renamed[Q, R]) Call(ctx context.Context, c *Channel, in Q) (*R, error) 
 		return nil, err
 	}
 	defer release()
-	md, _ := metadata.FromOutgoingContext(ctx)
-	md = metadata.Join(md) // md is nil if ctx has none
-	c.Authorize(md)
-	ctx = metadata.NewOutgoingContext(ctx, md)
+	ctx = c.authorized(ctx)
 	first, out := r.first.Load(), new(R)
 	if err = conn.Invoke(ctx, r.names[first], in, out); status.Code(err) != codes.Unimplemented {
 		return out, err
