@@ -89,7 +89,7 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 			_ = c.block.o.App.WaitListening(ctx) // fails only at the end
 		default:
 			c.block.log.Error("cannot receive events; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
-			sleep(ctx, time.Second)
+			resiliency.Sleep(ctx, time.Second)
 		}
 	}
 }
@@ -196,11 +196,4 @@ func (br *broker) receive(ctx context.Context, s *subscription) (events iter.Seq
 		return o.Events(ctx, req.Topic)
 	}
 	return Pull(ctx, func(ctx context.Context, handler contrib.Handler) error { return br.Subscribe(ctx, req, handler) })
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

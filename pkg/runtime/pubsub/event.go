@@ -134,7 +134,7 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 			}
 			e.warn("the broker cannot take a failed event back, so the sidecar keeps it", "error", err)
 		}
-		sleep(wanted, pause)
+		resiliency.Sleep(wanted, pause)
 	}
 	return statusRetry
 }
@@ -156,7 +156,7 @@ func (e *event) waitForApp(ctx context.Context, away *absence, err error) {
 	}
 	c.places.absent.Add(1)
 	defer c.places.absent.Add(-1)
-	sleep(ctx, resiliency.Persistent.Wait(away.attempts))
+	resiliency.Sleep(ctx, resiliency.Persistent.Wait(away.attempts))
 }
 
 // pause returns the time until the next attempt.

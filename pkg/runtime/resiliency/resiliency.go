@@ -82,7 +82,7 @@ func Do(ctx context.Context, p Policy, f func(context.Context) error, more ...Po
 		if next.OnRetry != nil {
 			next.OnRetry(err, pause)
 		}
-		if pause > 0 && !sleep(ctx, pause) {
+		if pause > 0 && !Sleep(ctx, pause) {
 			return err
 		}
 	}
@@ -103,8 +103,8 @@ func (p *Policy) allows(retries int, err error) bool {
 	return (p.MaxRetries < 0 || retries < p.MaxRetries) && (p.Retryable == nil || p.Retryable(err))
 }
 
-// sleep returns false if ctx ends before d has passed.
-func sleep(ctx context.Context, d time.Duration) bool {
+// Sleep waits for the time, and reports whether it has passed before ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

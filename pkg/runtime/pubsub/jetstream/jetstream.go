@@ -26,6 +26,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // driver has the consumers of this package, unless the settings are for those of the library.
@@ -211,7 +212,7 @@ func (d *driver) subscribeWithLibrary(ctx context.Context, req contrib.Subscribe
 					d.log.Warnf("the topic is blocked for a second by each failure: %s (topic %s)", namedConsumer, req.Topic)
 				})
 			}
-			sleep(ctx, time.Second) // the server sends the event again at once
+			resiliency.Sleep(ctx, time.Second) // the server sends the event again at once
 		}
 		return err
 	})
@@ -220,13 +221,6 @@ func (d *driver) subscribeWithLibrary(ctx context.Context, req contrib.Subscribe
 		return nil, err
 	}
 	return one, nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // Close closes the connection.

@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 const (
@@ -168,7 +169,7 @@ func (s *session) unacknowledged(ctx context.Context) (all []*held, err error) {
 			return nil, err
 		}
 		if len(all) == n || all[n].number > s.info.Delivered.Stream {
-			if sleep(ctx, s.info.Config.AckWait+time.Second); ctx.Err() != nil {
+			if resiliency.Sleep(ctx, s.info.Config.AckWait+time.Second); ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
 			err = fetch(pending)
@@ -244,7 +245,7 @@ func (s *session) take(m jetstream.Msg) *held {
 
 // renew tells the server again and again not to send the held events to anybody else.
 func (s *session) renew(ctx context.Context) {
-	for ; ctx.Err() == nil; sleep(ctx, cmp.Or(s.info.Config.AckWait, standardAckWait)/5) {
+	for ; ctx.Err() == nil; resiliency.Sleep(ctx, cmp.Or(s.info.Config.AckWait, standardAckWait)/5) {
 		s.mu.Lock()
 		for _, m := range s.held {
 			_ = m.InProgress() // without a connection, the next one counts
@@ -256,7 +257,7 @@ func (s *session) renew(ctx context.Context) {
 // watch says in the log when the server sends no new events, because too many are not acknowledged.
 func (s *session) watch(ctx context.Context) {
 	floor := s.info.AckFloor.Stream
-	for sleep(ctx, watchInterval); ctx.Err() == nil; sleep(ctx, watchInterval) {
+	for resiliency.Sleep(ctx, watchInterval); ctx.Err() == nil; resiliency.Sleep(ctx, watchInterval) {
 		consumer, err := s.js.Consumer(ctx, s.info.Stream, s.info.Name)
 		if err != nil {
 			continue
@@ -264,7 +265,7 @@ func (s *session) watch(ctx context.Context) {
 		info := consumer.CachedInfo()
 		if info.NumAckPending >= info.Config.MaxAckPending && info.NumPending > 0 && info.AckFloor.Stream == floor {
 			s.log.Warnf("the topic is blocked: %d events of %s fail or are slow, which is the limit maxAckPending", info.NumAckPending, s.topic)
-			sleep(ctx, time.Minute)
+			resiliency.Sleep(ctx, time.Minute)
 		}
 		floor = info.AckFloor.Stream
 	}

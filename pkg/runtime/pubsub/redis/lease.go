@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // This file says which instance of an app has which events.
@@ -40,19 +42,10 @@ func (s *session) lease(consumer string) time.Duration {
 	return min(timeout, longestLease)
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // renew waits, and then gives a sign of life: it claims its own events.
 func (s *session) renew(ctx context.Context) error {
-	if err := sleep(ctx, s.lease(s.name)/5); err != nil {
-		return err
+	if !resiliency.Sleep(ctx, s.lease(s.name)/5) {
+		return ctx.Err()
 	}
 	var ids []string
 	if e, ok := s.postponed.Peek(); ok {
@@ -122,8 +115,8 @@ func (s *session) adoptFirst(ctx context.Context, ordered bool) error {
 		if all = append(all, adopted...); !ordered || !unsure {
 			break
 		}
-		if err := sleep(ctx, s.wait); err != nil {
-			return err
+		if !resiliency.Sleep(ctx, s.wait) {
+			return ctx.Err()
 		}
 	}
 	s.queue(all)
@@ -132,8 +125,8 @@ func (s *session) adoptFirst(ctx context.Context, ordered bool) error {
 
 // adoptLater waits, and then adopts the events that others have left since.
 func (s *session) adoptLater(ctx context.Context) error {
-	if err := sleep(ctx, cmp.Or(s.interval, longestLease)); err != nil {
-		return err
+	if !resiliency.Sleep(ctx, cmp.Or(s.interval, longestLease)) {
+		return ctx.Err()
 	}
 	adopted, _, err := s.adopt(ctx, false, 0)
 	s.queue(adopted)
