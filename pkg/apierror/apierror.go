@@ -33,7 +33,9 @@ type Error struct {
 	// Details are messages of google.rpc, such as ErrorInfo.
 	Details []proto.Message
 
-	cause error
+	cause  error
+	status *status.Status // see WithStatus
+	body   []byte         // see WithBody
 }
 
 // New returns an error with a formatted message. Use the verb %w to wrap a cause.
@@ -79,6 +81,20 @@ func (e *Error) WithField(field, description string) *Error {
 	}}})
 }
 
+// WithStatus sets what gRPC clients get, in place of GRPC, Message and Details.
+func (e *Error) WithStatus(s *status.Status) *Error {
+	c := *e
+	c.GRPC, c.status = s.Code(), s
+	return &c
+}
+
+// WithBody sets the JSON that HTTP clients get, in place of Code, Message and Details.
+func (e *Error) WithBody(body []byte) *Error {
+	c := *e
+	c.body = body
+	return &c
+}
+
 func (e *Error) with(m proto.Message) *Error {
 	c := *e
 	c.Details = append(append([]proto.Message(nil), e.Details...), m)
@@ -100,6 +116,9 @@ func From(err error) *Error {
 
 // GRPCStatus returns the status that grpc-go sends to the client.
 func (e *Error) GRPCStatus() *status.Status {
+	if e.status != nil {
+		return e.status
+	}
 	s := status.New(e.GRPC, e.Message)
 	if len(e.Details) == 0 {
 		return s
@@ -116,6 +135,9 @@ func (e *Error) GRPCStatus() *status.Status {
 
 // MarshalJSON returns the body of an HTTP response.
 func (e *Error) MarshalJSON() ([]byte, error) {
+	if e.body != nil {
+		return e.body, nil
+	}
 	body := struct {
 		ErrorCode string            `json:"errorCode"`
 		Message   string            `json:"message"`
