@@ -12,7 +12,10 @@ import (
 var errEnded = errors.New("the program of the pluggable component has ended during the call")
 
 // failure is an error that the component returns. Its text is only the component's message.
-type failure struct{ status *status.Status }
+type failure struct {
+	status *status.Status
+	rich   error // a *kiterrors.Error, or nil; see newFailure
+}
 
 // Error implements error.
 func (f *failure) Error() string {
@@ -21,6 +24,9 @@ func (f *failure) Error() string {
 	}
 	return "the component answers " + f.status.Code().String()
 }
+
+// Unwrap returns the rich error, or nil.
+func (f *failure) Unwrap() error { return f.rich }
 
 // GRPCStatus gives policies the gRPC code. See the package status.
 func (f *failure) GRPCStatus() *status.Status {
@@ -45,7 +51,7 @@ func explain(ctx context.Context, s *session, err error) error {
 	case s.open.Err() != nil:
 		return errEnded
 	}
-	return &failure{status.Convert(err)}
+	return newFailure(status.Convert(err))
 }
 
 // code returns the gRPC code of the component's error, or codes.OK if err is no error of the component.

@@ -132,13 +132,16 @@ func errUnknownOperation(name string) *apierror.Error {
 }
 
 func errGet(store, key string, err error) *apierror.Error {
+	if rich := asRich(err); rich != nil {
+		return rich.quoted(codeGet, "fail to get "+key+" from state store "+store)
+	}
 	return orKeyRule(store, about(store, reasonGetFailed, apierror.New(codeGet, http.StatusInternalServerError, codes.Internal,
 		"failed to get %s from state store %s: %w", key, store, err)))
 }
 
 func errBulkGet(store string, err error) *apierror.Error {
-	return orKeyRule(store, apierror.New(codeBulkGet, http.StatusInternalServerError, codes.Internal,
-		"failed to get keys from state store %s: %w", store, err))
+	return orKeyRule(store, orRich(apierror.New(codeBulkGet, http.StatusInternalServerError, codes.Internal,
+		"failed to get keys from state store %s: %w", store, err)))
 }
 
 func errBulkSize(store string) *apierror.Error {
@@ -147,28 +150,37 @@ func errBulkSize(store string) *apierror.Error {
 }
 
 func errSave(store string, err error) *apierror.Error {
+	if rich := asRich(err); rich != nil {
+		return rich.quoted(codeSave, "failed saving state in state store "+store)
+	}
 	httpStatus, grpcCode := writeStatus(err)
 	return orKeyRule(store, apierror.New(codeSave, httpStatus, grpcCode, "failed to save state in state store %s: %w", store, err))
 }
 
 func errDelete(store, key string, err error) *apierror.Error {
+	if rich := asRich(err); rich != nil {
+		return rich.quoted(codeDelete, "failed deleting state with key "+key)
+	}
 	httpStatus, grpcCode := writeStatus(err)
 	return orKeyRule(store, apierror.New(codeDelete, httpStatus, grpcCode, "failed to delete %s in state store %s: %w", key, store, err))
 }
 
 func errDeleteBulk(store string, err error) *apierror.Error {
 	httpStatus, grpcCode := writeStatus(err)
-	return orKeyRule(store, apierror.New(codeDelete, httpStatus, grpcCode, "failed to delete keys in state store %s: %w", store, err))
+	return orKeyRule(store, orRich(apierror.New(codeDelete, httpStatus, grpcCode, "failed to delete keys in state store %s: %w", store, err)))
 }
 
 // errTransaction has the same status for all causes, also for an etag that does not
 // match: clients expect that.
 func errTransaction(store string, err error) *apierror.Error {
-	return orKeyRule(store, apierror.New(codeTransaction, http.StatusInternalServerError, codes.Internal,
-		"failed to execute the transaction in state store %s: %w", store, err))
+	return orKeyRule(store, orRich(apierror.New(codeTransaction, http.StatusInternalServerError, codes.Internal,
+		"failed to execute the transaction in state store %s: %w", store, err)))
 }
 
 func errQuery(store string, err error) *apierror.Error {
+	if rich := asRich(err); rich != nil {
+		return rich.quoted(codeQuery, "state store "+store+" query failed").WithBody(rich.kit.JSONErrorValue())
+	}
 	return about(store, reasonQueryFailed, apierror.New(codeQuery, http.StatusInternalServerError, codes.Internal,
 		"state store %s query failed: %w", store, err))
 }
@@ -178,7 +190,7 @@ func errNoKeys(store string) *apierror.Error {
 }
 
 func errKeys(store string, err error) *apierror.Error {
-	return orKeyRule(store, apierror.New(codeKeys, http.StatusInternalServerError, codes.Internal, "failed to list the keys of state store %s: %w", store, err))
+	return orKeyRule(store, orRich(apierror.New(codeKeys, http.StatusInternalServerError, codes.Internal, "failed to list the keys of state store %s: %w", store, err)))
 }
 
 func errKeysLimit(limit string) *apierror.Error {
