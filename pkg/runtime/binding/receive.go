@@ -3,6 +3,7 @@ package binding
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,6 +34,8 @@ const (
 	parallelCalls = 16
 	// maxAnswer is the size limit, in bytes, of the answer of an HTTP app for an Answered binding.
 	maxAnswer = 4 << 20
+	// maxReason is how many bytes of a failed answer an Answered binding gets in the error.
+	maxReason = 1 << 10
 )
 
 // Receive passes the events of the input bindings to the app until the context ends.
@@ -192,12 +195,25 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	}
 	defer resp.Close()
 	if !succeeded(resp) {
-		return nil, fmt.Errorf("the app answers POST %s with %d", route, resp.Status)
+		err := fmt.Errorf("the app answers POST %s with %d", route, resp.Status)
+		if answered {
+			return nil, withReason(err, resp)
+		}
+		return nil, err
 	}
 	if answered {
 		return resp.ReadAll(maxAnswer)
 	}
 	return nil, resp.Discard()
+}
+
+// withReason adds the start of the app's answer to the error of a failed event.
+func withReason(err error, resp *app.Response) error {
+	reason, _ := io.ReadAll(io.LimitReader(resp.Reader(), maxReason)) // the event has failed in any case
+	if len(reason) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: %q", err, reason)
 }
 
 // follow does what a gRPC app asks for in its answer to an event: it saves state and calls

@@ -102,7 +102,7 @@ func (b *connector) Read(ctx context.Context, handler contrib.Handler) error {
 		answer, err := handler(ctx, &contrib.ReadResponse{Data: event.GetData(), Metadata: event.GetMetadata(), ContentType: optional(event.GetContentType())})
 		done := &componentsv1.ReadRequest{MessageId: event.GetMessageId(), ResponseData: answer}
 		if err != nil {
-			done.ResponseError = &componentsv1.AckResponseError{Message: err.Error()}
+			done.ResponseError = &componentsv1.AckResponseError{Message: strings.ToValidUTF8(err.Error(), "\uFFFD")} // gRPC sends no other text
 		}
 		return done
 	})
