@@ -77,6 +77,8 @@ func (s *Sidecar) declaredEndpoint(e *resource.HTTPEndpoint) opener.Resource {
 	return opener.Resource{
 		Target: "HTTP endpoint " + e.Name(), Label: e.Name() + " (HTTPEndpoint)", Content: []any{e.Spec, e.Auth},
 		SecretStore: componentTarget(e.SecretStore(s.defaultSecretStore())),
+		// An endpoint has no ignoreErrors, and every app of the namespace gets one without scopes.
+		Optional: s.o.Mode == ModeKubernetes,
 		Open: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, openTimeout)
 			defer cancel()
