@@ -135,6 +135,9 @@ func (b *Block) askHTTP(ctx context.Context, _, route string) (refusal string, e
 		return "", err
 	}
 	defer resp.Close()
+	if resp.Status >= http.StatusInternalServerError { // the app may still be starting
+		return "", fmt.Errorf("OPTIONS %s answered %d", route, resp.Status)
+	}
 	if succeeded(resp) || resp.Status == http.StatusMethodNotAllowed { // the path exists
 		return "", nil
 	}

@@ -41,6 +41,11 @@ func (q *queue) Close() error {
 // receiving returns a driver that is open and whose events go to the app.
 func receiving(t *testing.T, maxConcurrency int, handler http.HandlerFunc) (*queue, contrib.Handler, component.Owner) {
 	t.Helper()
+	return receivingWith(t, map[string]string{"direction": "input"}, maxConcurrency, handler)
+}
+
+func receivingWith(t *testing.T, metadata map[string]string, maxConcurrency int, handler http.HandlerFunc) (*queue, contrib.Handler, component.Owner) {
+	t.Helper()
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	u, err := url.Parse(server.URL)
@@ -55,7 +60,7 @@ func receiving(t *testing.T, maxConcurrency int, handler http.HandlerFunc) (*que
 	binding.Drivers.Register(typ, func(*slog.Logger) binding.Driver { return q })
 	b := binding.New(binding.Options{App: channel, Grace: time.Millisecond, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	require.NoError(t, b.Components().Open(t.Context(), component.Spec{
-		Name: "q", Type: typ, Version: "v1", Metadata: map[string]string{"direction": "input"},
+		Name: "q", Type: typ, Version: "v1", Metadata: metadata,
 	}))
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
@@ -90,6 +95,18 @@ func TestOnlyProcessedEventsAreAcknowledged(t *testing.T) {
 			require.Empty(t, h.Get(name))
 		}
 	}
+}
+
+func TestAnAppThatWarmsUpIsAskedAgain(t *testing.T) {
+	var asked atomic.Int32
+	_, handle, _ := receivingWith(t, nil, 0, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodOptions && asked.Add(1) == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
+	_, err := handle(t.Context(), &contrib.ReadResponse{})
+	require.NoError(t, err)
+	require.EqualValues(t, 2, asked.Load())
 }
 
 func TestAnAppThatNeverAnswers(t *testing.T) {
