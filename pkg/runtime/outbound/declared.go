@@ -39,7 +39,7 @@ func callDeclared[R any](ctx context.Context, t *Target, p *resiliency.Policies,
 			if refusal != nil {
 				return refusal
 			}
-			defer func() { done(err) }()
+			defer func() { done(p.ForBreaker(err)) }()
 		}
 		result, err = attempt(ctx, &target, operation, f)
 		if err != nil && t.Final != nil && t.Final(err) {

@@ -62,7 +62,7 @@ func (r *Rules) breaker(key breakerKey) *Breaker {
 	b.TwoStepCircuitBreaker = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		Name: key.settings.name + "-" + key.target.name, MaxRequests: key.settings.maxRequests,
 		Interval: key.settings.interval, Timeout: key.settings.timeout, ReadyToTrip: trip,
-		IsExcluded: func(err error) bool { return errors.Is(err, context.Canceled) }, // the caller has left
+		IsExcluded: func(err error) bool { return errors.Is(err, context.Canceled) || errors.Is(err, errNotCounted) }, // Canceled: the caller has left
 		OnStateChange: func(name string, from, to gobreaker.State) {
 			r.log.Info(fmt.Sprintf("Circuit breaker %q changed state from %s to %s", name, from, to))
 			b.metrics.changes.WithLabelValues(b.metrics.labels(to)...).Inc()
@@ -96,6 +96,21 @@ func (b *Breaker) Allow() (done func(error), err error) {
 		return nil, fmt.Errorf("%w: %w (%s)", ErrRefused, err, b.Name())
 	}
 	return done, nil
+}
+
+// errNotCounted is the result of a call that is neither a failure nor a success for a breaker.
+var errNotCounted = errors.New("not counted")
+
+// ForBreaker returns the result of a call as the circuit breaker counts it. Only what the declared retry
+// policy matches is a failure. Any other answer is a success, and any other error is not counted.
+func (p *Policies) ForBreaker(err error) error {
+	switch {
+	case err == nil || p.matching == nil || p.matching.Retryable == nil || p.matching.Retryable(err):
+		return err
+	case errors.As(err, new(StatusError)):
+		return nil
+	}
+	return errNotCounted
 }
 
 // tripEnv returns the environment of the conditions that open a breaker.

@@ -75,6 +75,9 @@ type Policies struct {
 	BuiltIn *Policy
 	// Breaker is nil if the user has set no circuit breaker.
 	Breaker *Breaker
+
+	// matching is the declared Retry. It stays when a caller narrows Retry for one call.
+	matching *Policy
 }
 
 // declared are the merged resources. They never change.
@@ -206,6 +209,7 @@ func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Polic
 		p.Breaker = r.breaker(breakerKey{t, settings})
 	}
 	if p.Retry != nil {
+		p.matching = p.Retry
 		p.Recovery = &Recovery{log: r.log, target: t.operation()}
 		retry := *p.Retry
 		retry.OnRetry = p.Recovery.retry
