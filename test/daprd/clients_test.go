@@ -155,7 +155,7 @@ func (c httpClient) get(store, key, consistency string) (item, error) {
 }
 
 func statePath(store, key string) string {
-	return "/v1.0/state/" + url.PathEscape(store) + "/" + url.QueryEscape(key)
+	return "/v1.0/state/" + url.PathEscape(store) + "/" + url.PathEscape(key)
 }
 
 func (w write) json() map[string]any {

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// Param returns a path parameter, unescaped like a query ("+" is a space). It
+// Param returns a path parameter, unescaped ("+" stays a plus). It
 // is empty if the route has no such parameter. Param reads the URL on every
 // call, so that finding a route allocates nothing.
 func Param(r *http.Request, name string) string {
 	raw := RawParam(r, name)
-	value, err := url.QueryUnescape(raw)
+	value, err := url.PathUnescape(raw)
 	if err != nil { // net/http has refused such a URL
 		return raw
 	}
@@ -20,9 +20,16 @@ func Param(r *http.Request, name string) string {
 }
 
 // RawParam returns a path parameter as the client sent it, without unescaping.
+// Repeated slashes inside a "{name...}" remain.
 func RawParam(r *http.Request, name string) string {
-	pattern, rest := r.Pattern, cleanPath(r.URL.EscapedPath())
+	pattern, rest := r.Pattern, SentPath(r.URL)
+	if !strings.HasPrefix(rest, "/") || hasDotSegment(rest) {
+		rest = cleanPath(rest)
+	}
 	for pattern != "" && rest != "" {
+		for strings.HasPrefix(rest, "//") {
+			rest = rest[1:]
+		}
 		var want, got string
 		tail := rest[1:]
 		want, pattern = nextSegment(pattern)

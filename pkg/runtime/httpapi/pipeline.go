@@ -13,7 +13,9 @@ func (a *api) throughPipeline(run Pipeline, next step) step {
 			next(rec, r)
 			return
 		}
+		sent := *r.URL
 		simplifyPath(r.URL, rec.route)
+		shown := r.URL.Path
 		var failed any
 		err := run(rec, r, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			inner := record(w)
@@ -24,6 +26,9 @@ func (a *api) throughPipeline(run Pipeline, next step) step {
 					panic(failed)
 				}
 			}()
+			if shown != sent.Path && r.URL.Path == shown && !hasDotSegment(sent.Path) { // only repeated slashes were hidden
+				r.URL.Path, r.URL.RawPath = sent.Path, sent.RawPath
+			}
 			inner.route = a.route(r)
 			next(inner, r)
 		}))
@@ -45,7 +50,7 @@ func simplifyPath(u *url.URL, route *Route) {
 		}
 		return
 	}
-	escaped := u.EscapedPath()
+	escaped := SentPath(u)
 	clean := cleanPath(escaped)
 	if clean == escaped {
 		return

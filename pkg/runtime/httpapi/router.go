@@ -54,16 +54,18 @@ func (n *node) add(route *Route) error {
 }
 
 // match returns the route for a clean escaped path, or nil. If a path with a
-// trailing slash has no route, the path without the slash counts.
+// trailing slash has no route, or only one with {name...}, a route without the slash counts.
 func (n *node) match(method, path string) *Route {
-	if route := n.find(method, path); route != nil {
-		return route
+	route := n.find(method, path)
+	if len(path) > 1 && path[len(path)-1] == '/' && (route == nil || takesRest(route)) {
+		if other := n.find(method, path[:len(path)-1]); route == nil || other != nil && !takesRest(other) {
+			return other
+		}
 	}
-	if len(path) > 1 && path[len(path)-1] == '/' {
-		return n.find(method, path[:len(path)-1])
-	}
-	return nil
+	return route
 }
+
+func takesRest(route *Route) bool { return strings.HasSuffix(route.Path, "...}") }
 
 // find prefers a fixed segment to {name}, and {name} to {name...}. If the
 // preferred branch has no route for the method, find tries the next one.
@@ -81,6 +83,9 @@ func (n *node) find(method, path string) *Route {
 		if route := n.param.find(method, tail); route != nil {
 			return route
 		}
+	}
+	if path == "/" && n.param != nil && pick(n.param.routes, method) != nil {
+		return nil // {name...} only extends {name} here, which is never empty
 	}
 	return pick(n.rest, method)
 }
@@ -105,7 +110,7 @@ func isParam(segment string) bool {
 // route finds the request's route and stores its pattern in r.Pattern for
 // Param.
 func (a *api) route(r *http.Request) *Route {
-	route := a.root.match(r.Method, cleanPath(r.URL.EscapedPath()))
+	route := a.root.match(r.Method, cleanPath(SentPath(r.URL)))
 	if route == nil {
 		route = &a.fallback
 	}

@@ -73,9 +73,9 @@ func TestRouting(t *testing.T) {
 		{"POST", "/v1.0/publish/kafka/a/b/c", "POST /v1.0/publish/{pubsub}/{topic...}|kafka|a/b/c"},
 		{"POST", "/v1.0/publish/kafka/", "POST /v1.0/publish/{pubsub}/{topic...}|kafka|"},
 		{"POST", "/v1.0/publish/kafka", "fallback /v1.0/publish/kafka"},
-		// Values are unescaped like a query.
+		// Values are unescaped, and a plus is no space.
 		{"GET", "/v1.0/state/redis/a%2Fb", "GET /v1.0/state/{store}/{key}|redis|a/b"},
-		{"GET", "/v1.0/state/redis/a+b%20c%2Bd", "GET /v1.0/state/{store}/{key}|redis|a b c+d"},
+		{"GET", "/v1.0/state/redis/a+b%20c%2Bd", "GET /v1.0/state/{store}/{key}|redis|a+b c+d"},
 		{"GET", "/v1.0/state/redis/100%25", "GET /v1.0/state/{store}/{key}|redis|100%"},
 		{"GET", "/v1.0/state/redis/%C3%BC%7C%7Cx", "GET /v1.0/state/{store}/{key}|redis|ü||x"},
 		{"GET", "/v1.0/state/redis/ü", "GET /v1.0/state/{store}/{key}|redis|ü"},

@@ -46,6 +46,7 @@ func (m *Block) Routes() []httpapi.Route {
 	return []httpapi.Route{
 		{Methods: []string{http.MethodGet}, Path: "/v1.0/metadata", Group: "metadata", ErrorCategory: "common", Version: "v1", Name: "GetMetadata", Handler: m.getMetadata, Public: true},
 		{Methods: []string{http.MethodPut}, Path: "/v1.0/metadata/{key}", Group: "metadata", ErrorCategory: "common", Version: "v1", Name: "PutMetadata", Handler: m.putMetadata},
+		{Methods: []string{http.MethodPut}, Path: "/v1.0/metadata/{key...}", Group: "metadata", ErrorCategory: "common", Version: "v1", Name: "PutMetadata", Handler: m.putMetadata},
 	}
 }
 

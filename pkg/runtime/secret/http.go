@@ -24,6 +24,7 @@ func (b *Block) Routes() []httpapi.Route {
 	return []httpapi.Route{
 		route("/v1.0/secrets/{store}/bulk", "GetBulkSecret", b.getBulkSecret),
 		route("/v1.0/secrets/{store}/{key}", "GetSecret", b.getSecret),
+		route("/v1.0/secrets/{store}/{key...}", "GetSecret", b.getSecret),
 	}
 }
 

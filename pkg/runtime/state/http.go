@@ -24,7 +24,7 @@ func (b *Block) Routes() []httpapi.Route {
 	get, del := []string{http.MethodGet}, []string{http.MethodDelete}
 	write := []string{http.MethodPost, http.MethodPut}
 	route := func(methods []string, path, name string, h httpapi.HandlerFunc) httpapi.Route {
-		owner, _, _ := strings.Cut(path, "/{key}") // no metric series for each key
+		owner, _, _ := strings.Cut(path, "/{key") // no metric series for each key
 		return httpapi.Route{
 			Methods: methods, Path: path, Group: group, Version: "v1", MetricSegments: strings.Count(owner, "/"), Name: name,
 			Handler: b.withAppID(h),
@@ -38,6 +38,8 @@ func (b *Block) Routes() []httpapi.Route {
 		route(get, "/v1.0/state/{store}/{key}", "GetState", named(b.get)),
 		route(write, "/v1.0/state/{store}", "SaveState", named(b.save)),
 		route(del, "/v1.0/state/{store}/{key}", "DeleteState", named(b.delete)),
+		route(get, "/v1.0/state/{store}/{key...}", "GetState", named(b.get)),
+		route(del, "/v1.0/state/{store}/{key...}", "DeleteState", named(b.delete)),
 		route(write, "/v1.0/state/{store}/bulk", "GetBulkState", named(b.bulkGet)),
 		route(write, "/v1.0/state/{store}/transaction", "ExecuteStateTransaction", named(b.transact)),
 		query,

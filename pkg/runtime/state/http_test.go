@@ -48,7 +48,7 @@ func TestHTTP(t *testing.T) {
 	answers(call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k","value":{"n":1}},{"key":"two words","value":"<&>"},{"key":"null"}]`), 204, "")
 	got := call(t, b, http.MethodGet, "/v1.0/state/s/k", "")
 	answers(got, 200, `{"n":1}`)
-	answers(call(t, b, http.MethodGet, "/v1.0/state/s/two+words?consistency=strong", ""), 200, `"<&>"`)
+	answers(call(t, b, http.MethodGet, "/v1.0/state/s/two%20words?consistency=strong", ""), 200, `"<&>"`)
 	answers(call(t, b, http.MethodGet, "/v1.0/state/s/null", ""), 200, `null`)
 	answers(call(t, b, http.MethodPut, "/v1.0/state/s", `[]`), 204, "")
 
@@ -235,4 +235,18 @@ func TestHTTPDefaultStore(t *testing.T) {
 		require.Equal(t, 500, w.Code)
 		require.Contains(t, w.Body.String(), "ERR_STATE_STORE_NOT_CONFIGURED")
 	})
+}
+
+func TestKeysInURLs(t *testing.T) {
+	b := newBlock(t, inMemory("s"))
+	for written, key := range map[string]string{
+		"user/7/cart": "user/7/cart", "ann+shop@example.test": "ann+shop@example.test", "http://host/a/": "http://host/a/",
+		"a%2Fb|c": "a/b|c", "%2Fa%2F": "/a/", "%2E%2E": "..", "order/": "order", "bulk/1": "bulk/1", "a%3F%23%25": "a?#%",
+	} {
+		target := "/v1.0/state/s/" + written
+		require.Equal(t, http.StatusNoContent, call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"`+key+`","value":1}]`).Code)
+		require.Equal(t, "1", call(t, b, http.MethodGet, target, "").Body.String(), written)
+		require.Equal(t, http.StatusNoContent, call(t, b, http.MethodDelete, target, "").Code, written)
+		require.Equal(t, http.StatusNoContent, call(t, b, http.MethodGet, target, "").Code, written)
+	}
 }

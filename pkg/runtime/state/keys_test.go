@@ -77,7 +77,7 @@ func TestKeysInJSON(t *testing.T) {
 	}
 	for written, key := range map[string]string{`a\uFFFD`: "a\uFFFD", "\\n\uFFFD": "\n\uFFFD", `\ud83d\ude80`: "🚀", `a\u0000 \/?#%+`: "a\x00 /?#%+"} {
 		require.Equal(t, http.StatusNoContent, call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"`+written+`","value":1}]`).Code, written)
-		require.Equal(t, "1", call(t, b, http.MethodGet, "/v1.0/state/s/"+url.QueryEscape(key), "").Body.String(), written)
+		require.Equal(t, "1", call(t, b, http.MethodGet, "/v1.0/state/s/"+url.PathEscape(key), "").Body.String(), written)
 	}
 }
 
