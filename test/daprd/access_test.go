@@ -45,7 +45,7 @@ func TestAccessRules(t *testing.T) {
 		"one": 403, "one/a": 403, "one/a/b": 200,
 		"start": 403, "started/a": 403, "sta": 200,
 		"stars/literal": 403, "twice": 200, "noverb": 200, "lower": 200, "slash": 200,
-		"public%23%2F..%2Fadmin": 403, "public%23": 500,
+		"public%23%2F..%2Fadmin": 403, "public%23": 403, "public%2Fa": 403, "public/a%20b/": 200,
 	} {
 		a := caller.call(http.MethodGet, "/v1.0/invoke/callee/method/"+path, "")
 		require.Equal(t, status, a.status, "%s: %s", path, a.body)

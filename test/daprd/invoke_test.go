@@ -113,7 +113,7 @@ func TestRequestThatAnHTTPAppReceives(t *testing.T) {
 		{"basic authentication", "/a", []string{authorization}, "/a?"},
 		{"escaped", "/v1.0/invoke/callee/method/a%20b%2Fc", nil, "/a b/c?"},
 		{"climbing", "/v1.0/invoke/callee/method/a/../../../b", nil, "/b?"},
-		{"repeated slashes", "//v1.0///invoke//callee/method//a///b", nil, "/a/b?"},
+		{"repeated slashes", "//v1.0///invoke//callee/method//a///b", nil, "/a///b?"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			require.Equal(t, c.want, call(caller, http.MethodGet, c.path, c.headers...).URI)
@@ -152,7 +152,7 @@ func TestInvalidTargets(t *testing.T) {
 		{"/v1.0/nonsense", http.StatusNotFound, "failed getting app id either from the URL path or the header dapr-app-id"},
 		{"/v1.0/invoke/a/method", http.StatusNotFound, "failed getting app id"},
 		{"/v1.0/invoke/a.b.c/method/x", http.StatusInternalServerError, "more than one dot"},
-		{"/v1.0/invoke/a/method/x%3Fy", http.StatusInternalServerError, "contains the character '?'"},
+		{"/v1.0/invoke/a/method/x%0Ay", http.StatusInternalServerError, "contains the character"},
 		{"/v1.0/invoke/nobody/method/x", http.StatusInternalServerError, "failed to invoke, id: nobody, err: "},
 	} {
 		a := s.call(http.MethodGet, c.path, "")

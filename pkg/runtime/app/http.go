@@ -84,11 +84,20 @@ func (a *httpApp) invoke(ctx context.Context, req *Request) (*Response, error) {
 		req.Header[tokenHeader] = a.token
 	}
 	start := time.Now()
-	resp, err := RoundTrip(ctx, a.transport, &url.URL{Scheme: a.scheme, Host: a.address, Path: "/" + strings.TrimPrefix(req.Path, "/"), RawQuery: req.Query}, req)
+	resp, err := RoundTrip(ctx, a.transport, a.url(req), req)
 	if err == nil && a.observe != nil {
 		a.observe(req, resp, time.Since(start))
 	}
 	return resp, err
+}
+
+// url returns the URL of a call.
+func (a *httpApp) url(req *Request) *url.URL {
+	to := &url.URL{Scheme: a.scheme, Host: a.address, Path: "/" + strings.TrimPrefix(req.Path, "/"), RawQuery: req.Query}
+	if plain, err := url.PathUnescape(req.RawPath); err == nil && plain != "" {
+		to.Path, to.RawPath = plain, req.RawPath
+	}
+	return to
 }
 
 // RoundTrip sends a call as an HTTP request to a server. It may change the header

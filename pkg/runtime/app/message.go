@@ -23,8 +23,8 @@ type Request struct {
 	// Path is the called method, unescaped. A gRPC app receives it with or without a
 	// leading slash, as the caller wrote it.
 	Path string
-	// RawPath is the method as an HTTP caller has written it, with its escapes and a trailing slash.
-	// It may be empty. Only external servers receive it.
+	// RawPath is the method as the caller has written it, with its escapes and all its slashes. It may
+	// be empty. Otherwise it begins with a slash, and HTTP servers receive it in place of Path.
 	RawPath string
 	// Query is the encoded query, without the question mark.
 	Query string

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -28,7 +29,7 @@ func setCaller(ctx context.Context, header map[string][]string, appID, namespace
 
 // checkAccess returns an error if the access rules deny a call of another sidecar.
 // Only the certificate identifies the caller, never a header.
-func (b *Block) checkAccess(ctx context.Context, method, verb string) error {
+func (b *Block) checkAccess(ctx context.Context, req *app.Request) error {
 	policy := b.access.Load()
 	if policy == nil || policy.AllowsAll() {
 		return nil
@@ -38,12 +39,26 @@ func (b *Block) checkAccess(ctx context.Context, method, verb string) error {
 		caller = &id
 	}
 	// A call without an HTTP method reaches an HTTP app as POST.
-	decision := policy.Allow(caller, method, cmp.Or(verb, http.MethodPost))
+	verb := cmp.Or(req.Verb, http.MethodPost)
+	var decision security.Decision
+	if b.hasHTTPApp() {
+		decision = policy.AllowPath(caller, sentPath(req), verb)
+	} else {
+		decision = policy.Allow(caller, req.Path, verb)
+	}
 	b.metrics.countDecision(caller, decision)
 	if decision.Allowed {
 		return nil
 	}
-	return status.Errorf(codes.PermissionDenied, "access to %s is denied: %s", strings.TrimSpace(verb+" "+method), decision.Reason)
+	return status.Errorf(codes.PermissionDenied, "access to %s is denied: %s", strings.TrimSpace(req.Verb+" "+req.Path), decision.Reason)
+}
+
+// nameDenial adds the code to the message of a denied gRPC call, because apps look for it there.
+func nameDenial(err error) error {
+	if status.Code(err) != codes.PermissionDenied {
+		return err
+	}
+	return status.Errorf(codes.PermissionDenied, "%v (code = PermissionDenied)", withoutCode{err})
 }
 
 // aclMetrics count the decisions of the access rules.

@@ -91,9 +91,10 @@ func traceID(traceparent []string) string {
 
 // attempts are those of one call that the app makes.
 type attempts struct {
-	in        *chain // to which the call belongs, or nil
-	single    bool   // the call belongs to a repeated one, so it is not repeated itself
-	stream    bool   // the answer may be silent for long, so there is no time-out
+	in        *chain  // to which the call belongs, or nil
+	single    bool    // the call belongs to a repeated one, so it is not repeated itself
+	stream    bool    // the answer may be silent for long, so there is no time-out
+	body      *replay // of a streamed request that may be repeated, or nil
 	count     int
 	reached   bool // an attempt may have reached the app
 	consumed  bool // an attempt has read from a body that can be read only once

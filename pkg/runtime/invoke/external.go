@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
 // Endpoint is an external HTTP server that apps can call by name.
@@ -105,19 +106,21 @@ func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Requ
 		(&http.Request{Header: req.Header}).SetBasicAuth(user.Username(), password)
 	}
 	maps.Copy(req.Header, e.header)
-	return b.callServer(ctx, target, req, func(ctx context.Context) (*app.Response, error) { return app.RoundTrip(ctx, e.transport, to, req) })
+	return b.callServer(ctx, target, req, func(ctx context.Context, req *app.Request) (*app.Response, error) {
+		return app.RoundTrip(ctx, e.transport, to, req)
+	})
 }
 
-// join returns the URL of a method below the base URL. The method keeps its escapes and its trailing slash.
+// join returns the URL of a method below the base URL. The method keeps its escapes and its slashes.
 func join(base *url.URL, req *app.Request) (*url.URL, error) {
 	escaped := req.RawPath
 	if escaped == "" {
 		if _, err := normalize(req.Path); err != nil {
 			return nil, err
 		}
-		escaped = escapePath(req.Path)
+		escaped = escapeMethod(req.Path)
 	}
-	escaped = strings.TrimPrefix(singleSlashes(escaped), "/")
+	escaped = resolveDots(httpapi.EscapeIllegal(escaped))[1:]
 	method, err := url.PathUnescape(escaped)
 	if err != nil || strings.ContainsFunc(method, func(r rune) bool { return r < ' ' || r == 0x7f }) {
 		return nil, fmt.Errorf("method %q contains a control character or an invalid escape, which is not allowed in a path", escaped)

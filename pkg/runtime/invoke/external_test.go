@@ -26,7 +26,7 @@ func TestPathsOfEndpoints(t *testing.T) {
 		"":                      "/",
 		"c%23/why%3F?q=%2F":     "/c%23/why%3F?q=%2F",
 		"a%20b/%C3%BC/100%25":   "/a%20b/%C3%BC/100%25",
-		"a//b":                  "/a/b",
+		"a//b":                  "/a//b",
 		"a..b/..c":              "/a..b/..c",
 		"a/%2e%2e/%2E%2E/b/":    "/b/",
 		"..%2F..%2Fadmin":       "/admin",

@@ -54,9 +54,9 @@ func (r rpc) InvokeService(ctx context.Context, in *runtimev1.InvokeServiceReque
 	if msg.GetContentType() != "" {
 		req.Header["Content-Type"] = []string{msg.GetContentType()}
 	}
-	resp, err := r.b.Invoke(ctx, in.GetId(), req)
+	resp, err := r.b.invoke(ctx, in.GetId(), req)
 	if err != nil {
-		return nil, err
+		return nil, errInvoke(in.GetId(), nameDenial(err))
 	}
 	data, err := resp.ReadAll(r.b.o.MaxBodySize)
 	if err != nil {

@@ -154,8 +154,7 @@ func (b *Block) invoke(ctx context.Context, target string, req *app.Request) (*a
 	if b.endpoints.Declared(target) || isURL(target) {
 		return b.invokeExternal(ctx, target, req)
 	}
-	var err error
-	if req.Path, err = normalize(req.Path); err != nil {
+	if err := setPaths(req); err != nil {
 		return nil, err
 	}
 	describe(ctx, target, req.Path)
@@ -165,15 +164,18 @@ func (b *Block) invoke(ctx context.Context, target string, req *app.Request) (*a
 	}
 	b.addCallHeaders(req.Header, callee)
 	if b.isSelf(callee) {
-		return b.callServer(ctx, callee.appID, req, func(ctx context.Context) (*app.Response, error) { return b.invokeApp(ctx, req) })
+		if err := b.receivePaths(req); err != nil {
+			return nil, err
+		}
+		return b.callServer(ctx, callee.appID, req, b.invokeApp)
 	}
 	return b.invokePeer(ctx, callee, req)
 }
 
 // callServer calls this sidecar's own app or an external server. There are no built-in retries.
-func (b *Block) callServer(ctx context.Context, name string, req *app.Request, f func(context.Context) (*app.Response, error)) (*app.Response, error) {
+func (b *Block) callServer(ctx context.Context, name string, req *app.Request, f func(context.Context, *app.Request) (*app.Response, error)) (*app.Response, error) {
 	return b.call(ctx, &b.once, name, req, func(ctx context.Context, a *attempts) (*app.Response, error) {
-		return a.send(req, func() (*app.Response, error) { return f(ctx) })
+		return a.send(req, func(req *app.Request) (*app.Response, error) { return f(ctx, req) })
 	})
 }
 
@@ -181,6 +183,11 @@ func (b *Block) callServer(ctx context.Context, name string, req *app.Request, f
 // with attempts.send.
 func (b *Block) call(ctx context.Context, base *outbound.Target, name string, req *app.Request, f func(context.Context, *attempts) (*app.Response, error)) (*app.Response, error) {
 	a := b.chains.begin(req.Header["Traceparent"])
+	// The values of a trailer appear while the body is read, which a later attempt cannot wait for.
+	if req.Body != nil && req.Trailer == nil && b.declaresRetries(name, a) {
+		a.body = &replay{source: req.Body, limit: b.o.MaxBodySize}
+		defer a.body.finish()
+	}
 	resp, err := outbound.Call(ctx, b.target(base, name, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (*app.Response, error) {
 		a.count++
 		resp, err := f(ctx, a)
@@ -194,6 +201,12 @@ func (b *Block) call(ctx context.Context, base *outbound.Target, name string, re
 		a.failed()
 	}
 	return resp, err
+}
+
+// declaresRetries reports whether a declared policy may repeat a call of the app or endpoint.
+func (b *Block) declaresRetries(name string, a *attempts) bool {
+	declared := b.o.Rules.For(resiliency.ToApp(name))
+	return !a.single && declared != nil && declared.Retry != nil && declared.Retry.MaxRetries != 0
 }
 
 // target returns how to call an app or endpoint: with the policies that the user has declared for
@@ -272,7 +285,7 @@ func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*ap
 		err = b.reach(ctx, c, func(err error) bool { return a.harmless(req, err) }, func(to peer.Target) (err error) {
 			metrics.sent(unaryType)
 			start := time.Now()
-			if resp, err = a.send(req, func() (*app.Response, error) { return b.peers.Invoke(ctx, to, req) }); err != nil {
+			if resp, err = a.send(req, func(req *app.Request) (*app.Response, error) { return b.peers.Invoke(ctx, to, req) }); err != nil {
 				metrics.received(unaryType, int(status.Code(err)), time.Since(start))
 				return err
 			}
@@ -342,13 +355,12 @@ func (b *Block) handleUnavailable(c callee, to peer.Target, reason error) bool {
 
 // ServeInvoke answers a call of another sidecar. It implements peer.Handler.
 func (b *Block) ServeInvoke(ctx context.Context, req *app.Request) (*app.Response, error) {
-	var err error
-	if req.Path, err = normalize(req.Path); err != nil {
+	if err := b.receivePaths(req); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	metrics := b.metrics.caller(setCaller(ctx, req.Header, "Dapr-Caller-App-Id", "Dapr-Caller-Namespace"))
 	metrics.received.Inc()
-	if err := b.checkAccess(ctx, req.Path, req.Verb); err != nil {
+	if err := b.checkAccess(ctx, req); err != nil {
 		metrics.sent(int(status.Code(err)))
 		return nil, err
 	}

@@ -164,7 +164,7 @@ func TestTargets(t *testing.T) {
 		{"endpoint cannot be climbed out of", "/m/../../n", []string{"dapr-app-id", "out"}, 200, "/base/n"},
 		{"WebSocket", "/v1.0/invoke/a/method/m", []string{"Connection", "Upgrade", "Upgrade", "websocket"}, 501, "a WebSocket cannot pass through sidecars"},
 		{"two dots", "/v1.0/invoke/a.b.c/method/m", nil, 500, "failed to invoke, id: a.b.c, err: target \"a.b.c\" has more than one dot"},
-		{"forbidden character", "/v1.0/invoke/a/method/m%23n", nil, 500, "contains the character '#'"},
+		{"forbidden character", "/v1.0/invoke/a/method/m%0An", nil, 500, `contains the character '\n'`},
 		{"no such app", "/v1.0/invoke/nobody/method/m", nil, 500, "failed to invoke, id: nobody, err: couldn't find service: nobody"},
 		{"no id", "/m", nil, 404, "failed getting app id either from the URL path or the header dapr-app-id"},
 	} {

@@ -24,8 +24,13 @@ func (b *Block) throughMiddleware(ctx context.Context, run httpapi.Pipeline, req
 	ctx, cancel := context.WithCancel(ctx)
 	w := &responseWriter{header: make(http.Header), known: make(chan struct{}), done: make(chan struct{}), cancel: cancel}
 	r := toHTTP(ctx, req)
+	shown := r.URL.Path
 	callApp := func(out http.ResponseWriter, r *http.Request) {
-		resp, err := b.sendToApp(r, req.DataType)
+		var rawPath string
+		if r.URL.Path == shown && keepsRawPath(req) {
+			rawPath = req.RawPath
+		}
+		resp, err := b.sendToApp(r, rawPath, req.DataType)
 		switch {
 		case err != nil:
 			w.err = err
@@ -54,6 +59,13 @@ func (b *Block) throughMiddleware(ctx context.Context, run httpapi.Pipeline, req
 	return w.resp, nil
 }
 
+// keepsRawPath reports whether the app may get the path as it was sent, although middleware has seen the
+// normalized one. With a dot segment behind an escaped slash, these two name different things.
+func keepsRawPath(req *app.Request) bool {
+	plain, err := url.PathUnescape(req.RawPath)
+	return err == nil && strings.Trim(singleSlashes(plain), "/") == strings.TrimPrefix(req.Path, "/")
+}
+
 // toHTTP converts a call to the request that middleware sees. The middleware may change its header,
 // but a repeated call must begin with the original one.
 func toHTTP(ctx context.Context, req *app.Request) *http.Request {
@@ -70,8 +82,8 @@ func toHTTP(ctx context.Context, req *app.Request) *http.Request {
 }
 
 // sendToApp calls the app with a request that has passed the middleware.
-func (b *Block) sendToApp(r *http.Request, dataType string) (*app.Response, error) {
-	req := &app.Request{Verb: r.Method, Path: r.URL.Path, Query: r.URL.RawQuery, Header: r.Header, DataType: dataType}
+func (b *Block) sendToApp(r *http.Request, rawPath, dataType string) (*app.Response, error) {
+	req := &app.Request{Verb: r.Method, Path: r.URL.Path, RawPath: rawPath, Query: r.URL.RawQuery, Header: r.Header, DataType: dataType}
 	if err := setBody(req, r); err != nil {
 		return nil, fmt.Errorf("read the request body: %w", err)
 	}

@@ -24,6 +24,7 @@ type proxied struct {
 	in       grpc.ServerStream
 	method   string
 	metadata metadata.MD
+	anySize  bool // a large message is kept too
 
 	started bool          // in was read
 	first   peer.Raw      // the first message
@@ -113,11 +114,11 @@ func (p *proxied) call(ctx context.Context, conn *grpc.ClientConn, release func(
 // copyRequest copies messages to the app until the caller or the app ends the call.
 func (p *proxied) copyRequest(out grpc.ClientStream) error {
 	var m peer.Raw
-	small := false
+	kept := false
 	for n := 0; ; n++ {
 		err := p.in.RecvMsg(&m)
 		if errors.Is(err, io.EOF) {
-			if n == 1 && small {
+			if n == 1 && kept {
 				close(p.whole)
 			}
 			return out.CloseSend()
@@ -125,7 +126,7 @@ func (p *proxied) copyRequest(out grpc.ClientStream) error {
 		if err != nil {
 			return err
 		}
-		if small = m.Len() <= app.SmallBody; n == 0 && small {
+		if kept = p.anySize || m.Len() <= app.SmallBody; n == 0 && kept {
 			p.first = m.Clone()
 		}
 		// After an error, the app has ended the call, and its answer has the status. Whether this

@@ -55,6 +55,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	p := newProxied(in, method, md)
 	p.attempts = b.chains.begin(md["traceparent"])
 	p.stream = true
+	p.anySize = b.declaresRetries(c.appID, p.attempts)
 	if b.isSelf(c) {
 		return p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.callApp)
 	}
@@ -117,7 +118,7 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 	md.Set(calleeMD, b.o.AppID)
 	metrics := b.metrics.caller(setCaller(in.Context(), md, callerMD, callerNamespaceMD))
 	metrics.received.Inc()
-	if err = b.checkAccess(in.Context(), method, ""); err == nil {
+	if err = nameDenial(b.checkAccess(in.Context(), &app.Request{Path: method})); err == nil {
 		leave := b.chains.enter(md["traceparent"], len(md[strings.ToLower(repeatedHeader)]) > 0)
 		end := b.traceProxied(in.Context(), method, md)
 		err = newProxied(in, method, md).forward(&b.once, b.callApp)

@@ -15,13 +15,18 @@ import (
 // declared a retry policy.
 
 // send sends the request once, with f. It marks a request that the app may get again.
-func (a *attempts) send(req *app.Request, f func() (*app.Response, error)) (*app.Response, error) {
+func (a *attempts) send(req *app.Request, f func(*app.Request) (*app.Response, error)) (*app.Response, error) {
 	if a.repeated() {
 		req.Header[repeatedHeader] = []string{"true"}
 	}
-	resp, err := f()
+	if a.body != nil {
+		own := *req // an earlier attempt may still use its request
+		own.Body = a.body.reader()
+		req = &own
+	}
+	resp, err := f(req)
 	a.reached = a.reached || mayHaveArrived(err)
-	a.consumed = !req.Replayable() && !peer.NotConnected(err)
+	a.consumed = !req.Replayable() && !peer.NotConnected(err) && (a.body == nil || !a.body.whole())
 	return resp, err
 }
 

@@ -70,7 +70,7 @@ func (b *Block) applyMiddleware(c *resource.Configuration) {
 // accessPolicy returns the access rules of the Configuration.
 func (b *Block) accessPolicy(c *resource.Configuration) (*security.Policy, error) {
 	control := c.Spec.AccessControl
-	rules := security.AccessRules{DefaultAction: control.DefaultAction, HTTP: b.o.App == nil || b.o.App.Protocol().IsHTTP()}
+	rules := security.AccessRules{DefaultAction: control.DefaultAction, HTTP: b.hasHTTPApp()}
 	for _, p := range control.Policies {
 		app := security.AppRules{TrustDomain: p.TrustDomain, Namespace: p.Namespace, AppID: p.AppID, DefaultAction: p.DefaultAction}
 		for _, o := range p.Operations {

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"path"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 
 const (
@@ -53,22 +55,25 @@ func findTarget(r *http.Request) (target, method string, ok bool) {
 	return target, clean(method), true
 }
 
-// cutTarget returns the target, which is empty if there is none, and the method with its escapes.
+// cutTarget returns the target, which is empty if there is none, and the method as it was sent.
 func cutTarget(r *http.Request) (target, escaped string) {
-	escaped = singleSlashes(r.URL.EscapedPath())
+	escaped = httpapi.SentPath(r.URL)
 	if ids := r.Header["Dapr-App-Id"]; len(ids) > 0 && ids[0] != "" {
 		return ids[0], escaped
 	}
 	if id := basicAuth(r.Header); id != "" {
 		return id, escaped
 	}
-	rest, hasPrefix := strings.CutPrefix(escaped, routePrefix)
-	target, escaped, hasMethod := strings.Cut(rest, "/method/")
-	target, err := url.PathUnescape(target)
-	if !hasPrefix || !hasMethod || err != nil {
+	start := strings.Index(escaped, "/invoke/")
+	if start < 0 || singleSlashes(escaped[:start]+"/invoke/") != routePrefix {
 		return "", ""
 	}
-	return restoreSlash(target), escaped
+	target, escaped, hasMethod := strings.Cut(strings.TrimLeft(escaped[start+len("/invoke/"):], "/"), "/method/")
+	target, err := url.PathUnescape(strings.TrimRight(singleSlashes(target), "/"))
+	if !hasMethod || err != nil {
+		return "", ""
+	}
+	return restoreSlash(target), "/" + escaped
 }
 
 func singleSlashes(p string) string {
@@ -114,12 +119,14 @@ func restoreSlash(target string) string {
 }
 
 // normalize returns a method without repeated slashes and without the segments "."
-// and "..". Access rules, the other sidecar and the app all use the result. A leading
-// slash remains, because gRPC apps may expect it.
-func normalize(method string) (string, error) {
+// and "..". A leading slash remains, because gRPC apps may expect it.
+func normalize(method string) (string, error) { return normalizeWithout(method, "#?") }
+
+// normalizeWithout is normalize for a method that has neither control characters nor the forbidden ones.
+func normalizeWithout(method, forbidden string) (string, error) {
 	for _, c := range []byte(method) {
-		if c == '#' || c == '?' || c < ' ' || c == 0x7f {
-			return "", fmt.Errorf("method %q contains the character %q, which is not allowed in a path, not even escaped", method, c)
+		if strings.IndexByte(forbidden, c) >= 0 || c < ' ' || c == 0x7f {
+			return "", fmt.Errorf("method %q contains the character %q, which is not allowed in a path", method, c)
 		}
 	}
 	result := clean(method)

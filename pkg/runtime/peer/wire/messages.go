@@ -73,6 +73,7 @@ func sizeRequest(r *app.Request, data []byte) int {
 	return sizeVarint(requestVersion, uint64(internalsv1.APIVersion_V1)) +
 		sizeHeader(requestMetadata, r.Header) +
 		sizeHeader(requestTrailer, r.Trailer) +
+		sizeString(requestRawPath, r.RawPath) +
 		sizeField(requestMessage, sizeInvoke(r, data))
 }
 
@@ -82,6 +83,7 @@ func appendRequest(b []byte, r *app.Request, data []byte) []byte {
 	b = appendVarint(b, requestVersion, uint64(internalsv1.APIVersion_V1))
 	b = appendHeader(b, requestMetadata, r.Header)
 	b = appendHeader(b, requestTrailer, r.Trailer)
+	b = appendString(b, requestRawPath, r.RawPath)
 	b = appendLen(b, requestMessage, sizeInvoke(r, data))
 
 	b = appendString(b, invokeMethod, r.Path)
@@ -126,6 +128,8 @@ func parseRequest(s string) (*app.Request, error) {
 			err = h.entry(f.data)
 		case requestTrailer:
 			err = addEntry(&r.Trailer, f.data)
+		case requestRawPath:
+			r.RawPath = f.data
 		case requestMessage:
 			typ, err = parseInvoke(f.data, r)
 		}

@@ -13,6 +13,9 @@ const (
 	requestTrailer = 1000
 	// requestReadsTrailer, in a request on a direct connection, says that the client knows the frame with a trailer.
 	requestReadsTrailer = 1001
+	// requestRawPath, in an InternalInvokeRequest, is app.Request.RawPath. It is no header, so that an app
+	// cannot set it.
+	requestRawPath = 1010
 	// streamTrailer is the trailer, in the last message of a stream. That message has an empty payload.
 	streamTrailer = 1000
 )
