@@ -12,6 +12,8 @@ import (
 const (
 	// maxValues limits the values of a file, as countMarks counts them.
 	maxValues = 200_000
+	// maxDocuments limits the documents of a file.
+	maxDocuments = 10_000
 	// maxDepth limits the nesting of lists and mappings.
 	maxDepth = 100
 	// maxKeys limits the keys of a mapping, because the library compares each with all others.

@@ -47,9 +47,13 @@ func Documents(text []byte) []Document {
 	if countMarks(text) > maxValues {
 		return []Document{{Err: &Error{Message: fmt.Sprintf("the file has too many values: the limit is %d; split it", maxValues)}}}
 	}
+	parts := split(text)
+	if len(parts) > maxDocuments {
+		return []Document{{Err: &Error{Message: fmt.Sprintf("the file has too many documents: the limit is %d; split it", maxDocuments)}}}
+	}
 	var docs []Document
 	var c checker
-	for _, p := range split(text) {
+	for _, p := range parts {
 		dec := yaml.NewDecoder(bytes.NewReader(p.text))
 		for {
 			var n yaml.Node

@@ -28,11 +28,12 @@ func TestRefusals(t *testing.T) {
 		keys += fmt.Sprintf("%d,", i)
 	}
 	for text, want := range map[string]string{
-		"---\na: !abc def\n": `line 2: unknown tag; put a value that starts with "!" in quotes`,
-		"a: *secret\n":       `line 1: invalid YAML, here or just below: a value that starts with "*" names no anchor; put it in quotes`,
-		"a: &a [*a]\n":       "line 1: an alias stands inside its own anchor",
-		aliases:              "line 5: the aliases of the file stand for too many values: the limit is 100000",
-		"{" + keys + "}":     "line 1: the mapping has too many keys: the limit is 5000",
+		"---\na: !abc def\n":              `line 2: unknown tag; put a value that starts with "!" in quotes`,
+		"a: *secret\n":                    `line 1: invalid YAML, here or just below: a value that starts with "*" names no anchor; put it in quotes`,
+		strings.Repeat("--- a\n", 10_001): "the file has too many documents: the limit is 10000; split it",
+		"a: &a [*a]\n":                    "line 1: an alias stands inside its own anchor",
+		aliases:                           "line 5: the aliases of the file stand for too many values: the limit is 100000",
+		"{" + keys + "}":                  "line 1: the mapping has too many keys: the limit is 5000",
 		strings.Repeat("[", 200) + strings.Repeat("]", 200): "line 1: lists and mappings are nested too deeply: the limit is 100 levels",
 		"[" + strings.Repeat("1,", 200_000) + "]":           "the file has too many values: the limit is 200000; split it",
 	} {
