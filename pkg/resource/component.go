@@ -49,9 +49,11 @@ func (c *Component) validate(d *decoder) {
 	}
 	d.harmless("spec.initTimeout")
 	validatePairs(d, "spec.metadata", c.Spec.Metadata)
+	earlier := make(map[string]int)
 	for i, p := range c.Spec.Metadata {
-		same := func(q NameValuePair) bool { return q.Name == p.Name }
-		if first := slices.IndexFunc(c.Spec.Metadata, same); p.Name != "" && first < i {
+		if first, repeated := earlier[p.Name]; !repeated {
+			earlier[p.Name] = i
+		} else if p.Name != "" {
 			field := fmt.Sprintf("spec.metadata[%d].name", i)
 			d.problem(field, "%q is already set at line %d", p.Name,
 				d.header.At(fmt.Sprintf("spec.metadata[%d].name", first)).Line)

@@ -368,6 +368,8 @@ func (t Tracing) Share() (float64, error) {
 func (c *Configuration) validate(d *decoder) {
 	if len(c.Scopes) > 0 {
 		d.problem("scopes", "a Configuration cannot have scopes; each app names the Configuration that it uses")
+		d.harmless("scopes")
+		c.Scopes = nil
 	}
 	d.oneOf("spec.tracing.otel.protocol", c.Spec.Tracing.Otel.Protocol, "grpc", "http")
 	validatePairs(d, "spec.tracing.otel.headers", c.Spec.Tracing.Otel.Headers)

@@ -3,9 +3,11 @@ package resource
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 var featuresOnByDefault = []string{"HotReload", "WorkflowsRemoteActivityReminder"}
@@ -19,17 +21,18 @@ func NewConfiguration() *Configuration {
 
 // LoadConfiguration merges the Configurations of the files over the defaults. A
 // field or list of a later document replaces the same field or list of an earlier
-// one. The error joins an *Error for each mistake.
+// one. The error joins an *Error for each mistake. Harmless mistakes alone are no error; they are in
+// the Warnings of the result.
 func LoadConfiguration(files ...string) (*Configuration, error) {
 	merged := NewConfiguration()
 	var errs []error
 	for _, file := range files {
-		data, err := os.ReadFile(file)
+		data, err := textfile.Read(file)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("read configuration: %w", err))
 			continue
 		}
-		errs = append(errs, merged.merge(file, data), join(merged.Warnings))
+		errs = append(errs, merged.merge(file, data))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
@@ -49,26 +52,24 @@ func ParseConfiguration(name string, data []byte) (*Configuration, error) {
 	return c, nil
 }
 
-// merge decodes the documents in data over the values of c. It sets c.Warnings.
+// merge decodes the documents in data over the values of c. It adds to c.Warnings.
 func (c *Configuration) merge(file string, data []byte) error {
 	var mistakes []*Error
-	c.Warnings = nil
-	found := len(split(data)) == 0 // an empty file means the defaults
+	found := false
 	for _, doc := range parse(file, data, KindConfiguration) {
 		if _, ok := doc.resource.(*Configuration); !ok && doc.resource != nil {
 			continue
 		}
-		found = true
-		if !doc.usable() {
-			mistakes = append(mistakes, doc.errs...)
+		errs, warnings := separate(doc.errs)
+		c.Warnings, mistakes = append(c.Warnings, warnings...), append(mistakes, errs...)
+		if found = found || doc.resource != nil || len(errs) > 0; !doc.usable() {
 			continue
 		}
 		// The document was decoded alone to find its mistakes. Now it is decoded over the
 		// values of earlier documents.
 		decode(file, doc.node, c)
-		c.Warnings = append(c.Warnings, doc.errs...)
 	}
-	if !found {
+	if !found && len(yamlfile.Documents(data)) > 0 { // an empty file means the defaults
 		return &Error{File: file, Message: "the file contains no Configuration (apiVersion: dapr.io/v1alpha1, kind: Configuration)"}
 	}
 	return join(mistakes)

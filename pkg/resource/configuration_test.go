@@ -126,8 +126,8 @@ func TestLoadConfigurationNamesEveryMistake(t *testing.T) {
 		want []string
 	}{
 		"typo": {
-			"  tracing:\n    sampleRate: \"1\"\n",
-			[]string{":7: spec.tracing.sampleRate: unknown field; did you mean samplingRate?"},
+			"  tracing:\n    samplngRate: \"1\"\n",
+			[]string{":7: spec.tracing.samplngRate: unknown field; did you mean samplingRate?"},
 		},
 		"values": {
 			"  secrets:\n    scopes:\n    - {storeName: a, defaultAccess: dney}\n    - {storeName: a, defaultAccess: Deny}\n  api:\n    denied:\n    - {name: state, version: v1, protocol: udp}\n",
@@ -145,9 +145,13 @@ func TestLoadConfigurationNamesEveryMistake(t *testing.T) {
 				":9: spec.accessControl.policies[0].operations[0].name: missing",
 			},
 		},
-		"scopes": {
-			"  tracing: {}\nscopes: [a]\n",
-			[]string{":7: scopes: a Configuration cannot have scopes; each app names the Configuration that it uses"},
+		"unknown field that may restrict access": {
+			"  components:\n    permit: [state.redis]\n",
+			[]string{":7: spec.components.permit: unknown field in a section that restricts access; known are deny"},
+		},
+		"a restriction twice": {
+			"  components: {deny: [a]}\n  components: {deny: [b]}\n",
+			[]string{":7: spec.components: replaces the value at line 6; remove one of the two"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

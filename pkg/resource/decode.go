@@ -1,8 +1,10 @@
 package resource
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // decoder decodes one document and collects all mistakes. The strict mode of yaml.v3
@@ -18,47 +21,37 @@ type decoder struct {
 	header *Header
 	root   reflect.Type
 	errs   []*Error
-	// unknown is true after an unknown field. Missing fields are not reported then,
-	// because the unknown field is probably a misspelled one.
-	unknown bool
-	// incomplete is true if a required field is missing.
-	incomplete bool
+	// misspelled is true after a near miss of a field. Missing fields are not reported then.
+	misspelled bool
 }
+
+// maxMistakes limits the errors and warnings about one document.
+const maxMistakes = 100
 
 // decode fills r from a document.
 func decode(file string, n *yaml.Node, r Resource) []*Error {
 	v := reflect.ValueOf(r).Elem()
 	d := &decoder{header: r.Head(), root: v.Type()}
 	d.header.Source, d.header.lines = Source{File: file, Line: n.Line}, make(map[string]int)
-	// This rejects endless and huge aliases, and duplicate keys. The decoding below
-	// relies on that.
-	var tree any
-	if err := n.Decode(&tree); err != nil {
-		return yamlErrors(file, n.Line-1, err)
-	}
 	d.value(n, v, "")
 	if _, ok := r.(*Configuration); !ok { // the file of a Configuration may omit the name
 		d.require("metadata.name", r.Head().Name() != "")
 	}
 	r.validate(d)
-	slices.SortStableFunc(d.errs, func(a, b *Error) int { return a.Line - b.Line })
-	for _, e := range d.errs {
-		e.Harmless = e.Harmless && !d.incomplete
-	}
 	return d.errs
 }
 
 // problem reports a mistake in a field.
 func (d *decoder) problem(field, format string, args ...any) {
 	for _, e := range d.errs {
-		if e.Field == field || strings.HasPrefix(field, e.Field+".") || strings.HasPrefix(field, e.Field+"[") {
+		if !e.Harmless && (e.Field == field || strings.HasPrefix(field, e.Field+".") || strings.HasPrefix(field, e.Field+"[")) {
 			return // the first mistake is the cause of this one
 		}
 	}
 	d.fail(d.header.At(field).Line, field, format, args...)
 }
 
-// harmless marks the mistakes in a field as harmless.
+// harmless turns the mistakes in a field into warnings.
 func (d *decoder) harmless(field string) {
 	for _, e := range d.errs {
 		e.Harmless = e.Harmless || e.Field == field
@@ -67,11 +60,7 @@ func (d *decoder) harmless(field string) {
 
 // require reports a missing field.
 func (d *decoder) require(field string, present bool) {
-	if present {
-		return
-	}
-	d.incomplete = true
-	if !d.unknown {
+	if !present && !d.misspelled {
 		d.problem(field, "missing")
 	}
 }
@@ -86,12 +75,21 @@ func (d *decoder) oneOf(field, value string, allowed ...string) {
 }
 
 func (d *decoder) fail(line int, field, format string, args ...any) {
-	d.errs = append(d.errs, &Error{File: d.header.Source.File, Line: line, Field: field, Message: fmt.Sprintf(format, args...)})
+	e := &Error{File: d.header.Source.File, Line: line}
+	switch {
+	case len(d.errs) < maxMistakes:
+		e.Field, e.Message = field, fmt.Sprintf(format, args...)
+	case len(d.errs) == maxMistakes:
+		e.Message = fmt.Sprintf("the document has more than %d mistakes; the rest is not checked", maxMistakes)
+	default:
+		return
+	}
+	d.errs = append(d.errs, e)
 }
 
 func (d *decoder) value(n *yaml.Node, v reflect.Value, path string) {
 	n = followAlias(n)
-	if n.ShortTag() == "!!null" {
+	if n.ShortTag() == "!!null" || len(d.errs) > maxMistakes {
 		return
 	}
 	if u, ok := v.Addr().Interface().(yaml.Unmarshaler); ok {
@@ -130,9 +128,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, path string) {
 	case reflect.Bool:
 		d.boolean(n, v, path)
 	case reflect.Int:
-		if d.want(n, path, "a whole number", "!!int") {
-			d.scalar(n, v, path)
-		}
+		d.integer(n, v, path)
 	default:
 		panic("resource: no decoding for " + v.Type().String())
 	}
@@ -143,20 +139,23 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, path string) {
 		return
 	}
 	fields := fieldsOf(v.Type())
+	var unknown []*yaml.Node
+	set := make(map[string]bool)
 	for _, p := range pairs(n) {
 		name := sameField(p.key.Value, fields)
 		field := child(path, name)
 		index, ok := fields[name]
 		switch {
 		case ok:
+			set[name] = true
 			d.header.lines[field] = p.key.Line
 			d.value(p.value, v.FieldByIndex(index), field)
-		case ignores(v, name):
-		default:
-			d.unknown = true
-			d.fail(p.key.Line, field, "unknown field%s", d.suggest(name, fields))
-			d.harmless(field)
+		case !ignores(v, name) && !yamlfile.IsExtension(name):
+			unknown = append(unknown, p.key)
 		}
+	}
+	for _, key := range unknown {
+		d.unknown(key, path, slices.Sorted(maps.Keys(fields)), set)
 	}
 }
 
@@ -173,16 +172,36 @@ func sameField(name string, fields map[string][]int) string {
 	return name
 }
 
-// suggest returns a hint with the field that was probably meant: a field of the same
-// mapping, or a top-level field at the wrong place.
-func (d *decoder) suggest(name string, fields map[string][]int) string {
-	if s := nearest.Hint(name, slices.Sorted(maps.Keys(fields))); s != "" {
-		return s
+// unknown reports an unknown field of the mapping at the path. It is an error only if ignoring it
+// would drop a setting that the user has meant, or would allow more than the user has meant.
+func (d *decoder) unknown(key *yaml.Node, path string, known []string, set map[string]bool) {
+	if len(d.errs) > maxMistakes {
+		return
 	}
-	if _, top := fieldsOf(d.root)[name]; top {
-		return fmt.Sprintf("; did you mean the top-level %s, beside spec?", name)
+	field, hint := child(path, key.Value), ""
+	likely, nearMiss := yamlfile.Likely(key.Value, known)
+	if _, top := fieldsOf(d.root)[key.Value]; likely != "" {
+		hint = fmt.Sprintf("; did you mean %s?", likely)
+	} else if top {
+		hint = fmt.Sprintf("; did you mean the top-level %s, beside spec?", key.Value)
+	} else if restrictsAccess(field) {
+		hint = " in a section that restricts access; known are " + strings.Join(known, ", ")
 	}
-	return ""
+	d.fail(key.Line, field, "unknown field%s", hint)
+	if nearMiss && !set[likely] {
+		d.misspelled = true
+	} else if !restrictsAccess(field) {
+		d.harmless(field)
+	}
+}
+
+// restrictsAccess reports whether a field is inside a section that says who may do what. Only a
+// Configuration has such sections.
+func restrictsAccess(field string) bool {
+	sections := []string{"spec.accessControl.", "spec.api.", "spec.components.", "spec.secrets.", "spec.mtls.tokenValidators["}
+	return slices.ContainsFunc(sections, func(section string) bool {
+		return len(field) >= len(section) && strings.EqualFold(field[:len(section)], section)
+	})
 }
 
 func (d *decoder) mapping(n *yaml.Node, v reflect.Value, path string) {
@@ -225,11 +244,23 @@ func (d *decoder) boolean(n *yaml.Node, v reflect.Value, path string) {
 	}
 }
 
+func (d *decoder) integer(n *yaml.Node, v reflect.Value, path string) {
+	var number float64
+	isFloat := n.ShortTag() == "!!float" && n.Decode(&number) == nil
+	switch {
+	case isFloat && number != math.Trunc(number):
+		d.fail(n.Line, path, "must be a whole number, not %s", n.Value)
+	case isFloat || d.want(n, path, "a whole number", "!!int"):
+		d.scalar(n, v, path)
+	}
+}
+
 func (d *decoder) scalar(n *yaml.Node, v reflect.Value, path string) {
-	if err := n.Decode(v.Addr().Interface()); err != nil {
-		for _, e := range yamlErrors(d.header.Source.File, 0, err) {
-			d.fail(n.Line, path, "%s", e.Message)
-		}
+	err := n.Decode(v.Addr().Interface())
+	if _, wrongType := errors.AsType[*yaml.TypeError](err); wrongType && v.Kind() == reflect.Int {
+		d.fail(n.Line, path, "the number is too large")
+	} else if err != nil { // the library's text can quote the value
+		d.fail(n.Line, path, "cannot be read; use only strings as keys, and no tags")
 	}
 }
 
@@ -274,8 +305,16 @@ func pairs(n *yaml.Node) []pair {
 			merged = append(merged, pairs(followAlias(s))...)
 		}
 	}
+	if len(merged) == 0 {
+		return own
+	}
+	seen := make(map[string]bool)
+	for _, p := range own {
+		seen[p.key.Value] = true
+	}
 	for _, m := range merged {
-		if !slices.ContainsFunc(own, func(p pair) bool { return p.key.Value == m.key.Value }) {
+		if !seen[m.key.Value] {
+			seen[m.key.Value] = true
 			own = append(own, m)
 		}
 	}

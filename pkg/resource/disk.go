@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // Filter selects the resources that an app uses.
@@ -19,79 +20,90 @@ type Filter struct {
 func (f Filter) accepts(h *Header) bool { return h.InScope(f.AppID) && h.InNamespace(f.Namespace) }
 
 // LoadFolders reads the .yaml and .yml files in the folders, sorted by name, but
-// not in their subfolders. It returns the selected resources that have no mistakes.
-// The error joins an *Error for each mistake in the others. Mistakes in resources
+// not in their subfolders. It returns the selected resources that can be used.
+// The error joins an *Error for each error in the others. Mistakes in resources
 // of other apps and namespaces are ignored.
 func LoadFolders(folders []string, f Filter) ([]Resource, error) {
-	all, mistakes, err := readFolders(folders, f)
-	return all, errors.Join(err, join(mistakes))
+	loaded, err := readFolders(folders, f)
+	return loaded.Resources, errors.Join(err, join(loaded.Mistakes))
 }
 
-func readFolders(folders []string, f Filter) (all []Resource, mistakes []*Error, err error) {
-	first := make(map[string]*Header)
+const (
+	// maxFiles limits the YAML files in the folders of an app.
+	maxFiles = 10_000
+	// maxResources limits the resources of an app, with those that have mistakes.
+	maxResources = 10_000
+)
+
+func readFolders(folders []string, f Filter) (Loaded, error) {
 	files, err := yamlFiles(folders)
+	if len(files) > maxFiles {
+		return Loaded{}, fmt.Errorf("resources path: %d YAML files are too many: the limit is %d; move the others away", len(files), maxFiles)
+	}
+	var loaded Loaded
+	first, count := make(map[key]*Header), 0
 	for _, file := range files {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			mistakes = append(mistakes, &Error{File: file, Message: "cannot be read: " + err.Error()})
-			continue
-		}
-		for _, doc := range parse(file, data, "") {
+		for _, doc := range parseFile(file) {
 			if doc.resource != nil && !f.accepts(doc.resource.Head()) {
 				continue
 			}
-			mistakes = append(mistakes, doc.errs...)
-			if len(doc.errs) > 0 {
+			if count++; count > maxResources {
+				return Loaded{}, fmt.Errorf("resources path: too many resources: the limit is %d for an app; give them scopes", maxResources)
+			}
+			if !doc.usable() {
+				loaded.refuse(doc)
 				continue
 			}
 			h := doc.resource.Head()
-			key := h.Kind + "/" + h.Name()
-			if other, duplicate := first[key]; duplicate {
-				mistakes = append(mistakes, &Error{
+			// Configurations in a folder are alternatives, of which --config names one.
+			if other, duplicate := first[h.key()]; duplicate && h.Kind != KindConfiguration {
+				loaded.Mistakes = append(loaded.Mistakes, &Error{
 					File: file, Line: h.At("metadata.name").Line, Kind: h.Kind, Name: h.Name(), Field: "metadata.name",
 					Message: fmt.Sprintf("another %s is also named %q, at %s; rename one of them", h.Kind, h.Name(), other.At("metadata.name")),
 				})
 				continue
 			}
-			first[key] = h
-			all = append(all, doc.resource)
+			first[h.key()] = h
+			loaded.Resources = append(loaded.Resources, doc.resource)
 		}
 	}
-	return all, mistakes, err
+	return loaded, err
+}
+
+func parseFile(file string) []document {
+	text, err := textfile.Read(file)
+	if err != nil {
+		return []document{{errs: []*Error{unreadable(file, err)}}}
+	}
+	return parse(file, text, "")
 }
 
 func yamlFiles(folders []string) ([]string, error) {
 	var files []string
 	var errs []error
-	for _, folder := range folders {
-		info, err := os.Stat(folder)
-		if err == nil && !info.IsDir() {
-			err = fmt.Errorf("%s is a file; use the folder that contains it", folder)
+	for i, folder := range folders {
+		if hasFolder(folders[:i], folder) {
+			continue
 		}
-		var entries []os.DirEntry
-		if err == nil {
-			entries, err = os.ReadDir(folder)
+		found, _, err := yamlfile.List(folder)
+		if info, statErr := os.Stat(folder); statErr != nil {
+			err = statErr
+		} else if !info.IsDir() {
+			err = fmt.Errorf("%s is a file; use the folder that contains it", folder)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("resources path: %w", err))
-			continue
 		}
-		for _, e := range entries {
-			file := filepath.Join(folder, e.Name())
-			if isYAML(file) && !slices.Contains(files, file) {
-				files = append(files, file)
-			}
-		}
+		files = append(files, found...)
 	}
 	return files, errors.Join(errs...)
 }
 
-// isYAML follows symbolic links, because the files of a mounted ConfigMap are links.
-func isYAML(file string) bool {
-	switch strings.ToLower(filepath.Ext(file)) {
-	case ".yaml", ".yml":
-		info, err := os.Stat(file)
-		return err != nil || !info.IsDir() // reading the file will report err
-	}
-	return false
+// hasFolder reports whether one of the paths leads to the folder, maybe through a link.
+func hasFolder(paths []string, folder string) bool {
+	info, err := os.Stat(folder)
+	return err == nil && slices.ContainsFunc(paths, func(path string) bool {
+		other, err := os.Stat(path)
+		return err == nil && os.SameFile(info, other)
+	})
 }

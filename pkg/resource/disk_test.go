@@ -90,13 +90,13 @@ func TestLoadFoldersFilters(t *testing.T) {
 
 // What is wrong with a resource of another app is that app's business.
 func TestLoadFoldersLeavesMistakesToTheirApp(t *testing.T) {
-	dir := folder(t, map[string]string{"1.yaml": store("mine", ""), "2.yaml": store("broken", "scopes: [app2]\nspce: {}\n")})
+	dir := folder(t, map[string]string{"1.yaml": store("mine", ""), "2.yaml": store("broken", "scopes: [app2]\natuh: {}\n")})
 	loaded, err := LoadFolders([]string{dir}, Filter{AppID: "app1"})
 	require.NoError(t, err)
 	assert.Equal(t, []string{"mine"}, names(loaded))
 
 	loaded, err = LoadFolders([]string{dir}, Filter{AppID: "app2"})
-	assert.EqualError(t, err, filepath.Join(dir, "2.yaml")+":6: spce: unknown field; did you mean spec?")
+	assert.EqualError(t, err, filepath.Join(dir, "2.yaml")+":6: atuh: unknown field; did you mean auth?")
 	assert.Equal(t, []string{"mine"}, names(loaded))
 }
 
@@ -117,7 +117,7 @@ func TestDiskLoadsGoodResourcesBesideBadOnes(t *testing.T) {
 	dir := folder(t, map[string]string{
 		"good.yaml":   store("good", ""),
 		"syntax.yaml": "metadata: {name: [ }\n",
-		"typo.yaml":   store("typo", "spce: {}\n"),
+		"typo.yaml":   store("typo", "atuh: {}\n"),
 	})
 	loaded, err := Disk{Folders: []string{dir}}.Load(t.Context())
 	require.NoError(t, err)
@@ -125,7 +125,7 @@ func TestDiskLoadsGoodResourcesBesideBadOnes(t *testing.T) {
 	require.Len(t, loaded.Mistakes, 2)
 	assert.Equal(t, filepath.Join(dir, "syntax.yaml"), loaded.Mistakes[0].File)
 	assert.Equal(t, "typo", loaded.Mistakes[1].Name)
-	assert.Equal(t, filepath.Join(dir, "typo.yaml")+":5: spce: unknown field; did you mean spec?", loaded.Mistakes[1].Error())
+	assert.Equal(t, filepath.Join(dir, "typo.yaml")+":5: atuh: unknown field; did you mean auth?", loaded.Mistakes[1].Error())
 }
 
 func TestKeepOld(t *testing.T) {
@@ -148,11 +148,11 @@ func TestKeepOld(t *testing.T) {
 		want  []string
 	}{
 		"no mistake":        {map[string]string{"1": store("a", "")}, []string{"a"}},
-		"mistake":           {map[string]string{"1": store("a", "spce: {}\n")}, []string{"a"}},
-		"moved, with typo":  {map[string]string{"9": store("a", "spce: {}\n")}, []string{"a"}},
+		"mistake":           {map[string]string{"1": store("a", "atuh: {}\n")}, []string{"a"}},
+		"moved, with typo":  {map[string]string{"9": store("a", "atuh: {}\n")}, []string{"a"}},
 		"invalid YAML":      {map[string]string{"3": "a: [ }\n"}, []string{"c", "d"}},
 		"partly invalid":    {map[string]string{"3": store("c", "") + "---\na: [ }\n"}, []string{"c", "d"}},
-		"new, with mistake": {map[string]string{"1": store("e", "spce: {}\n")}, nil},
+		"new, with mistake": {map[string]string{"1": store("e", "atuh: {}\n")}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			assert.Equal(t, tt.want, names(load(tt.files).KeepOld(old).Resources))

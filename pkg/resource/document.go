@@ -2,32 +2,43 @@ package resource
 
 import (
 	"reflect"
-	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // Document is a YAML file that is not a resource, such as a run file. It collects the
 // mistakes in the file.
 type Document struct{ decoder *decoder }
 
-// ReadDocument decodes a document into the struct that to points to, by the rules for
+// ReadDocument decodes the first document into the struct that to points to, by the rules for
 // resources. Errors use file as the name of the file.
 func ReadDocument(file string, data []byte, to any) *Document {
 	d := &decoder{
 		header: &Header{Source: Source{File: file, Line: 1}, lines: make(map[string]int)},
 		root:   reflect.TypeFor[struct{}](),
 	}
-	var n yaml.Node
-	var tree any // rejects endless aliases and duplicate keys, as for resources
-	err := yaml.Unmarshal(data, &n)
-	if err == nil && len(n.Content) > 0 {
-		if err = n.Decode(&tree); err == nil {
-			d.value(n.Content[0], reflect.ValueOf(to).Elem(), "")
-		}
-	}
+	text, err := textfile.Decode(data)
 	if err != nil {
-		d.errs = yamlErrors(file, 0, err)
+		d.errs = []*Error{unreadable(file, err)}
+	}
+	docs := yamlfile.Documents(text)
+	switch {
+	case len(docs) == 0:
+	case docs[0].Err != nil:
+		d.errs = []*Error{fromYAML(file, docs[0].Err)}
+	default:
+		d.value(docs[0].Node, reflect.ValueOf(to).Elem(), "")
+		d.errs = append(d.errs, repeatedKeys(file, docs[0])...)
+	}
+	if len(docs) > 1 {
+		second := &Error{File: file, Harmless: true, Message: `a second document is ignored; move its content into the first one, or into a file of its own`}
+		if docs[1].Node != nil {
+			second.Line = docs[1].Node.Line
+		} else {
+			second.Line = docs[1].Err.Line
+		}
+		d.errs = append(d.errs, second)
 	}
 	return &Document{d}
 }
@@ -50,8 +61,8 @@ func (d *Document) Add(field string, err error) {
 	}
 }
 
-// Require reports a missing field, unless the document has an unknown one, which is probably
-// the missing one with a misspelled name.
+// Require reports a missing field, unless the document has a near miss, which is probably
+// the missing one.
 func (d *Document) Require(field string, present bool) { d.decoder.require(field, present) }
 
 // OneOf reports a value that is not allowed. It ignores case and empty values.
@@ -59,8 +70,17 @@ func (d *Document) OneOf(field, value string, allowed ...string) {
 	d.decoder.oneOf(field, value, allowed...)
 }
 
-// Err returns an error that joins an *Error for each mistake, in the order of the lines.
+// Err returns an error that joins an *Error for each mistake that is no warning, in the order of the
+// lines.
 func (d *Document) Err() error {
-	slices.SortStableFunc(d.decoder.errs, func(a, b *Error) int { return a.Line - b.Line })
-	return join(d.decoder.errs)
+	sortByLine(d.decoder.errs)
+	errs, _ := separate(d.decoder.errs)
+	return join(errs)
+}
+
+// Warnings returns the harmless mistakes, in the order of the lines.
+func (d *Document) Warnings() []*Error {
+	sortByLine(d.decoder.errs)
+	_, warnings := separate(d.decoder.errs)
+	return warnings
 }

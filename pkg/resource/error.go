@@ -2,8 +2,12 @@ package resource
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // Error is one mistake in a resource file. Its text never contains a metadata
@@ -20,12 +24,12 @@ type Error struct {
 	Field string
 	// Message says what is wrong and how to fix it.
 	Message string
-	// Harmless is true if the resource can be used without fixing the mistake, such as
-	// an unknown field. Sidecars in Kubernetes then load the resource with a warning.
+	// Harmless is true for a warning: the resource can be used without fixing the mistake, such as
+	// most unknown fields.
 	Harmless bool
 }
 
-// Error returns "file:line: field: message".
+// Error returns "file:line: field: message", with escapes in the place of control characters.
 func (e *Error) Error() string {
 	var b strings.Builder
 	b.WriteString(e.File)
@@ -37,15 +41,38 @@ func (e *Error) Error() string {
 		b.WriteString(e.Field + ": ")
 	}
 	b.WriteString(e.Message)
-	return b.String()
+	return printable.Line(b.String())
 }
 
-// isAbout reports whether the mistake may be in the resource.
-func (e *Error) isAbout(h *Header) bool {
-	if e.Name == "" {
-		return e.File == h.Source.File
+func fromYAML(file string, e *yamlfile.Error) *Error {
+	return &Error{File: file, Line: e.Line, Field: e.Field, Message: e.Message}
+}
+
+// repeatedKeys returns the mistakes about keys that a mapping has twice.
+func repeatedKeys(file string, doc yamlfile.Document) []*Error {
+	var mistakes []*Error
+	for _, w := range doc.Warnings {
+		e := fromYAML(file, w)
+		e.Harmless = !restrictsAccess(e.Field + ".")
+		mistakes = append(mistakes, e)
 	}
-	return e.Kind == h.Kind && e.Name == h.Name()
+	return mistakes
+}
+
+func sortByLine(mistakes []*Error) {
+	slices.SortStableFunc(mistakes, func(a, b *Error) int { return a.Line - b.Line })
+}
+
+// separate returns the errors and the warnings among the mistakes.
+func separate(mistakes []*Error) (errs, warnings []*Error) {
+	for _, e := range mistakes {
+		if e.Harmless {
+			warnings = append(warnings, e)
+		} else {
+			errs = append(errs, e)
+		}
+	}
+	return errs, warnings
 }
 
 func join(mistakes []*Error) error {

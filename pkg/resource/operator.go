@@ -42,8 +42,7 @@ type change struct {
 }
 
 // Load returns an error if the Configuration has a mistake or the operator cannot be
-// asked. Unlike Disk.Load, it also returns resources with harmless mistakes: older
-// resources in a cluster must continue to work.
+// asked.
 func (o *Operator) Load(ctx context.Context) (Loaded, error) {
 	config, configErr := o.configuration(ctx)
 	errs := []error{configErr}
@@ -61,10 +60,9 @@ func (o *Operator) Load(ctx context.Context) (Loaded, error) {
 				switch {
 				case doc.resource != nil && !o.Filter.accepts(doc.resource.Head()):
 				case doc.usable():
-					doc.resource.Head().Warnings = doc.errs
 					loaded.Resources = append(loaded.Resources, doc.resource)
 				default:
-					loaded.Mistakes = append(loaded.Mistakes, doc.errs...)
+					loaded.refuse(doc)
 				}
 			}
 		}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -23,8 +25,26 @@ type Disk struct {
 // folder is missing.
 func (d Disk) Load(context.Context) (Loaded, error) {
 	config, configErr := LoadConfiguration(d.Configurations...)
-	all, mistakes, err := readFolders(d.Folders, d.Filter)
-	return Loaded{Configuration: config, Resources: all, Mistakes: mistakes}, errors.Join(configErr, err)
+	loaded, err := readFolders(d.Folders, d.Filter)
+	loaded.Configuration = config
+	loaded.Warnings = append(loaded.Warnings, CheckSubfolders(d.Folders, d.Filter.accepts)...)
+	return loaded, errors.Join(configErr, err)
+}
+
+// linkedFolders returns the folders of the files that links among the files lead to. A change of such
+// a file causes no event in the folder of the link.
+func (d Disk) linkedFolders() []string {
+	files, _ := yamlFiles(d.Folders) // Load reports the error
+	var folders []string
+	for _, file := range slices.Concat(files, d.Configurations) {
+		if _, err := os.Readlink(file); err != nil {
+			continue
+		}
+		if target, err := filepath.EvalSymlinks(file); err == nil {
+			folders = append(folders, filepath.Dir(target))
+		}
+	}
+	return folders
 }
 
 // quietPeriod is the time without changes after which files are read again.
@@ -53,6 +73,9 @@ func (d Disk) Watch(ctx context.Context, changed func()) error {
 			if err := w.Add(path); err != nil {
 				return fmt.Errorf("watch resources: %s: %w", path, err)
 			}
+		}
+		for _, path := range d.linkedFolders() {
+			_ = w.Add(path) // the next event tries again
 		}
 		return nil
 	}

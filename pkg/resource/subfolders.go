@@ -1,0 +1,57 @@
+package resource
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
+)
+
+// maxSearched limits the subfolders and files that CheckSubfolders reads below one folder, which can be
+// that of a whole project.
+const maxSearched = 200
+
+// CheckSubfolders returns a warning for each of the folders that has resources in a subfolder, unless
+// that is one of the folders too. Only the resources count that matters accepts.
+func CheckSubfolders(folders []string, matters func(*Header) bool) []*Error {
+	var warnings []*Error
+	for _, folder := range folders {
+		if file := firstBelow(folder, folders, matters); file != "" {
+			warnings = append(warnings, &Error{File: folder, Harmless: true, Message: fmt.Sprintf(
+				"a sidecar does not load the resources in subfolders, such as %s; move them up, or use %s as a resources path", file, filepath.Dir(file))})
+		}
+	}
+	return warnings
+}
+
+// firstBelow returns a file with a resource in a subfolder that is not among the loaded ones, or "".
+func firstBelow(folder string, loaded []string, matters func(*Header) bool) string {
+	isMissed := func(doc document) bool {
+		return doc.resource != nil && doc.resource.Head().Kind != KindConfiguration && matters(doc.resource.Head())
+	}
+	_, queue, _ := yamlfile.List(folder) // loading the folder reports the error
+	for left := maxSearched; len(queue) > 0 && left > 0; left-- {
+		next := queue[0]
+		if queue = queue[1:]; IsForeignFolder(next) || hasFolder(loaded, next) {
+			continue
+		}
+		files, below, _ := yamlfile.List(next)
+		for _, file := range files[:min(len(files), left)] {
+			if slices.ContainsFunc(parseFile(file), isMissed) {
+				return file
+			}
+		}
+		left -= len(files)
+		queue = append(queue, below...)
+	}
+	return ""
+}
+
+// IsForeignFolder reports whether a search for resources skips a subfolder, because it has the files of
+// other programs. The folder .dapr has resources.
+func IsForeignFolder(path string) bool {
+	name := filepath.Base(path)
+	return strings.HasPrefix(name, ".") && name != ".dapr" || name == "node_modules" || name == "vendor"
+}
