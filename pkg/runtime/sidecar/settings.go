@@ -138,8 +138,16 @@ func (s *Sidecar) withoutMistakes(loaded resource.Loaded) (resource.Loaded, []*r
 }
 
 // reportMistakes logs the mistakes in resources. A resource with a mistake is not
-// loaded, unless the mistake is harmless and the sidecar runs in Kubernetes.
+// loaded, unless the mistake is harmless.
 func (s *Sidecar) reportMistakes(loaded resource.Loaded) {
+	for _, mistake := range loaded.Warnings {
+		s.warnOnce(mistake.Error())
+	}
+	if loaded.Configuration != nil {
+		for _, mistake := range loaded.Configuration.Warnings {
+			s.warnOnce("Configuration: " + mistake.Error())
+		}
+	}
 	for _, r := range loaded.Resources {
 		for _, mistake := range r.Head().Warnings {
 			s.warnOnce(fmt.Sprintf("%s %s: %s", r.Head().Kind, r.Head().Name(), mistake))
