@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -241,9 +242,9 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.Var(&profilePort, "profile-port", "port of the profiling server")
 	f.BoolVar(&o.EnableProfiling, "enable-profiling", false, "serve profiles for pprof on the profiling port")
 	f.StringVar(&o.UnixDomainSocket, "unix-domain-socket", "", "folder for unix domain sockets, which replace the ports of the HTTP and gRPC APIs")
-	f.StringSliceVar(&o.ResourcesPaths, "resources-path", nil, "folder with YAML files of resources; can be repeated")
+	pathflag.Var(f, &o.ResourcesPaths, "resources-path", "folder with YAML files of resources; can be repeated")
 	f.StringVar(&componentsPath, "components-path", "", "deprecated: use --resources-path")
-	f.StringSliceVar(&o.ConfigPaths, "config", nil, "Configuration file; can be repeated, and later files override earlier ones")
+	pathflag.Var(f, &o.ConfigPaths, "config", "Configuration file; can be repeated, and later files override earlier ones")
 	f.BoolVar(&strict, "strict-components", false, "end if a component cannot be opened at the start, instead of trying again (default in Kubernetes)")
 	f.StringVar(&o.AllowedOrigins, "allowed-origins", "", "origins whose web pages may call the API (CORS), separated by commas; * means all")
 	f.Var(&maxBody, "max-body-size", "largest request body, such as 4Mi")

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 )
 
 type runOptions struct {
@@ -169,7 +170,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.StringVarP(&o.UnixDomainSocket, "unix-domain-socket", "u", "", "Folder for Unix domain sockets, which the APIs use instead of ports")
 
 	flags.StringVarP(&o.Config, "config", "c", "", "File with the Configuration (default: ~/.dapr/config.yaml)")
-	flags.StringSliceVar(&o.ResourcesPaths, "resources-path", nil, "Folder with components and other resources; repeatable (default: ~/.dapr/components)")
+	pathflag.Var(flags, &o.ResourcesPaths, "resources-path", "Folder with components and other resources; repeatable (default: ~/.dapr/components)")
 	flags.StringVarP(&opts.componentsPath, "components-path", "d", "", "Deprecated: use --resources-path")
 	flags.BoolVar(&opts.localRedis, "local-redis", true, "Stand in for Redis if a component expects it on this machine and nothing listens there")
 	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of the placement service, which actors need, separated by commas")

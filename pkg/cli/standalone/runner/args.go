@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 )
 
 // sidecarArgs returns the sidecar's arguments. Tools that read the process list expect
@@ -30,7 +31,7 @@ func (o *RunOptions) sidecarArgs(p ports) []string {
 			args = append(args, "--"+name)
 		}
 	}
-	text("config", o.Config)
+	text("config", pathflag.Quote(o.Config))
 	text("app-protocol", o.AppProtocol)
 	text("dapr-listen-addresses", o.ListenAddresses)
 	text("allowed-origins", o.AllowedOrigins)
@@ -39,7 +40,7 @@ func (o *RunOptions) sidecarArgs(p ports) []string {
 	number("app-max-concurrency", o.AppMaxConcurrency)
 	text("placement-host-address", withPort(o.PlacementHostAddress, localPort(runtime.GOOS, 50005, 6050)))
 	for _, path := range o.ResourcesPaths {
-		text("resources-path", path)
+		text("resources-path", pathflag.Quote(path))
 	}
 	flag("app-ssl", o.AppSSL)
 	text("max-body-size", o.MaxBodySize)
