@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/viper"
 
 	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // reserved are variables that "dapr run" sets for apps. They do not set flags: a
@@ -139,12 +141,15 @@ func eachUnset(cmd *cobra.Command, do func(*pflag.Flag) error) error {
 
 // readConfig returns nil when there is no file.
 func readConfig(root *cobra.Command, path string) (*viper.Viper, error) {
-	config := viper.New()
-	config.SetConfigFile(path)
-	config.SetConfigType("yaml")
-	if err := config.ReadInConfig(); errors.Is(err, fs.ErrNotExist) {
+	text, err := textfile.Read(path)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil //nolint:nilnil // no file is no error
 	} else if err != nil {
+		return nil, err
+	}
+	config := viper.New()
+	config.SetConfigType("yaml")
+	if err := config.ReadConfig(bytes.NewReader(text)); err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if err := checkKeys(root, config.AllSettings(), nil); err != nil {

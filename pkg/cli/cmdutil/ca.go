@@ -2,11 +2,11 @@ package cmdutil
 
 import (
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // CAFiles are flags for the three files of the user's own certificate authority.
@@ -41,7 +41,7 @@ func (c *CAFiles) Read() (b authority.Bundle, err error) {
 		{"issuer-public-certificate", c.issuer, &b.Issuer},
 		{"issuer-private-key", c.key, &b.Key},
 	} {
-		if *part.to, err = os.ReadFile(part.file); err != nil {
+		if *part.to, err = textfile.Read(part.file); err != nil {
 			return b, fmt.Errorf("--%s: %w", part.flag, err)
 		}
 	}

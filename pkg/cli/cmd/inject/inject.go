@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/manifest"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -72,7 +72,7 @@ a second sidecar.`,
 
 func injectRun(ctx context.Context, opts *injectOptions) error {
 	if opts.anchorsFile != "" {
-		anchors, err := os.ReadFile(opts.anchorsFile)
+		anchors, err := textfile.Read(opts.anchorsFile)
 		if err != nil {
 			return fmt.Errorf("--trust-anchors: %w", err)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 type renewOptions struct {
@@ -167,7 +167,7 @@ func (opts *renewOptions) next(m kubernetes.MTLS, old authority.Bundle) (authori
 		opts.Status.Warning("Restart all apps after this: the old certificate authority cannot sign the new one (%v)", unusable)
 	}
 	if opts.rootKey != "" {
-		text, err := os.ReadFile(opts.rootKey)
+		text, err := textfile.Read(opts.rootKey)
 		if err != nil {
 			return authority.Bundle{}, fmt.Errorf("--private-key: %w", err)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // stopTimeout is the time limit for one app. By default, Kubernetes gives a pod 30
@@ -66,7 +66,7 @@ func readManifests(files []string) ([]*unstructured.Unstructured, error) {
 	var all []*unstructured.Unstructured
 	found := false
 	for _, file := range files {
-		text, err := os.ReadFile(file)
+		text, err := textfile.Read(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
