@@ -13,6 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 	sigsyaml "sigs.k8s.io/yaml"
+
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // Document is one document of a manifest.
@@ -70,6 +72,13 @@ func split(text []byte) [][]byte {
 }
 
 func (d *Document) parse() error {
+	docs := yamlfile.Documents(d.text)
+	if len(docs) == 0 { // only comments or directives
+		return nil
+	}
+	if docs[0].Node == nil { // an unknown tag is passed on
+		return docs[0].Err
+	}
 	text, err := sigsyaml.YAMLToJSON(d.text)
 	if err != nil {
 		return err

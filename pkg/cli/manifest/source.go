@@ -13,6 +13,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // Limits for downloads.
@@ -29,7 +32,7 @@ var extensions = []string{".yaml", ".yml", ".json"}
 func Read(ctx context.Context, source string, stdin io.Reader) ([]*Document, error) {
 	switch {
 	case source == "-":
-		text, err := io.ReadAll(stdin)
+		text, err := textfile.ReadAll(stdin)
 		if err != nil {
 			return nil, fmt.Errorf("read standard input: %w", err)
 		}
@@ -68,27 +71,59 @@ func parseNonEmpty(source string, text []byte) ([]*Document, error) {
 }
 
 func readFile(path string) ([]*Document, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
 	return parseNonEmpty(path, text)
 }
 
-func readFolder(folder string) ([]*Document, error) {
-	var docs []*Document
-	err := filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !slices.Contains(extensions, strings.ToLower(filepath.Ext(path))) {
-			return err
-		}
-		text, err := os.ReadFile(path)
+// readTree reads a manifest or the manifests below a folder. It follows links, and reads each of their
+// targets once. The folders that begin with ".." are those behind the links of a mounted ConfigMap.
+func readTree(path string, seen map[string]bool) ([]*Document, error) {
+	isManifest := slices.Contains(extensions, strings.ToLower(filepath.Ext(path)))
+	info, err := os.Stat(path)
+	if err != nil && isManifest {
+		return nil, err
+	}
+	if err != nil || !info.IsDir() && !(isManifest && info.Mode().IsRegular()) {
+		return nil, nil //nolint:nilerr // a broken link to something else
+	}
+	target, err := filepath.Abs(path)
+	if err == nil {
+		target, err = filepath.EvalSymlinks(target)
+	}
+	if err != nil || seen[target] {
+		return nil, err
+	}
+	seen[target] = true
+	if !info.IsDir() {
+		text, err := textfile.Read(path)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		more, err := Parse(path, text)
+		return Parse(path, text)
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
+	var docs []*Document
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), "..") || yamlfile.IsLeftover(e.Name()) {
+			continue
+		}
+		more, err := readTree(filepath.Join(path, e.Name()), seen)
+		if err != nil {
+			return nil, err
+		}
 		docs = append(docs, more...)
-		return err
-	})
+	}
+	return docs, nil
+}
+
+func readFolder(folder string) ([]*Document, error) {
+	docs, err := readTree(folder, make(map[string]bool))
 	if err == nil && len(docs) == 0 {
 		err = fmt.Errorf("folder %s contains no manifest: it has no file that ends in %s", folder, strings.Join(extensions, ", "))
 	}
@@ -116,6 +151,9 @@ func download(ctx context.Context, source string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", source, err)
 	case len(text) > downloadLimit:
 		return nil, fmt.Errorf("%s is larger than %d MB, the limit for manifests", source, downloadLimit>>20)
+	}
+	if text, err = textfile.Decode(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", source, err)
 	}
 	return text, nil
 }
