@@ -98,7 +98,7 @@ func (f *Factory) layout() (layout.Layout, error) {
 // RunFile returns the run file with the path that the user gave: a file, a folder, or "-".
 func (f *Factory) RunFile(path string) runfile.Source {
 	home, _ := f.Env.Home()
-	return runfile.Source{Path: path, Home: home, Stdin: f.IOStreams.In}
+	return runfile.Source{Path: path, Home: home, Stdin: f.IOStreams.In, Env: f.Env}
 }
 
 // executable resolves links: the CLI may have been started through a link, but

@@ -12,12 +12,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/subosito/gotenv"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/hyperdapr/dapr/pkg/cli/envfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // content is the content of a run file.
@@ -94,6 +95,18 @@ func (l *list) UnmarshalYAML(n *yaml.Node) error {
 	return nil
 }
 
+// paths returns the items as paths from base, or one path if its commas are a part of its name.
+func (l list) paths(base string) []string {
+	found := func(path string) bool {
+		return filepath.IsAbs(path) && exists(path) || exists(filepath.Join(base, path))
+	}
+	missing := func(path string) bool { return !found(strings.TrimSpace(path)) }
+	if whole := strings.Join(l, ","); slices.ContainsFunc(l, missing) && found(whole) {
+		return []string{whole}
+	}
+	return l
+}
+
 // others has the ids of apps, with the stage for each: as a list for the stage started, or as a
 // mapping.
 type others map[string]string
@@ -140,7 +153,10 @@ func keyOf(flag string) string {
 // reader turns the content of a run file into apps and collects the mistakes.
 type reader struct {
 	*resource.Document
-	home string
+	home     string
+	lookup   func(name string) (string, bool)
+	envFiles map[string]bool // those that were read
+	warnings []*resource.Error
 }
 
 // resolve makes the paths of shared fields absolute.
@@ -148,7 +164,7 @@ func (r *reader) resolve(field, base string, s *shared) {
 	s.ConfigFilePath = r.path(field+".configFilePath", base, s.ConfigFilePath, false)
 	s.RuntimePath = r.path(field+".runtimePath", base, s.RuntimePath, true)
 	variables := make(map[string]string)
-	for i, path := range s.EnvFile {
+	for i, path := range s.EnvFile.paths(base) {
 		key := fmt.Sprintf("%s.envFile[%d]", field, i)
 		if path = r.path(key, base, strings.TrimSpace(path), false); path != "" {
 			r.readVariables(key, path, variables)
@@ -156,7 +172,7 @@ func (r *reader) resolve(field, base string, s *shared) {
 	}
 	maps.Copy(variables, s.Env)
 	s.Env = variables
-	given := s.ResourcesPaths
+	given := s.ResourcesPaths.paths(base)
 	s.ResourcesPaths = nil
 	add := func(field, path string) {
 		if path = r.path(field, base, path, true); path != "" {
@@ -169,20 +185,24 @@ func (r *reader) resolve(field, base string, s *shared) {
 	add(field+".resourcesPath", s.ResourcesPath)
 }
 
-// readVariables adds the environment variables in a file. Errors do not quote it, because it may
-// have secrets.
+// readVariables adds the environment variables in a file.
 func (r *reader) readVariables(field, path string, to map[string]string) {
-	f, err := os.Open(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		r.Problem(field, "%s", err)
 		return
 	}
-	defer f.Close()
-	variables, err := gotenv.StrictParse(f)
+	warnings, err := envfile.Parse(string(text), r.lookup, to)
 	if err != nil {
-		r.Problem(field, "%s has a line that is not NAME=VALUE", path)
+		r.Problem(field, "%s: %s", path, err)
 	}
-	maps.Copy(to, variables)
+	if r.envFiles[path] { // several apps can share it
+		return
+	}
+	r.envFiles[path] = true
+	for _, w := range warnings {
+		r.warnings = append(r.warnings, &resource.Error{File: path, Line: w.Line, Message: w.Message, Harmless: true})
+	}
 }
 
 // path returns the absolute path of a file or, if folder is true, of a folder. It returns "" if the
@@ -263,7 +283,7 @@ func (r *reader) app(field, base string, f one, common shared) App {
 		}
 		o.DependsOn[id] = runner.Stage(r.choice(field+".dependsOn."+id, stage, string(runner.Started), string(runner.Healthy), string(runner.Completed)))
 	}
-	for i, path := range f.Watch {
+	for i, path := range f.Watch.paths(dir) {
 		if path = r.existing(fmt.Sprintf("%s.watch[%d]", field, i), dir, strings.TrimSpace(path)); path != "" {
 			o.Watch = append(o.Watch, path)
 		}

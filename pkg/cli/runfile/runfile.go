@@ -16,6 +16,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/textfile"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 // Name is the name of the run file when the user gives its folder.
@@ -29,6 +31,8 @@ type File struct {
 	Name string
 	// Apps has each app after those that it depends on, else in the order of the file.
 	Apps []App
+	// Warnings are about the file and its envFiles, such as unknown fields. The apps can run despite them.
+	Warnings []*resource.Error
 }
 
 // App is one app of a run file.
@@ -47,11 +51,15 @@ type App struct {
 
 // Source says where a run file is.
 type Source struct {
-	// Path is a file, a folder that has a dapr.yaml, or apps.StandardInput.
+	// Path is a file, a folder that has a dapr.yaml or dapr.yml, or apps.StandardInput.
 	Path string
 	// Home is the folder that "~/" means, or "".
 	Home  string
 	Stdin io.Reader
+	// Env has the variables that an envFile can refer to. The default is the environment of the process.
+	Env interface {
+		Lookup(name string) (string, bool)
+	}
 }
 
 // AbsolutePath returns the path of the run file. The file may not exist.
@@ -59,15 +67,24 @@ func (s Source) AbsolutePath() (string, error) {
 	if s.Path == apps.StandardInput {
 		return s.Path, nil
 	}
-	path := s.Path
-	if info, err := os.Stat(path); err == nil && info.IsDir() || err != nil && !isYAML(path) {
-		path = filepath.Join(path, Name)
-	}
-	return filepath.Abs(path)
+	return filepath.Abs(s.file())
 }
 
-func isYAML(path string) bool {
-	return slices.Contains([]string{".yaml", ".yml"}, filepath.Ext(path))
+// file returns the path of the run file, relative if the given path is.
+func (s Source) file() string {
+	if info, err := os.Stat(s.Path); err == nil && !info.IsDir() || err != nil && yamlfile.HasEnding(s.Path) {
+		return s.Path
+	}
+	files, _, _ := yamlfile.List(s.Path) // reading the file reports the error
+	for _, name := range []string{Name, "dapr.yml"} {
+		if path := filepath.Join(s.Path, name); slices.Contains(files, path) {
+			return path
+		}
+		if i := slices.IndexFunc(files, func(path string) bool { return strings.EqualFold(filepath.Base(path), name) }); i >= 0 {
+			return files[i]
+		}
+	}
+	return filepath.Join(s.Path, Name)
 }
 
 // Read reads a run file. The error has all mistakes, with their lines. If the apps run on this
@@ -78,18 +95,23 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	name, folder := s.Path, filepath.Dir(path)
-	switch {
-	case path == apps.StandardInput:
+	name, folder := s.file(), filepath.Dir(path)
+	if path == apps.StandardInput {
 		name = "standard input"
 		if folder, err = os.Getwd(); err != nil {
 			return nil, err
 		}
-	case !isYAML(name):
-		name = filepath.Join(name, Name)
 	}
 	var content content
-	r := &reader{Document: resource.ReadDocument(name, text, &content), home: s.Home}
+	r := &reader{Document: resource.ReadDocument(name, text, &content), home: s.Home, envFiles: make(map[string]bool)}
+	r.lookup = os.LookupEnv //nolint:forbidigo // the documented default of Source.Env
+	if s.Env != nil {
+		r.lookup = s.Env.Lookup
+	}
+	if len(content.Apps) > maxApps {
+		r.Problem("apps", "%d apps are too many: the limit is %d; split the file", len(content.Apps), maxApps)
+		return nil, r.Err()
+	}
 	if err := r.Err(); err != nil && content.Version == 0 && len(content.Apps) == 0 {
 		return nil, err // the file could not be read far enough for more
 	}
@@ -109,6 +131,7 @@ func (s Source) Read(check func(*App) error) (*File, error) {
 	}
 	r.distinct(file.Apps, check != nil)
 	file.Apps = r.order(file.Apps)
+	file.Warnings = slices.Concat(r.Warnings(), r.warnings)
 	return file, r.Err()
 }
 
@@ -118,24 +141,26 @@ func (s Source) open() (path string, text []byte, err error) {
 		return "", nil, err
 	}
 	if path == apps.StandardInput {
-		text, err = io.ReadAll(io.LimitReader(s.Stdin, maxSize))
+		if text, err = textfile.ReadAll(s.Stdin); err != nil {
+			err = fmt.Errorf("standard input: %w", err)
+		}
 		return path, text, err
 	}
-	if !isYAML(path) {
+	if !yamlfile.HasEnding(path) {
 		return "", nil, fmt.Errorf("run file %s: its name must end in .yaml or .yml", s.Path)
 	}
-	text, err = os.ReadFile(path)
+	text, err = textfile.Read(s.file())
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
 		return path, text, err
-	case isYAML(s.Path):
+	case yamlfile.HasEnding(s.Path):
 		return "", nil, fmt.Errorf("there is no run file %s: give a file, a folder with a %s, or - for standard input", s.Path, Name)
 	}
 	return "", nil, fmt.Errorf("there is no %s in the folder %s", Name, s.Path)
 }
 
-// maxSize is the largest size in bytes of a run file from the standard input.
-const maxSize = 1 << 20
+// maxApps is the largest number of apps in a run file.
+const maxApps = 1000
 
 // distinct reports app ids that are not unique and, for apps on one machine, ports.
 func (r *reader) distinct(apps []App, sameMachine bool) {

@@ -39,7 +39,7 @@ type clusterApps struct {
 }
 
 func clusterRun(ctx context.Context, opts *runOptions) (err error) {
-	file, err := opts.RunFile(opts.runFile).Read(nil)
+	file, err := opts.readRunFile(nil)
 	if err != nil {
 		return err
 	}

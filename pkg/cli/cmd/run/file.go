@@ -10,13 +10,24 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 )
 
+// readRunFile reads the run file and prints its warnings, which may also explain a mistake.
+func (opts *runOptions) readRunFile(check func(*runfile.App) error) (*runfile.File, error) {
+	file, err := opts.RunFile(opts.runFile).Read(check)
+	if file != nil {
+		for _, w := range file.Warnings {
+			opts.Status.Warning("%s", w)
+		}
+	}
+	return file, err
+}
+
 // fileRun runs the apps of a run file on this machine.
 func fileRun(ctx context.Context, opts *runOptions) error {
 	l, err := opts.Layout()
 	if err != nil {
 		return err
 	}
-	file, err := opts.RunFile(opts.runFile).Read(func(app *runfile.App) error {
+	file, err := opts.readRunFile(func(app *runfile.App) error {
 		app.Layout = l
 		return app.Complete()
 	})
