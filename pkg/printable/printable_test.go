@@ -1,6 +1,9 @@
 package printable_test
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"strings"
 	"testing"
 	"unicode"
@@ -26,6 +29,28 @@ func TestLine(t *testing.T) {
 
 func TestTextKeepsLines(t *testing.T) {
 	require.Equal(t, "a\n\tb\\r\\x1b", printable.Text("a\n\tb\r\x1b"))
+}
+
+type listError struct{}
+
+func (listError) Error() string { return "missing:\n  a\x1b" }
+func (listError) Multiline()    {}
+
+func TestErrorKeepsOnlyTheLineBreaksThatAreMeant(t *testing.T) {
+	first, second := errors.New("field a\nb"), &fs.PathError{Op: "open", Path: "c\nd", Err: fs.ErrNotExist}
+	err := fmt.Errorf("app %s: %w\nThe rollback failed: %w", "x\ny", errors.Join(first, second), listError{})
+	require.Equal(t, `app x\ny: field a\nb
+open c\nd: file does not exist
+The rollback failed: missing:
+  a\x1b`, printable.Error(err))
+}
+
+func TestSprintf(t *testing.T) {
+	joined := errors.Join(errors.New("a\n"), errors.New("b"))
+	require.Equal(t, `a\nb "a\nb" [a\nb] 007 <nil>
+a\n
+b c
+d\x1b`, printable.Sprintf("%s %[1]q %v %03d %v\n%v %s", "a\nb", []string{"a\nb"}, 7, nil, joined, printable.Lines("c\nd\x1b")))
 }
 
 func FuzzLine(f *testing.F) {

@@ -3,8 +3,8 @@ package cmdutil
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // CompleteAppIDs completes the ids of the running apps.
@@ -20,7 +20,7 @@ func CompleteAppIDs(f *Factory) cobra.CompletionFunc {
 		}
 		var ids []cobra.Completion
 		for _, i := range running {
-			ids = append(ids, iostreams.Plain(i.AppID))
+			ids = append(ids, printable.Line(i.AppID))
 		}
 		return ids, cobra.ShellCompDirectiveNoFileComp
 	}

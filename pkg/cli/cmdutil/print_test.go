@@ -150,10 +150,12 @@ func TestAppsCannotControlTheTerminal(t *testing.T) {
 	streams, _, out, _ := iostreams.Test()
 	p := NewPrinter(streams, noon, func() bool { return false })
 	p.Success("stopped %s", name)
-	require.Equal(t, "✅  stopped shop2J\n", out.String())
+	p.Warning("%s: %v", "a\nb", errors.Join(errors.New("c\nd"), errors.New("e")))
+	const shown = `shop\x1b]0;x\a\x1b[2J\u009b2J`
+	require.Equal(t, "✅  stopped "+shown+"\n⚠  a\\nb: c\\nd\ne\n", out.String())
 	var b strings.Builder
 	require.NoError(t, Table{Headers: []string{"a"}, Rows: [][]string{{name}}}.Write(&b))
-	require.Equal(t, "A\nshop2J\n", b.String())
+	require.Equal(t, "A\n"+shown+"\n", b.String())
 	for _, format := range []string{"json", "yaml"} {
 		b.Reset()
 		require.NoError(t, WriteData(&b, format, []string{name}))

@@ -11,6 +11,7 @@ import (
 	"github.com/briandowns/spinner"
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // Status is the kind of a status line, as --log-as-json prints it.
@@ -63,18 +64,19 @@ func (p *Printer) Info(format string, args ...any) { p.print(Info, format, args)
 // Pending prints that an action has begun.
 func (p *Printer) Pending(format string, args ...any) { p.print(Pending, format, args) }
 
-// Line prints a status line to w. It removes terminal escapes from msg, which may have text
-// from apps.
-func (p *Printer) Line(w io.Writer, kind Status, msg string) {
+// Line prints msg as one status line to w.
+func (p *Printer) Line(w io.Writer, kind Status, msg string) { p.Linef(w, kind, "%s", msg) }
+
+// Linef prints a status line to w. The arguments may have text from files and apps: see printable.Sprintf.
+func (p *Printer) Linef(w io.Writer, kind Status, format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	msg = iostreams.Plain(msg)
 	if p.asJSON() {
 		line := struct {
 			Time   time.Time `json:"time"`
 			Status Status    `json:"status"`
 			Msg    string    `json:"msg"`
-		}{p.now().UTC(), kind, msg}
+		}{p.now().UTC(), kind, iostreams.Plain(fmt.Sprintf(format, args...))}
 		enc := json.NewEncoder(w)
 		enc.SetEscapeHTML(false)
 		_ = enc.Encode(line) // nobody is left to tell when the output is gone
@@ -84,7 +86,7 @@ func (p *Printer) Line(w io.Writer, kind Status, msg string) {
 	if p.streams.SymbolsEnabled() {
 		prefix = symbols[kind]
 	}
-	fmt.Fprintln(w, prefix+msg)
+	fmt.Fprintln(w, prefix+printable.Sprintf(format, args...))
 }
 
 func (p *Printer) print(kind Status, format string, args []any) {
@@ -92,7 +94,7 @@ func (p *Printer) print(kind Status, format string, args []any) {
 	if kind == Failure {
 		w = p.streams.ErrOut
 	}
-	p.Line(w, kind, fmt.Sprintf(format, args...))
+	p.Linef(w, kind, format, args...)
 }
 
 // Spin shows msg as an action in progress: with a spinner on a terminal, else as a
@@ -103,7 +105,7 @@ func (p *Printer) Spin(msg string) (done func(err error)) {
 	if out, ok := p.streams.Out.(*os.File); ok && p.streams.CanAnimate() && !p.asJSON() {
 		s := spinner.New(spinner.CharSets[0], 100*time.Millisecond,
 			spinner.WithWriterFile(out),
-			spinner.WithSuffix("  "+msg),
+			spinner.WithSuffix("  "+printable.Line(msg)),
 			// A program killed while it spins must leave the cursor visible.
 			spinner.WithHiddenCursor(false))
 		if p.streams.ColorEnabled() {

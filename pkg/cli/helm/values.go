@@ -100,6 +100,9 @@ func copyTree(value any) any {
 // ValuesError lists all mistakes in the values.
 type ValuesError struct{ Problems []string }
 
+// Multiline implements printable.Multiline.
+func (*ValuesError) Multiline() {}
+
 func (e *ValuesError) Error() string {
 	if len(e.Problems) == 1 {
 		return "value " + e.Problems[0]

@@ -25,6 +25,9 @@ type MissingPermissionsError struct {
 	Missing []Permission
 }
 
+// Multiline implements printable.Multiline.
+func (*MissingPermissionsError) Multiline() {}
+
 func (e *MissingPermissionsError) Error() string {
 	type object struct{ group, resource, namespace string }
 	verbs := make(map[object][]string)

@@ -52,6 +52,9 @@ type NotReadyError struct {
 	Problems  []Problem
 }
 
+// Multiline implements printable.Multiline.
+func (*NotReadyError) Multiline() {}
+
 func (e *NotReadyError) Error() string {
 	var b strings.Builder
 	names := make([]string, 0, len(e.Workloads))

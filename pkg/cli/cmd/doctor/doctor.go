@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
@@ -159,19 +160,19 @@ var kinds = map[doctor.Level]cmdutil.Status{
 // line prints a status line. Failures go to the output stream too, so that a file
 // gets the whole report.
 func (opts *doctorOptions) line(kind cmdutil.Status, format string, args ...any) {
-	opts.Status.Line(opts.IOStreams.Out, kind, fmt.Sprintf(format, args...))
+	opts.Status.Linef(opts.IOStreams.Out, kind, format, args...)
 }
 
 // more returns text that continues a status line: below it, or in the same line when
 // status lines are JSON.
-func (opts *doctorOptions) more(label, text string) string {
+func (opts *doctorOptions) more(label, text string) printable.Lines {
 	switch {
 	case text == "":
 		return ""
 	case opts.LogAsJSON:
-		return "; " + label + text
+		return printable.Lines("; " + label + text)
 	}
-	return "\n      " + label + text
+	return printable.Lines("\n      " + label + printable.Line(text))
 }
 
 func verdict(s doctor.Summary) cmdutil.Status {

@@ -38,6 +38,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 const banner = `
@@ -228,7 +229,11 @@ func execute(ctx context.Context, f *cmdutil.Factory, cmd *cobra.Command, args [
 	case errors.Is(err, cmdutil.ErrSilent):
 		return exitFailure
 	case errors.As(err, &wrongUse), !started:
-		f.Status.Failure("%v", err)
+		var reason any = err
+		if wrongUse == nil { // cobra lists similar commands below its message
+			reason = printable.Lines(err.Error())
+		}
+		f.Status.Failure("%v", reason)
 		if !f.LogAsJSON {
 			fmt.Fprintf(f.IOStreams.ErrOut, "Run %q for help.\n", called.CommandPath()+" --help")
 		}

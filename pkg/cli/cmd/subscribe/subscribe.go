@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 type subscribeOptions struct {
@@ -125,5 +125,5 @@ func describe(line []byte, now time.Time) string {
 	if data == nil {
 		data = event.Base64
 	}
-	return iostreams.Plain(fmt.Sprintf("%s  %s  %s  %s", now.Local().Format(time.TimeOnly), cmp.Or(event.Type, "-"), cmp.Or(event.ID, "-"), data))
+	return printable.Line(fmt.Sprintf("%s  %s  %s  %s", now.Local().Format(time.TimeOnly), cmp.Or(event.Type, "-"), cmp.Or(event.ID, "-"), data))
 }

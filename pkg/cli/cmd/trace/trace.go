@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
+	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -172,9 +172,9 @@ func write(opts *traceOptions, traces [][]zipkin.Span) error {
 			}
 			end = max(end, s.Timestamp+s.Duration)
 		}
-		line := fmt.Sprintf(columns, begin(t).Local().Format(time.TimeOnly), first.TraceID[:min(8, len(first.TraceID))], duration(end-first.Timestamp),
+		line := printable.Sprintf(columns, begin(t).Local().Format(time.TimeOnly), first.TraceID[:min(8, len(first.TraceID))], duration(end-first.Timestamp),
 			fmt.Sprint(len(t)), first.Name, strings.Join(apps, ", ")+failed)
-		if _, err := io.WriteString(out, iostreams.Plain(strings.TrimSuffix(line, "\n"))+"\n"); err != nil {
+		if _, err := io.WriteString(out, line); err != nil {
 			return err
 		}
 	}
@@ -215,7 +215,7 @@ func writeTree(out io.Writer, spans []zipkin.Span) error {
 	for _, s := range spans {
 		known[s.ID] = true
 	}
-	if _, err := fmt.Fprintf(out, "Trace %s, %s\n%8s  %8s\n", spans[0].TraceID, begin(spans).Local().Format(time.DateTime), "BEGIN", "DURATION"); err != nil {
+	if _, err := fmt.Fprintf(out, "Trace %s, %s\n%8s  %8s\n", printable.Line(spans[0].TraceID), begin(spans).Local().Format(time.DateTime), "BEGIN", "DURATION"); err != nil {
 		return err
 	}
 	written := make([]bool, len(spans)) // a wrong client can make a circle
@@ -232,7 +232,7 @@ func writeTree(out io.Writer, spans []zipkin.Span) error {
 				failed = "  error: " + message
 			}
 			line := fmt.Sprintf("%8s  %8s  %s%s  %s%s", "+"+duration(s.Timestamp-spans[0].Timestamp), duration(s.Duration), indent, s.Service(), s.Name, failed)
-			if _, err := fmt.Fprintln(out, iostreams.Plain(line)); err != nil {
+			if _, err := fmt.Fprintln(out, printable.Line(line)); err != nil {
 				return err
 			}
 			if err := below(s.ID, indent+"  "); err != nil {

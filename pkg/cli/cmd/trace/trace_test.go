@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -15,7 +17,7 @@ func TestTree(t *testing.T) {
 	}
 	spans := []zipkin.Span{
 		span("1", "0", "web", "buy", 1000, 1_500_000), // its parent is not here
-		span("2", "1", "orders", "save\x1b[31m", 1250, 900),
+		span("2", "1", "orders", "save\x1b[31m\nrow", 1250, 900),
 		span("3", "2", "orders", "publish", 1300, 12_345),
 		span("4", "1", "mail", "send", 2000, 5),
 		span("5", "5", "odd", "causes itself", 3000, 5),
@@ -26,9 +28,16 @@ func TestTree(t *testing.T) {
 	_, lines, _ := strings.Cut(out.String(), "\n")
 	require.Equal(t, `   BEGIN  DURATION
      +0s      1.5s  web  buy
-  +250µs     900µs    orders  save
+  +250µs     900µs    orders  save\x1b[31m\nrow
   +300µs    12.3ms      orders  publish
     +1ms       5µs    mail  send  error: no address
     +2ms       5µs  odd  causes itself
 `, lines)
+}
+
+func TestATraceIsOneRow(t *testing.T) {
+	streams, _, out, _ := iostreams.Test()
+	span := zipkin.Span{TraceID: "ab", Name: "real\nfake", LocalEndpoint: &zipkin.Endpoint{ServiceName: "a\rb"}, Tags: map[string]string{zipkin.ErrorTag: "c\nd"}}
+	require.NoError(t, write(&traceOptions{Factory: cmdutil.NewFactory(nil, streams)}, [][]zipkin.Span{{span}}))
+	require.Regexp(t, `^TIME.*\n.* real\\nfake +a\\rb  c\\nd\n$`, out.String())
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // Streams are the inputs and outputs of a run.
@@ -424,13 +425,13 @@ func (r *run) end(forced context.Context, request *stopRequest, startErr error) 
 
 // tail returns the last lines of the app, for the end of a status line. It returns "" if there are
 // none.
-func (r *run) tail() string {
+func (r *run) tail() printable.Lines {
 	r.lastLock.Lock()
 	defer r.lastLock.Unlock()
 	if len(r.lastLines) == 0 {
 		return ""
 	}
-	return ". Its last lines:\n  " + strings.Join(r.lastLines, "\n  ")
+	return printable.Lines(". Its last lines:\n  " + strings.Join(r.lastLines, "\n  "))
 }
 
 // drain waits for the last output of both programs.
