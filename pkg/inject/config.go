@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/hyperdapr/dapr/pkg/appid"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -154,11 +155,9 @@ func (e *AppIDError) Error() string {
 func CheckAppID(id string) error {
 	const suffix = "-dapr"
 	longest := validation.DNS1123LabelMaxLength - len(suffix)
-	switch {
-	case id == "":
-		return &AppIDError{id, "must not be empty: give the app an id, such as orders"}
-	case strings.Contains(id, "."):
-		return &AppIDError{id, "must not contain a dot: callers use it to separate the id from the namespace; use a dash"}
+	switch err := appid.Check(id); {
+	case err != nil:
+		return &AppIDError{id, err.Error()}
 	case len(id) > longest:
 		return &AppIDError{id, fmt.Sprintf("has %d characters: the app's Service is named after it with %q appended, so use at most %d", len(id), suffix, longest)}
 	case len(validation.IsDNS1123Label(id)) > 0:

@@ -104,7 +104,7 @@ func TestPodsWithoutInjection(t *testing.T) {
 
 func TestInvalidAppID(t *testing.T) {
 	r, err := Pod(annotated(map[string]string{"enabled": "true", "app-id": "Node.App"}), Defaults("daprd:1", "dapr-system"))
-	require.EqualError(t, err, `annotation dapr.io/app-id "Node.App" must not contain a dot: callers use it to separate the id from the namespace; use a dash`)
+	require.EqualError(t, err, `annotation dapr.io/app-id "Node.App" must not contain a dot, because a namespace follows a dot: use a dash`)
 	require.False(t, r.Inject)
 	require.Empty(t, r.Patch)
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/hyperdapr/dapr/pkg/appid"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -380,13 +381,11 @@ func (o *Options) deprecated(given func(string) bool, componentsPath string, app
 // validate returns an error for the first invalid flag.
 func (o *Options) validate() error {
 	fail := func(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
-	switch {
-	case o.AppID == "":
+	if o.AppID == "" {
 		return fail("--app-id is missing: give the app an id, such as --app-id orders")
-	case strings.Contains(o.AppID, "."):
-		return fail("--app-id %q must not contain a dot, because a namespace follows a dot: use a dash", o.AppID)
-	case strings.ContainsAny(o.AppID, "/\\|# ?"):
-		return fail("--app-id %q must not contain any of / \\ | # ? or a space: use letters, digits and dashes", o.AppID)
+	}
+	if err := appid.Check(o.AppID); err != nil {
+		return fail("--app-id %q %v", o.AppID, err)
 	}
 	if o.Mode != ModeStandalone && o.Mode != ModeKubernetes {
 		return fail("--mode %q is not known: use standalone or kubernetes", o.Mode)

@@ -76,6 +76,7 @@ func TestParseOptionsErrors(t *testing.T) {
 		err  string
 	}{
 		{"no app id", nil, "--app-id is missing: give the app an id, such as --app-id orders"},
+		{"line break in the app id", []string{"--app-id", "a\nb"}, `--app-id "a\nb" must not contain control characters, line breaks or invalid UTF-8: use letters, digits and dashes`},
 		{"dot in the app id", []string{"--app-id", "a.b"}, `--app-id "a.b" must not contain a dot, because a namespace follows a dot: use a dash`},
 		{"unknown flag", []string{"--ap-id", "a"}, "unknown flag --ap-id; did you mean --app-id?"},
 		{"unknown flag, nothing near", []string{"--zzzzzzzzzz", "a"}, "unknown flag --zzzzzzzzzz; run daprd --help for the flags"},

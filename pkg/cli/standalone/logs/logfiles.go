@@ -25,6 +25,9 @@ type Files struct {
 
 const logTime = "20060102150405"
 
+// inFileName escapes the characters of an app id that Windows does not allow in the name of a file.
+var inFileName = strings.NewReplacer("*", "%2a", ":", "%3a", `"`, "%22", "<", "%3c", ">", "%3e")
+
 // Options say which logs a run has.
 type Options struct {
 	Layout layout.Layout
@@ -59,7 +62,7 @@ func Create(o Options, now time.Time) (*Files, error) {
 		if err := os.MkdirAll(want.folder, 0o700); err != nil {
 			return nil, errors.Join(fmt.Errorf("create the folder for logs: %w", layout.AdviseFolder(err)), l.Close())
 		}
-		name := o.AppID + "_" + want.kind + "_" + now.Format(logTime) + ".log"
+		name := inFileName.Replace(o.AppID) + "_" + want.kind + "_" + now.Format(logTime) + ".log"
 		f, err := openLogFile(filepath.Join(want.folder, name), logLimit)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("create a log: %w", err), l.Close())
@@ -93,14 +96,15 @@ func latestLog(folder, appID string) (string, error) {
 			latest[id] = max(latest[id], stamp)
 		}
 	}
-	stamp, ok := latest[appID]
+	name := inFileName.Replace(appID)
+	stamp, ok := latest[name]
 	switch {
 	case len(latest) == 0:
 		return "", fmt.Errorf("app %s has no logs: no app has run yet", appID)
 	case !ok:
 		return "", fmt.Errorf("app %s has no logs; apps with logs: %s", appID, strings.Join(slices.Sorted(maps.Keys(latest)), ", "))
 	}
-	return filepath.Join(folder, appID+"_run_"+stamp+".log"), nil
+	return filepath.Join(folder, name+"_run_"+stamp+".log"), nil
 }
 
 func splitLogName(name string) (appID, stamp string, ok bool) {

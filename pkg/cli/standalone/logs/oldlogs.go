@@ -70,6 +70,6 @@ func removeOldLogs(folder string, running []instances.Instance) {
 func isRunning(running []instances.Instance, appID, stamp string) bool {
 	return slices.ContainsFunc(running, func(i instances.Instance) bool {
 		// Started has the time zone of the sidecar, which has the environment of its CLI.
-		return i.AppID == appID && stamp <= i.Started.Format(logTime) && stamp >= i.Started.Add(-local.Timeout-sidecarapi.AnswerTimeout).Format(logTime)
+		return inFileName.Replace(i.AppID) == appID && stamp <= i.Started.Format(logTime) && stamp >= i.Started.Add(-local.Timeout-sidecarapi.AnswerTimeout).Format(logTime)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/appid"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -186,12 +187,8 @@ func (o *RunOptions) Complete() error {
 }
 
 func (o *RunOptions) checkID() error {
-	name := o.option("app-id")
-	if o.AppID == "" {
-		return fmt.Errorf("%s is empty: use an id such as orders", name)
-	}
-	if i := strings.IndexAny(o.AppID, "./\\|# ?*:@\"<>"); i >= 0 {
-		return fmt.Errorf("%s %q must not contain %q: use letters, digits and dashes", name, o.AppID, o.AppID[i])
+	if err := appid.Check(o.AppID); err != nil {
+		return fmt.Errorf("%s %q %w", o.option("app-id"), o.AppID, err)
 	}
 	return nil
 }

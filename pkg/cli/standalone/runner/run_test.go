@@ -263,7 +263,7 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 		err    string
 	}{
 		"no such command": {func(o *RunOptions) { o.Command = []string{"nod"} }, `the app's command "nod" was not found`},
-		"app id":          {func(o *RunOptions) { o.AppID = "a.b" }, `--app-id "a.b" must not contain '.'`},
+		"app id":          {func(o *RunOptions) { o.AppID = "a.b" }, `--app-id "a.b" must not contain a dot`},
 		"protocol":        {func(o *RunOptions) { o.AppProtocol = "htp" }, `--app-protocol "htp" is not known: did you mean http?`},
 		"no resources":    {func(o *RunOptions) { o.ResourcesPaths = []string{"/nowhere"} }, "/nowhere"},
 		"ports":           {func(o *RunOptions) { o.HTTPPort, o.GRPCPort = 9, 9 }, "--dapr-http-port and --dapr-grpc-port are both 9"},
