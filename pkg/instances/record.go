@@ -24,7 +24,15 @@ const (
 	KeySidecarLog = "daprdLogPath"
 	KeyRunFile    = "runTemplatePath"
 	KeyRunName    = "runTemplateName"
+	// KeyAppExitCode replaces KeyAppPID while an app that has exited waits for its next start.
+	KeyAppExitCode = "appExitCode"
 )
+
+// AppExitCode returns the exit code of an app that has exited and waits for its next start.
+func (i Instance) AppExitCode() (code int, exited bool) {
+	code, err := strconv.Atoi(i.Extended[KeyAppExitCode])
+	return code, err == nil
+}
 
 const (
 	recordSuffix  = ".run"

@@ -94,7 +94,9 @@ func checkSidecars(ctx context.Context, m *Machine) ([]Finding, error) {
 		if len(bad) == 0 {
 			bad = m.ready(ctx, i)
 		}
-		if i.AppPort > 0 && !m.answers(ctx, onLoopback(i.AppPort)) {
+		if code, exited := i.AppExitCode(); exited {
+			bad = append(bad, appExited(i.AppID, code))
+		} else if i.AppPort > 0 && !m.answers(ctx, onLoopback(i.AppPort)) {
 			bad = append(bad, warn("the app %s does not listen on port %d", i.AppID, i.AppPort).
 				effect("calls to it fail").
 				fix("make the app listen there, or give its real port with \"dapr run --app-id %s --app-port PORT\"", i.AppID))
@@ -105,6 +107,16 @@ func checkSidecars(ctx context.Context, m *Machine) ([]Finding, error) {
 		found = append(found, bad...)
 	}
 	return found, nil
+}
+
+// appExited returns the finding for an app that waits for its next start.
+func appExited(appID string, code int) Finding {
+	if code == 0 {
+		return info("the app %s exited with code 0, and waits for its next start", appID)
+	}
+	return warn("the app %s exited with code %d", appID, code).
+		effect("only its sidecar runs, until \"watch\" or \"restart\" starts the app again").
+		fix("fix the cause; for details: dapr logs --app-id %s", appID)
 }
 
 // listens returns findings for ports on which a sidecar should listen but does not.

@@ -100,11 +100,11 @@ func listRun(ctx context.Context, opts *listOptions) error {
 // shortTable fits a terminal with 100 columns. It leaves out the files, the time of the start
 // and the process of the CLI.
 func shortTable(running []apps.Instance) cmdutil.Table {
-	t := cmdutil.Table{Headers: []string{"APP ID", "HTTP PORT", "GRPC PORT", "APP PORT", "COMMAND", "AGE", "DAPRD PID", "APP PID"}}
+	t := cmdutil.Table{Headers: []string{"APP ID", "HTTP PORT", "GRPC PORT", "APP PORT", "COMMAND", "AGE", "DAPRD PID", "APP PID", "STATUS"}}
 	for _, i := range running {
 		t.Rows = append(t.Rows, []string{
 			i.AppID, strconv.Itoa(i.HTTPPort), strconv.Itoa(i.GRPCPort), strconv.Itoa(i.AppPort), shorten(i.Command),
-			i.Age, strconv.Itoa(i.DaprdPID), strconv.Itoa(i.AppPID),
+			i.Age, strconv.Itoa(i.DaprdPID), strconv.Itoa(i.AppPID), i.Status,
 		})
 	}
 	return t
@@ -113,13 +113,13 @@ func shortTable(running []apps.Instance) cmdutil.Table {
 func table(running []apps.Instance) cmdutil.Table {
 	t := cmdutil.Table{Headers: []string{
 		"APP ID", "HTTP PORT", "GRPC PORT", "APP PORT", "COMMAND", "AGE", "CREATED", "DAPRD PID", "CLI PID", "APP PID",
-		"RUN_TEMPLATE_PATH", "APP_LOG_PATH", "DAPRD_LOG_PATH", "RunTemplateName",
+		"RUN_TEMPLATE_PATH", "APP_LOG_PATH", "DAPRD_LOG_PATH", "RunTemplateName", "STATUS",
 	}}
 	for _, i := range running {
 		t.Rows = append(t.Rows, []string{
 			i.AppID, strconv.Itoa(i.HTTPPort), strconv.Itoa(i.GRPCPort), strconv.Itoa(i.AppPort), shorten(i.Command),
 			i.Age, i.Created, strconv.Itoa(i.DaprdPID), strconv.Itoa(i.CLIPID), strconv.Itoa(i.AppPID),
-			i.RunTemplatePath, i.AppLogPath, i.DaprdLogPath, i.RunTemplateName,
+			i.RunTemplatePath, i.AppLogPath, i.DaprdLogPath, i.RunTemplateName, i.Status,
 		})
 	}
 	return t

@@ -34,6 +34,10 @@ type Instance struct {
 	RunTemplateName    string `json:"runTemplateName"`
 	// Outdated says which components are in use in an old version, and why.
 	Outdated string `json:"outdated,omitempty"`
+	// AppExitCode and Status, such as "exited with code 3", are set while an app that has exited waits
+	// for its next start.
+	AppExitCode *int   `json:"appExitCode,omitempty"`
+	Status      string `json:"status,omitempty"`
 
 	// Started is when the sidecar started.
 	Started time.Time `json:"-"`
@@ -61,7 +65,7 @@ func List(l layout.Layout) ([]Instance, error) {
 }
 
 func describe(i instances.Instance) Instance {
-	return Instance{
+	described := Instance{
 		AppID:              i.AppID,
 		HTTPPort:           i.HTTPPort,
 		GRPCPort:           i.GRPCPort,
@@ -80,6 +84,10 @@ func describe(i instances.Instance) Instance {
 		Outdated:           i.Extended["outdated"],
 		Started:            i.Started,
 	}
+	if code, exited := i.AppExitCode(); exited {
+		described.AppExitCode, described.Status = &code, "exited with code "+strconv.Itoa(code)
+	}
+	return described
 }
 
 // pid parses a process id. It returns 0 if s is not valid.

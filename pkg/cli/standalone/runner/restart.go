@@ -3,12 +3,14 @@ package runner
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
 // firstPause and longestPause are the limits of the pause before an app starts again.
@@ -57,7 +59,7 @@ func (r *run) startsAgain(asked context.Context, file string, changes <-chan str
 			return false
 		}
 		r.app.Drain() // its last lines come before the message
-		r.warn(fmt.Sprintf("the app exited with code %d and starts again %s", code, when))
+		r.noteExit(code, when)
 		select {
 		case <-over:
 			return true
@@ -70,6 +72,16 @@ func (r *run) startsAgain(asked context.Context, file string, changes <-chan str
 	}
 	r.say(r.Report.Info, "%s%s has changed, and the app starts again", r.label, file)
 	return true
+}
+
+// noteExit tells the user, the log and the registry that the app has exited, and when it starts again.
+func (r *run) noteExit(code int, when string) {
+	text := fmt.Sprintf("app exited with code %d and starts again %s", code, when)
+	fmt.Fprintf(r.logs.Both, "%sThe %s\n", r.sidecarPrefix, text)
+	delete(r.record, instances.KeyAppPID)
+	r.record[instances.KeyAppExitCode] = strconv.Itoa(code)
+	r.register(instances.KeyAppLog, r.logs.App)
+	r.warn("the " + text)
 }
 
 // restartApp ends what is left of the app and starts it again. The sidecar keeps running.

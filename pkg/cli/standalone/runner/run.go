@@ -172,6 +172,7 @@ func (r *run) openApp(ctx context.Context) error {
 	if err := r.startApp(); err != nil {
 		return err
 	}
+	delete(r.record, instances.KeyAppExitCode)
 	r.record[instances.KeyAppPID] = strconv.Itoa(r.app.PID)
 	r.record[instances.KeyAppCommand] = strings.Join(r.Command, " ")
 	r.register(instances.KeyAppLog, r.logs.App)

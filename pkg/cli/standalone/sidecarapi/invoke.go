@@ -51,7 +51,23 @@ func Invoke(ctx context.Context, l layout.Layout, call Call) (io.ReadCloser, err
 		return res.Body, nil
 	}
 	defer res.Body.Close()
-	return nil, fmt.Errorf("error invoking app %s: %s%s", call.AppID, res.Status, reason(res))
+	return nil, fmt.Errorf("error invoking app %s: %s%s%s", call.AppID, call.exitNote(l), res.Status, reason(res))
+}
+
+// exitNote returns the beginning of an error message if the app has exited, else "".
+func (call Call) exitNote(l layout.Layout) string {
+	if call.Address != "" {
+		return ""
+	}
+	running, _ := instances.Find(l.Instances(), call.AppID) // the error is of use without the note
+	if len(running) == 0 {
+		return ""
+	}
+	code, exited := running[0].AppExitCode()
+	if !exited {
+		return ""
+	}
+	return fmt.Sprintf("the app exited with code %d (see \"dapr logs %s\"): ", code, call.AppID)
 }
 
 // AppNotFound returns an error that wraps ErrAppNotFound and names the apps that run.
