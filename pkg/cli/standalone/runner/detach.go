@@ -96,6 +96,8 @@ func copyStatus(out io.Writer, in io.Reader) (end byte) {
 type Background struct {
 	// timeout is how long Detach waits for one app.
 	timeout time.Duration
+	// survival is how long an app without a port must run.
+	survival time.Duration
 
 	mu sync.Mutex
 	// to is nil after leave.
@@ -103,7 +105,9 @@ type Background struct {
 }
 
 // NewBackground returns a Background that writes to the standard output of the command.
-func NewBackground(to io.Writer) *Background { return &Background{to: to, timeout: time.Minute} }
+func NewBackground(to io.Writer) *Background {
+	return &Background{to: to, timeout: time.Minute, survival: survivalTime}
+}
 
 // Write implements io.Writer.
 func (b *Background) Write(p []byte) (int, error) {

@@ -75,3 +75,23 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 		})
 	}
 }
+
+func TestDetachStartsAnAppWhileTheOneBeforeItProvesItself(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	f := RunFile{Path: "dapr.yaml", Apps: []RunOptions{testOptions(root, "shop", "wait"), testOptions(root, "cart", "wait")}}
+	var pipe iostreams.Buffer
+	b := NewBackground(&pipe)
+	b.survival = time.Hour
+	signals, done := make(chan os.Signal, 1), make(chan struct{})
+	go func() {
+		_, err := RunTogether(t.Context(), f, Streams{Out: b, Err: b, Report: printer{b}, Background: b, Signals: signals})
+		assert.NoError(t, err)
+		close(done)
+	}()
+	eventually(t, &pipe, `Started Dapr with app id "cart"`)
+	require.True(t, b.isAwaited())
+	signals <- syscall.SIGINT
+	<-done
+	requireNothingLeft(t, f.Apps[0].Layout)
+}

@@ -95,6 +95,8 @@ type run struct {
 	stopWatching func()
 	// appPort is nil if the app has no port, or listens on it.
 	appPort *appPort
+	// survived fires when an app without a port has run long enough in the background to count as started.
+	survived <-chan time.Time
 	// onUp is called when the app can be called.
 	onUp func()
 	// wasUp tells that the app could be called at least once.
@@ -176,25 +178,14 @@ func (r *run) openApp(ctx context.Context) error {
 	r.record[instances.KeyAppPID] = strconv.Itoa(r.app.PID)
 	r.record[instances.KeyAppCommand] = strings.Join(r.Command, " ")
 	r.register(instances.KeyAppLog, r.logs.App)
-	if r.appPort == nil && r.survives(ctx) {
+	switch {
+	case r.appPort != nil:
+	case r.Background != nil: // nobody would see that it fails right after its start
+		r.survived = time.After(r.Background.survival)
+	default:
 		r.markUp()
 	}
 	return nil
-}
-
-// survives reports whether an app without a port counts as started. In the background, it must
-// run for a moment first, because nobody would see that it fails.
-func (r *run) survives(ctx context.Context) bool {
-	if r.Background == nil {
-		return true
-	}
-	select {
-	case <-time.After(survivalTime):
-		return true
-	case <-r.app.Done:
-	case <-ctx.Done():
-	}
-	return false
 }
 
 // markUp notes that the app can be called.
@@ -378,6 +369,10 @@ func (r *run) waitOnce(asked context.Context, changes <-chan string) (file strin
 			return ""
 		case file = <-changes:
 			return file
+		case <-r.survived:
+			if !r.app.Ended() {
+				r.markUp()
+			}
 		case <-tick:
 			r.checkPort()
 		}
