@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
@@ -85,7 +87,7 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 	}
 	traces, err := local.Traces(ctx, l, opts.Env, opts.query)
 	if errors.Is(err, local.ErrNoTraces) || err == nil && len(traces) == 0 {
-		opts.Status.Info("No traces found. The apps of \"dapr run\" make them when they call each other, use state or publish events.")
+		opts.noTraces(l)
 	} else if err != nil {
 		return err
 	}
@@ -135,6 +137,19 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 			}
 		}
 	}
+}
+
+// noTraces says where traces come from. The line is not a part of JSON output.
+func (opts *traceOptions) noTraces(l layout.Layout) {
+	text := `No traces found. The apps of "dapr run" make them when they call each other, use state or publish events.`
+	if !install.Initialised(l) {
+		text = `No traces found. The runtime is not installed in ` + l.Root + `; run "dapr init"`
+	}
+	w := opts.IOStreams.Out
+	if opts.output == "json" {
+		w = opts.IOStreams.ErrOut
+	}
+	opts.Status.Line(w, cmdutil.Info, text)
 }
 
 func begin(t []zipkin.Span) time.Time { return time.UnixMicro(t[0].Timestamp) }

@@ -73,6 +73,9 @@ func launchLocal(program, folder string, env []string) (ended <-chan struct{}, e
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = process.OwnSession()
 	if err := cmd.Start(); err != nil {
+		if !layout.Exists(program) {
+			return nil, fmt.Errorf("the runtime is not installed: %s is missing; run \"dapr init\"", program)
+		}
 		return nil, err
 	}
 	done := make(chan struct{})
