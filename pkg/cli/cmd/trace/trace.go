@@ -188,7 +188,7 @@ func write(opts *traceOptions, traces [][]zipkin.Span) error {
 			end = max(end, s.Timestamp+s.Duration)
 		}
 		line := printable.Sprintf(columns, begin(t).Local().Format(time.TimeOnly), first.TraceID[:min(8, len(first.TraceID))], duration(end-first.Timestamp),
-			fmt.Sprint(len(t)), first.Name, strings.Join(apps, ", ")+failed)
+			fmt.Sprint(len(t)), printable.Line(first.Name), strings.Join(apps, ", ")+failed)
 		if _, err := io.WriteString(out, line); err != nil {
 			return err
 		}
