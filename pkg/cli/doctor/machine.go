@@ -30,6 +30,8 @@ type Machine struct {
 	Resolve func(ctx context.Context, host string) ([]string, error)
 	// PortOwner returns the program that listens on a port, if the system tells.
 	PortOwner func(port int) (name string, pid int, ok bool)
+	// PortsOf returns the ports on which processes listen, if the system tells. It may be nil.
+	PortsOf func(pids []int) []int
 	// Processes lists the running processes of a program file.
 	Processes func(program string) ([]int, error)
 	// DiskFree returns the free bytes on the disk of a path.
@@ -46,6 +48,7 @@ func ThisMachine(l layout.Layout, s install.Source, env []string, getenv func(st
 		Dial:      (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		Resolve:   net.DefaultResolver.LookupHost,
 		PortOwner: freeport.Owner,
+		PortsOf:   freeport.PortsOf,
 		Processes: install.Processes,
 		DiskFree:  diskFree,
 		Abandoned: apps.Abandoned,

@@ -122,7 +122,14 @@ func appExited(appID string, code int) Finding {
 // listens returns findings for ports on which a sidecar should listen but does not.
 func (m *Machine) listens(ctx context.Context, i instances.Instance) []Finding {
 	var found []Finding
+	var own []int
+	if m.PortsOf != nil {
+		own = m.PortsOf([]int{i.PID})
+	}
 	for _, c := range portsOf(i) {
+		if slices.Contains(own, c.port) {
+			continue // PortOwner searches all processes, and their number grows with that of the apps
+		}
 		name, pid, known := m.PortOwner(c.port)
 		switch {
 		case known && pid != i.PID:
