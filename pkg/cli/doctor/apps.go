@@ -181,6 +181,12 @@ func load[T resource.Resource](ctx context.Context, s *snapshot, plural string) 
 			m.Why = "sidecars do not load it"
 			found = append(found, m.fix("kubectl edit %s.%s %s -n %s", plural, resource.Group, item.GetName(), item.GetNamespace()))
 		}
+		for _, r := range loaded {
+			for _, w := range r.Head().Warnings {
+				found = append(found, warn("%v", w).effect("it has no effect").
+					fix("kubectl edit %s.%s %s -n %s", plural, resource.Group, item.GetName(), item.GetNamespace()))
+			}
+		}
 		all = append(all, resource.Select[T](loaded)...)
 	}
 	return all, found, nil
