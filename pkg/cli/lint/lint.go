@@ -3,18 +3,13 @@
 package lint
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -30,14 +25,19 @@ type Result struct {
 }
 
 // Check reads files, and folders with their subfolders. In folders, it ignores files that are
-// neither resource files nor run files. home is the folder that "~/" means in run files. The
-// error says that a path cannot be read.
+// neither resource files nor run files. It also reads the resources and the Configurations that run
+// files refer to. home is the folder that "~/" means in run files. The error says that a path cannot
+// be read.
 func Check(paths []string, home string) (*Result, error) {
-	c := checker{home: home}
-	for _, path := range paths {
-		if err := c.read(path); err != nil {
-			return nil, err
-		}
+	c := checker{
+		home: home, byPlace: make(map[string]*file), walked: make(map[string]bool), realPaths: make(map[string]string),
+		byName: make(map[string][]resource.Resource), secrets: make(map[secretsKey]func(string) bool),
+	}
+	if err := c.read(paths); err != nil {
+		return nil, err
+	}
+	for _, r := range c.resources {
+		c.byName[r.Head().Name()] = append(c.byName[r.Head().Name()], r)
 	}
 	for _, r := range c.resources {
 		c.checkResource(r)
@@ -49,6 +49,12 @@ func Check(paths []string, home string) (*Result, error) {
 		}
 		return a.Line - b.Line
 	})
+	seen := make(map[resource.Error]bool)
+	c.result.Mistakes = slices.DeleteFunc(c.result.Mistakes, func(m *resource.Error) bool {
+		repeated := seen[*m]
+		seen[*m] = true
+		return repeated
+	})
 	c.result.Resources = len(c.resources)
 	return &c.result, nil
 }
@@ -57,79 +63,37 @@ type checker struct {
 	home      string
 	result    Result
 	resources []resource.Resource
-	apps      []string // the ids of all apps in run files
+	byName    map[string][]resource.Resource
+	secrets   map[secretsKey]func(name string) bool
+
+	files     []*file
+	byPlace   map[string]*file
+	walked    map[string]bool
+	realPaths map[string]string
+
+	// These come from the run files.
+	apps           []string
+	uses           []use
+	resourcesPaths []string
 }
 
-func (c *checker) read(path string) error {
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
-	if !info.IsDir() {
-		return c.readFile(path, true)
-	}
-	return filepath.WalkDir(path, func(file string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			c.unreadable(file, err)
-			return nil
-		case entry.IsDir() && file != path && ignored(entry.Name()):
-			return filepath.SkipDir
-		case entry.IsDir() || !slices.Contains([]string{".yaml", ".yml"}, strings.ToLower(filepath.Ext(file))):
-			return nil
-		}
-		if err := c.readFile(file, false); err != nil {
-			c.unreadable(file, err)
-		}
-		return nil
-	})
+// use says which resources an app of a run file loads.
+type use struct {
+	app string
+	// dir is the working directory of the sidecar.
+	dir     string
+	folders []string
 }
 
-// unreadable reports a file or a subfolder that cannot be read, such as a link to a file that is gone.
-func (c *checker) unreadable(path string, err error) {
-	if cause := errors.Unwrap(err); cause != nil {
-		err = cause // without the path
-	}
-	c.add(path, fmt.Errorf("cannot be read: %w", err))
+// loads reports whether the app loads the resource.
+func (c *checker) loads(u use, h *resource.Header) bool {
+	return h.InScope(u.app) && slices.Contains(u.folders, c.folderOf(h.Source.File))
 }
 
-// ignored reports whether a folder has files of others. The folder .dapr has resources.
-func ignored(folder string) bool {
-	return strings.HasPrefix(folder, ".") && folder != ".dapr" || folder == "node_modules" || folder == "vendor"
-}
-
-var (
-	isRunFile  = regexp.MustCompile(`(?m)^apps:`)
-	isResource = regexp.MustCompile(`(?m)^apiVersion:\s*["']?dapr\.io/`)
-)
-
-// readFile reads a file. If the user has not named it, files of other programs are ignored.
-func (c *checker) readFile(path string, named bool) error {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	switch {
-	case !named && bytes.Contains(text, []byte("{{")): // a template, such as those of Helm
-	case isRunFile.Match(text) && !isResource.Match(text):
-		c.result.Files++
-		file, err := runfile.Source{Path: path, Home: c.home}.Read(nil)
-		c.add(path, err)
-		if file != nil {
-			for _, app := range file.Apps {
-				c.apps = append(c.apps, app.AppID)
-			}
-		}
-	case named || isResource.Match(text):
-		c.result.Files++
-		found, err := resource.Parse(path, text)
-		c.resources = append(c.resources, found...)
-		c.add(path, err)
-		if err == nil && len(found) == 0 {
-			c.add(path, errors.New("has no resource of the group dapr.io, and no apps"))
-		}
-	}
-	return nil
+// together reports whether a sidecar that loads the folder of one resource also loads that of the other.
+func (c *checker) together(a, b *resource.Header) bool {
+	return filepath.Dir(a.Source.File) == filepath.Dir(b.Source.File) ||
+		slices.ContainsFunc(c.uses, func(u use) bool { return c.loads(u, a) && c.loads(u, b) })
 }
 
 // add adds every mistake in a joined error.
@@ -144,22 +108,18 @@ func (c *checker) add(path string, err error) {
 		return
 	}
 	mistake := &resource.Error{File: path, Message: err.Error()}
-	if errors.As(err, &mistake) && mistake.Harmless { // only in Kubernetes
-		serious := *mistake
-		serious.Harmless = false
-		mistake = &serious
-	}
+	errors.As(err, &mistake)
 	c.result.Mistakes = append(c.result.Mistakes, mistake)
 }
 
 func (c *checker) checkResource(r resource.Resource) {
 	h := r.Head()
 	c.result.Mistakes = append(c.result.Mistakes, h.Warnings...)
-	for _, other := range c.resources {
-		if other == r {
+	for _, other := range c.byName[h.Name()] {
+		if other == r || h.Kind == resource.KindConfiguration { // an app names its Configuration by the file
 			break
 		}
-		if o := other.Head(); sameName(h, o) {
+		if o := other.Head(); c.sameName(h, o) {
 			c.problem(h, "metadata.name", "another %s is also named %q, at %s; rename one of them", h.Kind, h.Name(), o.At("metadata.name"))
 			break
 		}
@@ -186,9 +146,9 @@ func (c *checker) checkPipeline(h *resource.Header, pipeline string, p resource.
 			c.problem(h, field+".type", "%v", catalog.Unknown(handler.Type, handler.Version))
 			continue
 		}
-		if !slices.ContainsFunc(c.resources, func(r resource.Resource) bool {
+		if !slices.ContainsFunc(c.byName[handler.Name], func(r resource.Resource) bool {
 			m, ok := r.(*resource.Component)
-			return ok && m.Name() == handler.Name && strings.EqualFold(m.Spec.Type, handler.Type)
+			return ok && strings.EqualFold(m.Spec.Type, handler.Type)
 		}) {
 			c.warning(h, field+".name", "no file has a component %q of the type %s", handler.Name, handler.Type)
 		}
@@ -196,14 +156,15 @@ func (c *checker) checkPipeline(h *resource.Header, pipeline string, p resource.
 }
 
 // sameName reports whether an app could see two resources with the same name.
-func sameName(a, b *resource.Header) bool {
-	return a.Kind == b.Kind && a.Name() == b.Name() && filepath.Dir(a.Source.File) == filepath.Dir(b.Source.File) &&
+func (c *checker) sameName(a, b *resource.Header) bool {
+	return a.Kind == b.Kind && a.Name() == b.Name() && c.together(a, b) &&
 		(a.InNamespace(b.Namespace()) || b.InNamespace(a.Namespace())) &&
 		(len(a.Scopes) == 0 || len(b.Scopes) == 0 || slices.ContainsFunc(a.Scopes, b.InScope))
 }
 
 func (c *checker) checkComponent(component *resource.Component) {
 	if mistake := catalog.CheckType(component); mistake != nil {
+		mistake.Harmless = mistake.Harmless || component.Spec.IgnoreErrors
 		c.result.Mistakes = append(c.result.Mistakes, mistake)
 		if !mistake.Harmless {
 			return
@@ -217,32 +178,68 @@ func (c *checker) checkComponent(component *resource.Component) {
 }
 
 // checkSecrets checks that the component's secret store exists and, if it is a file, that it has
-// the secrets.
+// the secrets. A missing secret is a warning, because it can be added where the app runs.
 func (c *checker) checkSecrets(component *resource.Component, name string) {
 	h := component.Head()
-	i := slices.IndexFunc(c.resources, func(r resource.Resource) bool {
-		store, ok := r.(*resource.Component)
-		return ok && store.Name() == name && strings.HasPrefix(store.Spec.Type, "secretstores.")
-	})
-	if i < 0 {
+	var store *resource.Component
+	for _, other := range resource.Select[*resource.Component](c.byName[name]) {
+		if strings.HasPrefix(other.Spec.Type, "secretstores.") && (store == nil || c.together(h, other.Head())) {
+			store = other
+		}
+	}
+	if store == nil {
 		c.problem(h, "auth.secretStore", "there is no secret store %q: add a component of a type \"secretstores.…\" with this name", name)
 		return
 	}
-	store := c.resources[i].(*resource.Component)
 	if !strings.EqualFold(store.Spec.Type, "secretstores.local.file") {
 		return
 	}
-	secrets, err := readSecrets(store)
-	if err != nil {
-		// The sidecar can run in another folder.
-		c.warning(store.Head(), "spec.metadata", "the secrets cannot be checked: %v", err)
-		return
-	}
-	for i, item := range component.Spec.Metadata {
-		if ref := item.SecretKeyRef; ref != nil && item.Value == nil && !secrets.has(ref.Name) {
-			c.problem(h, fmt.Sprintf("spec.metadata[%d].secretKeyRef.name", i), "the secret store %s has no secret %q", name, ref.Name)
+	var dirs []string
+	for _, u := range c.uses {
+		if c.loads(u, h) && c.loads(u, store.Head()) {
+			dirs = append(dirs, short(u.dir))
 		}
 	}
+	if len(dirs) == 0 {
+		dirs = []string{"."}
+	}
+	for _, dir := range dirs {
+		has := c.secretsOf(store, dir)
+		for i, item := range component.Spec.Metadata {
+			if ref := item.SecretKeyRef; has != nil && ref != nil && item.Value == nil && item.EnvRef == "" && !has(ref.Name) {
+				c.warning(h, fmt.Sprintf("spec.metadata[%d].secretKeyRef.name", i), "the secret store %s has no secret %q", name, ref.Name)
+			}
+		}
+	}
+}
+
+type secretsKey struct {
+	store *resource.Component
+	dir   string
+}
+
+// secretsOf returns a function that reports whether a store has a secret, for a sidecar whose working
+// directory is dir. It returns nil after a warning if the file of the store cannot be read.
+func (c *checker) secretsOf(store *resource.Component, dir string) func(name string) bool {
+	key := secretsKey{store, dir}
+	if has, read := c.secrets[key]; read {
+		return has
+	}
+	moved := *store
+	moved.Spec.Metadata = slices.Clone(store.Spec.Metadata)
+	for i, p := range moved.Spec.Metadata {
+		if strings.EqualFold(p.Name, "secretsFile") && p.Value != nil && !filepath.IsAbs(string(*p.Value)) {
+			moved.Spec.Metadata[i].Value = new(resource.Value(filepath.Join(dir, string(*p.Value))))
+		}
+	}
+	secrets, err := readSecrets(&moved)
+	if err != nil {
+		c.warning(store.Head(), "spec.metadata", "the secrets cannot be checked: %v", err)
+		c.secrets[key] = nil
+		return nil
+	}
+	c.secrets[key] = secrets.has
+	return secrets.has
 }
 
 // problem adds a mistake, and warning a harmless one.

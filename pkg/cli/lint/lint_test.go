@@ -47,7 +47,7 @@ func TestComponents(t *testing.T) {
 		{"setting", component("s", "state.redis", "[{name: redisHost, value: h}, {name: redisPasword}]", ""), "c.yaml:6: spec.metadata[1].name: state.redis does not use redisPasword; did you mean redisPassword?\n"},
 		{"strange setting", component("s", "state.redis", "[{name: redisHost, value: h}, {name: colour}]", ""), "warning: c.yaml:6: spec.metadata[1].name: state.redis does not use colour\n"},
 		{"missing setting", component("s", "state.redis", "[]", ""), "c.yaml:6: spec.metadata: state.redis needs redisHost\n"},
-		{"field", component("s", "state.redis", redis, "spek: {}\n"), "c.yaml:7: spek: unknown field; did you mean spec?\n"},
+		{"field", component("s", "state.redis", redis, "spek: {}\n"), "warning: c.yaml:7: spek: unknown field; did you mean spec?\n"},
 		{"same name", component("s", "state.redis", redis, "---\n") + component("s", "state.in-memory", "[]", ""), `c.yaml:10: metadata.name: another Component is also named "s", at c.yaml:3; rename one of them` + "\n"},
 		{"same name for another app", component("s", "state.redis", redis, "scopes: [a]\n---\n") + component("s", "state.in-memory", "[]", "scopes: [b]\n"), ""},
 		{"other API group", "apiVersion: v1\nkind: Secret\n", ""},
@@ -66,7 +66,7 @@ func TestSecrets(t *testing.T) {
 	for _, name := range []string{"plain", "redis:password", "redis:all:1", "redis"} {
 		require.Empty(t, check(t, map[string]string{"a/s.yaml": password(name), "a/file.yaml": store, "secrets.json": secrets}), name)
 	}
-	require.Equal(t, "a/s.yaml:6: spec.metadata[1].secretKeyRef.name: the secret store file has no secret \"redis:user\"\n",
+	require.Equal(t, "warning: a/s.yaml:6: spec.metadata[1].secretKeyRef.name: the secret store file has no secret \"redis:user\"\n",
 		check(t, map[string]string{"a/s.yaml": password("redis:user"), "a/file.yaml": store, "secrets.json": secrets}))
 	require.Equal(t, "a/s.yaml:7: auth.secretStore: there is no secret store \"file\": add a component of a type \"secretstores.…\" with this name\n",
 		check(t, map[string]string{"a/s.yaml": password("plain")}))

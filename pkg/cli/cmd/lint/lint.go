@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/lint"
+	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
@@ -18,6 +19,7 @@ type lintOptions struct {
 
 	paths  []string
 	output string
+	strict bool
 }
 
 // NewCmdLint returns the command "dapr lint".
@@ -30,6 +32,8 @@ func NewCmdLint(f *cmdutil.Factory) *cobra.Command {
 a file, or a folder with its subfolders. The default is the current folder. The command
 needs no running app, no runtime and no network.
 
+With a run file, it also checks the resources and the Configurations of its apps.
+
 It finds unknown fields, types and settings, and says which ones you may have meant. It
 also finds settings that are missing, two resources with the same name, scopes that no
 app of a run file has, and secrets, policies and middleware that do not exist. Only the
@@ -37,7 +41,8 @@ sidecar checks the conditions of subscriptions and circuit breakers, and the nam
 APIs in a Configuration.
 
 Each line of the output names the file and the line, so that editors can open it. The
-exit code is 1 when there are errors. Warnings do not change it.`,
+exit code is 1 when there are errors. Warnings do not change it, unless --strict makes
+them errors.`,
 		Example: `  dapr lint
   dapr lint resources/ dapr.yaml
 
@@ -52,6 +57,7 @@ exit code is 1 when there are errors. Warnings do not change it.`,
 			return lintRun(opts)
 		},
 	}
+	cmd.Flags().BoolVar(&opts.strict, "strict", false, "Treat every warning as an error")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
 	return cmd
 }
@@ -79,7 +85,7 @@ func lintRun(opts *lintOptions) error {
 	mistakes, errors, warnings := make([]mistake, len(result.Mistakes)), 0, 0
 	for i, m := range result.Mistakes {
 		mistakes[i] = mistake{File: m.File, Line: m.Line, Severity: "error", Kind: m.Kind, Name: m.Name, Field: m.Field, Message: m.Message}
-		if m.Harmless {
+		if m.Harmless && !opts.strict {
 			mistakes[i].Severity = "warning"
 			warnings++
 		} else {
@@ -89,7 +95,7 @@ func lintRun(opts *lintOptions) error {
 	switch {
 	case opts.output != "":
 		err = cmdutil.WriteData(opts.IOStreams.Out, opts.output, mistakes)
-	case result.Files == 0:
+	case result.Files == 0 && len(mistakes) == 0:
 		return fmt.Errorf("no resource file and no run file in %s", strings.Join(opts.paths, ", "))
 	default:
 		for _, m := range mistakes {
@@ -112,7 +118,7 @@ func (m mistake) String() string {
 	if field != "" {
 		field += ": "
 	}
-	return fmt.Sprintf("%s: %s: %s%s", place, m.Severity, field, m.Message)
+	return printable.Line(fmt.Sprintf("%s: %s: %s%s", place, m.Severity, field, m.Message))
 }
 
 func (opts *lintOptions) summary(files, errors, warnings int) {
