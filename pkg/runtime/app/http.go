@@ -127,6 +127,9 @@ func RoundTrip(ctx context.Context, rt http.RoundTripper, to *url.URL, req *Requ
 		out.Body = io.NopCloser(bytes.NewReader(req.Data))
 		out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(req.Data)), nil }
 	}
+	if req.Upgrade != "" {
+		return upgrade(rt, out, req)
+	}
 	resp, err := send(rt, out)
 	if err != nil {
 		return nil, err

@@ -43,6 +43,9 @@ type Request struct {
 	// Trailer has the names that the caller has announced, and their values after the end of Body.
 	// It is nil without a Body.
 	Trailer http.Header
+	// Upgrade lists the protocols to which the caller wants to change, as Upgrades returns them. It is
+	// empty in an ordinary request. A gRPC app does not see it.
+	Upgrade string
 }
 
 // SetBody sets the body, which has n bytes, or an unknown length if n is -1. It
@@ -86,15 +89,18 @@ type Response struct {
 	// Body is the rest of the body, or nil. Read returns received bytes at once,
 	// without waiting for a full buffer.
 	Body io.ReadCloser
+	// Tunnel is the connection if the app has accepted Request.Upgrade. There is no body then. It
+	// outlives the context of the call, and does not count as a running call.
+	Tunnel Tunnel
 }
 
 // IsHTTP reports whether Status is an HTTP status: gRPC codes are below 100.
 func (r *Response) IsHTTP() bool { return r.Status >= 100 }
 
 // Failure returns the status if it says that the call failed, and 0 otherwise. An app that wants
-// to change the protocol (101) fails too, because the sidecar cannot do that.
+// to change the protocol (101) fails too, unless the caller has asked for that.
 func (r *Response) Failure() int {
-	if r.Status >= http.StatusBadRequest || r.Status == http.StatusSwitchingProtocols || !r.IsHTTP() {
+	if r.Status >= http.StatusBadRequest || r.Status == http.StatusSwitchingProtocols && r.Tunnel == nil || !r.IsHTTP() {
 		return r.Status
 	}
 	return 0
@@ -103,6 +109,9 @@ func (r *Response) Failure() int {
 // Close ends the response and drops the unread part of the body. It may be called
 // more than once.
 func (r *Response) Close() error {
+	if r.Tunnel != nil {
+		return r.Tunnel.Close()
+	}
 	if r.Body == nil {
 		return nil
 	}

@@ -17,7 +17,7 @@ func (a *api) throughPipeline(run Pipeline, next step) step {
 		simplifyPath(r.URL, rec.route)
 		shown := r.URL.Path
 		var failed any
-		err := run(rec, r, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		err := run(rec, keepOutermost(rec, r), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			inner := record(w)
 			defer func() {
 				rec.path = inner.path

@@ -21,10 +21,6 @@ func errNoTarget() *apierror.Error {
 	return apierror.New(codeDirectInvoke, http.StatusNotFound, codes.NotFound, "%w", ErrNoTarget)
 }
 
-func errWebSocket() *apierror.Error {
-	return apierror.New(codeDirectInvoke, http.StatusNotImplemented, codes.Unimplemented, "a WebSocket cannot pass through sidecars: use server-sent events, a streamed body or a gRPC stream")
-}
-
 // errInvoke is the error of a call that got no response from the target.
 func errInvoke(target string, err error) *apierror.Error {
 	httpStatus := http.StatusInternalServerError

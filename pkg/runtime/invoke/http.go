@@ -45,15 +45,17 @@ func (b *Block) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	if !ok {
 		return errNoTarget()
 	}
-	if strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
-		return errWebSocket()
-	}
+	upgrade := offeredUpgrade(r)
 	app.RemoveHopByHop(r.Header)
 	delete(r.Header, "Expect")         // this server answers it
 	delete(r.Header, "Dapr-Api-Token") // it is for this sidecar, not for the app
 	req := &app.Request{Verb: r.Method, Path: method, RawPath: escaped, Query: r.URL.RawQuery, Header: r.Header}
 	if err := setBody(req, r); err != nil {
 		return apierror.New("ERR_BODY_READ", http.StatusBadRequest, codes.InvalidArgument, "failed to read the request body: %w", err)
+	}
+	if upgrade != "" && req.Body == nil {
+		req.Upgrade = upgrade
+		return b.serveUpgrade(w, r, target, req)
 	}
 	body := &requestBody{body: req.Body}
 	if req.Body != nil {

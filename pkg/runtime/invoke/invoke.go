@@ -77,6 +77,7 @@ type Block struct {
 	peers     *peer.Client
 	endpoints *component.Set[*endpoint]
 	chains    chains
+	tunnels   tunnels
 	access    atomic.Pointer[security.Policy]
 	pipeline  atomic.Pointer[httpapi.Pipeline] // nil without middleware
 	resolvers *component.Set[nameresolution.Resolver]
@@ -135,6 +136,7 @@ func New(o Options) *Block {
 
 // Close closes all connections and the name resolution.
 func (b *Block) Close(ctx context.Context) error {
+	b.EndStreams()
 	b.external.CloseIdleConnections()
 	return errors.Join(b.peers.Close(), b.resolvers.Close(ctx, resolverName))
 }

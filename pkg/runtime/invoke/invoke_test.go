@@ -162,7 +162,6 @@ func TestTargets(t *testing.T) {
 		{"URL", "/v1.0/invoke/" + url + "/method/m", nil, 200, "/m"},
 		{"escaped URL", "/v1.0/invoke/" + escaped + "/method/m", nil, 200, "/m"},
 		{"endpoint cannot be climbed out of", "/m/../../n", []string{"dapr-app-id", "out"}, 200, "/base/n"},
-		{"WebSocket", "/v1.0/invoke/a/method/m", []string{"Connection", "Upgrade", "Upgrade", "websocket"}, 501, "a WebSocket cannot pass through sidecars"},
 		{"two dots", "/v1.0/invoke/a.b.c/method/m", nil, 500, "failed to invoke, id: a.b.c, err: target \"a.b.c\" has more than one dot"},
 		{"forbidden character", "/v1.0/invoke/a/method/m%0An", nil, 500, `contains the character '\n'`},
 		{"no such app", "/v1.0/invoke/nobody/method/m", nil, 500, "failed to invoke, id: nobody, err: couldn't find service: nobody"},

@@ -30,11 +30,13 @@ func (b *Block) throughMiddleware(ctx context.Context, run httpapi.Pipeline, req
 		if r.URL.Path == shown && keepsRawPath(req) {
 			rawPath = req.RawPath
 		}
-		resp, err := b.sendToApp(r, rawPath, req.DataType)
+		resp, err := b.sendToApp(r, rawPath, req.DataType, req.Upgrade)
 		switch {
 		case err != nil:
 			w.err = err
 		case out == w: // no middleware has wrapped the writer, so the response can pass unchanged
+			w.pass(resp)
+		case resp.Tunnel != nil: // there is no body for the middleware to change
 			w.pass(resp)
 		default:
 			defer resp.Close()
@@ -74,6 +76,7 @@ func toHTTP(ctx context.Context, req *app.Request) *http.Request {
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: req.Header.Clone(), Body: http.NoBody, ContentLength: req.ContentLength,
 		Trailer: req.Trailer,
 	}).WithContext(ctx)
+	app.SetUpgrade(r.Header, req.Upgrade)
 	r.RequestURI = r.URL.RequestURI()
 	if req.Body != nil || len(req.Data) > 0 {
 		r.Body = io.NopCloser(req.Reader())
@@ -82,8 +85,8 @@ func toHTTP(ctx context.Context, req *app.Request) *http.Request {
 }
 
 // sendToApp calls the app with a request that has passed the middleware.
-func (b *Block) sendToApp(r *http.Request, rawPath, dataType string) (*app.Response, error) {
-	req := &app.Request{Verb: r.Method, Path: r.URL.Path, RawPath: rawPath, Query: r.URL.RawQuery, Header: r.Header, DataType: dataType}
+func (b *Block) sendToApp(r *http.Request, rawPath, dataType, upgrade string) (*app.Response, error) {
+	req := &app.Request{Verb: r.Method, Path: r.URL.Path, RawPath: rawPath, Query: r.URL.RawQuery, Header: r.Header, DataType: dataType, Upgrade: upgrade}
 	if err := setBody(req, r); err != nil {
 		return nil, fmt.Errorf("read the request body: %w", err)
 	}

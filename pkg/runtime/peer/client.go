@@ -125,6 +125,11 @@ func (c *Client) Invoke(ctx context.Context, t Target, req *app.Request) (*app.R
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
+	if req.Upgrade != "" {
+		if resp, err := upgrade(ctx, conn, req); !errors.Is(err, errNoUpgrades) {
+			return resp, err
+		}
+	}
 	if req.Replayable() {
 		if resp, sent, err := conn.direct.Call(ctx, req); sent {
 			conn.release()

@@ -47,6 +47,7 @@ func Register(s grpc.ServiceRegistrar, h Handler, maxBody int, direct bool) {
 		}
 	}
 	s.RegisterService(&desc, &server{handler: h, maxBody: maxBody, direct: direct})
+	registerUpgrade(s, h)
 }
 
 type server struct {
