@@ -74,7 +74,8 @@ type Env struct {
 	// Secret reads a secret. It may wait for the network. It returns an error that
 	// wraps ErrNoSecretStore if the store is not open.
 	Secret func(ctx context.Context, store, name string) (map[string]string, error)
-	// Log receives a warning if an envRef names a variable that is not set. It may be nil.
+	// Log receives a warning if an envRef names a variable that is not set, or if a secretKeyRef
+	// has no secret store. It may be nil.
 	Log *slog.Logger
 }
 
@@ -100,7 +101,7 @@ func (c *Component) Resolve(ctx context.Context, env Env) (ResolvedComponent, er
 		spec.InitTimeout = defaultInitTimeout
 	}
 	r := newResolver(env, c.Auth)
-	r.optional = c.Spec.IgnoreErrors
+	r.optional, r.owner = c.Spec.IgnoreErrors, "component "+spec.LogName()+": "
 	err := r.all(ctx, "metadata", c.Spec.Metadata, func(p NameValuePair, value string) {
 		spec.Metadata[p.Name] = value
 		spec.Namespaced = spec.Namespaced || p.Value != nil && strings.Contains(string(*p.Value), "{namespace}")
@@ -124,7 +125,8 @@ func (e Env) Values(ctx context.Context, what string, pairs []NameValuePair) (ma
 // resolver resolves the values of one resource. It reads each secret only once.
 type resolver struct {
 	env      Env
-	optional bool // the app can do without the resource
+	optional bool   // the app can do without the resource
+	owner    string // the start of a warning
 	store    string
 	secrets  map[string]map[string]string
 }
@@ -165,10 +167,25 @@ func (r *resolver) pair(ctx context.Context, p NameValuePair) (string, error) {
 		return r.expand(string(*p.Value))
 	case p.EnvRef != "":
 		return r.environment(p.EnvRef)
+	case p.SecretKeyRef != nil && r.store == "" && !Protects(p.Name):
+		// Files that were written for Kubernetes often meet a local server without a password.
+		if r.env.Log != nil {
+			r.env.Log.Warn(fmt.Sprintf("%s%s is empty: set auth.secretStore to the name of a secret store that has %q", r.owner, p.Name, p.SecretKeyRef.Name))
+		}
 	case p.SecretKeyRef != nil:
 		return r.secret(ctx, *p.SecretKeyRef)
 	}
 	return "", nil
+}
+
+// protecting are the settings that Protects knows.
+var protecting = strings.Fields(`primaryEncryptionKey secondaryEncryptionKey enableTLS
+	allowedTopics protectedTopics publishingScopes subscriptionScopes prefix rego rule`)
+
+// Protects reports whether a setting of a component turns on encryption or restricts access, so that the
+// component would work without this protection if the value got lost.
+func Protects(setting string) bool {
+	return slices.ContainsFunc(protecting, func(name string) bool { return strings.EqualFold(name, setting) })
 }
 
 // inlined reports whether the value of the pair is the secret in base64.

@@ -114,7 +114,6 @@ func TestResolveErrors(t *testing.T) {
 		"own variable":       {pair: NameValuePair{EnvRef: "dapr_api_token"}, want: "envRef: dapr_api_token is reserved for the sidecar"},
 		"a space":            {pair: NameValuePair{EnvRef: "A B"}, want: `envRef: "A B" contains a space`},
 		"not listed":         {pair: NameValuePair{EnvRef: "HOST"}, env: func(e *Env) { e.EnvKeys = []string{"A"} }, want: "envRef: HOST is not listed in DAPR_ENV_KEYS"},
-		"no store named":     {pair: NameValuePair{SecretKeyRef: &SecretKeyRef{Name: "redis"}}, want: `secretKeyRef to "redis": set auth.secretStore to the name of a secret store`},
 		"store not open":     {pair: NameValuePair{SecretKeyRef: &SecretKeyRef{Name: "redis"}}, store: "local", want: `secret "redis" in store "local": the secret store is not open`},
 		"store not there":    {pair: NameValuePair{SecretKeyRef: &SecretKeyRef{Name: "redis"}}, store: "vault", env: func(e *Env) { e.Secret = nil }, want: `secret "redis" in store "vault": the secret store is not open`},
 		"secret not there":   {pair: NameValuePair{SecretKeyRef: &SecretKeyRef{Name: "pg"}}, store: "vault", want: `secret "pg" in store "vault": no such secret`},
@@ -204,4 +203,23 @@ auth: {secretStore: vault}
 	e.Spec.ClientTLS.PrivateKey.SecretKeyRef.Key = "none"
 	_, err = e.Resolve(t.Context(), testEnv())
 	assert.EqualError(t, err, `HTTP endpoint api: clientTLS privateKey: secret "redis" in store "vault": key "none": the secret does not have this key`)
+}
+
+func TestSecretKeyRefWithoutAStore(t *testing.T) {
+	var log bytes.Buffer
+	env := testEnv()
+	env.Log = slog.New(slog.NewTextHandler(&log, nil))
+	resolve := func(setting string) (ResolvedComponent, error) {
+		c := &Component{Spec: ComponentSpec{Type: "state.redis", Metadata: []NameValuePair{{Name: setting, SecretKeyRef: &SecretKeyRef{Name: "redis"}}}}}
+		c.Metadata.Name = "s"
+		return c.Resolve(t.Context(), env)
+	}
+	spec, err := resolve("redisPassword")
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"redisPassword": ""}, spec.Metadata)
+	require.Contains(t, log.String(), "component s (state.redis/v1): redisPassword is empty: set auth.secretStore")
+	for _, setting := range []string{"primaryEncryptionKey", "ENABLETLS", "allowedTopics"} {
+		_, err := resolve(setting)
+		require.ErrorContains(t, err, setting+`: secretKeyRef to "redis": set auth.secretStore to the name of a secret store`)
+	}
 }
