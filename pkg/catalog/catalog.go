@@ -23,6 +23,11 @@ type Component struct {
 	// Settings are the names that the driver and the sidecar read from spec.metadata.
 	// Required are those without which the driver fails.
 	Settings, Required []string
+	// AlsoRead are more names that the code of the driver or of the component library reads, in lower case:
+	// old names, and those of shared code such as the authentication. They are never suggested.
+	AlsoRead []string
+	// Alternatives has the names that can take the place of a required one.
+	Alternatives map[string][]string
 	// Capabilities are the features of a state store, or the operations of a binding.
 	Capabilities []string
 }
@@ -30,9 +35,9 @@ type Component struct {
 // All returns every type and version, sorted. Do not change the list.
 func All() []Component { return all }
 
-// Find returns the description of a type, or nil. The version may be empty, which means v1.
+// Find returns the description of a type, or nil. The type may be an alias. The version may be empty, which means v1.
 func Find(typ, version string) *Component {
-	want := Component{Type: strings.ToLower(typ), Version: strings.ToLower(cmp.Or(version, "v1"))}
+	want := Component{Type: Canonical(typ), Version: strings.ToLower(cmp.Or(version, "v1"))}
 	if i, ok := slices.BinarySearchFunc(all, want, Component.compare); ok {
 		return &all[i]
 	}
@@ -69,13 +74,16 @@ func Unknown(typ, version string, more ...string) *UnknownError {
 	for _, t := range slices.Compact(known) {
 		name, v, _ := strings.Cut(t, "/")
 		names = append(names, name)
-		if strings.EqualFold(name, typ) {
+		if name == Canonical(typ) {
 			versions = append(versions, v)
 		}
 	}
 	names = slices.Compact(names)
 	if len(versions) > 0 {
 		return &UnknownError{fmt.Sprintf("type %s has no version %s; use %s", typ, version, strings.Join(versions, " or ")), typ}
+	}
+	if slices.Contains(withoutDriver, Canonical(typ)) {
+		return &UnknownError{text: fmt.Sprintf("no driver for type %s: Dapr has this type, but this sidecar does not; use another type or a pluggable component", typ)}
 	}
 	if likely := nearest.Name(typ, names); likely != "" {
 		unknown := &UnknownError{text: fmt.Sprintf("no driver for type %s; did you mean %s?", typ, likely)}
@@ -87,7 +95,7 @@ func Unknown(typ, version string, more ...string) *UnknownError {
 	return &UnknownError{text: fmt.Sprintf("no driver for type %s; known types: %s", typ, strings.Join(names, ", "))}
 }
 
-// unlisted are names that drivers read but do not list: old names, and the names for
+// unlisted are names that are accepted for every type: old names, and the names for
 // the authentication at Azure and AWS.
 var unlisted = strings.Fields(`
 	authRequired cleanupIntervalInSeconds guestConfig maxRetries maxRetryBackoff processingTimeout redeliverInterval timeoutInSeconds url useAzureAD
@@ -97,7 +105,18 @@ var unlisted = strings.Fields(`
 	awsIamRoleArn awsSessionToken awsStsSessionName accessKey assumeRoleArn assumeRoleSessionName awsAccessKey awsRegion awsSecretKey endpoint region secretKey sessionName sessionToken
 	trustAnchorArn trustProfileArn`)
 
-// CheckSettings finds unknown names in spec.metadata. A name that is similar to a known one is
+// Reads reports whether the type has a setting of this name.
+func (c *Component) Reads(name string) bool {
+	same := func(setting string) bool {
+		if suffix, ok := strings.CutPrefix(setting, "<topic-name>"); ok {
+			return strings.HasSuffix(strings.ToLower(name), suffix)
+		}
+		return sameSetting(setting, name)
+	}
+	return slices.ContainsFunc(c.Settings, same) || slices.ContainsFunc(c.AlsoRead, same)
+}
+
+// CheckSettings finds unknown names in spec.metadata. A near miss of a setting that is not set is
 // probably misspelled. Other mistakes are harmless: the driver ignores the name.
 func CheckSettings(c *resource.Component) []*resource.Error {
 	known := Find(c.Spec.Type, c.Spec.Version)
@@ -106,19 +125,28 @@ func CheckSettings(c *resource.Component) []*resource.Error {
 	}
 	var mistakes []*resource.Error
 	for i, item := range c.Spec.Metadata {
-		same := func(name string) bool { return sameSetting(name, item.Name) }
-		if slices.ContainsFunc(known.Settings, same) || slices.ContainsFunc(unlisted, same) {
+		if known.Reads(item.Name) || slices.ContainsFunc(unlisted, func(name string) bool { return sameSetting(name, item.Name) }) {
 			continue
 		}
 		mistake := mistakeAt(c, fmt.Sprintf("spec.metadata[%d].name", i), "%s does not use %s", c.Spec.Type, item.Name)
 		mistake.Harmless = true
-		if likely := nearest.Name(item.Name, known.Settings); likely != "" {
+		if likely := nearest.Name(item.Name, known.Settings); likely != "" && !sets(c, likely) {
 			mistake.Message += fmt.Sprintf("; did you mean %s?", likely)
-			mistake.Harmless = false
+			mistake.Harmless = !nearMiss(item.Name, likely) && !resource.Protects(likely)
 		}
 		mistakes = append(mistakes, mistake)
 	}
 	return mistakes
+}
+
+// nearMiss reports whether a name differs from a setting in one letter, or in two if it is long.
+func nearMiss(name, setting string) bool {
+	distance := nearest.Distance(strings.ToLower(name), strings.ToLower(setting))
+	return distance == 1 || distance == 2 && len(setting) >= 8
+}
+
+func sets(c *resource.Component, name string) bool {
+	return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return sameSetting(p.Name, name) })
 }
 
 // sameSetting compares names of settings. Some have underscores in the documentation, such as
@@ -131,12 +159,17 @@ func sameSetting(a, b string) bool {
 var pluggable = []string{"bindings", "pubsub", "secretstores", "state"}
 
 // CheckType returns the mistake in the component's type, or nil. If the type can be that of a pluggable
-// component, the mistake is harmless.
+// component, or is one of Dapr's, the mistake is harmless.
 func CheckType(c *resource.Component) *resource.Error {
 	if Find(c.Spec.Type, c.Spec.Version) != nil {
 		return nil
 	}
 	unknown := Unknown(c.Spec.Type, c.Spec.Version)
+	if slices.Contains(withoutDriver, Canonical(c.Spec.Type)) {
+		mistake := mistakeAt(c, "spec.type", "%v", unknown)
+		mistake.Harmless = true
+		return mistake
+	}
 	category, name, _ := strings.Cut(strings.ToLower(c.Spec.Type), ".")
 	if unknown.Likely != "" || name == "" || !slices.Contains(pluggable, category) {
 		return mistakeAt(c, "spec.type", "%v", unknown)
@@ -154,7 +187,7 @@ func CheckRequired(c *resource.Component) []*resource.Error {
 	}
 	var mistakes []*resource.Error
 	for _, name := range known.Required {
-		if !slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return sameSetting(p.Name, name) }) {
+		if !sets(c, name) && !slices.ContainsFunc(known.Alternatives[name], func(other string) bool { return sets(c, other) }) {
 			mistakes = append(mistakes, mistakeAt(c, "spec.metadata", "%s needs %s", c.Spec.Type, name))
 		}
 	}

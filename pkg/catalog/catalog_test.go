@@ -81,3 +81,48 @@ func TestUnknown(t *testing.T) {
 		require.ErrorContains(t, catalog.Unknown(tt.typ, tt.version, "state.outside/v9"), tt.want)
 	}
 }
+
+func TestAliases(t *testing.T) {
+	for alias, typ := range map[string]string{
+		"State.SQLite3": "state.sqlite", "pubsub.mqtt": "pubsub.mqtt3", "bindings.mqtt": "bindings.mqtt3", "pubsub.snssqs": "pubsub.aws.snssqs",
+		"pubsub.azure.servicebus": "pubsub.azure.servicebus.topics", "pubsub.azure.servicebusqueues": "pubsub.azure.servicebus.queues",
+	} {
+		require.Equal(t, typ, catalog.Find(alias, "").Type)
+	}
+	require.EqualError(t, catalog.Unknown("state.sqlite3", "v2"), "type state.sqlite3 has no version v2; use v1")
+}
+
+func TestTypeThatOnlyDaprHas(t *testing.T) {
+	mistake := catalog.CheckType(withMetadata("bindings.aws.kinesis", "v1"))
+	require.True(t, mistake.Harmless)
+	require.Contains(t, mistake.Message, "Dapr has this type")
+}
+
+func TestNamesThatOnlyTheCodeHas(t *testing.T) {
+	for _, c := range []*resource.Component{
+		withMetadata("bindings.azure.storagequeues", "v1", "storageAccount", "storageAccessKey", "queue"),
+		withMetadata("bindings.azure.blobstorage", "v1", "storageAccount", "storageAccessKey", "container"),
+		withMetadata("pubsub.kafka", "v1", "brokers", "backOffMaxRetries", "backOffDuration"),
+		withMetadata("pubsub.pulsar", "v1", "host", "orders.avroschema", "orders.protoschema"),
+		withMetadata("state.sqlite", "v1", "url"),
+	} {
+		require.Empty(t, catalog.CheckSettings(c), c.Spec.Type)
+		require.Empty(t, catalog.CheckRequired(c), c.Spec.Type)
+	}
+}
+
+func TestOnlyANearMissOfAnUnsetSettingIsAnError(t *testing.T) {
+	for _, tt := range []struct {
+		c        *resource.Component
+		harmless bool
+	}{
+		{withMetadata("state.redis", "v1", "redisHosts"), false},
+		{withMetadata("state.redis", "v1", "redisHost", "redisHosts"), true},
+		{withMetadata("state.redis", "v1", "redisPass"), true},
+		{withMetadata("pubsub.redis", "v1", "publishScopes"), false},
+	} {
+		mistakes := catalog.CheckSettings(tt.c)
+		require.Len(t, mistakes, 1)
+		require.Equal(t, tt.harmless, mistakes[0].Harmless, mistakes[0].Message)
+	}
+}

@@ -10,6 +10,8 @@ var all = []Component{
 	}, Settings: []string{
 		"accessKey", "accessKeyID", "accessKeySecret", "caCert", "clientCert", "clientKey", "contentType", "direction",
 		"endpoint", "errorIfNot2XX", "instanceName", "publishTopic", "route", "tableName", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.aws.dynamodb", Version: "v1", Title: "AWS DynamoDB", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -18,6 +20,9 @@ var all = []Component{
 	}, Settings: []string{
 		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "endpoint", "errorIfNot2XX",
 		"publishTopic", "region", "route", "secretKey", "sessionToken", "table", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger",
+		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
 	}},
 	{Type: "bindings.aws.s3", Version: "v1", Title: "AWS S3", OnlyInAll: true, Capabilities: []string{
 		"bulkCreate", "bulkDelete", "bulkGet", "create", "delete", "get", "list", "presign",
@@ -27,6 +32,11 @@ var all = []Component{
 		"accessKey", "bucket", "caCert", "clientCert", "clientKey", "contentType", "decodeBase64", "direction",
 		"disableSSL", "encodeBase64", "endpoint", "errorIfNot2XX", "filePath", "forcePathStyle", "insecureSSL", "presignTTL",
 		"publishTopic", "region", "route", "secretKey", "sessionToken", "storageClass", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "concurrencymode", "correlationid", "credentialprovider",
+		"httpclient", "logger", "maxawaitdurationms", "maxmessagescount", "messageid", "metadata", "priority", "properties",
+		"queryindexname", "rawpayload", "saslexternal", "trustanchorarn", "trustprofilearn", "ttl", "type",
 	}},
 	{Type: "bindings.aws.ses", Version: "v1", Title: "AWS Simple Email Service (SES)", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -34,6 +44,10 @@ var all = []Component{
 		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "emailBcc", "emailCc",
 		"emailFrom", "emailTo", "errorIfNot2XX", "publishTopic", "region", "route", "secretKey", "sessionToken",
 		"subject", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "endpoint", "httpclient",
+		"logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn",
+		"ttl",
 	}},
 	{Type: "bindings.aws.sns", Version: "v1", Title: "AWS SNS", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -42,6 +56,11 @@ var all = []Component{
 	}, Settings: []string{
 		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "endpoint", "errorIfNot2XX",
 		"publishTopic", "region", "route", "secretKey", "sessionToken", "topicArn", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "concurrencymode", "correlationid", "credentialprovider",
+		"httpclient", "logger", "maxawaitdurationms", "maxmessagescount", "messageid", "metadata", "priority", "properties",
+		"queryindexname", "rawpayload", "saslexternal", "trustanchorarn", "trustprofilearn", "ttl", "type",
 	}},
 	{Type: "bindings.aws.sqs", Version: "v1", Title: "AWS SQS", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -50,6 +69,9 @@ var all = []Component{
 	}, Settings: []string{
 		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "endpoint", "errorIfNot2XX",
 		"publishTopic", "queueName", "region", "route", "secretKey", "sessionToken", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger",
+		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
 	}},
 	{Type: "bindings.azure.blobstorage", Version: "v1", Title: "Azure Blob Storage", OnlyInAll: true, Capabilities: []string{
 		"bulkCreate", "bulkDelete", "bulkGet", "create", "delete", "get", "list", "presign",
@@ -59,7 +81,15 @@ var all = []Component{
 		"accountKey", "accountName", "caCert", "clientCert", "clientKey", "connectionString", "containerName", "contentType",
 		"decodeBase64", "direction", "disableEntityManagement", "endpoint", "errorIfNot2XX", "publicAccessLevel", "publishTopic", "retryCount",
 		"route", "topics", "ttlInSeconds",
-	}},
+	}, AlsoRead: []string{
+		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
+		"cloud", "container", "entraidauthmethods", "getblobretrycount", "marker", "metadata", "microsoftentraidauthmethods", "number",
+		"pagestraversed", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
+		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
+		"tenantid", "ttl",
+	}, Alternatives: map[string][]string{"containerName": {"container", "storageaccountcontainer"}}},
 	{Type: "bindings.azure.cosmosdb", Version: "v1", Title: "Azure Cosmos DB (SQL API)", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
@@ -67,12 +97,28 @@ var all = []Component{
 	}, Settings: []string{
 		"caCert", "clientCert", "clientKey", "collection", "contentType", "database", "direction", "errorIfNot2XX",
 		"masterKey", "partitionKey", "publishTopic", "route", "topics", "ttlInSeconds", "url",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
+		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata",
+		"microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
+		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
+		"tenantid", "ttl",
 	}},
 	{Type: "bindings.azure.eventgrid", Version: "v1", Title: "Azure Event Grid", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
 		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "eventSubscriptionName",
 		"handshakePort", "publishTopic", "route", "scope", "subscriberEndpoint", "topicEndpoint", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid",
+		"azureclientsecret", "azurecloud", "azureenvironment", "azuresubscriptionid", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
+		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata",
+		"microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
+		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "subscriptionid", "table",
+		"tablename", "tenantid", "ttl",
 	}},
 	{Type: "bindings.azure.eventhubs", Version: "v1", Title: "Azure Event Hubs", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -81,6 +127,17 @@ var all = []Component{
 		"enableEntityManagement", "enableInOrderMessageDelivery", "errorIfNot2XX", "eventHub", "eventHubNamespace", "getAllMessageProperties", "messageRetentionInDays", "partitionCount",
 		"publishTopic", "resourceGroupName", "route", "storageAccountKey", "storageAccountName", "storageConnectionString", "storageContainerName", "subscriptionID",
 		"topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "certificatedata", "certificatepassword", "certificatepath",
+		"checkpointfrequencyperpartition", "clientid", "clientsecret", "cloud", "concurrencymode", "container", "containername", "correlationid",
+		"decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "getblobretrycount", "handler", "maxawaitdurationms", "maxbulksubawaitdurationms",
+		"maxbulksubcount", "maxmessagescount", "message-id", "messageid", "metadata", "microsoftentraidauthmethods", "priority", "publicaccesslevel",
+		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "saslexternal", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
+		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "topic", "ttl",
+		"type", "x-opt-enqueued-time", "x-opt-offset", "x-opt-partition-key", "x-opt-sequence-number",
 	}},
 	{Type: "bindings.azure.servicebusqueues", Version: "v1", Title: "Azure Service Bus Queues", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -91,12 +148,30 @@ var all = []Component{
 		"disableEntityManagement", "errorIfNot2XX", "handlerTimeoutInSec", "lockDurationInSec", "lockRenewalInSec", "maxActiveMessages", "maxConcurrentHandlers", "maxConnectionRecoveryInSec",
 		"maxDeliveryCount", "maxRetriableErrorsPerSec", "minConnectionRecoveryInSec", "namespaceName", "publishInitialRetryIntervalInMs", "publishMaxRetries", "publishTopic", "queueName",
 		"route", "timeoutInSec", "topics", "ttlInSeconds",
-	}},
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "certificatedata", "certificatepassword", "certificatepath",
+		"clientid", "clientsecret", "cloud", "concurrencymode", "consumerid", "container", "containername", "correlationid",
+		"endpoint", "entity", "entraidauthmethods", "id", "label", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions",
+		"maxmessagescount", "maxretriableeps", "messageid", "metadata", "microsoftentraidauthmethods", "priority", "publishinitialretryinternalinms", "queryindexname",
+		"queue", "queueendpointurl", "rawpayload", "requiresessions", "saslexternal", "sessionidletimeout", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
+		"storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
+		"ttl", "type",
+	}, Alternatives: map[string][]string{"queueName": {"queue", "storageaccountqueue"}}},
 	{Type: "bindings.azure.signalr", Version: "v1", Title: "Azure SignalR", OnlyInAll: true, Capabilities: []string{
 		"clientNegotiate", "create",
 	}, Settings: []string{
 		"accessKey", "caCert", "clientCert", "clientKey", "connectionString", "contentType", "direction", "endpoint",
 		"errorIfNot2XX", "hub", "publishTopic", "route", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid",
+		"azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid",
+		"clientsecret", "cloud", "container", "containername", "entraidauthmethods", "metadata", "microsoftentraidauthmethods", "priority",
+		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
+		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
+		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl",
 	}},
 	{Type: "bindings.azure.storagequeues", Version: "v1", Title: "Azure Storage Queues", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -106,12 +181,24 @@ var all = []Component{
 		"accountKey", "accountName", "caCert", "clientCert", "clientKey", "contentType", "decodeBase64", "direction",
 		"encodeBase64", "errorIfNot2XX", "initialVisibilityDelay", "pollingInterval", "publishTopic", "queueEndpoint", "queueName", "route",
 		"topics", "ttl", "ttlInSeconds", "visibilityTimeout",
-	}},
+	}, AlsoRead: []string{
+		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries",
+		"backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
+		"cloud", "concurrencymode", "container", "containername", "correlationid", "dequeuecount", "endpoint", "entraidauthmethods",
+		"expirationtime", "insertiontime", "maxawaitdurationms", "maxmessagescount", "messageid", "metadata", "microsoftentraidauthmethods", "nextvisibletime",
+		"popreceipt", "priority", "queryindexname", "queue", "queueendpointurl", "rawpayload", "saslexternal", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
+		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
+		"tenantid", "type",
+	}, Alternatives: map[string][]string{"accountName": {"storageaccount", "storageaccountname"}, "queueName": {"queue", "storageaccountqueue"}}},
 	{Type: "bindings.cron", Version: "v1", Title: "Cron", Required: []string{
 		"schedule",
 	}, Settings: []string{
 		"caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "publishTopic", "route",
 		"schedule", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.gcp.bucket", Version: "v1", Title: "GCP Storage Bucket", OnlyInAll: true, Capabilities: []string{
 		"bulkGet", "copy", "create", "delete", "get", "list", "move", "rename",
@@ -122,6 +209,11 @@ var all = []Component{
 		"authProviderX509CertURL", "authURI", "bucket", "caCert", "clientCert", "clientEmail", "clientID", "clientKey",
 		"clientX509CertURL", "contentType", "decodeBase64", "direction", "encodeBase64", "errorIfNot2XX", "privateKey", "privateKeyID",
 		"projectID", "publishTopic", "route", "signTTL", "tokenURI", "topics", "ttlInSeconds", "type",
+	}, AlsoRead: []string{
+		"auth_provider_x509_cert_url", "auth_uri", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
+		"backoffpolicy", "backoffrandomizationfactor", "client_email", "client_id", "client_x509_cert_url", "concurrencymode", "correlationid", "key",
+		"maxawaitdurationms", "maxmessagescount", "messageid", "name", "priority", "private_key", "private_key_id", "project_id",
+		"queryindexname", "rawpayload", "saslexternal", "token_uri", "ttl",
 	}},
 	{Type: "bindings.gcp.pubsub", Version: "v1", Title: "Google Cloud Pub/Sub", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -129,6 +221,9 @@ var all = []Component{
 		"auth_provider_x509_cert_url", "auth_uri", "caCert", "clientCert", "clientKey", "client_email", "client_id", "client_x509_cert_url",
 		"contentType", "direction", "errorIfNot2XX", "private_key", "private_key_id", "project_id", "publishTopic", "route",
 		"subscription", "token_uri", "topic", "topics", "ttlInSeconds", "type",
+	}, AlsoRead: []string{
+		"authproviderx509certurl", "authuri", "clientemail", "clientid", "clientx509certurl", "priority", "privatekey", "privatekeyid",
+		"projectid", "queryindexname", "rawpayload", "tokenuri", "ttl",
 	}},
 	{Type: "bindings.http", Version: "v1", Title: "HTTP", Capabilities: []string{
 		"create", "delete", "get", "head", "options", "patch", "post", "put",
@@ -139,6 +234,8 @@ var all = []Component{
 		"MTLSClientCert", "MTLSClientKey", "MTLSRenegotiation", "MTLSRootCA", "caCert", "clientCert", "clientKey", "contentType",
 		"direction", "errorIfNot2XX", "maxResponseBodySize", "publishTopic", "responseTimeout", "route", "securityToken", "securityTokenHeader",
 		"topics", "ttlInSeconds", "url",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "status", "statuscode", "ttl",
 	}},
 	{Type: "bindings.kafka", Version: "v1", Title: "Apache Kafka", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -152,10 +249,20 @@ var all = []Component{
 		"oidcScopes", "oidcTokenEndpoint", "producerRequiredAcks", "producerRetryMax", "publishTopic", "readTimeout", "route", "saslMechanism",
 		"saslPassword", "saslUsername", "schemaCachingEnabled", "schemaLatestVersionCacheTTL", "schemaRegistryAPIKey", "schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout",
 		"skipVerify", "topics", "ttlInSeconds", "useAvroJSON", "version", "writeTimeout",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "awsaccesskey", "awsiamrolearn", "awsregion", "awssecretkey",
+		"awssessiontoken", "awsstssessionname", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
+		"backoffpolicy", "backoffrandomizationfactor", "bulkhandler", "channelbuffersize", "concurrencymode", "config", "consumerfetchdefault", "consumerfetchmin",
+		"credentialprovider", "endpoint", "handler", "httpclient", "isbulksubscribe", "logger", "maxawaitdurationms", "maxmessagescount",
+		"metadata", "priority", "producerconfig", "properties", "queryindexname", "rawpayload", "region", "requiredacks",
+		"retrymax", "secretkey", "sessionname", "sessiontoken", "subscribeconfig", "trustanchorarn", "trustprofilearn", "ttl",
+		"valueschematype",
 	}},
 	{Type: "bindings.kubernetes", Version: "v1", Title: "Kubernetes Events", Settings: []string{
 		"caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "kubeconfigPath", "namespace",
 		"publishTopic", "resyncPeriodInSec", "route", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "resyncperiod", "ttl",
 	}},
 	{Type: "bindings.localstorage", Version: "v1", Title: "Local Storage", Capabilities: []string{
 		"create", "delete", "get", "list",
@@ -164,6 +271,8 @@ var all = []Component{
 	}, Settings: []string{
 		"caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "fileName", "publishTopic",
 		"rootPath", "route", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.mqtt3", Version: "v1", Title: "MQTT v3", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -172,6 +281,9 @@ var all = []Component{
 	}, Settings: []string{
 		"backOffMaxRetries", "caCert", "cleanSession", "clientCert", "clientKey", "consumerID", "contentType", "direction",
 		"errorIfNot2XX", "publishTopic", "retain", "route", "topic", "topics", "ttlInSeconds", "url",
+	}, AlsoRead: []string{
+		"clientid", "concurrencymode", "maxawaitdurationms", "maxmessagescount", "priority", "qos", "queryindexname", "rawpayload",
+		"ttl",
 	}},
 	{Type: "bindings.mysql", Version: "v1", Title: "MySQL & MariaDB", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
@@ -180,6 +292,8 @@ var all = []Component{
 	}, Settings: []string{
 		"caCert", "clientCert", "clientKey", "connMaxIdleTime", "connMaxLifetime", "contentType", "direction", "errorIfNot2XX",
 		"maxIdleConns", "maxOpenConns", "pemPath", "publishTopic", "route", "topics", "ttlInSeconds", "url",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.postgres", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
@@ -188,6 +302,13 @@ var all = []Component{
 		"database", "direction", "errorIfNot2XX", "host", "hostaddr", "maxConns", "password", "port",
 		"publishTopic", "queryExecMode", "route", "sslRootCert", "timeout", "topics", "ttlInSeconds", "useAWSIAM",
 		"useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
+		"logger", "metadata", "microsoftentraidauthmethods", "priority", "properties", "queryindexname", "rawpayload", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "url",
 	}},
 	{Type: "bindings.postgresql", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
@@ -196,6 +317,13 @@ var all = []Component{
 		"database", "direction", "errorIfNot2XX", "host", "hostaddr", "maxConns", "password", "port",
 		"publishTopic", "queryExecMode", "route", "sslRootCert", "timeout", "topics", "ttlInSeconds", "useAWSIAM",
 		"useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
+		"logger", "metadata", "microsoftentraidauthmethods", "priority", "properties", "queryindexname", "rawpayload", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "url",
 	}},
 	{Type: "bindings.rabbitmq", Version: "v1", Title: "RabbitMQ", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -205,6 +333,10 @@ var all = []Component{
 		"caCert", "clientCert", "clientKey", "contentType", "deleteWhenUnused", "direction", "durable", "errorIfNot2XX",
 		"exclusive", "externalSasl", "host", "maxPriority", "prefetchCount", "publishTopic", "queueName", "reconnectWaitInSeconds",
 		"route", "topics", "ttl", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
+		"concurrencymode", "correlationid", "maxawaitdurationms", "maxmessagescount", "messageid", "priority", "queryindexname", "rawpayload",
+		"saslexternal", "type",
 	}},
 	{Type: "bindings.redis", Version: "v1", Title: "Redis", Capabilities: []string{
 		"create", "delete", "get", "increment",
@@ -216,6 +348,13 @@ var all = []Component{
 		"publishTopic", "readTimeout", "redisDB", "redisHost", "redisMaxRetries", "redisMaxRetryInterval", "redisMinRetryInterval", "redisPassword",
 		"redisPort", "redisType", "redisUsername", "route", "sentinelMasterName", "sentinelPassword", "sentinelUsername", "topics",
 		"ttlInSeconds", "useEntraID", "writeTimeout",
+	}, AlsoRead: []string{
+		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
+		"concurrency", "consumerid", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "metadata", "microsoftentraidauthmethods",
+		"priority", "processingtimeout", "queryindexes", "queryindexname", "queuedepth", "rawpayload", "redeliverinterval", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl",
+		"useazuread",
 	}},
 	{Type: "bindings.sftp", Version: "v1", Title: "Secure File Transfer Protocol (SFTP)", OnlyInAll: true, Capabilities: []string{
 		"create", "delete", "get", "list",
@@ -225,6 +364,8 @@ var all = []Component{
 		"address", "caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "fileName",
 		"hostPublicKey", "insecureIgnoreHostKey", "knownHostsFile", "password", "privateKey", "privateKeyPassphrase", "publishTopic", "rootPath",
 		"route", "sequentialMode", "topics", "ttlInSeconds", "username",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.smtp", Version: "v1", Title: "SMTP", Capabilities: []string{
 		"create",
@@ -234,6 +375,8 @@ var all = []Component{
 		"caCert", "clientCert", "clientKey", "contentType", "direction", "emailBCC", "emailCC", "emailFrom",
 		"emailTo", "errorIfNot2XX", "host", "password", "port", "priority", "publishTopic", "route",
 		"skipTLSVerify", "subject", "topics", "ttlInSeconds", "user",
+	}, AlsoRead: []string{
+		"queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.twilio.sendgrid", Version: "v1", Title: "Twilio SendGrid", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -241,12 +384,16 @@ var all = []Component{
 		"apiKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "dynamicTemplateData", "dynamicTemplateId",
 		"emailBcc", "emailCc", "emailFrom", "emailFromName", "emailTo", "emailToName", "errorIfNot2XX", "publishTopic",
 		"route", "subject", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.twilio.sms", Version: "v1", Title: "Twilio SMS", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
 		"accountSid", "authToken", "caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX",
 		"fromNumber", "publishTopic", "route", "timeout", "toNumber", "topics", "ttlInSeconds",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.zeebe.command", Version: "v1", Title: "Zeebe Command", OnlyInAll: true, Capabilities: []string{
 		"activate-jobs", "cancel-instance", "complete-job", "create-instance", "deploy-process", "deploy-resource", "fail-job", "publish-message",
@@ -257,6 +404,8 @@ var all = []Component{
 		"authorizationServerUrl", "caCert", "caCertificatePath", "clientCert", "clientConfigPath", "clientId", "clientKey", "clientSecret",
 		"contentType", "direction", "errorIfNot2XX", "gatewayAddr", "gatewayKeepAlive", "publishTopic", "route", "tokenAudience",
 		"tokenScope", "topics", "ttlInSeconds", "usePlainTextConnection",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl",
 	}},
 	{Type: "bindings.zeebe.jobworker", Version: "v1", Title: "Zeebe JobWorker", OnlyInAll: true, Required: []string{
 		"gatewayAddr",
@@ -265,19 +414,44 @@ var all = []Component{
 		"clientSecret", "concurrency", "contentType", "direction", "errorIfNot2XX", "fetchVariables", "gatewayAddr", "gatewayKeepAlive",
 		"jobType", "maxJobsActive", "pollInterval", "pollThreshold", "publishTopic", "requestTimeout", "retryBackOff", "route",
 		"tokenAudience", "tokenScope", "topics", "ttlInSeconds", "usePlainTextConnection", "workerName", "workerTimeout",
+	}, AlsoRead: []string{
+		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
+		"concurrencymode", "correlationid", "maxawaitdurationms", "maxmessagescount", "messageid", "priority", "queryindexname", "rawpayload",
+		"saslexternal", "ttl", "type",
 	}},
 	{Type: "configuration.azure.appconfig", Version: "v1", Title: "Azure App Configuration", OnlyInAll: true, Settings: []string{
 		"connectionString", "host", "maxRetries", "maxRetryDelay", "requesttimeout", "retryDelay", "subscribePollInterval",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "app", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods",
+		"label", "log", "metadata", "metrics", "microsoftentraidauthmethods", "namespace", "priority", "queryindexname",
+		"queue", "queueendpointurl", "queuename", "rawpayload", "rules", "sentinelkey", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
+		"storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
+		"ttl", "ttlinseconds",
 	}},
 	{Type: "configuration.kubernetes", Version: "v1", Title: "Kubernetes ConfigMap", Required: []string{
 		"configMapName",
 	}, Settings: []string{
 		"configMapName", "kubeconfigPath", "resyncPeriod",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
-	{Type: "configuration.postgres", Version: "v1", OnlyInAll: true, Settings: []string{
+	{Type: "configuration.postgres", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Required: []string{
+		"table",
+	}, Settings: []string{
 		"awsAccessKey", "awsSecretKey", "connMaxIdleTime", "connectionMaxIdleTime", "connectionString", "database", "host", "hostaddr",
 		"maxConns", "notifyChannel", "password", "port", "queryExecMode", "sslRootCert", "table", "timeout",
 		"useAWSIAM", "useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
+		"logger", "metadata", "microsoftentraidauthmethods", "noawsiam", "noazuread", "pgnotifychannel", "priority", "properties",
+		"queryindexname", "rawpayload", "region", "secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn",
+		"ttl", "ttlinseconds", "url",
 	}},
 	{Type: "configuration.postgresql", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Required: []string{
 		"table",
@@ -285,6 +459,14 @@ var all = []Component{
 		"awsAccessKey", "awsSecretKey", "connMaxIdleTime", "connectionMaxIdleTime", "connectionString", "database", "host", "hostaddr",
 		"maxConns", "notifyChannel", "password", "port", "queryExecMode", "sslRootCert", "table", "timeout",
 		"useAWSIAM", "useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
+		"logger", "metadata", "microsoftentraidauthmethods", "noawsiam", "noazuread", "pgnotifychannel", "priority", "properties",
+		"queryindexname", "rawpayload", "region", "secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn",
+		"ttl", "ttlinseconds", "url",
 	}},
 	{Type: "configuration.redis", Version: "v1", Title: "Redis", Required: []string{
 		"redisHost",
@@ -293,52 +475,92 @@ var all = []Component{
 		"maxConnAge", "minIdleConns", "poolSize", "poolTimeout", "readTimeout", "redisDB", "redisHost", "redisMaxRetries",
 		"redisMaxRetryInterval", "redisMinRetryInterval", "redisPassword", "redisPort", "redisType", "redisUsername", "sentinelMasterName", "sentinelPassword",
 		"sentinelUsername", "useEntraID", "writeTimeout",
+	}, AlsoRead: []string{
+		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
+		"concurrency", "consumerid", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "metadata", "microsoftentraidauthmethods",
+		"priority", "processingtimeout", "queryindexes", "queryindexname", "queuedepth", "rawpayload", "redeliverinterval", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl",
+		"ttlinseconds", "useazuread",
 	}},
 	{Type: "conversation.anthropic", Version: "v1", Title: "Anthropic", Settings: []string{
 		"apiType", "cacheTTL", "endpoint", "key", "maxTokens", "model", "responseCacheTTL",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.aws.bedrock", Version: "v1", Title: "AWS Bedrock", OnlyInAll: true, Settings: []string{
 		"accessKey", "assumeRoleArn", "cacheTTL", "endpoint", "model", "region", "responseCacheTTL", "secretKey",
 		"sessionToken", "trustAnchorArn", "trustProfileArn",
+	}, AlsoRead: []string{
+		"assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "key", "logger",
+		"metadata", "priority", "properties", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.deepseek", Version: "v1", Title: "Deepseek", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "responseCacheTTL",
+	}, AlsoRead: []string{
+		"apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.echo", Version: "v1", Title: "Echo", Settings: []string{
 		"cacheTTL", "responseCacheTTL",
+	}, AlsoRead: []string{
+		"endpoint", "key", "model", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.googleai", Version: "v1", Title: "GoogleAI", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "responseCacheTTL",
+	}, AlsoRead: []string{
+		"apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.huggingface", Version: "v1", Title: "Huggingface", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "responseCacheTTL",
+	}, AlsoRead: []string{
+		"apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.mistral", Version: "v1", Title: "Mistral", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "responseCacheTTL",
+	}, AlsoRead: []string{
+		"apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.ollama", Version: "v1", Title: "Ollama", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "responseCacheTTL",
+	}, AlsoRead: []string{
+		"apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "conversation.openai", Version: "v1", Title: "OpenAI", Settings: []string{
 		"apiType", "apiVersion", "cacheTTL", "endpoint", "key", "maxTokens", "model", "responseCacheTTL",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "crypto.azure.keyvault", Version: "v1", Title: "Azure Key Vault", OnlyInAll: true, Required: []string{
 		"vaultName",
 	}, Settings: []string{
 		"requestTimeout", "vaultName",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
+		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata",
+		"microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
+		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
+		"tenantid", "ttl", "ttlinseconds",
 	}},
 	{Type: "crypto.dapr.jwks", Version: "v1", Title: "JWKS", Required: []string{
 		"jwks",
 	}, Settings: []string{
 		"jwks", "minRefreshInterval", "requestTimeout",
+	}, AlsoRead: []string{
+		"path", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "crypto.dapr.kubernetes.secrets", Version: "v1", Title: "Kubernetes Secrets", Settings: []string{
 		"defaultNamespace", "kubeconfigPath",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "crypto.dapr.localstorage", Version: "v1", Title: "Local Storage", Required: []string{
 		"path",
 	}, Settings: []string{
 		"path",
+	}, AlsoRead: []string{
+		"jwks", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "lock.redis", Version: "v1", Title: "Redis Distributed Lock", Required: []string{
 		"redisHost",
@@ -347,69 +569,136 @@ var all = []Component{
 		"keyPrefix", "maxConnAge", "maxRetries", "maxRetryBackoff", "minIdleConns", "poolSize", "poolTimeout", "processingTimeout",
 		"readTimeout", "redeliverInterval", "redisDB", "redisHost", "redisMaxRetries", "redisMaxRetryInterval", "redisMinRetryInterval", "redisPassword",
 		"redisPort", "redisType", "redisUsername", "sentinelMasterName", "sentinelPassword", "sentinelUsername", "useEntraID", "writeTimeout",
+	}, AlsoRead: []string{
+		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
+		"concurrency", "consumerid", "entraidauthmethods", "maxlenapprox", "metadata", "microsoftentraidauthmethods", "priority", "queryindexes",
+		"queryindexname", "queuedepth", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "streamttl", "tenantid", "ttl", "ttlinseconds", "useazuread",
 	}},
 	{Type: "middleware.http.bearer", Version: "v1", Settings: []string{
 		"audience", "issuer", "jwksURL",
+	}, AlsoRead: []string{
+		"clientid", "issuerurl", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.oauth2", Version: "v1", Settings: []string{
 		"authHeaderName", "authURL", "clientID", "clientSecret", "forceHTTPS", "pathFilter", "redirectURL", "scopes",
 		"tokenURL",
+	}, AlsoRead: []string{
+		"authstyle", "endpointparamsquery", "headername", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.oauth2clientcredentials", Version: "v1", Settings: []string{
 		"authStyle", "clientID", "clientSecret", "endpointParamsQuery", "headerName", "pathFilter", "scopes", "tokenURL",
+	}, AlsoRead: []string{
+		"authheadername", "authurl", "forcehttps", "priority", "queryindexname", "rawpayload", "redirecturl", "ttl",
+		"ttlinseconds",
 	}},
 	{Type: "middleware.http.opa", Version: "v1", OnlyInAll: true, Settings: []string{
 		"defaultStatus", "includedHeaders", "readBody", "rego",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.ratelimit", Version: "v1", Settings: []string{
 		"maxRequestsPerSecond",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.routeralias", Version: "v1"},
 	{Type: "middleware.http.routerchecker", Version: "v1", Settings: []string{
 		"rule",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.sentinel", Version: "v1", OnlyInAll: true, Settings: []string{
 		"appName", "circuitBreakerRules", "flowRules", "hotSpotParamRules", "isolationRules", "logDir", "systemRules",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "middleware.http.uppercase", Version: "v1"},
 	{Type: "middleware.http.wasm", Version: "v1", OnlyInAll: true, Settings: []string{
 		"strictSandbox", "url",
+	}, AlsoRead: []string{
+		"guestconfig", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.aws.snssqs", Version: "v1", Title: "AWS SNS/SQS", OnlyInAll: true, Settings: []string{
 		"accessKey", "accountId", "allowedTopics", "assetsManagementTimeoutSeconds", "concurrencyLimit", "concurrencyMode", "consumerID", "disableDeleteOnRetryLimit",
 		"disableEntityManagement", "endpoint", "fifo", "fifoMessageGroupID", "messageMaxNumber", "messageReceiveLimit", "messageRetryLimit", "messageVisibilityTimeout",
 		"messageWaitTimeSeconds", "partition", "protectedTopics", "publishingScopes", "region", "secretKey", "sessionToken", "sqsDeadLettersQueueName",
 		"subscriptionScopes",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "cacert", "clientcert", "clientkey",
+		"credentialprovider", "httpclient", "logger", "maxawaitdurationms", "maxmessagescount", "metadata", "priority", "properties",
+		"queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.azure.eventhubs", Version: "v1", Title: "Azure Event Hubs", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "concurrencyMode", "connectionString", "consumerID", "enableEntityManagement", "enableInOrderMessageDelivery", "eventHubNamespace", "getAllMessageProperties",
 		"messageRetentionInDays", "partitionCount", "protectedTopics", "publishingScopes", "resourceGroupName", "storageAccountKey", "storageAccountName", "storageConnectionString",
 		"storageContainerName", "subscriptionID", "subscriptionScopes",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword",
+		"certificatepath", "checkpointfrequencyperpartition", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "consumergroup",
+		"container", "containername", "decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "eventhub", "getblobretrycount",
+		"handler", "maxawaitdurationms", "maxbulksubawaitdurationms", "maxbulksubcount", "maxmessagescount", "message-id", "metadata", "microsoftentraidauthmethods",
+		"priority", "publicaccesslevel", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
+		"storageaccountendpoint", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "topic",
+		"ttl", "ttlinseconds", "x-opt-enqueued-time", "x-opt-offset", "x-opt-partition-key", "x-opt-sequence-number",
 	}},
 	{Type: "pubsub.azure.servicebus.queues", Version: "v1", Title: "Azure Service Bus Queues", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoDeleteOnIdleInSec", "concurrencyMode", "connectionString", "consumerID", "defaultMessageTimeToLiveInSec", "disableEntityManagement", "handlerTimeoutInSec",
 		"lockDurationInSec", "lockRenewalInSec", "maxActiveMessages", "maxConcurrentHandlers", "maxConnectionRecoveryInSec", "maxDeliveryCount", "maxRetriableErrorsPerSec", "minConnectionRecoveryInSec",
 		"namespaceName", "protectedTopics", "publishInitialRetryIntervalInMs", "publishMaxRetries", "publishingScopes", "subscriptionScopes", "timeoutInSec",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "cacert", "certificatedata", "certificatepassword",
+		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "container", "containername",
+		"endpoint", "entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps",
+		"metadata", "microsoftentraidauthmethods", "priority", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl", "queuename",
+		"rawpayload", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue",
+		"storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.azure.servicebus.topics", Version: "v1", Title: "Azure Service Bus Topics", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoDeleteOnIdleInSec", "concurrencyMode", "connectionString", "consumerID", "defaultMessageTimeToLiveInSec", "disableEntityManagement", "handlerTimeoutInSec",
 		"lockDurationInSec", "lockRenewalInSec", "maxActiveMessages", "maxConcurrentHandlers", "maxConnectionRecoveryInSec", "maxDeliveryCount", "maxRetriableErrorsPerSec", "minConnectionRecoveryInSec",
 		"namespaceName", "protectedTopics", "publishInitialRetryIntervalInMs", "publishMaxRetries", "publishingScopes", "subscriptionScopes", "timeoutInSec",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "cacert", "certificatedata", "certificatepassword",
+		"certificatepath", "clientcert", "clientid", "clientkey", "clientsecret", "cloud", "container", "containername",
+		"endpoint", "entity", "entraidauthmethods", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps",
+		"metadata", "microsoftentraidauthmethods", "priority", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl", "queuename",
+		"rawpayload", "requiresessions", "sessionidletimeout", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue",
+		"storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.gcp.pubsub", Version: "v1", Title: "GCP Pub/Sub", OnlyInAll: true, Settings: []string{
 		"ackDeadline", "allowedTopics", "authProviderX509CertUrl", "authURI", "clientEmail", "clientID", "clientX509CertUrl", "concurrencyMode",
 		"connectionRecoveryInSec", "consumerID", "deadLetterTopic", "disableEntityManagement", "enableMessageOrdering", "endpoint", "identityProjectID", "maxConcurrentConnections",
 		"maxDeliveryAttempts", "maxOutstandingBytes", "maxOutstandingMessages", "maxReconnectionAttempts", "orderingKey", "privateKey", "privateKeyID", "projectID",
 		"protectedTopics", "publishingScopes", "subscriptionScopes", "tokenURI", "type",
+	}, AlsoRead: []string{
+		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload",
+		"ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.in-memory", Version: "v1", Title: "In-memory", Settings: []string{
 		"allowedTopics", "concurrencyMode", "consumerID", "protectedTopics", "publishingScopes", "subscriptionScopes",
+	}, AlsoRead: []string{
+		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload",
+		"ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.jetstream", Version: "v1", Title: "JetStream", Settings: []string{
 		"ackPolicy", "ackWait", "allowedTopics", "apiPrefix", "backOff", "concurrency", "concurrencyMode", "consumerID",
 		"deliverPolicy", "domain", "durableName", "flowControl", "heartbeat", "jwt", "maxAckPending", "maxDeliver",
 		"memoryStorage", "name", "natsURL", "protectedTopics", "publishingScopes", "queueGroupName", "rateLimit", "replicas",
 		"seedKey", "startSequence", "startTime", "streamName", "subscriptionScopes", "tls_client_cert", "tls_client_key", "token",
+	}, AlsoRead: []string{
+		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
+		"cacert", "clientcert", "clientkey", "maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload",
+		"ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.kafka", Version: "v1", Title: "Apache Kafka", OnlyInAll: true, Required: []string{
 		"brokers",
@@ -421,10 +710,19 @@ var all = []Component{
 		"oidcExtensions", "oidcKid", "oidcResource", "oidcScopes", "oidcTokenEndpoint", "producerRequiredAcks", "producerRetryMax", "protectedTopics",
 		"publishingScopes", "readTimeout", "saslMechanism", "saslPassword", "saslUsername", "schemaCachingEnabled", "schemaLatestVersionCacheTTL", "schemaRegistryAPIKey",
 		"schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout", "skipVerify", "subscriptionScopes", "useAvroJSON", "version", "writeTimeout",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "awsaccesskey", "awsiamrolearn", "awsregion", "awssecretkey",
+		"awssessiontoken", "awsstssessionname", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
+		"backoffpolicy", "backoffrandomizationfactor", "bulkhandler", "config", "credentialprovider", "endpoint", "handler", "httpclient",
+		"isbulksubscribe", "logger", "maxawaitdurationms", "maxmessagescount", "metadata", "priority", "producerconfig", "properties",
+		"publishtopic", "queryindexname", "rawpayload", "region", "requiredacks", "retrymax", "secretkey", "sessionname",
+		"sessiontoken", "subscribeconfig", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "valueschematype",
 	}},
 	{Type: "pubsub.mqtt3", Version: "v1", Title: "MQTT3", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "caCert", "cleanSession", "clientCert", "clientID", "clientKey", "concurrencyMode", "consumerID",
 		"protectedTopics", "publishingScopes", "qos", "retain", "subscriptionScopes", "url",
+	}, AlsoRead: []string{
+		"maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "topic", "ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.pulsar", Version: "v1", Title: "Apache Pulsar", OnlyInAll: true, Required: []string{
 		"host",
@@ -435,12 +733,19 @@ var all = []Component{
 		"oauth2TokenCAPEM", "oauth2TokenURL", "persistent", "privateKey", "processMode", "protectedTopics", "publicKey", "publishingScopes",
 		"receiverQueueSize", "redeliveryDelay", "replicateSubscriptionState", "subscribeInitialPosition", "subscribeMode", "subscribeType", "subscriptionScopes", "tenant",
 		"token",
+	}, AlsoRead: []string{
+		"<topic-name>.protoschema", "audiences", "cacert", "capem", "clientcert", "clientid", "clientkey", "clientsecret",
+		"logger", "maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "scopes", "tokenurl",
+		"ttl", "ttlinseconds",
 	}},
 	{Type: "pubsub.rabbitmq", Version: "v1", Title: "RabbitMQ", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoAck", "caCert", "clientCert", "clientKey", "clientName", "concurrency", "concurrencyMode",
 		"connectionString", "consumerID", "deletedWhenUnused", "deliveryMode", "durable", "enableDeadLetter", "exchangeKind", "heartBeat",
 		"hostname", "maxLen", "maxLenBytes", "password", "prefetchCount", "protectedTopics", "protocol", "publishMessagePropertiesToMetadata",
 		"publisherConfirm", "publishingScopes", "reconnectWaitSeconds", "requeueInFailure", "saslExternal", "subscriptionScopes", "ttlInSeconds", "username",
+	}, AlsoRead: []string{
+		"contenttype", "correlationid", "host", "maxawaitdurationms", "maxmessagescount", "messageid", "metadata.contenttype", "metadata.correlationid",
+		"metadata.messageid", "metadata.type", "priority", "queryindexname", "rawpayload", "ttl", "type",
 	}},
 	{Type: "pubsub.redis", Version: "v1", Title: "Redis", Required: []string{
 		"redisHost",
@@ -450,42 +755,77 @@ var all = []Component{
 		"poolTimeout", "processingTimeout", "protectedTopics", "publishingScopes", "queueDepth", "readTimeout", "redeliverInterval", "redisDB",
 		"redisHost", "redisMaxRetries", "redisMaxRetryInterval", "redisMinRetryInterval", "redisPassword", "redisPort", "redisType", "redisUsername",
 		"sentinelMasterName", "sentinelPassword", "sentinelUsername", "streamTTL", "subscriptionScopes", "useEntraID", "writeTimeout",
+	}, AlsoRead: []string{
+		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
+		"azureenvironment", "azuretenantid", "cacert", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
+		"cloud", "entraidauthmethods", "maxawaitdurationms", "maxmessagescount", "maxretries", "maxretrybackoff", "metadata", "microsoftentraidauthmethods",
+		"priority", "queryindexes", "queryindexname", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
+		"spnclientsecret", "spntenantid", "tenantid", "ttl", "ttlinseconds", "useazuread",
 	}},
 	{Type: "pubsub.solace.amqp", Version: "v1", Title: "Solace-AMQP", OnlyInAll: true, Required: []string{
 		"url",
 	}, Settings: []string{
 		"allowedTopics", "anonymous", "caCert", "clientCert", "clientKey", "concurrencyMode", "consumerID", "password",
 		"protectedTopics", "publishingScopes", "subscriptionScopes", "url", "username",
+	}, AlsoRead: []string{
+		"maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "secretstores.aws.parameterstore", Version: "v1", Title: "AWS SSM Parameter Store", OnlyInAll: true, Settings: []string{
 		"accessKey", "prefix", "region", "secretKey", "sessionToken",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "endpoint", "httpclient",
+		"logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn",
+		"ttl", "ttlinseconds", "version_id",
 	}},
 	{Type: "secretstores.aws.secretmanager", Version: "v1", Title: "AWS Secrets manager", OnlyInAll: true, Settings: []string{
 		"accessKey", "endpoint", "multipleKeyValuesPerSecret", "region", "secretKey", "sessionToken",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger",
+		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
+		"ttlinseconds", "version_id",
 	}},
 	{Type: "secretstores.azure.keyvault", Version: "v1", Title: "Azure Key Vault", OnlyInAll: true, Required: []string{
 		"vaultName",
 	}, Settings: []string{
 		"vaultName",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
+		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "maxresults",
+		"metadata", "microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload",
+		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
+		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
+		"tablename", "tenantid", "ttl", "ttlinseconds", "version_id",
 	}},
 	{Type: "secretstores.gcp.secretmanager", Version: "v1", Title: "GCP Secret Manager", OnlyInAll: true, Settings: []string{
 		"authProviderX509CertURL", "authURI", "clientEmail", "clientID", "clientX509CertURL", "privateKey", "privateKeyID", "projectID",
 		"tokenURI", "type",
+	}, AlsoRead: []string{
+		"auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "priority", "private_key", "private_key_id",
+		"project_id", "queryindexname", "rawpayload", "token_uri", "ttl", "ttlinseconds", "version_id",
 	}},
 	{Type: "secretstores.hashicorp.vault", Version: "v1", Title: "Hashicorp Vault", OnlyInAll: true, Settings: []string{
 		"caCert", "caPath", "caPem", "enginePath", "skipVerify", "tlsServerName", "vaultAddr", "vaultKVPrefix",
 		"vaultKVUsePrefix", "vaultToken", "vaultTokenMountPath", "vaultValueType",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds", "version_id",
 	}},
 	{Type: "secretstores.kubernetes", Version: "v1", Title: "Kubernetes", Settings: []string{
 		"defaultNamespace",
+	}, AlsoRead: []string{
+		"kubeconfigpath", "namespace", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "secretstores.local.env", Version: "v1", Title: "Local environment variables", Settings: []string{
 		"prefix",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "secretstores.local.file", Version: "v1", Title: "Local File Secret Store", Required: []string{
 		"secretsFile",
 	}, Settings: []string{
 		"multiValued", "nestedSeparator", "secretsFile",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.aws.dynamodb", Version: "v1", Title: "AWS DynamoDB", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL",
@@ -495,6 +835,10 @@ var all = []Component{
 		"accessKey", "actorStateStore", "endpoint", "keyPrefix", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic",
 		"outboxPubsub", "partitionKey", "primaryEncryptionKey", "region", "secondaryEncryptionKey", "secretKey", "sessionToken", "table",
 		"ttlAttributeName",
+	}, AlsoRead: []string{
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger",
+		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
+		"ttlinseconds",
 	}},
 	{Type: "state.azure.blobstorage", Version: "v1", Title: "Azure Blob Storage", OnlyInAll: true, Capabilities: []string{
 		"ETAG",
@@ -504,7 +848,15 @@ var all = []Component{
 		"accountKey", "accountName", "actorStateStore", "connectionString", "containerName", "disableEntityManagement", "endpoint", "keyPrefix",
 		"outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "publicAccessLevel", "retryCount",
 		"secondaryEncryptionKey",
-	}},
+	}, AlsoRead: []string{
+		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
+		"cloud", "container", "decodebase64", "entraidauthmethods", "getblobretrycount", "metadata", "microsoftentraidauthmethods", "priority",
+		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
+		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
+		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl",
+		"ttlinseconds",
+	}, Alternatives: map[string][]string{"containerName": {"container", "storageaccountcontainer"}}},
 	{Type: "state.azure.blobstorage", Version: "v2", Title: "Azure Blob Storage", OnlyInAll: true, Capabilities: []string{
 		"ETAG",
 	}, Required: []string{
@@ -513,7 +865,14 @@ var all = []Component{
 		"accountKey", "accountName", "actorStateStore", "clientId", "connectionString", "containerName", "disableEntityManagement", "endpoint",
 		"keyPrefix", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "publicAccessLevel",
 		"retryCount", "secondaryEncryptionKey", "tenantId",
-	}},
+	}, AlsoRead: []string{
+		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientsecret", "cloud",
+		"container", "decodebase64", "entraidauthmethods", "getblobretrycount", "metadata", "microsoftentraidauthmethods", "priority", "queryindexname",
+		"queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
+		"spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname",
+		"storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "ttl", "ttlinseconds",
+	}, Alternatives: map[string][]string{"containerName": {"container", "storageaccountcontainer"}}},
 	{Type: "state.azure.cosmosdb", Version: "v1", Title: "Azure Cosmos DB (SQL API)", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
 	}, Required: []string{
@@ -521,6 +880,14 @@ var all = []Component{
 	}, Settings: []string{
 		"actorStateStore", "collection", "contenttype", "database", "keyPrefix", "masterKey", "outboxDiscardWhenMissingState", "outboxInternalTopic",
 		"outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "url",
+	}, AlsoRead: []string{
+		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
+		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
+		"clientid", "clientsecret", "cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata",
+		"microsoftentraidauthmethods", "partitionkey", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload",
+		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
+		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
+		"tablename", "tenantid", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.azure.tablestorage", Version: "v1", Title: "Azure Table Storage", OnlyInAll: true, Capabilities: []string{
 		"ETAG",
@@ -529,7 +896,15 @@ var all = []Component{
 	}, Settings: []string{
 		"accountKey", "accountName", "actorStateStore", "cosmosDbMode", "keyPrefix", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub",
 		"outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "serviceURL", "skipCreateTable", "tableName",
-	}},
+	}, AlsoRead: []string{
+		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
+		"cloud", "container", "containername", "endpoint", "entraidauthmethods", "metadata", "microsoftentraidauthmethods", "priority",
+		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
+		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
+		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tenantid", "ttl", "ttlinseconds",
+		"value",
+	}, Alternatives: map[string][]string{"accountName": {"storageaccount", "storageaccountname"}, "tableName": {"storageaccounttable", "table"}}},
 	{Type: "state.cassandra", Version: "v1", Title: "Apache Cassandra", OnlyInAll: true, Capabilities: []string{
 		"TTL",
 	}, Required: []string{
@@ -538,6 +913,8 @@ var all = []Component{
 		"actorStateStore", "consistency", "enableHostVerification", "hosts", "keyPrefix", "keyspace", "outboxDiscardWhenMissingState", "outboxInternalTopic",
 		"outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "password", "port", "primaryEncryptionKey", "protoVersion", "replicationFactor",
 		"secondaryEncryptionKey", "table", "username",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.cloudflare.workerskv", Version: "v1", Title: "Cloudflare Workers KV", OnlyInAll: true, Capabilities: []string{
 		"TTL",
@@ -546,6 +923,9 @@ var all = []Component{
 	}, Settings: []string{
 		"actorStateStore", "cfAPIToken", "cfAccountID", "key", "keyPrefix", "kvNamespaceID", "outboxDiscardWhenMissingState", "outboxInternalTopic",
 		"outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "timeoutInSeconds", "workerName", "workerUrl",
+	}, AlsoRead: []string{
+		"bindings", "compatibility_date", "compatibilitydate", "main", "main_module", "priority", "queryindexname", "rawpayload",
+		"ttl", "ttlinseconds", "usage_model", "usagemodel",
 	}},
 	{Type: "state.cockroachdb", Version: "v1", Title: "CockroachDB", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -554,6 +934,15 @@ var all = []Component{
 		"hostaddr", "keyPrefix", "maxConns", "metadataTableName", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic",
 		"outboxPubsub", "password", "port", "primaryEncryptionKey", "queryExecMode", "secondaryEncryptionKey", "sslRootCert", "tableName",
 		"timeout", "useAWSIAM", "useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "cloud", "credentialprovider", "db", "deleteexpiredvaluesquery",
+		"enableawsiam", "enableazuread", "endpoint", "ensuremetadatatable", "entraidauthmethods", "etagcolumn", "expiredatevalue", "getversionquery",
+		"httpclient", "logger", "metadata", "microsoftentraidauthmethods", "migratefn", "migrations", "priority", "properties",
+		"queryindexname", "rawpayload", "region", "secretkey", "sessionname", "sessiontoken", "setqueryfn", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "statetablename", "tenantid", "timeoutinseconds",
+		"trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery", "url",
 	}},
 	{Type: "state.etcd", Version: "v1", Title: "etcd", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -562,6 +951,8 @@ var all = []Component{
 	}, Settings: []string{
 		"actorStateStore", "ca", "cert", "endpoints", "key", "keyPrefix", "keyPrefixPath", "maxTxnOps",
 		"outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "tlsEnable",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.etcd", Version: "v2", Title: "etcd", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -570,17 +961,23 @@ var all = []Component{
 	}, Settings: []string{
 		"actorStateStore", "ca", "cert", "endpoints", "key", "keyPrefix", "keyPrefixPath", "maxTxnOps",
 		"outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "tlsEnable",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.gcp.firestore", Version: "v1", Title: "GCP Firestore", OnlyInAll: true, Settings: []string{
 		"actorStateStore", "auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "connectionEndpoint", "endpoint",
 		"entity_kind", "keyPrefix", "noIndex", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub",
 		"primaryEncryptionKey", "private_key", "private_key_id", "project_id", "secondaryEncryptionKey", "token_uri", "type",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.in-memory", Version: "v1", Title: "In-memory", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
 	}, Settings: []string{
 		"actorStateStore", "keyPrefix", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey",
 		"secondaryEncryptionKey",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.memcached", Version: "v1", Title: "Memcached", OnlyInAll: true, Capabilities: []string{
 		"TTL",
@@ -589,6 +986,8 @@ var all = []Component{
 	}, Settings: []string{
 		"actorStateStore", "hosts", "keyPrefix", "maxIdleConnections", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic",
 		"outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "timeout",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.mongodb", Version: "v1", Title: "MongoDB", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -596,12 +995,17 @@ var all = []Component{
 		"actorStateStore", "collectionName", "connectionString", "databaseName", "host", "keyPrefix", "operationTimeout", "outboxDiscardWhenMissingState",
 		"outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "params", "password", "primaryEncryptionKey", "readconcern",
 		"secondaryEncryptionKey", "server", "username", "writeconcern",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "state.mysql", Version: "v1", Title: "MySQL & MariaDB", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
 	}, Settings: []string{
 		"actorStateStore", "cleanupInterval", "connectionString", "keyPrefix", "metadataTableName", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub",
 		"outboxPublishTopic", "outboxPubsub", "pemPath", "primaryEncryptionKey", "schemaName", "secondaryEncryptionKey", "tableName", "timeoutInSeconds",
+	}, AlsoRead: []string{
+		"db", "deleteexpiredvaluesquery", "ensuremetadatatable", "getversionquery", "logger", "migrations", "priority", "queryindexname",
+		"rawpayload", "ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery",
 	}},
 	{Type: "state.postgres", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -610,6 +1014,25 @@ var all = []Component{
 		"hostaddr", "keyPrefix", "maxConns", "metadataTableName", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic",
 		"outboxPubsub", "password", "port", "primaryEncryptionKey", "queryExecMode", "secondaryEncryptionKey", "sslRootCert", "tableName",
 		"timeout", "useAWSIAM", "useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "authtype", "awsiamrolearn", "awsregion", "awssessiontoken",
+		"awsstssessionname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries",
+		"backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "brokers", "bulkhandler", "cacert", "certificatedata", "certificatepassword",
+		"certificatepath", "channelbuffersize", "cleanupintervalinseconds", "clientcert", "clientconnectionkeepaliveinterval", "clientconnectiontopicmetadatarefreshinterval", "clientid", "clientkey",
+		"clientsecret", "cloud", "compression", "concurrencymode", "config", "consumeretryenabled", "consumeretryinterval", "consumerfetchdefault",
+		"consumerfetchmin", "consumergroup", "consumergrouprebalancestrategy", "credentialprovider", "db", "deleteexpiredvaluesquery", "dialtimeout", "disabletls",
+		"enableawsiam", "enableazuread", "endpoint", "ensuremetadatatable", "entraidauthmethods", "escapeheaders", "etagcolumn", "excludeheadermetaregex",
+		"expiredatevalue", "getversionquery", "handler", "heartbeatinterval", "httpclient", "initialoffset", "isbulksubscribe", "logger",
+		"maxawaitdurationms", "maxmessagebytes", "maxmessagescount", "metadata", "metadatatimeout", "microsoftentraidauthmethods", "migratefn", "migrations",
+		"oidcaudience", "oidcclientassertioncert", "oidcclientassertionkey", "oidcclientid", "oidcclientsecret", "oidcextensions", "oidckid", "oidcresource",
+		"oidcscopes", "oidctokenendpoint", "priority", "producerconfig", "producerrequiredacks", "producerretrymax", "properties", "publishtopic",
+		"queryindexname", "rawpayload", "readtimeout", "region", "requiredacks", "retrymax", "saslmechanism", "saslpassword",
+		"saslusername", "schemacachingenabled", "schemalatestversioncachettl", "schemaregistryapikey", "schemaregistryapisecret", "schemaregistryurl", "secretkey", "sessionname",
+		"sessiontimeout", "sessiontoken", "setqueryfn", "skipverify", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
+		"spnclientsecret", "spntenantid", "statetablename", "subscribeconfig", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn",
+		"ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery", "url", "useavrojson", "valueschematype", "version",
+		"writetimeout",
 	}},
 	{Type: "state.postgres", Version: "v2", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -618,6 +1041,15 @@ var all = []Component{
 		"hostaddr", "keyPrefix", "maxConns", "metadataTableName", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic",
 		"outboxPubsub", "password", "port", "primaryEncryptionKey", "queryExecMode", "secondaryEncryptionKey", "sslRootCert", "tablePrefix",
 		"timeout", "useAWSIAM", "useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "cloud", "credentialprovider", "db", "deleteexpiredvaluesquery",
+		"endpoint", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "httpclient", "logger", "metadata", "microsoftentraidauthmethods",
+		"migrations", "noawsiam", "noazuread", "priority", "properties", "queryindexname", "rawpayload", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery",
+		"updateversionquery", "url",
 	}},
 	{Type: "state.postgresql", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -626,6 +1058,25 @@ var all = []Component{
 		"hostaddr", "keyPrefix", "maxConns", "metadataTableName", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic",
 		"outboxPubsub", "password", "port", "primaryEncryptionKey", "queryExecMode", "secondaryEncryptionKey", "sslRootCert", "tableName",
 		"timeout", "useAWSIAM", "useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "authtype", "awsiamrolearn", "awsregion", "awssessiontoken",
+		"awsstssessionname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries",
+		"backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "brokers", "bulkhandler", "cacert", "certificatedata", "certificatepassword",
+		"certificatepath", "channelbuffersize", "cleanupintervalinseconds", "clientcert", "clientconnectionkeepaliveinterval", "clientconnectiontopicmetadatarefreshinterval", "clientid", "clientkey",
+		"clientsecret", "cloud", "compression", "concurrencymode", "config", "consumeretryenabled", "consumeretryinterval", "consumerfetchdefault",
+		"consumerfetchmin", "consumergroup", "consumergrouprebalancestrategy", "credentialprovider", "db", "deleteexpiredvaluesquery", "dialtimeout", "disabletls",
+		"enableawsiam", "enableazuread", "endpoint", "ensuremetadatatable", "entraidauthmethods", "escapeheaders", "etagcolumn", "excludeheadermetaregex",
+		"expiredatevalue", "getversionquery", "handler", "heartbeatinterval", "httpclient", "initialoffset", "isbulksubscribe", "logger",
+		"maxawaitdurationms", "maxmessagebytes", "maxmessagescount", "metadata", "metadatatimeout", "microsoftentraidauthmethods", "migratefn", "migrations",
+		"oidcaudience", "oidcclientassertioncert", "oidcclientassertionkey", "oidcclientid", "oidcclientsecret", "oidcextensions", "oidckid", "oidcresource",
+		"oidcscopes", "oidctokenendpoint", "priority", "producerconfig", "producerrequiredacks", "producerretrymax", "properties", "publishtopic",
+		"queryindexname", "rawpayload", "readtimeout", "region", "requiredacks", "retrymax", "saslmechanism", "saslpassword",
+		"saslusername", "schemacachingenabled", "schemalatestversioncachettl", "schemaregistryapikey", "schemaregistryapisecret", "schemaregistryurl", "secretkey", "sessionname",
+		"sessiontimeout", "sessiontoken", "setqueryfn", "skipverify", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid",
+		"spnclientsecret", "spntenantid", "statetablename", "subscribeconfig", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn",
+		"ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery", "url", "useavrojson", "valueschematype", "version",
+		"writetimeout",
 	}},
 	{Type: "state.postgresql", Version: "v2", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -634,6 +1085,15 @@ var all = []Component{
 		"hostaddr", "keyPrefix", "maxConns", "metadataTableName", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic",
 		"outboxPubsub", "password", "port", "primaryEncryptionKey", "queryExecMode", "secondaryEncryptionKey", "sslRootCert", "tablePrefix",
 		"timeout", "useAWSIAM", "useAzureAD", "user",
+	}, AlsoRead: []string{
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
+		"azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword",
+		"certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret", "cloud", "credentialprovider", "db", "deleteexpiredvaluesquery",
+		"endpoint", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "httpclient", "logger", "metadata", "microsoftentraidauthmethods",
+		"migrations", "noawsiam", "noazuread", "priority", "properties", "queryindexname", "rawpayload", "region",
+		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery",
+		"updateversionquery", "url",
 	}},
 	{Type: "state.redis", Version: "v1", Title: "Redis", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -645,12 +1105,22 @@ var all = []Component{
 		"outboxPubsub", "poolSize", "poolTimeout", "primaryEncryptionKey", "processingTimeout", "queryIndexes", "readTimeout", "redeliverInterval",
 		"redisDB", "redisHost", "redisMaxRetries", "redisMaxRetryInterval", "redisMinRetryInterval", "redisPassword", "redisPort", "redisType",
 		"redisUsername", "secondaryEncryptionKey", "sentinelMasterName", "sentinelPassword", "sentinelUsername", "ttlInSeconds", "useEntraID", "writeTimeout",
+	}, AlsoRead: []string{
+		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
+		"concurrency", "consumerid", "contenttype", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "metadata",
+		"microsoftentraidauthmethods", "priority", "queryindexname", "queuedepth", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
+		"spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl", "useazuread",
 	}},
 	{Type: "state.sqlite", Version: "v1", Title: "SQLite", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
 	}, Settings: []string{
 		"actorStateStore", "busyTimeout", "cleanupInterval", "connectionString", "disableWAL", "keyPrefix", "metadataTableName", "outboxDiscardWhenMissingState",
 		"outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "tableName", "timeout",
+	}, AlsoRead: []string{
+		"cleanupintervalinseconds", "db", "deleteexpiredvaluesquery", "ensuremetadatatable", "getversionquery", "logger", "migrations", "priority",
+		"queryindexname", "rawpayload", "statetablename", "timeoutinseconds", "ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery",
+		"url",
 	}},
 	{Type: "state.sqlserver", Version: "v1", Title: "SQL Server", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -658,6 +1128,13 @@ var all = []Component{
 		"actorStateStore", "cleanupInterval", "connectionString", "databaseName", "indexedProperties", "keyLength", "keyPrefix", "keyType",
 		"metadataTableName", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "schemaName",
 		"secondaryEncryptionKey", "tableName", "useAzureAD",
+	}, AlsoRead: []string{
+		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret",
+		"cloud", "database", "db", "deleteexpiredvaluesquery", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "logger",
+		"metadata", "microsoftentraidauthmethods", "migrations", "priority", "queryindexname", "rawpayload", "schema", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "ttl", "ttlinseconds",
+		"updatelastcleanupquery", "updateversionquery", "url",
 	}},
 	{Type: "state.sqlserver", Version: "v2", Title: "SQL Server", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -665,5 +1142,52 @@ var all = []Component{
 		"actorStateStore", "bulkGetChunkSize", "cleanupInterval", "connectionString", "databaseName", "indexedProperties", "keyLength", "keyPrefix",
 		"keyType", "metadataTableName", "outboxDiscardWhenMissingState", "outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey",
 		"schemaName", "secondaryEncryptionKey", "tableName", "useAzureAD",
+	}, AlsoRead: []string{
+		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
+		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "cleanupintervalinseconds", "clientid", "clientsecret",
+		"cloud", "database", "db", "deleteexpiredvaluesquery", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "logger",
+		"metadata", "microsoftentraidauthmethods", "migrations", "priority", "queryindexname", "rawpayload", "schema", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "ttl", "ttlinseconds",
+		"updatelastcleanupquery", "updateversionquery", "url",
 	}},
+}
+
+// withoutDriver are the types of the component library that no program has a driver for.
+var withoutDriver = []string{
+	"bindings.alicloud.dingtalk.webhook",
+	"bindings.alicloud.oss",
+	"bindings.alicloud.sls",
+	"bindings.apns",
+	"bindings.aws.kinesis",
+	"bindings.azure.cosmosdb.gremlinapi",
+	"bindings.azure.openai",
+	"bindings.cloudflare.queues",
+	"bindings.commercetools",
+	"bindings.dubbo",
+	"bindings.graphql",
+	"bindings.huawei.obs",
+	"bindings.influx",
+	"bindings.kitex",
+	"bindings.kubemq",
+	"bindings.postmark",
+	"bindings.rethinkdb.statechange",
+	"bindings.rocketmq",
+	"bindings.wasm",
+	"pubsub.kubemq",
+	"pubsub.rocketmq",
+	"secretstores.alicloud.parameterstore",
+	"secretstores.huaweicloud.csms",
+	"secretstores.tencentcloud.ssm",
+	"state.aerospike",
+	"state.alicloud.tablestore",
+	"state.coherence",
+	"state.couchbase",
+	"state.hashicorp.consul",
+	"state.hazelcast",
+	"state.jetstream",
+	"state.oci.objectstorage",
+	"state.oracledatabase",
+	"state.ravendb",
+	"state.rethinkdb",
+	"state.zookeeper",
 }

@@ -72,7 +72,7 @@ func (r *Registry[T]) ObeyContext(types ...string) {
 // ObeysContext reports whether ObeyContext was called for the component's type, or whether the
 // component is pluggable.
 func (r *Registry[T]) ObeysContext(s Spec) bool {
-	return r.obedient[strings.ToLower(s.Type)] || r.factories[key(s.Type, s.Version)] == nil
+	return r.obedient[catalog.Canonical(s.Type)] || r.factories[key(s.Type, s.Version)] == nil
 }
 
 // RegisterPluggable adds the driver of pluggable components, which are programs of their own. Their types
@@ -147,7 +147,7 @@ func key(typ, version string) string {
 	if version == "" {
 		version = "v1"
 	}
-	return strings.ToLower(typ + "/" + version)
+	return catalog.Canonical(typ) + "/" + strings.ToLower(version)
 }
 
 // Types returns the registered drivers as "type/version", sorted.

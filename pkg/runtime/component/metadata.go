@@ -2,6 +2,7 @@ package component
 
 import (
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -28,4 +29,13 @@ func (r *Registry[T]) MetadataNames(s Spec) []string {
 	names = append(names, r.Settings...)
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// DriverPackage returns the import path of the package that has the component's driver, or "".
+func (r *Registry[T]) DriverPackage(s Spec) string {
+	driver, err := r.New(s, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return ""
+	}
+	return reflect.Indirect(reflect.ValueOf(driver)).Type().PkgPath()
 }

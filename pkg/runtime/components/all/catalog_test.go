@@ -44,7 +44,8 @@ func registered() (types []string) {
 func TestCatalog(t *testing.T) {
 	const file = "../../../catalog/components.go"
 	require.NotEmpty(t, inDaprd)
-	documented := documented(t)
+	code := &sources{library: libraryFolder(t), packages: make(map[string]*source)}
+	documented := documented(t, code.library)
 	var all []catalog.Component
 	for _, r := range components.Registries {
 		for _, name := range r.Types() {
@@ -59,6 +60,12 @@ func TestCatalog(t *testing.T) {
 				Settings: r.MetadataNames(spec), Capabilities: capabilities(spec),
 			}
 			about.addTo(&c)
+			if strings.HasPrefix(typ, "middleware.") { // documented without "http" in the name
+				about = documented[strings.Replace(name, ".http.", ".", 1)]
+			}
+			require.True(t, about.Package != "" || typ == "middleware.http.uppercase", "the library does not document %s: add it to libraryName", typ)
+			driver := r.(interface{ DriverPackage(component.Spec) string }).DriverPackage(spec)
+			about.addOtherNames(&c, code.settings(t, driver, cmp.Or(about.Package, driver)))
 			all = append(all, c)
 		}
 	}
@@ -77,7 +84,15 @@ func TestCatalog(t *testing.T) {
 		list(&b, "Capabilities", c.Capabilities)
 		list(&b, "Required", c.Required)
 		list(&b, "Settings", c.Settings)
+		list(&b, "AlsoRead", c.AlsoRead)
+		if c.Alternatives != nil {
+			fmt.Fprintf(&b, ", Alternatives: %s", strings.ReplaceAll(fmt.Sprintf("%#v", c.Alternatives), ":[]string", ":"))
+		}
 		b.WriteString("},\n")
+	}
+	b.WriteString("}\n\n// withoutDriver are the types of the component library that no program has a driver for.\nvar withoutDriver = []string{\n")
+	for _, typ := range withoutDriver(documented, all) {
+		fmt.Fprintf(&b, "%q,\n", typ)
 	}
 	b.WriteString("}\n")
 	want, err := format.Source(b.Bytes())
@@ -90,11 +105,28 @@ func TestCatalog(t *testing.T) {
 	require.Equal(t, string(want), string(got), "run go test ./pkg/runtime/components/all -update")
 }
 
+// withoutDriver returns the documented types that are not among the known ones, under any name.
+func withoutDriver(documented map[string]about, known []catalog.Component) []string {
+	var types []string
+	for _, a := range documented {
+		if a.Type == "middleware" {
+			a.Type += ".http"
+		}
+		typ := catalog.Canonical(a.Type + "." + a.Name)
+		if a.Type != "nameresolution" && !slices.ContainsFunc(known, func(c catalog.Component) bool { return c.Type == typ }) {
+			types = append(types, typ)
+		}
+	}
+	return without(types, nil)
+}
+
 // about is what the component library documents about a component.
 type about struct {
-	Type, Name, Version, Title string
-	Metadata                   []setting
-	AuthenticationProfiles     []struct{ Metadata []setting }
+	Type, Name, Version, Title    string
+	Metadata                      []setting
+	AuthenticationProfiles        []struct{ Metadata []setting }
+	BuiltinAuthenticationProfiles []struct{ Metadata []setting }
+	Package                       string `json:"-"` // the import path of the driver
 }
 
 type setting struct {
@@ -103,13 +135,18 @@ type setting struct {
 	Default  any
 }
 
-// documented returns the documentation of all components of the library, as "type/version".
-func documented(t *testing.T) map[string]about {
+func libraryFolder(t *testing.T) string {
 	t.Helper()
-	dir, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/dapr/components-contrib").Output()
+	dir, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", libraryModule).Output()
 	require.NoError(t, err)
+	return strings.TrimSpace(string(dir))
+}
+
+// documented returns the documentation of all components of the library, as "type/version".
+func documented(t *testing.T, dir string) map[string]about {
+	t.Helper()
 	all := make(map[string]about)
-	require.NoError(t, filepath.WalkDir(strings.TrimSpace(string(dir)), func(path string, _ fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Base(path) != "metadata.yaml" {
 			return err
 		}
@@ -121,6 +158,7 @@ func documented(t *testing.T) map[string]about {
 		if err := yaml.Unmarshal(text, &a); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
+		a.Package = libraryModule + filepath.ToSlash(strings.TrimPrefix(filepath.Dir(path), dir))
 		all[a.Type+"."+a.Name+"/"+a.Version] = a
 		return nil
 	}))
@@ -139,6 +177,7 @@ func libraryName(typ string) string {
 	return cmp.Or(map[string]string{
 		"bindings.azure.servicebusqueues": "bindings.azure.servicebus.queues",
 		"bindings.postgresql":             "bindings.postgres",
+		"configuration.postgres":          "configuration.postgresql",
 		"secretstores.aws.secretmanager":  "secretstores.aws.secretsmanager",
 		"state.postgres":                  "state.postgresql",
 	}[typ], strings.Replace(typ, "crypto.dapr.", "crypto.", 1))
@@ -162,6 +201,39 @@ func (a about) addTo(c *catalog.Component) {
 		}
 	}
 	slices.Sort(c.Settings)
+}
+
+// addOtherNames adds the names that are not among the settings yet. inCode has a list for each setting.
+func (a about) addOtherNames(c *catalog.Component, inCode [][]string) {
+	if len(c.Settings) == 0 { // every name is accepted
+		return
+	}
+	if !strings.Contains(c.Type, ".azure.") { // the authentication at Azure shares a table with Azure Storage
+		inCode = slices.DeleteFunc(inCode, func(group []string) bool {
+			return slices.ContainsFunc(group, func(name string) bool { return strings.HasPrefix(name, "storageAccount") })
+		})
+	}
+	names := slices.Concat(inCode...)
+	for _, p := range append(a.BuiltinAuthenticationProfiles, struct{ Metadata []setting }{a.Metadata}) {
+		for _, s := range p.Metadata {
+			names = append(names, s.Name)
+		}
+	}
+	c.AlsoRead = without(names, c.Settings)
+	for _, required := range c.Required {
+		var others []string
+		for _, group := range inCode {
+			if slices.ContainsFunc(group, func(name string) bool { return strings.EqualFold(name, required) }) {
+				others = append(others, group...)
+			}
+		}
+		if others = without(others, []string{required}); len(others) > 0 {
+			if c.Alternatives == nil {
+				c.Alternatives = make(map[string][]string)
+			}
+			c.Alternatives[required] = others
+		}
+	}
 }
 
 func list(b *bytes.Buffer, field string, names []string) {
