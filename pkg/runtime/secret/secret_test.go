@@ -17,7 +17,6 @@ import (
 
 	"github.com/dapr/components-contrib/secretstores"
 	"github.com/dapr/components-contrib/secretstores/local/env"
-	"github.com/dapr/components-contrib/secretstores/local/file"
 	runtimev1pb "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -31,6 +30,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/secret"
+	"github.com/hyperdapr/dapr/pkg/runtime/secret/localfile"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -39,7 +39,7 @@ func init() {
 		return env.NewEnvSecretStore(telemetry.ForDriver(l))
 	})
 	secret.Drivers.Register("secretstores.local.file", func(l *slog.Logger) secretstores.SecretStore {
-		return file.NewLocalSecretStore(telemetry.ForDriver(l))
+		return localfile.New(l)
 	})
 	secret.Drivers.Register("secretstores.empty", func(*slog.Logger) secretstores.SecretStore { return new(emptyStore) })
 }
