@@ -172,6 +172,7 @@ func (c *checker) checkComponent(component *resource.Component) {
 	}
 	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckSettings(component)...)
 	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckRequired(component)...)
+	c.checkStoreIsNamed(component)
 	if name := component.SecretStore(""); name != "" && name != "kubernetes" {
 		c.checkSecrets(component, name)
 	}

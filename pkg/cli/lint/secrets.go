@@ -1,18 +1,17 @@
 package lint
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
-	"os"
-	"strconv"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/secretsfile"
 )
 
 // secretsFile is the content of a JSON file that a secret store of the type local.file reads.
 type secretsFile struct {
-	content   any
+	secrets   map[string]map[string]string
 	separator string
 }
 
@@ -25,40 +24,36 @@ func readSecrets(store *resource.Component) (*secretsFile, error) {
 		}
 		return ""
 	}
-	path := setting("secretsFile")
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	s := &secretsFile{separator: ":"}
-	if own := setting("nestedSeparator"); own != "" {
-		s.separator = own
-	}
-	if err := json.Unmarshal(text, &s.content); err != nil {
-		return nil, fmt.Errorf("%s is no JSON: %w", path, err)
-	}
-	return s, nil
+	separator := cmp.Or(setting("nestedSeparator"), ":")
+	secrets, err := secretsfile.Read(secretsfile.Settings{SecretsFile: setting("secretsFile"), NestedSeparator: separator})
+	return &secretsFile{secrets, separator}, err
 }
 
 // has reports whether there is a secret with the name. The name of a nested value has the keys of
 // all levels, such as "database:password".
-func (s *secretsFile) has(name string) bool { return s.find(s.content, name) }
-
-func (s *secretsFile) find(in any, name string) bool {
-	members, ok := in.(map[string]any)
-	if list, isList := in.([]any); isList {
-		ok, members = true, make(map[string]any, len(list))
-		for i, v := range list {
-			members[strconv.Itoa(i)] = v
-		}
-	}
-	if _, found := members[name]; found || !ok {
-		return found
-	}
-	for key, value := range members {
-		if rest, nested := strings.CutPrefix(name, key+s.separator); nested && s.find(value, rest) {
+func (s *secretsFile) has(name string) bool {
+	for secret := range s.secrets {
+		if secret == name || strings.HasPrefix(secret, name+s.separator) { // with multiValued, an object is a secret
 			return true
 		}
 	}
 	return false
+}
+
+// checkStoreIsNamed warns of references to secrets in a component that names no secret store. They are
+// no errors, because they are right in Kubernetes.
+func (c *checker) checkStoreIsNamed(component *resource.Component) {
+	if component.Auth.SecretStore != "" {
+		return
+	}
+	for i, item := range component.Spec.Metadata {
+		if item.SecretKeyRef == nil || item.Value != nil || item.EnvRef != "" {
+			continue
+		}
+		effect := item.Name + " is empty"
+		if resource.Protects(item.Name) {
+			effect = "the component does not start"
+		}
+		c.warning(component.Head(), fmt.Sprintf("spec.metadata[%d].secretKeyRef", i), "outside Kubernetes, %s: set auth.secretStore to the name of a secret store", effect)
+	}
 }
