@@ -1,11 +1,10 @@
 package components
 
 import (
-	"github.com/dapr/components-contrib/crypto/jwks"
-	"github.com/dapr/components-contrib/crypto/localstorage"
 	"github.com/panjf2000/ants/v2"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/crypto"
+	"github.com/hyperdapr/dapr/pkg/runtime/crypto/keyfiles"
 	"github.com/hyperdapr/dapr/pkg/runtime/crypto/kubernetes"
 )
 
@@ -14,7 +13,7 @@ func init() {
 	// sidecar three times a second.
 	ants.Release()
 
-	crypto.Drivers.Register("crypto.dapr.jwks", Library(jwks.NewJWKSCrypto))
+	crypto.Drivers.Register("crypto.dapr.jwks", Library(keyfiles.NewSet))
 	crypto.Drivers.Register("crypto.dapr.kubernetes.secrets", kubernetes.New)
-	crypto.Drivers.Register("crypto.dapr.localstorage", Library(localstorage.NewLocalStorageCrypto))
+	crypto.Drivers.Register("crypto.dapr.localstorage", Library(keyfiles.NewFolder))
 }

@@ -36,13 +36,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/crypto"
+	"github.com/hyperdapr/dapr/pkg/runtime/crypto/keyfiles"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
 func init() {
 	crypto.Drivers.Register("crypto.dapr.localstorage", func(l *slog.Logger) contrib.SubtleCrypto {
-		return localstorage.NewLocalStorageCrypto(telemetry.ForDriver(l))
+		return keyfiles.NewFolder(telemetry.ForDriver(l))
 	})
 }
 
