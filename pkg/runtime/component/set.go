@@ -170,7 +170,9 @@ func (s *Set[T]) Open(ctx context.Context, spec Spec) error {
 	if err := s.kind.Check(spec); err != nil {
 		return err
 	}
-	return s.Put(ctx, spec.Name, func(ctx context.Context) (T, error) { return s.kind.Open(ctx, spec) })
+	return s.Put(ctx, spec.Name, func(ctx context.Context) (T, error) {
+		return withPlainFiles(spec, func(spec Spec) (T, error) { return s.kind.Open(ctx, spec) })
+	})
 }
 
 // Put calls open and stores the result under the name. It then closes the component
