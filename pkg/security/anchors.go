@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +14,8 @@ import (
 	"github.com/dapr/kit/crypto/pem"
 	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
+
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // How often the file with the anchors is read, normally and while it is missing. Mounted
@@ -105,7 +106,7 @@ func (a *Anchors) Run(ctx context.Context, log *slog.Logger) error {
 }
 
 func (a *Anchors) read() ([]*x509.Certificate, error) {
-	data, err := os.ReadFile(a.file)
+	data, err := textfile.Read(a.file)
 	if err != nil {
 		return nil, err
 	}

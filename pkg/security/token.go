@@ -8,6 +8,8 @@ import (
 	"os"
 
 	sentryv1 "github.com/dapr/dapr/pkg/proto/sentry/v1"
+
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // Files with the service account token of a pod.
@@ -57,7 +59,7 @@ func (t Token) read() (string, error) {
 	if t.File == "" {
 		return "", nil
 	}
-	data, err := os.ReadFile(t.File)
+	data, err := textfile.Read(t.File)
 	if err != nil {
 		return "", fmt.Errorf("read the token for the certificate authority: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // fileStore stores the key material as files in a folder.
@@ -63,7 +64,7 @@ func (s fileStore) create(complete func(material) (material, bool, error)) (m ma
 
 func (s fileStore) read() (m material, err error) {
 	for _, part := range s.parts(&m) {
-		*part.data, err = os.ReadFile(filepath.Join(s.dir, part.name))
+		*part.data, err = textfile.Read(filepath.Join(s.dir, part.name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return m, fmt.Errorf("read the trust bundle in --issuer-credentials: %w", err)
 		}

@@ -29,6 +29,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // clockTolerance is the accepted difference between the clocks of the token's issuer and sentry.
@@ -160,7 +161,7 @@ func (v *jwks) use(data []byte) error {
 // keepReading reads the file now and after every change.
 func (v *jwks) keepReading(ctx context.Context) error {
 	read := func() error {
-		data, err := os.ReadFile(v.o.source)
+		data, err := textfile.Read(v.o.source)
 		if err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package jetstream
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -10,6 +11,8 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyperdapr/dapr/pkg/security"
 )
 
 // settings are those of the component, except the ones for consumers of the library.
@@ -84,7 +87,9 @@ func (s *settings) connect(disconnected func()) (*nats.Conn, error) {
 	case s.JWT != "":
 		options = append(options, nats.UserJWTAndSeed(s.JWT, s.SeedKey))
 	case s.TLSClientCert != "":
-		options = append(options, nats.ClientCert(s.TLSClientCert, s.TLSClientKey))
+		options = append(options, nats.ClientTLSConfig(func() (tls.Certificate, error) {
+			return security.LoadKeyPair(s.TLSClientCert, s.TLSClientKey)
+		}, nil))
 	case s.Token != "":
 		options = append(options, nats.Token(s.Token))
 	}
