@@ -126,8 +126,8 @@ func TestAnOutputBindingWhoseServerNeverAnswers(t *testing.T) {
 	server := httptest.NewServer(g)
 	defer server.Close()
 	defer g.open()
-	s := start(t, "a", given{resources: component("web", "bindings.http", "url="+server.URL) +
-		component("patient", "bindings.http", "url="+server.URL, "responseTimeout=1m")})
+	s := start(t, "a", given{resources: component("web", "bindings.http", "url="+server.URL, "responseTimeout=6s") +
+		component("patient", "bindings.http", "url="+server.URL)})
 	patient := make(chan string)
 	go func() {
 		body, err := s.invokeBinding("patient", "get", "")
@@ -135,7 +135,7 @@ func TestAnOutputBindingWhoseServerNeverAnswers(t *testing.T) {
 	}()
 	began := time.Now()
 	_, err := s.invokeBinding("web", "get", "")
-	require.ErrorContains(t, err, "no answer within 5s")
+	require.ErrorContains(t, err, "deadline exceeded")
 	require.Less(t, time.Since(began), deadline)
 	g.open()
 	require.Equal(t, "through the gate<nil>", <-patient)

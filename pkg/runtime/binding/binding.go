@@ -148,11 +148,6 @@ func (b *Block) openBinding(ctx context.Context, spec component.Spec) (*binding,
 		opened.operations = append(opened.operations, string(o))
 	}
 	opened.target = outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.calls.Of(spec.Name, opened.operations...))
-	if own, _ := spec.Property("responseTimeout"); own != "" { // of bindings.http, which has checked it
-		if timeout, err := time.ParseDuration(own); err == nil {
-			opened.target.Timeout = max(opened.target.Timeout, timeout)
-		}
-	}
 	return opened, nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	contrib "github.com/dapr/components-contrib/conversation"
 	contribmetadata "github.com/dapr/components-contrib/metadata"
@@ -24,9 +23,6 @@ import (
 
 // Drivers lists the compiled-in drivers of models.
 var Drivers = component.Registry[contrib.Conversation]{Settings: []string{"cacheTTL", "responseCacheTTL"}}
-
-// modelTimeout is how long a model may take for one answer. Long answers take minutes.
-const modelTimeout = 10 * time.Minute
 
 // Options configures a Block. Only Namespace is optional.
 type Options struct {
@@ -88,7 +84,7 @@ func (b *Block) openModel(ctx context.Context, spec component.Spec) (*model, err
 		return nil, err
 	}
 	target := outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))
-	target.Timeout, target.Final = modelTimeout, modelapi.IsFinal
+	target.Final = modelapi.IsFinal
 	return &model{driver, spec, target, cache}, nil
 }
 

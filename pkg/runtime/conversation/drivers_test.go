@@ -241,9 +241,7 @@ func (slow) Converse(ctx context.Context, in *contrib.Request) (*contrib.Respons
 func TestSlowModel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := openModel(t, component.Spec{Name: "model", Type: "conversation.slow", Version: "v1"})
-		_, err := converse(t.Context(), t, b, only(user("9m")))
+		_, err := converse(t.Context(), t, b, only(user("3h")))
 		require.NoError(t, err)
-		_, err = converse(t.Context(), t, b, only(user("11m")))
-		require.ErrorContains(t, err, "no answer within 10m0s")
 	})
 }

@@ -18,9 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-// componentTimeout is how long a component has for one operation.
-const componentTimeout = 5 * time.Second
-
 // ErrTimeout is in the error of an attempt that took too long.
 var ErrTimeout = errors.New("no answer")
 
@@ -44,6 +41,8 @@ type Target struct {
 	Final func(error) bool
 	// Attributes describe a component in the spans of the API calls that use it.
 	Attributes []attribute.KeyValue
+
+	driver bool // its panic is an error, also without a time limit
 }
 
 // ToComponent returns the target for a component. obeysContext says that its
@@ -51,7 +50,7 @@ type Target struct {
 func ToComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, obeysContext bool, metrics *telemetry.ComponentOperations) *Target {
 	target := resiliency.ToComponent(spec.Category(), spec.Name)
 	return &Target{
-		Timeout: componentTimeout, IgnoresContext: !obeysContext, Metrics: metrics, Attributes: attributes(spec),
+		driver: true, Timeout: timeoutOf(spec), IgnoresContext: !obeysContext, Metrics: metrics, Attributes: attributes(spec),
 		Declared: func() *resiliency.Policies { return rules.For(target) },
 	}
 }
@@ -101,7 +100,7 @@ func Do(ctx context.Context, t *Target, operation int, f func(context.Context) e
 }
 
 func attempt[R any](ctx context.Context, t *Target, operation int, f func(context.Context) (R, error)) (R, error) {
-	if t.Timeout == 0 && t.Metrics == nil {
+	if t.Timeout == 0 && t.Metrics == nil && !t.driver {
 		return f(ctx)
 	}
 	start := time.Now()
@@ -113,14 +112,18 @@ func attempt[R any](ctx context.Context, t *Target, operation int, f func(contex
 }
 
 func limit[R any](ctx context.Context, start time.Time, t *Target, f func(context.Context) (R, error)) (R, error) {
-	if t.Timeout == 0 {
+	if t.Timeout == 0 && !t.driver {
 		return f(ctx)
 	}
-	limited, cancel := context.WithTimeout(ctx, t.Timeout)
-	defer cancel()
+	limited := ctx
+	if t.Timeout > 0 {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, t.Timeout)
+		defer cancel()
+	}
 	if !t.IgnoresContext {
 		result, err := recovered(limited, f)
-		if err != nil && ctx.Err() == nil && time.Since(start) >= t.Timeout {
+		if err != nil && ctx.Err() == nil && t.Timeout > 0 && time.Since(start) >= t.Timeout {
 			err = fmt.Errorf("%w within %s: %w", ErrTimeout, t.Timeout, err)
 		}
 		return result, err

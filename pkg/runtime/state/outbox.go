@@ -49,7 +49,7 @@ type Broker interface {
 
 const (
 	// outboxLimit is how long a transaction may take, together with the message before it. Both
-	// have time limits, which are shorter.
+	// have time limits, which are shorter by default.
 	outboxLimit = 15 * time.Second
 	// refusedTTL is how long the marker of a refused transaction stays, in seconds. No database
 	// executes the transaction after that.
