@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -47,9 +47,8 @@ type Resource struct {
 	// Optional is spec.ignoreErrors: the sidecar can be ready without the
 	// resource.
 	Optional bool
-	// outdated is why the newest version cannot be opened while this one is in
-	// use, or empty.
-	outdated string
+	// order is the place of an open resource in the order of opening.
+	order int
 
 	// Open opens the resource, or replaces its old version. It must return when the context ends.
 	Open func(context.Context) error
@@ -69,25 +68,30 @@ type Opener struct {
 	// version, each with the reason, whenever that changes.
 	ReportOutdated func(string)
 	// ReportComponents, if set, receives all components whenever they have changed, but not
-	// before each was tried once.
+	// before each was tried once. Run calls it, once for changes that come close together.
 	ReportComponents func([]instances.Component)
 
 	log     *slog.Logger
 	ready   *health.Readiness
 	metrics *componentMetrics
 
+	changed chan struct{}         // has a value if ReportComponents may be due
+	listed  []instances.Component // the last value for ReportComponents; only Run uses it
+
 	mu       sync.Mutex
-	opened   []Resource            // in the order in which they were opened
-	broken   []Resource            // not open; outdated says why
-	ignored  []instances.Component // never opened, because of mistakes in their files
-	tried    bool                  // all components were tried once
-	reported string                // the last value for ReportOutdated
-	listed   []instances.Component // the last value for ReportComponents
+	count    int                            // how often a resource was opened
+	opened   map[string]Resource            // by target, as are the other maps
+	broken   map[string]instances.Component // not open
+	outdated map[string]string              // why the newest version cannot be opened while an old one is in use
+	ignored  []instances.Component          // never opened, because of mistakes in their files
 }
 
 // New returns an opener that records in ready which resources are not open.
 func New(ready *health.Readiness, metrics prometheus.Registerer, log *slog.Logger) *Opener {
-	return &Opener{log: log, ready: ready, metrics: newComponentMetrics(metrics)}
+	return &Opener{
+		log: log, ready: ready, metrics: newComponentMetrics(metrics), changed: make(chan struct{}, 1),
+		opened: make(map[string]Resource), broken: make(map[string]instances.Component), outdated: make(map[string]string),
+	}
 }
 
 // componentMetrics counts the components that were opened.
@@ -153,6 +157,7 @@ func (o *Opener) Run(ctx context.Context, first []Resource, updates <-chan []Res
 			}
 		}
 	}()
+	var changed <-chan struct{} // nil until all were tried
 	for {
 		select {
 		case <-ctx.Done():
@@ -162,11 +167,9 @@ func (o *Opener) Run(ctx context.Context, first []Resource, updates <-chan []Res
 		case <-tried:
 			o.log.Info("All outstanding components processed")
 			firstTried()
-			tried = nil
-			o.mu.Lock()
-			o.tried = true
-			o.report()
-			o.mu.Unlock()
+			tried, changed = nil, o.changed
+		case <-changed:
+			o.reportComponents()
 		case list := <-updates:
 			// After the start, a component that cannot be opened must not end
 			// the sidecar.
@@ -258,9 +261,12 @@ func (o *Opener) keepTrying(ctx context.Context, s, store *opening, failed chan<
 
 func (o *Opener) loaded(d Resource) {
 	o.mu.Lock()
-	o.opened = append(o.without(d.Target), d)
-	o.broken = slices.DeleteFunc(o.broken, func(b Resource) bool { return b.Target == d.Target })
-	o.report()
+	o.count++
+	d.order = o.count
+	o.opened[d.Target] = d
+	delete(o.broken, d.Target)
+	o.setOutdated(d.Target, "")
+	o.markChanged()
 	o.mu.Unlock()
 	if d.Owner != nil {
 		o.metrics.count(d.Spec.Type)
@@ -287,10 +293,10 @@ func (o *Opener) notReady(d Resource, reason error) {
 	}
 	d.NotOpen(reason)
 	o.mu.Lock()
-	o.broken = slices.DeleteFunc(o.broken, func(b Resource) bool { return b.Target == d.Target })
-	d.outdated = reason.Error()
-	o.broken = append(o.broken, d)
-	o.report()
+	if c := d.status(false, reason.Error()); d.Owner != nil && o.broken[d.Target] != c {
+		o.broken[d.Target] = c
+		o.markChanged()
+	}
 	o.mu.Unlock()
 	if !d.Optional {
 		o.ready.Set(d.Target, reason.Error())
@@ -302,78 +308,32 @@ func (o *Opener) notReady(d Resource, reason error) {
 func (o *Opener) keepOld(target string, reason error) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	i := slices.IndexFunc(o.opened, func(d Resource) bool { return d.Target == target })
-	if i >= 0 {
-		o.opened[i].outdated = reason.Error()
-		o.report()
+	_, open := o.opened[target]
+	if open {
+		o.setOutdated(target, reason.Error())
 	}
-	return i >= 0
-}
-
-// report calls ReportOutdated and ReportComponents after a change. The caller holds the lock.
-func (o *Opener) report() {
-	if all := o.status(); o.tried && o.ReportComponents != nil && !slices.Equal(all, o.listed) {
-		o.listed = all
-		o.ReportComponents(all)
-	}
-	var outdated []string
-	for _, d := range o.opened {
-		if d.outdated != "" {
-			outdated = append(outdated, d.Target+": "+d.outdated)
-		}
-	}
-	if text := strings.Join(outdated, "; "); text != o.reported && o.ReportOutdated != nil {
-		o.reported = text
-		o.ReportOutdated(text)
-	}
-}
-
-// status returns all components, sorted by name. The caller holds the lock.
-func (o *Opener) status() []instances.Component {
-	var all []instances.Component
-	add := func(list []Resource, open bool) {
-		for _, d := range list {
-			if d.Owner != nil { // no HTTP endpoint
-				all = append(all, instances.Component{Name: d.Spec.Name, Type: d.Spec.Type, Version: d.Spec.Version, Open: open, Problem: d.outdated})
-			}
-		}
-	}
-	add(o.opened, true)
-	add(o.broken, false)
-	for _, c := range o.ignored {
-		if !slices.ContainsFunc(all, func(other instances.Component) bool { return other.Name == c.Name }) { // an old version
-			all = append(all, c)
-		}
-	}
-	slices.SortFunc(all, func(a, b instances.Component) int { return strings.Compare(a.Name, b.Name) })
-	return all
-}
-
-// SetIgnored replaces the list of components that have mistakes in their files.
-func (o *Opener) SetIgnored(all []instances.Component) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.ignored = all
-	o.report()
+	return open
 }
 
 func (o *Opener) isOpen(target string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.ContainsFunc(o.opened, func(d Resource) bool { return d.Target == target })
+	_, open := o.opened[target]
+	return open
 }
 
-// without returns the open resources except one. The caller holds the lock.
-func (o *Opener) without(target string) []Resource {
-	return slices.DeleteFunc(o.opened, func(d Resource) bool { return d.Target == target })
+// inOrder returns the open resources in the order in which they were opened. The caller holds the lock.
+func (o *Opener) inOrder() []Resource {
+	return slices.SortedFunc(maps.Values(o.opened), func(a, b Resource) int { return a.order - b.order })
 }
 
 // remove closes a resource that is no longer declared.
 func (o *Opener) remove(ctx context.Context, d Resource) {
 	o.mu.Lock()
-	o.opened = o.without(d.Target)
-	o.broken = slices.DeleteFunc(o.broken, func(b Resource) bool { return b.Target == d.Target })
-	o.report()
+	delete(o.opened, d.Target)
+	delete(o.broken, d.Target)
+	o.setOutdated(d.Target, "")
+	o.markChanged()
 	o.mu.Unlock()
 	o.ready.Set(d.Target, "")
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
@@ -388,8 +348,8 @@ func (o *Opener) remove(ctx context.Context, d Resource) {
 // Close closes the open resources, the last opened first.
 func (o *Opener) Close(ctx context.Context) error {
 	o.mu.Lock()
-	open := o.opened
-	o.opened = nil
+	open := o.inOrder()
+	clear(o.opened)
 	o.mu.Unlock()
 	var errs []error
 	for _, d := range slices.Backward(open) {
@@ -405,5 +365,5 @@ func (o *Opener) Close(ctx context.Context) error {
 func (o *Opener) Components() []Resource {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(o.opened), func(d Resource) bool { return d.Owner == nil })
+	return slices.DeleteFunc(o.inOrder(), func(d Resource) bool { return d.Owner == nil })
 }
