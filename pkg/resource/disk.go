@@ -15,9 +15,13 @@ type Filter struct {
 	AppID string
 	// Namespace may be empty, which selects the resources of all namespaces.
 	Namespace string
+	// AllApps also selects the resources whose scopes lack AppID.
+	AllApps bool
 }
 
-func (f Filter) accepts(h *Header) bool { return h.InScope(f.AppID) && h.InNamespace(f.Namespace) }
+func (f Filter) accepts(h *Header) bool {
+	return (f.AllApps || h.InScope(f.AppID)) && h.InNamespace(f.Namespace)
+}
 
 // LoadFolders reads the .yaml and .yml files in the folders, sorted by name, but
 // not in their subfolders. It returns the selected resources that can be used.
