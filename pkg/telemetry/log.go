@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -224,5 +225,14 @@ func jsonLine(r slog.Record, fields []field) []byte {
 		}
 		b, _ = json.Marshal(m)
 	}
-	return append(b, '\n')
+	// JSON allows DEL and the C1 controls in strings, and some terminals obey them.
+	line := make([]byte, 0, len(b)+1)
+	for _, r := range string(b) {
+		if unicode.IsControl(r) {
+			line = fmt.Appendf(line, `\u%04x`, r)
+		} else {
+			line = utf8.AppendRune(line, r)
+		}
+	}
+	return append(line, '\n')
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"testing"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
@@ -66,13 +67,13 @@ func TestForDriver(t *testing.T) {
 // Callers choose some of the logged values. They must not be able to add lines.
 func FuzzLog(f *testing.F) {
 	f.Add("message", "value")
-	f.Add("a\nlevel=fatal", "\xff\x1b[31m\u2028")
+	f.Add("a\nlevel=fatal", "\xff\x1b[31m\u2028\u009b\u0085\x7f")
 	f.Fuzz(func(t *testing.T, msg, value string) {
 		for _, asJSON := range []bool{false, true} {
 			var out bytes.Buffer
 			NewLogger(&out, LogOptions{JSON: asJSON, Instance: "host"}).Info(msg, "key", value)
 			line, found := bytes.CutSuffix(out.Bytes(), []byte("\n"))
-			if !found || bytes.ContainsAny(line, "\n\r\x1b") || !utf8.Valid(line) {
+			if !found || bytes.ContainsFunc(line, unicode.IsControl) || !utf8.Valid(line) {
 				t.Errorf("message %q and value %q write %q", msg, value, line)
 			}
 			if asJSON && !json.Valid(line) {
