@@ -20,6 +20,7 @@ const (
 	codeMetadata      = "ERR_PUBSUB_REQUEST_METADATA"
 	codeCloudEvent    = "ERR_PUBSUB_CLOUD_EVENTS_SER"
 	codeEvents        = "ERR_PUBSUB_EVENTS_SER"
+	codeMalformed     = "ERR_MALFORMED_REQUEST"
 	codePublish       = "ERR_PUBSUB_PUBLISH_MESSAGE"
 )
 
@@ -63,6 +64,11 @@ func errMetadata(pubsub string, err error) *apierror.Error {
 func errCloudEvent(pubsub string, err error) *apierror.Error {
 	return about(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", map[string]string{"error": err.Error()},
 		apierror.New(codeCloudEvent, http.StatusInternalServerError, codes.InvalidArgument, "cannot create cloudevent"))
+}
+
+func errTooDeep(pubsub string) *apierror.Error {
+	return about(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", nil, apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+		"the JSON is nested too deeply: a CloudEvent has at most %d levels; flatten the data, or publish it as text/plain", maxDepth))
 }
 
 func errPublish(pubsub, topic string, err error) *apierror.Error {

@@ -128,6 +128,9 @@ func (b *Block) encode(br *broker, topic string, e *Event) ([]byte, error) {
 		e.Metadata = e.withContext()
 		return e.Data, nil
 	}
+	if e.tooDeep() {
+		return nil, errTooDeep(br.name)
+	}
 	data, err := newEnvelope(b.o.AppID, br, topic, e)
 	if err != nil {
 		return nil, errCloudEvent(br.name, err)
