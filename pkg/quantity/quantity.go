@@ -50,3 +50,13 @@ func Format(bytes int64) string {
 		return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
 	}
 }
+
+// Exact returns a number of bytes without rounding, as a limit is given: "4 MiB", "64 KiB" or "1500 bytes".
+func Exact(bytes int64) string {
+	for i, unit := range []string{"GiB", "MiB", "KiB"} {
+		if size := int64(1) << (30 - 10*i); bytes >= size && bytes%size == 0 {
+			return fmt.Sprintf("%d %s", bytes/size, unit)
+		}
+	}
+	return fmt.Sprintf("%d bytes", bytes)
+}

@@ -50,9 +50,14 @@ func (s *Server) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerIn
 	start, set := time.Now(), s.current.Load()
 	ctx := ss.Context()
 	admitted, end, err := s.admit(ctx, set, info.FullMethod)
-	counted := &countedStream{ServerStream: ss, ctx: admitted, count: set.Metrics != nil}
+	admitted, cancel := context.WithCancel(admitted)
+	defer cancel()
+	counted := &countedStream{ServerStream: ss, ctx: admitted, cancel: cancel, limit: s.limit, count: set.Metrics != nil}
 	if err == nil {
 		err = s.callStream(srv, counted, info.FullMethod, handler)
+	}
+	if refusal := counted.refusal.Load(); refusal != nil {
+		err = *refusal // the handler may have seen only the end of its context
 	}
 	err = s.status(ctx, set, info.FullMethod, err)
 	end(err)
@@ -97,7 +102,13 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 
 func (s *Server) callUnary(ctx context.Context, req any, method string, handler grpc.UnaryHandler) (resp any, err error) {
 	defer s.catch(method, &err)
-	return handler(ctx, req)
+	if err := s.limit.checkReceived(req); err != nil {
+		return nil, err
+	}
+	if resp, err = handler(ctx, req); err == nil {
+		err = s.limit.checkSent(resp)
+	}
+	return resp, err
 }
 
 func (s *Server) callStream(srv any, ss grpc.ServerStream, method string, handler grpc.StreamHandler) (err error) {

@@ -30,6 +30,9 @@ type Options struct {
 	// MaxMessage is the largest message in either direction, in bytes; 0 means
 	// grpc-go's default.
 	MaxMessage int
+	// ExplainLimit makes the error for a larger message name --max-body-size. For that, the
+	// server reads messages of up to four times MaxMessage before it refuses them.
+	ExplainLimit bool
 	// MaxHeader is the largest size of a request's metadata, in bytes; 0 means
 	// grpc-go's default.
 	MaxHeader int
@@ -91,6 +94,7 @@ const idleTimeout = 5 * time.Minute
 type Server struct {
 	grpc    *grpc.Server
 	token   []byte
+	limit   messageLimit
 	methods map[string]method
 	current atomic.Pointer[current]
 	running atomic.Int64 // calls
@@ -117,7 +121,12 @@ func New(o Options) *Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}
 	if o.MaxMessage > 0 {
-		options = append(options, grpc.MaxRecvMsgSize(o.MaxMessage), grpc.MaxSendMsgSize(o.MaxMessage))
+		received := o.MaxMessage
+		if o.ExplainLimit {
+			s.limit = messageLimit(o.MaxMessage)
+			received = s.limit.transport()
+		}
+		options = append(options, grpc.MaxRecvMsgSize(received), grpc.MaxSendMsgSize(o.MaxMessage))
 	}
 	if o.MaxHeader > 0 {
 		options = append(options, grpc.MaxHeaderListSize(uint32(o.MaxHeader)))

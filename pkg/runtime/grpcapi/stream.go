@@ -13,6 +13,9 @@ import (
 type countedStream struct {
 	grpc.ServerStream
 	ctx            context.Context //nolint:containedctx // grpc.ServerStream has a method Context
+	cancel         context.CancelFunc
+	limit          messageLimit
+	refusal        atomic.Pointer[error] // set after a message over the limit
 	count          bool
 	received, sent atomic.Int64
 }
@@ -21,6 +24,9 @@ func (s *countedStream) Context() context.Context { return s.ctx }
 
 func (s *countedStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
+	if err == nil {
+		err = s.refuse(s.limit.checkReceived(m))
+	}
 	if err == nil && s.count {
 		s.received.Add(int64(size(m)))
 	}
@@ -28,10 +34,22 @@ func (s *countedStream) RecvMsg(m any) error {
 }
 
 func (s *countedStream) SendMsg(m any) error {
+	if err := s.refuse(s.limit.checkSent(m)); err != nil {
+		return err
+	}
 	if s.count {
 		s.sent.Add(int64(size(m))) // SendMsg may reuse m
 	}
 	return s.ServerStream.SendMsg(m)
+}
+
+// refuse ends the call with the error, unless that is nil. It returns the error.
+func (s *countedStream) refuse(err error) error {
+	if err != nil {
+		s.refusal.Store(new(err))
+		s.cancel()
+	}
+	return err
 }
 
 // size returns the encoded size of a message in bytes.

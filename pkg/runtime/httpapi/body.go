@@ -18,9 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 )
 
-// errTooLarge is the error for a body that exceeds the server's limit.
-var errTooLarge = errors.New("stream too large")
-
 // ReadBody returns the whole body. The error ERR_BODY_READ means that the body
 // could not be read or exceeds the server's limit.
 func ReadBody(r *http.Request) ([]byte, error) {
@@ -129,41 +126,6 @@ func putBuffer(b *bytes.Buffer) {
 		b.Reset()
 		buffers.Put(b)
 	}
-}
-
-// limitBody makes reads fail after limit bytes. A body with a Content-Length
-// within the limit needs no check, because net/http reads no further.
-func limitBody(r *http.Request, limit int64) {
-	switch {
-	case limit <= 0:
-	case r.ContentLength > limit:
-		r.Body = &limitedBody{ReadCloser: r.Body, left: -1}
-	case r.ContentLength < 0:
-		r.Body = &limitedBody{ReadCloser: r.Body, left: limit}
-	}
-}
-
-type limitedBody struct {
-	io.ReadCloser
-	left int64 // negative once the limit is exceeded
-}
-
-func (b *limitedBody) Read(p []byte) (int, error) {
-	if b.left < 0 {
-		return 0, errTooLarge
-	}
-	// Reading one byte more than allowed shows whether the body is too large.
-	if int64(len(p)) > b.left+1 {
-		p = p[:b.left+1]
-	}
-	n, err := b.ReadCloser.Read(p)
-	if int64(n) > b.left {
-		n, err = int(b.left), errTooLarge
-		b.left = -1
-		return n, err
-	}
-	b.left -= int64(n)
-	return n, err
 }
 
 // timedBody makes reads fail after idleTimeout without data, so that a client

@@ -122,8 +122,9 @@ func (s *Server) Apply(set Settings) { s.current.Store(newAPI(s.o, set)) }
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.running.Add(1)
 	defer s.running.Add(-1)
-	limitBody(r, s.o.MaxBody)
+	limited := limitBody(r, s.o.MaxBody)
 	if r.ProtoMajor == 1 && r.Body != http.NoBody {
+		defer limited.discardRest(w) // after stop, when nobody else reads
 		body := newTimedBody(w, r.Body)
 		defer body.stop()
 		r.Body = body

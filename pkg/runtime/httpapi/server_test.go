@@ -158,10 +158,10 @@ func TestBodies(t *testing.T) {
 		{"read", "/read", exact, false, 200, exact},
 		{"read chunked", "/read", exact, true, 200, exact},
 		{"read nothing", "/read", "", false, 200, ""},
-		{"read too much", "/read", over, false, 400, `{"errorCode":"ERR_BODY_READ","message":"failed to read the request body: stream too large"}`},
-		{"read too much chunked", "/read", over, true, 400, `{"errorCode":"ERR_BODY_READ","message":"failed to read the request body: stream too large"}`},
+		{"read too much", "/read", over, false, 400, `{"errorCode":"ERR_BODY_READ","message":"failed to read the request body: stream too large: the limit for a body is 16 bytes; raise it with --max-body-size"}`},
+		{"read too much chunked", "/read", over, true, 400, `{"errorCode":"ERR_BODY_READ","message":"failed to read the request body: stream too large: the limit for a body is 16 bytes; raise it with --max-body-size"}`},
 		{"decode", "/decode", exact, false, 202, `{"Key":"123456"}`},
-		{"decode too much", "/decode", over, true, 400, `{"errorCode":"ERR_MALFORMED_REQUEST","message":"failed deserializing HTTP body: stream too large"}`},
+		{"decode too much", "/decode", over, true, 400, `{"errorCode":"ERR_MALFORMED_REQUEST","message":"failed deserializing HTTP body: stream too large: the limit for a body is 16 bytes; raise it with --max-body-size"}`},
 		{"decode nothing", "/decode", "", false, 400, `{"errorCode":"ERR_MALFORMED_REQUEST","message":"failed deserializing HTTP body: unexpected end of JSON input"}`},
 		{"decode rubbish", "/decode", "{]", false, 400, `{"errorCode":"ERR_MALFORMED_REQUEST","message":"failed deserializing HTTP body: invalid character ']' looking for beginning of object key string"}`},
 	} {

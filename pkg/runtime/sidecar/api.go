@@ -64,7 +64,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 	v.http = httpapi.New(api)
 	v.grpc = grpcapi.New(grpcapi.Options{
 		Methods: methods(s.blocks), Services: services(s.blocks), Unknown: s.invoke.ProxyFromApp, Token: o.APIToken,
-		MaxMessage: o.messageLimit(), MaxHeader: int(o.ReadBufferSize) + moreHeader, Grace: o.GracefulShutdown,
+		MaxMessage: o.messageLimit(), ExplainLimit: true, MaxHeader: int(o.ReadBufferSize) + moreHeader, Grace: o.GracefulShutdown,
 		Log: telemetry.Scope(s.base, "dapr.runtime.grpc.api"),
 		Extra: []grpc.ServerOption{
 			grpc.ForceServerCodecV2(peer.Codec()), // to pass on calls of services of apps

@@ -42,7 +42,7 @@ const frameHead = 5
 // firstRead is the largest frame that gets its memory before its data has arrived.
 const firstRead = 64 << 10
 
-var errFrameSize = errors.New("the message is too large")
+var errFrameSize = errors.New("the message is too large: raise --max-body-size of both sidecars")
 
 func readHead(in *bufio.Reader) (k kind, n int, err error) {
 	head, err := in.Peek(frameHead)
