@@ -53,7 +53,8 @@ type Owner interface {
 // closes a component while a call uses it. A component is declared from the first
 // call of Open or NotOpen until Close. A Set is safe for concurrent use.
 type Set[T io.Closer] struct {
-	kind Kind[T]
+	kind       Kind[T]
+	undeclared func(name string) // may be nil
 
 	mu      sync.RWMutex
 	open    map[string]*Instance[T]
@@ -150,7 +151,11 @@ func (s *Set[T]) Get(name string) (*Instance[T], error) {
 		o := s.open[name]
 		s.mu.RUnlock()
 		if o == nil {
-			return nil, s.missing(name)
+			err := s.missing(name)
+			if err.Reason == nil && s.undeclared != nil {
+				s.undeclared(name)
+			}
+			return nil, err
 		}
 		if o.use() {
 			return o, nil
@@ -159,7 +164,11 @@ func (s *Set[T]) Get(name string) (*Instance[T], error) {
 	}
 }
 
-func (s *Set[T]) missing(name string) error {
+// OnUndeclared makes Get call f with each name that no component has. Callers of the API choose
+// these names. Call OnUndeclared before the set is used.
+func (s *Set[T]) OnUndeclared(f func(name string)) { s.undeclared = f }
+
+func (s *Set[T]) missing(name string) *MissingError {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return &MissingError{Name: name, Reason: s.notOpen[name], Declared: s.names()}

@@ -37,6 +37,7 @@ func (b *Block) list(ctx context.Context, tried func()) {
 		specs, err := ask(ctx)
 		if err == nil {
 			b.subscriptions.setProgrammatic(b.check(specs))
+			b.warnIgnored()
 		} else if ctx.Err() == nil {
 			b.log.Warn("cannot get the list of subscriptions from the app; trying again", "error", err)
 		}
@@ -59,9 +60,6 @@ func (b *Block) check(specs []resource.SubscriptionSpec) []*subscription {
 		if err != nil {
 			b.log.Error("the app lists a subscription with a mistake, which is ignored", "component", spec.PubsubName, "topic", spec.Topic, "error", err)
 			continue
-		}
-		if !b.brokers.Declared(spec.PubsubName) {
-			b.log.Warn(fmt.Sprintf("the app subscribes to topic %s through pubsub=%s, but there is no such component", spec.Topic, spec.PubsubName))
 		}
 		all = append(all, s)
 	}

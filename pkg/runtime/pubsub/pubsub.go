@@ -28,7 +28,7 @@ var Drivers = component.Registry[contrib.PubSub]{Settings: []string{
 	contrib.ConcurrencyKey, contrib.RuntimeConsumerIDKey, "allowedTopics", "protectedTopics", "publishingScopes", "subscriptionScopes",
 }}
 
-// Options configures a Block. Namespace, App, MaxBodySize and SetReady are optional.
+// Options configures a Block. Namespace, App, MaxBodySize, SetReady and WhyAbsent are optional.
 type Options struct {
 	AppID string
 	// Namespace is the app's namespace. It is empty outside Kubernetes.
@@ -43,6 +43,8 @@ type Options struct {
 	// SetReady is called with the reason why the app does not receive events yet, and
 	// with "" when it does.
 	SetReady func(reason string)
+	// WhyAbsent says why the app does not have a broker and what to change, or returns "".
+	WhyAbsent func(name string) string
 	// Grace is how long the app may process an event after its subscription has ended.
 	Grace time.Duration
 	// Rules are the declared policies for publishing, and for calls of the app with events.
@@ -62,6 +64,7 @@ type Block struct {
 	brokers       *component.Set[*broker]
 	subscriptions subscriptions
 	watchers      watchers
+	warned        warnings
 	// onBulkTopicEvent remembers which name a gRPC app has for it.
 	onBulkTopicEvent *app.Renamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse]
 	// ending is closed when streams must end, because the sidecar ends.
@@ -126,9 +129,12 @@ func (b *Block) Apply(_ context.Context, set *resource.Settings) error {
 		if err != nil {
 			return err // CheckResource has removed those with a mistake
 		}
+		s.source = r.Source.String()
 		declared = append(declared, s)
 	}
 	b.subscriptions.setDeclared(declared)
+	b.warned.setBrokers(set)
+	b.warnIgnored()
 	return nil
 }
 

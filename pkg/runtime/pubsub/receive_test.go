@@ -46,7 +46,9 @@ func TestLogWaitsForSubscriptions(t *testing.T) {
 		lastFake.PubSub = slowBroker{accept: accept}
 		go b.Receive(t.Context())
 
-		var all []resource.Resource
+		declared := &resource.Component{Spec: resource.ComponentSpec{Type: "pubsub.fake"}}
+		declared.Metadata.Name = "pubsub"
+		all := []resource.Resource{declared}
 		for _, topic := range []string{"a", "b"} {
 			all = append(all, &resource.Subscription{Spec: resource.SubscriptionSpec{PubsubName: "pubsub", Topic: topic, Routes: resource.Routes{Default: "/"}}})
 			require.NoError(t, b.Apply(t.Context(), &resource.Settings{Resources: all}))

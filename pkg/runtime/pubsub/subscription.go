@@ -25,6 +25,8 @@ type subscription struct {
 	resource.SubscriptionSpec
 	typ    runtimev1.PubsubSubscriptionType
 	routes []route
+	// source is the file and line of a declared subscription.
+	source string
 	// internal says that the subscription is that of another block.
 	internal bool
 	// raw says that the messages of the topic are not CloudEvents.
@@ -136,10 +138,12 @@ func (l *subscriptions) addStreaming(s *subscription) (remove func()) {
 // declared. The caller holds the lock.
 func (l *subscriptions) effective() []*subscription {
 	var all []*subscription
+	index := make(map[topicName]int)
 	for _, s := range slices.Concat(l.declared, l.programmatic) {
-		same := func(other *subscription) bool { return other.PubsubName == s.PubsubName && other.Topic == s.Topic }
-		switch i := slices.IndexFunc(all, same); {
-		case i < 0:
+		name := topicName{s.PubsubName, s.Topic}
+		switch i, known := index[name]; {
+		case !known:
+			index[name] = len(all)
 			all = append(all, s)
 		case s.typ == programmaticType:
 			all[i] = s
@@ -154,7 +158,7 @@ func (l *subscriptions) of(pubsub string) (byTopic map[string]*subscription, cha
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	byTopic = make(map[string]*subscription)
-	for _, s := range l.effective() {
+	for _, s := range l.shown {
 		if s.PubsubName == pubsub {
 			byTopic[s.Topic] = s
 		}

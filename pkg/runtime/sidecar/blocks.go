@@ -58,7 +58,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	events := pubsub.New(pubsub.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
 		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: s.o.GracefulShutdown,
-		Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics,
+		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics,
 	})
 	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics})
 	cryptography := crypto.New(crypto.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})

@@ -226,9 +226,10 @@ func (s *Sidecar) closeParts(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// announceReady logs the line that users and tools wait for.
+// announceReady logs what the app has, and the line that users and tools wait for.
 func (s *Sidecar) announceReady(ctx context.Context) error {
 	if s.ready.Wait(ctx) == nil {
+		s.log.Info(s.summary())
 		s.log.Info(fmt.Sprintf("dapr initialized. Status: Running. Init Elapsed %dms", time.Since(s.started).Milliseconds()))
 	}
 	return nil

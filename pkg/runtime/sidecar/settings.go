@@ -70,6 +70,8 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 		return nil, err
 	}
 	s.loaded = loaded
+	s.forgetAbsent()
+	s.warnUnknownTargets(loaded.Resources)
 	return set, nil
 }
 
@@ -153,11 +155,14 @@ func (s *Sidecar) reportMistakes(loaded resource.Loaded) {
 			s.warnOnce(fmt.Sprintf("%s %s: %s", r.Head().Kind, r.Head().Name(), mistake))
 		}
 	}
+	logged := make(map[resource.Error]bool, len(s.loaded.Mistakes))
+	for _, old := range s.loaded.Mistakes {
+		logged[*old] = true
+	}
 	for _, mistake := range loaded.Mistakes {
-		if slices.ContainsFunc(s.loaded.Mistakes, func(old *resource.Error) bool { return *old == *mistake }) {
-			continue // already in the log
+		if !logged[*mistake] {
+			s.log.Error(mistake.Error() + "; the document is ignored")
 		}
-		s.log.Error(mistake.Error() + "; the document is ignored")
 	}
 }
 
@@ -165,20 +170,27 @@ func (s *Sidecar) reportMistakes(loaded resource.Loaded) {
 // those in declared, which could be read.
 func componentsWith(mistakes []*resource.Error, declared []resource.Resource) []instances.Component {
 	var all []instances.Component
+	byName, seen := componentsByName(declared), make(map[string]bool)
 	for _, mistake := range mistakes {
-		if mistake.Kind != resource.KindComponent || mistake.Name == "" ||
-			slices.ContainsFunc(all, func(c instances.Component) bool { return c.Name == mistake.Name }) {
+		if mistake.Kind != resource.KindComponent || mistake.Name == "" || seen[mistake.Name] {
 			continue
 		}
+		seen[mistake.Name] = true
 		c := instances.Component{Name: mistake.Name, Problem: mistake.Error()}
-		for _, d := range resource.Select[*resource.Component](declared) {
-			if d.Name() == c.Name {
-				c.Type, c.Version = d.Spec.Type, d.Spec.Version
-			}
+		if d := byName[c.Name]; d != nil {
+			c.Type, c.Version = d.Spec.Type, d.Spec.Version
 		}
 		all = append(all, c)
 	}
 	return all
+}
+
+func componentsByName(all []resource.Resource) map[string]*resource.Component {
+	byName := make(map[string]*resource.Component)
+	for _, c := range resource.Select[*resource.Component](all) {
+		byName[c.Name()] = c
+	}
+	return byName
 }
 
 // warnOnce logs a warning that a reload need not repeat. Only one goroutine

@@ -70,6 +70,7 @@ type Sidecar struct {
 	servers    *servers
 	opener     *opener.Opener
 	settings   atomic.Pointer[resource.Settings]
+	absent     atomic.Pointer[absentComponents]
 
 	// end ends Run: gracefully with nil, at once with errForced.
 	end context.CancelCauseFunc
@@ -138,6 +139,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 	}
 	s.blocks = append(s.newBlocks(), more...)
 	s.owners = owners(s.blocks)
+	s.explainAbsent()
 	s.opener = opener.New(s.ready, s.metrics, s.log)
 	s.opener.Strict = s.o.StrictComponents
 	s.opener.ReportOutdated = func(text string) {

@@ -1,0 +1,128 @@
+package sidecar
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/resource"
+)
+
+// absentComponents are the components that the files on this machine have, but the app does not.
+type absentComponents struct {
+	// byName reads the files at its first call, because most apps never ask for such a component.
+	byName func() map[string]absentComponent
+}
+
+type absentComponent struct {
+	category string
+	// reason says why the app does not have the component, and what to change.
+	reason string
+}
+
+// forgetAbsent makes the next question about an absent component read the files again.
+func (s *Sidecar) forgetAbsent() {
+	s.absent.Store(&absentComponents{byName: sync.OnceValue(s.findAbsent)})
+}
+
+func (s *Sidecar) findAbsent() map[string]absentComponent {
+	if s.o.Mode != ModeStandalone {
+		return nil // the operator sends only the app's own components
+	}
+	all := make(map[string]absentComponent)
+	if folder := s.hiddenFolder(); folder != "" {
+		hidden, _ := resource.LoadFolders([]string{folder}, disk(s.o).Filter) // mistakes there do not concern this app
+		for name, c := range componentsByName(hidden) {
+			all[name] = absentComponent{specOf(c).Category(), fmt.Sprintf(
+				"the default components in %s are not among the app's resources; to use them too, add --resources-path %[1]s, or add that folder to resourcesPaths in a run file", folder)}
+		}
+	}
+	own, _ := resource.LoadFolders(s.o.ResourcesPaths, resource.Filter{AllApps: true}) // load has logged the mistakes
+	for name, c := range componentsByName(own) {
+		switch {
+		case !c.InScope(s.o.AppID):
+			all[name] = absentComponent{specOf(c).Category(), fmt.Sprintf("%s: it is only for other apps; add %s to its scopes", c.At("scopes"), s.o.AppID)}
+		case !c.InNamespace(s.o.Namespace):
+			all[name] = absentComponent{specOf(c).Category(), fmt.Sprintf(
+				"%s: it is of the namespace %s, and the app of %s; change or remove metadata.namespace", c.At("metadata.namespace"), c.Namespace(), s.o.Namespace)}
+		default:
+			delete(all, name) // the app's own, which is missing only if the log names a mistake in it
+		}
+	}
+	return all
+}
+
+// hiddenFolder returns the folder of the default components if the sidecar does not read it, or "".
+func (s *Sidecar) hiddenFolder() string {
+	dir := instances.RuntimeDir(s.lookupEnv)
+	if dir == "" {
+		return ""
+	}
+	folder := filepath.Join(dir, "components")
+	defaults, err := os.Stat(folder)
+	if err != nil || slices.ContainsFunc(s.o.ResourcesPaths, func(path string) bool {
+		info, err := os.Stat(path)
+		return err == nil && os.SameFile(info, defaults)
+	}) {
+		return ""
+	}
+	return folder
+}
+
+// whyAbsent says why the app does not have a component of the category that the files have. It returns ""
+// for other names.
+func (s *Sidecar) whyAbsent(category, name string) string {
+	if absent := s.absent.Load(); absent != nil {
+		if c := absent.byName()[name]; c.category == category {
+			return c.reason
+		}
+	}
+	return ""
+}
+
+// explainAbsent makes the first call of each absent component log why the app does not have it. The error
+// of the call cannot say that, because clients compare it with Dapr's.
+func (s *Sidecar) explainAbsent() {
+	var logged sync.Map
+	for category, owner := range s.owners {
+		set, ok := owner.(interface{ OnUndeclared(func(string)) })
+		if !ok {
+			continue
+		}
+		set.OnUndeclared(func(name string) {
+			reason := s.whyAbsent(category, name)
+			if reason == "" {
+				return
+			}
+			if _, again := logged.LoadOrStore(name, true); !again {
+				s.log.Warn(fmt.Sprintf("the app has no component %s: %s", name, reason))
+			}
+		})
+	}
+}
+
+// warnUnknownTargets warns about policies for components that no app has. Apps share a Resiliency, so a
+// component of another app is no mistake, and in Kubernetes the sidecar cannot tell the two apart.
+func (s *Sidecar) warnUnknownTargets(all []resource.Resource) {
+	if s.o.Mode != ModeStandalone {
+		return
+	}
+	own := componentsByName(all)
+	for _, r := range resource.Select[*resource.Resiliency](all) {
+		for _, name := range slices.Sorted(maps.Keys(r.Spec.Targets.Components)) {
+			if own[name] != nil || s.absent.Load().byName()[name].reason != "" {
+				continue
+			}
+			advice := "correct the name, or remove the target"
+			if near := nearest.Name(name, slices.Sorted(maps.Keys(own))); near != "" {
+				advice = "did you mean " + near + "?"
+			}
+			s.warnOnce(fmt.Sprintf("Resiliency %s: spec.targets.components.%s has no effect, because there is no such component: %s", r.Name(), name, advice))
+		}
+	}
+}

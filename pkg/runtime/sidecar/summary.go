@@ -1,0 +1,41 @@
+package sidecar
+
+import (
+	"fmt"
+	"strings"
+)
+
+const (
+	// maxListed is how many components, and how many subscriptions, the summary names.
+	maxListed = 10
+	// maxListedName is the length in characters at which the summary cuts a name.
+	maxListedName = 80
+)
+
+// summary returns one line with the open components and the subscriptions through them.
+// The command line finds it by its beginning.
+func (s *Sidecar) summary() string {
+	about := s.describe()
+	var components, subscriptions []string
+	brokers := make(map[string]bool)
+	for _, c := range about.GetRegisteredComponents() {
+		components = append(components, fmt.Sprintf("%.*s (%.*s)", maxListedName, c.GetName(), maxListedName, c.GetType()))
+		brokers[c.GetName()] = strings.HasPrefix(strings.ToLower(c.GetType()), "pubsub.")
+	}
+	for _, sub := range about.GetSubscriptions() {
+		if s.app != nil && brokers[sub.GetPubsubName()] {
+			subscriptions = append(subscriptions, fmt.Sprintf("%.*s/%.*s", maxListedName, sub.GetPubsubName(), maxListedName, sub.GetTopic()))
+		}
+	}
+	return fmt.Sprintf("ready with components: %s; subscriptions: %s", shortList(components), shortList(subscriptions))
+}
+
+func shortList(all []string) string {
+	switch {
+	case len(all) == 0:
+		return "none"
+	case len(all) > maxListed:
+		return fmt.Sprintf("%s and %d more", strings.Join(all[:maxListed], ", "), len(all)-maxListed)
+	}
+	return strings.Join(all, ", ")
+}
