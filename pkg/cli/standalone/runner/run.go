@@ -224,6 +224,12 @@ func (r *run) startSidecar() error {
 		out.Filter = logs.HideAll
 	case r.OnlyWarnings && len(r.Command) > 0:
 		out.Filter = logs.OnlyWarnings
+		out.OnLine = func(line string) {
+			r.lastLine.Store(&line)
+			if summary := logs.Summary(line); summary != "" {
+				go r.say(r.Report.Info, "%sDapr is ready with %s", r.label, summary) // the console is locked during OnLine
+			}
+		}
 	}
 	r.sidecar, err = process.Launch(r.supervisor, process.SidecarPart, cmd, out, nil)
 	release()
