@@ -68,6 +68,9 @@ func (b *Block) serveHTTP(w http.ResponseWriter, r *http.Request) error {
 	if req.Body != nil && !body.ended.Load() && r.ProtoMajor == 1 {
 		closeLate(w)
 	}
+	if cause := body.failure.Load(); err != nil && cause != nil {
+		return errInvoke(target, *cause) // the call to another sidecar says only that it was cancelled
+	}
 	if err != nil {
 		return err
 	}
@@ -107,6 +110,7 @@ func closeLate(w http.ResponseWriter) {
 type requestBody struct {
 	body          io.Reader
 	ended, closed atomic.Bool
+	failure       atomic.Pointer[error] // why the body could not be read, such as its size
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {
@@ -114,6 +118,9 @@ func (b *requestBody) Read(p []byte) (int, error) {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	n, err := b.body.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		b.failure.Store(new(err))
+	}
 	if err != nil {
 		b.ended.Store(true)
 	}
