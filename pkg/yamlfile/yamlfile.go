@@ -62,7 +62,7 @@ func Documents(text []byte) []Document {
 				break
 			}
 			if err != nil {
-				docs = append(docs, Document{Err: syntaxError(err, p.line)})
+				docs = append(docs, Document{Err: syntaxError(err, p)})
 				break
 			}
 			if root := n.Content[0]; root.ShortTag() != "!!null" {
@@ -112,9 +112,8 @@ func isMarker(line []byte, marker string) bool {
 	return len(line) >= 3 && string(line[:3]) == marker && (len(line) == 3 || line[3] <= ' ')
 }
 
-// syntaxError converts a message such as "yaml: line 3: message". before is the number of lines
-// before the text that the library has read.
-func syntaxError(err error, before int) *Error {
+// syntaxError converts a message such as "yaml: line 3: message" about a part.
+func syntaxError(err error, p part) *Error {
 	text, line := strings.TrimPrefix(err.Error(), "yaml: "), 1
 	if place, message, ok := strings.Cut(text, ": "); ok {
 		if number, err := strconv.Atoi(strings.TrimPrefix(place, "line ")); err == nil {
@@ -124,6 +123,30 @@ func syntaxError(err error, before int) *Error {
 	if strings.HasPrefix(text, "unknown anchor") { // the library quotes the value
 		text = `a value that starts with "*" names no anchor; put it in quotes`
 	}
+	if number, cause := hiddenCause(p.text, line); cause != "" {
+		return &Error{Line: p.line + number, Message: "invalid YAML: " + cause}
+	}
 	// The library sometimes reports the line where the invalid element begins.
-	return &Error{Line: before + line, Message: "invalid YAML, here or just below: " + text}
+	return &Error{Line: p.line + line, Message: "invalid YAML, here or just below: " + text}
+}
+
+// hiddenCause looks near a line for what copying from a page or an editor leaves, and what the
+// library's message does not name. It returns the line of the cause, and "" if there is none.
+func hiddenCause(text []byte, near int) (int, string) {
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; number > near+1 {
+			break
+		}
+		switch line = bytes.TrimLeft(line, " "); {
+		case number < near-1 || bytes.HasPrefix(line, []byte("#")):
+		case bytes.HasPrefix(line, []byte("\t")):
+			return number, "the line is indented with a tab; use spaces"
+		case bytes.HasPrefix(line, []byte("```")):
+			return number, "the line is a code fence of Markdown; remove it"
+		case bytes.HasPrefix(line, []byte("\u00a0")), bytes.Contains(line, []byte(":\u00a0")):
+			return number, "the line has a no-break space; type a plain space"
+		}
+	}
+	return 0, ""
 }
