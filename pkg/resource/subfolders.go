@@ -50,8 +50,9 @@ func firstBelow(folder string, loaded []string, matters func(*Header) bool) stri
 }
 
 // IsForeignFolder reports whether a search for resources skips a subfolder, because it has the files of
-// other programs. The folder .dapr has resources.
+// other programs. Hidden folders with names such as .dapr and .components have resources.
 func IsForeignFolder(path string) bool {
-	name := filepath.Base(path)
-	return strings.HasPrefix(name, ".") && name != ".dapr" || name == "node_modules" || name == "vendor"
+	name := strings.ToLower(filepath.Base(path))
+	ours := strings.Contains(name, "dapr") || strings.Contains(name, "component") || strings.Contains(name, "resource")
+	return strings.HasPrefix(name, ".") && !ours || name == "node_modules" || name == "vendor"
 }

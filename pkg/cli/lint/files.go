@@ -192,8 +192,8 @@ func (c *checker) readConfiguration(f *file) {
 // belong to another program, so its mistakes count only in a folder that a sidecar may load.
 func (c *checker) readResources() {
 	type doubt struct {
-		path string
-		err  error
+		*file
+		err error
 	}
 	var doubts []doubt
 	hasResources := make(map[string]bool)
@@ -220,11 +220,12 @@ func (c *checker) readResources() {
 			c.add(f.path, err)
 			hasResources[filepath.Dir(f.path)] = true
 		default:
-			doubts = append(doubts, doubt{f.path, err})
+			doubts = append(doubts, doubt{f, err})
 		}
 	}
+	nothingElse := c.result.Files == 0
 	for _, d := range doubts {
-		if hasResources[filepath.Dir(d.path)] {
+		if hasResources[filepath.Dir(d.path)] || d.origin == inside && nothingElse {
 			c.result.Files++
 			c.add(d.path, d.err)
 		}
