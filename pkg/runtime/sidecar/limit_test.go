@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -56,9 +57,15 @@ func TestBodyOverTheLimitNamesLimitAndFlag(t *testing.T) {
 		require.Contains(t, r.postThenRead("/v1.0/"+path, strings.Repeat("x", 8<<20)), advice, path)
 	}
 
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	grpcApp := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, in grpc.ServerStream) error { return in.RecvMsg(new(runtimev1.PublishEventRequest)) }))
+	go func() { _ = grpcApp.Serve(listener) }()
+	t.Cleanup(grpcApp.Stop)
+	startSidecar(t, home, nil, "--app-id", "c", "--app-protocol", "grpc", "--app-port", strconv.Itoa(portOf(listener))).waitReady("/v1.0/healthz")
 	conn, large := r.dial(), &runtimev1.PublishEventRequest{PubsubName: "bus", Topic: "t", Data: make([]byte, 65<<10)}
 	for _, method := range []string{runtimev1.Dapr_PublishEvent_FullMethodName, "/shop.Shop/Order"} {
-		err := conn.Invoke(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "b"), method, large, new(runtimev1.PublishEventRequest))
+		err := conn.Invoke(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "c"), method, large, new(runtimev1.PublishEventRequest))
 		require.Equal(t, codes.ResourceExhausted, status.Code(err), "%s: %v", method, err)
 		require.ErrorContains(t, err, advice, method)
 	}
