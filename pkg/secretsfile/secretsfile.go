@@ -66,7 +66,7 @@ func Read(s Settings) (map[string]map[string]string, error) {
 
 func parse(text []byte) (top map[string]any, err error) {
 	if len(bytes.TrimSpace(text)) == 0 {
-		return top, nil
+		return nil, errors.New("the file is empty; write {} for no secrets")
 	}
 	// Unlike the decoder, Unmarshal notices text after the object.
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {

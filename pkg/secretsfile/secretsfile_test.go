@@ -40,7 +40,7 @@ func TestForms(t *testing.T) {
 		"\ufeff{\r\n\"a\": 1\r\n}\r\n":                  {"a": {"a": "1"}},
 		"\xff\xfe{\x00\"\x00a\x00\"\x00:\x001\x00}\x00": {"a": {"a": "1"}},
 		`{"a:b": 1, "a": {"b": 2}}`:                     {"a:b": {"a:b": "1"}},
-		"\n":                                            {},
+		"{}":                                            {},
 	} {
 		got, err := read(t, text, secretsfile.Settings{})
 		require.NoError(t, err)
@@ -51,6 +51,7 @@ func TestForms(t *testing.T) {
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"{\n\"a\": hunter2\n}": "in line 2",
+		"\n":                   "the file is empty",
 		"{}\n\n{}":             "in line 3",
 		`["hunter2"]`:          `write the secrets as {"name": "value"}`,
 		"{\"a\": \"\xe4\"}":    "save the file as UTF-8",
