@@ -18,6 +18,7 @@ type replay struct {
 	limit   int // in bytes
 	kept    []byte
 	dropped bool // kept is incomplete
+	broken  bool // source has failed, so no attempt can send the whole body
 	current *replayReader
 }
 
@@ -35,7 +36,7 @@ func (r *replay) reader() io.Reader {
 func (r *replay) whole() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.dropped
+	return !r.dropped && !r.broken
 }
 
 // finish says that no attempt follows, so that the rest of the body is not kept.
@@ -65,7 +66,7 @@ func (r *replayReader) Read(p []byte) (int, error) {
 	}
 	var n int
 	n, r.err = r.source.Read(p)
-	r.keep(p[:n])
+	r.keep(p[:n], r.err)
 	return n, r.err
 }
 
@@ -80,9 +81,10 @@ func (r *replayReader) readKept(p []byte) (int, error) {
 	return n, nil
 }
 
-func (r *replayReader) keep(data []byte) {
+func (r *replayReader) keep(data []byte, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.broken = err != nil && !errors.Is(err, io.EOF)
 	// What a replaced reader has read belongs to the current one, also beyond the limit.
 	if r.dropped || r.current == r && len(r.kept)+len(data) > r.limit {
 		r.kept, r.offset, r.dropped = nil, 0, true

@@ -1,11 +1,14 @@
 package invoke
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,6 +48,19 @@ func TestDeclaredRetriesRepeatLargeBodies(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestABodyThatCannotBeReadIsNotRepeated(t *testing.T) {
+	caller := start(t, t.TempDir(), "caller", withRules(t, retryOnce))
+	tooLarge, sent := errors.New("stream too large"), 0
+	req := &app.Request{Header: http.Header{}, Body: io.MultiReader(strings.NewReader("start"), iotest.ErrReader(tooLarge))}
+	_, err := caller.block.callServer(t.Context(), "other", req, func(_ context.Context, req *app.Request) (*app.Response, error) {
+		sent++
+		_, err := io.Copy(io.Discard, req.Body)
+		return nil, err
+	})
+	require.ErrorIs(t, err, tooLarge)
+	require.Equal(t, 1, sent)
 }
 
 func TestReplayOfAStreamThatGoesOn(t *testing.T) {
