@@ -40,6 +40,9 @@ type Route struct {
 	AlwaysAllowed bool
 	// Public also serves the route on the public port, without authentication.
 	Public bool
+	// YieldsToApp leaves a request that names an app in a header to the fallback,
+	// because the path may be one of that app.
+	YieldsToApp bool
 }
 
 // Operation returns what the allow and deny lists know about the route.

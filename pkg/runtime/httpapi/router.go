@@ -111,9 +111,15 @@ func isParam(segment string) bool {
 // Param.
 func (a *api) route(r *http.Request) *Route {
 	route := a.root.match(r.Method, cleanPath(SentPath(r.URL)))
-	if route == nil {
+	if route == nil || route.YieldsToApp && namesApp(r) {
 		route = &a.fallback
 	}
 	r.Pattern = route.Path
 	return route
+}
+
+// namesApp reports whether the header dapr-app-id or basic authentication names an app to call.
+func namesApp(r *http.Request) bool {
+	user, id, _ := r.BasicAuth()
+	return r.Header.Get("Dapr-App-Id") != "" || user == "dapr-app-id" && id != ""
 }

@@ -2,6 +2,7 @@ package secret
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
@@ -19,6 +20,7 @@ func (b *Block) Routes() []httpapi.Route {
 		return httpapi.Route{
 			Methods: []string{http.MethodGet}, Path: path, Group: group, Version: "v1", ErrorCategory: errorCategory,
 			MetricSegments: 3, Name: name, Handler: h, // no metric series for each secret
+			YieldsToApp: strings.HasSuffix(path, "{key...}"),
 		}
 	}
 	return []httpapi.Route{

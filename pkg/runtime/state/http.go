@@ -27,7 +27,7 @@ func (b *Block) Routes() []httpapi.Route {
 		owner, _, _ := strings.Cut(path, "/{key") // no metric series for each key
 		return httpapi.Route{
 			Methods: methods, Path: path, Group: group, Version: "v1", MetricSegments: strings.Count(owner, "/"), Name: name,
-			Handler: b.withAppID(h),
+			Handler: b.withAppID(h), YieldsToApp: strings.HasSuffix(path, "{key...}"),
 		}
 	}
 	query := route(write, "/v1.0-alpha1/state/{store}/query", "QueryState", b.query)

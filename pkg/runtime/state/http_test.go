@@ -250,3 +250,14 @@ func TestKeysInURLs(t *testing.T) {
 		require.Equal(t, http.StatusNoContent, call(t, b, http.MethodGet, target, "").Code, written)
 	}
 }
+
+func TestLongPathsOfOtherAppsAreNoKeys(t *testing.T) {
+	b := newBlock(t, inMemory("s"))
+	require.Equal(t, http.StatusNoContent, call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"a/b","value":1}]`).Code)
+	for _, header := range []string{"Dapr-App-Id: orders", "Authorization: Basic ZGFwci1hcHAtaWQ6b3JkZXJz"} { // dapr-app-id:orders
+		for _, method := range []string{http.MethodGet, http.MethodDelete} {
+			require.Equal(t, http.StatusNotFound, call(t, b, method, "/v1.0/state/s/a/b", "", header).Code, "this server has no fallback")
+		}
+		require.Equal(t, "1", call(t, b, http.MethodGet, "/v1.0/state/s/a%2Fb", "", header).Body.String())
+	}
+}
