@@ -16,6 +16,20 @@ type Multiline interface {
 	Multiline()
 }
 
+// KeepLines returns err as a Multiline error if its message has several lines. It is for the errors of
+// libraries and servers that lay out their messages.
+func KeepLines(err error) error {
+	if err == nil || !strings.Contains(err.Error(), "\n") {
+		return err
+	}
+	return multilineError{err}
+}
+
+type multilineError struct{ error }
+
+func (multilineError) Multiline()      {}
+func (e multilineError) Unwrap() error { return e.error }
+
 // Sprintf is like fmt.Sprintf, but the arguments cannot control a terminal or add lines. An error is shown
 // as by Error, Lines as by Text, and all others as by Line. The verbs %T and %p, and * as a width, do not work.
 func Sprintf(format string, args ...any) string {

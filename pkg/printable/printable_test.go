@@ -45,6 +45,14 @@ The rollback failed: missing:
   a\x1b`, printable.Error(err))
 }
 
+func TestKeepLines(t *testing.T) {
+	require.NoError(t, printable.KeepLines(nil))
+	cause := errors.New("denied:\n\n  rule\x1b")
+	err := fmt.Errorf("app %s: %w", "x\ny", printable.KeepLines(cause))
+	require.ErrorIs(t, err, cause)
+	require.Equal(t, "app x\\ny: denied:\n\n  rule\\x1b", printable.Error(err))
+}
+
 func TestSprintf(t *testing.T) {
 	joined := errors.Join(errors.New("a\n"), errors.New("b"))
 	require.Equal(t, `a\nb "a\nb" [a\nb] 007 <nil>

@@ -14,6 +14,8 @@ import (
 	"helm.sh/helm/v4/pkg/chart/loader/archive"
 	chart "helm.sh/helm/v4/pkg/chart/v2"
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
+
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // Chart is a chart with its sub-charts.
@@ -145,5 +147,5 @@ func simplify(err error) error {
 		_, said, _ = strings.Cut(said, "): ")
 		return &ValuesError{Problems: []string{said}}
 	}
-	return err
+	return printable.KeepLines(err)
 }

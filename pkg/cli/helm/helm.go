@@ -20,6 +20,8 @@ import (
 	releasev1 "helm.sh/helm/v4/pkg/release/v1"
 	"helm.sh/helm/v4/pkg/storage/driver"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
+
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // ErrNoRelease means that the namespace has no release with the name.
@@ -369,5 +371,5 @@ func noRelease(err error) error {
 	if errors.Is(err, driver.ErrReleaseNotFound) || errors.Is(err, driver.ErrNoDeployedReleases) {
 		return ErrNoRelease
 	}
-	return err
+	return printable.KeepLines(err)
 }

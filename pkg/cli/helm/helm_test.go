@@ -24,6 +24,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/hyperdapr/dapr/embed"
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // over returns a Client without a cluster, whose objects end in cluster.
@@ -111,6 +112,18 @@ func TestAFailureLeavesAFailedRelease(t *testing.T) {
 	cluster.DeleteError = errors.New("nothing to take away")
 	err = c.Rollback(ctx, "dapr", 1, time.Second)
 	require.EqualError(t, err, "refused", "the cause, and nothing that was done about it")
+}
+
+func TestTheLinesOfARefusalAreKept(t *testing.T) {
+	const refusal = "the webhook denied the request:\n\nrequire-labels:\n  team is missing"
+	cluster := &kubefake.FailingKubeClient{}
+	c, ctx := over(t, cluster), t.Context()
+	_, err := c.Install(ctx, request(t, "1.0.0"))
+	require.NoError(t, err)
+	cluster.UpdateError = errors.New(refusal)
+	_, err = c.Upgrade(ctx, request(t, "1.1.0"))
+	require.Contains(t, printable.Error(err), refusal)
+	require.Contains(t, printable.Error(c.Rollback(ctx, "dapr", 1, time.Second)), refusal)
 }
 
 func TestWrongValuesChangeNothing(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes/managedby"
+	"github.com/hyperdapr/dapr/pkg/printable"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -115,11 +116,11 @@ func (c *Client) explain(err error) error {
 	case errors.As(err, &lookup):
 		return fmt.Errorf("%s cannot be found: %w; check the context and the network connection", c, lookup)
 	case errors.As(err, &request) && errors.As(err, &network):
-		return fmt.Errorf("%s does not answer: %w; check that it is running and that the context is right", c, request.Err)
+		return fmt.Errorf("%s does not answer: %w; check that it is running and that the context is right", c, printable.KeepLines(request.Err))
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%s does not answer within %s; check that it is running and that the context is right", c, reachTimeout)
 	default:
-		return fmt.Errorf("%s: %w", c, err)
+		return fmt.Errorf("%s: %w", c, printable.KeepLines(err))
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // requestTimeout bounds a single request.
@@ -25,6 +27,6 @@ func (c *Client) request(ctx context.Context, operation string, send func(contex
 	case apierrors.IsUnauthorized(err), !errors.As(err, &status):
 		return c.explain(err)
 	default:
-		return fmt.Errorf("%s: %w", operation, err)
+		return fmt.Errorf("%s: %w", operation, printable.KeepLines(err))
 	}
 }

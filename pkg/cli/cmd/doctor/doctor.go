@@ -4,6 +4,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -140,13 +141,13 @@ func (opts *doctorOptions) show(r report) error {
 	}
 	for _, done := range r.Repaired {
 		if done.Error != "" {
-			opts.line(cmdutil.Failure, "%s: the fix failed: %s", done.Check, done.Error)
+			opts.line(cmdutil.Failure, "%s: the fix failed: %s", done.Check, opts.joined(done.Error))
 			continue
 		}
 		opts.line(cmdutil.Success, "%s: %s", done.Check, done.Done)
 	}
 	for _, f := range r.Findings {
-		opts.line(kinds[f.Level], "%s: %s%s%s", f.Check, f.Found, opts.more("", f.Why), opts.more("fix: ", f.Fix))
+		opts.line(kinds[f.Level], "%s: %s%s%s", f.Check, opts.joined(f.Found), opts.more("", f.Why), opts.more("fix: ", f.Fix))
 	}
 	opts.line(verdict(r.Summary), "%s", sentence(r.Summary, opts.fix))
 	return nil
@@ -161,6 +162,14 @@ var kinds = map[doctor.Level]cmdutil.Status{
 // gets the whole report.
 func (opts *doctorOptions) line(kind cmdutil.Status, format string, args ...any) {
 	opts.Status.Linef(opts.IOStreams.Out, kind, format, args...)
+}
+
+// joined returns the lines of an error, such as the refusal of a webhook, as one. JSON keeps them.
+func (opts *doctorOptions) joined(text string) string {
+	if opts.LogAsJSON || !strings.Contains(text, "\n") {
+		return text
+	}
+	return strings.Join(strings.Fields(text), " ")
 }
 
 // more returns text that continues a status line: below it, or in the same line when

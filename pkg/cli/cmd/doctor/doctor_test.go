@@ -49,6 +49,12 @@ func TestLooks(t *testing.T) {
 	golden.Equal(t, "looks.txt", b.String())
 }
 
+func TestAnErrorOfSeveralLinesIsOneReadableLine(t *testing.T) {
+	opts, out, _ := newOptions(false)
+	require.NoError(t, opts.show(report{Findings: []doctor.Finding{{Check: "injection", Level: doctor.Error, Found: "denied:\n\n  no team\x1b"}}}))
+	require.Contains(t, out.String(), `injection: denied: no team\x1b`+"\n")
+}
+
 func TestTheLastLine(t *testing.T) {
 	for _, tt := range []struct {
 		summary doctor.Summary
