@@ -18,6 +18,8 @@ const (
 
 var errTooLarge = fmt.Errorf("the variables are larger than the limit of %d MiB: let the app read large values from files", maxSize>>20)
 
+var errOnlyPartQuoted = errors.New("only the start of the value is in quotes")
+
 // Problem is a mistake or a warning. Its message has no value, because that could be a secret.
 type Problem struct {
 	// Line counts from 1.
@@ -89,14 +91,17 @@ func (p *parser) statement(text string) (rest string, err error) {
 		}
 		return rest, nil
 	}
-	value, quote := line[len(m[0]):], ""
+	value, quote := strings.Trim(comment.Split(line[len(m[0]):], 2)[0], " \t"), ""
 	if start := strings.TrimLeft(text[len(m[0]):], " \t"); strings.HasPrefix(start, `"`) || strings.HasPrefix(start, "'") {
-		quote = start[:1]
-		if value, rest, err = p.unquote(start); err != nil {
+		quoted, after, err := p.unquote(start)
+		switch {
+		case errors.Is(err, errOnlyPartQuoted):
+			p.warning = p.name + " has text after its closing quote, so the quotes are a part of the value: put the whole value in the other kind of quotes"
+		case err != nil:
 			return "", err
+		default:
+			value, quote, rest = quoted, start[:1], after
 		}
-	} else {
-		value = strings.Trim(comment.Split(value, 2)[0], " \t")
 	}
 	if quote == "'" {
 		p.variables[p.name] = strings.ReplaceAll(value, `\'`, "'")
@@ -115,10 +120,17 @@ func (p *parser) unquote(text string) (value, rest string, err error) {
 			i++
 		case text[0]:
 			after, rest, _ := strings.Cut(text[i+1:], "\n")
-			if !isBlank(after) {
+			last := strings.LastIndexByte(after, text[0])
+			switch {
+			case isBlank(after):
+				return text[1:i], rest, nil
+			case strings.Contains(text[:i], "\n"): // more likely, the quote begins the value of another variable
 				return "", "", fmt.Errorf(`%s has text after its closing quote: write \%c for a quote within the value`, p.name, text[0])
+			case last < 0 || !isBlank(after[last+1:]):
+				return "", "", errOnlyPartQuoted
 			}
-			return text[1:i], rest, nil
+			p.warning = fmt.Sprintf(`%s has quotes within its quotes, which are a part of the value: write \%c for them`, p.name, text[0])
+			return text[1 : i+1+last], rest, nil
 		}
 	}
 	return "", "", fmt.Errorf(`%s has no closing quote: add %c, with no \ before it`, p.name, text[0])

@@ -64,12 +64,25 @@ func TestMissingVariables(t *testing.T) {
 	assert.Equal(t, []int{1, 3, 5, 6}, lines)
 }
 
+func TestQuotesWithinAValue(t *testing.T) {
+	for line, want := range map[string]string{
+		`A="{"a":"b #c"}" # why`:   `{"a":"b #c"}`,
+		`A='it's $USER'`:           `it's $USER`,
+		`A="C:\new app" -v  # why`: `"C:\new app" -v`,
+	} {
+		variables, warnings, err := parse(line + "\nB=1")
+		require.NoError(t, err, line)
+		assert.Equal(t, map[string]string{"A": want, "B": "1"}, variables)
+		assert.Len(t, warnings, 1, line)
+	}
+}
+
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"A='\n'\n\nmy secret":                    "line 4: the line is not NAME=VALUE",
 		"=1":                                     "line 1: the line is not NAME=VALUE",
 		"#\nA=\"secret\nB=1":                     "line 2: A has no closing quote",
-		`A="a"secret`:                            "line 1: A has text after its closing quote",
+		"A=\"a\nB=\"secret\"":                    "line 1: A has text after its closing quote",
 		"A=${B:-secret":                          "line 1: A has a ${ without its }",
 		"A=${EMPTY:?ask the owner}":              "line 1: A needs a value in the variable EMPTY: ask the owner",
 		"A=" + strings.Repeat("${B-", 40):        "nests more than 32 references",

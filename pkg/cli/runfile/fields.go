@@ -18,7 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
 // content is the content of a run file.
@@ -187,12 +186,12 @@ func (r *reader) resolve(field, base string, s *shared) {
 
 // readVariables adds the environment variables in a file.
 func (r *reader) readVariables(field, path string, to map[string]string) {
-	text, err := textfile.Read(path)
+	text, err := envfile.Read(path)
 	if err != nil {
 		r.Problem(field, "%s", err)
 		return
 	}
-	warnings, err := envfile.Parse(string(text), r.lookup, to)
+	warnings, err := envfile.Parse(text, r.lookup, to)
 	if err != nil {
 		r.Problem(field, "%s: %s", path, err)
 	}
