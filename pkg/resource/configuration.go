@@ -374,7 +374,9 @@ func (c *Configuration) validate(d *decoder) {
 	d.oneOf("spec.tracing.otel.protocol", c.Spec.Tracing.Otel.Protocol, "grpc", "http")
 	validatePairs(d, "spec.tracing.otel.headers", c.Spec.Tracing.Otel.Headers)
 	if _, err := c.Spec.Tracing.Share(); err != nil {
-		d.problem("spec.tracing.samplingRate", "%v", err)
+		d.problem("spec.tracing.samplingRate", "%v; nothing is traced", err)
+		d.harmless("spec.tracing.samplingRate")
+		c.Spec.Tracing.SamplingRate = "0"
 	}
 	if address := c.Spec.Tracing.Zipkin.EndpointAddress; address != "" {
 		if u, err := url.Parse(address); err != nil || u.Host == "" {

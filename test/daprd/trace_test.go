@@ -5,8 +5,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -222,9 +220,7 @@ func TestCollectorThatDoesNotAnswer(t *testing.T) {
 
 func TestInvalidSamplingRate(t *testing.T) {
 	t.Parallel()
-	config := filepath.Join(t.TempDir(), "config.yaml")
-	require.NoError(t, os.WriteFile(config, []byte(configuration("  tracing:\n    samplingRate: \"100%\"\n")), 0o600))
-	code, out := finished(t, "", []string{"--app-id", "a", "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--metrics-port", "0", "--config", config}, nil)
-	require.NotZero(t, code)
-	require.Contains(t, out, `:7: spec.tracing.samplingRate: \"100%\" is not a number from 0 (no traces) to 1 (all)`)
+	s := start(t, "a", given{config: configuration("  tracing:\n    samplingRate: \"100%\"\n")})
+	s.stop()
+	s.waitLogOnce("is not a number from 0 (no traces) to 1 (all); nothing is traced")
 }
