@@ -51,6 +51,12 @@ func (c *Component) validate(d *decoder) {
 	validatePairs(d, "spec.metadata", c.Spec.Metadata)
 	earlier := make(map[string]int)
 	for i, p := range c.Spec.Metadata {
+		if Protects(p.Name) && p.Value == nil && p.EnvRef == "" && p.SecretKeyRef == nil {
+			// An unknown field, such as valueFrom, has the value: the component would run without the protection.
+			for _, e := range d.errs {
+				e.Harmless = e.Harmless && !strings.HasPrefix(e.Field, fmt.Sprintf("spec.metadata[%d].", i))
+			}
+		}
 		if first, repeated := earlier[p.Name]; !repeated {
 			earlier[p.Name] = i
 		} else if p.Name != "" {

@@ -180,17 +180,20 @@ func (d *decoder) unknown(key *yaml.Node, path string, known []string, set map[s
 	}
 	field, hint := child(path, key.Value), ""
 	likely, nearMiss := yamlfile.Likely(key.Value, known)
+	misplaced := d.root == reflect.TypeFor[Configuration]() && restrictsAccess("spec."+key.Value+".")
 	if _, top := fieldsOf(d.root)[key.Value]; likely != "" {
 		hint = fmt.Sprintf("; did you mean %s?", likely)
 	} else if top {
 		hint = fmt.Sprintf("; did you mean the top-level %s, beside spec?", key.Value)
+	} else if misplaced {
+		hint = "; it restricts access only directly below spec, so correct its indentation"
 	} else if restrictsAccess(field) {
 		hint = " in a section that restricts access; known are " + strings.Join(known, ", ")
 	}
 	d.fail(key.Line, field, "unknown field%s", hint)
 	if nearMiss && !set[likely] {
 		d.misspelled = true
-	} else if !restrictsAccess(field) {
+	} else if !misplaced && !restrictsAccess(field) {
 		d.harmless(field)
 	}
 }
@@ -202,6 +205,20 @@ func restrictsAccess(field string) bool {
 	return slices.ContainsFunc(sections, func(section string) bool {
 		return len(field) >= len(section) && strings.EqualFold(field[:len(section)], section)
 	})
+}
+
+// holdsProtection reports whether the value of a field has a section that restricts access, or the name
+// of a setting that Protects.
+func holdsProtection(field string, n *yaml.Node) bool {
+	switch n = followAlias(n); {
+	case restrictsAccess(field + "."):
+		return true
+	case n.Kind == yaml.MappingNode:
+		return slices.ContainsFunc(pairs(n), func(p pair) bool { return holdsProtection(child(field, p.key.Value), p.value) })
+	case n.Kind == yaml.SequenceNode:
+		return slices.ContainsFunc(n.Content, func(item *yaml.Node) bool { return holdsProtection(field+"[]", item) })
+	}
+	return strings.HasPrefix(field, "spec.metadata[") && strings.HasSuffix(field, "].name") && Protects(n.Value)
 }
 
 func (d *decoder) mapping(n *yaml.Node, v reflect.Value, path string) {

@@ -51,9 +51,9 @@ func fromYAML(file string, e *yamlfile.Error) *Error {
 // repeatedKeys returns the mistakes about keys that a mapping has twice.
 func repeatedKeys(file string, doc yamlfile.Document) []*Error {
 	var mistakes []*Error
-	for _, w := range doc.Warnings {
+	for i, w := range doc.Warnings {
 		e := fromYAML(file, w)
-		e.Harmless = !restrictsAccess(e.Field + ".")
+		e.Harmless = !holdsProtection(e.Field, doc.Replaced[i])
 		mistakes = append(mistakes, e)
 	}
 	return mistakes

@@ -28,6 +28,28 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
+func TestMistakesThatDropAProtectionAreErrors(t *testing.T) {
+	const config = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\n"
+	key := componentText("  type: state.redis\n  metadata:\n  - name: primaryEncryptionKey\n")
+	for text, want := range map[string]string{
+		key + "    valueFrom: {secretKeyRef: {name: k}}\n":                "spec.metadata[0].valueFrom: unknown field",
+		key + "    secretKeyRef:\n    name: k\n":                          "spec.metadata[0].name: replaces the value",
+		key + "    secretKeyRef: {name: k}\n  metadata: [{name: a}]\n":    "spec.metadata: replaces the value",
+		config + "spec: {accessControl: {defaultAction: deny}}\nspec: {}": "spec: replaces the value",
+		config + "spec:\naccessControl: {defaultAction: deny}":            "accessControl: unknown field; it restricts access only",
+		config + "spec: {tracing: {secrets: {scopes: []}}}":               "spec.tracing.secrets: unknown field; it restricts access only",
+	} {
+		found, err := Parse("f.yaml", []byte(text))
+		require.ErrorContains(t, err, want)
+		require.Empty(t, found)
+	}
+	for _, text := range []string{key + "    secretKeyRef: {name: k}\n    note: a\n", config + "spec: {tracing: {}}\nspec: {}"} {
+		found, err := Parse("f.yaml", []byte(text))
+		require.NoError(t, err)
+		require.Len(t, found[0].Head().Warnings, 1)
+	}
+}
+
 func TestWarningsOfConfigurations(t *testing.T) {
 	first, second := configFile(t, "  tracing: {enabled: true, samplingRate: 1}\n"), configFile(t, "  x-note: a\nscopes: [a]\n")
 	c, err := LoadConfiguration(first, second)

@@ -133,6 +133,7 @@ func (c *checker) dropRepeated(n *yaml.Node) {
 			if len(c.path) == 0 {
 				hint += `, or separate documents with a line "---"`
 			}
+			c.doc.Replaced = append(c.doc.Replaced, value)
 			c.doc.Warnings = append(c.doc.Warnings, &Error{
 				Line: n.Content[j].Line, Field: strings.TrimPrefix(c.field()+"."+key.Value, "."),
 				Message: fmt.Sprintf("replaces the value at line %d; %s", key.Line, hint),

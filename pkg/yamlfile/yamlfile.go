@@ -39,6 +39,8 @@ type Document struct {
 	Err *Error
 	// Warnings name the keys that a mapping has twice with different values. Node has only the last.
 	Warnings []*Error
+	// Replaced has, for each warning, the value that Node lacks.
+	Replaced []*yaml.Node
 }
 
 // Documents returns the documents of a text from package textfile, without the empty ones. A mistake in
