@@ -54,7 +54,7 @@ func TestKeepLines(t *testing.T) {
 }
 
 func TestSprintf(t *testing.T) {
-	joined := errors.Join(errors.New("a\n"), errors.New("b"))
+	joined := errors.Join(errors.New("a\n"), errors.New("b")) //nolint:revive // a library may end its error with a line break
 	require.Equal(t, `a\nb "a\nb" [a\nb] 007 <nil>
 a\n
 b c
