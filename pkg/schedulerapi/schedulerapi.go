@@ -1,0 +1,61 @@
+// Package schedulerapi has what the scheduler and its clients share besides Dapr's protocol: the names and keys
+// of jobs, the limits, and our additions to the protocol.
+package schedulerapi
+
+import (
+	"math"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+const (
+	// MaxKeyLength is the limit for a job's key, that is its name with its prefix, in characters.
+	MaxKeyLength = 512
+	// MaxJobSize is the limit for an encoded job with its data, in bytes.
+	MaxJobSize = 16 << 20
+	// MaxRequestSize is the limit for one message to the scheduler, in bytes.
+	MaxRequestSize = 32 << 20
+	// MaxListSize is the limit for the jobs in one answer of ListJobs, in bytes.
+	MaxListSize = 1 << 30
+	// MaxUnanswered is how many firings one stream has without an answer: of its app's jobs, and of each actor type.
+	MaxUnanswered = 1000
+)
+
+// A job without a failure policy is retried like this.
+const (
+	DefaultRetries       = 3
+	DefaultRetryInterval = time.Second
+)
+
+// LargeAnswers is the option that a client needs for large jobs and long lists.
+func LargeAnswers() grpc.CallOption { return grpc.MaxCallRecvMsgSize(math.MaxInt32) }
+
+// collapseField is our own field of the message Job, a bool. Protobuf carries unknown fields along, so it is
+// stored, listed and exported with the job. Dapr's scheduler ignores it.
+const collapseField = 10001
+
+// SetCollapse makes a job fire once for all the firings that it has missed.
+func SetCollapse(job *schedulerv1.Job) {
+	if !Collapses(job) {
+		m := job.ProtoReflect()
+		m.SetUnknown(protowire.AppendVarint(protowire.AppendTag(m.GetUnknown(), collapseField, protowire.VarintType), 1))
+	}
+}
+
+// Collapses reports whether SetCollapse was called for a job, also one from GetJob or ListJobs.
+func Collapses(job *schedulerv1.Job) bool {
+	for fields := job.ProtoReflect().GetUnknown(); len(fields) > 0; {
+		number, _, n := protowire.ConsumeField(fields)
+		if n < 0 {
+			break
+		}
+		if number == collapseField {
+			return true
+		}
+		fields = fields[n:]
+	}
+	return false
+}
