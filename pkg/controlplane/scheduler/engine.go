@@ -1,0 +1,349 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/google/btree"
+	"k8s.io/utils/clock"
+
+	"github.com/hyperdapr/dapr/pkg/schedule"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+const (
+	// chunk is how many jobs a long task handles before it lets others have the lock.
+	chunk = 512
+	// longestSleep bounds how late a job is after the machine was suspended or its clock was set.
+	longestSleep = time.Second
+	// lastWriteTimeout is how long a stopping scheduler waits for its store.
+	lastWriteTimeout = 3 * time.Second
+	cachedSchedules  = 10_000
+)
+
+// An engine is the state of one Run.
+type engine struct {
+	store     Store
+	clock     clock.Clock
+	log       *slog.Logger
+	metrics   *metrics
+	maxMemory int64
+
+	loaded, stopped chan struct{}
+	stop            func()
+	// These wake the timer and the writer.
+	hasEarlierJob, hasWrites, hasProgress signal
+
+	mu     sync.Mutex
+	jobs   *btree.BTreeG[*entry]
+	probe  entry // for searches in jobs
+	memory int64
+	future queue // the jobs that are not due yet
+
+	routes     map[string]*route
+	streams    int
+	lastFiring uint64
+	schedules  map[string]schedule.Schedule
+
+	writes     []*write
+	writesSize int
+	unstored   map[string]struct{} // keys whose progress or end the store lacks
+	storing    int                 // such keys in the running batch
+}
+
+// A signal wakes one goroutine, and never blocks the sender.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+func newEngine(store Store, o Options, m *metrics) *engine {
+	e := &engine{
+		store: store, clock: o.Clock, log: o.Log, metrics: m, maxMemory: o.MaxMemory,
+		loaded: make(chan struct{}), stopped: make(chan struct{}),
+		hasEarlierJob: newSignal(), hasWrites: newSignal(), hasProgress: newSignal(),
+		jobs:   btree.NewG(32, func(a, b *entry) bool { return a.key < b.key }),
+		routes: map[string]*route{}, schedules: map[string]schedule.Schedule{}, unstored: map[string]struct{}{},
+	}
+	e.stop = sync.OnceFunc(func() { close(e.stopped) })
+	return e
+}
+
+func (e *engine) isStopped() bool {
+	select {
+	case <-e.stopped:
+		return true
+	default:
+		return false
+	}
+}
+
+func (e *engine) run(ctx context.Context) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer e.stop()
+	if err := e.load(ctx); err != nil {
+		return unlessEnded(ctx, fmt.Errorf("load the jobs: %w", err))
+	}
+	close(e.loaded)
+	wg.Go(e.keepTime)
+
+	// Firing ends at once with ctx, but the store gets a moment more.
+	storeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		e.stop()
+		time.AfterFunc(lastWriteTimeout, cancel)
+	})()
+	if err := e.keepWriting(storeCtx); err != nil {
+		e.log.Warn("The last progress of jobs was not stored, so some firings may be repeated", "error", err)
+		return unlessEnded(ctx, fmt.Errorf("store the jobs: %w", err))
+	}
+	return nil
+}
+
+func unlessEnded(ctx context.Context, err error) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	default:
+		return err
+	}
+}
+
+func (e *engine) load(ctx context.Context) error {
+	var unreadable int
+	var example string
+	err := e.store.Load(ctx, func(key, value []byte) error {
+		job, err := decodeEntry(key, value)
+		if errors.Is(err, errNewerFormat) {
+			return fmt.Errorf("job %q: %w", key, err)
+		}
+		if err == nil {
+			_, err = schedulerapi.ParseKey(job.key)
+		}
+		if err != nil {
+			unreadable, example = unreadable+1, string(key)
+		} else {
+			e.mu.Lock()
+			e.insert(job)
+			e.future.add(job)
+			e.mu.Unlock()
+		}
+		return ctx.Err()
+	})
+	if unreadable > 0 {
+		e.log.Error("Some stored jobs are damaged or are those of Dapr's scheduler. They stay in the store and do not fire. "+
+			`Move Dapr's jobs with its "dapr scheduler export" and our "dapr scheduler import"`, "jobs", unreadable, "example", example)
+	}
+	return err
+}
+
+func (e *engine) keepTime() {
+	for !e.isStopped() {
+		now, next := e.fireDue()
+		if next == 0 {
+			select {
+			case <-e.hasEarlierJob:
+			case <-e.stopped:
+			}
+			continue
+		}
+		timer := e.clock.NewTimer(min(next.time().Sub(now), longestSleep))
+		if e.clock.Since(now) < time.Millisecond { // or else the timer counts from a later time than we have
+			select {
+			case <-timer.C():
+			case <-e.hasEarlierJob:
+			case <-e.stopped:
+			}
+		}
+		timer.Stop()
+	}
+}
+
+// fireDue hands over all jobs that are due at now, and returns when the next one is, or 0.
+func (e *engine) fireDue() (now time.Time, next instant) {
+	for {
+		e.mu.Lock()
+		now = e.clock.Now()
+		for range chunk {
+			job := e.future.first()
+			if job == nil || job.due > instant(now.UnixMicro()) {
+				if job != nil {
+					next = job.due
+				}
+				e.mu.Unlock()
+				return now, next
+			}
+			e.future.remove(job)
+			e.fire(job)
+		}
+		e.mu.Unlock()
+	}
+}
+
+func (e *engine) status() Status {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s := Status{Jobs: e.jobs.Len(), Streams: e.streams, Unstored: len(e.unstored) + e.storing}
+	if job := e.future.first(); job != nil {
+		s.Next = job.due.time()
+	}
+	for _, r := range e.routes {
+		s.Waiting += r.waiting()
+		s.Unanswered += r.running
+	}
+	return s
+}
+
+// get returns a copy of a job, which the caller may read without the lock.
+func (e *engine) get(key string) (entry, bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if job := e.find(key); job != nil {
+		return *job, true
+	}
+	return entry{}, false
+}
+
+// scan yields copies of the jobs whose keys have a prefix and come after another key, in order.
+func (e *engine) scan(prefix, after string) iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		var jobs []entry
+		for from := max(prefix, after+"\x00"); ; from = jobs[chunk-1].key + "\x00" {
+			jobs = jobs[:0]
+			e.mu.Lock()
+			e.jobs.AscendGreaterOrEqual(&entry{key: from}, func(job *entry) bool {
+				if !strings.HasPrefix(job.key, prefix) {
+					return false
+				}
+				jobs = append(jobs, *job)
+				return len(jobs) < chunk
+			})
+			e.mu.Unlock()
+			for i := range jobs {
+				if !yield(&jobs[i]) {
+					return
+				}
+			}
+			if len(jobs) < chunk {
+				return
+			}
+		}
+	}
+}
+
+// The callers of the methods below hold the lock.
+
+func (e *engine) find(key string) *entry {
+	e.probe.key = key
+	job, _ := e.jobs.Get(&e.probe)
+	return job
+}
+
+func (e *engine) insert(job *entry) {
+	if old, replaced := e.jobs.ReplaceOrInsert(job); replaced {
+		e.forget(old)
+	}
+	e.memory += int64(job.size())
+}
+
+func (e *engine) remove(key string) {
+	e.probe.key = key
+	if job, found := e.jobs.Delete(&e.probe); found {
+		e.forget(job)
+	}
+}
+
+func (e *engine) forget(job *entry) {
+	job.gone = true
+	e.memory -= int64(job.size())
+	if q := job.in; q != nil {
+		q.remove(job)
+		if q.route != nil {
+			e.tidy(q.route)
+		}
+	}
+}
+
+// enqueue lets a job wait for its time.
+func (e *engine) enqueue(job *entry, now time.Time) {
+	if job.due <= instant(now.UnixMicro()) {
+		e.fire(job)
+		return
+	}
+	e.future.add(job)
+	if job.index == 0 {
+		e.hasEarlierJob.send()
+	}
+}
+
+// advance moves a job on after the answer to a firing that was sent at the given time.
+func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
+	d, p := job.definition(), job.progress
+	p.attempts++
+	retry := !succeeded && (d.retries == forever || int64(job.attempts) < d.retries) && !d.expired(d.due(p))
+	if !retry {
+		s, err := e.schedule(d.schedule)
+		if err != nil {
+			e.log.Error("A job is paused until the scheduler starts again", "job", job.key, "error", err)
+			return
+		}
+		if !succeeded {
+			e.log.Debug("A firing has failed and has no retry left", "job", job.key, "attempts", p.attempts)
+		}
+		missedUntil := job.planned.time()
+		if d.collapse {
+			missedUntil = sent
+		}
+		plan := schedule.Plan{Expiry: d.expiry.time(), Repeats: d.repeats, Schedule: s}
+		next, more := plan.NextAfter(job.planned.time(), missedUntil, job.count+1)
+		if !more {
+			e.finish(job)
+			return
+		}
+		p = progress{planned: instantOf(next), last: job.planned, count: job.count + 1}
+	}
+	job.progress, job.due = p, d.due(p)
+	e.markUnstored(job.key)
+	e.enqueue(job, now)
+}
+
+func (e *engine) finish(job *entry) {
+	e.remove(job.key)
+	e.markUnstored(strings.Clone(job.key)) // the key shares its memory with the data
+}
+
+func (e *engine) markUnstored(key string) {
+	e.unstored[key] = struct{}{}
+	e.hasProgress.send()
+}
+
+// schedule avoids reading the file of a time zone for each firing.
+func (e *engine) schedule(text string) (schedule.Schedule, error) {
+	if s, ok := e.schedules[text]; ok {
+		return s, nil
+	}
+	text = strings.Clone(text)
+	s, err := schedule.Parse(text)
+	if err != nil {
+		return s, err
+	}
+	if len(e.schedules) >= cachedSchedules {
+		clear(e.schedules)
+	}
+	e.schedules[text] = s
+	return s, nil
+}

@@ -1,0 +1,265 @@
+package scheduler
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// A route takes the firings of one app's jobs, or of one actor type's reminders, to the streams that accept them.
+// It exists while it has streams or firings. The engine's lock guards all types in this file.
+type route struct {
+	key       string
+	actorType string // or empty
+	counters  *counters
+
+	members []*member
+	turn    int   // where the search for a member begins
+	ready   queue // due, and not sent
+
+	// Limits are by concurrency key; the empty key is for the whole route.
+	limits       map[string]int
+	held         map[string]*queue // due, and held back by the limit of their key
+	running      int
+	runningByKey map[string]int
+}
+
+// A member is one stream's part in a route.
+type member struct {
+	stream  *stream
+	route   *route
+	limits  map[string]int
+	running int
+}
+
+// A stream is one call of WatchJobs.
+type stream struct {
+	members    []*member
+	unanswered map[uint64]*firing
+	unsent     []*firing
+	hasUnsent  signal
+}
+
+type firing struct {
+	id             uint64
+	job            *entry
+	member         *member
+	concurrencyKey string
+	sent           time.Time
+}
+
+func (r *route) waiting() int {
+	n := r.ready.Len()
+	for _, q := range r.held {
+		n += q.Len()
+	}
+	return n
+}
+
+func (r *route) runningWith(key string) int {
+	if key == "" {
+		return r.running
+	}
+	return r.runningByKey[key]
+}
+
+func (r *route) atLimit(key string) bool {
+	limit, limited := r.limits[key]
+	return limited && r.runningWith(key) >= limit
+}
+
+// setLimits takes the lowest limits of all members, which differ during a rolling update.
+func (r *route) setLimits() {
+	clear(r.limits)
+	for _, m := range r.members {
+		for key, limit := range m.limits {
+			if known, ok := r.limits[key]; !ok || limit < known {
+				r.limits[key] = limit
+			}
+		}
+	}
+}
+
+// leastBusy goes round among the members with the fewest unanswered firings, so a stuck one gets next to none.
+// It returns the index of the member, or -1.
+func (r *route) leastBusy() int {
+	best, fewest := -1, schedulerapi.MaxUnanswered
+	for n := 0; n < len(r.members) && fewest > 0; n++ {
+		if i := (r.turn + n) % len(r.members); r.members[i].running < fewest {
+			best, fewest = i, r.members[i].running
+		}
+	}
+	return best
+}
+
+// earliest returns the job that has waited longest, of those that are not known to be held back.
+func (r *route) earliest() *entry {
+	job := r.ready.first()
+	for key, q := range r.held {
+		if first := q.first(); first == nil {
+			delete(r.held, key)
+		} else if !r.atLimit(key) && (job == nil || first.due < job.due) {
+			job = first
+		}
+	}
+	return job
+}
+
+func (e *engine) route(key string) *route {
+	r := e.routes[key]
+	if r == nil {
+		r = &route{key: strings.Clone(key), limits: map[string]int{}, held: map[string]*queue{}, runningByKey: map[string]int{}}
+		r.ready.route = r
+		parts, _ := schedulerapi.ParseKey(r.key + schedulerapi.Separator) // with an empty id and name
+		r.actorType, r.counters = parts.ActorType, e.metrics.of(parts.ActorType)
+		e.routes[r.key] = r
+	}
+	return r
+}
+
+func (e *engine) tidy(r *route) {
+	if len(r.members) == 0 && r.waiting() == 0 {
+		delete(e.routes, r.key)
+	}
+}
+
+// fire hands over a job that is due.
+func (e *engine) fire(job *entry) {
+	if job.definition().expired(job.planned) {
+		e.finish(job)
+		return
+	}
+	r := e.route(job.routeKey())
+	if len(r.members) == 0 {
+		r.counters.undelivered.Inc()
+	} else if r.atLimit("") {
+		e.metrics.throttle(r, "")
+	}
+	r.ready.add(job)
+	e.dispatch(r)
+}
+
+// dispatch gives streams all that the limits allow. It never waits for one.
+func (e *engine) dispatch(r *route) {
+	for !r.atLimit("") {
+		job := r.earliest()
+		if job == nil {
+			return
+		}
+		i := r.leastBusy()
+		if i < 0 {
+			return
+		}
+		job.in.remove(job)
+		key := strings.Clone(job.definition().concurrencyKey)
+		if key != "" && r.atLimit(key) {
+			if r.held[key] == nil {
+				r.held[key] = &queue{route: r}
+			}
+			r.held[key].add(job)
+			e.metrics.throttle(r, key)
+			continue
+		}
+		m := r.members[i]
+		r.turn = i + 1
+		m.running++
+		r.running++
+		if key != "" {
+			r.runningByKey[key]++
+		}
+		e.lastFiring++
+		f := &firing{id: e.lastFiring, job: job, member: m, concurrencyKey: key, sent: e.clock.Now()}
+		m.stream.unanswered[f.id], m.stream.unsent = f, append(m.stream.unsent, f)
+		m.stream.hasUnsent.send()
+	}
+}
+
+// release frees the place of a firing, and returns its route.
+func (f *firing) release() *route {
+	m, r := f.member, f.member.route
+	delete(m.stream.unanswered, f.id)
+	m.running--
+	r.running--
+	if key := f.concurrencyKey; key != "" {
+		if r.runningByKey[key]--; r.runningByKey[key] == 0 {
+			delete(r.runningByKey, key)
+		}
+	}
+	return r
+}
+
+// join opens a stream for routes, which are given by their keys, with the stream's limits for each.
+func (e *engine) join(routes map[string]map[string]int) *stream {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s := &stream{unanswered: map[uint64]*firing{}, hasUnsent: newSignal()}
+	e.streams++
+	for key, limits := range routes {
+		r := e.route(key)
+		m := &member{stream: s, route: r, limits: limits}
+		s.members, r.members = append(s.members, m), append(r.members, m)
+		if len(limits) > 0 {
+			r.setLimits()
+		}
+		e.dispatch(r)
+	}
+	return s
+}
+
+// leave gives the unanswered firings of a stream to others. They do not count as failed.
+func (e *engine) leave(s *stream) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.streams--
+	for _, f := range s.unanswered {
+		if r := f.release(); !f.job.gone {
+			r.ready.add(f.job)
+		}
+	}
+	s.unsent = nil
+	for _, m := range s.members {
+		r := m.route
+		r.members = slices.DeleteFunc(r.members, func(other *member) bool { return other == m })
+		if len(m.limits) > 0 {
+			r.setLimits()
+		}
+		e.dispatch(r)
+		e.tidy(r)
+	}
+}
+
+// nextUnsent returns the id of a firing to send, and a copy of its job.
+func (e *engine) nextUnsent(s *stream) (id uint64, job entry, ok bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for len(s.unsent) > 0 && !e.isStopped() {
+		f := s.unsent[0]
+		s.unsent[0], s.unsent = nil, s.unsent[1:]
+		switch {
+		case s.unanswered[f.id] == nil: // answered before it was sent
+		case f.job.gone:
+			e.dispatch(f.release())
+		default:
+			return f.id, *f.job, true
+		}
+	}
+	return 0, entry{}, false
+}
+
+// answer takes the result of a firing. It ignores an id that the stream does not hold.
+func (e *engine) answer(s *stream, id uint64, succeeded bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	f := s.unanswered[id]
+	if f == nil {
+		return
+	}
+	r, now := f.release(), e.clock.Now()
+	r.counters.answered(succeeded, now.Sub(f.sent))
+	if !f.job.gone {
+		e.advance(f.job, succeeded, f.sent, now)
+	}
+	e.dispatch(r)
+}

@@ -1,0 +1,172 @@
+// Package scheduler keeps jobs and reminders, and fires them at their times. It serves Dapr's scheduler protocol.
+//
+// All jobs are in memory, and a Store has the record. A change by a client takes effect, and is acknowledged, after
+// the store has it. The progress of a job is stored shortly after the answer to its firing, so a crash can repeat
+// firings but loses none.
+package scheduler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+	_ "time/tzdata" // the image and Windows have no time zones
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
+	"k8s.io/utils/clock"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+const (
+	defaultMemory = 2 << 30
+	pingAfter     = 5 * time.Second
+	pingTimeout   = 5 * time.Second
+)
+
+var errNotServing = status.Error(codes.Unavailable, "this scheduler does not lead, or is stopping; try again")
+
+// Options are the optional settings of a Scheduler.
+type Options struct {
+	// Clock gives all due times. The default is the real one.
+	Clock clock.Clock
+	// Log is silent by default.
+	Log *slog.Logger
+	// Metrics gets the scheduler's metrics, unless it is nil.
+	Metrics prometheus.Registerer
+	// Authorize says whether the caller in ctx may act as an app. An error without a gRPC status becomes
+	// PermissionDenied. Without this function, everyone may.
+	Authorize func(ctx context.Context, namespace, appID string) error
+	// Address is the host and port that WatchHosts names. Without it, WatchHosts answers Unimplemented, and
+	// sidecars use the addresses that they were given.
+	Address string
+	// MaxMemory is the limit for all jobs together, in bytes. The default is 2 GiB.
+	MaxMemory int64
+}
+
+// A Scheduler is the server of Dapr's service Scheduler. Its calls wait while Run loads the jobs, and answer
+// Unavailable while Run does not run.
+type Scheduler struct {
+	schedulerv1.UnimplementedSchedulerServer
+
+	store   Store
+	options Options
+	metrics *metrics
+
+	mu      sync.Mutex
+	engine  *engine       // of the current Run, or nil
+	started chan struct{} // closed and replaced when Run begins
+}
+
+// New returns a Scheduler that does nothing until Run.
+func New(store Store, o Options) *Scheduler {
+	if o.Clock == nil {
+		o.Clock = clock.RealClock{}
+	}
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	o.MaxMemory = cmp.Or(o.MaxMemory, defaultMemory)
+	s := &Scheduler{store: store, options: o, started: make(chan struct{})}
+	s.metrics = newMetrics(o.Metrics, s.current)
+	return s
+}
+
+// ServerOptions returns what a gRPC server for a Scheduler needs: the limit for a request, and pings that end the
+// streams of a sidecar that is paused or cut off, so that its firings go to another one.
+func ServerOptions() []grpc.ServerOption {
+	return []grpc.ServerOption{
+		grpc.MaxRecvMsgSize(schedulerapi.MaxRequestSize),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+	}
+}
+
+// Run loads all jobs and fires them. When ctx ends, it ends all streams, stores the progress and returns nil.
+// Otherwise it returns the store's error, such as ErrNotLeader. It may be called again after it has returned,
+// as for each term of a leader.
+func (s *Scheduler) Run(ctx context.Context) error {
+	e := newEngine(s.store, s.options, s.metrics)
+	s.mu.Lock()
+	if s.engine != nil {
+		s.mu.Unlock()
+		return errors.New("the scheduler runs already")
+	}
+	s.engine = e
+	close(s.started)
+	s.started = make(chan struct{})
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.engine = nil
+	}()
+	return e.run(ctx)
+}
+
+// WaitReady waits until a Run has loaded the jobs, or ctx ends.
+func (s *Scheduler) WaitReady(ctx context.Context) error {
+	for {
+		s.mu.Lock()
+		started := s.started
+		s.mu.Unlock()
+		if _, err := s.serving(ctx); err == nil {
+			return nil
+		}
+		select {
+		case <-started:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Status describes a scheduler at one moment.
+type Status struct {
+	// Jobs counts all jobs and reminders, and Streams the open calls of WatchJobs.
+	Jobs, Streams int
+	// Waiting counts the firings that are due but not sent, and Unanswered those that are sent.
+	Waiting, Unanswered int
+	// Unstored counts the jobs whose progress the store does not have yet.
+	Unstored int
+	// Next is the earliest time at which another job is due, or zero.
+	Next time.Time
+}
+
+// Status fires what is due by the clock, and then describes the scheduler.
+func (s *Scheduler) Status(ctx context.Context) (Status, error) {
+	e, err := s.serving(ctx)
+	if err != nil {
+		return Status{}, err
+	}
+	e.fireDue()
+	return e.status(), nil
+}
+
+func (s *Scheduler) current() *engine {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.engine
+}
+
+func (s *Scheduler) serving(ctx context.Context) (*engine, error) {
+	e := s.current()
+	if e == nil {
+		return nil, errNotServing
+	}
+	select {
+	case <-e.loaded:
+	case <-e.stopped:
+	case <-ctx.Done():
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
+	if e.isStopped() {
+		return nil, errNotServing
+	}
+	return e, nil
+}

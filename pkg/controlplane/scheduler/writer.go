@@ -1,0 +1,309 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	// progressDelay is how long progress waits for more, if no client waits for a write.
+	progressDelay = 10 * time.Millisecond
+	// fullDelay is the pause before progress is offered to a full store again.
+	fullDelay = time.Second
+	// maxWaitingWrites is the limit for the changes that wait for the store, in bytes.
+	maxWaitingWrites = 256 << 20
+)
+
+var errExists = errors.New("the job exists")
+
+// A write is a change that a client waits for.
+type write struct {
+	key       string
+	job       *entry // nil deletes
+	overwrite bool
+
+	existed bool
+	err     error // errExists, or one with a status
+	request *request
+}
+
+func (w *write) size() int { return max(w.job.size(), len(w.key)+entryOverhead) }
+
+// A request is the writes of one call of commit.
+type request struct {
+	open int
+	done chan struct{}
+}
+
+func (w *write) finish(err error) {
+	w.err = err
+	if w.request.open--; w.request.open == 0 {
+		close(w.request.done)
+	}
+}
+
+// commit returns nil when each write has its result. After an error, the writes may still take effect.
+func (e *engine) commit(ctx context.Context, writes ...*write) error {
+	if len(writes) == 0 {
+		return nil
+	}
+	r, size := &request{open: len(writes), done: make(chan struct{})}, 0
+	for _, w := range writes {
+		w.request = r
+		size += w.size()
+	}
+	e.mu.Lock()
+	if e.writesSize+size > maxWaitingWrites {
+		e.mu.Unlock()
+		return status.Error(codes.ResourceExhausted, "too many changes wait for the scheduler's storage; try again later")
+	}
+	e.writes, e.writesSize = append(e.writes, writes...), e.writesSize+size
+	e.mu.Unlock()
+	e.hasWrites.send()
+	select {
+	case <-r.done:
+		return nil
+	case <-e.stopped:
+		return errNotServing
+	case <-ctx.Done():
+		return status.FromContextError(ctx.Err()).Err()
+	}
+}
+
+// deleteKeys returns how many of the jobs existed.
+func (e *engine) deleteKeys(ctx context.Context, keys ...string) (deleted int, err error) {
+	writes := make([]*write, len(keys))
+	for i, key := range keys {
+		writes[i] = &write{key: key}
+	}
+	if err := e.commit(ctx, writes...); err != nil {
+		return 0, err
+	}
+	for _, w := range writes {
+		if w.err != nil {
+			err = w.err
+		} else if w.existed {
+			deleted++
+		}
+	}
+	return deleted, err
+}
+
+// deletePrefix deletes one batch at a time, so that the writes of others get their turn.
+func (e *engine) deletePrefix(ctx context.Context, prefix string) (deleted int, err error) {
+	var keys []string
+	for job := range e.scan(prefix, "") {
+		keys = append(keys, job.key)
+	}
+	// A finished job that the store still has would come back after a crash.
+	e.mu.Lock()
+	for key := range e.unstored {
+		if strings.HasPrefix(key, prefix) && e.find(key) == nil {
+			keys = append(keys, key)
+		}
+	}
+	e.mu.Unlock()
+	for part := range slices.Chunk(keys, MaxBatchChanges) {
+		n, err := e.deleteKeys(ctx, part...)
+		if deleted += n; err != nil {
+			return deleted, err
+		}
+	}
+	return deleted, nil
+}
+
+// A batch is what one call of the store gets.
+type batch struct {
+	jobs     map[string]*entry // by key: a state that nobody changes, or nil to delete
+	size     int
+	writes   []*write
+	progress []string // the keys that were unstored
+}
+
+func (b *batch) fits(size int) bool {
+	return len(b.jobs) == 0 || len(b.jobs) < MaxBatchChanges && b.size+size <= MaxBatchSize
+}
+
+// keepWriting is the only caller of Store.Apply. All that arrives during one call goes into the next.
+func (e *engine) keepWriting(ctx context.Context) error {
+	var delay <-chan time.Time
+	var paused, wasFull bool
+	for turn := 0; ; {
+		select {
+		case <-e.stopped:
+			return e.writeLastProgress(ctx)
+		case <-e.hasProgress:
+			if delay == nil {
+				delay = time.After(progressDelay)
+			}
+			continue
+		case <-delay:
+			delay, paused = nil, false
+		case <-e.hasWrites:
+		}
+		turn++
+		b := e.nextBatch(!paused, turn%2 == 0)
+		err := e.apply(ctx, b)
+		if err != nil && !isRefusal(err) {
+			return err
+		}
+		if err != nil && len(b.progress) > 0 {
+			delay, paused = time.After(fullDelay), true
+		}
+		if errors.Is(err, ErrFull) && !wasFull {
+			e.log.Error("Jobs cannot be added. Those that exist still fire", "error", err)
+		}
+		if len(b.jobs) > 0 {
+			wasFull = errors.Is(err, ErrFull)
+		}
+	}
+}
+
+func isRefusal(err error) bool { return errors.Is(err, ErrFull) || errors.Is(err, ErrTooLarge) }
+
+func (e *engine) writeLastProgress(ctx context.Context) error {
+	for {
+		b := &batch{jobs: map[string]*entry{}}
+		e.mu.Lock()
+		e.takeProgress(b)
+		e.mu.Unlock()
+		if err := e.apply(ctx, b); err != nil || len(b.jobs) == 0 {
+			return err
+		}
+	}
+}
+
+// nextBatch lets writes and progress take turns in going first, so that neither can keep the other out.
+func (e *engine) nextBatch(withProgress, progressFirst bool) *batch {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	b := &batch{jobs: make(map[string]*entry, min(len(e.writes)+len(e.unstored), MaxBatchChanges))}
+	if withProgress && progressFirst {
+		e.takeProgress(b)
+	}
+	e.takeWrites(b)
+	if withProgress && !progressFirst {
+		e.takeProgress(b)
+	}
+	if len(e.writes) > 0 || withProgress && len(e.unstored) > 0 {
+		e.hasWrites.send()
+	}
+	return b
+}
+
+func (e *engine) takeProgress(b *batch) {
+	for key := range e.unstored {
+		if _, taken := b.jobs[key]; taken {
+			continue
+		}
+		job := e.find(key)
+		size := max(job.size(), len(key))
+		if !b.fits(size) {
+			return
+		}
+		if job != nil {
+			job = new(*job)
+		}
+		b.jobs[key], b.size, b.progress = job, b.size+size, append(b.progress, key)
+		delete(e.unstored, key)
+		e.storing++
+	}
+	if len(e.unstored) == 0 && len(b.progress) > 0 {
+		e.unstored = map[string]struct{}{} // a map that was large stays slow to range over
+	}
+}
+
+func (e *engine) takeWrites(b *batch) {
+	memory := e.memory
+	for len(e.writes) > 0 {
+		w := e.writes[0]
+		// Two changes of one key share a batch only if the store takes or refuses both alike.
+		earlier, taken := b.jobs[w.key]
+		if taken && (earlier == nil || !w.overwrite) || !b.fits(w.size()) {
+			return
+		}
+		e.writes[0], e.writes, e.writesSize = nil, e.writes[1:], e.writesSize-w.size()
+
+		old := e.find(w.key)
+		_, unstored := e.unstored[w.key]
+		growth := int64(w.job.size() - old.size())
+		w.existed = old != nil
+		switch {
+		case w.job == nil && old == nil && !unstored:
+			w.finish(nil)
+		case w.job != nil && old != nil && !w.overwrite:
+			w.finish(errExists)
+		case growth > 0 && memory+growth > e.maxMemory:
+			w.finish(status.Errorf(codes.ResourceExhausted,
+				"the jobs and reminders of all apps have reached the scheduler's limit of %d bytes; delete some, or keep their data in a state store", e.maxMemory))
+		default:
+			memory += max(growth, 0)
+			b.jobs[w.key], b.size, b.writes = w.job, b.size+w.size(), append(b.writes, w)
+		}
+	}
+}
+
+// apply stores a batch, and then lets its writes take effect. It returns the store's error.
+func (e *engine) apply(ctx context.Context, b *batch) error {
+	if len(b.jobs) == 0 {
+		return nil
+	}
+	changes := make([]Change, 0, len(b.jobs))
+	for key, job := range b.jobs {
+		change := Change{Key: key}
+		if job != nil {
+			change.Value = job.encode()
+		}
+		changes = append(changes, change)
+	}
+	putErr := e.store.Apply(ctx, changes)
+	deleteErr := putErr
+	if isRefusal(putErr) { // deleting is how a user makes room
+		deletions := slices.DeleteFunc(changes, func(c Change) bool { return c.Value != nil })
+		if len(deletions) > 0 && len(deletions) < len(b.jobs) {
+			deleteErr = e.store.Apply(ctx, deletions)
+		}
+	}
+	if deleteErr != nil && !isRefusal(deleteErr) {
+		return deleteErr
+	}
+	e.settle(b, putErr, deleteErr)
+	return putErr
+}
+
+func (e *engine) settle(b *batch, putErr, deleteErr error) {
+	refusal := func(key string) error {
+		if b.jobs[key] == nil {
+			return deleteErr
+		}
+		return putErr
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.storing = 0
+	for _, key := range b.progress {
+		if refusal(key) != nil {
+			e.unstored[key] = struct{}{}
+		}
+	}
+	now := e.clock.Now()
+	for _, w := range b.writes {
+		if err := refusal(w.key); err != nil {
+			w.finish(status.Error(codes.ResourceExhausted, err.Error()))
+			continue
+		}
+		if w.job == nil {
+			e.remove(w.key)
+		} else {
+			e.insert(w.job)
+			e.enqueue(w.job, now)
+		}
+		w.finish(nil)
+	}
+}
