@@ -1,0 +1,186 @@
+// Package boltstore keeps the scheduler's record in one bbolt file, for a scheduler that has no replicas.
+package boltstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+)
+
+const (
+	// bucket has the version of the file's layout in its name. Each value has a version of its own.
+	bucket = "jobs-v1"
+	// lockTimeout is how long Open waits for another process to close the file.
+	lockTimeout = 5 * time.Second
+	// reserveSize is the size of a second file that is given up when the disk is full: bbolt needs room to delete.
+	reserveSize = 1 << 20
+)
+
+// A Store is a scheduler.Store.
+type Store struct {
+	db         *bbolt.DB
+	path       string
+	hasReserve bool
+}
+
+var _ scheduler.Store = (*Store)(nil)
+
+// Open opens the file at path, and creates it and its folder if needed. One process at a time can have it open.
+func Open(path string) (*Store, error) {
+	s := &Store{path: path}
+	err := guarded(func() (err error) {
+		if _, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			err = create(path)
+		}
+		if err == nil {
+			s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout})
+		}
+		return err
+	})
+	if err != nil {
+		return nil, s.explain(err)
+	}
+	return s, nil
+}
+
+// create lets the file appear whole, because bbolt cannot open one that a full disk has cut short.
+func create(path string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	draft := path + ".new"
+	_ = os.Remove(draft) // of a process that was killed
+	db, err := bbolt.Open(draft, 0o600, &bbolt.Options{Timeout: lockTimeout})
+	if err != nil {
+		return err
+	}
+	err = db.Update(func(tx *bbolt.Tx) error {
+		_, err := tx.CreateBucket([]byte(bucket))
+		return err
+	})
+	if err := errors.Join(err, db.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(draft, path); err != nil || runtime.GOOS == "windows" {
+		return err
+	}
+	folder, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	return folder.Sync()
+}
+
+// Close closes the file.
+func (s *Store) Close() error { return s.db.Close() }
+
+// Load implements scheduler.Store.
+func (s *Store) Load(_ context.Context, visit func(key, value []byte) error) error {
+	return s.explain(guarded(func() error {
+		return s.db.View(func(tx *bbolt.Tx) error {
+			b := tx.Bucket([]byte(bucket))
+			if b == nil {
+				return errUnknownLayout
+			}
+			return b.ForEach(visit)
+		})
+	}))
+}
+
+// Apply implements scheduler.Store.
+func (s *Store) Apply(_ context.Context, changes []scheduler.Change) error {
+	err := s.update(changes)
+	adds := slices.ContainsFunc(changes, func(c scheduler.Change) bool { return c.Value != nil })
+	if isFull(err) && !adds && os.Remove(s.reservePath()) == nil {
+		s.hasReserve = false
+		err = s.update(changes)
+	}
+	if err == nil && adds && !s.hasReserve {
+		s.makeReserve()
+	}
+	return s.explain(err)
+}
+
+func (s *Store) update(changes []scheduler.Change) error {
+	return guarded(func() error {
+		return s.db.Update(func(tx *bbolt.Tx) (err error) {
+			b := tx.Bucket([]byte(bucket))
+			if b == nil {
+				return errUnknownLayout
+			}
+			for i := 0; i < len(changes) && err == nil; i++ {
+				if c := changes[i]; c.Value == nil {
+					err = b.Delete([]byte(c.Key))
+				} else {
+					err = b.Put([]byte(c.Key), c.Value)
+				}
+			}
+			return err
+		})
+	})
+}
+
+func (s *Store) reservePath() string { return s.path + ".reserve" }
+
+// makeReserve keeps as much as there is room for.
+func (s *Store) makeReserve() {
+	info, err := os.Stat(s.reservePath())
+	s.hasReserve = err == nil && info.Size() == reserveSize || os.WriteFile(s.reservePath(), make([]byte, reserveSize), 0o600) == nil
+}
+
+var (
+	errDamaged       = errors.New("it is damaged")
+	errUnknownLayout = errors.New("a newer version or another program has written it")
+)
+
+// guarded turns the panics and memory faults with which bbolt meets a damaged file into an error.
+func guarded(f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("%w (%v)", errDamaged, r)
+		}
+	}()
+	return f()
+}
+
+func isFull(err error) bool {
+	if err == nil {
+		return false
+	}
+	full := []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EFBIG}
+	if runtime.GOOS == "windows" {
+		full = []syscall.Errno{39, 112} // ERROR_HANDLE_DISK_FULL, ERROR_DISK_FULL
+	}
+	// When bbolt cannot grow the file, it keeps only the text of the cause.
+	return slices.ContainsFunc(full, func(code syscall.Errno) bool { return strings.Contains(err.Error(), code.Error()) })
+}
+
+func (s *Store) explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case isFull(err):
+		return fmt.Errorf("%w: there is no room for %s; free some space on that disk, or delete jobs", scheduler.ErrFull, s.path)
+	case errors.Is(err, bolterrors.ErrTimeout):
+		return fmt.Errorf("the file of the jobs, %s, is open in another process; stop that one", s.path)
+	case errors.Is(err, errDamaged), errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum):
+		return fmt.Errorf("the file of the jobs, %s: %w; restore it from a backup, or move it away to begin without jobs", s.path, err)
+	}
+	return fmt.Errorf("the file of the jobs, %s: %w", s.path, err)
+}
