@@ -1,73 +1,10 @@
-// Package ring implements the consistent hash ring that assigns each actor to a
-// host. Sidecars compute it from the placement tables, so every implementation of
-// the protocol must compute the same ring from the same hosts.
+// Package ring has aliases of the names in pkg/ring, which sidecars use too.
 package ring
 
-import (
-	"cmp"
-	"encoding/binary"
-	"slices"
-	"sort"
-	"strconv"
+import "github.com/hyperdapr/dapr/pkg/ring"
 
-	"golang.org/x/crypto/blake2b"
-)
+// Ring holds the hosts of one actor type.
+type Ring = ring.Ring
 
-// Ring holds the hosts of one actor type. It is immutable and therefore safe for
-// concurrent use. The zero value has no hosts.
-type Ring struct {
-	hosts  []string
-	points []point // sorted by hash, without duplicates
-}
-
-// point is one position of a host on the ring.
-type point struct {
-	hash uint64
-	host uint32 // index in hosts
-}
-
-// New builds a ring in which each host has replication positions: the hashes of its
-// name followed by the numbers 0 to replication-1. Duplicate hosts count once. A
-// replication below 1 gives an empty ring. Time and memory grow with
-// len(hosts)·replication, so limit a replication that comes from outside.
-func New(hosts []string, replication int) *Ring {
-	if replication < 1 {
-		return &Ring{}
-	}
-	r := &Ring{hosts: slices.Compact(slices.Sorted(slices.Values(hosts)))}
-	points := make([]point, 0, len(r.hosts)*replication)
-	for i, host := range r.hosts {
-		name := []byte(host)
-		for n := range replication {
-			name = strconv.AppendInt(name[:len(host)], int64(n), 10)
-			points = append(points, point{hash(name), uint32(i)})
-		}
-	}
-	slices.SortFunc(points, func(a, b point) int {
-		// If two hosts have the same hash, the last one by name wins.
-		return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(b.host, a.host))
-	})
-	r.points = slices.CompactFunc(points, func(a, b point) bool { return a.hash == b.hash })
-	return r
-}
-
-// Host returns the host of an actor, or false if the ring has no hosts.
-func (r *Ring) Host(actorID string) (host string, ok bool) {
-	if len(r.points) == 0 {
-		return "", false
-	}
-	h := hash([]byte(actorID))
-	i := sort.Search(len(r.points), func(i int) bool { return r.points[i].hash >= h })
-	if i == len(r.points) {
-		i = 0 // the first position follows the last one
-	}
-	return r.hosts[r.points[i].host], true
-}
-
-// Hosts returns the hosts in alphabetical order. The caller must not change the slice.
-func (r *Ring) Hosts() []string { return r.hosts }
-
-func hash(s []byte) uint64 {
-	sum := blake2b.Sum512(s)
-	return binary.LittleEndian.Uint64(sum[:8])
-}
+// New builds a ring; see [ring.New].
+func New(hosts []string, replication int) *Ring { return ring.New(hosts, replication) }

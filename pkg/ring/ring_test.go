@@ -131,11 +131,42 @@ func TestAHostMovesOnlyItsShare(t *testing.T) {
 func TestEqualHashes(t *testing.T) {
 	// "a1" and number 0 is the same text as "a" and number 10.
 	r := New([]string{"a1", "a"}, 11)
-	require.Len(t, r.points, 2*11-1)
-	for _, p := range r.points {
-		if p.hash == hash([]byte("a10")) {
-			require.Equal(t, "a1", r.hosts[p.host])
-		}
+	host, _ := r.Host("a10")
+	require.Equal(t, "a1", host)
+	require.Equal(t, r, New([]string{"a"}, 11).With([]string{"a", "a1"}))
+	require.Equal(t, r, New([]string{"a1"}, 11).With([]string{"a", "a1"}))
+	require.Equal(t, New([]string{"a"}, 11), r.With([]string{"a"}), "the loser has all its positions again")
+}
+
+func TestWithEqualsNew(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	all := names(30)
+	r := New(nil, 20)
+	for range 100 {
+		random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		hosts := all[:random.IntN(len(all))]
+		old, unchanged := r, slices.Clone(r.points)
+		r = r.With(hosts)
+		require.Equal(t, New(hosts, 20), r)
+		require.Equal(t, unchanged, old.points)
+	}
+}
+
+// BenchmarkOneMoreHost compares an update with a new ring.
+func BenchmarkOneMoreHost(b *testing.B) {
+	for _, n := range []int{2000, 10000} {
+		hosts := slices.Sorted(slices.Values(names(n)))
+		r := New(hosts[1:], 100)
+		b.Run(fmt.Sprint(n, "/With"), func(b *testing.B) {
+			for b.Loop() {
+				r.With(hosts)
+			}
+		})
+		b.Run(fmt.Sprint(n, "/New"), func(b *testing.B) {
+			for b.Loop() {
+				New(hosts, 100)
+			}
+		})
 	}
 }
 
