@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/placementapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -28,16 +30,30 @@ type directory struct {
 	log            *slog.Logger
 	metrics        *metrics
 
+	// hostTimeout is how long a sidecar with a lease may be silent.
+	hostTimeout time.Duration
+	// resumable is set if the next leader will wait for the leases of this one.
+	resumable bool
+	// oneMachine is Options.OneMachine.
+	oneMachine bool
+	// replicated is set if another replica may take the lead before this one notices.
+	replicated bool
+
 	mu         sync.Mutex
 	leading    bool
 	leader     string // empty if unknown
 	streams    map[*member]struct{}
 	namespaces map[string]*namespace
+	since      time.Time   // when this replica became the leader
+	awaiting   *time.Timer // runs while a new leader waits for hosts
+	confirmed  time.Time   // when a majority last knew no other leader
 }
 
 func newDirectory(o *options, log *slog.Logger, m *metrics) *directory {
 	return &directory{
 		id: o.id, timeout: o.disseminateTimeout, coalesceWindow: o.coalesceWindow, replication: o.replication, log: log, metrics: m,
+		hostTimeout: cmp.Or(o.keepaliveTime+o.keepaliveTimeout, defaultKeepaliveTime+defaultKeepaliveTimeout),
+		resumable:   o.kubernetes || len(o.peers) > 1, replicated: len(o.peers) > 1,
 		streams: make(map[*member]struct{}), namespaces: make(map[string]*namespace),
 	}
 }
@@ -49,6 +65,8 @@ type member struct {
 	// ended is closed when the stream must end with err.
 	ended chan struct{}
 	err   error
+	// hello is nil for a sidecar that speaks only Dapr's protocol, and has no lease.
+	hello *placementapi.Hello
 
 	// The directory's mutex guards the following fields.
 
@@ -59,6 +77,13 @@ type member struct {
 	noAcks bool
 	// hasTables is set after the first complete round.
 	hasTables bool
+
+	// serves is set if the sidecar may be serving actors under its lease.
+	serves  bool
+	heard   time.Time // its first report or its last heartbeat
+	silence *time.Timer
+	// heartbeat is the version of a heartbeat that has no answer yet.
+	heartbeat *uint64
 }
 
 // queue is the size of a member's queue. A round sends three orders, and a member that
@@ -66,13 +91,13 @@ type member struct {
 const queue = 12
 
 // connect registers a new stream. It fails if this replica is not the leader.
-func (d *directory) connect() (*member, error) {
+func (d *directory) connect(hello *placementapi.Hello) (*member, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.leading {
 		return nil, d.notLeader()
 	}
-	m := &member{orders: make(chan *placementv1.PlacementOrder, queue), ended: make(chan struct{})}
+	m := &member{hello: hello, orders: make(chan *placementv1.PlacementOrder, queue), ended: make(chan struct{})}
 	d.streams[m] = struct{}{}
 	return m, nil
 }
@@ -92,6 +117,11 @@ func (d *directory) receive(m *member, h *placementv1.Host, caller *security.ID)
 	defer d.mu.Unlock()
 	if _, ok := d.streams[m]; !ok {
 		return nil // the stream is ending
+	}
+	if h.GetOperation() == placementapi.Heartbeat && m.hello != nil && m.host != nil {
+		m.heard, m.heartbeat = time.Now(), new(h.GetVersion())
+		d.renew(m)
+		return nil
 	}
 	switch op := h.GetOperation(); op {
 	case placementv1.HostOperation_REPORT, placementv1.HostOperation_UNKNOWN:
@@ -129,10 +159,14 @@ func (d *directory) report(m *member, h *placementv1.Host) {
 	if m.host == nil {
 		n := d.namespaces[h.GetNamespace()]
 		if n == nil {
-			n = &namespace{directory: d, name: h.GetNamespace(), changed: true}
+			n = &namespace{directory: d, name: h.GetNamespace(), changed: true, absent: make(map[*member]struct{})}
 			d.namespaces[n.name] = n
 		}
-		m.ns, m.noAcks = n, h.GetOperation() == placementv1.HostOperation_UNKNOWN
+		m.ns, m.noAcks = n, h.GetOperation() == placementv1.HostOperation_UNKNOWN && m.hello == nil
+		if m.hello != nil {
+			m.host = h
+			n.beginLease(m)
+		}
 		n.members = append(n.members, m)
 		d.log.Debug("a sidecar has connected", "namespace", h.GetNamespace(), "app", h.GetId(), "host", h.GetName(), "types", len(h.GetEntities()))
 	} else if h.GetName() == m.host.GetName() && h.GetPort() == m.host.GetPort() && slices.Equal(h.GetEntities(), m.host.GetEntities()) {
@@ -147,12 +181,15 @@ func (d *directory) report(m *member, h *placementv1.Host) {
 // hasActors reports whether the sidecar hosts actors. Without a name, nobody can reach them.
 func hasActors(h *placementv1.Host) bool { return len(h.GetEntities()) > 0 && h.GetName() != "" }
 
-// leave removes a stream that has ended.
-func (d *directory) leave(m *member) {
+// leave removes a stream that has ended. stopped is set if its sidecar is known to serve no more.
+func (d *directory) leave(m *member, stopped bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.remove(m)
 	if m.ns != nil {
+		if stopped {
+			m.ns.endLease(m)
+		}
 		m.ns.proceed()
 	}
 }
@@ -178,15 +215,24 @@ func (d *directory) remove(m *member) {
 		if n.round != nil {
 			n.round.remove(m)
 		}
+		if m.serves {
+			n.absent[m] = struct{}{}
+		} else {
+			n.endLease(m)
+		}
 		n.count()
 	}
 }
 
 // lead makes this replica the leader. The directory is empty until sidecars connect.
-func (d *directory) lead() {
+// successor is set if sidecars may still serve with the tables of an earlier leader.
+func (d *directory) lead(successor bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.leading, d.leader = true, d.id
+	d.leading, d.leader, d.since = true, d.id, time.Now()
+	if successor {
+		d.awaitHosts()
+	}
 }
 
 // follow records the name of the leader, or "" if there is none.
@@ -202,6 +248,10 @@ func (d *directory) resign(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.leading = false
+	if d.awaiting != nil {
+		d.awaiting.Stop()
+		d.awaiting = nil
+	}
 	if d.leader == d.id {
 		d.leader = ""
 	}
@@ -232,6 +282,9 @@ func (d *directory) state() *placementv1.StatePlacementTables {
 	defer d.mu.Unlock()
 	s := &placementv1.StatePlacementTables{Tables: make(map[string]*placementv1.StatePlacementTable)}
 	for name, n := range d.namespaces {
+		if len(n.members) == 0 {
+			continue // it only waits for leases to end
+		}
 		t := &placementv1.StatePlacementTable{Version: n.version}
 		for _, m := range n.members {
 			if !hasActors(m.host) {

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/ring"
+	"github.com/hyperdapr/dapr/pkg/ring"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -25,7 +25,7 @@ func leading(window time.Duration) *directory {
 	d := newDirectory(&options{
 		id: "dapr-placement-0", disseminateTimeout: 8 * time.Second, coalesceWindow: window, replication: 100,
 	}, telemetry.Discard(), newMetrics(prometheus.NewRegistry()))
-	d.lead()
+	d.lead(false)
 	return d
 }
 
@@ -50,7 +50,7 @@ func newHost(namespace, app string, types ...string) *placementv1.Host {
 
 func join(t *testing.T, d *directory, namespace, app string, types ...string) *sidecar {
 	t.Helper()
-	m, err := d.connect()
+	m, err := d.connect(nil)
 	require.NoError(t, err)
 	s := &sidecar{t: t, d: d, m: m, h: newHost(namespace, app, types...)}
 	require.NoError(t, d.receive(m, s.h, nil))
@@ -152,12 +152,12 @@ func TestRounds(t *testing.T) {
 	require.Equal(t, "lock 3, update 3, unlock 3", guest.take())
 	require.Equal(t, []string{"a:50002", "b:50002"}, guest.hosts("User"))
 
-	d.leave(a.m)
+	d.leave(a.m, false)
 	receiveAll(guest, b, other)
 	require.Equal(t, "lock 4, update 4, unlock 4", guest.take())
 	require.Equal(t, []string{"b:50002"}, guest.hosts("Cart"))
 
-	d.leave(guest.m)
+	d.leave(guest.m, false)
 	b.take()
 	receiveAll(b, other)
 	require.Empty(t, b.take()+other.take(), "a host without actors leaves unnoticed")
@@ -196,7 +196,7 @@ func TestChangesDuringARound(t *testing.T) {
 
 	// A new sidecar waits for the next round. The tables do not contain one that has left.
 	late, guest := join(t, d, "shop", "late", "Cart"), join(t, d, "shop", "guest")
-	d.leave(b.m)
+	d.leave(b.m, false)
 	a.mute = ""
 	a.acknowledge("lock", 3)
 	require.True(t, a.step())
@@ -216,7 +216,7 @@ func TestReconnectChangesNothing(t *testing.T) {
 	guest2 := join(t, d, "shop", "guest2")
 	a.take()
 	// b reconnects during the round for a new sidecar.
-	d.leave(b.m)
+	d.leave(b.m, false)
 	again := join(t, d, "shop", "b", "Cart")
 	receiveAll(a, guest, guest2, again)
 	require.Empty(t, a.take())
@@ -246,7 +246,7 @@ func TestMissingAcknowledgement(t *testing.T) {
 				require.NoError(t, c.ended())
 				require.Equal(t, []string{"a:50002", "c:50002"}, a.hosts("Cart"))
 				require.Equal(t, []string{"a:50002", "c:50002"}, c.hosts("Cart"))
-				d.leave(b.m)
+				d.leave(b.m, false)
 				d.resign(nil)
 			})
 		})
@@ -289,14 +289,14 @@ func TestCoalesceWindow(t *testing.T) {
 		receiveAll(a, b, c, guest)
 		require.Empty(t, a.take()+c.take())
 		require.Equal(t, "lock 1, update 1, unlock 1", guest.take(), "who changes nothing need not wait")
-		d.leave(b.m)
+		d.leave(b.m, false)
 		time.Sleep(time.Second)
 		synctest.Wait()
 		receiveAll(a, c, guest)
 		require.Equal(t, "lock 2, update 2, unlock 2", a.take())
 		require.Equal(t, []string{"a:50002", "c:50002"}, guest.hosts("Cart"))
 
-		d.leave(c.m)
+		d.leave(c.m, false)
 		d.resign(nil)
 		time.Sleep(time.Minute) // what is left of timers must find nothing
 		require.Empty(t, d.namespaces)
@@ -312,7 +312,7 @@ func testSidecarsWithoutAcknowledgements(t *testing.T) {
 	d := leading(0)
 	a := join(t, d, "shop", "a", "Cart")
 	receiveAll(a)
-	m, err := d.connect()
+	m, err := d.connect(nil)
 	require.NoError(t, err)
 	old := &sidecar{t: t, d: d, m: m, h: newHost("shop", "old", "Cart")}
 	old.h.Operation = placementv1.HostOperation_UNKNOWN
@@ -328,7 +328,7 @@ func testSidecarsWithoutAcknowledgements(t *testing.T) {
 	require.Len(t, m.orders, 3)
 	require.NoError(t, old.ended())
 
-	guest, err := d.connect()
+	guest, err := d.connect(nil)
 	require.NoError(t, err)
 	require.NoError(t, d.receive(guest, &placementv1.Host{Id: "guest", Namespace: "shop"}, nil))
 	require.Len(t, guest.orders, 3, "tables that have not changed need no acknowledgement")
@@ -367,7 +367,7 @@ func TestInvalidMessages(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := leading(0)
-			m, err := d.connect()
+			m, err := d.connect(nil)
 			require.NoError(t, err)
 			err = d.receive(m, c.h, nil)
 			require.Equal(t, codes.InvalidArgument, status.Code(err))
@@ -383,20 +383,20 @@ func TestInvalidMessages(t *testing.T) {
 func TestOnlyTheLeaderServes(t *testing.T) {
 	d := leading(0)
 	a := join(t, d, "shop", "a", "Cart")
-	unreported, err := d.connect()
+	unreported, err := d.connect(nil)
 	require.NoError(t, err)
 	d.resign(nil)
 	require.Equal(t, codes.FailedPrecondition, status.Code(a.ended()))
 	require.ErrorContains(t, unreported.err, `placement "dapr-placement-0" is not a leader: no leader is elected yet`)
 	require.NoError(t, d.receive(a.m, a.h, nil), "what is still said is not heard")
-	d.leave(a.m)
+	d.leave(a.m, false)
 	require.Empty(t, d.namespaces)
 	require.Empty(t, d.streams)
 
 	d.follow("dapr-placement-2")
-	_, err = d.connect()
+	_, err = d.connect(nil)
 	require.ErrorContains(t, err, `placement "dapr-placement-0" is not a leader: the leader is "dapr-placement-2"`)
-	d.lead()
+	d.lead(false)
 	b := join(t, d, "shop", "b", "Cart")
 	receiveAll(b)
 	require.Equal(t, []string{"b:50002"}, b.hosts("Cart"))

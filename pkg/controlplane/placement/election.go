@@ -24,6 +24,9 @@ type candidate struct {
 	health    *service.Health
 	metrics   *metrics
 	log       *slog.Logger
+	// successor is set if there may have been a leader before. In a cluster, a new pod cannot
+	// tell a first start from a restart.
+	successor bool
 
 	layer       *peerLayer
 	raft        *raft.Raft    // nil for a single replica
@@ -58,6 +61,7 @@ func elect(ctx context.Context, o *options, c *candidate, l net.Listener, identi
 	}
 	defer end()
 	c.raft = r
+	c.successor = c.successor || r.LastIndex() > 0 // a log on disk
 	close(c.started)
 	var probing sync.WaitGroup
 	defer probing.Wait()
@@ -76,6 +80,9 @@ func (c *candidate) run(ctx context.Context) error {
 	c.raft.RegisterObserver(observer)
 	defer c.raft.DeregisterObserver(observer)
 
+	var confirming sync.WaitGroup
+	confirming.Go(func() { c.confirm(ctx) })
+
 	var known raft.ServerID
 	for {
 		_, leader := c.raft.LeaderWithID()
@@ -87,8 +94,10 @@ func (c *candidate) run(ctx context.Context) error {
 			c.log.Warn("there is no leader")
 		}
 		known = leader
+		c.successor = c.successor || leader != "" && string(leader) != c.directory.id
 		select {
 		case <-ctx.Done():
+			confirming.Wait() // raft does not answer after its shutdown
 			return c.leave()
 		case leads := <-c.raft.LeaderCh():
 			// The channel may have skipped values: another replica may have led since
@@ -103,6 +112,23 @@ func (c *candidate) run(ctx context.Context) error {
 	}
 }
 
+// confirm asks the other replicas again and again whether this one still leads. A leader that
+// was paused or cut off must not renew leases that its successor does not wait for.
+func (c *candidate) confirm(ctx context.Context) {
+	ticker := time.NewTicker(c.directory.confirmationLasts() / 4)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if asked := time.Now(); c.raft.State() == raft.Leader && c.raft.VerifyLeader().Error() == nil {
+			c.directory.confirm(asked)
+		}
+	}
+}
+
 func (c *candidate) updateHealth() {
 	reason := ""
 	if _, leader := c.raft.LeaderWithID(); leader == "" && !c.waiting.Load() {
@@ -112,7 +138,8 @@ func (c *candidate) updateHealth() {
 }
 
 func (c *candidate) lead() {
-	c.directory.lead()
+	c.directory.lead(c.successor)
+	c.successor = true
 	c.metrics.setLeader(true)
 	c.log.Info("this replica is the leader")
 }

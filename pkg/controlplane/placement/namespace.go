@@ -1,16 +1,15 @@
 package placement
 
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/placementapi"
 )
 
 // namespace holds the sidecars of one namespace, which share the same tables. The
@@ -20,9 +19,11 @@ type namespace struct {
 
 	name    string
 	members []*member // those that have sent a report, oldest first
+	// absent has the members that have lost their stream, and may serve until their lease ends.
+	absent map[*member]struct{}
 	// version is that of the tables. It is 0 before the first round and only grows.
 	version uint64
-	tables  map[string]*placementv1.PlacementTable
+	tables  tables
 	// changed is set when the tables may differ from the reports of the members.
 	changed bool
 	round   *round // nil between rounds
@@ -42,6 +43,8 @@ type round struct {
 	timer   *time.Timer
 	// sameTables is set for new members that get the existing tables.
 	sameTables bool
+	// updates has the orders of the phase update, once that has begun.
+	updates *updates
 }
 
 // phase is a step of a round. It begins when all members have acknowledged the previous one.
@@ -60,10 +63,10 @@ var phases = [...]struct {
 	order string
 	ack   placementv1.HostOperation
 }{
-	lockNew: {"lock", placementv1.HostOperation_LOCK},
-	lock:    {"lock", placementv1.HostOperation_LOCK},
-	update:  {"update", placementv1.HostOperation_UPDATE},
-	unlock:  {"unlock", placementv1.HostOperation_UNLOCK},
+	lockNew: {placementapi.Lock, placementv1.HostOperation_LOCK},
+	lock:    {placementapi.Lock, placementv1.HostOperation_LOCK},
+	update:  {placementapi.Update, placementv1.HostOperation_UPDATE},
+	unlock:  {placementapi.Unlock, placementv1.HostOperation_UNLOCK},
 }
 
 func (r *round) remove(m *member) {
@@ -79,7 +82,7 @@ func (n *namespace) proceed() {
 			if n.round = n.next(); n.round == nil {
 				return
 			}
-		case len(r.waiting) > 0:
+		case len(r.waiting) > 0, r.phase == update && !n.mayUnlock():
 			return
 		case r.phase == unlock:
 			n.finish()
@@ -92,10 +95,15 @@ func (n *namespace) proceed() {
 // next returns the round that is needed now, or nil.
 func (n *namespace) next() *round {
 	if len(n.members) == 0 {
-		n.close()
+		if len(n.absent) == 0 {
+			n.close()
+		}
 		return nil
 	}
-	if n.changed && n.version > 0 && maps.EqualFunc(n.tables, tables(n.members), equal) {
+	if n.awaiting != nil {
+		return nil
+	}
+	if n.changed && n.version > 0 && len(tablesOf(n.members).since(n.tables)) == 0 {
 		n.changed = false // a member left and came back
 	}
 	if n.changed && n.collect() {
@@ -138,39 +146,61 @@ func (n *namespace) collect() bool {
 // enter starts a phase for all members of the round.
 func (n *namespace) enter(p phase) {
 	r := n.round
-	order := &placementv1.PlacementOrder{Operation: phases[p].order, Version: r.version}
 	if p == update {
+		previous := n.tables
 		if r.version != n.version {
 			// Only the members of this round are locked. Members that came later wait
 			// for the next round.
-			n.version, n.tables = r.version, tables(r.members)
+			n.version, n.tables = r.version, tablesOf(r.members)
 		}
-		order.Tables = &placementv1.PlacementTables{
-			Entries: n.tables, ReplicationFactor: n.replication,
-			Version: strconv.FormatUint(n.version, 10), //nolint:staticcheck // old sidecars only read this field
-		}
+		r.updates = newUpdates(previous, n.tables, n.version, n.replication)
 	}
-	r.phase, r.waiting = p, make(map[*member]struct{}, len(r.members))
+	r.phase, r.waiting = p, make(map[*member]struct{})
+	order := &placementv1.PlacementOrder{Operation: phases[p].order, Version: r.version}
 	for _, m := range slices.Clone(r.members) {
 		// Clients that do not name the order they acknowledge expect all locks at once.
-		if first := !m.hasTables && !m.noAcks; p == lockNew && !first || p == lock && first {
-			continue
-		}
-		select {
-		case m.orders <- order:
-			// Nor do they acknowledge tables that have not changed.
-			if !m.noAcks || !r.sameTables {
-				r.waiting[m] = struct{}{}
+		first := !m.hasTables && !m.noAcks
+		switch {
+		case p == update:
+			n.update(m)
+		case m.hello != nil:
+			if p == unlock {
+				n.send(m, order, false)
 			}
-		default:
-			n.end(m, status.Error(codes.DeadlineExceeded, "the sidecar does not read its messages"))
+		case p == unlock || first == (p == lockNew):
+			n.send(m, order, true)
 		}
 	}
+	n.limitPhase()
+	n.log.Debug("a phase has begun", "namespace", n.name, "phase", phases[p].order, "version", r.version, "sidecars", len(r.members))
+}
+
+// update sends a member the tables of the round.
+func (n *namespace) update(m *member) {
+	m.serves = m.serves || m.hello != nil && hasActors(m.host)
+	n.send(m, n.round.updates.order(m), true)
+}
+
+// send queues an order. With wait, the phase lasts until the member has acknowledged it.
+func (n *namespace) send(m *member, order *placementv1.PlacementOrder, wait bool) {
+	select {
+	case m.orders <- order:
+		// Old sidecars do not acknowledge tables that have not changed.
+		if wait && (!m.noAcks || !n.round.sameTables) {
+			n.round.waiting[m] = struct{}{}
+		}
+	default:
+		n.end(m, status.Error(codes.DeadlineExceeded, "the sidecar does not read its messages"))
+	}
+}
+
+// limitPhase starts the time limit for the acknowledgements of the current phase.
+func (n *namespace) limitPhase() {
+	r, p := n.round, n.round.phase
 	if r.timer != nil {
 		r.timer.Stop()
 	}
 	r.timer = time.AfterFunc(n.timeout, func() { n.expire(r, p) })
-	n.log.Debug("a phase has begun", "namespace", n.name, "phase", phases[p].order, "version", r.version, "sidecars", len(r.members))
 }
 
 // acknowledge marks a member as done with the phase. Late acknowledgements are ignored.
@@ -219,6 +249,9 @@ func (n *namespace) close() {
 		n.window.Stop()
 	}
 	n.round, n.window = nil, nil
+	for m := range n.absent {
+		n.endLease(m)
+	}
 	if n.namespaces[n.name] == n {
 		delete(n.namespaces, n.name)
 		n.metrics.forget(n.name)
@@ -235,29 +268,3 @@ func (n *namespace) count() {
 	}
 	n.metrics.count(n.name, len(n.members), withActors)
 }
-
-// tables returns the hosts of every actor type. If two streams report the same host name,
-// the older one wins, so that another app cannot take over the name.
-func tables(members []*member) map[string]*placementv1.PlacementTable {
-	entries := make(map[string]*placementv1.PlacementTable)
-	byName := make(map[string]*placementv1.Host)
-	for _, m := range members {
-		if !hasActors(m.host) {
-			continue
-		}
-		name := m.host.GetName()
-		host := cmp.Or(byName[name], &placementv1.Host{Name: name, Port: m.host.GetPort(), Id: m.host.GetId()})
-		byName[name] = host
-		for _, actorType := range m.host.GetEntities() {
-			table := entries[actorType]
-			if table == nil {
-				table = &placementv1.PlacementTable{LoadMap: make(map[string]*placementv1.Host)}
-				entries[actorType] = table
-			}
-			table.LoadMap[name] = host
-		}
-	}
-	return entries
-}
-
-func equal(a, b *placementv1.PlacementTable) bool { return proto.Equal(a, b) }

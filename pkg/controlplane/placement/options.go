@@ -39,6 +39,13 @@ type options struct {
 	coalesceWindow                  time.Duration
 }
 
+const (
+	defaultReplication        = 100
+	defaultKeepaliveTime      = 2 * time.Second
+	defaultKeepaliveTimeout   = 3 * time.Second
+	defaultDisseminateTimeout = 8 * time.Second
+)
+
 // metadataVariable is an environment variable with the default of --metadata-enabled.
 const metadataVariable = "DAPR_PLACEMENT_METADATA_ENABLED"
 
@@ -53,10 +60,10 @@ func defineFlags(fs *pflag.FlagSet, env service.LookupEnv) func() (*options, err
 	fs.StringVar(&o.address, "listen-address", "", "address for sidecars and replicas (default: all addresses)")
 	fs.BoolVar(&o.tls, "tls-enabled", false, "require certificates of sidecars and replicas")
 	fs.BoolVar(&o.metadata, "metadata-enabled", false, "serve GET /placement/state on the healthz port (default: the environment variable "+metadataVariable+")")
-	fs.Int64Var(&o.replication, "replicationFactor", 100, "number of positions of each host on the hash ring")
-	fs.DurationVar(&o.keepaliveTime, "keepalive-time", 2*time.Second, "ping sidecars after this time without a message, 1s to 10s")
-	fs.DurationVar(&o.keepaliveTimeout, "keepalive-timeout", 3*time.Second, "disconnect sidecars that do not answer a ping in this time, 1s to 10s")
-	fs.DurationVar(&o.disseminateTimeout, "disseminate-timeout", 8*time.Second, "disconnect sidecars that do not acknowledge an order in this time")
+	fs.Int64Var(&o.replication, "replicationFactor", defaultReplication, "number of positions of each host on the hash ring")
+	fs.DurationVar(&o.keepaliveTime, "keepalive-time", defaultKeepaliveTime, "ping sidecars after this time without a message, 1s to 10s")
+	fs.DurationVar(&o.keepaliveTimeout, "keepalive-timeout", defaultKeepaliveTimeout, "disconnect sidecars that do not answer a ping in this time, 1s to 10s")
+	fs.DurationVar(&o.disseminateTimeout, "disseminate-timeout", defaultDisseminateTimeout, "disconnect sidecars that do not acknowledge an order in this time")
 	fs.DurationVar(&o.coalesceWindow, "disseminate-coalesce-window", 0, "collect changes for this time before sending new tables")
 	fs.StringVar(&o.trustDomain, "trust-domain", "localhost", "trust domain of the control plane")
 	fs.StringVar(&o.anchorsFile, "trust-anchors-file", "/var/run/secrets/dapr.io/tls/ca.crt", "PEM file of the roots to trust")

@@ -2,9 +2,10 @@
 //
 // Every sidecar keeps a stream to the leading replica. When hosts of actors come or go,
 // the leader takes all sidecars of the namespace through a round of three orders: lock
-// (stop calling actors), update (the new tables) and unlock. The tables exist only in the
-// leader's memory; a new leader builds them from the reports of the sidecars. Raft is
-// used only to elect the leader.
+// (stop calling actors), update (the new tables) and unlock. Sidecars of ours get no lock,
+// only the changes of the tables, and a lease; see pkg/placementapi. The tables exist only
+// in the leader's memory; a new leader waits for the reports of the sidecars and builds
+// them from these. Raft is used only to elect the leader.
 package placement
 
 import (
@@ -91,7 +92,7 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 			case <-identity.Ready():
 			}
 		}
-		return elect(ctx, o, &candidate{directory: d, health: p.Health, metrics: m, log: p.Log}, peers, identity)
+		return elect(ctx, o, &candidate{directory: d, successor: o.kubernetes, health: p.Health, metrics: m, log: p.Log}, peers, identity)
 	})
 	g.Go(func() error { return service.ServeGRPC(ctx, l, server) })
 	p.Log.Info(fmt.Sprintf("placement %q is listening on %s", o.id, l.Addr()))

@@ -1,13 +1,16 @@
 package placement
 
 import (
+	"context"
 	"errors"
 	"io"
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/placementapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -16,7 +19,8 @@ type placementServer struct {
 	placementv1.UnimplementedPlacementServer
 
 	directory    *directory
-	authenticate bool // sidecars must have a certificate
+	authenticate bool                        // sidecars must have a certificate
+	authorize    func(context.Context) error // may be nil
 }
 
 // ReportDaprStatus implements placementv1.PlacementServer.
@@ -29,11 +33,23 @@ func (s *placementServer) ReportDaprStatus(stream placementv1.Placement_ReportDa
 		}
 		caller = &id
 	}
-	m, err := s.directory.connect()
+	if s.authorize != nil {
+		if err := s.authorize(stream.Context()); err != nil {
+			return err
+		}
+	}
+	md, _ := metadata.FromIncomingContext(stream.Context())
+	m, err := s.directory.connect(placementapi.Read[placementapi.Hello](md))
 	if err != nil {
 		return err
 	}
-	defer s.directory.leave(m)
+	goodbye := false
+	defer func() { s.directory.leave(m, goodbye || s.directory.oneMachine && stream.Context().Err() != nil) }()
+	if m.hello != nil {
+		if err := s.negotiate(stream, m, caller); err != nil {
+			return err
+		}
+	}
 
 	received := make(chan error, 1)
 	go func() { received <- s.receive(stream, m, caller) }()
@@ -48,9 +64,22 @@ func (s *placementServer) ReportDaprStatus(stream placementv1.Placement_ReportDa
 		case <-m.ended:
 			return m.err
 		case err := <-received:
+			goodbye = err == nil
 			return err
 		}
 	}
+}
+
+// negotiate answers the first report with the terms, so that a refused sidecar gets none.
+func (s *placementServer) negotiate(stream placementv1.Placement_ReportDaprStatusServer, m *member, caller *security.ID) error {
+	host, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	if err := s.directory.receive(m, host, caller); err != nil {
+		return err
+	}
+	return stream.SendHeader(placementapi.Metadata(s.directory.terms()))
 }
 
 // receive ends when the stream does.

@@ -1,0 +1,137 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/placementapi"
+)
+
+// terms returns the terms of leases. A lease ends a fifth of hostTimeout before placement
+// counts on its end.
+func (d *directory) terms() placementapi.Terms {
+	return placementapi.Terms{Lease: d.hostTimeout * 4 / 5, Resumable: d.resumable}
+}
+
+// confirmationLasts is how long a replica acts as the leader after a majority has confirmed it.
+// A lease that it grants in this time ends before its successor has waited for hostTimeout.
+func (d *directory) confirmationLasts() time.Duration { return d.hostTimeout * 3 / 20 }
+
+// surelyLeads reports whether this replica may renew leases and unlock tables.
+func (d *directory) surelyLeads() bool {
+	return !d.replicated || time.Since(d.confirmed) < d.confirmationLasts()
+}
+
+// confirm records that no other replica had been elected at a time.
+func (d *directory) confirm(at time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	doubted := !d.surelyLeads()
+	d.confirmed = at
+	if doubted {
+		for m := range d.streams {
+			d.renew(m)
+		}
+		d.proceedAll()
+	}
+}
+
+func (d *directory) proceedAll() {
+	for _, n := range maps.Clone(d.namespaces) {
+		n.proceed()
+	}
+}
+
+// awaitHosts delays all rounds until this replica has led for hostTimeout. By then every host
+// of an earlier leader has reconnected or has lost its lease.
+func (d *directory) awaitHosts() {
+	left := d.hostTimeout - time.Since(d.since)
+	if d.awaiting != nil || left <= 0 {
+		return
+	}
+	d.log.Info(fmt.Sprintf("waiting %v for sidecars to reconnect", left.Round(100*time.Millisecond)))
+	since := d.since
+	d.awaiting = time.AfterFunc(left, func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.since.Equal(since) {
+			d.awaiting = nil
+			d.proceedAll()
+		}
+	})
+}
+
+// renew answers the last heartbeat of a member, if it has no answer yet.
+func (d *directory) renew(m *member) {
+	// Answers must leave room in the queue for the orders of a round.
+	if m.heartbeat != nil && d.surelyLeads() && len(m.orders) < queue/2 {
+		m.orders <- &placementv1.PlacementOrder{Operation: placementapi.Renew, Version: *m.heartbeat}
+		m.heartbeat = nil
+	}
+}
+
+// mayUnlock reports whether the members of the round are the only ones that can serve actors.
+func (n *namespace) mayUnlock() bool {
+	return n.surelyLeads() && (n.round.sameTables || len(n.absent) == 0 && n.awaiting == nil)
+}
+
+// beginLease handles the first report of a sidecar of ours, before it becomes a member.
+func (n *namespace) beginLease(m *member) {
+	m.heard, m.serves = time.Now(), m.hello.Hosting
+	m.silence = time.AfterFunc(n.hostTimeout, func() { n.checkLease(m) })
+	if m.hello.Returning && !n.oneMachine {
+		n.awaitHosts() // this was no first start after all
+	}
+
+	// Only one process can have an address, so m takes over its earlier streams.
+	for _, old := range slices.AppendSeq(slices.Clone(n.members), maps.Keys(n.absent)) {
+		if name := m.host.GetName(); old.hello != nil && name != "" && old.host.GetName() == name && old.host.GetId() == m.host.GetId() {
+			m.serves = m.serves || old.serves
+			n.end(old, status.Errorf(codes.Aborted, "another stream has reported the address %s", name))
+			n.endLease(old)
+		}
+	}
+
+	// Heartbeats keep the old tables of m alive, so no new ones may be unlocked without it.
+	if r := n.round; m.serves && r != nil && !r.sameTables && r.phase != unlock {
+		r.members = append(r.members, m)
+		if r.phase == update {
+			if len(r.waiting) == 0 {
+				n.limitPhase()
+			}
+			n.update(m)
+		}
+	}
+}
+
+// checkLease ends the lease of a member that has been silent for hostTimeout.
+func (n *namespace) checkLease(m *member) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if m.silence == nil {
+		return
+	}
+	if left := n.hostTimeout - time.Since(m.heard); left > 0 {
+		m.silence.Reset(left)
+		return
+	}
+	n.log.Warn("giving up a sidecar that has sent no heartbeat", "namespace", n.name, "app", m.host.GetId(), "host", m.host.GetName())
+	n.end(m, status.Errorf(codes.DeadlineExceeded, "no heartbeat for %v", n.hostTimeout))
+	n.endLease(m)
+	n.proceed()
+}
+
+// endLease forgets a member that has no stream and serves no more. The caller must then call proceed.
+func (n *namespace) endLease(m *member) {
+	delete(n.absent, m)
+	if m.silence != nil {
+		m.silence.Stop()
+		m.silence = nil
+	}
+}
