@@ -42,15 +42,24 @@ var _ scheduler.Store = (*Store)(nil)
 // Open opens the file at path, and creates it and its folder if needed. One process at a time can have it open.
 func Open(path string) (*Store, error) {
 	s := &Store{path: path}
+	var file *os.File
+	openFile := func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+		file, err = os.OpenFile(name, flag, mode)
+		return file, err
+	}
 	err := guarded(func() (err error) {
 		if _, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			err = create(path)
 		}
 		if err == nil {
-			s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout})
+			s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, OpenFile: openFile})
 		}
 		return err
 	})
+	if errors.Is(err, errDamaged) { // bbolt has panicked, and would keep the lock
+		unlock(file)
+		file.Close()
+	}
 	if err != nil {
 		return nil, s.explain(err)
 	}

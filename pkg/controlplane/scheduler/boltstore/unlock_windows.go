@@ -1,0 +1,6 @@
+package boltstore
+
+import "os"
+
+// unlock has nothing to do, because closing the file ends its lock.
+func unlock(*os.File) {}
