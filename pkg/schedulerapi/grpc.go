@@ -43,7 +43,7 @@ func method[Request, Answer any](name string, serve func(context.Context, Reques
 	}
 	return grpc.MethodDesc{
 		MethodName: name,
-		Handler: func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) { //nolint:revive // gRPC gives this order
+		Handler: func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 			message := &wrapperspb.BytesValue{}
 			if err := decode(message); err != nil {
 				return nil, err
