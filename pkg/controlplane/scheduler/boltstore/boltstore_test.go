@@ -1,0 +1,123 @@
+package boltstore_test
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	pb "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+func opener(t *testing.T, folder string) func() scheduler.Store {
+	t.Helper()
+	var open *boltstore.Store
+	closeOpen := func() {
+		if open != nil {
+			require.NoError(t, open.Close())
+		}
+	}
+	t.Cleanup(closeOpen)
+	return func() scheduler.Store {
+		closeOpen()
+		var err error
+		open, err = boltstore.Open(filepath.Join(folder, "data", "jobs.db"))
+		require.NoError(t, err)
+		return open
+	}
+}
+
+func TestSuite(t *testing.T) {
+	storetest.Run(t, func(t *testing.T) storetest.Subject {
+		t.Helper()
+		return storetest.Subject{Open: opener(t, t.TempDir())}
+	})
+}
+
+func TestDamagedFile(t *testing.T) {
+	for name, intact := range map[string]int{"header": 0, "pages": 2 * os.Getpagesize()} {
+		path := filepath.Join(t.TempDir(), "jobs.db")
+		store, err := boltstore.Open(path)
+		require.NoError(t, err)
+		require.NoError(t, store.Close())
+		content, err := os.ReadFile(path)
+		require.NoError(t, err)
+		copy(content[intact:], bytes.Repeat([]byte{0x55}, len(content)))
+		require.NoError(t, os.WriteFile(path, content, 0o600))
+
+		for range 2 { // the first attempt must leave no lock behind
+			_, err = boltstore.Open(path)
+			require.ErrorContains(t, err, "move it away", name)
+		}
+		after, err := os.ReadFile(path)
+		require.NoError(t, err)
+		assert.True(t, bytes.Equal(content, after))
+	}
+}
+
+const childVariable = "BOLTSTORE_TEST_FOLDER"
+
+func TestAcknowledgedJobsSurviveAKill(t *testing.T) {
+	if folder := os.Getenv(childVariable); folder != "" {
+		scheduleUntilKilled(t, folder)
+	}
+	folder, acknowledged := t.TempDir(), map[string]bool{}
+	for round := range 3 {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
+		child.Env = append(os.Environ(), childVariable+"="+folder)
+		output, err := child.StdoutPipe()
+		require.NoError(t, err)
+		require.NoError(t, child.Start())
+		for lines, n := bufio.NewScanner(output), 0; lines.Scan(); n++ {
+			require.True(t, strings.HasPrefix(lines.Text(), "app||"), lines.Text())
+			acknowledged[lines.Text()] = true
+			if n == 100+37*round {
+				require.NoError(t, child.Process.Kill())
+			}
+		}
+		require.Error(t, child.Wait())
+	}
+	require.Greater(t, len(acknowledged), 300)
+
+	s := scheduler.New(opener(t, folder)(), scheduler.Options{})
+	go s.Run(t.Context())
+	require.NoError(t, s.WaitReady(t.Context()))
+	status, err := s.Status(t.Context())
+	require.NoError(t, err)
+	assert.Equal(t, status.Jobs, status.Waiting, "all are about to fire")
+	for r, err := range schedulerapi.All(t.Context(), s.Admin(), schedulerapi.ListRequest{}) {
+		require.NoError(t, err)
+		delete(acknowledged, r.Key.String())
+	}
+	assert.Empty(t, acknowledged)
+}
+
+func scheduleUntilKilled(t *testing.T, folder string) {
+	t.Helper()
+	s := scheduler.New(opener(t, folder)(), scheduler.Options{})
+	for caller := range 8 {
+		go func() {
+			assert.NoError(t, s.WaitReady(t.Context()))
+			for i := 0; ; i++ {
+				key := schedulerapi.Key{Namespace: "default", AppID: "shop", Name: fmt.Sprint(os.Getpid(), "-", caller, "-", i)}
+				_, err := s.ScheduleJob(t.Context(), &pb.ScheduleJobRequest{Name: key.Name, Metadata: key.Metadata(), Job: &pb.Job{DueTime: new("0s")}, Overwrite: true})
+				if !assert.NoError(t, err) {
+					return
+				}
+				fmt.Println(key)
+			}
+		}()
+	}
+	t.Fatal(s.Run(t.Context()))
+}

@@ -1,0 +1,65 @@
+package boltstore_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
+)
+
+// smallDisk returns a folder on a disk of its own, and a function that fills the disk with another file.
+func smallDisk(t *testing.T) (folder string, fill func() (makeRoom func())) {
+	t.Helper()
+	folder = t.TempDir()
+	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, "size=16m"); err != nil {
+		t.Skipf("cannot mount a disk: %v", err)
+	}
+	t.Cleanup(func() { assert.NoError(t, syscall.Unmount(folder, 0)) })
+	return folder, func() func() {
+		other := filepath.Join(folder, "other")
+		require.ErrorIs(t, os.WriteFile(other, make([]byte, 17<<20), 0o600), syscall.ENOSPC)
+		return func() { require.NoError(t, os.Remove(other)) }
+	}
+}
+
+func TestSuiteOnASmallDisk(t *testing.T) {
+	storetest.Run(t, func(t *testing.T) storetest.Subject {
+		t.Helper()
+		folder, fill := smallDisk(t)
+		return storetest.Subject{Open: opener(t, folder), Fill: fill}
+	})
+}
+
+func TestDeletesOnAFullDisk(t *testing.T) {
+	folder, fill := smallDisk(t)
+	store := opener(t, folder)()
+	var puts, deletions []scheduler.Change
+	for i := range scheduler.MaxBatchChanges {
+		puts = append(puts, scheduler.Change{Key: strconv.Itoa(i), Value: bytes.Repeat([]byte{1}, 1000)})
+		if i%2 == 0 { // so that every page must be copied
+			deletions = append(deletions, scheduler.Change{Key: strconv.Itoa(i)})
+		}
+	}
+	require.NoError(t, store.Apply(t.Context(), puts))
+	fill()
+	require.ErrorContains(t, store.Apply(t.Context(), puts), "free some space on that disk")
+	require.NoError(t, store.Apply(t.Context(), deletions))
+}
+
+func TestCreatesNoHalfFileOnAFullDisk(t *testing.T) {
+	folder, fill := smallDisk(t)
+	makeRoom := fill()
+	_, err := boltstore.Open(filepath.Join(folder, "data", "jobs.db"))
+	require.ErrorIs(t, err, scheduler.ErrFull)
+	makeRoom()
+	opener(t, folder)()
+}
