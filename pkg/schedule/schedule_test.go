@@ -59,6 +59,7 @@ func TestJobs(t *testing.T) {
 		"04-01T09:30:00 04-02T09:30:00":                               {Schedule: "0 30 9 * * MON-FRI", TTL: "2030-04-03T00:00:00Z"},
 		"03-30T08:00:00 03-31T07:00:00 04-01T07:00:00 04-02T07:00:00": {Schedule: "CRON_TZ=Europe/Berlin 0 0 9 * * *"},
 		"03-30T01:30:00 04-01T00:30:00 04-02T00:30:00 04-03T00:30:00": {Schedule: "TZ=Europe/Berlin 0 30 2 * * *"},
+		"10-27T00:30:00 10-27T01:30:00":                               {Schedule: "TZ=Europe/Berlin 0 30 2 * * *", DueTime: "2030-10-27T00:30:00Z", TTL: "12h"},
 		"12-29T00:00:00 01-06T10:00:00":                               {Schedule: "TZ=Pacific/Apia 0 0 0 * * SAT", DueTime: "2011-12-29T00:00:00Z", Repeats: new(uint32(2))},
 	} {
 		plan, err := schedule.ForJob(spec, now.In(time.FixedZone("east", 5*3600)))
