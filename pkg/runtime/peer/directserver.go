@@ -24,7 +24,11 @@ type DirectServer struct{ server *direct.Server }
 
 // NewDirectServer returns a server. End it with Shutdown.
 func NewDirectServer(h Handler, o DirectOptions) *DirectServer {
-	return &DirectServer{direct.NewServer(h.ServeInvoke, direct.Options(o))}
+	server := direct.NewServer(h.ServeInvoke, direct.Options(o))
+	if actors, ok := h.(ActorHandler); ok {
+		server.ServeActors(actors.ServeActor)
+	}
+	return &DirectServer{server}
 }
 
 // Credentials returns the credentials for the gRPC server on the port. See direct.Server.Credentials.

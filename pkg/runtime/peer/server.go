@@ -31,14 +31,17 @@ func ServerOptions() []grpc.ServerOption {
 // Register adds the service to s, which must have the ServerOptions. maxBody is the
 // size limit of response bodies that are sent in one message, in bytes. direct says that
 // the port accepts direct connections (see DirectServer). Methods for actors answer
-// Unimplemented.
+// Unimplemented, unless h is from WithActors.
 func Register(s grpc.ServiceRegistrar, h Handler, maxBody int, direct bool) {
-	// Two methods use the message types of this package, not the generated ones.
+	// Three methods use the message types of this package, not the generated ones.
 	desc := internalsv1.ServiceInvocation_ServiceDesc
 	desc.Methods, desc.Streams = slices.Clone(desc.Methods), slices.Clone(desc.Streams)
 	for i := range desc.Methods {
-		if desc.Methods[i].MethodName == "CallLocal" {
+		switch desc.Methods[i].MethodName {
+		case "CallLocal":
 			desc.Methods[i].Handler = callLocal
+		case "CallActor":
+			desc.Methods[i].Handler = callActor
 		}
 	}
 	for i := range desc.Streams {

@@ -44,6 +44,7 @@ type Client struct {
 
 	mu       sync.Mutex
 	enabled  bool      // the sidecar accepts direct connections
+	actors   bool      // it accepts calls of actors on them
 	since    time.Time // when calls may use them
 	pauses   backoff.Doubling
 	lookedUp time.Time
@@ -82,6 +83,13 @@ func (d *Client) Enable() {
 	d.enabled = idleconn.Supported
 }
 
+// EnableActors is called when the sidecar has said that it accepts calls of actors on direct connections.
+func (d *Client) EnableActors() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.enabled, d.actors = idleconn.Supported, true
+}
+
 // Close closes the idle connections. Running calls continue.
 func (d *Client) Close() {
 	d.mu.Lock()
@@ -95,12 +103,27 @@ func (d *Client) Close() {
 // Call sends a request whose body is complete. If sent is false, no sidecar has read the request:
 // call over gRPC.
 func (d *Client) Call(ctx context.Context, req *app.Request) (resp *app.Response, sent bool, err error) {
+	return d.call(ctx, func(out io.Writer) error { return writeRequest(out, req) })
+}
+
+// CallActor is Call for a method of an actor. It sends nothing before EnableActors.
+func (d *Client) CallActor(ctx context.Context, a wire.Actor, req *app.Request) (resp *app.Response, sent bool, err error) {
+	d.mu.Lock()
+	enabled := d.actors
+	d.mu.Unlock()
+	if !enabled {
+		return nil, false, nil
+	}
+	return d.call(ctx, func(out io.Writer) error { return writeActorRequest(out, a, req) })
+}
+
+func (d *Client) call(ctx context.Context, write func(io.Writer) error) (resp *app.Response, sent bool, err error) {
 	for {
 		c := d.conn(ctx)
 		if c == nil {
 			return nil, false, nil
 		}
-		k, message, err := c.exchange(ctx, req, d.maxMessage)
+		k, message, err := c.exchange(ctx, write, d.maxMessage)
 		if errors.Is(err, errNotWritten) {
 			c.release(false)
 			return nil, false, nil
@@ -248,11 +271,11 @@ func (d *Client) dial(ctx context.Context, r *replica) (_ *directConn, err error
 var errNotWritten = errors.New("the request could not be written")
 
 // exchange begins the use of the connection. It sends the request and returns the first frame of the answer.
-func (c *directConn) exchange(ctx context.Context, req *app.Request, limit int) (kind, []byte, error) {
+func (c *directConn) exchange(ctx context.Context, write func(io.Writer) error, limit int) (kind, []byte, error) {
 	c.ctx = ctx
 	c.uncancel = context.AfterFunc(ctx, func() { c.Close() })
 	// Read the answer even if writing fails, because it may be kindGoodbye.
-	writeErr := writeRequest(c, req)
+	writeErr := write(c)
 	k, message, err := readFrame(c.in, limit)
 	if err != nil && writeErr != nil {
 		err = errNotWritten

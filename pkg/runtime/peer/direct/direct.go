@@ -10,5 +10,8 @@ package direct
 // Header is the gRPC header with which a sidecar says that it accepts direct connections.
 const Header = "dapr-direct"
 
+// ActorsHeader is the gRPC header with which a sidecar says that it also accepts calls of actors on them.
+const ActorsHeader = "dapr-direct-actors"
+
 // preface has the version of the protocol. HTTP/2, and so gRPC, begins with other bytes.
 const preface = "DAPR/1\r\n"

@@ -34,6 +34,9 @@ const (
 	kindGoodbye
 	// kindTrailer may come before kindEnd, if the request asks for it. See wire.ReadsTrailer.
 	kindTrailer
+	// kindActorRequest is an InternalInvokeRequest for an actor. It has its own kind, because a sidecar without
+	// actors would take it for a call of its app. Such a sidecar closes the connection instead.
+	kindActorRequest
 )
 
 // frameHead is the size of the kind and the length before each frame.
@@ -96,6 +99,10 @@ func writeBytes(out io.Writer, k kind, data []byte) error {
 
 func writeRequest(out io.Writer, r *app.Request) error {
 	return writeFrame(out, kindRequest, wire.Request(frameHead, r, true))
+}
+
+func writeActorRequest(out io.Writer, a wire.Actor, r *app.Request) error {
+	return writeFrame(out, kindActorRequest, wire.ActorRequest(frameHead, a, r))
 }
 
 func writeResponse(out io.Writer, k kind, r *app.Response) error {

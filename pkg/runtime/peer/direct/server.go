@@ -45,6 +45,9 @@ const (
 // and closes the response. The caller receives the gRPC status of an error.
 type Handler func(ctx context.Context, req *app.Request) (*app.Response, error)
 
+// ActorHandler is a Handler for the methods of actors.
+type ActorHandler func(ctx context.Context, actor wire.Actor, req *app.Request) (*app.Response, error)
+
 // Options configures a Server.
 type Options struct {
 	// Secret is required from clients, unless it is empty.
@@ -60,6 +63,7 @@ type Options struct {
 type Server struct {
 	o       Options
 	handler Handler
+	actors  ActorHandler // may be nil
 	ending  atomic.Bool
 	looking atomic.Bool // lookForLongCalls will be called
 
@@ -75,6 +79,9 @@ func NewServer(h Handler, o Options) *Server {
 	}
 	return &Server{o: o, handler: h, conns: make(map[*directPeer]struct{})}
 }
+
+// ServeActors makes the server answer calls of actors. Call it before Credentials.
+func (s *Server) ServeActors(h ActorHandler) { s.actors = h }
 
 // Credentials returns the credentials for the gRPC server on the port. After the TLS handshake, if
 // there is one, they pass direct connections to s and all others to gRPC. A nil argument means no TLS.
@@ -221,10 +228,14 @@ func (p *directPeer) serve() {
 		case errors.Is(err, errFrameSize):
 			_ = writeFailure(p, status.New(codes.ResourceExhausted, err.Error()).Proto())
 			return
-		case err != nil || k != kindRequest || !p.answer(string(message)):
+		case err != nil || !p.server.answers(k) || !p.answer(k, string(message)):
 			return
 		}
 	}
+}
+
+func (s *Server) answers(k kind) bool {
+	return k == kindRequest || k == kindActorRequest && s.actors != nil
 }
 
 func (p *directPeer) greet() bool {
@@ -249,11 +260,11 @@ func (p *directPeer) sayGoodbye() {
 }
 
 // answer handles one request. If it returns false, the connection must be closed.
-func (p *directPeer) answer(message string) bool {
+func (p *directPeer) answer(k kind, message string) bool {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	p.begin(cancel)
-	err := p.respond(ctx, message)
+	err := p.respond(ctx, k, message)
 	p.end()
 	return err == nil && ctx.Err() == nil
 }
@@ -334,8 +345,8 @@ func (p *directPeer) watch(cancel context.CancelFunc, returned chan struct{}) {
 	}
 }
 
-func (p *directPeer) respond(ctx context.Context, message string) error {
-	resp, err := p.call(ctx, message)
+func (p *directPeer) respond(ctx context.Context, k kind, message string) error {
+	resp, err := p.call(ctx, k, message)
 	if err != nil {
 		return writeFailure(p, status.Convert(wire.AsStatus(err)).Proto())
 	}
@@ -370,13 +381,20 @@ func (p *directPeer) respond(ctx context.Context, message string) error {
 	}
 }
 
-func (p *directPeer) call(ctx context.Context, message string) (resp *app.Response, err error) {
+func (p *directPeer) call(ctx context.Context, k kind, message string) (resp *app.Response, err error) {
 	defer func() {
 		if panicked := recover(); panicked != nil {
 			p.server.o.Log.Error("panic in a call of another sidecar", "panic", panicked, "stack", string(debug.Stack()))
 			err = status.Error(codes.Internal, "internal error: the sidecar's log has the details")
 		}
 	}()
+	if k == kindActorRequest {
+		actor, req, err := wire.ParseActorRequest(message)
+		if err != nil {
+			return nil, err
+		}
+		return p.server.actors(ctx, actor, req)
+	}
 	req, err := wire.ParseRequest(message)
 	if err != nil {
 		return nil, err
