@@ -70,7 +70,7 @@ type CircuitBreaker struct {
 type Targets struct {
 	// Apps has app IDs and names of HTTP endpoints as its keys.
 	Apps map[string]AppTarget `json:"apps,omitempty"`
-	// Actors has actor types as its keys. It has no effect yet.
+	// Actors has actor types as its keys.
 	Actors map[string]ActorTarget `json:"actors,omitempty"`
 	// Components has component names as its keys.
 	Components map[string]ComponentTarget `json:"components,omitempty"`
@@ -96,7 +96,8 @@ type AppTarget struct {
 // ActorTarget holds the policies for calls to actors of one type.
 type ActorTarget struct {
 	PolicyNames
-	// CircuitBreakerScope is one of type, id and both.
+	// CircuitBreakerScope is type for one circuit breaker for all actors, or id or both for
+	// one for each actor. Default: type.
 	CircuitBreakerScope string `json:"circuitBreakerScope,omitempty"`
 	// CircuitBreakerCacheSize is how many actor IDs have their own circuit breaker.
 	// Default: 5000.
@@ -149,6 +150,9 @@ func CheckPolicyNames(all []*Resiliency) []*Error {
 		}
 		for id, app := range r.Spec.Targets.Apps {
 			checkAll("apps."+id, app.PolicyNames)
+		}
+		for name, actor := range r.Spec.Targets.Actors {
+			checkAll("actors."+name, actor.PolicyNames)
 		}
 		for name, component := range r.Spec.Targets.Components {
 			checkAll("components."+name+".outbound", component.Outbound)

@@ -58,9 +58,17 @@ func (r *Rules) breaker(key breakerKey) *Breaker {
 		return b
 	}
 	trip, _ := newTrip(key.settings.trip) // CheckResource reports the error
+	b := r.newBreaker(key, key.target.name, trip)
+	b.metrics.show(gobreaker.StateClosed)
+	r.breakers[key] = b
+	return b
+}
+
+// newBreaker returns a closed circuit breaker. The log calls its target by the name.
+func (r *Rules) newBreaker(key breakerKey, name string, trip func(gobreaker.Counts) bool) *Breaker {
 	b := &Breaker{metrics: breakerMetrics{r.metrics, key}}
 	b.TwoStepCircuitBreaker = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
-		Name: key.settings.name + "-" + key.target.name, MaxRequests: key.settings.maxRequests,
+		Name: key.settings.name + "-" + name, MaxRequests: key.settings.maxRequests,
 		Interval: key.settings.interval, Timeout: key.settings.timeout, ReadyToTrip: trip,
 		IsExcluded: func(err error) bool { return errors.Is(err, context.Canceled) || errors.Is(err, errNotCounted) }, // Canceled: the caller has left
 		OnStateChange: func(name string, from, to gobreaker.State) {
@@ -75,8 +83,6 @@ func (r *Rules) breaker(key breakerKey) *Breaker {
 			}
 		},
 	})
-	b.metrics.show(gobreaker.StateClosed)
-	r.breakers[key] = b
 	return b
 }
 

@@ -44,5 +44,8 @@ func (t Target) operation() string {
 	case "Inbound":
 		return "component[" + t.name + "] input"
 	}
+	if t.kind == actorKind {
+		return "actor[" + t.name + "]"
+	}
 	return "endpoint[" + t.name + "]"
 }

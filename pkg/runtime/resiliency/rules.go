@@ -31,7 +31,7 @@ type Rules struct {
 
 // Target is what a policy applies to.
 type Target struct {
-	kind string // "App", or the building block of a component, such as "Statestore"
+	kind string // "App", "Actor", or the building block of a component, such as "Statestore"
 	name string
 	// direction is "Inbound" or "Outbound" for a component.
 	direction string
@@ -78,6 +78,8 @@ type Policies struct {
 
 	// matching is the declared Retry. It stays when a caller narrows Retry for one call.
 	matching *Policy
+	// byActor is set in place of Breaker if each actor has its own.
+	byActor *breakersByActor
 }
 
 // declared are the merged resources. They never change.
@@ -85,8 +87,9 @@ type declared struct {
 	timeouts map[string]time.Duration
 	retries  map[string]*Policy
 	breakers map[string]breakerSettings
-	// apps and components are the targets that the resources name.
+	// apps, actors and components are the targets that the resources name.
 	apps       map[string]resource.AppTarget
+	actors     map[string]resource.ActorTarget
 	components map[string]resource.ComponentTarget
 
 	// The policies of the targets that were used. Others has those that only the default
@@ -118,6 +121,10 @@ func (r *Rules) For(t Target) *Policies {
 
 // names returns what the resources say about the target.
 func (d *declared) names(t Target) (names resource.PolicyNames, named bool) {
+	if t.kind == actorKind {
+		actor, named := d.actors[t.name]
+		return actor.PolicyNames, named
+	}
 	if t.direction == "" {
 		app, named := d.apps[t.name]
 		return app.PolicyNames, named
@@ -166,6 +173,7 @@ func (r *Rules) Apply(_ context.Context, set *resource.Settings) error {
 	d := &declared{
 		timeouts: make(map[string]time.Duration), retries: make(map[string]*Policy), breakers: make(map[string]breakerSettings),
 		apps: make(map[string]resource.AppTarget), components: make(map[string]resource.ComponentTarget),
+		actors: make(map[string]resource.ActorTarget),
 	}
 	for _, res := range all {
 		r.metrics.loaded.WithLabelValues(res.Name(), r.metrics.namespace).Inc()
@@ -187,9 +195,7 @@ func (r *Rules) Apply(_ context.Context, set *resource.Settings) error {
 		targets := res.Spec.Targets
 		maps.Copy(d.apps, targets.Apps)
 		maps.Copy(d.components, targets.Components)
-		if len(targets.Actors) > 0 {
-			r.log.Warn("Resiliency " + res.Name() + ": spec.targets.actors has no effect yet")
-		}
+		maps.Copy(d.actors, targets.Actors)
 	}
 	for _, mistake := range resource.CheckPolicyNames(all) {
 		r.log.Warn(fmt.Sprintf("Resiliency %s: %s: %s", mistake.Name, mistake.Field, mistake.Message))
@@ -206,7 +212,10 @@ func (r *Rules) Apply(_ context.Context, set *resource.Settings) error {
 func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Policies {
 	p := &Policies{Timeout: find(d.timeouts, names.Timeout, t, "TimeoutPolicy"), Retry: find(d.retries, names.Retry, t, "RetryPolicy")}
 	if settings := find(d.breakers, names.CircuitBreaker, t, "CircuitBreakerPolicy"); settings != (breakerSettings{}) {
-		p.Breaker = r.breaker(breakerKey{t, settings})
+		key := breakerKey{t, settings}
+		if p.byActor = r.perActor(d, key); p.byActor == nil {
+			p.Breaker = r.breaker(key)
+		}
 	}
 	if p.Retry != nil {
 		p.matching = p.Retry
@@ -215,8 +224,11 @@ func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Polic
 		retry.OnRetry = p.Recovery.retry
 		p.Retry = &retry
 	}
-	if t.kind == "App" {
-		p.BuiltIn = d.builtIn(names)
+	switch t.kind {
+	case "App":
+		p.BuiltIn = d.builtIn(names, serviceRetries)
+	case actorKind:
+		p.BuiltIn = d.builtIn(names, actorRetries)
 	}
 	if *p == (Policies{}) {
 		return nil
@@ -224,13 +236,13 @@ func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Polic
 	return p
 }
 
-// builtIn returns what replaces the built-in retries for an app. Retries that the user has chosen for this
-// app replace them completely. Default ones do not, because the built-in ones are for other failures.
-func (d *declared) builtIn(names resource.PolicyNames) *Policy {
+// builtIn returns what replaces the built-in retries with the name. Retries that the user has chosen for this
+// target replace them completely. Default ones do not, because the built-in ones are for other failures.
+func (d *declared) builtIn(names resource.PolicyNames, name string) *Policy {
 	if d.retries[names.Retry] != nil {
 		return new(Policy)
 	}
-	declared := d.retries[serviceRetries]
+	declared := d.retries[name]
 	if declared == nil {
 		return nil
 	}
