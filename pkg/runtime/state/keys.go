@@ -35,7 +35,15 @@ func (b *Block) Keys(ctx context.Context, storeName string, r KeysRequest) (Keys
 		return KeysPage{}, err
 	}
 	defer open.Release()
-	s := open.Component
+	page, err := open.Component.keys(ctx, r)
+	if err != nil {
+		return KeysPage{}, err
+	}
+	page.Keys, err = b.withoutMarkers(ctx, storeName, page.Keys)
+	return page, err
+}
+
+func (s *store) keys(ctx context.Context, r KeysRequest) (KeysPage, error) {
 	if s.lister == nil {
 		return KeysPage{}, errNoKeys(s.name)
 	}
@@ -58,12 +66,11 @@ func (b *Block) Keys(ctx context.Context, storeName string, r KeysRequest) (Keys
 	for _, key := range response.Keys {
 		// Some databases ignore the case of letters. Without a prefix of its own, the app also
 		// finds the keys of others, which it cannot read.
-		if own, ok := strings.CutPrefix(key, s.prefix); ok && strings.HasPrefix(key, start) && !strings.Contains(own, component.KeySeparator) {
+		if own, ok := strings.CutPrefix(key, s.prefix); ok && strings.HasPrefix(key, start) && (s.nested || !strings.Contains(own, component.KeySeparator)) {
 			page.Keys = append(page.Keys, own)
 		}
 	}
-	page.Keys, err = b.withoutMarkers(ctx, storeName, page.Keys)
-	return page, err
+	return page, nil
 }
 
 // maxPattern limits the part of a prefix that a database gets, in bytes. Databases limit the length of patterns.

@@ -26,7 +26,9 @@ type store struct {
 	outbox *outbox // nil if transactions publish nothing
 	target *outbound.Target
 
-	expires bool // the component has a ttlInSeconds for all values
+	expires   bool // the component has a ttlInSeconds for all values
+	forActors bool // the component has actorStateStore
+	nested    bool // the app's keys may contain the separator
 
 	features      []contrib.Feature
 	transactional contrib.TransactionalStore // nil if not supported
@@ -67,7 +69,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (s *store, e
 		if err := b.claimActors(spec.Name); err != nil {
 			return nil, fmt.Errorf("state store %s: %w", spec.Name, err)
 		}
-		s.release = b.releaseActors
+		s.forActors, s.release = true, b.releaseActors
 	}
 	if err := s.connect(ctx, spec, component.DriverLog(b.log, spec)); err != nil {
 		s.release()
@@ -144,7 +146,7 @@ func (s *store) driverKey(key string) (string, error) {
 	if key == "" {
 		return "", errEmptyKey(s.name)
 	}
-	if strings.Contains(key, separator) {
+	if !s.nested && strings.Contains(key, separator) {
 		return "", errIllegalKey(s.name, key)
 	}
 	stored := s.prefix + key

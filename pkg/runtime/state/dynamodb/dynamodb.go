@@ -220,3 +220,6 @@ func conflict(err error) error {
 	}
 	return err
 }
+
+// UniqueETags tells the building block that no ETag comes back: each is random.
+func (*store) UniqueETags() map[string]string { return nil }

@@ -304,3 +304,6 @@ func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.
 	}
 	return response, nil
 }
+
+// UniqueETags tells the building block that no ETag comes back: each is a revision of the whole database.
+func (*Store) UniqueETags() map[string]string { return nil }

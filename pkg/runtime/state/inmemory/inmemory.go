@@ -124,3 +124,6 @@ func (s store) Close() error {
 	go func() { _ = s.InMemoryStore.Close() }()
 	return nil
 }
+
+// UniqueETags tells the building block that no ETag comes back: each is random.
+func (store) UniqueETags() map[string]string { return nil }

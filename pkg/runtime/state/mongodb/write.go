@@ -102,3 +102,6 @@ func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 	}
 	return err
 }
+
+// UniqueETags tells the building block that no ETag comes back: each is random.
+func (*store) UniqueETags() map[string]string { return nil }

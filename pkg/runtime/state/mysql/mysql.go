@@ -192,3 +192,6 @@ func is(err error, numbers ...uint16) bool {
 	var e *client.MySQLError
 	return errors.As(err, &e) && slices.Contains(numbers, e.Number)
 }
+
+// UniqueETags tells the building block that no ETag comes back: each is random.
+func (*Store) UniqueETags() map[string]string { return nil }

@@ -73,3 +73,6 @@ func explain(err error, keyBytes int) error {
 	}
 	return err
 }
+
+// UniqueETags tells the building block that no ETag comes back: each is the ID of a transaction, or random.
+func (store) UniqueETags() map[string]string { return nil }

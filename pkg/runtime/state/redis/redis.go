@@ -19,6 +19,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -80,6 +81,14 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 
 // ReportsConflicts tells the building block that each conflict is an ETagError.
 func (*Store) ReportsConflicts() {}
+
+// firstVersion is the metadata with the version that a first-write gives to its key, in place of 1.
+const firstVersion = "daprFirstVersion"
+
+// UniqueETags tells the building block how to create a key whose ETags do not begin again after a delete.
+func (*Store) UniqueETags() map[string]string {
+	return map[string]string{firstVersion: strconv.FormatInt(1+rand.Int64N(1<<52), 10)}
+}
 
 // reach returns an error at once if no server listens. Otherwise the driver would retry
 // until the context ends, and not say why.
@@ -214,7 +223,7 @@ type write struct {
 	strong          bool // the replicas must have it before the call returns
 }
 
-// absent is the etag that a write has if the key must not exist.
+// absent is the etag that a write has if the key must not exist. The key's first version may follow.
 const absent = "-"
 
 func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
@@ -225,6 +234,9 @@ func (s *Store) set(r *state.SetRequest, asJSON bool) (write, error) {
 	}
 	if w.etag == "" && r.Options.Concurrency == state.FirstWrite {
 		w.etag = absent
+		if first, err := strconv.ParseUint(r.Metadata[firstVersion], 10, 53); err == nil && first > 0 {
+			w.etag += strconv.FormatUint(first, 10)
+		}
 	}
 	ttl, err := utils.ParseTTL(r.Metadata)
 	if err != nil {
@@ -309,7 +321,7 @@ func (s *Store) write(ctx context.Context, writes ...write) error {
 		return nil
 	}
 	w := writes[failed-1]
-	if w.etag == absent {
+	if strings.HasPrefix(w.etag, absent) {
 		return state.NewETagError(state.ETagMismatch, fmt.Errorf("key %s already has a value", w.key))
 	}
 	return state.NewETagError(state.ETagMismatch, fmt.Errorf("key %s is not at version %s", w.key, w.etag))

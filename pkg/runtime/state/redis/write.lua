@@ -3,7 +3,7 @@
 -- KEYS has the key of each operation. ARGV has four values for each operation:
 --   1  "set", "delete", or "setjson" to save the value as a JSON document
 --   2  the version that the key must have, "" for any version, or "-" if the key must
---      not exist
+--      not exist. After "-", a "set" may have the first version of the key in place of 1
 --   3  the value
 --   4  the time to live in seconds; below 1 means no limit
 --
@@ -29,11 +29,20 @@ local function version(key)
   return ""
 end
 
+-- step returns what a "set" adds to the version.
+local function step(want)
+  if #want > 1 and string.sub(want, 1, 1) == "-" then
+    return string.sub(want, 2)
+  end
+  return 1
+end
+
 for i, key in ipairs(KEYS) do
   local want = ARGV[4 * i - 2]
   if want ~= "" then
     local have = version(key)
-    if want == "-" and have or want ~= "-" and want ~= have then
+    local absent = string.sub(want, 1, 1) == "-"
+    if absent and have or not absent and want ~= have then
       return i
     end
   end
@@ -49,7 +58,7 @@ for i, key in ipairs(KEYS) do
         redis.call("DEL", key)
       end
       redis.call("HSET", key, "data", value)
-      redis.call("HINCRBY", key, "version", 1)
+      redis.call("HINCRBY", key, "version", step(ARGV[4 * i - 2]))
     else
       local last = tonumber(version(key)) or 0
       if kind(key) ~= "ReJSON-RL" then

@@ -97,3 +97,6 @@ func (s *Store) write(ctx context.Context, f func() error) error {
 	defer func() { <-s.writer }()
 	return f()
 }
+
+// UniqueETags tells the building block that no ETag comes back: each is random.
+func (*Store) UniqueETags() map[string]string { return nil }

@@ -1,0 +1,116 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+)
+
+// The state of an actor has the keys APP||TYPE||ID||KEY and the partition key APP||TYPE||ID, as in Dapr. The
+// store's keyPrefix, encryption and outbox do not apply to it.
+
+// ErrNoActorStore is wrapped by the error of an operation on the state of an actor, if no store can keep it.
+var ErrNoActorStore = errors.New("there is no state store for actors")
+
+// UniqueETagger is a driver that never gives a key an ETag again that it has had, even after a delete.
+type UniqueETagger interface {
+	// UniqueETags returns the metadata that a first-write needs for that, or nil. Each call may return other values.
+	UniqueETags() map[string]string
+}
+
+// ActorStore describes the store that keeps the state of actors.
+type ActorStore struct {
+	Name string
+	// MaxOperations is the limit of a transaction. There is none if it is below 1.
+	MaxOperations int
+	// Unique is nil if a key that was deleted may get an earlier ETag again.
+	Unique UniqueETagger
+}
+
+// ActorStore returns the store with the metadata actorStateStore. It fails if that is not open.
+func (b *Block) ActorStore() (ActorStore, error) {
+	open, err := b.openForActors()
+	if err != nil {
+		return ActorStore{}, err
+	}
+	defer open.Release()
+	s := open.Component
+	unique, _ := s.driver.(UniqueETagger)
+	return ActorStore{Name: s.name, MaxOperations: s.maxOperations, Unique: unique}, nil
+}
+
+// GetActorKey reads a key of an actor, with strong consistency.
+func (b *Block) GetActorKey(ctx context.Context, actorType, id, key string) (Item, error) {
+	open, err := b.openForActors()
+	if err != nil {
+		return Item{}, err
+	}
+	defer open.Release()
+	s, partition := b.ofActor(open.Component, actorType, id)
+	return s.get(ctx, GetRequest{Key: key, Consistency: contrib.Strong, Metadata: partition})
+}
+
+// TransactActorKeys executes all operations on the keys of an actor, or none. It does not check who owns the
+// actor: package actor/fenced does.
+func (b *Block) TransactActorKeys(ctx context.Context, actorType, id string, operations []Operation) error {
+	open, err := b.openForActors()
+	if err != nil {
+		return err
+	}
+	defer open.Release()
+	s, partition := b.ofActor(open.Component, actorType, id)
+	own := make([]Operation, len(operations))
+	for i, o := range operations {
+		own[i] = o
+		own[i].Metadata = make(map[string]string, len(o.Metadata)+1)
+		maps.Copy(own[i].Metadata, o.Metadata)
+		maps.Copy(own[i].Metadata, partition)
+	}
+	return s.transact(ctx, own, partition)
+}
+
+// ListActorKeys lists the keys of an actor, as Keys does for those of the app.
+func (b *Block) ListActorKeys(ctx context.Context, actorType, id string, r KeysRequest) (KeysPage, error) {
+	open, err := b.openForActors()
+	if err != nil {
+		return KeysPage{}, err
+	}
+	defer open.Release()
+	s, _ := b.ofActor(open.Component, actorType, id)
+	return s.keys(ctx, r)
+}
+
+// ofActor returns the store as an actor sees it, and the metadata of its requests.
+func (b *Block) ofActor(s *store, actorType, id string) (*store, map[string]string) {
+	partition := b.appID + separator + actorType + separator + id
+	view := *s
+	view.prefix, view.cipher, view.nested = partition+separator, nil, true
+	return &view, map[string]string{"partitionKey": partition}
+}
+
+// openForActors returns the store of actors. The caller must release it.
+func (b *Block) openForActors() (*component.Instance[*store], error) {
+	b.actorsMu.Lock()
+	name := b.actorsStore
+	b.actorsMu.Unlock()
+	open, err := b.stores.Get(name)
+	if missing, ok := errors.AsType[*component.MissingError](err); ok && missing.Reason != nil {
+		return nil, errNotReady(name, missing.Reason)
+	}
+	if err == nil {
+		s := open.Component
+		if s.forActors && s.fitsActors() {
+			return open, nil
+		}
+		open.Release()
+		if s.forActors {
+			return nil, fmt.Errorf("%w: %s has no transactions with etags: set actorStateStore on one that has, such as SQLite, Redis or PostgreSQL", ErrNoActorStore, name)
+		}
+	}
+	return nil, fmt.Errorf(`%w: add the metadata actorStateStore with the value "true" to one state store`, ErrNoActorStore)
+}
