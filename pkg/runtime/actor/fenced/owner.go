@@ -1,0 +1,70 @@
+package fenced
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+
+	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// ownerVersion is the version of the format of an owner key's value.
+const ownerVersion = 1
+
+// owner is the value of an owner key.
+type owner struct {
+	Version int    `json:"version"`
+	Token   string `json:"token"`
+	// Write counts the writes of the activation. It shows whether one without an answer was executed.
+	Write uint32 `json:"write"`
+
+	etag string // empty if there is no owner key
+}
+
+func (s *State) readOwner(ctx context.Context) (owner, error) {
+	item, err := s.store.backend.GetActorKey(ctx, s.actorType, s.id, OwnerKey)
+	if err != nil {
+		return owner{}, err
+	}
+	var o owner
+	if json.Unmarshal(item.Data, &o) != nil {
+		o = owner{} // it is nobody's, and a claim replaces it
+	}
+	if o.Version > ownerVersion {
+		return owner{}, fmt.Errorf("the key %s of actor %s/%s has the format %d, which a newer sidecar has written: upgrade this one", OwnerKey, s.actorType, s.id, o.Version)
+	}
+	if o.etag = item.ETag; o.etag == "" && len(item.Data) > 0 {
+		return owner{}, fmt.Errorf("the state store gives no etag for the key %s of actor %s/%s: use another store for actors", OwnerKey, s.actorType, s.id)
+	}
+	return o, nil
+}
+
+// write executes the operations and puts the activation's token into the owner key, if that is still as it was
+// read.
+func (s *State) write(ctx context.Context, read owner, operations []state.Operation) error {
+	s.writes++
+	value, err := json.Marshal(owner{Version: ownerVersion, Token: s.token, Write: s.writes})
+	if err != nil {
+		return err
+	}
+	fence := state.Operation{Type: upsert, SaveRequest: state.SaveRequest{Key: OwnerKey, Value: value, JSON: true}}
+	fence.ETag, fence.Metadata = read.etag, map[string]string{"ttlInSeconds": "-1"} // the store may have a default
+	if read.etag == "" {
+		store, err := s.store.backend.ActorStore()
+		if err != nil {
+			return err
+		}
+		fence.Concurrency = contrib.FirstWrite
+		if store.Unique != nil {
+			maps.Copy(fence.Metadata, store.Unique.UniqueETags())
+		}
+	}
+	// It comes first, so that databases with locks on rows order the transactions of an actor by it.
+	return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, append([]state.Operation{fence}, operations...))
+}
+
+// wrote reports whether the owner key is that of the activation's last write.
+func (s *State) wrote(o owner) bool { return o.Token == s.token && o.Write == s.writes }

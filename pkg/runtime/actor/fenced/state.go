@@ -1,0 +1,178 @@
+package fenced
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// claimAttempts is how often a claim is tried while the last owner changes the owner key.
+const claimAttempts = 10
+
+// State is the state of an actor for one activation. It is safe for concurrent use.
+type State struct {
+	store         *Store
+	actorType, id string
+	token         string
+	mayClaim      func() error
+
+	busy   chan struct{} // full during a claim or a write; protects the following fields
+	writes uint32
+	phase  phase
+}
+
+type phase uint8
+
+const (
+	unclaimed phase = iota
+	owning
+	// unsettled: the store may still execute a write that has failed, until the owner key changes.
+	unsettled
+	lost
+)
+
+// Activate returns the state for a new activation of an actor, without calling the store. Call Release at its end.
+//
+// mayClaim returns an error if the actor may have moved. It keeps a host that has been paused from taking
+// the owner key from its successor, which would be safe, but would fail a call of the successor.
+func (s *Store) Activate(actorType, id string, mayClaim func() error) *State {
+	return &State{store: s, actorType: actorType, id: id, token: rand.Text(), mayClaim: mayClaim, busy: make(chan struct{}, 1)}
+}
+
+// Get reads a key. If it has no value, the item's Data is empty. An activation that has lost the actor learns that
+// only from its next transaction.
+func (s *State) Get(ctx context.Context, key string) (state.Item, error) {
+	if err := checkKey(key); err != nil {
+		return state.Item{}, err
+	}
+	if err := s.locked(ctx, s.own); err != nil {
+		return state.Item{}, err
+	}
+	return s.store.backend.GetActorKey(ctx, s.actorType, s.id, key)
+}
+
+// Transact executes all operations or none. The error wraps ErrLost if another activation has claimed the actor.
+// After an error the operations may have been executed, but never after a later Get or Transact has succeeded.
+func (s *State) Transact(ctx context.Context, operations []state.Operation) error {
+	if err := s.store.check(operations); err != nil || len(operations) == 0 {
+		return err
+	}
+	return s.locked(ctx, func(ctx context.Context) error {
+		if err := s.own(ctx); err != nil {
+			return err
+		}
+		// A transaction returns no ETag, so each one reads it.
+		before, err := s.readOwn(ctx)
+		if err != nil {
+			return err
+		}
+		failure := s.write(ctx, before, operations)
+		if failure == nil {
+			return nil
+		}
+		s.phase = unsettled
+		after, err := s.readOwn(ctx)
+		switch {
+		case s.phase == lost:
+			return err
+		case err != nil || !s.wrote(after):
+			return failure
+		}
+		s.phase = owning // only the answer was lost
+		return nil
+	})
+}
+
+// Release ends the activation, and deletes its owner key. The key stays in a store whose ETags begin again after a
+// delete, because the outdated ETag of a paused host could match there later.
+func (s *State) Release(ctx context.Context) error {
+	return s.locked(ctx, func(ctx context.Context) error {
+		s.phase = lost
+		if s.writes == 0 {
+			return nil
+		}
+		store, err := s.store.backend.ActorStore()
+		if err != nil || store.Unique == nil {
+			return err
+		}
+		o, err := s.readOwner(ctx)
+		if err != nil || o.Token != s.token {
+			return err
+		}
+		last := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: OwnerKey, Condition: state.Condition{ETag: o.etag}}}
+		return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, []state.Operation{last})
+	})
+}
+
+func (s *State) locked(ctx context.Context, f func(context.Context) error) error {
+	select {
+	case s.busy <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-s.busy }()
+	return f(ctx)
+}
+
+// own returns nil when the activation has claimed the actor, and none of its writes is still on its way.
+func (s *State) own(ctx context.Context) error {
+	switch s.phase {
+	case owning:
+		return nil
+	case lost:
+		return s.errLost()
+	}
+	before, err := s.readForClaim(ctx)
+	if err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		failure := s.write(ctx, before, nil)
+		if failure == nil {
+			s.phase = owning
+			return nil
+		}
+		// Not all drivers say that a condition has failed, so the key tells.
+		after, err := s.readForClaim(ctx)
+		switch {
+		case s.phase == lost:
+			return err
+		case err == nil && s.wrote(after):
+			s.phase = owning
+			return nil
+		case err != nil || after == before || attempt == claimAttempts:
+			return fmt.Errorf("claim the actor %s/%s: %w", s.actorType, s.id, failure)
+		}
+		before = after
+	}
+}
+
+// readForClaim reads the owner key, if the activation may replace what it finds.
+func (s *State) readForClaim(ctx context.Context) (owner, error) {
+	if s.phase == unsettled {
+		return s.readOwn(ctx)
+	}
+	o, err := s.readOwner(ctx)
+	if err != nil {
+		return o, err
+	}
+	// After the read: if no successor can exist yet, the key was not a successor's, and its ETag is outdated
+	// as soon as one has claimed.
+	return o, s.mayClaim()
+}
+
+// readOwn reads the owner key, which must have the activation's token.
+func (s *State) readOwn(ctx context.Context) (owner, error) {
+	o, err := s.readOwner(ctx)
+	if err == nil && o.Token != s.token {
+		s.phase = lost
+		return o, s.errLost()
+	}
+	return o, err
+}
+
+func (s *State) errLost() error {
+	return fmt.Errorf("%w: %s/%s: repeat the call of the actor", ErrLost, s.actorType, s.id)
+}
