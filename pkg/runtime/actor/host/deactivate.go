@@ -1,0 +1,272 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+)
+
+const (
+	// maxWorkers is how many actors are deactivated at the same time. At most maxReleasing of the workers delete
+	// owner keys, so that a store that is down delays no deactivation.
+	maxWorkers, maxReleasing = 32, 8
+	// deactivateTimeout limits the app's answer to a deactivation, and the deletion of an owner key.
+	deactivateTimeout = 30 * time.Second
+	// lostTimeout is how long Lost waits for the deactivations.
+	lostTimeout = 2 * time.Second
+)
+
+// Reason says why an actor is deactivated.
+type Reason string
+
+// The reasons for a deactivation.
+const (
+	Idle      Reason = "idle"
+	Moved     Reason = "moved"     // placement has given it to another host
+	Lost      Reason = "lost"      // the sidecar has lost placement, or the store has refused the activation
+	Requested Reason = "requested" // by Host.Deactivate
+	Stopped   Reason = "stopped"   // its type was unregistered, or an earlier deactivation is repeated
+)
+
+// ending is a deactivation. It begins when the running turns have ended.
+type ending struct {
+	in   *mailbox
+	why  Reason
+	done chan struct{}
+	cut  *time.Timer // cancels the running turns; may be nil
+	// disowned says that another host may have the actor already.
+	disowned bool
+}
+
+// chores are the work in the background.
+type chores struct {
+	due       []*mailbox      // to deactivate
+	released  []*fenced.State // whose owner keys are to delete
+	workers   int
+	releasing int
+	nextSweep time.Time // zero if the sweeper waits until it is woken
+	closed    bool
+}
+
+// Moved drains and deactivates the actors for which moved is true. Their waiting calls go to the next host. When
+// ctx ends, it cancels the turns that still run, and the deactivations go on in the background. It is the
+// callback of the same name for placement.
+func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool) {
+	h.mu.Lock()
+	all := make([]*mailbox, 0, h.mailboxes)
+	for _, t := range h.types {
+		for _, m := range t.mailboxes {
+			all = append(all, m)
+		}
+	}
+	h.mu.Unlock()
+	var endings []*ending
+	for _, m := range all {
+		if !moved(m.of.name, m.id) { // without the lock, because it takes long for many actors
+			continue
+		}
+		h.mu.Lock()
+		if m.of.mailboxes[m.id] == m {
+			endings = append(endings, h.evict(m, Moved, m.of.settings.DrainTimeout))
+		}
+		h.mu.Unlock()
+	}
+	h.await(ctx, endings)
+}
+
+// Lost cancels all turns and deactivates all actors. After two seconds, the deactivations go on in the background.
+// It is the callback of the same name for placement.
+func (h *Host) Lost(error) {
+	var endings []*ending
+	h.mu.Lock()
+	for _, t := range h.types {
+		for _, m := range t.mailboxes {
+			if e := h.evict(m, Lost, 0); e != nil {
+				e.disowned = true
+				endings = append(endings, e)
+			}
+		}
+	}
+	h.mu.Unlock()
+	ctx, cancel := context.WithTimeout(h.background, lostTimeout)
+	defer cancel()
+	h.await(ctx, endings)
+}
+
+// Deactivate drains and deactivates an actor, and reports whether it was active on this sidecar. Calls that wait
+// activate it again. It fails only if ctx ends, and then the deactivation goes on.
+func (h *Host) Deactivate(ctx context.Context, a Actor) (wasActive bool, err error) {
+	h.mu.Lock()
+	m := h.find(a)
+	if m == nil || !m.active {
+		h.mu.Unlock()
+		return false, nil
+	}
+	e := h.end(m, Requested)
+	h.cutAfter(e, m.of.settings.DrainTimeout)
+	h.mu.Unlock()
+	select {
+	case <-e.done:
+		return true, nil
+	case <-ctx.Done():
+		return true, ctx.Err()
+	}
+}
+
+// evict deactivates an actor that this sidecar may host no more. It returns nil if there is nothing to wait for.
+func (h *Host) evict(m *mailbox, why Reason, drain time.Duration) *ending {
+	if !m.active && len(m.running) == 0 && m.ending == nil {
+		return nil
+	}
+	m.reroute()
+	e := h.end(m, why)
+	h.cutAfter(e, drain)
+	return e
+}
+
+// end deactivates an actor after its running turns, unless that is decided already.
+func (h *Host) end(m *mailbox, why Reason) *ending {
+	if m.ending == nil {
+		m.of.idle.remove(m)
+		m.ending = &ending{in: m, why: why, done: make(chan struct{})}
+		if len(m.running) == 0 {
+			h.deactivateSoon(m)
+		}
+	}
+	return m.ending
+}
+
+// cutAfter cancels the turns for which a deactivation still waits after a time.
+func (h *Host) cutAfter(e *ending, drain time.Duration) {
+	switch {
+	case e.in.ending != e || len(e.in.running) == 0:
+	case drain <= 0:
+		for _, t := range e.in.running {
+			t.cancel(ErrCutOff)
+		}
+	case e.cut == nil:
+		e.cut = time.AfterFunc(drain, func() {
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.cutAfter(e, 0)
+		})
+	}
+}
+
+// await waits for deactivations, which may be nil. When ctx ends, it cancels the turns that delay them.
+func (h *Host) await(ctx context.Context, all []*ending) {
+	for _, e := range all {
+		if e == nil {
+			continue
+		}
+		select {
+		case <-e.done:
+		case <-ctx.Done():
+			h.mu.Lock()
+			e.disowned = true
+			h.cutAfter(e, 0)
+			h.mu.Unlock()
+		}
+	}
+}
+
+func (h *Host) deactivateSoon(m *mailbox) {
+	if m.ending.cut != nil {
+		m.ending.cut.Stop()
+	}
+	h.chores.due = append(h.chores.due, m)
+	h.startWorker()
+}
+
+func (h *Host) startWorker() {
+	if !h.chores.closed && h.chores.workers < maxWorkers {
+		h.chores.workers++
+		h.working.Go(h.work)
+	}
+}
+
+// work does chores until there are none.
+func (h *Host) work() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for h.background.Err() == nil {
+		if m := h.nextDue(); m != nil {
+			h.deactivate(m)
+		} else if !h.releaseNext() {
+			break
+		}
+	}
+	h.chores.workers--
+	h.wakeSweeper()
+}
+
+// nextDue returns the next actor to deactivate, or nil. An idle one takes calls until a worker is free for it.
+func (h *Host) nextDue() *mailbox {
+	c := &h.chores
+	if len(c.due) == 0 {
+		c.due = nil
+		m := h.longestIdle()
+		if m == nil || m.due().After(h.o.Clock.Now()) {
+			return nil
+		}
+		h.end(m, Idle)
+	}
+	m := c.due[0]
+	c.due[0], c.due = nil, c.due[1:]
+	return m
+}
+
+// deactivate ends the activation of an actor. It gives up the lock while the app answers.
+func (h *Host) deactivate(m *mailbox) {
+	e, handler, wasActive := m.ending, m.of.handler, m.active
+	if wasActive || m.remembered && e.why == Idle {
+		h.mu.Unlock()
+		forgotten := h.makeForget(h.background, handler, m.actor(), e.why)
+		h.mu.Lock()
+		m.remembered = wasActive && !forgotten // after another idle time-out, one more attempt is the last
+	}
+	if wasActive {
+		m.active = false
+		m.of.active--
+	}
+	if m.state != nil {
+		h.chores.released = append(h.chores.released, m.state)
+	}
+	m.state, m.ending = nil, nil
+	close(e.done)
+	h.advance(m)
+}
+
+// makeForget tells the app to forget an actor. It reports whether the app has got that, or does not run.
+func (h *Host) makeForget(ctx context.Context, handler Handler, a Actor, why Reason) bool {
+	ctx, cancel := context.WithTimeout(ctx, deactivateTimeout)
+	defer cancel()
+	err := handler.Deactivate(ctx, a, why)
+	return err == nil || ctx.Err() == nil && !errors.Is(err, ErrNotRun)
+}
+
+// releaseNext deletes an owner key, if there is one to delete. It gives up the lock meanwhile.
+func (h *Host) releaseNext() bool {
+	c := &h.chores
+	if len(c.released) == 0 {
+		c.released = nil
+		return false
+	}
+	if c.releasing == maxReleasing {
+		return false
+	}
+	s := c.released[0]
+	c.released[0], c.released = nil, c.released[1:]
+	c.releasing++
+	h.mu.Unlock()
+	ctx, cancel := context.WithTimeout(h.background, deactivateTimeout)
+	if err := s.Release(ctx); err != nil {
+		h.o.Log.Debug("the owner key of an actor stays until its next activation", "error", err)
+	}
+	cancel()
+	h.mu.Lock()
+	c.releasing--
+	return true
+}

@@ -1,0 +1,146 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+)
+
+// Call wraps these errors, also if they come from another sidecar of this project.
+var (
+	// ErrInvalid means that the type or the id of the actor is not allowed.
+	ErrInvalid = errors.New("invalid actor")
+	// ErrDepth means that an actor has as many reentrant turns as its type allows.
+	ErrDepth = errors.New("maximum stack depth exceeded")
+	// ErrCycle means that the call would wait for a turn that waits for the call.
+	ErrCycle = errors.New("actors call each other in a cycle")
+	// ErrFull means that the mailbox is full, or that the sidecar can activate no more actors.
+	ErrFull = errors.New("the actor cannot take the call")
+	// ErrDenied means that the caller may not call the actor.
+	ErrDenied = errors.New("the call of the actor is denied")
+	// ErrMoved means that the sidecar which got the call does not host the actor. Dapr's sidecars compare its text.
+	ErrMoved = errors.New("remote actor moved")
+	// ErrNotRun means that the call has not reached the actor, and may succeed soon. A Handler can wrap it, too.
+	ErrNotRun = errors.New("the call has not reached the actor")
+	// ErrCutOff means that the turn was cancelled, because the actor had to leave its host. It may have run.
+	ErrCutOff = errors.New("the call was cut off, because the actor was moved or stopped")
+)
+
+// ErrNotActive is the error of a transaction of an actor that is not active on this sidecar.
+var ErrNotActive = errors.New("actor instance is missing")
+
+var errPermanent = errors.New("permanent")
+
+// Permanent marks an error of a Handler after which no policy repeats the call, such as an unknown method.
+func Permanent(err error) error { return marked{err, errPermanent} }
+
+// marked is an error that also is another one, without a change of its text.
+type marked struct {
+	error
+	mark error
+}
+
+func (m marked) Unwrap() error { return m.error }
+
+func (m marked) Is(target error) bool { return target == m.mark }
+
+// kinds are the errors that keep their meaning between sidecars: the reason is in the details of the status.
+var kinds = []struct {
+	err    error
+	reason string
+	code   codes.Code
+	// final says that a repeated call would fail again.
+	final bool
+}{
+	{ErrInvalid, "ACTOR_INVALID", codes.InvalidArgument, true},
+	{ErrDepth, "ACTOR_STACK_DEPTH", codes.ResourceExhausted, true},
+	{ErrCycle, "ACTOR_CALL_CYCLE", codes.Internal, true},
+	{ErrDenied, "ACTOR_DENIED", codes.PermissionDenied, true},
+	{errPermanent, "ACTOR_PERMANENT", codes.Internal, true},
+	{ErrFull, "ACTOR_FULL", codes.ResourceExhausted, false},
+	{ErrCutOff, "ACTOR_CUT_OFF", codes.Internal, false},
+	{ErrNotRun, "ACTOR_NOT_RUN", codes.Unavailable, false},
+}
+
+func isFinal(err error) bool {
+	for _, k := range kinds {
+		if k.final && errors.Is(err, k.err) {
+			return true
+		}
+	}
+	return false
+}
+
+// methodPrefix begins the message of a failed call of a method, as in Dapr.
+const methodPrefix = "error invoke actor method: "
+
+// toPeer converts the error of a call to the status for the sidecar that has passed it on. The code is Unavailable
+// only if the actor has not run, because Dapr's sidecars repeat the call then.
+func toPeer(c *Call, err error) error {
+	if err == nil {
+		return nil
+	}
+	prefix, moved := methodPrefix, codes.Internal
+	if c.Reminder != nil {
+		prefix, moved = "", codes.FailedPrecondition
+	}
+	if errors.Is(err, ErrMoved) {
+		return status.Error(moved, prefix+ErrMoved.Error())
+	}
+	text := prefix + strings.ToValidUTF8(err.Error(), "\uFFFD") // it may quote the app's answer
+	for _, k := range kinds {
+		if !errors.Is(err, k.err) {
+			continue
+		}
+		if s, detailsErr := status.New(k.code, text).WithDetails(&errdetails.ErrorInfo{Reason: k.reason, Domain: "dapr.io"}); detailsErr == nil {
+			return s.Err()
+		}
+	}
+	return status.Error(codes.Internal, text)
+}
+
+// fromPeer adds its meaning to the status with which a call of another sidecar has failed.
+func fromPeer(ctx context.Context, err error) error {
+	s := status.Convert(err)
+	// Only the whole text counts: the error of an actor that has run may quote it.
+	if text := s.Message(); text == methodPrefix+ErrMoved.Error() || text == ErrMoved.Error() {
+		return peerError{marked{err, ErrMoved}}
+	}
+	for _, detail := range s.Details() {
+		info, _ := detail.(*errdetails.ErrorInfo)
+		for _, k := range kinds {
+			if info.GetReason() == k.reason {
+				return peerError{marked{err, k.err}}
+			}
+		}
+	}
+	// These lose their status, because clients repeat a call after Unavailable.
+	switch {
+	case errors.Is(context.Cause(ctx), errHostGone):
+		return fmt.Errorf("%w: %w; %w", ErrCutOff, errHostGone, app.ErrInterrupted)
+	case errors.Is(err, app.ErrInterrupted):
+		return marked{errors.New("the connection to the actor's sidecar has failed: " + s.Message()), app.ErrInterrupted}
+	case unreachable(err):
+		return fmt.Errorf("%w: its sidecar cannot be reached: %s", ErrNotRun, s.Message())
+	}
+	return err
+}
+
+// peerError is the status that another sidecar has sent, with its meaning.
+type peerError struct{ marked }
+
+// GRPCStatus keeps the message, to which package status would add the code.
+func (e peerError) GRPCStatus() *status.Status { return status.Convert(e.error) }
+
+// unreachable reports whether the connection to a sidecar has failed, or that sidecar demands another secret.
+func unreachable(err error) bool {
+	s := status.Convert(err)
+	return (s.Code() == codes.Unavailable || s.Code() == codes.Unauthenticated) && len(s.Details()) == 0
+}

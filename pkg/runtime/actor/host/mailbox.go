@@ -1,0 +1,220 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+)
+
+// ReentrancyHeader has the id that the reentrant calls of a turn share.
+const ReentrancyHeader = "Dapr-Reentrancy-Id"
+
+// mailbox has the turns of one actor. It exists while the actor is active, has calls, or may be remembered by the
+// app. Calls that wait stay in it during a deactivation, and activate the actor again.
+type mailbox struct {
+	of *actorType
+	id string
+
+	running []*turn // more than one only with reentrancy
+	waiting []*turn // in order of arrival
+	ending  *ending // set from the decision to deactivate until that is done; no waiting turn begins then
+
+	active bool
+	// remembered says that the actor is not active, but the app may not know.
+	remembered bool
+	state      *fenced.State // nil until the activation uses it
+
+	// An idle mailbox is in the idleList of its type.
+	idleSince  time.Time
+	prev, next *mailbox
+}
+
+func (m *mailbox) actor() Actor { return Actor{Type: m.of.name, ID: m.id} }
+
+// turn is a call in a mailbox.
+type turn struct {
+	in         *mailbox
+	reentrancy string
+	chain      chain
+	cancel     context.CancelCauseFunc
+	// admitted gets nil when a waiting turn may begin, or why it has left the mailbox.
+	admitted chan error
+
+	// These are set when the turn may begin.
+	name    string
+	handler Handler
+	nested  bool // another turn has let it in
+}
+
+// reenters reports whether a call belongs to the running turn of a reentrant actor.
+func (h *Host) reenters(c *Call) bool {
+	id := get(c.Request.Header, ReentrancyHeader)
+	if id == "" {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.find(c.Actor)
+	return m != nil && m.admits(id)
+}
+
+// admits reports whether a call with the reentrancy id enters beside the running turns.
+func (m *mailbox) admits(id string) bool {
+	return id != "" && m.of.settings.Reentrant && len(m.running) > 0 && m.running[0].reentrancy == id
+}
+
+// enter puts a turn into the mailbox of its actor, and waits until it may begin. Then leave must follow.
+func (h *Host) enter(ctx context.Context, a Actor, t *turn) error {
+	h.mu.Lock()
+	cycle, err := h.queue(a, t)
+	h.mu.Unlock()
+	if err != nil || t.admitted == nil {
+		return err
+	}
+	var suspicion <-chan time.Time
+	if cycle != nil {
+		timer := time.NewTimer(cyclePatience)
+		defer timer.Stop()
+		suspicion = timer.C
+	}
+	for {
+		select {
+		case err := <-t.admitted:
+			return err
+		case <-ctx.Done():
+			return h.withdraw(t, ctx.Err())
+		case <-suspicion:
+			h.mu.Lock()
+			cycle = h.cycle(t)
+			h.mu.Unlock()
+			if cycle != nil {
+				return h.withdraw(t, cycle)
+			}
+		}
+	}
+}
+
+// queue begins a turn, or makes it wait. cycle is the error for a waiting turn that may be part of a cycle.
+func (h *Host) queue(a Actor, t *turn) (cycle, err error) {
+	m, err := h.open(a, t.reentrancy)
+	if err != nil {
+		return nil, err
+	}
+	t.in = m
+	switch s := m.of.settings; {
+	case m.admits(t.reentrancy):
+		if len(m.running) >= s.MaxDepth {
+			return nil, fmt.Errorf("%w: the actor %s has %d reentrant calls: raise maxStackDepth, or end the recursion", ErrDepth, a, s.MaxDepth)
+		}
+		t.nested = true
+		h.begin(t)
+	case len(m.running) == 0 && m.ending == nil:
+		m.of.idle.remove(m)
+		h.begin(t)
+	case len(m.waiting) >= h.o.MaxWaiting:
+		return nil, fmt.Errorf("%w: %d calls wait for %s already: make its methods faster, or spread the work over more actors", ErrFull, h.o.MaxWaiting, a)
+	default:
+		if cycle = h.cycle(t); cycle != nil && t.chain.certain() {
+			return nil, cycle
+		}
+		t.admitted = make(chan error, 1)
+		m.waiting = append(m.waiting, t)
+	}
+	m.of.pending++
+	return cycle, nil
+}
+
+// open returns the mailbox for a call with the reentrancy id, which may be a new one.
+func (h *Host) open(a Actor, reentrancy string) (*mailbox, error) {
+	m, t := h.find(a), h.types[a.Type]
+	switch {
+	case m != nil && (t.hosted || m.admits(reentrancy)):
+		return m, nil
+	case t == nil || !t.hosted:
+		return nil, ErrMoved
+	case h.mailboxes >= h.o.MaxActive:
+		return nil, fmt.Errorf("%w: its sidecar has %d active actors already: shorten actorIdleTimeout, or run more instances of the app", ErrFull, h.o.MaxActive)
+	}
+	m = &mailbox{of: t, id: strings.Clone(a.ID)} // the id may be a part of a large message
+	t.mailboxes[m.id] = m
+	h.mailboxes++
+	return m, nil
+}
+
+// begin makes a turn a running one.
+func (h *Host) begin(t *turn) {
+	m := t.in
+	if t.reentrancy == "" && m.of.settings.Reentrant {
+		t.reentrancy = uuid.NewString()
+	}
+	h.lastTurn++
+	t.name, t.handler = h.turnPrefix+strconv.FormatUint(h.lastTurn, 36), m.of.handler
+	h.turns[t.name] = t
+	m.running = append(m.running, t)
+}
+
+// withdraw takes a turn out of its mailbox before it has run, and returns why.
+func (h *Host) withdraw(t *turn, why error) error {
+	h.mu.Lock()
+	m := t.in
+	i := slices.Index(m.waiting, t)
+	if i >= 0 {
+		m.waiting = slices.Delete(m.waiting, i, i+1)
+		m.of.pending--
+	}
+	h.mu.Unlock()
+	if i < 0 && <-t.admitted == nil { // it was admitted at the same time
+		h.leave(t)
+	}
+	return why
+}
+
+// leave ends a running turn.
+func (h *Host) leave(t *turn) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := t.in
+	delete(h.turns, t.name)
+	m.of.pending--
+	if m.running = slices.DeleteFunc(m.running, func(other *turn) bool { return other == t }); len(m.running) == 0 {
+		m.running = nil
+		h.advance(m)
+	}
+}
+
+// advance decides what happens in a mailbox without a running turn.
+func (h *Host) advance(m *mailbox) {
+	if len(m.waiting) == 0 {
+		m.waiting = nil // an idle actor keeps no memory of a burst
+	}
+	switch {
+	case m.ending != nil:
+		h.deactivateSoon(m)
+	case len(m.waiting) > 0:
+		t := m.waiting[0]
+		m.waiting[0], m.waiting = nil, m.waiting[1:]
+		h.begin(t)
+		t.admitted <- nil
+	case m.active || m.remembered:
+		h.rest(m)
+	default:
+		delete(m.of.mailboxes, m.id)
+		h.mailboxes--
+	}
+}
+
+// reroute makes the waiting calls look for the actor's host again.
+func (m *mailbox) reroute() {
+	for _, t := range m.waiting {
+		t.admitted <- ErrMoved
+	}
+	m.of.pending -= len(m.waiting)
+	m.waiting = nil
+}

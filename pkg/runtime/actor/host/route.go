@@ -1,0 +1,220 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"time"
+
+	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/security"
+)
+
+const (
+	// The built-in retries are for calls that have not run. Their pauses grow from firstPause to longestPause. They
+	// take about 12 seconds, in which placement replaces a host that is gone, or 5 for a type without a host.
+	routeRetries, noHostRetries = 20, 13
+	firstPause, longestPause    = 20 * time.Millisecond, time.Second
+
+	// watchEvery is how often a call that waits for another sidecar checks whether that still hosts the actor.
+	watchEvery = 2 * time.Second
+)
+
+const callerHeader, callerNamespaceHeader = "Dapr-Caller-App-Id", "Dapr-Caller-Namespace"
+
+// Call runs a call on the sidecar that hosts its actor, and may change the header of its request. The response
+// has no Body, and is nil for a reminder or a timer on another sidecar.
+//
+// A call that has not run is repeated while its actor moves or its host is away. One that may have run is repeated
+// only by a declared policy, and only if it is a method. An error is the Handler's, Placement's, one of this
+// package, or the gRPC status that another sidecar has sent, whose message is complete for the app.
+//
+// A turn that has begun goes on for up to 10 seconds after ctx has ended, and Call waits for that.
+func (h *Host) Call(ctx context.Context, c Call) (*app.Response, error) {
+	if err := CheckActor(c.Actor); err != nil {
+		return nil, err
+	}
+	c.Caller = Caller{AppID: h.o.AppID, Namespace: h.o.Namespace}
+	header := c.header()
+	if c.Reminder == nil {
+		header[callerHeader], header[callerNamespaceHeader] = h.caller, h.callerNamespace
+	}
+	h.setChain(header)
+
+	r := route{host: h, call: &c}
+	declared := h.o.Rules.ForActor(c.Type, c.ID)
+	if declared == nil {
+		return r.deliver(ctx)
+	}
+	r.builtIn = declared.BuiltIn
+	if c.Reminder != nil { // its failure policy applies
+		return r.deliver(ctx)
+	}
+	policies := *declared
+	policies.Timeout = 0 // it begins with the turn
+	target := outbound.Target{Declared: func() *resiliency.Policies { return &policies }, Final: isFinal}
+	var resp *app.Response
+	err := outbound.Do(ctx, &target, 0, func(ctx context.Context) (err error) {
+		resp, err = r.deliver(ctx)
+		return err
+	})
+	return resp, err
+}
+
+// header returns the header of the request, which it creates if necessary.
+func (c *Call) header() http.Header {
+	if c.Request == nil {
+		c.Request = new(app.Request)
+	}
+	if c.Request.Header == nil {
+		c.Request.Header = make(http.Header)
+	}
+	return c.Request.Header
+}
+
+// route is the way of one call to its actor.
+type route struct {
+	host    *Host
+	call    *Call
+	builtIn *resiliency.Policy // replaces the built-in retries, unless it is nil
+	retries int                // the built-in ones of all attempts, so that declared ones do not multiply them
+}
+
+// deliver tries the call until it has run, or the built-in retries are used up.
+func (r *route) deliver(ctx context.Context) (*app.Response, error) {
+	for {
+		resp, err := r.attempt(ctx)
+		if err == nil {
+			return resp, nil
+		}
+		pause, again := r.next(err)
+		if !again || !resiliency.Sleep(ctx, pause) {
+			return nil, err
+		}
+	}
+}
+
+// next reports whether a built-in retry follows an error, and when.
+func (r *route) next(err error) (pause time.Duration, again bool) {
+	p := resiliency.Policy{MaxRetries: routeRetries, Wait: resiliency.Exponential(firstPause, longestPause)}
+	switch {
+	case errors.Is(err, ErrMoved): // nothing has failed, so no policy turns this off
+	case errors.Is(err, placementclient.ErrNoHost):
+		p.MaxRetries = noHostRetries
+	case !errors.Is(err, ErrNotRun):
+		return 0, false
+	case r.builtIn != nil:
+		p = *r.builtIn
+	}
+	if p.MaxRetries >= 0 && r.retries >= p.MaxRetries {
+		return 0, false
+	}
+	r.retries++
+	return p.Wait(r.retries), true
+}
+
+func (r *route) attempt(ctx context.Context) (*app.Response, error) {
+	h, c := r.host, r.call
+	to, err := h.locate(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if !to.Local {
+		return h.forward(ctx, to, c)
+	}
+	// The handler may change its call, which a later attempt must not see.
+	own, request := *c, *c.Request
+	own.Request, request.Header = &request, maps.Clone(request.Header)
+	return h.run(ctx, &own)
+}
+
+// locate returns the host of a call's actor.
+func (h *Host) locate(ctx context.Context, c *Call) (placementclient.Host, error) {
+	if h.reenters(c) { // Lookup would hold it while the actor is drained, and the drain waits for it
+		return placementclient.Host{Local: true}, nil
+	}
+	return h.o.Placement.Lookup(ctx, c.Type, c.ID)
+}
+
+var errHostGone = errors.New("its sidecar has not answered, and hosts it no more")
+
+// forward passes a call to another sidecar.
+func (h *Host) forward(ctx context.Context, to placementclient.Host, c *Call) (resp *app.Response, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer time.AfterFunc(watchEvery, func() { h.watch(ctx, c.Actor, to, cancel) }).Stop()
+
+	target := peer.Target{Address: to.Address, AppID: to.AppID, Namespace: h.o.Namespace, Secret: h.secrets.of(to)}
+	if c.Reminder != nil {
+		err = h.peers.CallReminder(ctx, target, c.Reminder, c.Callback)
+	} else {
+		resp, err = h.peers.CallActor(ctx, target, c.Actor, c.Request)
+	}
+	if err == nil {
+		return resp, nil
+	}
+	if unreachable(err) {
+		h.peers.Forget(target)
+		h.secrets.forget(to)
+	}
+	return nil, fromPeer(ctx, err)
+}
+
+// watch cancels a call whose sidecar has lost the actor without an answer. That sidecar is paused or cut off, so
+// the connection would not fail for minutes.
+func (h *Host) watch(ctx context.Context, a Actor, asked placementclient.Host, cancel context.CancelCauseFunc) {
+	for ctx.Err() == nil {
+		now, err := h.o.Placement.Lookup(ctx, a.Type, a.ID)
+		gone := err == nil && now != asked || errors.Is(err, placementclient.ErrNoHost)
+		if resiliency.Sleep(ctx, watchEvery) && gone { // the answer may be on its way
+			cancel(errHostGone)
+		}
+	}
+}
+
+var _ peer.ActorHandler = (*Host)(nil)
+
+// ServeActor implements peer.ActorHandler.
+func (h *Host) ServeActor(ctx context.Context, actor Actor, req *app.Request) (*app.Response, error) {
+	c := &Call{Actor: actor, Request: req}
+	resp, err := h.serve(ctx, c)
+	return resp, toPeer(c, err)
+}
+
+// ServeReminder implements peer.ActorHandler.
+func (h *Host) ServeReminder(ctx context.Context, r *internalsv1.Reminder, callback string) error {
+	c := &Call{Actor: Actor{Type: r.GetActorType(), ID: r.GetActorId()}, Reminder: r, Callback: callback}
+	_, err := h.serve(ctx, c)
+	return toPeer(c, err)
+}
+
+// serve runs the call of another sidecar. It never passes it on, and never repeats it: the caller does.
+func (h *Host) serve(ctx context.Context, c *Call) (*app.Response, error) {
+	if err := CheckActor(c.Actor); err != nil {
+		return nil, err
+	}
+	header := c.header()
+	c.Caller = Caller{AppID: get(header, callerHeader), Namespace: get(header, callerNamespaceHeader), Remote: true}
+	if id, ok := security.PeerID(ctx); ok {
+		c.Caller = Caller{AppID: id.AppID, Namespace: id.Namespace, Remote: true, ID: &id}
+		header[callerHeader], header[callerNamespaceHeader] = []string{id.AppID}, []string{id.Namespace}
+	}
+	if from := c.Caller.Namespace; from != "" && from != h.o.Namespace {
+		return nil, fmt.Errorf("%w: the caller is in the namespace %q, and actors take calls only from their own, %q", ErrDenied, from, h.o.Namespace)
+	}
+	if h.o.Placement.Serving() != nil || !h.Hosts(c.Type) { // Lookup would wait for tables, which the caller has
+		return nil, ErrMoved
+	}
+	if to, err := h.locate(ctx, c); err != nil || !to.Local {
+		return nil, ErrMoved
+	}
+	return h.run(ctx, c)
+}

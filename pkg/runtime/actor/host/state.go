@@ -1,0 +1,85 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// GetState reads a key of an actor: for its activation on this sidecar, or else without one. If the key has no
+// value, the item's Data is empty. Errors are those of package fenced, or wrap ErrInvalid.
+func (h *Host) GetState(ctx context.Context, a Actor, key string) (state.Item, error) {
+	if err := CheckActor(a); err != nil {
+		return state.Item{}, err
+	}
+	s := h.stateOf(a)
+	if s == nil {
+		return h.o.State.Get(ctx, a.Type, a.ID, key)
+	}
+	item, err := s.Get(ctx, key)
+	return item, h.checkLoss(a, s, err)
+}
+
+// TransactState executes all operations on the state of an actor, or none. It returns ErrNotActive unless the
+// actor is active on this sidecar. After fenced.ErrLost, the actor is deactivated before its next turn.
+func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Operation) error {
+	if err := CheckActor(a); err != nil {
+		return err
+	}
+	s := h.stateOf(a)
+	if s == nil {
+		return ErrNotActive
+	}
+	return h.checkLoss(a, s, s.Transact(ctx, operations))
+}
+
+// stateOf returns the state of an actor's activation, or nil if it has none.
+func (h *Host) stateOf(a Actor) *fenced.State {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.find(a)
+	if m == nil || !m.active {
+		return nil
+	}
+	if m.state == nil {
+		var s *fenced.State
+		s = h.o.State.Activate(m.of.name, m.id, func() error { return h.mayClaim(m, s) })
+		m.state = s
+	}
+	return m.state
+}
+
+// mayClaim returns nil if no later activation than that of s can exist. An actor that is being drained may still
+// claim, because its next host waits.
+func (h *Host) mayClaim(m *mailbox, s *fenced.State) error {
+	if err := h.o.Placement.Serving(); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if m.state != s || m.ending != nil && m.ending.disowned {
+		return fmt.Errorf("%w: %s has moved", fenced.ErrLost, m.actor())
+	}
+	return nil
+}
+
+// checkLoss deactivates an actor if the error says that the store has refused its activation. It returns the error.
+func (h *Host) checkLoss(a Actor, s *fenced.State, err error) error {
+	if !errors.Is(err, fenced.ErrLost) {
+		return err
+	}
+	h.mu.Lock()
+	m := h.find(a)
+	unexpected := m != nil && m.state == s && m.ending == nil
+	if unexpected {
+		h.end(m, Lost)
+	}
+	h.mu.Unlock()
+	if unexpected {
+		h.o.Log.Warn("the state store has refused an actor, which is deactivated: another sidecar has had it, or its key "+fenced.OwnerKey+" was deleted", "actor", a.String())
+	}
+	return err
+}

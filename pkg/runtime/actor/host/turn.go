@@ -1,0 +1,109 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// abandonedTurn is how long a turn may go on after its caller has left. Most apps go on with a method whose request
+// was cancelled, and the next turn would run beside it.
+const abandonedTurn = 10 * time.Second
+
+// run runs a call in the mailbox of its actor, on this sidecar.
+func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
+	if h.o.Authorize != nil {
+		if err := h.o.Authorize(ctx, c); err != nil {
+			return nil, marked{err, ErrDenied}
+		}
+	}
+	header := c.Request.Header
+	own, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer cancel(nil)
+	t := &turn{reentrancy: get(header, ReentrancyHeader), chain: header[chainHeader], cancel: cancel}
+	if err := h.enter(ctx, c.Actor, t); err != nil {
+		return nil, err
+	}
+	defer h.leave(t)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if err := h.activate(own, c.Actor, t); err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() {
+		if resiliency.Sleep(own, abandonedTurn) {
+			cancel(context.Cause(ctx))
+		}
+	})()
+
+	if t.reentrancy != "" {
+		header[ReentrancyHeader] = []string{t.reentrancy}
+	}
+	announce(header, t.name)
+	resp, err := h.perform(own, t.handler, c)
+	switch {
+	case err == nil:
+		return resp, nil
+	case errors.Is(err, app.ErrNotListening):
+		return nil, marked{err, ErrNotRun}
+	case errors.Is(context.Cause(own), ErrCutOff) && !errors.Is(err, ErrNotRun):
+		return nil, fmt.Errorf("%w: %s may have run it", ErrCutOff, c.Actor)
+	}
+	return nil, err
+}
+
+// activate returns nil if a turn that its mailbox has admitted may reach the app. Then the actor is active.
+func (h *Host) activate(ctx context.Context, a Actor, t *turn) error {
+	if t.nested {
+		if h.o.Placement.Serving() != nil {
+			return ErrMoved
+		}
+		return nil
+	}
+	// The turn is in its mailbox already. So if the actor moves after this check, Moved finds it.
+	if !h.o.Placement.Owns(a.Type, a.ID) {
+		return ErrMoved
+	}
+	m := t.in
+	h.mu.Lock()
+	remembered := m.remembered
+	h.mu.Unlock()
+	if remembered && !h.makeForget(ctx, t.handler, a, Stopped) {
+		return fmt.Errorf("%w: the app has not answered the deactivation of the last instance of %s", ErrNotRun, a)
+	}
+	if ctx.Err() != nil {
+		return ErrMoved
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !m.active {
+		m.active, m.remembered = true, false
+		m.of.active++
+	}
+	return nil
+}
+
+// perform calls the handler, with the declared time-out. The turn lasts until the whole answer is there.
+func (h *Host) perform(ctx context.Context, handler Handler, c *Call) (*app.Response, error) {
+	var target outbound.Target
+	if declared := h.o.Rules.For(resiliency.ToActor(c.Type)); declared != nil {
+		target.Timeout = declared.Timeout
+	}
+	return outbound.Call(ctx, &target, 0, func(ctx context.Context) (*app.Response, error) {
+		resp, err := handler.Turn(ctx, c)
+		if err != nil || resp == nil || resp.Body == nil {
+			return resp, err
+		}
+		if resp.Data, err = resp.ReadAll(h.o.Peers.MaxBodySize); err != nil {
+			return nil, err
+		}
+		resp.Body = nil
+		return resp, nil
+	})
+}
