@@ -35,6 +35,9 @@ type Service struct {
 	// Authority is the host:port of the certificate authority. It is empty until somebody has
 	// needed it.
 	Authority string `json:"authority,omitempty"`
+	// Hosts lists the gRPC services that Connect can reach. It is empty for a service of a version
+	// without actors and jobs.
+	Hosts []string `json:"hosts,omitempty"`
 }
 
 // Status is the answer of the service's API to "GET /status".
@@ -49,6 +52,8 @@ type Status struct {
 	Redis []int `json:"redis"`
 	// Traces lists the ports on which it collects traces.
 	Traces []int `json:"traces"`
+	// Hosted lists the gRPC services that it has started, such as Scheduler.
+	Hosted []string `json:"hosted,omitempty"`
 }
 
 // Authority is the answer to "PUT /authority", which starts the certificate authority for mTLS

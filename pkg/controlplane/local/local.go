@@ -1,6 +1,6 @@
 // Package local is the service that runs once for each user of a developer's machine. It
 // has what apps would otherwise need other servers for: a message broker, a stand-in for Redis,
-// and a collector of traces. "dapr run" starts it when an app needs it.
+// a collector of traces, placement and the scheduler. "dapr run" starts it when an app needs it.
 package local
 
 import (
@@ -25,8 +25,10 @@ import (
 
 	"github.com/nats-io/nkeys"
 	"github.com/spf13/pflag"
+	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -38,7 +40,7 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 	// Listen only on this machine's loopback address.
 	defaults := []string{"--healthz-listen-address=127.0.0.1", "--healthz-port=0", "--metrics-listen-address=127.0.0.1", "--enable-metrics=false"}
 	return service.Run(ctx, service.Options{
-		Name: "local", About: "Local has a message broker and a stand-in for Redis, for the apps on a developer's machine. \"dapr run\" starts it.",
+		Name: "local", About: "Local has a message broker, a stand-in for Redis, placement and the scheduler, for the apps on a developer's machine. \"dapr run\" starts it.",
 		Args: append(defaults, args...), Env: env, Stdout: stdout, Stderr: stderr,
 	}, func(fs *pflag.FlagSet) service.Body {
 		folder := fs.String("folder", "", "folder of the service's data (required)")
@@ -85,6 +87,7 @@ func run(ctx context.Context, p *service.Process, folder string, idle time.Durat
 	}
 	now := localservice.Service{
 		PID: os.Getpid(), API: p.Address.String(), Secret: rand.Text(), Broker: b.address(), BrokerKey: string(seed), Authority: last.Authority,
+		Hosts: []string{localservice.Placement, localservice.Scheduler},
 	}
 
 	ctx, stop := context.WithCancel(ctx)
@@ -108,6 +111,17 @@ func run(ctx context.Context, p *service.Process, folder string, idle time.Durat
 		ca.ended.Wait()
 	}()
 	p.Handle("PUT /authority", l.authorized(now.Secret, ca.start))
+	l.hosted = []*hosted{
+		{name: localservice.Placement, open: func(s *grpc.Server) (func(), error) { return openPlacement(s, p.Log), nil }},
+		{
+			name: localservice.Scheduler, options: scheduler.ServerOptions(),
+			open: func(s *grpc.Server) (func(), error) { return openScheduler(ctx, s, folder, p.Log) },
+		},
+	}
+	for _, h := range l.hosted {
+		defer h.close()
+		p.Handle("GET /"+h.name, l.authorized(now.Secret, l.connect(h)))
+	}
 	p.Handle("GET /api/v2/", l.authorized(now.Secret, store.API().ServeHTTP))
 	p.Handle("POST /stop", l.authorized(now.Secret, func(http.ResponseWriter, *http.Request) { stop() }))
 	if err := now.Write(folder); err != nil {
@@ -145,9 +159,10 @@ type local struct {
 	started time.Time
 	ending  <-chan struct{}
 	log     *slog.Logger
+	hosted  []*hosted
 
 	mu       sync.Mutex
-	users    int       // the number of running calls of use
+	users    int       // the number of running calls of use and connect
 	used     time.Time // when it was last in use
 	stopping bool
 	servers  map[int]portServer // by port
@@ -247,7 +262,7 @@ func (l *local) status(w http.ResponseWriter, _ *http.Request) {
 	defer l.mu.Unlock()
 	answer(w, localservice.Status{
 		Version: version.Version(), Started: l.started, Clients: l.clients(), Messages: l.broker.messages(),
-		Redis: portsOf[*standIn](l.servers), Traces: portsOf[*collector](l.servers),
+		Redis: portsOf[*standIn](l.servers), Traces: portsOf[*collector](l.servers), Hosted: running(l.hosted),
 	})
 }
 

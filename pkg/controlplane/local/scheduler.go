@@ -1,0 +1,125 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
+	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+)
+
+// openScheduler starts the scheduler on the server, and returns when it has loaded the jobs.
+func openScheduler(ctx context.Context, server *grpc.Server, folder string, log *slog.Logger) (stop func(), err error) {
+	if err := os.MkdirAll(localservice.JobsMarks(folder), 0o700); err != nil {
+		return nil, err
+	}
+	store, err := boltstore.Open(localservice.JobsData(folder))
+	if err != nil {
+		return nil, err
+	}
+	s := scheduler.New(&markingStore{Store: store, folder: folder}, scheduler.Options{Log: log})
+	schedulerv1.RegisterSchedulerServer(server, s)
+	schedulerapi.RegisterAdmin(server, s.Admin())
+
+	ctx, cancel := context.WithCancel(ctx)
+	loading, failed := context.WithCancelCause(ctx)
+	defer failed(nil)
+	var running sync.WaitGroup
+	running.Go(func() {
+		pauses := backoff.Doubling{First: time.Second, Longest: time.Minute}
+		for ctx.Err() == nil {
+			if err := s.Run(ctx); err != nil {
+				failed(err)
+				log.Error("the scheduler has stopped", "error", err)
+				_ = pauses.Wait(ctx) // the loop checks ctx
+			}
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+		if err := store.Close(); err != nil {
+			log.Error("close the file of the jobs", "error", err)
+		}
+	}
+	if s.WaitReady(loading) != nil {
+		stop()
+		return nil, context.Cause(loading)
+	}
+	return stop, nil
+}
+
+// markingStore keeps the files of localservice.JobsMarks, by which a sidecar knows whether it must connect.
+type markingStore struct {
+	scheduler.Store
+	folder string
+	marked map[app]bool
+}
+
+type app struct{ namespace, id string }
+
+// Load implements scheduler.Store.
+func (s *markingStore) Load(ctx context.Context, visit func(key, value []byte) error) error {
+	s.marked = make(map[app]bool)
+	err := s.Store.Load(ctx, func(key, value []byte) error {
+		_ = s.mark(string(key)) // with a full disk, the user must still be able to delete jobs
+		return visit(key, value)
+	})
+	if err != nil {
+		return err
+	}
+	current := make(map[string]bool, len(s.marked))
+	for a := range s.marked {
+		current[localservice.JobsMark(s.folder, a.namespace, a.id)] = true
+	}
+	marks := localservice.JobsMarks(s.folder)
+	entries, _ := os.ReadDir(marks) // an outdated mark only costs its sidecar a connection
+	for _, e := range entries {
+		if path := filepath.Join(marks, e.Name()); !current[path] {
+			_ = os.Remove(path)
+		}
+	}
+	return nil
+}
+
+// Apply implements scheduler.Store.
+func (s *markingStore) Apply(ctx context.Context, changes []scheduler.Change) error {
+	for _, c := range changes {
+		if c.Value == nil {
+			continue
+		}
+		if err := s.mark(c.Key); err != nil {
+			return fmt.Errorf("%w, or cannot be written: %w", scheduler.ErrFull, err)
+		}
+	}
+	return s.Store.Apply(ctx, changes)
+}
+
+// mark creates the file for the app of a job's key. Reminders need none, because hosts of actors always connect.
+func (s *markingStore) mark(text string) error {
+	key, err := schedulerapi.ParseKey(text)
+	a := app{key.Namespace, key.AppID}
+	if err != nil || key.ActorType != "" || s.marked[a] {
+		return nil //nolint:nilerr // the scheduler judges the keys
+	}
+	if !localservice.HasJobs(s.folder, a.namespace, a.id) {
+		err = errors.Join(os.MkdirAll(localservice.JobsMarks(s.folder), 0o700), atomicfile.WriteFile(localservice.JobsMark(s.folder, a.namespace, a.id), nil, 0o600))
+	}
+	if err == nil {
+		s.marked[a] = true
+	}
+	return err
+}
