@@ -1,0 +1,131 @@
+package schedulerclient
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// callTimeout limits a call, with its repetitions.
+const callTimeout = time.Minute
+
+var errNoAnswer = errors.New("it has not answered yet")
+
+// Schedule stores a job or reminder. Like those of all calls, its error has a gRPC status: that of the scheduler,
+// or Unavailable if none has served for Options.Patience.
+func (c *Client) Schedule(ctx context.Context, req *schedulerv1.ScheduleJobRequest) error {
+	sent := 0
+	err := c.call(ctx, func(ctx context.Context, s schedulerv1.SchedulerClient) error {
+		var reached peer.Peer
+		_, err := s.ScheduleJob(ctx, req, grpc.Peer(&reached))
+		if reached.Addr != nil {
+			sent++
+		}
+		return err
+	})
+	if sent > 1 && status.Code(err) == codes.AlreadyExists {
+		// The job may be that of an attempt whose answer was lost.
+		stored, getErr := c.Get(ctx, &schedulerv1.GetJobRequest{Name: req.GetName(), Metadata: req.GetMetadata()})
+		if getErr == nil && req.GetJob().GetFailurePolicy() == nil && stored != nil {
+			stored.FailurePolicy = nil // the scheduler has added its default
+		}
+		if getErr == nil && proto.Equal(stored, req.GetJob()) {
+			return nil
+		}
+	}
+	return err
+}
+
+// Get returns a job or reminder. The error has the code NotFound if there is none.
+func (c *Client) Get(ctx context.Context, req *schedulerv1.GetJobRequest) (job *schedulerv1.Job, err error) {
+	err = c.call(ctx, func(ctx context.Context, s schedulerv1.SchedulerClient) error {
+		res, err := s.GetJob(ctx, req, schedulerapi.LargeAnswers())
+		job = res.GetJob()
+		return err
+	})
+	return job, err
+}
+
+// List returns the jobs of the app, or the reminders of an actor or of an actor type.
+func (c *Client) List(ctx context.Context, req *schedulerv1.ListJobsRequest) (jobs []*schedulerv1.NamedJob, err error) {
+	err = c.call(ctx, func(ctx context.Context, s schedulerv1.SchedulerClient) error {
+		res, err := s.ListJobs(ctx, req, schedulerapi.LargeAnswers())
+		jobs = res.GetJobs()
+		return err
+	})
+	return jobs, err
+}
+
+// Delete deletes a job or reminder. It succeeds if there is none.
+func (c *Client) Delete(ctx context.Context, req *schedulerv1.DeleteJobRequest) error {
+	return c.call(ctx, func(ctx context.Context, s schedulerv1.SchedulerClient) error {
+		_, err := s.DeleteJob(ctx, req)
+		return err
+	})
+}
+
+// DeleteByPrefix deletes the jobs or reminders whose names have a prefix.
+func (c *Client) DeleteByPrefix(ctx context.Context, req *schedulerv1.DeleteByNamePrefixRequest) error {
+	return c.call(ctx, func(ctx context.Context, s schedulerv1.SchedulerClient) error {
+		_, err := s.DeleteByNamePrefix(ctx, req)
+		return err
+	})
+}
+
+// DeleteByMetadata deletes the jobs of the app, or the reminders of actors.
+func (c *Client) DeleteByMetadata(ctx context.Context, req *schedulerv1.DeleteByMetadataRequest) error {
+	return c.call(ctx, func(ctx context.Context, s schedulerv1.SchedulerClient) error {
+		_, err := s.DeleteByMetadata(ctx, req)
+		return err
+	})
+}
+
+// call repeats a call while no scheduler serves, as during a restart or the election of a leader.
+func (c *Client) call(ctx context.Context, attempt func(context.Context, schedulerv1.SchedulerClient) error) error {
+	c.want()
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var giveUp time.Time
+	pauses := backoff.Doubling{First: 2 * time.Millisecond, Longest: 200 * time.Millisecond}
+	for {
+		h, err := c.pick()
+		if err == nil {
+			err = attempt(ctx, h.api)
+			closed := status.Code(err) == codes.Canceled && ctx.Err() == nil // the host was dropped
+			if status.Code(err) != codes.Unavailable && !closed {
+				return err
+			}
+		}
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(c.o.Patience)
+		}
+		if time.Now().After(giveUp) || pauses.Wait(ctx) != nil {
+			return status.Error(codes.Unavailable, c.unavailable(err))
+		}
+	}
+}
+
+// pick returns the hosts in turn.
+func (c *Client) pick() (*host, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.hosts) == 0 {
+		return nil, c.trouble
+	}
+	return c.hosts[uint(c.turn.Add(1))%uint(len(c.hosts))], nil
+}
+
+func (c *Client) unavailable(err error) string {
+	return "the scheduler (" + strings.Join(c.o.Addresses, ", ") + ") is not available: " + status.Convert(err).Message()
+}

@@ -1,0 +1,150 @@
+// Package schedulerclient is a sidecar's connection to the scheduler, for jobs and reminders.
+//
+// It asks one of the given addresses which hosts serve, and follows their changes. Our scheduler names only
+// its leader, and Dapr's names all members. A call goes to any of these hosts, and firings come from each.
+package schedulerclient
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+const (
+	// DefaultStreams is the default of Options.Streams.
+	DefaultStreams = 3
+	// defaultPatience is the default of Options.Patience. It is enough for the election of a leader.
+	defaultPatience = 10 * time.Second
+	// needInterval is the time between two calls of Options.Needed.
+	needInterval = time.Second
+)
+
+// Options configure a Client. The fields up to Dial are required.
+type Options struct {
+	Namespace, AppID string
+	// Addresses are where the client asks for the hosts.
+	Addresses []string
+	// Dial returns a new connection to one of Addresses or to a host. It must not block. The client closes the
+	// connection.
+	Dial func(address string) (*grpc.ClientConn, error)
+
+	// Needed reports whether the app has stored jobs. If it is set, the client connects only when that is true
+	// while it could receive them, or for a call, or for reminders. Otherwise it connects at once.
+	Needed func() bool
+	// Streams is the number of streams on which each host sends firings.
+	Streams int
+	// Patience is how long a call waits while no scheduler serves.
+	Patience time.Duration
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+// Client calls the scheduler and receives its firings. It is safe for concurrent use.
+type Client struct {
+	o Options
+
+	wanted, tried chan struct{}
+	want, try     func() // close the two channels
+	turn          atomic.Uint32
+	// open counts the open streams of firings.
+	open atomic.Int32
+	// warned is set while the log has the current outage.
+	warned atomic.Bool
+
+	mu    sync.Mutex
+	hosts []*host // replaced as a whole
+	// trouble says why there are no hosts.
+	trouble         error
+	jobs, reminders *receiver
+	types           []string // sorted; empty without reminders
+	// offerChanged is closed and replaced when the kinds of firings that the client takes have changed.
+	offerChanged chan struct{}
+}
+
+// New returns a client that works while Run runs.
+func New(o Options) *Client {
+	o.Streams = cmp.Or(o.Streams, DefaultStreams)
+	o.Patience = cmp.Or(o.Patience, defaultPatience)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	c := &Client{o: o, wanted: make(chan struct{}), tried: make(chan struct{}), trouble: errNoAnswer, offerChanged: make(chan struct{})}
+	c.want = sync.OnceFunc(func() { close(c.wanted) })
+	c.try = sync.OnceFunc(func() { close(c.tried) })
+	return c
+}
+
+// Run keeps the connections until ctx ends. Then the scheduler has a moment to read the last answers, and Run
+// cancels the handlers that still run and waits for them.
+func (c *Client) Run(ctx context.Context) {
+	if c.o.Needed != nil && !c.waitNeed(ctx) {
+		return
+	}
+	connected, disconnect := context.WithCancel(context.WithoutCancel(ctx))
+	var following sync.WaitGroup
+	following.Go(func() { c.followHosts(connected) })
+	<-ctx.Done()
+	c.change(func() { c.jobs, c.types = nil, nil })
+	for end := time.Now().Add(closeTimeout); c.open.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	disconnect()
+	following.Wait()
+}
+
+// waitNeed returns false if ctx ends before the client is needed.
+func (c *Client) waitNeed(ctx context.Context) bool {
+	for {
+		offer, changed := c.offer()
+		var again <-chan time.Time
+		if offer.jobs {
+			if c.o.Needed() {
+				return true
+			}
+			again = time.After(needInterval) // another replica may schedule a job
+		}
+		select {
+		case <-c.wanted:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-changed:
+		case <-again:
+		}
+	}
+}
+
+// Tried returns a channel that is closed when the first attempt to connect has succeeded or failed.
+func (c *Client) Tried() <-chan struct{} { return c.tried }
+
+// Connected returns the addresses of the hosts to which the client is connected.
+func (c *Client) Connected() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var addresses []string
+	for _, h := range c.hosts {
+		if h.conn.GetState() == connectivity.Ready {
+			addresses = append(addresses, h.address)
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
+}
+
+// JobMetadata returns the metadata of requests about the app's jobs.
+func (c *Client) JobMetadata() *schedulerv1.JobMetadata {
+	return schedulerapi.Key{Namespace: c.o.Namespace, AppID: c.o.AppID}.Metadata()
+}
+
+// ReminderMetadata returns the metadata of requests about the reminders of an actor.
+func (c *Client) ReminderMetadata(actorType, id string) *schedulerv1.JobMetadata {
+	return schedulerapi.Key{Namespace: c.o.Namespace, AppID: c.o.AppID, ActorType: actorType, ActorID: id}.Metadata()
+}

@@ -1,0 +1,154 @@
+package schedulerclient
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+)
+
+// maxHosts limits how many hosts of a list the client uses.
+const maxHosts = 32
+
+var errNoHosts = errors.New("it has no leader")
+
+// host is a scheduler that serves.
+type host struct {
+	address string
+	conn    *grpc.ClientConn
+	api     schedulerv1.SchedulerClient
+	// drop ends its streams and closes the connection.
+	drop context.CancelFunc
+}
+
+// retryPauses are the pauses between attempts to open a stream.
+func retryPauses() backoff.Doubling {
+	first := 20*time.Millisecond + rand.N(20*time.Millisecond) // so that all sidecars do not come at once
+	return backoff.Doubling{First: first, Longest: 32 * first}
+}
+
+// followHosts asks the addresses in turn for the hosts, until ctx ends. Meanwhile the known hosts stay in use.
+func (c *Client) followHosts(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	pauses := retryPauses()
+	for i := rand.N(len(c.o.Addresses)); ; i++ {
+		addresses := append(slices.Clone(c.o.Addresses), c.Connected()...)
+		err := c.watchHosts(ctx, addresses[i%len(addresses)], func(hosts []string) {
+			pauses.Reset()
+			c.setHosts(ctx, &running, hosts)
+		})
+		if status.Code(err) == codes.Unimplemented {
+			c.setHosts(ctx, &running, c.o.Addresses)
+			<-ctx.Done()
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		c.mu.Lock()
+		c.trouble = err
+		c.mu.Unlock()
+		if len(c.Connected()) == 0 {
+			c.failed(err)
+		}
+		if pauses.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+// watchHosts passes each list of hosts that one scheduler sends to set. It returns why the stream has ended.
+func (c *Client) watchHosts(ctx context.Context, address string, set func([]string)) error {
+	conn, err := c.o.Dial(address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	stream, err := schedulerv1.NewSchedulerClient(conn).WatchHosts(ctx, &schedulerv1.WatchHostsRequest{})
+	if err != nil {
+		return err
+	}
+	for {
+		res, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		var hosts []string
+		for _, h := range res.GetHosts() {
+			hosts = append(hosts, h.GetAddress())
+		}
+		set(hosts)
+	}
+}
+
+// setHosts connects to the new hosts, and drops those that are not in the list.
+func (c *Client) setHosts(ctx context.Context, running *sync.WaitGroup, addresses []string) {
+	addresses = slices.Compact(slices.Sorted(slices.Values(addresses)))
+	addresses = addresses[:min(len(addresses), maxHosts)]
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.trouble = errNoHosts
+	var hosts []*host
+	for _, h := range c.hosts {
+		if i := slices.Index(addresses, h.address); i >= 0 {
+			hosts, addresses = append(hosts, h), slices.Delete(addresses, i, i+1)
+		} else {
+			h.drop()
+		}
+	}
+	for _, address := range addresses {
+		conn, err := c.o.Dial(address)
+		if err != nil {
+			c.trouble = err
+			c.failed(err)
+			continue
+		}
+		ctx, drop := context.WithCancel(ctx)
+		h := &host{address: address, conn: conn, api: schedulerv1.NewSchedulerClient(conn), drop: drop}
+		hosts = append(hosts, h)
+		running.Go(func() { c.keep(ctx, h) })
+		for range c.o.Streams {
+			running.Go(func() { c.receiveFrom(ctx, h) })
+		}
+	}
+	c.hosts = hosts
+}
+
+// keep keeps the connection to a host open until ctx ends, and logs its changes.
+func (c *Client) keep(ctx context.Context, h *host) {
+	defer h.conn.Close()
+	for {
+		state := h.conn.GetState()
+		switch state {
+		case connectivity.Idle:
+			h.conn.Connect()
+		case connectivity.Ready:
+			c.warned.Store(false)
+			c.o.Log.Info("connected to the scheduler (" + h.address + ")")
+			c.try()
+		case connectivity.TransientFailure:
+			c.failed(errors.New("there is no connection to " + h.address))
+		}
+		if !h.conn.WaitForStateChange(ctx, state) {
+			return
+		}
+	}
+}
+
+// failed logs the first error of an outage.
+func (c *Client) failed(err error) {
+	if !c.warned.Swap(true) {
+		c.o.Log.Warn("jobs and reminders wait, because " + c.unavailable(err))
+	}
+	c.try()
+}

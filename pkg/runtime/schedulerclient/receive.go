@@ -1,0 +1,226 @@
+package schedulerclient
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// closeTimeout is how long a host has to read the last answers of a stream and end it.
+const closeTimeout = 2 * time.Second
+
+// A Handler delivers one firing, in a goroutine of its own. With nil the firing is done, and with an error
+// its failure policy applies. The context ends when the connection is lost: the scheduler then sends the firing again.
+type Handler func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error
+
+// ErrNotDelivered in the error of a Handler gives the firing back without counting a failure. The protocol has no
+// such answer, so the client ends the stream, once its other firings are answered. Use it only while no firing
+// can be delivered.
+var ErrNotDelivered = errors.New("the firing was not delivered")
+
+// receiver is a handler with its running calls.
+type receiver struct {
+	handle  Handler
+	running sync.WaitGroup
+}
+
+// ReceiveJobs passes the firings of the app's jobs to the handler until ctx ends. It returns when the running
+// ones have ended. Firings wait in the scheduler while no sidecar of the app receives them. Only one call may run
+// at a time.
+func (c *Client) ReceiveJobs(ctx context.Context, h Handler) {
+	r := &receiver{handle: h}
+	c.change(func() { c.jobs = r })
+	<-ctx.Done()
+	c.change(func() { c.jobs = nil })
+	r.running.Wait()
+}
+
+// HandleReminders replaces the actor types whose reminders this sidecar receives, and their handler. Without
+// types it receives none. It does not wait: running firings go on, and are answered.
+func (c *Client) HandleReminders(types []string, h Handler) {
+	types = slices.Compact(slices.Sorted(slices.Values(types)))
+	c.change(func() { c.types, c.reminders = types, &receiver{handle: h} })
+	if len(types) > 0 {
+		c.want()
+	}
+}
+
+func (c *Client) change(edit func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	jobs, types := c.jobs != nil, c.types
+	edit()
+	if jobs != (c.jobs != nil) || !slices.Equal(types, c.types) {
+		close(c.offerChanged)
+		c.offerChanged = make(chan struct{})
+	}
+}
+
+// offer says which firings a stream takes.
+type offer struct {
+	jobs  bool
+	types []string
+}
+
+func (c *Client) offer() (now offer, changed <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return offer{c.jobs != nil, c.types}, c.offerChanged
+}
+
+// admit returns the receiver for a firing, whose running calls then include it, or nil.
+func (c *Client) admit(firing *schedulerv1.WatchJobsResponse) *receiver {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.jobs
+	if actor := firing.GetMetadata().GetTarget().GetActor(); actor != nil {
+		if _, hosted := slices.BinarySearch(c.types, actor.GetType()); !hosted {
+			return nil
+		}
+		r = c.reminders
+	}
+	if r != nil {
+		r.running.Add(1)
+	}
+	return r
+}
+
+// receiveFrom keeps one stream of a host open for the current offer, until ctx ends.
+func (c *Client) receiveFrom(ctx context.Context, h *host) {
+	var streams sync.WaitGroup
+	defer streams.Wait()
+	pauses := retryPauses()
+	for ctx.Err() == nil {
+		offer, changed := c.offer()
+		s, opened := &stream{client: c, spent: make(chan struct{})}, time.Now()
+		if offer.jobs || len(offer.types) > 0 {
+			streams.Go(func() { s.run(ctx, h, offer) })
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+			s.update(func() { s.replaced = true })
+		case <-s.spent:
+			if time.Since(opened) > pauses.Longest {
+				pauses.Reset()
+			}
+			_ = pauses.Wait(ctx) // the loop checks ctx
+		}
+	}
+}
+
+// stream is one call of WatchJobs. The scheduler sends again what has no answer when the call ends, so a stream that
+// is no longer needed stays open until its running firings are answered.
+type stream struct {
+	client *Client
+	// spent is closed when the stream takes no more firings.
+	spent chan struct{}
+
+	mu      sync.Mutex // also serializes sending
+	call    schedulerv1.Scheduler_WatchJobsClient
+	cancel  context.CancelFunc
+	running int
+	// replaced means that there is a stream for a newer offer. This one still takes what that offer includes,
+	// because the scheduler goes on sending here while a slow firing runs.
+	replaced bool
+	// refusing means that a firing was left without an answer.
+	refusing, closed bool
+}
+
+func (s *stream) run(ctx context.Context, h *host, o offer) {
+	c := s.client
+	var handlers sync.WaitGroup
+	defer handlers.Wait()
+	defer s.update(s.refuse)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	initial := &schedulerv1.WatchJobsRequestInitial{Namespace: c.o.Namespace, AppId: c.o.AppID, ActorTypes: o.types}
+	if o.jobs {
+		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerv1.JobTargetType_JOB_TARGET_TYPE_JOB)
+	}
+	if len(o.types) > 0 {
+		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerv1.JobTargetType_JOB_TARGET_TYPE_ACTOR_REMINDER)
+	}
+	call, err := h.api.WatchJobs(ctx, schedulerapi.LargeAnswers())
+	if err != nil {
+		return // keep logs a lost connection
+	}
+	c.open.Add(1)
+	defer c.open.Add(-1)
+	_ = call.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Initial{Initial: initial}}) // Recv has the error
+	s.update(func() { s.call, s.cancel = call, cancel })
+	for {
+		firing, err := call.Recv()
+		if err != nil {
+			if code := status.Code(err); code == codes.PermissionDenied || code == codes.InvalidArgument || code == codes.Unauthenticated {
+				c.failed(err)
+			}
+			return
+		}
+		if r := s.take(firing); r != nil {
+			handlers.Go(func() {
+				defer r.running.Done()
+				err := r.handle(ctx, firing)
+				s.update(func() { s.answer(firing.GetId(), err) })
+			})
+		}
+	}
+}
+
+// take returns the receiver for a firing, or nil if the firing stays without an answer.
+func (s *stream) take(firing *schedulerv1.WatchJobsResponse) (r *receiver) {
+	s.update(func() {
+		if !s.refusing {
+			r = s.client.admit(firing)
+		}
+		if r == nil {
+			s.refuse()
+			return
+		}
+		s.running++
+	})
+	return r
+}
+
+func (s *stream) answer(id uint64, err error) {
+	s.running--
+	if errors.Is(err, ErrNotDelivered) {
+		s.refuse()
+		return
+	}
+	result := &schedulerv1.WatchJobsRequestResult{Id: id}
+	if err != nil {
+		result.Status = schedulerv1.WatchJobsRequestResultStatus_FAILED
+	}
+	_ = s.call.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Result{Result: result}}) // Recv has the error
+}
+
+func (s *stream) refuse() {
+	if !s.refusing {
+		s.refusing = true
+		close(s.spent)
+	}
+}
+
+// update edits the stream under its lock, and closes it if it has no more work.
+func (s *stream) update(edit func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	edit()
+	if s.call != nil && !s.closed && s.running == 0 && (s.replaced || s.refusing) {
+		s.closed = true
+		s.refuse()
+		// A cancellation could overtake the last answers.
+		_ = s.call.CloseSend() // it never fails
+		time.AfterFunc(closeTimeout, s.cancel)
+	}
+}
