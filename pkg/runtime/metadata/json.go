@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 )
 
-// marshal returns the answer of the HTTP API. It is the JSON form of the message, except for two fields.
+// marshal returns the answer of the HTTP API. It is the JSON form of the message, except for three fields.
 // Scripts search it with grep, so it keeps the order of the message and has no white space.
 func marshal(res *runtimev1.GetMetadataResponse) (json.RawMessage, error) {
 	data, err := protojson.Marshal(res)
@@ -29,6 +29,9 @@ func marshal(res *runtimev1.GetMetadataResponse) (json.RawMessage, error) {
 		if *subscriptions, err = withPlainRules(*subscriptions); err != nil {
 			return nil, err
 		}
+	}
+	if scheduler := answer.get("scheduler"); scheduler != nil {
+		*scheduler = bytes.Replace(*scheduler, []byte(`"connectedAddresses"`), []byte(`"connected_addresses"`), 1)
 	}
 	return encode(answer)
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
+	"github.com/hyperdapr/dapr/pkg/runtime/jobs"
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
 	"github.com/hyperdapr/dapr/pkg/runtime/metadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
@@ -79,6 +80,10 @@ func (s *Sidecar) newBlocks() []block.Block {
 		configuration.New(configuration.Options{App: s.app, Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		conversation.New(conversation.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		lock.New(lock.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
+		jobs.New(jobs.Options{
+			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app,
+			Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
+		}),
 		s.ready,
 		metadata.New(s.describe, &s.extended),
 		shutdown.Block{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }},
@@ -89,7 +94,6 @@ func (s *Sidecar) newBlocks() []block.Block {
 // yet, by API group. In an HTTP path, the group follows the version.
 var notAvailable = map[string]string{
 	"actors":    "actors",
-	"jobs":      "jobs",
 	"workflows": "workflow",
 }
 

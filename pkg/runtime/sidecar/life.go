@@ -94,6 +94,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 		return s.opener.Run(openCtx, s.declaredIn(set), updates, func() { close(tried) })
 	})
 	startOpening(func() error { return s.watchApp(openCtx) })
+	s.startScheduler(openCtx, startOpening)
 
 	serveCtx, startServing, stopServing := phase()
 	receiveCtx, startReceiving, stopReceiving := phase()

@@ -111,6 +111,17 @@ type Options struct {
 	JWTAudiences                                   []string
 	DisableBuiltinSecretStore                      bool
 
+	// PlacementAddresses and SchedulerAddresses are the HOST:PORT of the replicas of these services.
+	PlacementAddresses, SchedulerAddresses []string
+	// SchedulerStreams is the number of streams on which each scheduler sends firings.
+	SchedulerStreams int
+	// DisseminateTimeout limits a round in which placement moves actors.
+	DisseminateTimeout time.Duration
+	// LocalService is the folder of the local service, which has placement and the scheduler unless a flag
+	// names them or turns them off. LocalStarter is where "dapr run" starts that service on request. It sets
+	// both, by environment variables.
+	LocalService, LocalStarter string
+
 	LogLevel  slog.Level
 	LogAsJSON bool
 
@@ -122,6 +133,8 @@ type Options struct {
 	Warnings []string
 
 	metricsPortGiven bool
+	// placementOff and schedulerOff mean that the flag was given without an address.
+	placementOff, schedulerOff bool
 }
 
 const defaultBindingOptionsTimeout = 3 * time.Second
@@ -142,18 +155,9 @@ func (o *Options) sockets() *resource.Sockets {
 	}
 }
 
-// notAvailableFlags are flags of Dapr whose feature is not available yet. They
-// are accepted with a warning, so that existing command lines work.
-var notAvailableFlags = []string{
-	"actors-disseminate-timeout", "actors-service",
-	"placement-host-address", "reminders-service", "scheduler-host-address", "scheduler-job-streams",
-}
-
-// notAvailableEnv lists environment variables of the same kind.
-var notAvailableEnv = []string{
-	"DAPR_SCHEDULER_HOST_ADDRESS_DNS_A", "SENTRY_LOCAL_IDENTITY",
-	"DAPR_UNSAFE_SKIP_CONTAINER_UID_GID_CHECK",
-}
+// notAvailableEnv lists environment variables of Dapr whose feature is not available yet. They
+// are accepted with a warning.
+var notAvailableEnv = []string{"SENTRY_LOCAL_IDENTITY", "DAPR_UNSAFE_SKIP_CONTAINER_UID_GID_CHECK"}
 
 // UsageError means an invalid command line. The exit code is 2.
 type UsageError struct{ msg string }
@@ -214,12 +218,6 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		graceSeconds, healthInterval, healthTimeoutMilli int
 		apiLogging, strict                               bool
 		blockShutdown                                    time.Duration
-		ignored                                          struct {
-			s  string
-			ss []string
-			n  int
-			d  time.Duration
-		}
 	)
 
 	f := pflag.NewFlagSet("daprd", pflag.ContinueOnError)
@@ -279,16 +277,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.StringSliceVar(&o.JWTAudiences, "sentry-request-jwt-audiences", nil, "audiences of the JWTs that the certificate authority issues")
 	f.BoolVar(&o.DisableBuiltinSecretStore, "disable-builtin-k8s-secret-store", false, "do not add the secret store named kubernetes")
 
-	// Accepted without effect; see notAvailableFlags.
-	f.DurationVar(&ignored.d, "actors-disseminate-timeout", 30*time.Second, "")
-	f.StringVar(&ignored.s, "actors-service", "", "")
-	f.StringVar(&ignored.s, "placement-host-address", "", "")
-	f.StringVar(&ignored.s, "reminders-service", "", "")
-	f.StringSliceVar(&ignored.ss, "scheduler-host-address", nil, "")
-	f.IntVar(&ignored.n, "scheduler-job-streams", 3, "")
-	for _, name := range notAvailableFlags {
-		f.Lookup(name).Usage = "no effect: the feature is not available yet"
-	}
+	services := o.addServiceFlags(f)
 
 	if err := f.Parse(args); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
@@ -327,11 +316,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		o.StrictComponents = o.Mode == ModeKubernetes
 	}
 	o.deprecated(given, componentsPath, appSSL, maxRequestMB, readBufferKB)
-	for _, name := range notAvailableFlags {
-		if given(name) && f.Lookup(name).Value.String() != f.Lookup(name).DefValue {
-			o.Warnings = append(o.Warnings, fmt.Sprintf("flag --%s has no effect: the feature is not available yet", name))
-		}
-	}
+	o.readServices(services, given, env)
 	for _, name := range notAvailableEnv {
 		if env.get(name) != "" {
 			o.Warnings = append(o.Warnings, fmt.Sprintf("environment variable %s has no effect: the feature is not available yet", name))
@@ -408,6 +393,9 @@ func (o *Options) validate() error {
 		return fail("%s needs --sentry-address: the address of the certificate authority, such as localhost:50001", o.identityFlag())
 	case o.needsIdentity() && o.TrustAnchors == "":
 		return fail("%s needs the environment variable DAPR_TRUST_ANCHORS: the PEM root certificates to trust", o.identityFlag())
+	}
+	if err := o.validateServices(fail); err != nil {
+		return err
 	}
 	if err := o.validateHealth(fail); err != nil || o.UnixDomainSocket != "" {
 		return err

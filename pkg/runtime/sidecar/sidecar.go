@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/metadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
 	"github.com/hyperdapr/dapr/pkg/runtime/opener"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/secret"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -61,7 +62,8 @@ type Sidecar struct {
 	pause      *pause
 	metrics    *telemetry.Metrics
 	tracer     *tracing.Tracer
-	app        *app.Channel // nil when the app takes no calls
+	app        *app.Channel            // nil when the app takes no calls
+	scheduler  *schedulerclient.Client // nil without a scheduler
 	blocks     []block.Block
 	secrets    *secret.Block
 	middleware *middleware.Block
@@ -137,6 +139,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 	if s.app, err = s.newApp(); err != nil {
 		return err
 	}
+	s.scheduler = s.newScheduler()
 	s.blocks = append(s.newBlocks(), more...)
 	s.owners = owners(s.blocks)
 	s.explainAbsent()

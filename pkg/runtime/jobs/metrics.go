@@ -1,0 +1,43 @@
+package jobs
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// trigger is the value of the label operation.
+const trigger = "job_trigger_op"
+
+// metrics count the calls of the app, under Dapr's names.
+type metrics struct {
+	namespace           string
+	successes, failures *prometheus.CounterVec
+	latencies           *prometheus.HistogramVec
+}
+
+func newMetrics(registry *telemetry.Metrics, namespace string) *metrics {
+	labels := []string{"namespace", "operation"}
+	m := &metrics{
+		namespace: namespace,
+		successes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dapr_component_job_success_count", Help: "The number of jobs that the app has handled."}, labels),
+		failures:  prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dapr_component_job_failure_count", Help: "The number of jobs that have failed in the app."}, labels),
+		latencies: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "dapr_component_job_latencies", Help: "The time that the app takes for a job, in milliseconds.", Buckets: telemetry.LatencyBuckets,
+		}, []string{"namespace", "operation", "success"}),
+	}
+	registry.MustRegister(m.successes, m.failures, m.latencies)
+	return m
+}
+
+func (m *metrics) record(start time.Time, success bool) {
+	count := m.failures
+	if success {
+		count = m.successes
+	}
+	count.WithLabelValues(m.namespace, trigger).Inc()
+	m.latencies.WithLabelValues(m.namespace, trigger, strconv.FormatBool(success)).Observe(float64(time.Since(start)) / float64(time.Millisecond))
+}

@@ -1,0 +1,144 @@
+package jobs
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+)
+
+// absentPause is the least time without jobs after the app could not be reached.
+const absentPause = 500 * time.Millisecond
+
+// errNoHandler is in the error of a firing for which the app has no handler. A retry would not help.
+var errNoHandler = errors.New("the app has no handler for it")
+
+// Receive implements block.Receiver. A firing that cannot reach the app goes back to the scheduler without using up
+// its retries, and the sidecar takes no more until the app listens again.
+func (b *Block) Receive(ctx context.Context) {
+	if b.o.Scheduler == nil {
+		return
+	}
+	for {
+		present, absent := context.WithCancel(ctx)
+		b.o.Scheduler.ReceiveJobs(present, func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
+			err := b.fire(ctx, firing)
+			if errors.Is(err, schedulerclient.ErrNotDelivered) {
+				absent()
+			}
+			return err
+		})
+		absent()
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(absentPause):
+		}
+		if b.o.App.WaitListening(ctx) != nil {
+			return
+		}
+	}
+}
+
+// fire passes one firing to the app.
+func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
+	name, start := firing.GetName(), time.Now()
+	ctx, link, span := b.o.Tracer.Start(ctx, trace.SpanKindConsumer, "job/"+name, tracing.Link{}, attribute.String("dapr.job.name", name))
+	send := b.sendGRPC
+	if b.o.App.Protocol().IsHTTP() {
+		send = b.sendHTTP
+	}
+	err := outbound.Do(ctx, &outbound.Target{}, 0, func(ctx context.Context) error { return send(ctx, name, firing.GetData(), link) })
+	tracing.End(span, err)
+	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || err != nil && ctx.Err() != nil {
+		b.log.Debug(fmt.Sprintf("the job %q goes back to the scheduler: %v", name, err))
+		return schedulerclient.ErrNotDelivered
+	}
+	b.metrics.record(start, err == nil)
+	switch {
+	case errors.Is(err, errNoHandler):
+		b.log.Warn(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
+		return nil
+	case err != nil:
+		b.log.Warn(fmt.Sprintf("the job %q has failed, so its failure policy applies: %v", name, err))
+	}
+	return err
+}
+
+func (b *Block) sendGRPC(ctx context.Context, name string, data *anypb.Any, link tracing.Link) error {
+	md := metadata.MD{}
+	link.WriteMetadata(md)
+	_, err := b.onJob.Call(metadata.NewOutgoingContext(ctx, md), b.o.App, &runtimev1.JobEventRequest{
+		Name: name, Data: data, Method: "job/" + name, ContentType: data.GetTypeUrl(),
+		HttpExtension: &commonv1.HTTPExtension{Verb: commonv1.HTTPExtension_POST},
+	})
+	if status.Code(err) == codes.NotFound {
+		return fmt.Errorf("%w: %w", errNoHandler, err)
+	}
+	return err
+}
+
+func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link tracing.Link) error {
+	header := http.Header{"Content-Type": {"application/json"}}
+	link.WriteHeader(header)
+	path, body := "/job/"+name, httpBody(data)
+	res, err := b.o.App.Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: body, ContentLength: int64(len(body))})
+	if err != nil {
+		return err
+	}
+	defer res.Close()
+	switch {
+	case res.Status == http.StatusNotFound:
+		return fmt.Errorf("%w: it answers POST %s with 404", errNoHandler, path)
+	case res.Status < http.StatusOK || res.Status >= http.StatusMultipleChoices:
+		return fmt.Errorf("the app answers POST %s with %d", path, res.Status)
+	}
+	return res.Discard()
+}
+
+// httpBody returns the data of a job for an HTTP app: a JSON value as JSON, a wrapped string or wrapped bytes
+// without the wrapper, and everything else as it is. SDKs also put plain JSON under the names of these types.
+func httpBody(data *anypb.Any) []byte {
+	var (
+		value structpb.Value
+		text  wrapperspb.StringValue
+		raw   wrapperspb.BytesValue
+	)
+	holds := func(m proto.Message) bool {
+		return data.MessageIs(m) && data.UnmarshalTo(m) == nil && len(m.ProtoReflect().GetUnknown()) == 0
+	}
+	switch {
+	case holds(&text):
+		return []byte(text.GetValue())
+	case holds(&raw):
+		return raw.GetValue()
+	case holds(&value):
+		var compact bytes.Buffer // protojson varies its white space on purpose
+		if body, err := protojson.Marshal(&value); err == nil && json.Compact(&compact, body) == nil {
+			return compact.Bytes()
+		}
+	}
+	return data.GetValue()
+}

@@ -1,0 +1,146 @@
+package sidecar
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+
+	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+const (
+	// servicePing is the silence after which a connection to placement or the scheduler is tested, and
+	// serviceTimeout the time for the answer and for a new connection.
+	servicePing, serviceTimeout = 10 * time.Second, 5 * time.Second
+	// localAddress stands for the local service in logs, errors and the metadata.
+	localAddress = "local"
+	// schedulerTarget is not ready during the first attempt to reach the scheduler, for at most schedulerWait.
+	schedulerTarget, schedulerWait = "scheduler", 3 * time.Second
+)
+
+// dialService returns a connection to one replica of a service, such as security.Scheduler.
+func (s *Sidecar) dialService(service, address string) (*grpc.ClientConn, error) {
+	credentials := insecure.NewCredentials()
+	if s.identity != nil && s.identity.mtls {
+		credentials = s.identity.provider.ClientCredentials(security.Exactly(s.controlPlane(service)))
+	}
+	// Each attempt resolves the name. gRPC's own resolver would keep the address of a deleted pod for 30 s.
+	return grpc.NewClient("passthrough:///"+address,
+		grpc.WithTransportCredentials(credentials),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: servicePing, Timeout: serviceTimeout}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second},
+			MinConnectTimeout: serviceTimeout,
+		}),
+	)
+}
+
+// dialLocal returns a connection to a part of the local service, such as localservice.Scheduler.
+func (s *Sidecar) dialLocal(name string) (*grpc.ClientConn, error) {
+	return localservice.Dial(s.o.LocalService, name, func(ctx context.Context) error {
+		if s.o.LocalStarter == "" {
+			return errors.New("the local service does not run")
+		}
+		return localservice.AskToStart(ctx, s.o.LocalStarter)
+	})
+}
+
+// placementDialer returns a function that opens a connection to the next replica of placement. It returns nil
+// if the sidecar has no placement; Options.whyNoPlacement then says why.
+func (s *Sidecar) placementDialer() func(context.Context) (*grpc.ClientConn, error) {
+	switch {
+	case s.o.whyNoPlacement() != "":
+		return nil
+	case len(s.o.PlacementAddresses) == 0:
+		return func(context.Context) (*grpc.ClientConn, error) { return s.dialLocal(localservice.Placement) }
+	}
+	var turn atomic.Uint32
+	return func(ctx context.Context) (*grpc.ClientConn, error) {
+		all, err := replicas(ctx, s.o.PlacementAddresses, net.DefaultResolver.LookupHost)
+		if err != nil {
+			return nil, err
+		}
+		return s.dialService(security.Placement, all[uint(turn.Add(1)-1)%uint(len(all))])
+	}
+}
+
+// replicas replaces each name by its IP addresses: in Kubernetes, one name stands for all replicas. It fails only
+// if none is left.
+func replicas(ctx context.Context, addresses []string, lookup func(context.Context, string) ([]string, error)) (all []string, err error) {
+	for _, address := range addresses {
+		host, port, _ := net.SplitHostPort(address) // addressList has added the port
+		if host == "" || host == "localhost" || net.ParseIP(host) != nil {
+			all = append(all, address)
+			continue
+		}
+		var ips []string
+		ips, err = lookup(ctx, host)
+		slices.Sort(ips)
+		for _, ip := range ips {
+			all = append(all, net.JoinHostPort(ip, port))
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("--%s: %w", placementFlag, err)
+	}
+	return all, nil
+}
+
+// newScheduler returns the client of the scheduler. It returns nil if the sidecar has none; Options.whyNoScheduler
+// then says why.
+func (s *Sidecar) newScheduler() *schedulerclient.Client {
+	if s.o.whyNoScheduler() != "" {
+		return nil
+	}
+	o := schedulerclient.Options{
+		Namespace: cmp.Or(s.o.Namespace, "default"), AppID: s.o.AppID, Addresses: s.o.SchedulerAddresses, Streams: s.o.SchedulerStreams,
+		Dial: func(address string) (*grpc.ClientConn, error) { return s.dialService(security.Scheduler, address) },
+		Log:  telemetry.Scope(s.base, "dapr.runtime.scheduler"),
+	}
+	if len(o.Addresses) == 0 {
+		o.Addresses = []string{localAddress}
+		o.Dial = func(string) (*grpc.ClientConn, error) { return s.dialLocal(localservice.Scheduler) }
+		o.Needed = func() bool { return localservice.HasJobs(s.o.LocalService, o.Namespace, o.AppID) }
+	}
+	return schedulerclient.New(o)
+}
+
+// startScheduler starts the client of the scheduler, which runs until ctx ends.
+func (s *Sidecar) startScheduler(ctx context.Context, start func(func() error)) {
+	if s.scheduler == nil {
+		s.log.Info("Scheduler disabled: " + s.o.whyNoScheduler())
+		return
+	}
+	start(func() error {
+		s.scheduler.Run(ctx)
+		return nil
+	})
+	// Scripts that name a scheduler expect a ready sidecar to be connected. Pods do not wait, because they all
+	// get an address, also those without jobs.
+	if s.o.Mode != ModeStandalone || len(s.o.SchedulerAddresses) == 0 {
+		return
+	}
+	s.ready.Set(schedulerTarget, "connecting")
+	start(func() error {
+		select {
+		case <-s.scheduler.Tried():
+		case <-time.After(schedulerWait):
+		case <-ctx.Done():
+		}
+		s.ready.Set(schedulerTarget, "")
+		return nil
+	})
+}
