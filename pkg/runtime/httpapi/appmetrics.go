@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -62,6 +63,8 @@ func (m *Metrics) ObserveAppCall(c AppCall) {
 		key.path = template.Path
 	} else if m.o.LowCardinality {
 		key.path = ""
+	} else if strings.HasPrefix(c.Path, "/actors/") { // /actors/TYPE/ID/method/METHOD
+		key.path = hideSegment(firstSegments(c.Path, 5), 3)
 	}
 	s := m.app.series.Load().get(key)
 	s.completed.Inc()

@@ -228,7 +228,19 @@ func (m *Metrics) path(route *Route, path string) string {
 	if m.o.LowCardinality || route.Name == notFoundName {
 		return ""
 	}
-	return firstSegments(path, route.MetricSegments)
+	return hideSegment(firstSegments(path, route.MetricSegments), route.MetricID)
+}
+
+// hideSegment replaces the nth segment of a path by "{id}", unless n is below 2 or the path has fewer.
+func hideSegment(path string, n int) string {
+	if n < 2 {
+		return path
+	}
+	before, with := firstSegments(path, n-1), firstSegments(path, n)
+	if before == with {
+		return path
+	}
+	return before + "/{id}" + path[len(with):]
 }
 
 // firstSegments returns the first n segments of a path, or the whole path if n

@@ -30,6 +30,8 @@ type Route struct {
 	// metrics; 0 means all. It keeps state keys and secret names out of the
 	// labels.
 	MetricSegments int
+	// MetricID is the position of a later segment that the label has as "{id}", 2 for the second; 0 means none.
+	MetricID int
 	// Name replaces the URL in the log of API calls if URLs are obfuscated,
 	// such as "GetState".
 	Name string
