@@ -38,6 +38,8 @@ const (
 	TargetAppHealth = "app health"
 	// TargetSubscriptions is ready when the app receives events.
 	TargetSubscriptions = "subscriptions"
+	// TargetActors is ready when the actors that the app hosts can be called.
+	TargetActors = "actors"
 	// TargetPause is not ready while the app gets no events, because it is being stopped.
 	TargetPause   = "pause"
 	TargetRunning = "runtime"
@@ -92,6 +94,9 @@ func (r *Readiness) Wait(ctx context.Context) error {
 // matters reports whether the sidecar is not ready because the target is not. An app that
 // fails its health checks receives no events, and the sidecar is ready nevertheless.
 func matters(target string, reasons map[string]string) bool {
+	if target == TargetActors { // only a running app hosts them
+		return reasons[TargetApp]+reasons[TargetAppHealth] == ""
+	}
 	return target != TargetAppHealth && (target != TargetSubscriptions || reasons[TargetAppHealth] == "")
 }
 
@@ -99,6 +104,13 @@ func matters(target string, reasons map[string]string) bool {
 func (r *Readiness) WaitApp(ctx context.Context, ready bool) error {
 	return r.until(ctx, func(reasons map[string]string) bool {
 		return (reasons[TargetApp]+reasons[TargetAppHealth]+reasons[TargetPause] == "") == ready
+	})
+}
+
+// WaitAppAlive is WaitApp that ignores a pause.
+func (r *Readiness) WaitAppAlive(ctx context.Context, alive bool) error {
+	return r.until(ctx, func(reasons map[string]string) bool {
+		return (reasons[TargetApp]+reasons[TargetAppHealth] == "") == alive
 	})
 }
 
@@ -147,7 +159,7 @@ func (r *Readiness) getHealthz(w http.ResponseWriter, req *http.Request) error {
 // getOutbound answers whether the app can call the sidecar. The app itself need
 // not be ready.
 func (r *Readiness) getOutbound(w http.ResponseWriter, _ *http.Request) error {
-	if missing := r.Missing(TargetApp, TargetSubscriptions, TargetPause); len(missing) > 0 {
+	if missing := r.Missing(TargetApp, TargetSubscriptions, TargetActors, TargetPause); len(missing) > 0 {
 		return apierror.New("ERR_OUTBOUND_HEALTH_NOT_READY", http.StatusInternalServerError, codes.Internal, "dapr outbound is not ready: [%s]", strings.Join(missing, "; "))
 	}
 	return httpapi.Empty(w)
