@@ -191,6 +191,15 @@ func (c *Channel) Invoke(ctx context.Context, req *Request) (*Response, error) {
 	return resp, nil
 }
 
+// InvokeAnyway is Invoke for a call that must reach the app also while it is unhealthy or busy.
+func (c *Channel) InvokeAnyway(ctx context.Context, req *Request) (*Response, error) {
+	resp, err := c.app.invoke(ctx, req)
+	if err != nil {
+		return nil, c.explain(err)
+	}
+	return resp, nil
+}
+
 // Conn returns a connection to a gRPC app for a proxied call. The call counts
 // towards MaxConcurrency. Call release at its end.
 func (c *Channel) Conn(ctx context.Context) (conn *grpc.ClientConn, release func(), err error) {
