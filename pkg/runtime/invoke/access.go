@@ -27,6 +27,15 @@ func setCaller(ctx context.Context, header map[string][]string, appID, namespace
 	return ""
 }
 
+// CheckAccess is for calls that reach the app by another way, such as those of actors. It returns an error if the
+// access rules deny req to the sidecar whose call has the context.
+func (b *Block) CheckAccess(ctx context.Context, req *app.Request) error {
+	if err := b.checkAccess(ctx, req); err != nil {
+		return withoutCode{err}
+	}
+	return nil
+}
+
 // checkAccess returns an error if the access rules deny a call of another sidecar.
 // Only the certificate identifies the caller, never a header.
 func (b *Block) checkAccess(ctx context.Context, req *app.Request) error {
