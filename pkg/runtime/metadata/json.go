@@ -36,11 +36,15 @@ func marshal(res *runtimev1.GetMetadataResponse) (json.RawMessage, error) {
 	return encode(answer)
 }
 
-// withHostReady adds hostReady to the actor runtime if it is false: protojson omits it, but clients expect it.
+// withHostReady adds hostReady and the status to the actor runtime if they are zero: protojson omits them, but
+// clients expect them.
 func withHostReady(data json.RawMessage) (json.RawMessage, error) {
 	var actors object
 	if err := json.Unmarshal(data, &actors); err != nil {
 		return nil, err
+	}
+	if actors.get("runtimeStatus") == nil {
+		actors = slices.Insert(actors, 0, member{"runtimeStatus", json.RawMessage(`"INITIALIZING"`)})
 	}
 	if actors.get("hostReady") == nil {
 		actors = slices.Insert(actors, 0, member{"hostReady", json.RawMessage("false")})

@@ -37,7 +37,7 @@ func TestJSON(t *testing.T) {
 			&response{Id: "a", ActorRuntime: &runtimev1.ActorRuntime{RuntimeStatus: runtimev1.ActorRuntime_DISABLED, Placement: "placement: disconnected"}},
 			`{"id":"a","actorRuntime":{"hostReady":false,"runtimeStatus":"DISABLED","placement":"placement: disconnected"}}`,
 		},
-		"actors that start": {&response{ActorRuntime: &runtimev1.ActorRuntime{}}, `{"actorRuntime":{"hostReady":false}}`},
+		"actors that start": {&response{ActorRuntime: &runtimev1.ActorRuntime{}}, `{"actorRuntime":{"hostReady":false,"runtimeStatus":"INITIALIZING"}}`},
 		"actors that run": {
 			&response{ActorRuntime: &runtimev1.ActorRuntime{RuntimeStatus: runtimev1.ActorRuntime_RUNNING, HostReady: true}},
 			`{"actorRuntime":{"runtimeStatus":"RUNNING","hostReady":true}}`,
