@@ -1,0 +1,165 @@
+package actor
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// configPath is where an HTTP app names its actor types.
+const configPath = "/dapr/config"
+
+const (
+	// configTimeout limits one request. The pauses between requests grow to longestConfigPause.
+	configTimeout, longestConfigPause = 10 * time.Second, 30 * time.Second
+	// configPatience is how long the sidecar's readiness waits for the first answer.
+	configPatience = 250 * time.Millisecond
+	// configWait is how long an operation on a type that the app has not named waits for the first answer.
+	configWait = 5 * time.Second
+	// maxConfigSize is how much of an answer is read.
+	maxConfigSize = 4 << 20
+	// listenPoll is how often an app that starts again is tried.
+	listenPoll = 50 * time.Millisecond
+)
+
+func (b *Block) asksApp() bool {
+	return b.o.App != nil && b.o.App.Protocol().IsHTTP() && !b.o.SkipConfig
+}
+
+// ask hosts the types of an HTTP app. It asks until the app answers or the context ends. Most apps have no actors,
+// so only an answer that is about actors can cause a warning.
+func (b *Block) ask(ctx context.Context) {
+	defer time.AfterFunc(configPatience, b.started).Stop()
+	pause := resiliency.Exponential(250*time.Millisecond, longestConfigPause)
+	for failures := 0; ; {
+		body, err := outbound.Call(ctx, &outbound.Target{Timeout: configTimeout}, 0, b.getConfig)
+		if ctx.Err() != nil {
+			return
+		}
+		wait := listenPoll
+		if !errors.Is(err, app.ErrNotListening) {
+			b.answered(ctx, body, err)
+			if err == nil {
+				return
+			}
+			failures++
+			wait = pause(failures)
+		}
+		if !resiliency.Sleep(ctx, wait) {
+			return
+		}
+	}
+}
+
+// getConfig returns nothing if the app has no actors, and an error if asking again may help.
+func (b *Block) getConfig(ctx context.Context) ([]byte, error) {
+	resp, err := b.o.App.InvokeAnyway(ctx, &app.Request{Verb: http.MethodGet, Path: configPath, Header: http.Header{"Dapr-App-Id": {b.o.AppID}}})
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Close()
+	switch {
+	case resp.Status >= http.StatusInternalServerError && resp.Status != http.StatusNotImplemented:
+		return nil, fmt.Errorf("the status is %d", resp.Status)
+	case resp.Status != http.StatusOK:
+		return nil, nil
+	}
+	// The first byte tells a page or an endless stream, which some apps send for every path.
+	body := bufio.NewReader(io.LimitReader(resp.Reader(), maxConfigSize))
+	if first, _ := body.Peek(1); len(first) == 1 && !strings.ContainsRune("{ \t\r\n", rune(first[0])) {
+		return nil, nil
+	}
+	return io.ReadAll(body)
+}
+
+// answered takes the result of one request.
+func (b *Block) answered(ctx context.Context, body []byte, failure error) {
+	var types map[string]settings
+	problem := ""
+	if failure != nil {
+		problem = fmt.Sprintf("GET %s fails, and is repeated: %v", configPath, failure)
+		b.log.Debug(problem)
+	} else if c, err := parseConfig(body); !errors.Is(err, errNoConfig) {
+		if err == nil {
+			types, err = b.resolve(c)
+		}
+		if err != nil {
+			problem = fmt.Sprintf("the answer to GET %s has a mistake: %v", configPath, err)
+			b.log.Error("the app's actors are not hosted, because " + problem)
+		}
+	}
+	b.change(ctx, func() {
+		if ctx.Err() == nil { // otherwise the app has gone down since
+			b.declarations, b.outdated, b.problem = []*declaration{{types, httpCallbacks{b.o.App, b.o.MaxBodySize}}}, false, problem
+		}
+	})
+	if b.o.ConnectAtOnce {
+		b.placement.Connect()
+	}
+	b.mu.Lock()
+	select {
+	case <-b.asked:
+	default:
+		close(b.asked)
+	}
+	b.mu.Unlock()
+	b.started()
+}
+
+// started lets the sidecar be ready without waiting for the app's answer.
+func (b *Block) started() {
+	b.mu.Lock()
+	b.starting = false
+	b.mu.Unlock()
+	b.announce()
+}
+
+// resolve returns the settings of the types in a config, and logs its warnings.
+func (b *Block) resolve(c config) (map[string]settings, error) {
+	types, warnings, err := c.resolve(b.o.Round)
+	for _, w := range warnings {
+		b.log.Warn("the app's settings for actors: " + w)
+	}
+	return types, err
+}
+
+// declares reports whether the app has named a type.
+func (b *Block) declares(actorType string) bool { return (*b.declared.Load())[actorType] != nil }
+
+// awaitDeclares is declares for an app that may have begun to listen just now.
+func (b *Block) awaitDeclares(ctx context.Context, actorType string) bool {
+	if b.declares(actorType) {
+		return true
+	}
+	select {
+	case <-b.asked:
+	case <-time.After(configWait):
+	case <-ctx.Done():
+	}
+	return b.declares(actorType)
+}
+
+// advice says what to do about a type that the app has not named. It begins with a separator.
+func (b *Block) advice(actorType string) string {
+	if hint := nearest.Hint(actorType, slices.Sorted(maps.Keys(*b.declared.Load()))); hint != "" {
+		return hint
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.problem != "" {
+		return "; in this sidecar's app, " + b.problem
+	}
+	return "; check the name, and that an app runs which lists it in the entities of GET " + configPath + " or of its stream of actor events"
+}

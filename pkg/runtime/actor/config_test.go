@@ -1,0 +1,72 @@
+package actor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestConfig(t *testing.T) {
+	usual := settings{idle: time.Hour, drain: 2 * time.Second}
+	for name, tt := range map[string]struct {
+		body, warning, err string
+		want               map[string]settings
+	}{
+		"no actors": {body: `{"entities":[],"actorIdleTimeout":"soon"}`},
+		"null":      {body: `null`},
+		"defaults":  {body: `{"entities":["A"],"actorIdleTimeout":"","reentrancy":null}`, want: map[string]settings{"A": usual}},
+		"durations of .NET": {
+			body: `{"entities":["A"],"actorIdleTimeout":"0h0m5s0ms","reentrancy":{"enabled":true}}`,
+			want: map[string]settings{"A": {idle: 5 * time.Second, drain: 2 * time.Second, depth: 32}},
+		},
+		"an item inherits only the drain": {
+			body: `{"entities":["A","B"],"actorIdleTimeout":"1s","drainOngoingCallTimeout":"5s","reentrancy":{"enabled":true,"maxStackDepth":3},
+				"entitiesConfig":[{"entities":["B"],"drainRebalancedActors":false}]}`,
+			want: map[string]settings{"A": {idle: time.Second, drain: 5 * time.Second, depth: 3}, "B": {idle: time.Hour, drain: 5 * time.Second}},
+		},
+		"no drain": {body: `{"entities":["A"],"drainRebalancedActors":false}`, want: map[string]settings{"A": {idle: time.Hour}}},
+		"long drain": {
+			body: `{"entities":["A"],"drainOngoingCallTimeout":"1m"}`, warning: "so 24s is used",
+			want: map[string]settings{"A": {idle: time.Hour, drain: 24 * time.Second}},
+		},
+		"bad duration":  {body: `{"entities":["A"],"actorIdleTimeout":"1 hour"}`, warning: `actorIdleTimeout is "1 hour"`, want: map[string]settings{"A": usual}},
+		"stray item":    {body: `{"entities":["A"],"entitiesConfig":[{"entities":["B"]}]}`, warning: "add it to entities", want: map[string]settings{"A": usual}},
+		"web page":      {body: `<!doctype html>`, err: errNoConfig.Error()},
+		"list":          {body: `[]`, err: errNoConfig.Error()},
+		"wrong field":   {body: `{"entities":"A"}`, err: "is a JSON string"},
+		"bad type":      {body: `{"entities":["a||b"]}`, err: `contains "||"`},
+		"reserved type": {body: `{"entities":["dapr.internal.x"]}`, err: "reserved"},
+		"many types":    {body: `{"entities":[` + strings.Repeat(`"A",`, maxTypes) + `"A"]}`, err: "at most 1000"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var got map[string]settings
+			var warnings []string
+			c, err := parseConfig([]byte(tt.body))
+			if err == nil {
+				got, warnings, err = c.resolve(30 * time.Second)
+			}
+			if tt.err != "" {
+				require.ErrorContains(t, err, tt.err)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, tt.want, got)
+			require.Equal(t, tt.warning == "", len(warnings) == 0, "%q", warnings)
+			require.Contains(t, strings.Join(warnings, "\n"), tt.warning)
+		})
+	}
+}
+
+func FuzzConfig(f *testing.F) {
+	f.Add(`{"entities":["A"],"actorIdleTimeout":"-1s","entitiesConfig":[{"entities":["A"],"reentrancy":{"enabled":true,"maxStackDepth":-1}}]}`)
+	f.Fuzz(func(t *testing.T, body string) {
+		c, _ := parseConfig([]byte(body))
+		types, _, _ := c.resolve(time.Minute)
+		for name, s := range types {
+			require.NoError(t, checkType(name))
+			require.True(t, s.idle > 0 && s.drain >= 0 && s.drain < time.Minute && s.depth >= 0, "%+v", s)
+		}
+	})
+}

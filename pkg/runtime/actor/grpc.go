@@ -1,0 +1,143 @@
+package actor
+
+import (
+	"context"
+	"net/http"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// Methods returns the gRPC methods.
+func (b *Block) Methods() grpcapi.Methods {
+	return grpcapi.Methods{Group: group, ErrorCategory: errorCategory, Server: rpc{block: b}, Names: []string{
+		"InvokeActor", "GetActorState", "ExecuteActorStateTransaction", "RegisterActorTimer", "UnregisterActorTimer",
+		"RegisterActorReminder", "GetActorReminder", "ListActorReminders", "UnregisterActorReminder", "UnregisterActorRemindersByType",
+		"SubscribeActorEventsAlpha1",
+	}}
+}
+
+// rpc implements the actor methods of the Dapr service.
+type rpc struct {
+	runtimev1.UnimplementedDaprServer
+	block *Block
+}
+
+func refIn(in interface {
+	GetActorType() string
+	GetActorId() string
+},
+) Ref {
+	return Ref{Type: in.GetActorType(), ID: in.GetActorId()}
+}
+
+// InvokeActor implements runtimev1.DaprServer.
+func (r rpc) InvokeActor(ctx context.Context, in *runtimev1.InvokeActorRequest) (*runtimev1.InvokeActorResponse, error) {
+	header := headerOf(in.GetMetadata())
+	for _, name := range []string{"traceparent", "tracestate", "baggage", host.ReentrancyHeader, host.TurnHeader} {
+		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 && header.Get(name) == "" {
+			app.SetHeader(header, name, values[0])
+		}
+	}
+	if header["Content-Type"] == nil {
+		header["Content-Type"] = []string{"application/json"}
+	}
+	resp, err := r.block.Invoke(ctx, refIn(in), &app.Request{
+		Verb: http.MethodPut, Path: in.GetMethod(), Header: header, Data: in.GetData(), ContentLength: int64(len(in.GetData())),
+	})
+	if err != nil {
+		return nil, err
+	}
+	if resp.Header[errorHeader] != nil {
+		_ = grpc.SetHeader(ctx, metadata.Pairs(errorHeader, "true")) // fails only if the call has ended
+	}
+	return &runtimev1.InvokeActorResponse{Data: resp.Data}, nil
+}
+
+// GetActorState implements runtimev1.DaprServer.
+func (r rpc) GetActorState(ctx context.Context, in *runtimev1.GetActorStateRequest) (*runtimev1.GetActorStateResponse, error) {
+	item, err := r.block.GetState(ctx, refIn(in), in.GetKey())
+	if err != nil {
+		return nil, err
+	}
+	return &runtimev1.GetActorStateResponse{Data: item.Data, Metadata: item.Metadata}, nil
+}
+
+// ExecuteActorStateTransaction implements runtimev1.DaprServer.
+func (r rpc) ExecuteActorStateTransaction(ctx context.Context, in *runtimev1.ExecuteActorStateTransactionRequest) (*emptypb.Empty, error) {
+	operations := make([]state.Operation, len(in.GetOperations()))
+	for i, o := range in.GetOperations() {
+		operations[i] = state.Operation{Type: o.GetOperationType(), SaveRequest: state.SaveRequest{
+			Key: o.GetKey(), Value: o.GetValue().GetValue(), Condition: state.Condition{Metadata: o.GetMetadata()},
+		}}
+	}
+	return new(emptypb.Empty), r.block.SaveState(ctx, refIn(in), operations)
+}
+
+// RegisterActorTimer implements runtimev1.DaprServer.
+func (r rpc) RegisterActorTimer(ctx context.Context, in *runtimev1.RegisterActorTimerRequest) (*emptypb.Empty, error) {
+	alarm := Alarm{Actor: refIn(in), Name: in.GetName(), DueTime: in.GetDueTime(), Period: in.GetPeriod(), TTL: in.GetTtl(), Data: packBytes(in.GetData())}
+	return new(emptypb.Empty), r.block.CreateTimer(ctx, alarm, in.GetCallback())
+}
+
+// UnregisterActorTimer implements runtimev1.DaprServer.
+func (r rpc) UnregisterActorTimer(_ context.Context, in *runtimev1.UnregisterActorTimerRequest) (*emptypb.Empty, error) {
+	return new(emptypb.Empty), r.block.DeleteTimer(refIn(in), in.GetName())
+}
+
+// RegisterActorReminder implements runtimev1.DaprServer.
+func (r rpc) RegisterActorReminder(ctx context.Context, in *runtimev1.RegisterActorReminderRequest) (*emptypb.Empty, error) {
+	alarm := Alarm{Actor: refIn(in), Name: in.GetName(), DueTime: in.GetDueTime(), Period: in.GetPeriod(), TTL: in.GetTtl(), Data: packBytes(in.GetData())}
+	return new(emptypb.Empty), r.block.CreateReminder(ctx, alarm, in.GetFailurePolicy(), in.Overwrite == nil || in.GetOverwrite())
+}
+
+// GetActorReminder implements runtimev1.DaprServer.
+func (r rpc) GetActorReminder(ctx context.Context, in *runtimev1.GetActorReminderRequest) (*runtimev1.GetActorReminderResponse, error) {
+	a, err := r.block.GetReminder(ctx, refIn(in), in.GetName())
+	if err != nil {
+		return nil, err
+	}
+	return &runtimev1.GetActorReminderResponse{
+		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional(a.DueTime), Period: optional(a.Period), Ttl: optional(a.TTL), Data: a.Data,
+	}, nil
+}
+
+// ListActorReminders implements runtimev1.DaprServer.
+func (r rpc) ListActorReminders(ctx context.Context, in *runtimev1.ListActorRemindersRequest) (*runtimev1.ListActorRemindersResponse, error) {
+	all, err := r.block.ListReminders(ctx, in.GetActorType(), in.ActorId)
+	if err != nil {
+		return nil, err
+	}
+	out := new(runtimev1.ListActorRemindersResponse)
+	for _, a := range all {
+		out.Reminders = append(out.Reminders, &runtimev1.NamedActorReminder{Name: a.Name, Reminder: &runtimev1.ActorReminder{
+			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional(a.DueTime), Period: optional(a.Period), Ttl: optional(a.TTL), Data: a.Data,
+		}})
+	}
+	return out, nil
+}
+
+// UnregisterActorReminder implements runtimev1.DaprServer.
+func (r rpc) UnregisterActorReminder(ctx context.Context, in *runtimev1.UnregisterActorReminderRequest) (*emptypb.Empty, error) {
+	return new(emptypb.Empty), r.block.DeleteReminder(ctx, refIn(in), in.GetName())
+}
+
+// UnregisterActorRemindersByType implements runtimev1.DaprServer.
+func (r rpc) UnregisterActorRemindersByType(ctx context.Context, in *runtimev1.UnregisterActorRemindersByTypeRequest) (*runtimev1.UnregisterActorRemindersByTypeResponse, error) {
+	return new(runtimev1.UnregisterActorRemindersByTypeResponse), r.block.DeleteReminders(ctx, in.GetActorType(), in.ActorId)
+}
+
+// optional returns nil for an empty text.
+func optional(text string) *string {
+	if text == "" {
+		return nil
+	}
+	return &text
+}

@@ -1,0 +1,254 @@
+package actor
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// storePoll is how often a sidecar whose app has actors looks whether a store for them has appeared.
+const storePoll = 200 * time.Millisecond
+
+// declaration has the types that an app has named in one answer, or on one stream.
+type declaration struct {
+	types     map[string]settings
+	callbacks callbacks
+}
+
+// hosting is what decides which types the sidecar hosts. Block.mu guards it.
+type hosting struct {
+	// The app is up if it is alive, and neither of the others is set.
+	alive, suspended, leaving bool
+	// declarations are those of the open streams, the oldest first, or the last one of an HTTP app.
+	declarations []*declaration
+	// stopAsking is set while an HTTP app is up. Until it has answered, its last declaration is outdated.
+	stopAsking context.CancelFunc
+	outdated   bool
+	// problem says why the app's last answer named no types, or is empty.
+	problem string
+	// starting keeps the sidecar from being ready for a moment, in which it learns whether the app has actors.
+	starting bool
+
+	// hosted has the registered types. Only update changes it.
+	hosted map[string]*declaration
+	// reason and watched are what announce has said last.
+	reason  string
+	watched []string
+}
+
+func (h *hosting) up() bool { return h.alive && !h.suspended && !h.leaving }
+
+// Run follows placement and the app until the context ends. End it after Leave and after the servers, and before
+// the state stores are closed.
+func (b *Block) Run(ctx context.Context) {
+	if b.placement == nil {
+		b.log.Info("Actor runtime disabled: " + b.o.WhyNoPlacement)
+		return
+	}
+	var group sync.WaitGroup
+	following, stop := context.WithCancel(context.WithoutCancel(ctx))
+	group.Go(func() { b.placement.Run(following) })
+	for alive := true; ctx.Err() == nil && b.o.WaitApp(ctx, alive) == nil; alive = !alive {
+		b.change(ctx, func() { b.alive = alive })
+		if b.o.ConnectAtOnce && !b.asksApp() {
+			b.placement.Connect()
+		}
+	}
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.o.Grace)
+	defer cancel()
+	b.change(closing, func() { b.leaving = true })
+	b.timers.close()
+	_ = b.host.Close(closing) // it fails only to close a connection
+	stop()
+	group.Wait()
+	b.background.Wait()
+}
+
+// Hosts reports whether the sidecar hosts a type.
+func (b *Block) Hosts() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.hosted) > 0
+}
+
+// Suspend drains and deactivates the app's actors before the app is stopped, and hosts none until Resume. When the
+// context ends, it cancels their running calls.
+func (b *Block) Suspend(ctx context.Context) { b.change(ctx, func() { b.suspended = true }) }
+
+// Resume ends Suspend. The app may listen later, and may have other types.
+func (b *Block) Resume(ctx context.Context) { b.change(ctx, func() { b.suspended = false }) }
+
+// Leave drains and deactivates the app's actors, hands them to other sidecars, and ends the streams. The actors
+// need the API in that time. Afterwards the app can still call the actors of others. Call it once.
+func (b *Block) Leave(ctx context.Context) {
+	defer close(b.left)
+	if b.placement == nil {
+		return
+	}
+	b.change(ctx, func() { b.leaving = true })
+	if err := b.placement.Leave(ctx); err != nil {
+		b.log.Warn("placement has not confirmed that this sidecar leaves, so calls of its actors may wait for some seconds: " + err.Error())
+	}
+}
+
+// declare hosts the types of a stream, in place of those of older streams with the same names.
+func (b *Block) declare(ctx context.Context, d *declaration) {
+	b.change(ctx, func() { b.declarations = append(b.declarations, d) })
+}
+
+// withdraw ends declare.
+func (b *Block) withdraw(ctx context.Context, d *declaration) {
+	b.change(ctx, func() {
+		b.declarations = slices.DeleteFunc(b.declarations, func(other *declaration) bool { return other == d })
+	})
+}
+
+// change edits b.hosting, and returns when the hosted types match it, or when the context ends.
+func (b *Block) change(ctx context.Context, edit func()) {
+	if b.placement == nil {
+		return
+	}
+	b.mu.Lock()
+	edit()
+	switch asking := b.stopAsking != nil; {
+	case b.up() && !asking && b.asksApp():
+		life, stop := context.WithCancel(context.WithoutCancel(ctx))
+		b.stopAsking, b.outdated = stop, true
+		b.background.Go(func() { b.ask(life) })
+	case !b.up() && asking:
+		b.stopAsking()
+		b.stopAsking = nil
+	}
+	declared := make(map[string]*declaration)
+	for _, d := range b.declarations {
+		for name := range d.types {
+			declared[name] = d
+		}
+	}
+	b.declared.Store(&declared)
+	b.mu.Unlock()
+
+	select {
+	case b.updating <- struct{}{}:
+	default:
+		select {
+		case b.updating <- struct{}{}:
+		case <-ctx.Done():
+			return // the running update looks again at its end
+		}
+	}
+	for b.update(ctx) {
+		b.announce()
+	}
+	<-b.updating
+}
+
+// wanted returns the types to host. The caller holds mu.
+func (b *Block) wanted() map[string]*declaration {
+	declared := *b.declared.Load()
+	if !b.up() || b.outdated || len(declared) == 0 {
+		return nil
+	}
+	if len(b.hosted) > 0 { // a store that goes away fails only the calls that need it
+		return declared
+	}
+	_, err := b.o.Store.ActorStore()
+	if !errors.Is(err, state.ErrNoActorStore) {
+		return declared
+	}
+	if !b.storeless.Swap(true) {
+		b.log.Warn("the app has the actor types " + list(declared) + ", which are not hosted, because " + err.Error())
+		b.background.Go(b.awaitStore)
+	}
+	return nil
+}
+
+// awaitStore hosts the types when their store has appeared, which a reload can cause.
+func (b *Block) awaitStore() {
+	for needed := true; needed && resiliency.Sleep(b.timers.ctx, storePoll); {
+		_, err := b.o.Store.ActorStore()
+		needed = errors.Is(err, state.ErrNoActorStore) && len(*b.declared.Load()) > 0
+	}
+	b.change(b.timers.ctx, func() { b.storeless.Store(false) })
+}
+
+// update makes the hosted types the wanted ones, and reports whether they were others.
+func (b *Block) update(ctx context.Context) bool {
+	b.mu.Lock()
+	old, wanted := b.hosted, b.wanted()
+	b.mu.Unlock()
+	if maps.Equal(old, wanted) {
+		return false
+	}
+	// A type with a new declaration is deactivated too: the app that has its actors in memory may get it back later.
+	var gone, staying []string
+	for name, d := range old {
+		if wanted[name] != d {
+			gone = append(gone, name)
+		}
+		if wanted[name] != nil {
+			staying = append(staying, name)
+		}
+	}
+	if len(gone) > 0 {
+		b.placement.SetTypes(staying)
+		draining, cancel := context.WithTimeout(ctx, b.o.Round)
+		b.host.Unregister(draining, gone...)
+		cancel()
+		b.timers.removeAll(func(actor Ref) bool { return slices.Contains(gone, actor.Type) })
+	}
+	for name, d := range wanted {
+		s := d.types[name]
+		b.host.Register(name, host.Settings{IdleTimeout: s.idle, DrainTimeout: s.drain, Reentrant: s.depth > 0, MaxDepth: s.depth}, handler{b, d.callbacks})
+	}
+	b.placement.SetTypes(slices.Collect(maps.Keys(wanted)))
+	b.mu.Lock()
+	b.hosted = wanted
+	b.mu.Unlock()
+	if len(wanted) > 0 {
+		b.log.Info("hosting the actor types " + list(wanted))
+	}
+	return true
+}
+
+// announce tells the health checks and the scheduler what the sidecar can serve.
+func (b *Block) announce() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	reason, watched := "", slices.Sorted(maps.Keys(b.hosted))
+	switch err := b.placement.Serving(); {
+	case b.starting:
+		reason = "the app has not named its actor types yet"
+	case len(b.hosted) == 0:
+	case err != nil:
+		reason, watched = err.Error(), nil // so the scheduler gives their reminders to other sidecars
+	case !b.placement.Ready():
+		reason = "placement has not confirmed the app's actor types yet"
+	}
+	if reason != b.reason {
+		b.reason = reason
+		b.o.SetReady(reason)
+	}
+	if b.o.Scheduler != nil && !slices.Equal(watched, b.watched) {
+		b.watched = watched
+		b.o.Scheduler.HandleReminders(watched, b.fireReminder)
+	}
+}
+
+// list names the first types.
+func list(types map[string]*declaration) string {
+	const most = 10
+	names := slices.Sorted(maps.Keys(types))
+	if len(names) > most {
+		names = append(names[:most], "…")
+	}
+	return strings.Join(names, ", ")
+}

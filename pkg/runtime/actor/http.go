@@ -1,0 +1,195 @@
+package actor
+
+import (
+	"encoding/json"
+	"net/http"
+	"strconv"
+
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// group is the name of the operations in spec.api of the Configuration. errorCategory is the label of
+// their errors in metrics.
+const (
+	group         = "actors"
+	errorCategory = "actor"
+)
+
+// Routes returns the HTTP operations.
+func (b *Block) Routes() []httpapi.Route {
+	route := func(name, path string, h httpapi.HandlerFunc, methods ...string) httpapi.Route {
+		return httpapi.Route{
+			Methods: methods, Path: "/v1.0/actors/{type}/{id}/" + path, Group: group, Version: "v1", ErrorCategory: errorCategory,
+			MetricSegments: 5, MetricID: 4, Name: name, Handler: h,
+		}
+	}
+	const get, post, put, del = http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
+	return append(b.inspectRoutes(),
+		route("InvokeActor", "method/{method}", b.invoke, get, post, put, del),
+		route("ExecuteActorStateTransaction", "state", b.saveState, post, put),
+		route("GetActorState", "state/{key}", b.getState, get),
+		route("RegisterActorReminder", "reminders/{name}", b.createReminder, post, put),
+		route("GetActorReminder", "reminders/{name}", b.getReminder, get),
+		route("UnregisterActorReminder", "reminders/{name}", b.deleteReminder, del),
+		route("RegisterActorTimer", "timers/{name}", b.createTimer, post, put),
+		route("UnregisterActorTimer", "timers/{name}", b.deleteTimer, del),
+	)
+}
+
+func refOf(r *http.Request) Ref {
+	return Ref{Type: httpapi.Param(r, "type"), ID: httpapi.Param(r, "id")}
+}
+
+func (b *Block) invoke(w http.ResponseWriter, r *http.Request) error {
+	body, err := httpapi.ReadBody(r)
+	if err != nil {
+		return err
+	}
+	app.RemoveHopByHop(r.Header)
+	delete(r.Header, "Expect")         // this server answers it
+	delete(r.Header, "Dapr-Api-Token") // it is for this sidecar, not for the actor
+	resp, err := b.Invoke(r.Context(), refOf(r), &app.Request{
+		Verb: r.Method, Path: httpapi.Param(r, "method"), Query: r.URL.RawQuery, Header: r.Header, Data: body, ContentLength: int64(len(body)),
+	})
+	if err != nil {
+		return err
+	}
+	h := w.Header()
+	for name, values := range resp.Header {
+		h[name] = values
+	}
+	h["Content-Length"] = []string{strconv.Itoa(len(resp.Data))}
+	w.WriteHeader(http.StatusOK)
+	_, _ = w.Write(resp.Data) // an error means that the client has disconnected
+	return nil
+}
+
+func (b *Block) saveState(w http.ResponseWriter, r *http.Request) error {
+	var in []struct {
+		Operation string `json:"operation"`
+		Request   struct {
+			Key      string            `json:"key"`
+			Value    json.RawMessage   `json:"value"`
+			Metadata map[string]string `json:"metadata"`
+		} `json:"request"`
+	}
+	if err := httpapi.DecodeJSON(r, &in); err != nil {
+		return err
+	}
+	operations := make([]state.Operation, len(in))
+	for i, o := range in {
+		if o.Request.Value == nil {
+			o.Request.Value = json.RawMessage("null")
+		}
+		operations[i] = state.Operation{Type: o.Operation, SaveRequest: state.SaveRequest{
+			Key: o.Request.Key, Value: o.Request.Value, JSON: true, Condition: state.Condition{Metadata: o.Request.Metadata},
+		}}
+	}
+	return emptyUnless(w, b.SaveState(r.Context(), refOf(r), operations))
+}
+
+func (b *Block) getState(w http.ResponseWriter, r *http.Request) error {
+	item, err := b.GetState(r.Context(), refOf(r), httpapi.Param(r, "key"))
+	if err != nil || len(item.Data) == 0 {
+		return emptyUnless(w, err)
+	}
+	for name, value := range item.Metadata {
+		w.Header().Set("Metadata."+name, value)
+	}
+	return httpapi.WriteJSON(w, http.StatusOK, json.RawMessage(item.Data))
+}
+
+// times are the fields that the requests for a reminder and for a timer share.
+type times struct {
+	DueTime string          `json:"dueTime,omitempty"`
+	Period  string          `json:"period,omitempty"`
+	TTL     string          `json:"ttl,omitempty"`
+	Data    json.RawMessage `json:"data,omitempty"`
+}
+
+func (t times) alarm(r *http.Request) Alarm {
+	return Alarm{Actor: refOf(r), Name: httpapi.Param(r, "name"), DueTime: t.DueTime, Period: t.Period, TTL: t.TTL, Data: packJSON(t.Data)}
+}
+
+// failurePolicy has the JSON form of the message.
+type failurePolicy struct{ message *commonv1.JobFailurePolicy }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (p *failurePolicy) UnmarshalJSON(text []byte) error {
+	if string(text) == "null" {
+		return nil
+	}
+	p.message = new(commonv1.JobFailurePolicy)
+	return protojson.Unmarshal(text, p.message)
+}
+
+func (b *Block) createReminder(w http.ResponseWriter, r *http.Request) error {
+	var in struct {
+		times
+		Overwrite *bool `json:"overwrite"`
+		// Dapr's documents and SDKs have both names.
+		Snake failurePolicy `json:"failure_policy"`
+		Camel failurePolicy `json:"failurePolicy"`
+	}
+	if err := httpapi.DecodeJSON(r, &in); err != nil {
+		return err
+	}
+	policy := in.Snake.message
+	if policy == nil {
+		policy = in.Camel.message
+	}
+	return emptyUnless(w, b.CreateReminder(r.Context(), in.alarm(r), policy, in.Overwrite == nil || *in.Overwrite))
+}
+
+// reminderJSON is a reminder in an answer.
+type reminderJSON struct {
+	ActorID   string `json:"actorID"`
+	ActorType string `json:"actorType"`
+	Name      string `json:"name,omitempty"`
+	times
+}
+
+func (a Alarm) json() reminderJSON {
+	return reminderJSON{a.Actor.ID, a.Actor.Type, a.Name, times{a.DueTime, a.Period, a.TTL, unpack(a.Data)}}
+}
+
+func (b *Block) getReminder(w http.ResponseWriter, r *http.Request) error {
+	reminder, err := b.GetReminder(r.Context(), refOf(r), httpapi.Param(r, "name"))
+	if err != nil {
+		return err
+	}
+	reminder.Name = "" // Dapr's answer does not repeat it
+	return httpapi.WriteJSON(w, http.StatusOK, reminder.json())
+}
+
+func (b *Block) deleteReminder(w http.ResponseWriter, r *http.Request) error {
+	return emptyUnless(w, b.DeleteReminder(r.Context(), refOf(r), httpapi.Param(r, "name")))
+}
+
+func (b *Block) createTimer(w http.ResponseWriter, r *http.Request) error {
+	var in struct {
+		times
+		Callback string `json:"callback"`
+	}
+	if err := httpapi.DecodeJSON(r, &in); err != nil {
+		return err
+	}
+	return emptyUnless(w, b.CreateTimer(r.Context(), in.alarm(r), in.Callback))
+}
+
+func (b *Block) deleteTimer(w http.ResponseWriter, r *http.Request) error {
+	return emptyUnless(w, b.DeleteTimer(refOf(r), httpapi.Param(r, "name")))
+}
+
+// emptyUnless answers 204 if there is no error.
+func emptyUnless(w http.ResponseWriter, err error) error {
+	if err != nil {
+		return err
+	}
+	return httpapi.Empty(w)
+}

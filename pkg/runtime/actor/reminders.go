@@ -1,0 +1,156 @@
+package actor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
+	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/schedule"
+)
+
+// reminderOperation has the code and the first words of an operation's errors.
+type reminderOperation struct{ code, what string }
+
+var (
+	creating = reminderOperation{"ERR_ACTOR_REMINDER_CREATE", "error creating actor reminder"}
+	getting  = reminderOperation{"ERR_ACTOR_REMINDER_GET", "error getting actor reminder"}
+	deleting = reminderOperation{"ERR_ACTOR_REMINDER_DELETE", "error deleting actor reminder"}
+)
+
+// fail converts an error of the scheduler or of the request, which may be nil.
+func (o reminderOperation) fail(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errInternal(o.code, o.what, errors.New(status.Convert(err).Message()))
+}
+
+// CreateReminder stores a reminder of an actor whose type the app hosts. policy may be nil.
+func (b *Block) CreateReminder(ctx context.Context, a Alarm, policy *commonv1.JobFailurePolicy, overwrite bool) error {
+	about, err := b.oneReminder(ctx, creating, a.Actor, a.Name)
+	if err != nil {
+		return err
+	}
+	spec, err := schedule.ForReminder(a.DueTime, a.Period, a.TTL, b.o.Clock.Now())
+	if err != nil {
+		return creating.fail(err)
+	}
+	err = b.o.Scheduler.Schedule(ctx, &schedulerv1.ScheduleJobRequest{Name: a.Name, Metadata: about, Overwrite: overwrite, Job: &schedulerv1.Job{
+		DueTime: optional(spec.DueTime), Schedule: optional(spec.Schedule), Ttl: optional(spec.TTL), Repeats: spec.Repeats, Data: a.Data, FailurePolicy: policy,
+	}})
+	if status.Code(err) == codes.AlreadyExists {
+		return apierror.New("ERR_ACTOR_REMINDER_ALREADY_EXISTS", http.StatusConflict, codes.AlreadyExists, "actor reminder already exists: %s", a.Name)
+	}
+	return creating.fail(err)
+}
+
+// GetReminder returns a reminder. Its period has the form "@every 1m0s".
+func (b *Block) GetReminder(ctx context.Context, actor Ref, name string) (Alarm, error) {
+	about, err := b.oneReminder(ctx, getting, actor, name)
+	if err != nil {
+		return Alarm{}, err
+	}
+	job, err := b.o.Scheduler.Get(ctx, &schedulerv1.GetJobRequest{Name: name, Metadata: about})
+	if status.Code(err) == codes.NotFound {
+		return Alarm{}, apierror.New("ERR_ACTOR_REMINDER_NOT_FOUND", http.StatusNotFound, codes.NotFound, "actor reminder not found: %s", name)
+	}
+	return alarmOf(actor, name, job), getting.fail(err)
+}
+
+// ListReminders returns the reminders of one actor, or of all actors of the type if id is nil.
+func (b *Block) ListReminders(ctx context.Context, actorType string, id *string) ([]Alarm, error) {
+	about, err := b.allReminders(ctx, getting, actorType, id)
+	if err != nil {
+		return nil, err
+	}
+	jobs, err := b.o.Scheduler.List(ctx, &schedulerv1.ListJobsRequest{Metadata: about})
+	all := make([]Alarm, len(jobs))
+	for i, job := range jobs {
+		actor := Ref{Type: actorType, ID: job.GetMetadata().GetTarget().GetActor().GetId()}
+		all[i] = alarmOf(actor, job.GetName(), job.GetJob())
+	}
+	return all, getting.fail(err)
+}
+
+func alarmOf(actor Ref, name string, job *schedulerv1.Job) Alarm {
+	return Alarm{Actor: actor, Name: name, DueTime: job.GetDueTime(), Period: job.GetSchedule(), TTL: job.GetTtl(), Data: job.GetData()}
+}
+
+// DeleteReminder deletes a reminder, if there is one with the name.
+func (b *Block) DeleteReminder(ctx context.Context, actor Ref, name string) error {
+	about, err := b.oneReminder(ctx, deleting, actor, name)
+	if err != nil {
+		return err
+	}
+	return deleting.fail(b.o.Scheduler.Delete(ctx, &schedulerv1.DeleteJobRequest{Name: name, Metadata: about}))
+}
+
+// DeleteReminders deletes what ListReminders returns.
+func (b *Block) DeleteReminders(ctx context.Context, actorType string, id *string) error {
+	about, err := b.allReminders(ctx, deleting, actorType, id)
+	if err != nil {
+		return err
+	}
+	return deleting.fail(b.o.Scheduler.DeleteByMetadata(ctx, &schedulerv1.DeleteByMetadataRequest{Metadata: about, IdPrefixMatch: new(id == nil)}))
+}
+
+// oneReminder checks a request about one reminder, and returns its metadata for the scheduler.
+func (b *Block) oneReminder(ctx context.Context, o reminderOperation, actor Ref, name string) (*schedulerv1.JobMetadata, error) {
+	if err := checkSegment("name of the reminder", name); err != nil {
+		return nil, err
+	}
+	return b.allReminders(ctx, o, actor.Type, &actor.ID)
+}
+
+// allReminders is oneReminder for those of an actor, or of a type if id is nil.
+func (b *Block) allReminders(ctx context.Context, o reminderOperation, actorType string, id *string) (*schedulerv1.JobMetadata, error) {
+	actor, only := Ref{Type: actorType, ID: "any"}, ""
+	if id != nil {
+		actor.ID, only = *id, *id
+	}
+	if err := b.check(actor); err != nil {
+		return nil, err
+	}
+	if !b.awaitDeclares(ctx, actorType) {
+		return nil, apierror.New("ERR_ACTOR_REMINDER_NON_HOSTED", http.StatusForbidden, codes.PermissionDenied,
+			"operations on actor reminders are only possible on hosted actor types%s", b.notHosted(actorType))
+	}
+	if err := b.checkStore(actorType); err != nil {
+		return nil, err
+	}
+	if b.o.Scheduler == nil {
+		return nil, o.fail(errors.New("scheduler clients are disabled: " + b.o.WhyNoScheduler))
+	}
+	return b.o.Scheduler.ReminderMetadata(actorType, only), nil
+}
+
+// fireReminder implements schedulerclient.Handler. Only a failure of the actor counts for the reminder's failure
+// policy. A firing that has not reached it, or was cut off by a move, comes again.
+func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
+	target := firing.GetMetadata().GetTarget().GetActor()
+	actor := Ref{Type: target.GetType(), ID: target.GetId()}
+	name := firing.GetName()
+	err := b.fire(ctx, host.Call{Actor: actor, Reminder: &internalsv1.Reminder{ActorType: actor.Type, ActorId: actor.ID, Name: name, Data: firing.GetData()}})
+	for _, away := range []error{
+		host.ErrNotRun, host.ErrMoved, host.ErrCutOff, placementclient.ErrNoPlacement, placementclient.ErrMoving, placementclient.ErrNoHost,
+	} {
+		if errors.Is(err, away) {
+			return fmt.Errorf("%w: %w", schedulerclient.ErrNotDelivered, err)
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		b.log.Warn("a firing of a reminder has failed; its failure policy applies", "actor", actor.String(), "name", name, "error", err)
+	}
+	return err
+}

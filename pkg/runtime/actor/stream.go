@@ -1,0 +1,215 @@
+package actor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+)
+
+// The app opens the stream, so Dapr's names call its answers requests.
+type (
+	toApp   = runtimev1.SubscribeActorEventsResponseAlpha1
+	fromApp = runtimev1.SubscribeActorEventsRequestAlpha1
+)
+
+var (
+	errStreamEnded = errors.New("the app has closed its stream of actor events")
+	errEnding      = status.Error(codes.Unavailable, "the sidecar is shutting down")
+)
+
+// eventStream reaches the actors of an app on the stream SubscribeActorEventsAlpha1.
+type eventStream struct {
+	maxMessage int
+	out        chan *toApp
+	ended      chan struct{}
+	lastID     atomic.Uint64
+	// waiting has a chan *fromApp for each request without an answer, by id.
+	waiting sync.Map
+}
+
+// SubscribeActorEventsAlpha1 implements runtimev1.DaprServer.
+func (r rpc) SubscribeActorEventsAlpha1(stream runtimev1.Dapr_SubscribeActorEventsAlpha1Server) error {
+	b := r.block
+	switch {
+	case b.placement == nil:
+		return status.Error(codes.FailedPrecondition, b.errDisabled().Message)
+	case b.o.App != nil && b.o.App.Protocol().IsHTTP():
+		return status.Error(codes.FailedPrecondition,
+			"this sidecar has an HTTP app, which names its actor types in GET /dapr/config: to host actors on a stream, use --app-protocol grpc, or no --app-port")
+	}
+	s := &eventStream{maxMessage: b.o.MaxBodySize, out: make(chan *toApp), ended: make(chan struct{})}
+	first, failed := make(chan *fromApp, 1), make(chan error, 1)
+	go func() { failed <- s.read(stream, first) }() // Recv returns when this method has returned
+
+	var initial *runtimev1.SubscribeActorEventsRequestInitialAlpha1
+	select {
+	case in := <-first:
+		initial = in.GetInitialRequest()
+	case err := <-failed:
+		return err
+	case <-b.left:
+		return errEnding
+	}
+	if initial == nil {
+		return status.Error(codes.InvalidArgument, "the first message must be the initial request")
+	}
+	types, err := b.resolve(streamConfig(initial))
+	if err != nil {
+		return status.Error(codes.InvalidArgument, err.Error())
+	}
+	declared := &declaration{types: types, callbacks: s}
+	hosting := context.WithoutCancel(stream.Context()) // the end of this stream must not cut off the calls of another
+	b.declare(hosting, declared)
+	defer b.withdraw(hosting, declared)
+	defer close(s.ended)
+
+	next := &toApp{ResponseType: &runtimev1.SubscribeActorEventsResponseAlpha1_InitialResponse{InitialResponse: new(runtimev1.SubscribeActorEventsResponseInitialAlpha1)}}
+	for {
+		if err := stream.Send(next); err != nil {
+			return err
+		}
+		select {
+		case next = <-s.out:
+		case err := <-failed:
+			return err
+		case <-b.left:
+			return errEnding
+		}
+	}
+}
+
+// read passes on the first message, and then the answers. It returns nil if the app has closed the stream.
+func (s *eventStream) read(stream runtimev1.Dapr_SubscribeActorEventsAlpha1Server, first chan<- *fromApp) error {
+	for {
+		in, err := stream.Recv()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case first != nil:
+			first <- in
+			first = nil
+		case in.GetInitialRequest() != nil:
+			return status.Error(codes.InvalidArgument, "only the first message may be the initial request: open a new stream to change the actor types")
+		default:
+			// Only one of the ids is set. An answer that nobody waits for is late, not wrong.
+			id := in.GetInvokeResponse().GetId() + in.GetReminderResponse().GetId() + in.GetTimerResponse().GetId() +
+				in.GetDeactivateResponse().GetId() + in.GetRequestFailed().GetId()
+			if answer, ok := s.waiting.LoadAndDelete(id); ok {
+				answer.(chan *fromApp) <- in
+			}
+		}
+	}
+}
+
+func (s *eventStream) newID() string { return strconv.FormatUint(s.lastID.Add(1), 10) }
+
+// ask sends a request and waits for the answer with its id.
+func (s *eventStream) ask(ctx context.Context, id, method string, out *toApp) (*fromApp, error) {
+	if size := proto.Size(out); size > s.maxMessage { // sending it would end the stream
+		return nil, fmt.Errorf("the call has %d bytes with its metadata, and the limit is %d: raise it with --max-body-size", size, s.maxMessage)
+	}
+	answer := make(chan *fromApp, 1)
+	s.waiting.Store(id, answer)
+	defer s.waiting.Delete(id)
+	for send := s.out; ; {
+		select {
+		case send <- out:
+			send = nil
+		case in := <-answer:
+			if failure := in.GetRequestFailed(); failure != nil {
+				return nil, newAppError(int(failure.GetCode()), codes.Code(failure.GetCode()) == codes.NotFound, method, failure.GetMessage())
+			}
+			return in, nil
+		case <-s.ended:
+			if send != nil {
+				return nil, fmt.Errorf("%w: %w", host.ErrNotRun, errStreamEnded)
+			}
+			return nil, errStreamEnded
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (s *eventStream) invoke(ctx context.Context, actor Ref, req *app.Request) (*app.Response, error) {
+	metadata := make(map[string]string, len(req.Header))
+	for name, values := range req.Header {
+		if name != host.ReentrancyHeader {
+			name = strings.ToLower(name)
+		}
+		metadata[name] = strings.ToValidUTF8(strings.Join(values, ","), "\uFFFD")
+	}
+	id := s.newID()
+	in, err := s.ask(ctx, id, req.Path, &toApp{ResponseType: &runtimev1.SubscribeActorEventsResponseAlpha1_InvokeRequest{
+		InvokeRequest: &runtimev1.SubscribeActorEventsResponseInvokeRequestAlpha1{
+			Id: id, ActorType: actor.Type, ActorId: actor.ID, Method: req.Path, Data: req.Data, Metadata: metadata,
+		},
+	}})
+	if err != nil {
+		return nil, err
+	}
+	answer := in.GetInvokeResponse()
+	if answer == nil {
+		return nil, errors.New("the app has answered an invoke_request with another kind of message: send invoke_response or request_failed")
+	}
+	resp := &app.Response{Status: http.StatusOK, Header: headerOf(answer.GetMetadata()), Data: answer.GetData()}
+	if answer.GetError() {
+		resp.Header[errorHeader] = []string{"true"}
+	}
+	return resp, nil
+}
+
+func (s *eventStream) fire(ctx context.Context, actor Ref, f firing, _ http.Header) (bool, error) {
+	id, out := s.newID(), new(toApp)
+	if f.timer {
+		out.ResponseType = &runtimev1.SubscribeActorEventsResponseAlpha1_TimerRequest{TimerRequest: &runtimev1.SubscribeActorEventsResponseTimerRequestAlpha1{
+			Id: id, ActorType: actor.Type, ActorId: actor.ID, Name: f.name, DueTime: f.dueTime, Period: f.period, Callback: f.callback, Data: f.data,
+		}}
+	} else {
+		out.ResponseType = &runtimev1.SubscribeActorEventsResponseAlpha1_ReminderRequest{ReminderRequest: &runtimev1.SubscribeActorEventsResponseReminderRequestAlpha1{
+			Id: id, ActorType: actor.Type, ActorId: actor.ID, Name: f.name, DueTime: f.dueTime, Period: f.period, Data: f.data,
+		}}
+	}
+	in, err := s.ask(ctx, id, f.method(), out)
+	return in.GetReminderResponse().GetCancel() || in.GetTimerResponse().GetCancel(), err
+}
+
+func (s *eventStream) deactivate(ctx context.Context, actor Ref) error {
+	id := s.newID()
+	_, err := s.ask(ctx, id, "deactivate", &toApp{ResponseType: &runtimev1.SubscribeActorEventsResponseAlpha1_DeactivateRequest{
+		DeactivateRequest: &runtimev1.SubscribeActorEventsResponseDeactivateRequestAlpha1{Id: id, ActorType: actor.Type, ActorId: actor.ID},
+	}})
+	if errors.Is(err, errStreamEnded) { // the app may still run, and open another one
+		return fmt.Errorf("%w: %w", host.ErrNotRun, errStreamEnded)
+	}
+	return err
+}
+
+// headerOf converts the metadata in a message. It leaves out what HTTP cannot send.
+func headerOf(metadata map[string]string) http.Header {
+	h := make(http.Header, len(metadata)+4) // room for what the sidecar adds
+	for name, value := range metadata {
+		if name != "" {
+			app.SetHeader(h, name, value)
+		}
+	}
+	app.RemoveHopByHop(h)
+	delete(h, "Content-Length")
+	return h
+}

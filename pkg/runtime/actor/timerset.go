@@ -1,0 +1,184 @@
+package actor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"github.com/hyperdapr/dapr/pkg/schedule"
+)
+
+// The limits for all timers of a sidecar together.
+const (
+	maxTimers = 250_000
+	// maxTimerBytes counts their names and data.
+	maxTimerBytes = 256 << 20
+)
+
+// timer is a registered timer.
+type timer struct {
+	actor  Ref
+	firing firing
+	plan   schedule.Plan
+	// local says that the actor lived on this sidecar when the timer was registered.
+	local bool
+	// ended is set when the timer must not fire any more, also if a firing waits for its turn.
+	ended atomic.Bool
+
+	alarm clock.Timer // guarded by timers.mu
+}
+
+func (t *timer) size() int {
+	f := t.firing
+	return len(t.actor.Type) + len(t.actor.ID) + len(f.name) + len(f.callback) + len(f.dueTime) + len(f.period) + len(f.data.GetValue())
+}
+
+// timers are the timers of a sidecar. One that waits has no goroutine. It is safe for concurrent use.
+type timers struct {
+	clock clock.WithDelayedExecution
+	// fire delivers one firing. The next one of that timer waits for its end.
+	fire               func(context.Context, *timer)
+	maxCount, maxBytes int
+
+	ctx     context.Context //nolint:containedctx // it ends the running firings
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu           sync.Mutex
+	all          map[Ref]map[string]*timer
+	byType       map[string]int
+	count, bytes int
+}
+
+func newTimers(c clock.WithDelayedExecution, fire func(context.Context, *timer)) *timers {
+	ts := &timers{clock: c, fire: fire, maxCount: maxTimers, maxBytes: maxTimerBytes, all: make(map[Ref]map[string]*timer), byType: make(map[string]int)}
+	ts.ctx, ts.cancel = context.WithCancel(context.Background())
+	return ts
+}
+
+// add starts a timer in place of one with the same name.
+func (ts *timers) add(t *timer) error {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	old, count, bytes := ts.all[t.actor][t.firing.name], ts.count+1, ts.bytes+t.size()
+	if old != nil {
+		count, bytes = count-1, bytes-old.size()
+	}
+	switch {
+	case count > ts.maxCount:
+		return fmt.Errorf("this sidecar has %d timers, which is the limit: delete some, use reminders, or run more replicas", ts.maxCount)
+	case bytes > ts.maxBytes:
+		return fmt.Errorf("the timers of this sidecar would have more than %d MiB of data: keep large data in the actor's state", ts.maxBytes>>20)
+	}
+	ts.end(old)
+	if ts.all[t.actor] == nil {
+		ts.all[t.actor] = make(map[string]*timer, 1)
+	}
+	ts.all[t.actor][t.firing.name] = t
+	ts.count, ts.bytes = count, bytes
+	ts.byType[t.actor.Type]++
+	ts.arm(t, t.plan.First, 0)
+	return nil
+}
+
+// arm plans the firing that follows done earlier ones. The caller holds mu.
+func (ts *timers) arm(t *timer, at time.Time, done uint32) {
+	// A fake clock calls the function with its own lock held, and only when it is moved.
+	start := func() { go ts.run(t, at, done) }
+	if wait := at.Sub(ts.clock.Now()); wait > 0 {
+		t.alarm = ts.clock.AfterFunc(wait, start)
+	} else {
+		start()
+	}
+}
+
+func (ts *timers) run(t *timer, at time.Time, done uint32) {
+	ts.mu.Lock()
+	if t.ended.Load() || ts.ctx.Err() != nil {
+		ts.mu.Unlock()
+		return
+	}
+	ts.running.Add(1)
+	ts.mu.Unlock()
+	defer ts.running.Done()
+
+	ts.fire(ts.ctx, t)
+
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if next, ok := t.plan.NextAfter(at, ts.clock.Now(), done+1); ok && !t.ended.Load() {
+		ts.arm(t, next, done+1)
+	} else {
+		ts.end(t)
+	}
+}
+
+// end removes a timer, which may be nil or have ended. The caller holds mu.
+func (ts *timers) end(t *timer) {
+	if t == nil || t.ended.Swap(true) {
+		return
+	}
+	if t.alarm != nil {
+		t.alarm.Stop()
+	}
+	if delete(ts.all[t.actor], t.firing.name); len(ts.all[t.actor]) == 0 {
+		delete(ts.all, t.actor)
+	}
+	if ts.byType[t.actor.Type]--; ts.byType[t.actor.Type] == 0 {
+		delete(ts.byType, t.actor.Type)
+	}
+	ts.count, ts.bytes = ts.count-1, ts.bytes-t.size()
+}
+
+// stop ends one timer, but not another one that has replaced it.
+func (ts *timers) stop(t *timer) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.end(t)
+}
+
+// remove ends the timer with a name, if there is one. A running firing goes on.
+func (ts *timers) remove(actor Ref, name string) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.end(ts.all[actor][name])
+}
+
+// removeAll ends the timers of the actors for which of is true.
+func (ts *timers) removeAll(of func(Ref) bool) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for actor, named := range ts.all {
+		if of(actor) {
+			for _, t := range named {
+				ts.end(t)
+			}
+		}
+	}
+}
+
+// countOf returns the number of an actor's timers.
+func (ts *timers) countOf(actor Ref) int {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return len(ts.all[actor])
+}
+
+// counts returns the number of timers by actor type.
+func (ts *timers) counts() map[string]int {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return maps.Clone(ts.byType)
+}
+
+// close ends all timers, cancels the running firings and waits for them.
+func (ts *timers) close() {
+	ts.cancel()
+	ts.removeAll(func(Ref) bool { return true })
+	ts.running.Wait()
+}

@@ -1,0 +1,165 @@
+package actor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+)
+
+// Invoke calls the method req.Path of an actor on any sidecar. req has no Body, and neither has the response. Invoke
+// may change req.
+func (b *Block) Invoke(ctx context.Context, actor Ref, req *app.Request) (resp *app.Response, err error) {
+	if err := b.check(actor); err != nil {
+		return nil, err
+	}
+	if req.Path, err = cleanMethod(req.Path); err != nil {
+		return nil, err
+	}
+	if err := b.checkStore(actor.Type); err != nil {
+		return nil, err
+	}
+	if b.o.Tracer.On() {
+		tracing.Describe(ctx, spanName(actor, req.Path), spanAttributes(actor)...)
+	}
+	if resp, err = b.host.Call(ctx, host.Call{Actor: actor, Request: req}); err != nil {
+		return nil, b.errInvoke(actor, err)
+	}
+	return resp, nil
+}
+
+// check returns an error if no operation can reach an actor.
+func (b *Block) check(actor Ref) error {
+	if err := checkActor(actor); err != nil || b.placement != nil {
+		return err
+	}
+	return b.errDisabled()
+}
+
+// checkStore returns an error for a type that is not hosted, because there is no store.
+func (b *Block) checkStore(actorType string) error {
+	if b.storeless.Load() && b.declares(actorType) {
+		if _, err := b.o.Store.ActorStore(); err != nil {
+			return errNoStore(err)
+		}
+	}
+	return nil
+}
+
+func spanName(actor Ref, method string) string { return "CallActor/" + actor.Type + "/" + method }
+
+func spanAttributes(actor Ref) []attribute.KeyValue {
+	return []attribute.KeyValue{attribute.String("dapr.actor", actor.Type+"."+actor.ID), attribute.String("rpc.service", "ServiceInvocation")}
+}
+
+// fire passes a reminder or a timer to its actor on any sidecar, in a trace of its own.
+func (b *Block) fire(ctx context.Context, c host.Call) error {
+	ctx, link, span := b.o.Tracer.Start(ctx, trace.SpanKindClient, spanName(c.Actor, spanMethod(&c)), tracing.Link{}, spanAttributes(c.Actor)...)
+	c.Request = &app.Request{Header: make(http.Header)}
+	link.WriteHeader(c.Request.Header)
+	_, err := b.host.Call(ctx, c)
+	tracing.End(span, err)
+	return err
+}
+
+// spanMethod leaves out the name of a reminder or timer, which is often unique.
+func spanMethod(c *host.Call) string {
+	if c.Reminder == nil {
+		return c.Request.Path
+	}
+	kind, _, _ := strings.Cut(firingOf(c).method(), "/")
+	return kind
+}
+
+func firingOf(c *host.Call) firing {
+	r := c.Reminder
+	return firing{timer: r.GetIsTimer(), name: r.GetName(), callback: c.Callback, dueTime: r.GetDueTime(), period: r.GetPeriod(), data: r.GetData()}
+}
+
+// methodOf returns what follows /method/ in the path of a call. Another sidecar may have sent anything.
+func methodOf(c *host.Call) (string, error) {
+	if c.Reminder == nil {
+		return cleanMethod(c.Request.Path)
+	}
+	return firingOf(c).method(), checkSegment("name", c.Reminder.GetName())
+}
+
+// authorize applies the app's access rules to the calls of other apps. Its replicas pass calls to each other, so
+// the rules do not concern them.
+func (b *Block) authorize(ctx context.Context, c *host.Call) error {
+	if c.Caller.AppID == b.o.AppID {
+		return nil
+	}
+	method, err := methodOf(c)
+	if err != nil {
+		return err
+	}
+	return b.o.CheckAccess(ctx, &app.Request{Verb: http.MethodPut, Path: "/actors/" + c.Type + "/" + c.ID + "/method/" + method})
+}
+
+// handler runs the actors of one declaration.
+type handler struct {
+	*Block
+	callbacks callbacks
+}
+
+// Turn implements host.Handler.
+func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, err error) {
+	method, err := methodOf(c)
+	if err != nil {
+		return nil, host.Permanent(err)
+	}
+	if c.Caller.Remote && h.o.Tracer.On() {
+		_, link, span := h.o.Tracer.Start(ctx, trace.SpanKindServer, spanName(c.Actor, spanMethod(c)), tracing.FromHeader(c.Request.Header), spanAttributes(c.Actor)...)
+		link.WriteHeader(c.Request.Header)
+		defer func() { tracing.End(span, err) }()
+	}
+	if c.Reminder != nil {
+		err = h.deliver(ctx, c)
+	} else {
+		c.Request.Path = method
+		resp, err = h.callbacks.invoke(ctx, c.Actor, c.Request)
+	}
+	if errors.Is(err, app.ErrUnhealthy) {
+		err = fmt.Errorf("%w: the app fails its health checks", host.ErrNotRun)
+	}
+	return resp, err
+}
+
+// deliver runs the turn of a reminder or a timer.
+func (h handler) deliver(ctx context.Context, c *host.Call) error {
+	own, _ := ctx.Value(timerKey{}).(*timer)
+	if own != nil && own.ended.Load() { // while it has waited for its turn
+		return nil
+	}
+	f := firingOf(c)
+	cancel, err := h.callbacks.fire(ctx, c.Actor, f, c.Request.Header)
+	h.metrics.fired(c.Type, f.timer, err)
+	switch {
+	case cancel && own != nil:
+		h.timers.stop(own)
+	case cancel && !f.timer:
+		if err := h.DeleteReminder(ctx, c.Actor, f.name); err != nil {
+			h.log.Warn("a reminder that its actor has cancelled may fire again", "actor", c.Actor.String(), "name", f.name, "error", err)
+		}
+	}
+	return err
+}
+
+// Deactivate implements host.Handler.
+func (h handler) Deactivate(ctx context.Context, actor Ref, why host.Reason) error {
+	err := h.callbacks.deactivate(ctx, actor)
+	h.metrics.deactivated(actor.Type, why, err)
+	if err != nil {
+		h.log.Debug("the app has not deactivated an actor", "actor", actor.String(), "error", err)
+	}
+	return err
+}
