@@ -20,7 +20,6 @@ func TestErrorsNameMissingBlocks(t *testing.T) {
 		_, _ = io.WriteString(w, "the app: "+r.URL.Path)
 	})}})
 	for _, tt := range []struct{ method, path, block string }{
-		{"PUT", "/v1.0/actors/kind/1/state", "actors"},
 		{"POST", "/v1.0/jobs/j", "jobs"},
 		{"POST", "/v1.0-beta1/workflows/dapr/w/start", "workflow"},
 	} {
@@ -41,10 +40,6 @@ func TestErrorsNameMissingBlocks(t *testing.T) {
 	_, err := s.ScheduleJob(t.Context(), &runtimev1.ScheduleJobRequest{})
 	require.Equal(t, codes.Unimplemented, status.Code(err))
 	require.Equal(t, "method ScheduleJob is not available yet", status.Convert(err).Message())
-	stream, err := s.SubscribeActorEventsAlpha1(t.Context())
-	require.NoError(t, err)
-	_, err = stream.Recv()
-	require.ErrorContains(t, err, "method SubscribeActorEventsAlpha1 is not available yet")
 }
 
 func TestEveryMethodAnswersOrSaysThatItIsNotAvailable(t *testing.T) {

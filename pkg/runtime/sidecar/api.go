@@ -76,7 +76,8 @@ func (s *Sidecar) newServers() (*servers, error) {
 		extra = append(extra, peer.RequireSecret(s.secret)...)
 	}
 	log := telemetry.Scope(s.base, "dapr.runtime.grpc.internal")
-	v.direct = peer.NewDirectServer(s.invoke, peer.DirectOptions{Secret: s.secret, MaxMessage: o.messageLimit() + envelope, Log: log})
+	handler := s.actors.ForPeers(s.invoke)
+	v.direct = peer.NewDirectServer(handler, peer.DirectOptions{Secret: s.secret, MaxMessage: o.messageLimit() + envelope, Log: log})
 	creds := s.identity.server()
 	if !o.DisableDirect {
 		creds = v.direct.Credentials(creds)
@@ -85,7 +86,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 		Credentials: creds, Unknown: s.invoke.ProxyFromPeer, MaxMessage: o.messageLimit() + envelope, Grace: o.GracefulShutdown,
 		Log: log, Extra: extra,
 	})
-	peer.Register(v.internal, s.invoke, o.messageLimit(), !o.DisableDirect)
+	peer.Register(v.internal, handler, o.messageLimit(), !o.DisableDirect)
 	return v, nil
 }
 

@@ -63,6 +63,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	})
 	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics})
 	cryptography := crypto.New(crypto.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
+	s.actors = s.newActors(states, rules)
 	return []block.Block{
 		rules,
 		s.tracer,
@@ -80,6 +81,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		configuration.New(configuration.Options{App: s.app, Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		conversation.New(conversation.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		lock.New(lock.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
+		s.actors,
 		jobs.New(jobs.Options{
 			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app,
 			Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
@@ -93,7 +95,6 @@ func (s *Sidecar) newBlocks() []block.Block {
 // notAvailable names the building blocks of Dapr that newBlocks does not have
 // yet, by API group. In an HTTP path, the group follows the version.
 var notAvailable = map[string]string{
-	"actors":    "actors",
 	"workflows": "workflow",
 }
 

@@ -16,7 +16,6 @@ func (s *Sidecar) describe() *runtimev1.GetMetadataResponse {
 	o, set := s.o, s.settings.Load()
 	res := &runtimev1.GetMetadataResponse{
 		Id: o.AppID, RuntimeVersion: version.Version(), EnabledFeatures: set.Configuration.EnabledFeatures(),
-		ActorRuntime:            &runtimev1.ActorRuntime{RuntimeStatus: runtimev1.ActorRuntime_DISABLED, Placement: "placement: disconnected"},
 		AppConnectionProperties: &runtimev1.AppConnectionProperties{Protocol: o.AppProtocol, ChannelAddress: o.AppChannelAddress},
 	}
 	for _, c := range s.opener.Components() {

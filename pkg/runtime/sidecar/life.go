@@ -62,8 +62,8 @@ func (s *Sidecar) Run(ctx context.Context, reload <-chan struct{}) error {
 	return err
 }
 
-// runParts starts everything and stops it in reverse: first the receivers of events,
-// then the servers, which finish running calls, then the components.
+// runParts starts everything and stops it in reverse: first the receivers of events, then the app's
+// actors, which still need the API, then the servers, which finish running calls, then the components.
 func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <-chan struct{}) error {
 	failed := make(chan error, 1)
 	phase := func() (phaseCtx context.Context, start func(func() error), stop func() error) {
@@ -96,6 +96,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	startOpening(func() error { return s.watchApp(openCtx) })
 	s.startScheduler(openCtx, startOpening)
 
+	actorsCtx, startActors, stopActors := phase()
 	serveCtx, startServing, stopServing := phase()
 	receiveCtx, startReceiving, stopReceiving := phase()
 	ending, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -105,6 +106,10 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 		s.announcePause()
 		s.serve(serveCtx, startServing)
 		s.ready.Set(health.TargetServers, "")
+		startActors(func() error {
+			s.actors.Run(actorsCtx)
+			return nil
+		})
 		startServing(func() error { return s.announceReady(serveCtx) })
 		startReceiving(func() error { return s.receive(receiveCtx, ending) })
 		each(s.blocks, func(b block.Worker) {
@@ -127,7 +132,9 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	s.log.Info("Dapr is shutting down")
 	s.ready.Set(health.TargetRunning, "shutting down")
 	each(s.blocks, func(b block.Streamer) { b.EndStreams() })
-	return errors.Join(firstOf(err, stopReceiving(), stopServing(), stopOpening()), s.closeParts(ctx))
+	err = firstOf(err, stopReceiving())
+	s.leaveActors(ctx)
+	return errors.Join(firstOf(err, stopServing(), stopActors(), stopOpening()), s.closeParts(ctx))
 }
 
 // firstOf returns the first error. A part that fails reports its error twice:

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -32,10 +33,11 @@ const longestPauseWait = time.Hour
 type pause struct {
 	// key is in the registry of this machine. The API token, API lists and middleware do not apply,
 	// because "dapr stop" does not know them.
-	key   string
-	gate  app.Gate
-	ready *health.Readiness
-	log   *slog.Logger
+	key    string
+	gate   app.Gate
+	actors *actor.Block
+	ready  *health.Readiness
+	log    *slog.Logger
 	// noEvents is set while the app gets no events.
 	noEvents atomic.Bool
 }
@@ -69,6 +71,7 @@ func (p *pause) serve(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodDelete {
 		p.gate.SetClosed(false)
 		p.setNoEvents(false)
+		p.actors.Resume(r.Context())
 		return httpapi.Empty(w)
 	}
 	query := r.URL.Query()
@@ -79,18 +82,31 @@ func (p *pause) serve(w http.ResponseWriter, r *http.Request) error {
 	if slices.Contains(query["stop"], instances.PauseEvents) {
 		p.setNoEvents(true)
 	}
+	ctx, cancel := context.WithTimeout(r.Context(), wait)
+	defer cancel()
 	if slices.Contains(query["stop"], instances.PauseCalls) {
+		p.suspendActors(ctx, wait)
 		p.gate.SetClosed(true)
 	}
 	p.log.Info(fmt.Sprintf("the app is being stopped, and has %s to finish running calls and events", wait))
-	ctx, cancel := context.WithTimeout(r.Context(), wait)
-	defer cancel()
 	if late := p.gate.Wait(ctx); late > 0 {
 		// An event whose subscription has ended goes back to the broker, not to the dead-letter topic.
 		p.setNoEvents(true)
 		p.log.Warn(fmt.Sprintf("the app has not finished its running calls and events within %s, and is stopped all the same", wait), "running", late)
 	}
 	return httpapi.Empty(w)
+}
+
+// suspendActors deactivates the app's actors while the gate is open. The app's running work may still call them,
+// so that gets the first half of the wait.
+func (p *pause) suspendActors(ctx context.Context, wait time.Duration) {
+	if p.actors.Hosts() {
+		half, cancel := context.WithCancel(ctx) // without a deadline, after which the gate would forget the calls
+		defer time.AfterFunc(wait/2, cancel).Stop()
+		p.gate.Wait(half)
+		cancel()
+	}
+	p.actors.Suspend(ctx)
 }
 
 func (p *pause) setNoEvents(none bool) {

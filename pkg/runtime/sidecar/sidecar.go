@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -68,6 +69,7 @@ type Sidecar struct {
 	secrets    *secret.Block
 	middleware *middleware.Block
 	invoke     *invoke.Block
+	actors     *actor.Block
 	owners     map[string]component.Owner // by category
 	servers    *servers
 	opener     *opener.Opener
@@ -141,7 +143,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 	}
 	s.scheduler = s.newScheduler()
 	s.blocks = append(s.newBlocks(), more...)
-	s.owners = owners(s.blocks)
+	s.pause.actors, s.owners = s.actors, owners(s.blocks)
 	s.explainAbsent()
 	s.opener = opener.New(s.ready, s.metrics, s.log)
 	s.opener.Strict = s.o.StrictComponents

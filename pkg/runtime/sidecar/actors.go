@@ -1,0 +1,44 @@
+package sidecar
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor"
+	"github.com/hyperdapr/dapr/pkg/runtime/health"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor.Block {
+	o := actor.Options{
+		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, SkipConfig: slices.Contains(s.o.DisableInitEndpoints, "config"),
+		WaitApp: s.ready.WaitAppAlive, SetReady: func(reason string) { s.ready.Set(health.TargetActors, reason) }, CheckAccess: s.invoke.CheckAccess,
+		DialPlacement: s.placementDialer(), WhyNoPlacement: s.o.whyNoPlacement(), Round: s.o.DisseminateTimeout,
+		Peers:     peer.ClientOptions{Credentials: s.identity.peers(), MaxBodySize: s.o.messageLimit(), DisableDirect: s.o.DisableDirect},
+		Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), Store: states,
+		MaxBodySize: s.o.messageLimit(), Grace: s.o.GracefulShutdown, Rules: rules, Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
+	}
+	if s.o.Mode == ModeStandalone {
+		// Scripts that name a placement expect the metadata to show a connection. Every pod gets an address.
+		o.Registry, o.ConnectAtOnce = s.registry(), len(s.o.PlacementAddresses) > 0
+	}
+	switch {
+	case o.DialPlacement == nil:
+	case s.secret != "" || len(s.o.PlacementAddresses) == 0: // the other sidecars are on this machine
+		o.Address = s.internalAddress()
+	default:
+		o.Address = net.JoinHostPort(s.announcedAddress(), strconv.Itoa(portOf(s.listeners.internal)))
+	}
+	return actor.New(o)
+}
+
+// leaveActors drains the app's actors within the grace period, and hands them to other sidecars.
+func (s *Sidecar) leaveActors(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.o.GracefulShutdown)
+	defer cancel()
+	s.actors.Leave(ctx)
+}
