@@ -288,10 +288,10 @@ func (r *reader) app(field, base string, f one, common shared) App {
 		}
 	}
 	if f.PlacementHostAddress != nil {
-		o.PlacementHostAddress = *f.PlacementHostAddress
+		o.PlacementHostAddress, o.NoPlacement = *f.PlacementHostAddress, strings.TrimSpace(*f.PlacementHostAddress) == ""
 	}
 	if f.SchedulerHostAddress != nil {
-		o.SchedulerHostAddress = *f.SchedulerHostAddress
+		o.SchedulerHostAddress, o.NoScheduler = *f.SchedulerHostAddress, strings.TrimSpace(*f.SchedulerHostAddress) == ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Env)) {
 		o.Env = append(o.Env, name+"="+f.Env[name])

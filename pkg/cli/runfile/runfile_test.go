@@ -113,7 +113,7 @@ apps:
 			HTTPPort: 3501, GRPCPort: 3502, InternalGRPCPort: 3503, MetricsPort: 3504, ProfilePort: 3505, EnableProfiling: true,
 			ListenAddresses: "127.0.0.1", UnixDomainSocket: "/tmp/s", Config: filepath.Join(node, "own.yaml"),
 			ResourcesPaths:       []string{filepath.Join(node, "a"), filepath.Join(home, "b"), filepath.Join(node, "old")},
-			SchedulerHostAddress: "s:2", MaxBodySize: "8Mi", ReadBufferSize: "8Ki", LogLevel: "debug",
+			SchedulerHostAddress: "s:2", NoPlacement: true, MaxBodySize: "8Mi", ReadBufferSize: "8Ki", LogLevel: "debug",
 			LogFolder: filepath.Join(node, ".dapr", "logs"), AppLog: runner.ToFile, SidecarLog: runner.ToConsole,
 			Watch:   []string{filepath.Join(node, "a"), filepath.Join(node, "own.yaml")},
 			Restart: runner.RestartOnFailure, DependsOn: map[string]runner.Stage{"cart": runner.Healthy},

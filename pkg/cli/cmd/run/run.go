@@ -120,6 +120,8 @@ everything that was created is deleted.`,
 				return cmdutil.FlagErrorf("--kubernetes needs --run-file, the file that names the apps; to add a sidecar to your own manifest, use \"dapr annotate -k\"")
 			case opts.runFile == "":
 				opts.deprecated(cmd)
+				opts.run.NoPlacement = cmd.Flags().Changed("placement-host-address") && strings.TrimSpace(opts.run.PlacementHostAddress) == ""
+				opts.run.NoScheduler = cmd.Flags().Changed("scheduler-host-address") && strings.TrimSpace(opts.run.SchedulerHostAddress) == ""
 			case len(args) > 0:
 				return cmdutil.FlagErrorf("the run file has the commands of the apps: leave out %q", strings.Join(args, " "))
 			case !opts.kubernetes:
@@ -173,8 +175,8 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	pathflag.Var(flags, &o.ResourcesPaths, "resources-path", "Folder with components and other resources; repeatable (default: ~/.dapr/components)")
 	flags.StringVarP(&opts.componentsPath, "components-path", "d", "", "Deprecated: use --resources-path")
 	flags.BoolVar(&opts.localRedis, "local-redis", true, "Stand in for Redis if a component expects it on this machine and nothing listens there")
-	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of the placement service, which actors need, separated by commas")
-	flags.StringVar(&o.SchedulerHostAddress, "scheduler-host-address", "", "Addresses of the scheduler service, which jobs need, separated by commas")
+	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of another placement service than the built-in one, separated by commas; empty turns actors off")
+	flags.StringVar(&o.SchedulerHostAddress, "scheduler-host-address", "", "Addresses of another scheduler than the built-in one, separated by commas; empty turns jobs and reminders off")
 
 	flags.StringVar(&o.MaxBodySize, "max-body-size", "4Mi", "Largest size of a request body")
 	flags.StringVar(&o.ReadBufferSize, "read-buffer-size", "4Ki", "Largest size of the request headers")

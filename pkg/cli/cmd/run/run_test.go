@@ -54,6 +54,11 @@ func TestFlags(t *testing.T) {
 			func(o *runner.RunOptions) { o.ResourcesPaths = []string{"new"} },
 			[]string{"--components-path is deprecated: use --resources-path"},
 		},
+		"an empty address turns a service off": {
+			[]string{"--placement-host-address", "", "--scheduler-host-address", "s"},
+			func(o *runner.RunOptions) { o.NoPlacement, o.SchedulerHostAddress = true, "s" },
+			nil,
+		},
 		"TLS to the app": {
 			[]string{"--app-ssl"},
 			func(o *runner.RunOptions) { o.AppSSL = true },

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
@@ -63,8 +64,10 @@ type runtimeStatus struct {
 	RuntimeVersion string `json:"runtimeVersion"`
 	Folder         string `json:"folder"`
 	// StateBytes is the size of the default state store.
-	StateBytes int64    `json:"stateBytes"`
-	Apps       []string `json:"apps"`
+	StateBytes int64 `json:"stateBytes"`
+	// JobsBytes is the size of the file with the jobs and reminders.
+	JobsBytes int64    `json:"jobsBytes,omitempty"`
+	Apps      []string `json:"apps"`
 	// Services are those that the apps share, such as "broker" and "redis:6379".
 	Services []string `json:"services,omitempty"`
 }
@@ -114,6 +117,9 @@ func readStatus(ctx context.Context, l layout.Layout, env cmdutil.Env) (runtimeS
 		}
 		s.StateBytes += info.Size()
 	}
+	if info, err := os.Stat(localservice.JobsData(l.LocalService())); err == nil {
+		s.JobsBytes = info.Size()
+	}
 	running, err := instances.List(l.Instances())
 	if err != nil {
 		return s, err
@@ -130,6 +136,7 @@ func readStatus(ctx context.Context, l layout.Layout, env cmdutil.Env) (runtimeS
 		for _, port := range local.Traces {
 			s.Services = append(s.Services, "traces:"+strconv.Itoa(port))
 		}
+		s.Services = append(s.Services, local.Hosted...)
 	}
 	return s, nil
 }

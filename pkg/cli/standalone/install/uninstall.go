@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/localservice"
 )
 
 // Removal is the plan of an uninstall.
@@ -102,6 +103,8 @@ func (p *planner) folder(path string) (removed bool, err error) {
 func (p *planner) decide(path string, e fs.DirEntry) (why string, remove bool) {
 	l := p.layout
 	switch {
+	case path == l.Data() && layout.Exists(localservice.JobsData(l.LocalService())):
+		return "it holds the state, jobs and reminders of your apps; --all removes it", p.all
 	case path == l.Data() && !isEmpty(path):
 		return "it holds the state of your apps; --all removes it", p.all
 	case path == l.Logs() && !isEmpty(path):

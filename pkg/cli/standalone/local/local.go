@@ -1,5 +1,5 @@
 // Package local starts, asks and stops the service that runs once for all apps of a user: the message
-// broker, the stand-in for Redis, the store of traces and the certificate authority.
+// broker, the stand-in for Redis, the store of traces, the certificate authority, placement and the scheduler.
 package local
 
 import (

@@ -21,6 +21,11 @@ import (
 // startLocal returns the running local service, and starts it if necessary. The service runs
 // at least until ctx ends. wait returns when ctx or the service has ended.
 func startLocal(ctx context.Context, l layout.Layout, program string, env []string) (s localservice.Service, wait func(), err error) {
+	return startOrReplace(ctx, l, program, env, func(localservice.Service) bool { return false })
+}
+
+// startOrReplace is startLocal, but first ends a running service that is outdated.
+func startOrReplace(ctx context.Context, l layout.Layout, program string, env []string, outdated func(localservice.Service) bool) (s localservice.Service, wait func(), err error) {
 	folder := l.LocalService()
 	start, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -34,6 +39,12 @@ func startLocal(ctx context.Context, l layout.Layout, program string, env []stri
 	}
 	defer func() { err = errors.Join(err, release()) }()
 
+	// The lock keeps the runs of the outdated version from starting theirs again.
+	if last, err := localservice.Read(folder); err == nil && last.API != "" && outdated(last) {
+		if err := Stop(start, l); err != nil {
+			return s, nil, fmt.Errorf("replace the local service of an earlier version: %w", err)
+		}
+	}
 	var ended <-chan struct{}
 	err = process.Poll(start, time.Now().Add(Timeout), func() (bool, error) {
 		if localservice.Running(folder) {

@@ -66,6 +66,8 @@ func (o *RunOptions) sidecarArgs(p ports) []string {
 	number("dapr-internal-grpc-port", p.internal)
 	text("dapr-internal-grpc-listen-address", o.peerHost())
 	flag("log-as-json", o.LogAsJSON)
+	flag("placement-host-address=", o.NoPlacement)
+	flag("scheduler-host-address=", o.NoScheduler)
 	return args
 }
 

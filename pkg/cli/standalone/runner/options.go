@@ -78,9 +78,11 @@ type RunOptions struct {
 	// NoLocalRedis prevents the stand-in for a Redis server that a component expects on this
 	// machine.
 	NoLocalRedis bool
-	// PlacementHostAddress and SchedulerHostAddress are optional.
+	// PlacementHostAddress and SchedulerHostAddress name other services than those of the local service.
 	PlacementHostAddress string
 	SchedulerHostAddress string
+	// NoPlacement turns actors off, and NoScheduler jobs and reminders.
+	NoPlacement, NoScheduler bool
 
 	// MaxBodySize and ReadBufferSize are sizes such as 4Mi.
 	MaxBodySize      string

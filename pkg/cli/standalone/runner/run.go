@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -86,6 +87,9 @@ type run struct {
 	lastLock  sync.Mutex
 
 	services local.Use
+	// hostingEnv leads the sidecar to placement and the scheduler, until stopHosting, which may be nil, is called.
+	hostingEnv  []string
+	stopHosting func()
 	// record is what the registry has about the run.
 	record map[string]string
 
@@ -128,6 +132,9 @@ func (r *run) close() error {
 	if r.stopWatching != nil {
 		r.stopWatching()
 	}
+	if r.stopHosting != nil {
+		r.stopHosting()
+	}
 	r.services.Close()
 	return errors.Join(r.supervisor.Close(), r.logs.Close())
 }
@@ -143,6 +150,9 @@ func (r *run) warn(text string) { r.say(r.Report.Warning, "%s", r.label+text) }
 // the reason.
 func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 	if err := r.services.Start(ctx); err != nil {
+		return false, err
+	}
+	if err := r.offerHosting(ctx); err != nil {
 		return false, err
 	}
 	if err := r.startSidecar(); err != nil {
@@ -211,7 +221,7 @@ func (r *run) checkPort() {
 
 func (r *run) startSidecar() error {
 	cmd := exec.Command(r.Daprd, append(r.sidecarArgs(r.ports), r.services.SidecarArgs...)...)
-	cmd.Env = append(r.sidecarEnv(), r.services.SidecarEnv...)
+	cmd.Env = slices.Concat(r.sidecarEnv(), r.services.SidecarEnv, r.hostingEnv)
 	cmd.Dir = r.Dir
 	release, err := r.ports.give(cmd)
 	if err != nil {

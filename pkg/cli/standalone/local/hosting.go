@@ -1,0 +1,57 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/system/sameuser"
+)
+
+var errNoHosting = errors.New("is of a version without actors and jobs: run \"dapr init\" to update it")
+
+// hosts reports whether the service is of a version with placement and the scheduler.
+func hosts(s localservice.Service) bool { return slices.Contains(s.Hosts, localservice.Scheduler) }
+
+// startHosting starts the local service for a client of placement or the scheduler, unless it runs. It replaces a
+// running one that has neither. The apps of that one connect again, as after a crash.
+func startHosting(ctx context.Context, l layout.Layout, program string, env []string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // the client's connection keeps the service running
+	s, _, err := startOrReplace(ctx, l, program, env, func(s localservice.Service) bool { return !hosts(s) })
+	if err == nil && !hosts(s) {
+		return fmt.Errorf("%s %w", program, errNoHosting)
+	}
+	return err
+}
+
+// OfferHosting lets a sidecar use placement and the scheduler of the local service. Until stop is called, it starts
+// the service whenever the sidecar asks for that. The sidecar needs the returned environment variables.
+func (u *Use) OfferHosting(ctx context.Context) (sidecarEnv []string, stop func(), err error) {
+	l, err := freeport.Listen("127.0.0.1", 0, "")
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		var err error
+		localservice.ServeStarts(sameuser.Listener(l), func() error {
+			if !errors.Is(err, errNoHosting) { // each further attempt would end the broker again
+				err = startHosting(ctx, u.Layout, u.Program, u.Env)
+			}
+			return err
+		})
+	})
+	sidecarEnv = []string{localservice.FolderEnv + "=" + u.Layout.LocalService(), localservice.StarterEnv + "=" + l.Addr().String()}
+	return sidecarEnv, func() {
+		cancel()
+		_ = l.Close() // it has nothing to flush
+		serving.Wait()
+	}, nil
+}
