@@ -3,6 +3,7 @@ package daprd
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,8 +16,6 @@ import (
 // are replaced by free ones.
 var flags = []struct {
 	name, value string
-	// notAvailable is a flag without effect, because its feature is not available yet. The sidecar warns.
-	notAvailable bool
 	// deprecated is the flag to use instead.
 	deprecated string
 }{
@@ -47,12 +46,12 @@ var flags = []struct {
 	{name: "sentry-request-jwt-audiences", value: "x,y"},
 	{name: "enable-mtls", value: "false"}, // true requires a control plane
 	{name: "allowed-origins", value: "*"},
-	{name: "placement-host-address", value: "localhost:50005", notAvailable: true},
-	{name: "scheduler-host-address", value: "localhost:50006", notAvailable: true},
-	{name: "scheduler-job-streams", value: "5", notAvailable: true},
-	{name: "actors-disseminate-timeout", value: "20s", notAvailable: true},
-	{name: "actors-service", value: "placement:localhost:1", notAvailable: true},
-	{name: "reminders-service", value: "scheduler:localhost:1", notAvailable: true},
+	{name: "placement-host-address", value: "localhost:1"},
+	{name: "scheduler-host-address", value: "localhost:1"},
+	{name: "scheduler-job-streams", value: "5"},
+	{name: "actors-disseminate-timeout", value: "20s"},
+	{name: "actors-service", value: "placement:localhost:1"},
+	{name: "reminders-service", value: "scheduler:localhost:1"},
 	{name: "max-body-size", value: "8Mi"},
 	{name: "dapr-http-max-request-size", value: "8", deprecated: "--max-body-size"},
 	{name: "read-buffer-size", value: "8Ki"},
@@ -79,7 +78,7 @@ func TestAllFlagsTogether(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	var args []string
-	var warnings []string
+	warnings := []string{"jobs and reminders wait, because the scheduler (localhost:1) is not available"}
 	for _, f := range flags {
 		if f.name == "unix-domain-socket" {
 			continue // it replaces the ports
@@ -94,10 +93,7 @@ func TestAllFlagsTogether(t *testing.T) {
 			continue // added below
 		}
 		args = append(args, "--"+f.name+"="+value)
-		switch {
-		case f.notAvailable:
-			warnings = append(warnings, fmt.Sprintf("flag --%s has no effect: the feature is not available yet", f.name))
-		case f.deprecated != "":
+		if f.deprecated != "" {
 			warnings = append(warnings, fmt.Sprintf("flag --%s is deprecated: use %s", f.name, f.deprecated))
 		}
 	}
@@ -107,7 +103,8 @@ func TestAllFlagsTogether(t *testing.T) {
 	for _, w := range warnings {
 		s.waitLogOnce(w)
 	}
-	require.Len(t, s.lines("level=warning"), len(warnings), "no other warnings")
+	others := slices.DeleteFunc(s.lines("level=warning"), func(line string) bool { return strings.Contains(line, "placement") })
+	require.Len(t, others, len(warnings), "no other warnings")
 	a := s.call(http.MethodGet, "/v1.0/metadata", "")
 	require.Contains(t, a.body, `"protocol":"h2c"`, "--app-ssl leaves h2c as it is")
 	require.Contains(t, a.body, `"channelAddress":"localhost"`)
@@ -142,7 +139,7 @@ func TestHelpListsEveryFlag(t *testing.T) {
 
 func TestVariablesWithoutEffect(t *testing.T) {
 	t.Parallel()
-	names := []string{"DAPR_SCHEDULER_HOST_ADDRESS_DNS_A", "SENTRY_LOCAL_IDENTITY"}
+	names := []string{"DAPR_UNSAFE_SKIP_CONTAINER_UID_GID_CHECK", "SENTRY_LOCAL_IDENTITY"}
 	var env []string
 	for _, n := range names {
 		env = append(env, n+"=value-of-it")

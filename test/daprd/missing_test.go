@@ -20,7 +20,6 @@ func TestErrorsNameMissingBlocks(t *testing.T) {
 		_, _ = io.WriteString(w, "the app: "+r.URL.Path)
 	})}})
 	for _, tt := range []struct{ method, path, block string }{
-		{"POST", "/v1.0/jobs/j", "jobs"},
 		{"POST", "/v1.0-beta1/workflows/dapr/w/start", "workflow"},
 	} {
 		a := s.call(tt.method, tt.path, "{}")
@@ -35,16 +34,16 @@ func TestErrorsNameMissingBlocks(t *testing.T) {
 	for _, path := range []string{"/lock/store", "/v1.0/locker", "/v1.0"} {
 		require.Equal(t, http.StatusNotFound, s.call("POST", path, "").status, path)
 	}
-	require.Equal(t, "the app: /v1.0/jobs/x", s.call("POST", "/v1.0/jobs/x", "", "dapr-app-id: a").body)
+	require.Equal(t, "the app: /v1.0/workflows/x", s.call("POST", "/v1.0/workflows/x", "", "dapr-app-id: a").body)
 
-	_, err := s.ScheduleJob(t.Context(), &runtimev1.ScheduleJobRequest{})
+	_, err := s.StartWorkflowBeta1(t.Context(), &runtimev1.StartWorkflowRequest{})
 	require.Equal(t, codes.Unimplemented, status.Code(err))
-	require.Equal(t, "method ScheduleJob is not available yet", status.Convert(err).Message())
+	require.Equal(t, "method StartWorkflowBeta1 is not available yet", status.Convert(err).Message())
 }
 
 func TestEveryMethodAnswersOrSaysThatItIsNotAvailable(t *testing.T) {
 	t.Parallel()
-	require.NotContains(t, availableMethods(start(t, "a", given{})), "ScheduleJob")
+	require.NotContains(t, availableMethods(start(t, "a", given{})), "StartWorkflowBeta1")
 }
 
 // availableMethods returns the methods of the Dapr service that do not answer that they are not available yet.

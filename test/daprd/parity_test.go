@@ -615,6 +615,9 @@ func TestParity(t *testing.T) {
 			if stable != name && slices.Contains(methods, stable) || slices.Contains(notInTable, name) {
 				continue
 			}
+			if strings.Contains(name, "Job") { // they need a scheduler, so test/actors compares them
+				continue
+			}
 			require.True(t, called[service+name], "no case calls %s over gRPC", name)
 			require.True(t, called[name] || called[stable] || called[strings.Replace(name, "SetM", "PutM", 1)], "no case calls %s over HTTP", name)
 		}

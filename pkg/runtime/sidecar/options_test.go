@@ -54,14 +54,14 @@ func TestParseOptionsReadsEveryForm(t *testing.T) {
 
 func TestParseOptionsWarns(t *testing.T) {
 	o, err := ParseOptions([]string{
-		"--app-id", "a", "--placement-host-address", "p:50005", "--components-path", "c", "--app-ssl", "--dapr-http-max-request-size", "8", "--scheduler-job-streams", "3",
+		"--app-id", "a", "--actors-service", "other:p:50005", "--components-path", "c", "--app-ssl", "--dapr-http-max-request-size", "8", "--scheduler-job-streams", "3",
 	}, env("SENTRY_LOCAL_IDENTITY", "/x", "OTEL_EXPORTER_OTLP_ENDPOINT", "http://c"))
 	require.NoError(t, err)
 	require.Equal(t, []string{
 		"flag --components-path is deprecated: use --resources-path",
 		"flag --app-ssl is deprecated: use --app-protocol https or grpcs",
 		"flag --dapr-http-max-request-size is deprecated: use --max-body-size",
-		"flag --placement-host-address has no effect: the feature is not available yet",
+		`flag --actors-service "other:p:50005" has no effect: the only such service is placement`,
 		"environment variable SENTRY_LOCAL_IDENTITY has no effect: the feature is not available yet",
 	}, o.Warnings)
 	require.Equal(t, []string{"c"}, o.ResourcesPaths)

@@ -1,0 +1,247 @@
+package actors
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// jobCall is a firing as an HTTP app gets it.
+type jobCall struct {
+	name, body string
+	header     http.Header
+}
+
+// jobApp reports each firing, and then answers with the status that reply returns. reply may be nil.
+func jobApp(reply func(r *http.Request) int) (http.Handler, <-chan jobCall) {
+	calls := make(chan jobCall, 1000)
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /job/{name}", func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		calls <- jobCall{r.PathValue("name"), string(body), r.Header}
+		if reply != nil {
+			w.WriteHeader(reply(r))
+		}
+	})
+	return mux, calls
+}
+
+func (s *sidecar) scheduleJob(name, body string) {
+	s.t.Helper()
+	a := s.call(http.MethodPost, "/v1.0/jobs/"+url.PathEscape(name), body)
+	require.Equal(s.t, http.StatusNoContent, a.status, a.body)
+}
+
+func (s *sidecar) jobNames(query string) (names []string) {
+	s.t.Helper()
+	a := s.call(http.MethodGet, "/v1.0/jobs"+query, "")
+	require.Equal(s.t, http.StatusOK, a.status, a.body)
+	var list struct{ Jobs []struct{ Name string } }
+	require.NoError(s.t, json.Unmarshal([]byte(a.body), &list))
+	for _, job := range list.Jobs {
+		names = append(names, job.Name)
+	}
+	return names
+}
+
+func (s *sidecar) waitNoJobs() {
+	s.t.Helper()
+	s.await("all jobs are done", func() bool { return len(s.jobNames("")) == 0 })
+}
+
+func TestJobsAPI(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	s, other, ctx := m.start("shop", given{}), m.start("other", given{}), t.Context()
+	other.scheduleJob("a-1", `{"schedule":"@daily"}`)
+	s.scheduleJob("a-1", `{"schedule":"@daily","repeats":3,"due_time":"1h","ttl":"100h","data":{"n":1},"failurePolicy":{"drop":{}},"collapseMissed":true}`)
+	s.waitLog("the app gets no jobs, because it has no port")
+	require.JSONEq(t, `{"name":"a-1","schedule":"@daily","repeats":3,"dueTime":"1h","ttl":"100h",
+		"data":{"@type":"type.googleapis.com/google.protobuf.Value","value":{"n":1}},"failurePolicy":{"drop":{}},"collapseMissed":true}`,
+		s.call(http.MethodGet, "/v1.0-alpha1/jobs/a-1", "").body)
+	s.scheduleJob("a-1", `{"schedule":"@weekly","overwrite":true}`)
+	got, err := s.GetJob(ctx, &runtimev1.GetJobRequest{Name: "a-1"})
+	require.NoError(t, err)
+	require.Equal(t, "@weekly", got.GetJob().GetSchedule())
+
+	for _, name := range []string{"a-2", "b-1", "c-1", "d-1"} {
+		_, err := s.ScheduleJob(metadata.AppendToOutgoingContext(ctx, "dapr-collapse-missed", "true"), &runtimev1.ScheduleJobRequest{
+			Job: &runtimev1.Job{Name: name, DueTime: proto.String("1h"), Data: &anypb.Any{TypeUrl: "own/Type", Value: []byte("hi")}},
+		})
+		require.NoError(t, err)
+	}
+	body := s.call(http.MethodGet, "/v1.0/jobs/a-2", "").body
+	require.Contains(t, body, `"data":{"@type":"own/Type","value":"aGk="}`)
+	require.Contains(t, body, `"collapseMissed":true`)
+	require.Equal(t, []string{"a-1", "a-2"}, s.jobNames("?prefix=a-"))
+	require.Equal(t, http.StatusBadRequest, s.call(http.MethodDelete, "/v1.0/jobs", "").status)
+	require.Equal(t, http.StatusNoContent, s.call(http.MethodDelete, "/v1.0/jobs?prefix=a-", "").status)
+	require.Equal(t, http.StatusNoContent, s.call(http.MethodDelete, "/v1.0/jobs/b-1", "").status)
+	_, err = s.DeleteJob(ctx, &runtimev1.DeleteJobRequest{Name: "c-1"})
+	require.NoError(t, err)
+	list, err := s.ListJobs(ctx, &runtimev1.ListJobsRequest{})
+	require.NoError(t, err)
+	require.Len(t, list.GetJobs(), 1)
+	_, err = s.DeleteJobsByPrefix(ctx, &runtimev1.DeleteJobsByPrefixRequest{})
+	require.NoError(t, err)
+	require.JSONEq(t, `{"jobs":[]}`, s.call(http.MethodGet, "/v1.0/jobs", "").body)
+	require.Equal(t, []string{"a-1"}, other.jobNames(""))
+	require.Contains(t, s.call(http.MethodGet, "/v1.0/metadata", "").body, `"scheduler":{"connected_addresses":["local"]}`)
+}
+
+//nolint:staticcheck // SDKs use the deprecated names
+func TestJobsAlphaNames(t *testing.T) {
+	t.Parallel()
+	s, ctx := newMachine(t).start("shop", given{config: `apiVersion: dapr.io/v1alpha1
+kind: Configuration
+metadata: {name: c}
+spec: {api: {denied: [{name: jobs, version: v1, protocol: grpc}, {name: jobs, version: v1alpha1, protocol: http}]}}
+`}), t.Context()
+	for _, name := range []string{"a", "b", "c"} {
+		_, err := s.ScheduleJobAlpha1(ctx, &runtimev1.ScheduleJobRequest{Job: &runtimev1.Job{Name: name, DueTime: proto.String("1h")}})
+		require.NoError(t, err)
+	}
+	_, err := s.DeleteJobAlpha1(ctx, &runtimev1.DeleteJobRequest{Name: "a"})
+	require.NoError(t, err)
+	_, err = s.DeleteJobsByPrefixAlpha1(ctx, &runtimev1.DeleteJobsByPrefixRequestAlpha1{NamePrefix: proto.String("b")})
+	require.NoError(t, err)
+	list, err := s.ListJobsAlpha1(ctx, &runtimev1.ListJobsRequestAlpha1{})
+	require.NoError(t, err)
+	require.Len(t, list.GetJobs(), 1)
+	got, err := s.GetJobAlpha1(ctx, &runtimev1.GetJobRequest{Name: "c"})
+	require.NoError(t, err)
+	require.Equal(t, "1h", got.GetJob().GetDueTime())
+
+	_, err = s.GetJob(ctx, &runtimev1.GetJobRequest{Name: "c"})
+	require.Equal(t, codes.Unimplemented, status.Code(err))
+	require.Equal(t, http.StatusNotFound, s.call(http.MethodGet, "/v1.0-alpha1/jobs/c", "").status)
+	require.Equal(t, http.StatusOK, s.call(http.MethodGet, "/v1.0/jobs/c", "").status)
+}
+
+func TestJobsRefuseWrongInputInBothAPIs(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	s, alone := m.start("shop", given{}), startSidecar(t, m.home, "alone", given{})
+	s.scheduleJob("taken", `{"schedule":"@daily"}`)
+	same := func(a answer, err error, httpStatus int, code codes.Code, errorCode, text string) {
+		t.Helper()
+		var body struct{ ErrorCode, Message string }
+		require.NoError(t, json.Unmarshal([]byte(a.body), &body), a.body)
+		require.Equal(t, httpStatus, a.status, a.body)
+		require.Equal(t, "DAPR_SCHEDULER_"+errorCode, body.ErrorCode)
+		require.Contains(t, body.Message, text)
+		require.Equal(t, code, status.Code(err), a.body)
+		require.Equal(t, body.Message, status.Convert(err).Message())
+	}
+	for _, tt := range []struct {
+		on              *sidecar
+		name, schedule  string
+		status          int
+		code            codes.Code
+		errorCode, text string
+	}{
+		{s, " ", "@daily", 400, codes.InvalidArgument, "JOB_NAME_EMPTY", "Name is empty"},
+		{s, "a", "", 400, codes.InvalidArgument, "SCHEDULE_EMPTY", "Schedule is empty"},
+		{s, "a/b", "@daily", 400, codes.InvalidArgument, "JOB_NAME", "without /"},
+		{s, strings.Repeat("a", 505), "@daily", 400, codes.InvalidArgument, "SCHEDULE_JOB", "use a shorter name"},
+		{s, "a", "* * * * *", 400, codes.InvalidArgument, "SCHEDULE_JOB", "schedule"},
+		{s, "taken", "@daily", 409, codes.AlreadyExists, "SCHEDULE_JOB", "set overwrite to true"},
+		{alone, "a", "@daily", 500, codes.FailedPrecondition, "SCHEDULE_JOB", `this sidecar has no scheduler: start the app with "dapr run"`},
+	} {
+		_, err := tt.on.ScheduleJob(t.Context(), &runtimev1.ScheduleJobRequest{Job: &runtimev1.Job{Name: tt.name, Schedule: &tt.schedule}})
+		same(tt.on.call(http.MethodPost, "/v1.0/jobs/"+url.PathEscape(tt.name), fmt.Sprintf(`{"schedule":%q}`, tt.schedule)), err, tt.status, tt.code, tt.errorCode, tt.text)
+	}
+	_, err := s.GetJob(t.Context(), &runtimev1.GetJobRequest{Name: "none"})
+	same(s.call(http.MethodGet, "/v1.0/jobs/none", ""), err, 500, codes.Internal, "GET_JOB", "job not found: none")
+	for _, body := range []string{"", "[]", `{"name":"a","dueTime":"1s"}`, `{"dueTime":"1s","repeats":-1}`, `{"dueTime":"1s","collapseMissed":"yes"}`} {
+		require.Equal(t, http.StatusBadRequest, s.call(http.MethodPost, "/v1.0/jobs/a", body).status, body)
+	}
+	require.Equal(t, []string{"taken"}, s.jobNames(""))
+}
+
+func TestJobsReachAnHTTPApp(t *testing.T) {
+	t.Parallel()
+	var attempts atomic.Int32
+	app, calls := jobApp(func(r *http.Request) int {
+		switch name := r.PathValue("name"); {
+		case name == "unknown":
+			return http.StatusNotFound
+		case name == "flaky" && attempts.Add(1) < 3:
+			return http.StatusInternalServerError
+		}
+		return http.StatusOK
+	})
+	s := newMachine(t).start("shop", given{appPort: serveApp(t, app), env: []string{"APP_API_TOKEN=token"}})
+	const odd = "a b|c%41é"
+	s.scheduleJob(odd, `{"dueTime":"0s","data":{ "n": [1, "two"] }}`)
+	call := next(t, calls)
+	require.Equal(t, []string{odd, `{"n":[1,"two"]}`, "token"}, []string{call.name, call.body, call.header.Get("Dapr-Api-Token")})
+	require.NotEmpty(t, call.header.Get("Traceparent"))
+
+	text, err := anypb.New(wrapperspb.String("wrapped"))
+	require.NoError(t, err)
+	for want, data := range map[string]*anypb.Any{
+		"wrapped": text, "": nil, "\nraw\n": {Value: []byte("\nraw\n")}, `{"plain":1}`: {TypeUrl: text.GetTypeUrl(), Value: []byte(`{"plain":1}`)},
+	} {
+		_, err := s.ScheduleJob(t.Context(), &runtimev1.ScheduleJobRequest{Job: &runtimev1.Job{Name: fmt.Sprint(len(want)), DueTime: proto.String("0s"), Data: data}})
+		require.NoError(t, err)
+		require.Equal(t, want, next(t, calls).body)
+	}
+
+	for _, name := range []string{"unknown", "flaky"} {
+		s.scheduleJob(name, `{"dueTime":"0s","failurePolicy":{"constant":{"interval":"0s"}}}`)
+	}
+	s.waitNoJobs()
+	require.Len(t, calls, 4, "404 is not retried")
+	s.waitLog("it answers POST /job/unknown with 404")
+	s.waitMetric(`dapr_component_job_success_count{app_id="shop",namespace="",operation="job_trigger_op"} 6`)
+	s.waitMetric(`dapr_component_job_failure_count{app_id="shop",namespace="",operation="job_trigger_op"} 3`)
+}
+
+// jobAlphaApp is a gRPC app of an SDK that knows only the callback's older name.
+type jobAlphaApp struct {
+	runtimev1.UnimplementedAppCallbackAlphaServer
+	calls chan *runtimev1.JobEventRequest
+}
+
+func (a jobAlphaApp) OnJobEventAlpha1(_ context.Context, in *runtimev1.JobEventRequest) (*runtimev1.JobEventResponse, error) {
+	a.calls <- in
+	return &runtimev1.JobEventResponse{}, nil
+}
+
+func TestJobsReachAGRPCApp(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	app, server := jobAlphaApp{calls: make(chan *runtimev1.JobEventRequest, 9)}, grpc.NewServer()
+	runtimev1.RegisterAppCallbackAlphaServer(server, app)
+	go server.Serve(l)
+	t.Cleanup(server.Stop)
+	s := newMachine(t).start("shop", given{appPort: l.Addr().(*net.TCPAddr).Port, args: []string{"--app-protocol", "grpc"}})
+	s.scheduleJob("tick", `{"schedule":"@every 10ms","repeats":2,"data":"text"}`)
+	s.waitNoJobs()
+	require.Len(t, app.calls, 2)
+	call := next(t, app.calls)
+	require.Equal(t, []string{"tick", "job/tick", "type.googleapis.com/google.protobuf.Value"}, []string{call.GetName(), call.GetMethod(), call.GetContentType()})
+	var value structpb.Value
+	require.NoError(t, call.GetData().UnmarshalTo(&value))
+	require.Equal(t, "text", value.GetStringValue())
+}
