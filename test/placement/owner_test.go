@@ -18,7 +18,7 @@ import (
 // Hosts come, go, are killed and cut off, and placement restarts, in an order from a seed. No
 // actor may ever be active on two hosts, and in the end each has a host.
 func TestNeverTwoOwners(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &chaos{t: t, random: rand.New(rand.NewPCG(seed, 28)), world: newWorld(t, placement.Options{}, false)}

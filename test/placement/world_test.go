@@ -33,7 +33,6 @@ type world struct {
 
 	listener atomic.Pointer[bufconn.Listener]
 	server   *placement.Server
-	// stop ends placement as a kill does.
 	stop func()
 	// down and up count the bytes from and to placement.
 	down, up atomic.Int64
@@ -53,7 +52,7 @@ func (w *world) startPlacement() {
 	s.Register(g)
 	go g.Serve(l)
 	w.listener.Store(l)
-	w.server, w.stop = s, func() { g.Stop(); s.Close() }
+	w.server, w.stop = s, func() { s.Close(); g.Stop() }
 }
 
 // connect opens a connection to the current placement.

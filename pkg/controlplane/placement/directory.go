@@ -82,6 +82,8 @@ type member struct {
 	serves  bool
 	heard   time.Time // its first report or its last heartbeat
 	silence *time.Timer
+	// acknowledged is the version of the last acknowledgement.
+	acknowledged uint64
 	// heartbeat is the version of a heartbeat that has no answer yet.
 	heartbeat *uint64
 }

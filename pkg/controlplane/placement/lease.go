@@ -76,9 +76,19 @@ func (d *directory) renew(m *member) {
 	}
 }
 
-// mayUnlock reports whether the members of the round are the only ones that can serve actors.
+// mayUnlock reports whether no sidecar outside the round can serve an actor that the round moves.
 func (n *namespace) mayUnlock() bool {
-	return n.surelyLeads() && (n.round.sameTables || len(n.absent) == 0 && n.awaiting == nil)
+	if n.round.sameTables {
+		return n.surelyLeads()
+	}
+	for m := range n.absent {
+		// One that was lost after its acknowledgement delays only the next round. Otherwise a
+		// series of losses would keep this one from ending.
+		if m.acknowledged != n.round.version {
+			return false
+		}
+	}
+	return n.awaiting == nil && n.surelyLeads()
 }
 
 // beginLease handles the first report of a sidecar of ours, before it becomes a member.

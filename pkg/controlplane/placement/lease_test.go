@@ -88,3 +88,40 @@ func TestNamespaceOutlivesItsLastLease(t *testing.T) {
 		require.Empty(t, d.namespaces)
 	})
 }
+
+func TestHostLostAfterItsAcknowledgementDelaysOnlyTheNextRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := leading(0)
+		defer d.resign(nil)
+		a := joinWithLease(t, d, "a", placementapi.Hello{})
+		receiveAll(a)
+		b := join(t, d, "shop", "b", "Cart")
+		require.True(t, b.step())
+		a.acknowledge("update", 2)
+		d.leave(a.m, false)
+		receiveAll(b)
+		require.Equal(t, "lock 2, update 2, unlock 2, lock 3, update 3", b.take())
+	})
+}
+
+func TestHostThatResumesItsLeaseJoinsTheRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := leading(0)
+		defer d.resign(nil)
+		a, b := joinWithLease(t, d, "a", placementapi.Hello{}), join(t, d, "shop", "b", "Cart")
+		a.mute = placementapi.Change
+		receiveAll(a, b)
+		a.acknowledge("update", 2)
+		receiveAll(a, b)
+		b.take()
+		d.leave(a.m, false)
+		a = joinWithLease(t, d, "a", placementapi.Hello{})
+		a.mute = placementapi.Update
+		receiveAll(a, b)
+		require.Equal(t, "lock 3, update 3", b.take(), "a still has the actors that these tables give to b")
+		require.Equal(t, "update 3", a.take())
+		a.acknowledge("update", 3)
+		require.True(t, b.step())
+		require.Equal(t, "unlock 3", b.take())
+	})
+}

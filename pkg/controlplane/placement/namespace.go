@@ -206,6 +206,7 @@ func (n *namespace) limitPhase() {
 // acknowledge marks a member as done with the phase. Late acknowledgements are ignored.
 func (n *namespace) acknowledge(m *member, op placementv1.HostOperation, version uint64) {
 	if r := n.round; r != nil && r.version == version && phases[r.phase].ack == op {
+		m.acknowledged = version
 		n.acknowledged(m)
 	}
 }

@@ -80,3 +80,12 @@ func FuzzApply(f *testing.F) {
 		}
 	})
 }
+
+func TestActorIsHeldIfAnyAnnouncedTablesMoveIt(t *testing.T) {
+	here, err := tables(nil).apply(order("Cart", 1, map[string]string{"a:1": "a"}), true)
+	require.NoError(t, err)
+	away, err := here.apply(order("Cart", 1, map[string]string{"b:1": "b"}), true)
+	require.NoError(t, err)
+	_, stable := (&view{tables: []tables{here, away, here}}).owner("Cart", "1")
+	require.False(t, stable, "b may have begun to serve it")
+}
