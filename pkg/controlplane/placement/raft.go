@@ -48,6 +48,8 @@ func startRaft(o *options, layer *peerLayer, log *slog.Logger) (r *raft.Raft, en
 	c.LocalID, c.Logger = self.ID, logger
 	// The log only contains elections, so it stays short and needs no snapshots.
 	c.SnapshotThreshold = math.MaxUint64
+	// With the default of 1 s, the election after a crash can outlast the leases of the sidecars.
+	c.HeartbeatTimeout, c.ElectionTimeout = c.LeaderLeaseTimeout, c.LeaderLeaseTimeout
 	// Nothing depends on how soon followers learn about a commit.
 	c.CommitTimeout = c.HeartbeatTimeout / 2
 	c.ShutdownOnRemove = false // the replica may be added again
