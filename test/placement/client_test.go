@@ -17,25 +17,25 @@ import (
 )
 
 // bothProtocols runs a test with the extension and with Dapr's protocol, on a simulated clock.
-func bothProtocols(t *testing.T, test func(*testing.T, *world)) {
+func bothProtocols(t *testing.T, test func(*world)) {
 	t.Helper()
 	for name, dapr := range map[string]bool{"changes": false, "whole tables": true} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(t, newWorld(t, placement.Options{}, dapr)) })
+			synctest.Test(t, func(t *testing.T) { test(newWorld(t, placement.Options{}, dapr)) })
 		})
 	}
 }
 
 // lookupNow is a Lookup that hardly waits.
-func lookupNow(t *testing.T, s *sidecar, id string) (placementclient.Host, error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Microsecond)
+func lookupNow(s *sidecar, id string) (placementclient.Host, error) {
+	ctx, cancel := context.WithTimeout(s.w.tb.Context(), time.Microsecond)
 	defer cancel()
 	return s.Lookup(ctx, actorType, id)
 }
 
 func TestConnectsWhenNeeded(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, w *world) {
+	bothProtocols(t, func(w *world) {
+		t := w.tb
 		caller := w.start("", 0)
 		time.Sleep(time.Minute)
 		require.Zero(t, w.up.Load())
@@ -63,7 +63,8 @@ func TestConnectsWhenNeeded(t *testing.T) {
 }
 
 func TestOnlyActorsThatMoveAreHeld(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, w *world) {
+	bothProtocols(t, func(w *world) {
+		t := w.tb
 		all := w.hosts(2)
 		for _, s := range all {
 			s.activate(100)
@@ -76,7 +77,7 @@ func TestOnlyActorsThatMoveAreHeld(t *testing.T) {
 		for i := range 100 {
 			id := fmt.Sprint(i)
 			want, _ := after.Host(id)
-			host, err := lookupNow(t, all[0], id)
+			host, err := lookupNow(all[0], id)
 			if want == third.address {
 				require.ErrorIs(t, err, placementclient.ErrMoving)
 				require.False(t, third.Owns(actorType, id), "its old host still drains")
@@ -115,7 +116,7 @@ func TestBothKindsOfSidecarsInOneNamespace(t *testing.T) {
 		for i := range 50 {
 			address, _ := want.Host(fmt.Sprint(i))
 			for _, s := range all {
-				host, err := lookupNow(t, s, fmt.Sprint(i))
+				host, err := lookupNow(s, fmt.Sprint(i))
 				require.NoError(t, err)
 				require.Equal(t, address, host.Address)
 			}
@@ -124,7 +125,8 @@ func TestBothKindsOfSidecarsInOneNamespace(t *testing.T) {
 }
 
 func TestLeave(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, w *world) {
+	bothProtocols(t, func(w *world) {
+		t := w.tb
 		all := w.hosts(2)
 		leaver, other := all[0], all[1]
 		caller := w.start("", 200*time.Millisecond)
@@ -244,7 +246,8 @@ func TestOneMachineNeverWaits(t *testing.T) {
 }
 
 func TestDrainThatNeverEndsBlocksNobodyForLong(t *testing.T) {
-	bothProtocols(t, func(t *testing.T, w *world) {
+	bothProtocols(t, func(w *world) {
+		t := w.tb
 		stuck := w.hosts(1)[0]
 		stuck.activate(50)
 		stuck.drain.Store(int64(time.Hour))

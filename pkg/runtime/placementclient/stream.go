@@ -285,8 +285,6 @@ func (s *stream) announce(ctx context.Context, order *placementv1.PlacementOrder
 	whole := order.GetOperation() == placementapi.Update
 	var last tables
 	switch n := len(v.tables); {
-	case ctx.Err() != nil:
-		return nil //nolint:nilerr // the stream is ending, which is no fault of the tables
 	case n >= maxTables:
 		return fmt.Errorf("placement began %d rounds and finished none", n)
 	case n > 0:
