@@ -33,7 +33,7 @@ type world struct {
 
 	listener atomic.Pointer[bufconn.Listener]
 	server   *placement.Server
-	stop func()
+	stop     func()
 	// down and up count the bytes from and to placement.
 	down, up atomic.Int64
 	sidecars int
