@@ -1,0 +1,286 @@
+// Package etcdmember runs one member of the scheduler's own etcd in this process. It joins the other members, and
+// keeps its database small and its disk from filling up.
+package etcdmember
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/pkg/system/diskspace"
+	"github.com/hyperdapr/dapr/pkg/system/filelock"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
+)
+
+const (
+	// MaxQuota is a quota that no disk reaches, in bytes.
+	MaxQuota = 1 << 50
+
+	// catchUpEntries is how many entries of the log stay in memory for a slow member. One holds a whole batch.
+	catchUpEntries = 1000
+	// callTimeout is the limit for a call to etcd or to another member.
+	callTimeout = 5 * time.Second
+	// handOverTime is how long a member that stops may try to make another one etcd's leader.
+	handOverTime = 2 * time.Second
+)
+
+var errRootsChanged = errors.New("the trusted roots have changed")
+
+// Config describes a member. Name, Folder and Peers are required.
+type Config struct {
+	// Name is one of Peers.
+	Name string
+	// Folder has the member's data in NAME.etcd, and may have other things.
+	Folder string
+	// Peers are all members. The first one founds the cluster.
+	Peers []Peer
+	// ListenAddress is where the port for peers opens, unless the member's URL is on loopback. Empty means everywhere.
+	ListenAddress string
+	// ClientPort opens on loopback, for tools such as etcdctl. 0 takes a free one.
+	ClientPort int
+
+	// Identity, if set, is ready, and is the identity that all peers must have. Their URLs are then https.
+	Identity *security.Provider
+	// IdentityFolder is where etcd reads the certificate and its key. The default is the folder of the data.
+	IdentityFolder string
+
+	// Quota is the size of the data at which the member is full, in bytes. The default is MaxQuota.
+	Quota int64
+	// DefragThreshold is how many bytes a defragmentation must free, unless the member is full. 0 means never.
+	DefragThreshold int64
+	// Tune may change etcd's settings.
+	Tune func(*embed.Config)
+
+	// DiskFree is diskspace.Free by default.
+	DiskFree func(path string) (uint64, error)
+	// Log is silent by default.
+	Log *slog.Logger
+	// Wait is called with the reason whenever the member does not serve yet.
+	Wait func(reason error)
+}
+
+// A Member is a running member of etcd.
+type Member struct {
+	// Client calls the member without the network.
+	Client *clientv3.Client
+	// ClientAddress is the host and port for other clients.
+	ClientAddress string
+
+	config    *Config
+	server    *etcdserver.EtcdServer
+	hardQuota int64 // negative for none
+	admitting sync.Mutex
+}
+
+// Alone reports whether the cluster has no other member, and expects none.
+func (m *Member) Alone() bool {
+	return len(m.config.Peers) == 1 && len(m.server.Cluster().Members()) == 1
+}
+
+// Run starts a member, calls use when most members run, and stops the member when use returns. The context of use
+// ends with ctx, or when etcd fails. When the trusted roots change, which etcd reads only once, it all begins again.
+func Run(ctx context.Context, c Config, use func(context.Context, *Member) error) error {
+	c.Log, c.Quota = cmp.Or(c.Log, slog.New(slog.DiscardHandler)), min(cmp.Or(c.Quota, MaxQuota), MaxQuota)
+	c.IdentityFolder = cmp.Or(c.IdentityFolder, c.dataFolder())
+	if c.DiskFree == nil {
+		c.DiskFree = diskspace.Free
+	}
+	if c.Wait == nil {
+		c.Wait = func(error) {}
+	}
+	if err := os.MkdirAll(c.dataFolder(), 0o700); err != nil {
+		return fmt.Errorf("--etcd-data-dir %q must be a folder that this user can write: %w", c.Folder, err)
+	}
+	// An earlier process may still be ending. etcd itself would wait for ever.
+	locking, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	unlock, err := filelock.AcquireContext(locking, filepath.Join(c.dataFolder(), "lock"))
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("another scheduler uses %s; stop it, or choose another --id or --etcd-data-dir", c.dataFolder())
+	}
+	if err != nil {
+		return fmt.Errorf("--etcd-data-dir %q: %w", c.Folder, err)
+	}
+	for err = c.run(ctx, use); errors.Is(err, errRootsChanged); err = c.run(ctx, use) {
+		c.Log.Info("Restarting etcd, because " + err.Error())
+	}
+	return errors.Join(err, unlock())
+}
+
+func (c *Config) dataFolder() string { return filepath.Join(c.Folder, c.Name+".etcd") }
+
+func (c *Config) hasData() bool { return wal.Exist(filepath.Join(c.dataFolder(), "member", "wal")) }
+
+func (c *Config) self() Peer {
+	return c.Peers[slices.IndexFunc(c.Peers, func(p Peer) bool { return p.Name == c.Name })]
+}
+
+// run is one life of the member.
+func (c *Config) run(parent context.Context, use func(context.Context, *Member) error) error {
+	ctx, end := context.WithCancelCause(parent)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer end(nil)
+	result := func(err error) error {
+		if parent.Err() != nil {
+			return nil
+		}
+		return cmp.Or(context.Cause(ctx), err)
+	}
+
+	if c.Identity != nil {
+		files, err := writeIdentity(c.Identity, c.IdentityFolder)
+		if err != nil {
+			return err
+		}
+		running.Go(func() { end(files.keepCurrent(ctx, c.Log)) })
+	}
+	peers, err := c.servePeers()
+	if err != nil {
+		return err
+	}
+	defer peers.close()
+	etcd, err := c.start(ctx)
+	if err != nil {
+		return result(err)
+	}
+	m := &Member{
+		Client: v3client.New(etcd.Server), ClientAddress: etcd.Clients[0].Addr().String(),
+		config: c, server: etcd.Server, hardQuota: etcd.Config().QuotaBackendBytes,
+	}
+	defer func() {
+		end(nil)
+		running.Wait()
+		_ = m.Client.Close() // it has no connection, and returns the error of its context
+		defer time.AfterFunc(handOverTime, etcd.Server.HardStop).Stop()
+		etcd.Close()
+	}()
+	peers.serve(m)
+	running.Go(func() {
+		select {
+		case <-etcd.Server.StopNotify():
+			end(fmt.Errorf("etcd has stopped; if the other members have replaced this one, delete %s", c.dataFolder()))
+		case err := <-etcd.Err():
+			end(fmt.Errorf("etcd has failed: %w", err))
+		case <-ctx.Done():
+		}
+	})
+
+	c.Wait(m.explainWait())
+	select {
+	case <-etcd.Server.ReadyNotify():
+	case <-ctx.Done():
+		return result(nil)
+	}
+	c.Log.Info(fmt.Sprintf("etcd serves %s on %s", c.dataFolder(), m.ClientAddress))
+	if err := cmp.Or(m.promote(ctx), m.updateURL(ctx)); err != nil {
+		return result(err)
+	}
+	running.Go(func() { m.maintain(ctx) })
+	return result(use(ctx, m))
+}
+
+func (m *Member) explainWait() error {
+	members := len(m.server.Cluster().Members())
+	if members <= len(m.config.Peers) {
+		return errors.New("etcd is starting, which needs most of its members")
+	}
+	err := fmt.Errorf("the data is from a cluster of %d members, most of which must run; to go on with only this one, start it once with --etcd-force-new-cluster", members)
+	m.config.Log.Warn(err.Error())
+	return err
+}
+
+// start starts etcd from its data or, without any, as a new member.
+func (c *Config) start(ctx context.Context) (*embed.Etcd, error) {
+	for last := ""; ; {
+		cluster, err := []Peer{c.self()}, error(nil)
+		if !c.hasData() {
+			cluster, err = c.findCluster(ctx)
+		}
+		if err == nil {
+			var etcd *embed.Etcd
+			// Joining fails if the other members change or stop meanwhile.
+			if etcd, err = c.startIn(ctx, cluster); err == nil || len(cluster) == 1 || c.hasData() {
+				return etcd, err
+			}
+		}
+		c.Wait(err)
+		if err.Error() != last {
+			last = err.Error()
+			c.Log.Info("Waiting for other schedulers", "reason", err)
+		}
+		select {
+		case <-time.After(joinPause):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (c *Config) startIn(ctx context.Context, cluster []Peer) (*embed.Etcd, error) {
+	// etcd's own error would name neither the flag nor who has the port.
+	l, err := freeport.Listen("127.0.0.1", c.ClientPort, "--etcd-client-port")
+	if err != nil {
+		return nil, err
+	}
+	l.Close()
+	own, err := url.Parse(c.self().URL)
+	if err != nil {
+		return nil, err
+	}
+	var entries []string
+	for _, p := range cluster {
+		entries = append(entries, p.Name+"="+p.URL)
+	}
+
+	e := embed.NewConfig()
+	e.Name, e.Dir = c.Name, c.dataFolder()
+	e.InitialCluster = strings.Join(entries, ",")
+	e.InitialClusterToken = rand.Text() // a member of an earlier cluster must not take this one for its own
+	if len(cluster) > 1 {
+		e.ClusterState = embed.ClusterStateFlagExisting
+	}
+	e.StrictReconfigCheck = false // it would delay the third member by five seconds
+	e.MaxLearners = maxJoining
+	e.ListenPeerUrls, e.AdvertisePeerUrls = nil, []url.URL{*own}
+	e.ListenClientUrls = []url.URL{{Scheme: "http", Host: fmt.Sprintf("127.0.0.1:%d", c.ClientPort)}}
+	e.AdvertiseClientUrls = e.ListenClientUrls
+	e.EnableGRPCGateway = false // a web page could call it
+	e.MaxRequestBytes = schedulerapi.MaxRequestSize
+	if e.QuotaBackendBytes = c.hardQuota(); e.QuotaBackendBytes > maxHardQuota {
+		e.QuotaBackendBytes = -1
+	}
+	e.SnapshotCatchUpEntries = catchUpEntries
+	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(Logger(ctx, c.Log))
+	if c.Identity != nil {
+		if err := c.dialWithIdentity(e); err != nil {
+			return nil, err
+		}
+	}
+	if c.Tune != nil {
+		c.Tune(e)
+	}
+	etcd, err := embed.StartEtcd(e)
+	if err != nil {
+		return nil, fmt.Errorf("start etcd in %s: %w", e.Dir, err)
+	}
+	return etcd, nil
+}

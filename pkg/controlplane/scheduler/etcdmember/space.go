@@ -1,0 +1,196 @@
+package etcdmember
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	servererrors "go.etcd.io/etcd/server/v3/etcdserver/errors"
+	"go.etcd.io/etcd/server/v3/lease"
+)
+
+// etcd ends its process when its disk is full, and at its own quota it refuses even the keys of an election.
+// So a member counts as full well before either.
+const (
+	// diskReserve is how many bytes must be free on the disk or in the database's file.
+	diskReserve = 256 << 20
+	// logReserve is the part of that which must be on the disk: two files of etcd's log.
+	logReserve = 128 << 20
+	// quotaReserve, and a quarter of the quota, lie between our quota and etcd's.
+	quotaReserve = 32 << 20
+	// maxHardQuota is the size above which etcd gets no quota of its own, because it maps all of that into memory.
+	maxHardQuota = 16 << 30
+
+	// historySize is how much the data may grow without a compaction, if half of its size is less.
+	historySize = 64 << 20
+
+	// defragLease is the id of the lease that a member holds while it defragments. A key would change the revision,
+	// which would give the other members a reason to compact and defragment again.
+	defragLease = 1
+	// defragTime is how long a member that is killed meanwhile keeps the others waiting.
+	defragTime = 10 * time.Minute
+)
+
+func (c *Config) quotaMargin() int64 { return c.Quota/4 + quotaReserve }
+
+// hardQuota is etcd's own quota. It is above the present size, so that a scheduler that is started with too small
+// a quota can still be elected, and delete jobs.
+func (c *Config) hardQuota() int64 {
+	size := c.Quota
+	if info, err := os.Stat(filepath.Join(c.dataFolder(), "member", "snap", "db")); err == nil {
+		size = max(size, info.Size())
+	}
+	return size + c.quotaMargin()
+}
+
+// usage is the space of a member, in bytes.
+type usage struct {
+	file, used int64 // the database, and the part of it that has data or history
+	disk       int64 // what is free there
+}
+
+// usage blocks during a defragmentation.
+func (m *Member) usage() usage {
+	backend := m.server.Backend()
+	u := usage{file: backend.Size(), used: backend.SizeInUse(), disk: MaxQuota}
+	if free, err := m.config.DiskFree(m.config.dataFolder()); err == nil { // some file systems do not tell
+		u.disk = int64(min(free, MaxQuota))
+	}
+	return u
+}
+
+// diskRoom is how much more may be written to the disk.
+func (u usage) diskRoom() int64 { return min(u.disk-logReserve, u.disk+u.file-u.used-diskReserve) }
+
+// Full says why nothing more should be stored and what to do about it, or is empty. Deleting still works.
+// It blocks while the member defragments.
+func (m *Member) Full() string {
+	switch u := m.usage(); {
+	case u.used >= m.config.Quota:
+		return fmt.Sprintf("database space exceeded: %s has reached its quota of %d bytes; delete jobs, or raise --etcd-space-quota", m.config.Name, m.config.Quota)
+	case u.diskRoom() <= 0:
+		return fmt.Sprintf("the disk of %s has less than %d MiB free; delete jobs, or enlarge the volume of --etcd-data-dir", m.config.Name, diskReserve>>20)
+	}
+	return ""
+}
+
+// A janitor frees the space of overwritten and deleted jobs.
+type janitor struct {
+	*Member
+	compacted int64 // the revision of the last compaction
+	live      int64 // the bytes in use after it
+	// defragmented is the value of compacted at the last defragmentation.
+	defragmented int64
+}
+
+// maintain works until ctx ends, and for at most a tenth of the time.
+func (m *Member) maintain(ctx context.Context) {
+	j := &janitor{Member: m}
+	for pause, last := time.Duration(0), ""; ; {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+		began := time.Now()
+		switch err := j.clean(ctx); {
+		case err == nil:
+			last = ""
+		case ctx.Err() == nil && err.Error() != last:
+			last = err.Error()
+			m.config.Log.Warn("Space in etcd cannot be freed; trying again", "error", err)
+		}
+		pause = max(time.Second, 9*time.Since(began))
+	}
+}
+
+func (j *janitor) clean(ctx context.Context) error {
+	if j.server.Leader() == 0 {
+		return nil
+	}
+	alarms := slices.DeleteFunc(j.server.Alarms(), func(a *etcdserverpb.AlarmMember) bool { return a.Alarm != etcdserverpb.AlarmType_NOSPACE })
+	alarmed := len(alarms) > 0
+
+	u := j.usage()
+	growth, room := u.used-j.live, min(j.config.Quota-u.used, u.diskRoom())
+	j.live = min(j.live, u.used)
+	if alarmed || room <= max(growth, 0) || growth > max(historySize, j.live/2) {
+		if err := j.compact(ctx); err != nil {
+			return fmt.Errorf("compact: %w", err)
+		}
+		u = j.usage()
+	}
+
+	// Only a defragmentation frees pages that are partly empty, and gives space back to the disk.
+	needed := (alarmed || j.Full() != "") && j.defragmented != j.compacted
+	worthwhile := j.config.DefragThreshold > 0 && u.file-u.used > max(j.config.DefragThreshold, u.used)
+	if fits := u.disk > u.used+logReserve/2; fits && (needed || worthwhile) {
+		if err := j.defragment(ctx); err != nil {
+			return fmt.Errorf("defragment: %w", err)
+		}
+	}
+
+	if j.hardQuota > 0 && j.usage().file > j.hardQuota-j.config.quotaMargin()/2 {
+		return nil
+	}
+	for _, alarm := range alarms {
+		if _, err := j.Client.AlarmDisarm(ctx, (*clientv3.AlarmMember)(alarm)); err != nil {
+			return fmt.Errorf("disarm the alarm: %w", err)
+		}
+	}
+	return nil
+}
+
+// compact drops all history, which the scheduler never reads.
+func (j *janitor) compact(ctx context.Context) error {
+	revision := j.server.KV().Rev()
+	if revision == j.compacted {
+		return nil
+	}
+	if _, err := j.Client.Compact(ctx, revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
+		return err
+	}
+	for range 2 { // pages count as free only after further commits
+		j.server.Backend().ForceCommit()
+	}
+	j.compacted, j.live = revision, j.usage().used
+	return nil
+}
+
+// defragment does nothing while another member defragments: a member does not answer meanwhile, and the cluster
+// can spare only one.
+func (j *janitor) defragment(ctx context.Context) error {
+	if !j.Alone() {
+		_, err := j.server.LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{ID: defragLease, TTL: int64(defragTime / time.Second)})
+		switch {
+		case err == nil:
+			defer func() {
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+				defer cancel()
+				_, _ = j.Client.Revoke(ctx, defragLease) // otherwise it runs out
+			}()
+		case errors.Is(err, lease.ErrLeaseExists):
+			return nil
+		case !errors.Is(err, servererrors.ErrNoSpace): // with that alarm, the cluster takes no writes anyway
+			return err
+		}
+		if err := j.server.TryTransferLeadershipOnShutdown(); err != nil {
+			return err
+		}
+	}
+	before := j.usage().file
+	if err := j.server.Defragment(); err != nil {
+		return err
+	}
+	u := j.usage()
+	j.defragmented, j.live = j.compacted, min(j.live, u.used)
+	j.config.Log.Info(fmt.Sprintf("Defragmented etcd from %d to %d bytes", before, u.file))
+	return nil
+}
