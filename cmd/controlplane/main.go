@@ -1,5 +1,5 @@
-// Command controlplane runs one service of the control plane: placement, sentry,
-// the injector or the operator. The first argument names the service, or the
+// Command controlplane runs one service of the control plane: placement, the scheduler,
+// sentry, the injector or the operator. The first argument names the service, or the
 // name of the program itself does.
 package main
 

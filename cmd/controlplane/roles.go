@@ -12,14 +12,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/local"
 	"github.com/hyperdapr/dapr/pkg/controlplane/operator"
 	"github.com/hyperdapr/dapr/pkg/controlplane/placement"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/schedulerservice"
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
-// roles lists the services of the control plane. main is nil for a service that
-// this release does not have.
+// roles lists the services of the control plane.
 var roles = []struct {
 	name string
 	main func(ctx context.Context, args []string, env service.LookupEnv, stdout, stderr io.Writer) error
@@ -28,7 +28,7 @@ var roles = []struct {
 	{"injector", injector.Main},
 	{"sentry", sentry.Main},
 	{"placement", placement.Main},
-	{"scheduler", nil},
+	{"scheduler", schedulerservice.Main},
 	{"local", local.Main},
 }
 
@@ -55,11 +55,9 @@ func run(ctx context.Context, args []string, env service.LookupEnv, stdout, stde
 	}
 	i := slices.Index(names, name)
 	switch {
-	case name == "--version", i >= 0 && roles[i].main == nil && slices.Contains(rest, "--version"):
+	case name == "--version":
 		_, err := fmt.Fprintln(stdout, version.Version())
 		return err
-	case i >= 0 && roles[i].main == nil:
-		return fail("this release has no %s: jobs and reminders are not available yet", name)
 	case i >= 0:
 		return roles[i].main(ctx, rest, env, stdout, stderr)
 	}

@@ -23,7 +23,7 @@ func TestRun(t *testing.T) {
 		{"version of a role by name", []string{"/x/placement", "--version"}, version.Version() + "\n", ""},
 		{"version of a service", []string{"controlplane", "injector", "--version"}, version.Version() + "\n", ""},
 		{"flag of a service", []string{"/x/injector", "--prot=1"}, "", "unknown flag --prot; did you mean --port?"},
-		{"role by name", []string{`scheduler.exe`}, "", "this release has no scheduler: jobs and reminders are not available yet"},
+		{"role by name", []string{`scheduler.exe`, "--etcd-embedd"}, "", "unknown flag --etcd-embedd; did you mean --etcd-embed?"},
 		{"typo", []string{"controlplane", "placment"}, "", `unknown role "placment"; did you mean placement?`},
 	} {
 		t.Run(c.name, func(t *testing.T) {

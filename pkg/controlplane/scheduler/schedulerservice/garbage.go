@@ -1,0 +1,34 @@
+package schedulerservice
+
+import (
+	"context"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+// The heap may grow by garbageSize between two collections, or by garbagePercent if that is more.
+const (
+	garbageSize    = 64 << 20
+	garbagePercent = 20
+)
+
+// limitGarbage keeps a large heap from doubling, as it would by Go's default, until ctx ends. Most of it is jobs,
+// which stay. A fixed low percentage would make a small heap collect all the time.
+func limitGarbage(ctx context.Context) {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	ticker := time.NewTicker(time.Second / 4)
+	defer ticker.Stop()
+	for percent := uint64(100); ; {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		metrics.Read(live)
+		if wanted := max(100*garbageSize/max(live[0].Value.Uint64(), garbageSize), garbagePercent); wanted != percent {
+			percent = wanted
+			debug.SetGCPercent(int(percent))
+		}
+	}
+}

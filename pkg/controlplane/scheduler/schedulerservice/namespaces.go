@@ -1,0 +1,78 @@
+package schedulerservice
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
+)
+
+// rememberDeleted is how long a replica keeps a deleted namespace in mind, in case it takes over from a leader that
+// had not deleted the jobs yet.
+const rememberDeleted = 5 * time.Minute
+
+// namespaceInformer returns an informer of the cluster's namespaces.
+func (r *replica) namespaceInformer() (cache.SharedIndexInformer, error) {
+	config, err := kubeapi.Config(r.options.kubeconfig, "")
+	if err != nil {
+		return nil, err
+	}
+	client, err := kubeapi.New(config)
+	if err != nil {
+		return nil, err
+	}
+	return kubeapi.Informer(kubeapi.Of[metav1.PartialObjectMetadata](client, "", "v1", "namespaces"), "", 0, r.Log,
+		func(n *metav1.PartialObjectMetadata) { n.Labels, n.Annotations = nil, nil }), nil
+}
+
+// watchNamespaces deletes the jobs of deleted namespaces until ctx ends.
+//
+// It acts only on a deletion that it has seen. A namespace that is merely missing may be that of a sidecar outside
+// the cluster, or of jobs that were imported before their apps.
+func (r *replica) watchNamespaces(ctx context.Context, informer cache.SharedIndexInformer) error {
+	events := make(chan string)
+	_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: func(object any) {
+		if name, err := cache.DeletionHandlingObjectToName(object); err == nil {
+			select {
+			case events <- name.Name:
+			case <-ctx.Done():
+			}
+		}
+	}})
+	if err != nil {
+		return err
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { informer.RunWithContext(ctx) })
+
+	deleted := map[string]time.Time{}
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		select {
+		case name := <-events:
+			deleted[name] = time.Now()
+		case <-ticker.C:
+			// The jobs of a namespace that exists again may be new ones.
+			maps.DeleteFunc(deleted, func(name string, at time.Time) bool {
+				_, exists, _ := informer.GetStore().GetByKey(name)
+				return exists || time.Since(at) > rememberDeleted
+			})
+		case <-ctx.Done():
+			return nil
+		}
+		for name := range deleted {
+			if r.router.current.Load().isLocal() && r.engine.DeleteNamespace(ctx, name) == nil {
+				r.Log.Info(fmt.Sprintf("Deleted the jobs and reminders of namespace %q, which was deleted", name))
+				delete(deleted, name)
+			}
+		}
+	}
+}

@@ -1,0 +1,186 @@
+// Package schedulerservice is the scheduler as a service of the control plane, with its record in etcd.
+//
+// One replica leads: it has all jobs in memory and fires them. The others forward every call to it, and the one
+// that has waited longest takes over when the leader's lease ends.
+package schedulerservice
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"sync"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/spf13/pflag"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
+	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
+)
+
+// Main runs the scheduler; see service.Run.
+func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, stderr io.Writer) error {
+	return service.Run(ctx, service.Options{
+		Name: "scheduler", About: "The scheduler keeps jobs and reminders, and fires them at their times.",
+		Args: args, Env: env, Stdout: stdout, Stderr: stderr,
+	}, func(fs *pflag.FlagSet) service.Body {
+		o := defineFlags(fs)
+		return func(ctx context.Context, p *service.Process) error {
+			if err := o.validate(env); err != nil {
+				return err
+			}
+			return run(ctx, p, o)
+		}
+	})
+}
+
+// A replica is the parts of one process.
+type replica struct {
+	*service.Process
+	options  *options
+	identity *security.Provider // nil without TLS
+	router   *router
+	store    *etcdstore.Store
+	engine   *scheduler.Scheduler
+}
+
+// run starts all parts of the scheduler. The first error stops them all.
+func run(ctx context.Context, p *service.Process, o *options) error {
+	r := &replica{Process: p, options: o}
+	if o.tls {
+		var err error
+		id := security.ID{TrustDomain: o.trustDomain, Namespace: o.namespace, AppID: security.Scheduler}
+		if r.identity, err = p.Identity(id, o.sentryAddress, o.anchorsFile, o.kubernetes()); err != nil {
+			return err
+		}
+	}
+	l, err := freeport.Listen(o.address, *o.port, "--port")
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	adminListener, err := r.listenForAdmin()
+	if err != nil {
+		return err
+	}
+	defer adminListener.Close()
+
+	address := net.JoinHostPort(o.host(p.Env), strconv.Itoa(freeport.Port(l)))
+	self := etcdstore.Candidate{ID: o.id, Address: address, Broadcast: cmp.Or(o.broadcast, address), Secret: rand.Text()}
+	r.router = newRouter(p, self, r.identity)
+	r.store = etcdstore.New(o.prefix, self, etcdstore.Options{Log: p.Log, Follow: r.router.follow, Wait: r.router.wait})
+	r.engine = scheduler.New(r.store, scheduler.Options{Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, MaxMemory: o.maxMemory.bytes})
+	server, admin := r.servers()
+
+	var namespaces cache.SharedIndexInformer
+	if o.kubernetes() && o.watchNamespaces {
+		if namespaces, err = r.namespaceInformer(); err != nil && o.kubeconfig != "" {
+			return err
+		} else if err != nil { // a pod without a token
+			p.Log.Warn("The jobs of deleted namespaces will stay, because the cluster cannot be watched", "error", err)
+		}
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	if namespaces != nil {
+		g.Go(func() error { return r.watchNamespaces(ctx, namespaces) })
+	}
+	if p.Env.Get("GOGC") == "" {
+		g.Go(func() error { limitGarbage(ctx); return nil })
+	}
+	if o.tls {
+		g.Go(func() error { return p.RunIdentity(ctx, r.identity) })
+	}
+	g.Go(func() error {
+		defer r.router.stop()
+		return r.campaign(ctx)
+	})
+	g.Go(func() error { return service.ServeGRPC(ctx, l, server) })
+	g.Go(func() error { return service.ServeGRPC(ctx, adminListener, admin) })
+	p.Log.Info(fmt.Sprintf("scheduler %q is listening on %s, and for dapr scheduler on %s", o.id, l.Addr(), adminListener.Addr()))
+	p.Ready()
+	return g.Wait()
+}
+
+func (r *replica) listenForAdmin() (net.Listener, error) {
+	l, err := freeport.Listen("127.0.0.1", *r.options.adminPort, "--admin-port")
+	if errors.Is(err, freeport.ErrInUse) && !r.options.flags.Changed("admin-port") {
+		// Dapr has no such port, so scripts that start several schedulers on one machine do not set it.
+		r.Log.Warn(fmt.Sprintf("the admin port is not the default one: %v", err))
+		return freeport.Listen("127.0.0.1", 0, "--admin-port")
+	}
+	return l, err
+}
+
+// servers returns the server for sidecars and replicas, and the one for loopback.
+func (r *replica) servers() (public, admin *grpc.Server) {
+	options := append(scheduler.ServerOptions(),
+		grpc.ChainUnaryInterceptor(r.router.guardAdmin, r.router.unary), grpc.StreamInterceptor(r.router.stream))
+	if r.identity != nil {
+		options = append(options, grpc.Creds(r.identity.ServerCredentials()))
+	}
+	public = grpc.NewServer(options...)
+	schedulerv1.RegisterSchedulerServer(public, server{r.engine, r.router})
+	schedulerapi.RegisterAdmin(public, r.engine.Admin())
+
+	admin = grpc.NewServer(append(scheduler.ServerOptions(), grpc.UnaryInterceptor(r.router.unary))...)
+	schedulerapi.RegisterAdmin(admin, r.engine.Admin())
+	return public, admin
+}
+
+// campaign starts or reaches etcd, and takes part in the election until ctx ends.
+func (r *replica) campaign(ctx context.Context) error {
+	o := r.options
+	if o.tls {
+		select {
+		case <-r.identity.Ready():
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	if !o.embed {
+		client, err := r.connect(ctx)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return r.store.Campaign(ctx, client, nil, r.lead)
+	}
+	if !freeport.IsLoopback(o.tuning.clientAddress) {
+		r.Log.Warn("flag --etcd-client-listen-address has no effect: etcd's port has no authentication, and stays on loopback")
+	}
+	r.Metrics.MustRegister(etcdmember.Metrics{})
+	config := o.member
+	config.Identity, config.Log, config.Wait = r.identity, r.Log, r.router.wait
+	return etcdmember.Run(ctx, config, func(ctx context.Context, m *etcdmember.Member) error {
+		return r.store.Campaign(ctx, m.Client, m, r.lead)
+	})
+}
+
+// lead is one term.
+func (r *replica) lead(ctx context.Context) error {
+	r.router.wait(errors.New("this scheduler is loading the jobs"))
+	ctx, end := context.WithCancel(ctx)
+	var loading sync.WaitGroup
+	defer loading.Wait()
+	defer end()
+	loading.Go(func() {
+		if r.engine.WaitReady(ctx) == nil {
+			r.router.lead()
+			<-ctx.Done()
+			r.router.wait(errors.New("this scheduler is stepping down"))
+		}
+	})
+	return r.engine.Run(ctx)
+}

@@ -1,0 +1,218 @@
+//go:build unix
+
+package actors
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// replica is a process of "controlplane scheduler", with clients that are good until its next start.
+type replica struct {
+	*process
+	schedulerv1.SchedulerClient
+	admin schedulerapi.Admin
+
+	id, home, peer string
+	args           []string
+	// These have a host and a port.
+	address, health string
+}
+
+// Peers must know each other's ports beforehand. These are below the ports that the system hands out.
+var lastPeerPort, firstPeerPort = new(atomic.Int32), 12000 + 100*rand.Int32N(150)
+
+// newReplicas returns schedulers that have not started, and that form one cluster.
+func newReplicas(t *testing.T, n int, scheme string, args ...string) []*replica {
+	t.Helper()
+	var all []*replica
+	var peers []string
+	for len(all) < n {
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstPeerPort+lastPeerPort.Add(1)))
+		if err != nil {
+			continue
+		}
+		l.Close()
+		r := &replica{id: fmt.Sprint("s", len(all)), home: t.TempDir()}
+		r.peer = fmt.Sprintf("%s=%s://%s", r.id, scheme, l.Addr())
+		all, peers = append(all, r), append(peers, r.peer)
+	}
+	for _, r := range all {
+		r.args = slices.Concat([]string{
+			"scheduler", "--id", r.id, "--etcd-initial-cluster", strings.Join(peers, ","), "--etcd-client-port=0", "--port=0", "--admin-port=0",
+			"--healthz-port=0", "--metrics-port=0", "--listen-address=127.0.0.1", "--healthz-listen-address=127.0.0.1", "--metrics-listen-address=127.0.0.1",
+		}, args)
+	}
+	return all
+}
+
+// startReplicas starts schedulers, and waits until each is healthy.
+func startReplicas(t *testing.T, all ...*replica) {
+	t.Helper()
+	for _, r := range all {
+		r.launch(t)
+	}
+	for _, r := range all {
+		r.waitHealth("ok\n")
+	}
+}
+
+// launch starts the process with more arguments, and waits only for its ports.
+func (r *replica) launch(t *testing.T, args ...string) {
+	t.Helper()
+	r.process = spawn(t, r.home, "controlplane", slices.Concat(r.args, args), nil)
+	r.address, r.health = r.logged(`scheduler \S+ is listening on`), r.logged(`healthz server is listening on`)
+	r.SchedulerClient = schedulerv1.NewSchedulerClient(r.dial(r.address, insecure.NewCredentials()))
+	r.admin = schedulerapi.NewAdminClient(r.dial(r.logged(`for dapr scheduler on`), insecure.NewCredentials()))
+}
+
+// logged waits for the address that follows a text in the log.
+func (r *replica) logged(before string) string {
+	r.t.Helper()
+	pattern := regexp.MustCompile(before + ` (127\.0\.0\.1:\d+)`)
+	r.await("the log has "+before, func() bool { return pattern.MatchString(r.log()) })
+	return pattern.FindStringSubmatch(r.log())[1]
+}
+
+func (r *replica) dial(address string, c credentials.TransportCredentials) *grpc.ClientConn {
+	r.t.Helper()
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(c))
+	require.NoError(r.t, err)
+	r.t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// waitPage waits until an HTTP server of the scheduler answers with a text.
+func (r *replica) waitPage(url, text string) {
+	r.t.Helper()
+	client := &http.Client{Transport: &http.Transport{}}
+	defer client.CloseIdleConnections()
+	r.await(fmt.Sprintf("%s of %s has %q", url, r.id, text), func() bool {
+		resp, err := client.Get("http://" + url)
+		if err != nil {
+			return false
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body)
+		if strings.Contains(string(body), text) {
+			return true
+		}
+		time.Sleep(50 * time.Millisecond)
+		return false
+	})
+}
+
+func (r *replica) waitHealth(text string) {
+	r.t.Helper()
+	r.waitPage(r.health+"/healthz", text)
+}
+
+// persist repeats a call while there is no leader, as a sidecar does, and returns its last error.
+func (r *replica) persist(call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(r.t.Context(), 3*deadline)
+	defer cancel()
+	for {
+		if err := call(ctx); status.Code(err) != codes.Unavailable {
+			return err
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func shopJob(name string) schedulerapi.Key {
+	return schedulerapi.Key{Namespace: "default", AppID: "shop", Name: name}
+}
+
+// schedule stores a job with data of a size.
+func (r *replica) schedule(key schedulerapi.Key, due string, size int) error {
+	return r.persist(func(ctx context.Context) error {
+		_, err := r.ScheduleJob(ctx, &schedulerv1.ScheduleJobRequest{
+			Name: key.Name, Metadata: key.Metadata(), Overwrite: true,
+			Job: &schedulerv1.Job{DueTime: &due, Data: &anypb.Any{Value: make([]byte, size)}},
+		})
+		return err
+	})
+}
+
+// names lists the jobs of all apps, as "dapr scheduler list" does.
+func (r *replica) names() (names []string) {
+	r.t.Helper()
+	require.NoError(r.t, r.persist(func(ctx context.Context) error {
+		names = nil
+		for record, err := range schedulerapi.All(ctx, r.admin, schedulerapi.ListRequest{}) {
+			if err != nil {
+				return err
+			}
+			names = append(names, record.Key.Name)
+		}
+		return nil
+	}))
+	return names
+}
+
+// receive answers the firings of the app shop until one has the name.
+func (r *replica) receive(name string) {
+	r.t.Helper()
+	require.NoError(r.t, r.persist(func(ctx context.Context) error {
+		stream, err := r.WatchJobs(ctx)
+		if err != nil {
+			return err
+		}
+		// Recv returns the errors of Send.
+		_ = stream.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Initial{
+			Initial: &schedulerv1.WatchJobsRequestInitial{Namespace: "default", AppId: "shop"},
+		}})
+		for {
+			firing, err := stream.Recv()
+			if err != nil {
+				return err
+			}
+			_ = stream.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Result{
+				Result: &schedulerv1.WatchJobsRequestResult{Id: firing.GetId()},
+			}})
+			if firing.GetName() == name {
+				return nil
+			}
+		}
+	}))
+}
+
+// leaderAndOthers asks the first scheduler who leads, until that is one of all.
+func leaderAndOthers(t *testing.T, all ...*replica) (leader *replica, others []*replica) {
+	t.Helper()
+	require.NoError(t, all[0].persist(func(ctx context.Context) error {
+		hosts, err := all[0].WatchHosts(ctx, &schedulerv1.WatchHostsRequest{})
+		for err == nil && leader == nil {
+			var named *schedulerv1.WatchHostsResponse
+			if named, err = hosts.Recv(); err == nil {
+				require.Len(t, named.GetHosts(), 1)
+				if i := slices.IndexFunc(all, func(r *replica) bool { return r.address == named.GetHosts()[0].GetAddress() }); i >= 0 {
+					leader, others = all[i], slices.Delete(slices.Clone(all), i, i+1)
+				}
+			}
+		}
+		return err
+	}))
+	return leader, others
+}

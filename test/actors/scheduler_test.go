@@ -1,0 +1,282 @@
+//go:build unix
+
+package actors
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
+	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/test/authority"
+	"github.com/hyperdapr/dapr/test/eventually"
+)
+
+func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {
+	t.Parallel()
+	s := newReplicas(t, 1, "http")[0]
+	startReplicas(t, s)
+	require.NoError(t, s.schedule(shopJob("a"), "1h", 4<<20))
+	require.NoError(t, s.schedule(shopJob("due"), "0s", 0))
+	s.kill()
+
+	startReplicas(t, s)
+	require.Equal(t, []string{"a", "due"}, s.names())
+	s.receive("due")
+	require.NoError(t, s.schedule(shopJob("b"), "1h", 0))
+	metrics := s.logged("metrics server started on")
+	s.waitPage(metrics, "dapr_scheduler_leader 1")
+	s.waitPage(metrics, "etcd_mvcc_db_total_size_in_bytes")
+	s.stop()
+
+	startReplicas(t, s)
+	require.Subset(t, s.names(), []string{"a", "b"})
+	_, err := schedulerapi.NewAdminClient(s.dial(s.address, insecure.NewCredentials())).List(t.Context(), schedulerapi.ListRequest{})
+	require.Equal(t, codes.PermissionDenied, status.Code(err), "the port for apps has no admin calls")
+
+	second := spawn(t, s.home, "controlplane", s.args, nil)
+	require.Equal(t, 1, second.wait())
+	require.Contains(t, second.log(), "another scheduler uses")
+}
+
+func TestSchedulersOutliveTheirLeader(t *testing.T) {
+	t.Parallel()
+	all := newReplicas(t, 3, "http")
+	startReplicas(t, all...)
+	leader, others := leaderAndOthers(t, all...)
+	require.NoError(t, others[0].schedule(shopJob("a"), "1h", 0))
+	require.NoError(t, leader.schedule(shopJob("first"), "0s", 0))
+
+	leader.kill()
+	require.NoError(t, others[0].schedule(shopJob("b"), "1h", 0))
+	_, followers := leaderAndOthers(t, others...)
+	followers[0].receive("first")
+	startReplicas(t, leader)
+
+	leader, others = leaderAndOthers(t, all...)
+	leader.signal(syscall.SIGSTOP)
+	require.NoError(t, others[0].schedule(shopJob("c"), "1h", 0))
+	leader.signal(syscall.SIGCONT)
+	require.NoError(t, leader.schedule(shopJob("d"), "1h", 0))
+
+	leader, others = leaderAndOthers(t, all...)
+	leader.stop()
+	require.Subset(t, others[0].names(), []string{"a", "b", "c", "d"})
+	others[1].kill()
+	others[0].waitHealth("not ready: leader:")
+	others[0].stop()
+}
+
+func TestSchedulersJoinAndAreReplaced(t *testing.T) {
+	t.Parallel()
+	all := newReplicas(t, 3, "http")
+	first, alone := all[0], "--etcd-initial-cluster="+all[0].peer
+	first.launch(t, alone)
+	require.NoError(t, first.schedule(shopJob("a"), "1h", 0))
+
+	// The two new ones would be a majority, but must not found a cluster without the jobs.
+	first.stop()
+	all[1].launch(t)
+	all[2].launch(t)
+	all[1].waitHealth("s2: it has no data either")
+	first.launch(t, alone)
+	for _, r := range all {
+		r.waitHealth("ok\n")
+	}
+
+	// The founder loses its disk.
+	first.stop()
+	require.NoError(t, os.RemoveAll(filepath.Join(first.home, "data")))
+	require.NoError(t, all[1].schedule(shopJob("b"), "1h", 0))
+	startReplicas(t, first)
+	require.Equal(t, []string{"a", "b"}, first.names())
+
+	// The two others are lost for good.
+	all[1].kill()
+	all[2].kill()
+	first.kill()
+	first.launch(t, alone)
+	first.waitHealth("start it once with --etcd-force-new-cluster")
+	first.stop()
+	first.launch(t, alone, "--etcd-force-new-cluster")
+	require.Equal(t, []string{"a", "b"}, first.names())
+}
+
+func TestSchedulerWithATinyQuota(t *testing.T) {
+	t.Parallel()
+	s := newReplicas(t, 1, "http", "--etcd-space-quota=2Mi")[0]
+	startReplicas(t, s)
+	require.NoError(t, s.schedule(shopJob("due"), "0s", 0))
+	var stored []string
+	var err error
+	eventually.True(t, func() bool {
+		name := fmt.Sprintf("big%04d", len(stored))
+		if err = s.schedule(shopJob(name), "1h", 200<<10); err == nil {
+			stored = append(stored, name)
+		}
+		return err != nil && len(stored) > 10
+	}, "a job is refused")
+	require.Equal(t, codes.ResourceExhausted, status.Code(err))
+	require.ErrorContains(t, err, "s0 has reached its quota of 2097152 bytes; delete jobs, or raise --etcd-space-quota")
+
+	s.kill()
+	startReplicas(t, s)
+	require.Equal(t, append(stored, "due"), s.names())
+	s.receive("due")
+	deleted, err := s.admin.Delete(t.Context(), schedulerapi.DeleteRequest{Prefixes: []string{shopJob("big").String()}})
+	require.NoError(t, err)
+	require.Len(t, stored, deleted)
+	eventually.True(t, func() bool { return s.schedule(shopJob("later"), "1h", 200<<10) == nil }, "there is room again")
+}
+
+func TestSchedulersInAnEtcdOfTheUser(t *testing.T) {
+	t.Parallel()
+	// Another scheduler provides the etcd, and its job has the key that Dapr's would have.
+	host := newReplicas(t, 1, "http")[0]
+	startReplicas(t, host)
+	require.NoError(t, host.schedule(shopJob("theirs"), "1h", 0))
+	endpoint, ctx := host.logged(`etcd serves \S+ on`), t.Context()
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop()})
+	require.NoError(t, err)
+	defer etcd.Close()
+
+	all := newReplicas(t, 2, "http", "--etcd-embed=false", "--etcd-client-endpoints", endpoint)
+	startReplicas(t, all...)
+	leader, others := leaderAndOthers(t, all...)
+	require.NoError(t, others[0].schedule(shopJob("ours"), "1h", 0))
+	leader.stop()
+	require.Equal(t, []string{"ours"}, others[0].names())
+	others[0].stop()
+	jobs, err := etcd.Get(ctx, "", clientv3.WithFromKey(), clientv3.WithKeysOnly())
+	require.NoError(t, err)
+	var keys []string
+	for _, kv := range jobs.Kvs {
+		if strings.Contains(string(kv.Key), "/jobs/") {
+			keys = append(keys, string(kv.Key))
+		}
+	}
+	require.Equal(t, []string{"dapr/jobs/app||default||shop||theirs", "hyperdapr/jobs/app||default||shop||ours"}, keys)
+	require.NoDirExists(t, filepath.Join(leader.home, "data"))
+
+	_, err = etcd.UserAdd(ctx, "root", "secret")
+	require.NoError(t, err)
+	_, err = etcd.UserGrantRole(ctx, "root", "root")
+	require.NoError(t, err)
+	_, err = etcd.AuthEnable(ctx)
+	require.NoError(t, err)
+	leader.launch(t)
+	leader.waitHealth("set --etcd-client-username")
+	leader.stop()
+	leader.launch(t, "--etcd-client-username=root", "--etcd-client-password=wrong")
+	require.Equal(t, 1, leader.wait())
+	require.Contains(t, leader.log(), "check --etcd-client-username and --etcd-client-password")
+	leader.launch(t, "--etcd-client-username=root", "--etcd-client-password=secret")
+	require.Equal(t, []string{"ours"}, leader.names())
+}
+
+func TestSchedulersWithMTLS(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	sentry, wait, err := authority.Start(t.Context(), folder, "{enabled: true}")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = wait() })
+	address, roots := sentry.Args[2], filepath.Join(folder, "credentials", "ca.crt")
+	all := newReplicas(t, 3, "https", "--tls-enabled", "--sentry-address", address, "--trust-anchors-file", roots)
+	startReplicas(t, all...)
+
+	id := security.ID{TrustDomain: "localhost", Namespace: "default"}
+	named := func(appID string) security.ID { id.AppID = appID; return id }
+	shop, err := security.NewProvider(security.Options{
+		ID: named("shop"), Sentry: named(security.Sentry), SentryAddress: address, Anchors: security.AnchorsFromFile(roots), Log: slog.New(slog.DiscardHandler),
+	})
+	require.NoError(t, err)
+	go func() { _ = shop.Run(t.Context()) }()
+	next(t, shop.Ready())
+	scheduler := security.Exactly(named(security.Scheduler))
+
+	for _, r := range all { // one leads, and two forward
+		_, err := r.GetJob(t.Context(), &schedulerv1.GetJobRequest{Name: "a", Metadata: shopJob("a").Metadata()})
+		require.Equal(t, codes.Unavailable, status.Code(err), "without a certificate")
+		conn := r.dial(r.address, shop.ClientCredentials(scheduler))
+		r.SchedulerClient = schedulerv1.NewSchedulerClient(conn)
+		require.NoError(t, r.schedule(shopJob(r.id), "0s", 0))
+		r.receive(r.id)
+
+		for _, other := range []schedulerapi.Key{{Namespace: "default", AppID: "bank", Name: "a"}, {Namespace: "other", AppID: "shop", Name: "a"}} {
+			err := r.persist(func(ctx context.Context) error {
+				claimed := security.ID{TrustDomain: "public", Namespace: other.Namespace, AppID: other.AppID}
+				ctx = metadata.AppendToOutgoingContext(ctx, "dapr-scheduler-caller", claimed.String(), "dapr-scheduler-secret", "")
+				_, err := r.GetJob(ctx, &schedulerv1.GetJobRequest{Name: "a", Metadata: other.Metadata()})
+				return err
+			})
+			require.Equal(t, codes.PermissionDenied, status.Code(err), "%v", err)
+		}
+		_, err = schedulerapi.NewAdminClient(conn).List(t.Context(), schedulerapi.ListRequest{})
+		require.Equal(t, codes.PermissionDenied, status.Code(err))
+		require.NoError(t, r.schedule(shopJob("a"), "1h", 0))
+		require.Contains(t, r.names(), "a")
+	}
+
+	_, peer, _ := strings.Cut(all[0].peer, "=")
+	asShop := security.ClientConfig(shop, shop.Anchors(), scheduler)
+	_, err = (&http.Client{Transport: &http.Transport{TLSClientConfig: asShop}}).Get(peer + "/members")
+	require.Error(t, err, "the port for peers takes no app")
+
+	// Members reconnect when a root is added, as before a change of the authority.
+	otherFolder := t.TempDir()
+	other, waitForOther, err := authority.Start(t.Context(), otherFolder, "{enabled: true}")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = waitForOther() })
+	both := filepath.Join(folder, "both.crt")
+	require.NoError(t, os.WriteFile(both, []byte(strings.ReplaceAll(sentry.Env+other.Env, "DAPR_TRUST_ANCHORS=", "")), 0o600))
+	require.NoError(t, os.Rename(both, roots))
+	for _, r := range all {
+		r.waitLog("Restarting etcd, because the trusted roots have changed")
+	}
+	for _, r := range all {
+		require.Contains(t, r.names(), "a")
+	}
+}
+
+func TestSchedulerDeletesTheJobsOfADeletedNamespace(t *testing.T) {
+	t.Parallel()
+	cluster := kubeapitest.Start(t)
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	require.NoError(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `{apiVersion: v1, kind: Config, current-context: c,
+clusters: [{name: c, cluster: {server: %q}}], contexts: [{name: c, context: {cluster: c}}]}`, cluster.Config().Host), 0o600))
+	s := newReplicas(t, 1, "http", "--mode=kubernetes", "--kubeconfig", kubeconfig)[0]
+	startReplicas(t, s)
+	for _, key := range []schedulerapi.Key{
+		{Namespace: "shop", AppID: "a", Name: "job"},
+		{Namespace: "shop", AppID: "a", ActorType: "T", ActorID: "1", Name: "reminder"},
+		{Namespace: "shop-2", AppID: "a", Name: "stays"},
+	} {
+		require.NoError(t, s.schedule(key, "1h", 0))
+	}
+	namespaces := kubeapi.Of[metav1.PartialObjectMetadata](cluster.Client(), "", "v1", "namespaces")
+	eventually.True(t, func() bool { // again and again, because the watch may not have begun
+		cluster.Add("/api/v1/namespaces", metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
+		require.NoError(t, namespaces.Delete(t.Context(), "", "shop"))
+		return slices.Equal(s.names(), []string{"stays"})
+	}, "only the other namespace has a job")
+}
