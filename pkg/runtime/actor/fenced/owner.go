@@ -46,7 +46,7 @@ func (s *State) readOwner(ctx context.Context) (owner, error) {
 // read.
 func (s *State) write(ctx context.Context, read owner, operations []state.Operation) error {
 	s.writes++
-	value, err := json.Marshal(owner{Version: ownerVersion, Token: s.token, Write: s.writes})
+	value, err := json.Marshal(owner{Version: ownerVersion, Token: s.token.String(), Write: s.writes})
 	if err != nil {
 		return err
 	}
@@ -66,5 +66,8 @@ func (s *State) write(ctx context.Context, read owner, operations []state.Operat
 	return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, append([]state.Operation{fence}, operations...))
 }
 
+// has reports whether the owner key has the activation's token.
+func (s *State) has(o owner) bool { return o.Token == s.token.String() }
+
 // wrote reports whether the owner key is that of the activation's last write.
-func (s *State) wrote(o owner) bool { return o.Token == s.token && o.Write == s.writes }
+func (s *State) wrote(o owner) bool { return s.has(o) && o.Write == s.writes }

@@ -2,8 +2,10 @@ package fenced
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
+	"sync"
+
+	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -15,10 +17,13 @@ const claimAttempts = 10
 type State struct {
 	store         *Store
 	actorType, id string
-	token         string
+	token         uuid.UUID
 	mayClaim      func() error
 
-	busy   chan struct{} // full during a claim or a write; protects the following fields
+	mu sync.Mutex
+	// busy exists during a claim or a write, and is closed at its end. Whoever has made it may use the
+	// following fields.
+	busy   chan struct{}
 	writes uint32
 	phase  phase
 }
@@ -38,7 +43,7 @@ const (
 // mayClaim returns an error if the actor may have moved. It keeps a host that has been paused from taking
 // the owner key from its successor, which would be safe, but would fail a call of the successor.
 func (s *Store) Activate(actorType, id string, mayClaim func() error) *State {
-	return &State{store: s, actorType: actorType, id: id, token: rand.Text(), mayClaim: mayClaim, busy: make(chan struct{}, 1)}
+	return &State{store: s, actorType: actorType, id: id, token: uuid.New(), mayClaim: mayClaim}
 }
 
 // Get reads a key. If it has no value, the item's Data is empty. An activation that has lost the actor learns that
@@ -98,7 +103,7 @@ func (s *State) Release(ctx context.Context) error {
 			return err
 		}
 		o, err := s.readOwner(ctx)
-		if err != nil || o.Token != s.token {
+		if err != nil || !s.has(o) {
 			return err
 		}
 		last := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: OwnerKey, Condition: state.Condition{ETag: o.etag}}}
@@ -106,13 +111,27 @@ func (s *State) Release(ctx context.Context) error {
 	})
 }
 
+// locked calls f when no other claim or write runs. A lasting channel would be a quarter of an idle actor's memory.
 func (s *State) locked(ctx context.Context, f func(context.Context) error) error {
-	select {
-	case s.busy <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
+	s.mu.Lock()
+	for s.busy != nil {
+		busy := s.busy
+		s.mu.Unlock()
+		select {
+		case <-busy:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		s.mu.Lock()
 	}
-	defer func() { <-s.busy }()
+	s.busy = make(chan struct{})
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		close(s.busy)
+		s.busy = nil
+	}()
 	return f(ctx)
 }
 
@@ -137,12 +156,12 @@ func (s *State) own(ctx context.Context) error {
 		// Not all drivers say that a condition has failed, so the key tells.
 		after, err := s.readForClaim(ctx)
 		switch {
-		case s.phase == lost:
+		case err != nil:
 			return err
-		case err == nil && s.wrote(after):
+		case s.wrote(after):
 			s.phase = owning
 			return nil
-		case err != nil || after == before || attempt == claimAttempts:
+		case after == before || attempt == claimAttempts:
 			return fmt.Errorf("claim the actor %s/%s: %w", s.actorType, s.id, failure)
 		}
 		before = after
@@ -166,7 +185,7 @@ func (s *State) readForClaim(ctx context.Context) (owner, error) {
 // readOwn reads the owner key, which must have the activation's token.
 func (s *State) readOwn(ctx context.Context) (owner, error) {
 	o, err := s.readOwner(ctx)
-	if err == nil && o.Token != s.token {
+	if err == nil && !s.has(o) {
 		s.phase = lost
 		return o, s.errLost()
 	}
