@@ -181,7 +181,7 @@ func FuzzClient(f *testing.F) {
 		conn := &script{in: strings.NewReader(answer)}
 		c := &directConn{Conn: conn, in: bufio.NewReader(conn), replica: new(replica)}
 		defer c.replica.idle.Close()
-		k, message, err := c.exchange(t.Context(), &app.Request{}, limit)
+		k, message, err := c.exchange(t.Context(), func(out io.Writer) error { return writeRequest(out, &app.Request{}) }, limit)
 		if err != nil {
 			return
 		}
