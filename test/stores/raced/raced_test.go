@@ -1,5 +1,5 @@
-// Package raced runs the tests of statetest with etcd and MySQL. It registers only their drivers, so that
-// the race detector does not have to compile all of them.
+// Package raced runs the tests of statetest with etcd and MySQL, and those of the state of actors. It registers only
+// their drivers, so that the race detector does not have to compile all of them.
 package raced
 
 import (
@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/etcd"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/mysql"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/postgresql"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -20,7 +21,9 @@ func TestMain(m *testing.M) {
 	state.Drivers.Register("state.etcd", components.Library(etcd.NewV1))
 	state.Drivers.Register("state.etcd", components.Library(etcd.NewV2), "v2")
 	state.Drivers.Register("state.mysql", components.Library(mysql.New))
-	state.Drivers.ObeyContext("state.etcd", "state.mysql")
+	state.Drivers.Register("state.postgresql", components.Library(postgresql.NewV1))
+	state.Drivers.Register("state.postgresql", components.Library(postgresql.NewV2), "v2")
+	state.Drivers.ObeyContext("state.etcd", "state.mysql", "state.postgresql")
 	m.Run()
 }
 
