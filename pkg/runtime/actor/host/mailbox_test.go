@@ -1,0 +1,141 @@
+package host_test
+
+import (
+	"context"
+	"io"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+)
+
+// alone runs a test with one host, and with a clock that jumps whenever all goroutines wait.
+func alone(t *testing.T, s host.Settings, o host.Options, test func(*testing.T, *sidecar)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { test(t, newCluster(t).add(s, o)) })
+}
+
+func TestTurnsRunInOrderOfArrival(t *testing.T) {
+	alone(t, host.Settings{}, host.Options{MaxWaiting: 3}, func(t *testing.T, s *sidecar) {
+		release := s.holding()
+		leaving, leave := context.WithCancel(t.Context())
+		first, second, left := s.start(t.Context(), s, "1", "hold"), s.start(t.Context(), s, "1", "second"), s.start(leaving, s, "1", "left")
+		reminded := make(chan error)
+		go func() {
+			_, err := s.Call(t.Context(), host.Call{Actor: cart("1"), Reminder: &internalsv1.Reminder{Name: "reminder"}})
+			reminded <- err
+		}()
+		synctest.Wait()
+		require.ErrorIs(t, s.call(t.Context(), "1", "too many"), host.ErrFull)
+		require.NoError(t, s.call(t.Context(), "2", "beside"))
+		require.Equal(t, []host.Count{{Type: "cart", Active: 2, Pending: 4}}, s.Counts())
+		require.Equal(t, []host.Info{{Actor: cart("1"), Pending: 4}, {Actor: cart("2"), IdleSince: time.Now()}}, s.List(""))
+
+		leave()
+		require.ErrorIs(t, <-left, context.Canceled)
+		close(release)
+		require.NoError(t, <-first)
+		require.NoError(t, <-second)
+		require.NoError(t, <-reminded)
+		require.Equal(t, []string{"1 hold", "2 beside", "1 second", "1 reminder"}, s.seen())
+		require.Zero(t, s.Counts()[0].Pending)
+	})
+}
+
+func TestATurnLastsUntilItsAnswerIsComplete(t *testing.T) {
+	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+		body, rest := io.Pipe()
+		s.turn = func(context.Context, *host.Call) (*app.Response, error) {
+			return &app.Response{Data: []byte("begun "), Body: body}, nil
+		}
+		go func() {
+			synctest.Wait()
+			_, _ = io.WriteString(rest, strconv.Itoa(s.Counts()[0].Pending))
+			rest.Close()
+		}()
+		resp, err := s.Call(t.Context(), host.Call{Actor: cart("1")})
+		require.NoError(t, err)
+		require.Equal(t, "begun 1", string(resp.Data))
+	})
+}
+
+func TestATurnOutlastsItsCaller(t *testing.T) {
+	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+		s.holding()
+		ctx, leave := context.WithCancel(t.Context())
+		first, second := s.start(ctx, s, "1", "hold"), s.start(t.Context(), s, "1", "second")
+		leave()
+		left := time.Now()
+		require.NoError(t, <-second)
+		require.Equal(t, 10*time.Second, time.Since(left))
+		require.Error(t, <-first)
+	})
+}
+
+func TestTheTimeOutBeginsWithTheTurn(t *testing.T) {
+	o := host.Options{Rules: rules(t, `{policies: {timeouts: {short: 3s}}, targets: {actors: {cart: {timeout: short}}}}`)}
+	alone(t, host.Settings{}, o, func(t *testing.T, s *sidecar) {
+		s.holding()
+		began := time.Now()
+		first, second := s.start(t.Context(), s, "1", "hold"), s.start(t.Context(), s, "1", "hold")
+		require.ErrorIs(t, <-first, outbound.ErrTimeout)
+		require.ErrorIs(t, <-second, outbound.ErrTimeout)
+		require.Equal(t, 6*time.Second, time.Since(began))
+	})
+}
+
+func TestLimitOfActiveActors(t *testing.T) {
+	alone(t, host.Settings{}, host.Options{MaxActive: 1}, func(t *testing.T, s *sidecar) {
+		require.NoError(t, s.call(t.Context(), "1", "m"))
+		err := s.call(t.Context(), "2", "m")
+		require.ErrorIs(t, err, host.ErrFull)
+		require.ErrorContains(t, err, "shorten actorIdleTimeout")
+		wasActive, err := s.Deactivate(t.Context(), cart("1"))
+		require.NoError(t, err)
+		require.True(t, wasActive)
+		require.NoError(t, s.call(t.Context(), "2", "m"))
+	})
+}
+
+func TestNoTurnWithoutTheLease(t *testing.T) {
+	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+		release := s.holding()
+		first, waiting := s.start(t.Context(), s, "1", "hold"), s.start(t.Context(), s, "1", "waiting")
+		s.expired.Store(true)
+		require.ErrorIs(t, s.TransactState(t.Context(), cart("1"), save("1")), placementclient.ErrNoPlacement, "it may not claim")
+		close(release)
+		require.NoError(t, <-first)
+		require.ErrorIs(t, <-waiting, placementclient.ErrNoPlacement)
+		require.Equal(t, []string{"1 hold"}, s.seen())
+	})
+}
+
+func TestATypeWithoutHosts(t *testing.T) {
+	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+		began := time.Now()
+		_, err := s.Call(t.Context(), host.Call{Actor: host.Actor{Type: "unknown", ID: "1"}})
+		require.ErrorIs(t, err, placementclient.ErrNoHost)
+		require.InDelta(t, 5.3, time.Since(began).Seconds(), 2.7, "its app may be starting")
+	})
+}
+
+func TestInvalidNames(t *testing.T) {
+	for id, want := range map[string]string{
+		"": "is empty", "a/b": "contains '/'", "a||b": `contains "||"`, "..": "part of a path", "a\n": `contains '\n'`, "\xff": "not UTF-8",
+		strings.Repeat("a", 1025): "at most 1024",
+	} {
+		err := host.CheckActor(cart(id))
+		require.ErrorIs(t, err, host.ErrInvalid)
+		require.ErrorContains(t, err, want)
+	}
+	require.NoError(t, host.CheckActor(cart("a|b ü%2F:@.")))
+}
