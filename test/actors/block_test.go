@@ -1,0 +1,364 @@
+package actors
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+)
+
+const memoryForActors = `
+apiVersion: dapr.io/v1alpha1
+kind: Component
+metadata: {name: store}
+spec:
+  type: state.in-memory
+  version: v1
+  metadata: [{name: actorStateStore, value: "true"}]
+`
+
+const cartTypes = `{"entities":["Cart"]}`
+
+// cartApp is an HTTP app that records what its actors get.
+type cartApp struct {
+	config string
+	// handle answers the requests below /actors. Without it, they get their own body.
+	handle http.HandlerFunc
+
+	mu       sync.Mutex
+	requests []string // METHOD PATH BODY
+}
+
+func (a *cartApp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case r.URL.Path == "/dapr/config":
+		_, _ = io.WriteString(w, a.config)
+	case strings.HasPrefix(r.URL.Path, "/actors/"):
+		body, _ := io.ReadAll(r.Body)
+		a.mu.Lock()
+		a.requests = append(a.requests, strings.TrimSpace(r.Method+" "+r.URL.RequestURI()+" "+string(body)))
+		a.mu.Unlock()
+		if a.handle != nil {
+			a.handle(w, r)
+		} else {
+			_, _ = w.Write(body)
+		}
+	}
+}
+
+// count returns how many requests begin with the text.
+func (a *cartApp) count(text string) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(slices.DeleteFunc(slices.Clone(a.requests), func(r string) bool { return !strings.HasPrefix(r, text) }))
+}
+
+func (a *cartApp) await(t *testing.T, n int, text string) {
+	t.Helper()
+	eventually.True(t, func() bool { return a.count(text) >= n }, "the app has got %d times %s", n, text)
+}
+
+// hostCarts starts a sidecar for the app, and waits until it hosts the actors.
+func (m *machine) hostCarts(app http.Handler, g given) *sidecar {
+	m.t.Helper()
+	g.appPort, g.resources = serveApp(m.t, app), memoryForActors
+	s := m.start("shop", g)
+	s.waitLog("hosting the actor types Cart")
+	s.waitFor("/v1.0/healthz")
+	return s
+}
+
+// is checks the status and the body of an answer.
+func (a answer) is(t *testing.T, status int, body string) {
+	t.Helper()
+	require.Equal(t, fmt.Sprint(status, " ", body), fmt.Sprint(a.status, " ", a.body))
+}
+
+// isError checks the status, the code and a part of the message.
+func (a answer) isError(t *testing.T, status int, code, message string) {
+	t.Helper()
+	var e struct{ ErrorCode, Message string }
+	require.NoError(t, json.Unmarshal([]byte(a.body), &e), "%d %s", a.status, a.body)
+	assert.Equal(t, fmt.Sprint(status, " ", code), fmt.Sprint(a.status, " ", e.ErrorCode), e.Message)
+	assert.Contains(t, e.Message, message)
+}
+
+const carts = "/v1.0/actors/Cart/"
+
+func TestActorMethodsOverBothAPIs(t *testing.T) {
+	t.Parallel()
+	app := &cartApp{config: `{"entities":["Cart"],"reentrancy":{"enabled":true,"maxStackDepth":1}}`}
+	entered, release := make(chan string), make(chan struct{})
+	app.handle = func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:] {
+		case "fail":
+			http.Error(w, "no stock", http.StatusConflict)
+		case "unknown":
+			w.WriteHeader(http.StatusNotFound)
+		case "throw":
+			w.Header().Set("X-DaprErrorResponseHeader", "yes")
+			_, _ = io.WriteString(w, "an exception")
+		case "wait":
+			entered <- r.Header.Get("Dapr-Reentrancy-Id")
+			<-release
+		default:
+			w.Header().Set("X-Answer", "42")
+			fmt.Fprint(w, r.Header.Get("X-Question"), " ", r.Header.Get("Dapr-Caller-App-Id"), " ", r.Header.Get("Traceparent") != "")
+		}
+	}
+	m := newMachine(t)
+	own := m.hostCarts(app, given{})
+	for id, s := range map[string]*sidecar{"shop": own, "web": m.start("web", given{})} {
+		a := s.call("POST", carts+"a%20b/method/add?n=1", "hat", "X-Question: why")
+		a.is(t, 200, "why "+id+" true")
+		require.Equal(t, "42", a.header.Get("X-Answer"))
+		s.call("GET", carts+"a/method/fail", "").isError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "error from actor service: (409) no stock")
+		s.call("GET", carts+"a/method/unknown", "").isError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "actor method not found: unknown")
+		a = s.call("GET", carts+"a/method/throw", "")
+		a.is(t, 200, "an exception")
+		require.NotEmpty(t, a.header.Get("X-DaprErrorResponseHeader"))
+
+		res, err := s.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{
+			ActorType: "Cart", ActorId: "a", Method: "x/../../add", Data: []byte("cap"), Metadata: map[string]string{"x-question": "how"},
+		})
+		require.NoError(t, err)
+		require.Equal(t, "how "+id+" true", string(res.GetData()))
+		_, err = s.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{ActorType: "Cart", ActorId: "a", Method: "fail"})
+		require.EqualError(t, err, "rpc error: code = Internal desc = error invoke actor method: error from actor service: (409) no stock\n")
+
+		done := make(chan error)
+		go func() {
+			_, err := s.try("POST", carts+"a/method/wait", "")
+			done <- err
+		}()
+		s.call("POST", carts+"a/method/add", "", "Dapr-Reentrancy-Id: "+next(t, entered)).isError(t, 500, "ERR_ACTOR_STACK_DEPTH", "raise maxStackDepth")
+		release <- struct{}{}
+		require.NoError(t, next(t, done))
+	}
+	require.Equal(t, 2, app.count("PUT /actors/Cart/a%20b/method/add?n=1 hat"))
+	require.Equal(t, 2, app.count("PUT /actors/Cart/a/method/add cap"))
+	require.Equal(t, 4, app.count("PUT /actors/Cart/a/method/fail"), "a failure is not repeated")
+
+	require.Contains(t, own.call("GET", "/v1.0/metadata", "").body,
+		`"actorRuntime":{"runtimeStatus":"RUNNING","activeActors":[{"type":"Cart","count":2}],"hostReady":true,"placement":"placement: connected"}`)
+	own.waitMetric(`dapr_runtime_actor_active_actors{actor_type="Cart",app_id="shop"} 2`)
+	own.waitMetric(`path="/v1.0/actors/Cart/{id}/method"`)
+	own.waitMetric(`path="/actors/Cart/{id}/method/add"`)
+}
+
+func TestActorErrorsNameTheFix(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	s := m.hostCarts(&cartApp{config: cartTypes}, given{})
+	s.call("POST", carts+"a/method/add", "").is(t, 200, "")
+	for _, tt := range []struct {
+		path, body    string
+		status        int
+		code, message string
+	}{
+		{"Cart/a%7C%7Cb/method/add", ``, 400, "ERR_BAD_REQUEST", "use another separator"},
+		{"Cart/a%2Fb/state", `[]`, 400, "ERR_BAD_REQUEST", "leave it out, or encode the id"},
+		{"Cart/a/method/a%3Fb", ``, 400, "ERR_BAD_REQUEST", `contains "?"`},
+		{"Cart/a/timers/..%2Fx", `{}`, 400, "ERR_BAD_REQUEST", `contains "/"`},
+		{"Cart/a/reminders/a%23", `{}`, 400, "ERR_BAD_REQUEST", `contains "#"`},
+		{"dapr.internal.default.shop.workflow/a/method/add", ``, 403, "ERR_ACTOR_TYPE_RESERVED", "does not begin with"},
+		{"Carts/a/method/add", ``, 500, "ERR_ACTOR_INVOKE_METHOD", "did you mean Cart?"},
+		{"Order/a/timers/t", `{}`, 500, "ERR_ACTOR_TIMER_CREATE", "entities of GET /dapr/config"},
+		{"Carts/a/reminders/r", `{}`, 403, "ERR_ACTOR_REMINDER_NON_HOSTED", "did you mean Cart?"},
+		{"Carts/a/state", `[]`, 400, "ERR_ACTOR_INSTANCE_MISSING", "did you mean Cart?"},
+		{"Cart/idle/state", `[{"operation":"delete","request":{"key":"k"}}]`, 400, "ERR_ACTOR_INSTANCE_MISSING", "actor instance is missing"},
+		{"Cart/a/state", `[{"operation":"set","request":{"key":"k"}}]`, 400, "ERR_MALFORMED_REQUEST", "upsert, delete"},
+		{"Cart/a/state", `{}`, 400, "ERR_MALFORMED_REQUEST", "want array"},
+		{"Cart/a/reminders/r", `{"period":"often"}`, 500, "ERR_ACTOR_REMINDER_CREATE", "period"},
+		{"Cart/a/reminders/r", `{"failurePolicy":{"never":{}}}`, 400, "ERR_MALFORMED_REQUEST", "never"},
+		{"Cart/a/timers/t", `{"dueTime":"soon"}`, 500, "ERR_ACTOR_TIMER_CREATE", "dueTime"},
+	} {
+		s.call("POST", "/v1.0/actors/"+tt.path, tt.body).isError(t, tt.status, tt.code, tt.message)
+	}
+	_, err := s.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{ActorType: "Cart", Method: "add"})
+	require.Equal(t, codes.InvalidArgument, status.Code(err))
+
+	alone := startSidecar(t, t.TempDir(), "alone", given{})
+	alone.call("POST", carts+"a/method/add", "").isError(t, 500, "ERR_ACTOR_RUNTIME_NOT_FOUND", "--placement-host-address")
+	unscheduled := newMachine(t).hostCarts(&cartApp{config: cartTypes}, given{args: []string{"--scheduler-host-address", ""}})
+	unscheduled.call("POST", carts+"a/reminders/r", "{}").isError(t, 500, "ERR_ACTOR_REMINDER_CREATE", "--scheduler-host-address")
+}
+
+func TestActorStateOverBothAPIs(t *testing.T) {
+	t.Parallel()
+	app := &cartApp{config: cartTypes}
+	s := newMachine(t).hostCarts(app, given{})
+	s.call("GET", carts+"a/state/items", "").is(t, 204, "")
+	s.call("POST", carts+"a/method/add", "").is(t, 200, "")
+	s.call("POST", carts+"a/state", `[
+		{"operation":"upsert","request":{"key":"items","value":["hat"]}},
+		{"operation":"upsert","request":{"key":"old","value":1}},
+		{"operation":"upsert","request":{"key":"offer","value":5,"metadata":{"ttlInSeconds":"3600"}}}]`).is(t, 204, "")
+	s.call("GET", carts+"a/state/items", "").is(t, 200, `["hat"]`)
+	require.NotEmpty(t, s.call("GET", carts+"a/state/offer", "").header.Get("metadata.ttlExpireTime"))
+
+	_, err := s.ExecuteActorStateTransaction(t.Context(), &runtimev1.ExecuteActorStateTransactionRequest{
+		ActorType: "Cart", ActorId: "a", Operations: []*runtimev1.TransactionalActorStateOperation{
+			{OperationType: "delete", Key: "old"}, {OperationType: "delete", Key: "offer"},
+			{OperationType: "upsert", Key: "raw", Value: &anypb.Any{Value: []byte{0xff}}},
+		},
+	})
+	require.NoError(t, err)
+	res, err := s.GetActorState(t.Context(), &runtimev1.GetActorStateRequest{ActorType: "Cart", ActorId: "a", Key: "raw"})
+	require.NoError(t, err)
+	require.Equal(t, []byte{0xff}, res.GetData())
+
+	const inspect = "/v1.0-alpha1/actors"
+	require.Contains(t, s.call("GET", inspect, "").body, `{"actors":[{"type":"Cart","id":"a","pending":0,`)
+	s.call("DELETE", inspect+"/Cart/a", "").is(t, 204, "")
+	require.Equal(t, 1, app.count("DELETE /actors/Cart/a"))
+	s.call("DELETE", inspect+"/Cart/a", "").isError(t, 400, "ERR_ACTOR_INSTANCE_MISSING", "is not active")
+	s.call("GET", inspect+"/Cart/a/state", "").is(t, 200, `{"state":[{"key":"items","value":["hat"]},{"key":"raw","valueBase64":"/w=="}]}`)
+	s.call("GET", inspect+"/Cart/a/state?key=old&key=items", "").is(t, 200, `{"state":[{"key":"items","value":["hat"]}]}`)
+	s.call("GET", inspect, "").is(t, 200, `{"actors":[],"truncated":false,"types":[{"type":"Cart","count":0}]}`)
+}
+
+func TestActorRemindersOverBothAPIs(t *testing.T) {
+	t.Parallel()
+	app := &cartApp{config: cartTypes, handle: func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/last") {
+			w.Header().Set("X-DaprReminderCancel", "true")
+		}
+		if strings.HasSuffix(r.URL.Path, "/failing") {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	}}
+	s := newMachine(t).hostCarts(app, given{})
+	s.call("POST", carts+"a/reminders/now", `{"period":"R3/PT1S","ttl":"1ms","data":{"n": 1}}`).is(t, 204, "")
+	app.await(t, 1, `PUT /actors/Cart/a/method/remind/now {"data":{"n":1},"dueTime":"","period":""}`)
+	s.call("POST", carts+"a/reminders/last", `{"period":"1h"}`).is(t, 204, "")
+	s.call("POST", carts+"a/reminders/failing", `{"failurePolicy":{"constant":{"interval":"0.001s","maxRetries":5}}}`).is(t, 204, "")
+	s.await("all reminders have ended", func() bool { return s.call("GET", "/v1.0-alpha1/actors/Cart/reminders", "").body == `{"reminders":[]}` })
+	require.Equal(t, 6, app.count("PUT /actors/Cart/a/method/remind/failing"))
+	s.waitMetric(`dapr_runtime_actor_reminders_fired_total{actor_type="Cart",app_id="shop",success="true"} 2`)
+
+	s.call("PUT", carts+"a/reminders/daily", `{"dueTime":"1h","period":"24h","data":"x"}`).is(t, 204, "")
+	s.call("PUT", carts+"a/reminders/daily", `{"overwrite":false}`).isError(t, 409, "ERR_ACTOR_REMINDER_ALREADY_EXISTS", "daily")
+	s.call("GET", carts+"a/reminders/daily", "").is(t, 200, `{"actorID":"a","actorType":"Cart","dueTime":"1h","period":"@every 24h0m0s","data":"x"}`)
+	for _, id := range []string{"b", "bb", "c"} {
+		_, err := s.RegisterActorReminder(t.Context(), &runtimev1.RegisterActorReminderRequest{ActorType: "Cart", ActorId: id, Name: "r", DueTime: "1h", Data: []byte("hi")})
+		require.NoError(t, err)
+	}
+	s.call("GET", carts+"b/reminders/r", "").is(t, 200, `{"actorID":"b","actorType":"Cart","dueTime":"1h","data":"aGk="}`)
+	listed := func(id *string) (names []string) {
+		res, err := s.ListActorReminders(t.Context(), &runtimev1.ListActorRemindersRequest{ActorType: "Cart", ActorId: id})
+		require.NoError(t, err)
+		for _, r := range res.GetReminders() {
+			names = append(names, r.GetReminder().GetActorId()+"/"+r.GetName())
+		}
+		return names
+	}
+	require.Equal(t, []string{"b/r"}, listed(new("b")))
+	s.call("DELETE", carts+"c/reminders/r", "").is(t, 204, "")
+	_, err := s.GetActorReminder(t.Context(), &runtimev1.GetActorReminderRequest{ActorType: "Cart", ActorId: "c", Name: "r"})
+	require.EqualError(t, err, "rpc error: code = NotFound desc = actor reminder not found: r")
+	_, err = s.UnregisterActorRemindersByType(t.Context(), &runtimev1.UnregisterActorRemindersByTypeRequest{ActorType: "Cart", ActorId: new("b")})
+	require.NoError(t, err)
+	require.ElementsMatch(t, []string{"a/daily", "bb/r"}, listed(nil))
+	_, err = s.UnregisterActorRemindersByType(t.Context(), &runtimev1.UnregisterActorRemindersByTypeRequest{ActorType: "Cart"})
+	require.NoError(t, err)
+	require.Empty(t, listed(nil))
+}
+
+func TestActorTimersOverBothAPIs(t *testing.T) {
+	t.Parallel()
+	release := make(chan struct{})
+	app := &cartApp{config: cartTypes, handle: func(_ http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/wait") {
+			<-release
+		}
+	}}
+	m := newMachine(t)
+	s, other := m.hostCarts(app, given{}), m.start("web", given{})
+	s.call("POST", carts+"a/timers/tick", `{"period":"1ms","callback":"onTick","data":[1]}`).is(t, 204, "")
+	app.await(t, 3, `PUT /actors/Cart/a/method/timer/tick {"data":[1],"callback":"onTick","dueTime":"","period":"1ms"}`)
+	s.call("DELETE", carts+"a/timers/tick", "").is(t, 204, "")
+	s.waitMetric(`dapr_runtime_actor_timers{actor_type="Cart",app_id="shop"} 0`)
+
+	_, err := other.RegisterActorTimer(t.Context(), &runtimev1.RegisterActorTimerRequest{ActorType: "Cart", ActorId: "b", Name: "far", Callback: "c", Data: []byte("hi")})
+	require.NoError(t, err)
+	app.await(t, 1, `PUT /actors/Cart/b/method/timer/far {"data":"aGk=","callback":"c"`)
+
+	// A turn deletes a timer whose firing waits behind it.
+	s.call("POST", carts+"c/timers/wait", `{}`).is(t, 204, "")
+	app.await(t, 1, "PUT /actors/Cart/c/method/timer/wait")
+	s.call("POST", carts+"c/timers/late", `{}`).is(t, 204, "")
+	s.await("the firing waits", func() bool {
+		return strings.Contains(s.call("GET", "/v1.0-alpha1/actors", "").body, `"id":"c","pending":2`)
+	})
+	_, err = s.UnregisterActorTimer(t.Context(), &runtimev1.UnregisterActorTimerRequest{ActorType: "Cart", ActorId: "c", Name: "late"})
+	require.NoError(t, err)
+	close(release)
+	s.call("POST", carts+"c/method/add", "").is(t, 200, "")
+	require.Zero(t, app.count("PUT /actors/Cart/c/method/timer/late"))
+}
+
+func TestAccessRulesAndAPIListsApplyToActors(t *testing.T) {
+	t.Parallel()
+	const head = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\nspec:\n"
+	m := newMachine(t)
+	denying := given{config: head + "  accessControl: {defaultAction: deny}"}
+	apps := []*cartApp{{config: cartTypes}, {config: cartTypes}}
+	s := m.hostCarts(apps[0], denying)
+	m.hostCarts(apps[1], denying)
+	for i := 0; apps[0].count("PUT") == 0 || apps[1].count("PUT") == 0; i++ {
+		s.call("POST", fmt.Sprint(carts, i, "/method/add"), "").is(t, 200, "")
+	}
+	m.start("web", given{}).call("POST", carts+"a/method/add", "").isError(t, 403, "ERR_PERMISSION_DENIED", "PUT /actors/Cart/a/method/add is denied")
+
+	limited := m.start("limited", given{config: head + "  api: {denied: [{name: actors}]}"})
+	require.Equal(t, http.StatusNotFound, limited.call("POST", carts+"a/method/add", "").status)
+	require.Equal(t, http.StatusNotFound, limited.call("GET", "/v1.0-alpha1/actors", "").status)
+	_, err := limited.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{})
+	require.Equal(t, codes.Unimplemented, status.Code(err))
+}
+
+func TestActorCallsAndFiringsHaveSpans(t *testing.T) {
+	t.Parallel()
+	var spans sync.Map // by app and name
+	collector := serveApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var batch []struct {
+			TraceID, Name string
+			LocalEndpoint struct{ ServiceName string }
+		}
+		assert.NoError(t, json.NewDecoder(r.Body).Decode(&batch))
+		for _, s := range batch {
+			spans.Store(s.LocalEndpoint.ServiceName+" "+strings.ToLower(s.Name), s.TraceID)
+		}
+		w.WriteHeader(http.StatusAccepted)
+	}))
+	traced := given{config: fmt.Sprintf(`{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: c},
+  spec: {tracing: {samplingRate: "1", zipkin: {endpointAddress: "http://127.0.0.1:%d/api/v2/spans"}}}}`, collector)}
+	m, app := newMachine(t), &cartApp{config: cartTypes}
+	s, web := m.hostCarts(app, traced), m.start("web", traced)
+	s.call("POST", carts+"a/reminders/r", "{}").is(t, 204, "")
+	app.await(t, 1, "PUT /actors/Cart/a/method/remind/r")
+	web.call("POST", carts+"a/method/add", "").is(t, 200, "")
+	trace := func(name string) (id any) {
+		eventually.True(t, func() (ok bool) {
+			id, ok = spans.Load(name)
+			return ok
+		}, "there is the span %s", name)
+		return id
+	}
+	require.Equal(t, trace("web callactor/cart/add"), trace("shop callactor/cart/add"))
+	require.NotEqual(t, trace("web callactor/cart/add"), trace("shop callactor/cart/remind"))
+}
