@@ -22,15 +22,20 @@ func TestAnAppWithoutActorsNoticesNothing(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	for name, tt := range map[string]struct {
-		status int
-		args   []string
-		asked  int32
+		status  int
+		args    []string
+		asked   int32
+		noStore bool
 	}{
 		"page": {status: 200, asked: 1}, "missing": {status: 404, asked: 1}, "no-get": {status: 501, asked: 1},
-		"skipped": {status: 200, args: []string{"--disable-init-endpoints", "config"}},
+		"skipped": {status: 200, args: []string{"--disable-init-endpoints", "config"}}, "storeless": {status: 200, noStore: true},
 	} {
 		var asked atomic.Int32
-		s := m.start(name, given{resources: memoryForActors, args: tt.args, appPort: serveApp(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		store := memoryForActors
+		if tt.noStore {
+			store = ""
+		}
+		s := m.start(name, given{resources: store, args: tt.args, appPort: serveApp(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			asked.Add(1)
 			w.WriteHeader(tt.status)
 			_, _ = io.WriteString(w, "<!doctype html>")
@@ -68,10 +73,10 @@ func TestActorsWaitForTheirStore(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
 	s := newMachine(t).start("shop", given{appPort: serveApp(t, &cartApp{config: cartTypes}), args: []string{"--resources-path", folder}})
-	s.waitLog("which are not hosted")
-	for _, path := range []string{"method/add", "state", "reminders/r", "timers/t"} {
+	for _, path := range []string{"reminders/r", "method/add", "state", "timers/t"} {
 		s.call("POST", carts+"a/"+path, "null").isError(t, 500, "ERR_ACTOR_RUNTIME_NOT_FOUND", "add the metadata actorStateStore")
 	}
+	s.waitLog("which are not hosted")
 	require.NoError(t, os.WriteFile(filepath.Join(folder, "store.yaml"), []byte(memoryForActors), 0o600))
 	s.waitLog("hosting the actor types Cart")
 	s.call("POST", carts+"a/method/add", "hat").is(t, 200, "hat")

@@ -40,6 +40,8 @@ type Options struct {
 	App *app.Channel
 	// SkipConfig keeps the block from asking an HTTP app for its actor types.
 	SkipConfig bool
+	// AskOnlyWithStore delays that request until there is a store for actors, or the API for actors is used.
+	AskOnlyWithStore bool
 	// WaitApp returns when the app has begun to listen and is healthy, or, if alive is false, when it is not.
 	// It fails when the context ends.
 	WaitApp func(ctx context.Context, alive bool) error
@@ -94,6 +96,10 @@ type Block struct {
 	storeless atomic.Bool
 	// asked is closed after the first attempt to ask the app for its types, or if there is none to make.
 	asked chan struct{}
+	// used is closed by use, at the first operation. delayed is set while AskOnlyWithStore waits for that.
+	used    chan struct{}
+	use     func()
+	delayed atomic.Bool
 	// left is closed at the end of Leave.
 	left chan struct{}
 
@@ -118,8 +124,9 @@ func New(o Options) *Block {
 	}
 	b := &Block{
 		o: o, log: telemetry.Scope(o.Log, "dapr.runtime.actors"), store: fenced.New(o.Store),
-		asked: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
+		asked: make(chan struct{}), used: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
 	}
+	b.use = sync.OnceFunc(func() { close(b.used) })
 	b.declared.Store(new(map[string]*declaration))
 	if o.DialPlacement == nil {
 		return b
@@ -158,9 +165,7 @@ func (b *Block) Describe(res *runtimev1.GetMetadataResponse) {
 	if b.placement == nil {
 		return
 	}
-	select {
-	case <-b.asked:
-	default:
+	if !closed(b.asked) && !b.delayed.Load() {
 		about.RuntimeStatus, about.Placement = runtimev1.ActorRuntime_INITIALIZING, ""
 		return
 	}

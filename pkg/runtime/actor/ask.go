@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
 // configPath is where an HTTP app names its actor types.
@@ -41,6 +42,9 @@ func (b *Block) asksApp() bool {
 // ask hosts the types of an HTTP app. It asks until the app answers or the context ends. Most apps have no actors,
 // so only an answer that is about actors can cause a warning.
 func (b *Block) ask(ctx context.Context) {
+	if !b.awaitReason(ctx) {
+		return
+	}
 	defer time.AfterFunc(configPatience, b.started).Stop()
 	pause := resiliency.Exponential(250*time.Millisecond, longestConfigPause)
 	for failures := 0; ; {
@@ -60,6 +64,36 @@ func (b *Block) ask(ctx context.Context) {
 		if !resiliency.Sleep(ctx, wait) {
 			return
 		}
+	}
+}
+
+// awaitReason implements Options.AskOnlyWithStore. It returns false if the context has ended.
+func (b *Block) awaitReason(ctx context.Context) bool {
+	for b.o.AskOnlyWithStore && !closed(b.used) && b.lacksStore() {
+		if !b.delayed.Swap(true) {
+			b.started()
+		}
+		select {
+		case <-b.used:
+		case <-time.After(storePoll):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+func (b *Block) lacksStore() bool {
+	_, err := b.o.Store.ActorStore()
+	return errors.Is(err, state.ErrNoActorStore)
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -109,9 +143,7 @@ func (b *Block) answered(ctx context.Context, body []byte, failure error) {
 		b.placement.Connect()
 	}
 	b.mu.Lock()
-	select {
-	case <-b.asked:
-	default:
+	if !closed(b.asked) {
 		close(b.asked)
 	}
 	b.mu.Unlock()
@@ -161,5 +193,5 @@ func (b *Block) advice(actorType string) string {
 	if b.problem != "" {
 		return "; in this sidecar's app, " + b.problem
 	}
-	return "; check the name, and that an app runs which lists it in the entities of GET " + configPath + " or of its stream of actor events"
+	return "; check the name, and that an app runs which lists it in the entities of GET " + configPath + " or of its stream of actor events, and has a store with actorStateStore"
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// storePoll is how often a sidecar whose app has actors looks whether a store for them has appeared.
-const storePoll = 200 * time.Millisecond
+// storePoll is how often a sidecar without a store for actors looks whether one has appeared.
+const storePoll = time.Second
 
 // declaration has the types that an app has named in one answer, or on one stream.
 type declaration struct {
@@ -174,8 +174,7 @@ func (b *Block) wanted() map[string]*declaration {
 // awaitStore hosts the types when their store has appeared, which a reload can cause.
 func (b *Block) awaitStore() {
 	for needed := true; needed && resiliency.Sleep(b.timers.ctx, storePoll); {
-		_, err := b.o.Store.ActorStore()
-		needed = errors.Is(err, state.ErrNoActorStore) && len(*b.declared.Load()) > 0
+		needed = b.lacksStore() && len(*b.declared.Load()) > 0
 	}
 	b.change(b.timers.ctx, func() { b.storeless.Store(false) })
 }

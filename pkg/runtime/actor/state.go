@@ -2,6 +2,7 @@ package actor
 
 import (
 	"context"
+	"errors"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -40,7 +41,7 @@ func (b *Block) checkState(ctx context.Context, actor Ref) error {
 	if b.awaitDeclares(ctx, actor.Type) {
 		return b.checkStore(actor.Type)
 	}
-	if _, err := b.o.Store.ActorStore(); err != nil {
+	if _, err := b.o.Store.ActorStore(); errors.Is(err, state.ErrNoActorStore) {
 		return errNoStore(err)
 	}
 	return errInstanceMissing(b.notHosted(actor.Type))

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -31,13 +33,19 @@ func (b *Block) Invoke(ctx context.Context, actor Ref, req *app.Request) (resp *
 		tracing.Describe(ctx, spanName(actor, req.Path), spanAttributes(actor)...)
 	}
 	if resp, err = b.host.Call(ctx, host.Call{Actor: actor, Request: req}); err != nil {
+		if errors.Is(err, placementclient.ErrNoHost) { // the app may have named the type meanwhile
+			if err := b.checkStore(actor.Type); err != nil {
+				return nil, err
+			}
+		}
 		return nil, b.errInvoke(actor, err)
 	}
 	return resp, nil
 }
 
-// check returns an error if no operation can reach an actor.
+// check begins each operation. It returns an error if none can reach the actor.
 func (b *Block) check(actor Ref) error {
+	b.use()
 	if err := checkActor(actor); err != nil || b.placement != nil {
 		return err
 	}
@@ -47,7 +55,7 @@ func (b *Block) check(actor Ref) error {
 // checkStore returns an error for a type that is not hosted, because there is no store.
 func (b *Block) checkStore(actorType string) error {
 	if b.storeless.Load() && b.declares(actorType) {
-		if _, err := b.o.Store.ActorStore(); err != nil {
+		if _, err := b.o.Store.ActorStore(); errors.Is(err, state.ErrNoActorStore) {
 			return errNoStore(err)
 		}
 	}

@@ -16,7 +16,8 @@ import (
 func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor.Block {
 	o := actor.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, SkipConfig: slices.Contains(s.o.DisableInitEndpoints, "config"),
-		WaitApp: s.ready.WaitAppAlive, SetReady: func(reason string) { s.ready.Set(health.TargetActors, reason) }, CheckAccess: s.invoke.CheckAccess,
+		AskOnlyWithStore: len(s.o.PlacementAddresses) == 0, // the user has not asked for the local placement
+		WaitApp:          s.ready.WaitAppAlive, SetReady: func(reason string) { s.ready.Set(health.TargetActors, reason) }, CheckAccess: s.invoke.CheckAccess,
 		DialPlacement: s.placementDialer(), WhyNoPlacement: s.o.whyNoPlacement(), Round: s.o.DisseminateTimeout,
 		Peers:     peer.ClientOptions{Credentials: s.identity.peers(), MaxBodySize: s.o.messageLimit(), DisableDirect: s.o.DisableDirect},
 		Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), Store: states,
