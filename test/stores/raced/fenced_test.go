@@ -53,9 +53,15 @@ func TestOneWriter(t *testing.T) {
 			t.Run("a paused writer", func(t *testing.T) { testPausedWriter(t, b) })
 			t.Run("a late claim", func(t *testing.T) { testLateClaim(t, b) })
 			t.Run("racing hosts", func(t *testing.T) { testRacingHosts(t, b) })
-			for seed := range uint64(3) {
-				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { testRandomHistory(t, b, seed) })
+			seeds, counts := uint64(3), map[string]int{}
+			if name == "memory" { // it is fast enough for the rare orders of steps
+				seeds = 200
 			}
+			for seed := range seeds {
+				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { testRandomHistory(t, b, seed, counts) })
+			}
+			require.Positive(t, counts["written"])
+			require.Positive(t, counts["refused"])
 		})
 	}
 }
@@ -236,9 +242,9 @@ func (f faulty) TransactActorKeys(ctx context.Context, actorType, id string, ope
 	return write()
 }
 
-func testRandomHistory(t *testing.T, b *state.Block, seed uint64) {
+func testRandomHistory(t *testing.T, b *state.Block, seed uint64, counts map[string]int) {
 	t.Helper()
-	h := &history{t: t, block: b, id: fmt.Sprint("seed", seed), random: rand.New(rand.NewPCG(seed, 0)), alive: map[int]*activation{}, counts: map[string]int{}}
+	h := &history{t: t, block: b, id: fmt.Sprint("seed", seed), random: rand.New(rand.NewPCG(seed, 0)), alive: map[int]*activation{}, counts: counts}
 	for range 120 {
 		h.step()
 	}
@@ -246,8 +252,6 @@ func testRandomHistory(t *testing.T, b *state.Block, seed uint64) {
 		_ = write()
 	}
 	require.Equal(t, h.value, stored(t, b, h.id))
-	require.Positive(t, h.counts["written"])
-	require.Positive(t, h.counts["refused"])
 }
 
 func (h *history) step() {
