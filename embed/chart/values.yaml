@@ -19,7 +19,7 @@ global:
   ha:
     enabled: false
     # The placement service needs an odd number of pods, so it gets one more pod when this
-    # number is even.
+    # number is even. The scheduler gets three.
     replicaCount: 3
     topologyKey: topology.kubernetes.io/zone
     # "preferred" or "required". With "required" a pod stays pending if every topology
@@ -61,9 +61,12 @@ global:
     serviceName: placement
   reminders:
     serviceName: ""
-  # No effect: this release has no scheduler.
+  # Jobs and actor reminders need the scheduler.
   scheduler:
-    enabled: false
+    enabled: true
+    # Leaves the scheduler out. "dapr init" and "dapr upgrade" set this while the cluster has
+    # no volume for it.
+    awaitsStorage: false
 
   operator:
     # Allows the watchdog to label pods that have a sidecar, so that it skips them later.

@@ -135,7 +135,10 @@ initContainers:
 {{- end }}
 {{- end -}}
 
-{{- /* Container fields that all services share. */ -}}
+{{- /*
+Container fields that all services share. With "needsMajority" the service is unhealthy while
+other pods are down, which a restart does not cure.
+*/ -}}
 {{- define "dapr.container" -}}
 imagePullPolicy: {{ .root.Values.global.imagePullPolicy }}
 # After a crash the pod's status contains the last log lines.
@@ -151,7 +154,11 @@ resources:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 livenessProbe:
+  {{- if .needsMajority }}
+  tcpSocket: {port: health}
+  {{- else }}
   httpGet: {path: /healthz, port: health}
+  {{- end }}
   {{- toYaml .root.Values.livenessProbe | nindent 2 }}
 readinessProbe:
   httpGet: {path: /healthz, port: health}

@@ -8,3 +8,6 @@
 {{- if and .Values.global.rbac.namespaced $watched (ne $watched .Release.Namespace) -}}
 {{- fail (printf "dapr_operator.watchNamespace is %q, but with global.rbac.namespaced the operator only has access to its own namespace, %q" $watched .Release.Namespace) -}}
 {{- end -}}
+{{- if and .Values.global.scheduler.enabled (not .Values.dapr_scheduler.etcdEmbed) (not .Values.dapr_scheduler.etcdClientEndpoints) -}}
+{{- fail "dapr_scheduler.etcdClientEndpoints is empty, but with etcdEmbed=false the scheduler needs the addresses of your etcd" -}}
+{{- end -}}

@@ -132,6 +132,21 @@ var changes = []string{
 	"dapr_placement.ports.raftRPCPort=8202",
 	"dapr_rbac.secretReader.enabled=true",
 	"dapr_rbac.secretReader.enabled=true dapr_rbac.secretReader.namespace=apps",
+	"global.scheduler.enabled=false",
+	"global.scheduler.awaitsStorage=true",
+	"dapr_scheduler.cluster.storageClassName=fast dapr_scheduler.cluster.storageSize=2Gi dapr_scheduler.cluster.etcdDataDirPath=/jobs " +
+		"dapr_scheduler.securityContext.fsGroup=1000",
+	"global.ha.enabled=true dapr_scheduler.cluster.inMemoryStorage=true",
+	"global.ha.enabled=true dapr_scheduler.replicaCount=1",
+	"dapr_scheduler.etcdEmbed=false dapr_scheduler.etcdClientEndpoints={a:2379,b:2379} dapr_scheduler.etcdClientUsername=ann dapr_scheduler.etcdClientPassword=1234",
+	"dapr_scheduler.etcdSpaceQuota=2Gi dapr_scheduler.etcdCompactionMode=periodic dapr_scheduler.etcdCompactionRetention=10m " +
+		"dapr_scheduler.etcdSnapshotCount=1 dapr_scheduler.etcdMaxSnapshots=2 dapr_scheduler.etcdMaxWals=3 dapr_scheduler.etcdBackendBatchLimit=4 " +
+		"dapr_scheduler.etcdBackendBatchInterval=5ms dapr_scheduler.etcdMaxTxnOps=600 dapr_scheduler.etcdDefragThresholdMB=7 " +
+		"dapr_scheduler.etcdInitialElectionTickAdvance=true dapr_scheduler.etcdMetrics=extensive",
+	"dapr_scheduler.extraArgs={--max-jobs-memory=1Gi}",
+	"dapr_scheduler.overrideBroadcastHostPort=gateway.example.com:443",
+	"dapr_scheduler.statefulsetAnnotations.a=b",
+	"dapr_scheduler.ports.etcdGRPCClientPort=2479 dapr_scheduler.ports.etcdGRPCPeerPort=2480",
 	"dapr_sentry.extraArgs={--jwt-ttl=1h}",
 	"dapr_sentry.tls.root.certPEM=ROOT dapr_sentry.tls.issuer.certPEM=ISSUER dapr_sentry.tls.issuer.keyPEM=KEY",
 	"dapr_sentry.tls.trustDomain=example.com",
@@ -168,42 +183,43 @@ var changes = []string{
 
 // withoutEffect has the values that do not change the rendered chart, with the reasons.
 var withoutEffect = map[string]string{
-	"global.actors.serviceName":                      "there is only one",
-	"global.daprControlPlaneOs":                      "there is only one",
-	"global.scheduler.enabled":                       "only a warning: there is no scheduler",
-	"global.mtls.mountSentryToken":                   "only a warning: the token is always needed",
-	"dapr_sentry.mode":                               "there is only one",
-	"dapr_placement.ports.apiPort":                   "sidecars look for it there",
-	"dapr_placement.cluster.logStoreWinPath":         "there is no image for Windows",
-	"dapr_rbac.serviceAccount.scheduler.annotations": "there is no scheduler",
-	"global.extraVolumes.scheduler":                  "there is no scheduler",
-	"global.extraVolumeMounts.scheduler":             "there is no scheduler",
-	"global.extraContainers.scheduler":               "there is no scheduler",
-	"global.initContainers.scheduler":                "there is no scheduler",
-	"dapr_operator.ports.protocol":                   "there is only one",
-	"dapr_placement.ports.protocol":                  "there is only one",
-	"dapr_sentry.ports.protocol":                     "there is only one",
+	"global.actors.serviceName":                 "there is only one",
+	"global.daprControlPlaneOs":                 "there is only one",
+	"global.mtls.mountSentryToken":              "only a warning: the token is always needed",
+	"dapr_sentry.mode":                          "there is only one",
+	"dapr_placement.ports.apiPort":              "sidecars look for it there",
+	"dapr_placement.cluster.logStoreWinPath":    "there is no image for Windows",
+	"dapr_operator.ports.protocol":              "there is only one",
+	"dapr_placement.ports.protocol":             "there is only one",
+	"dapr_scheduler.ports.protocol":             "there is only one",
+	"dapr_scheduler.cluster.etcdDataDirWinPath": "there is no image for Windows",
+	"dapr_scheduler.workers":                    "the scheduler has no pool of workers",
+	"dapr_sentry.ports.protocol":                "there is only one",
 }
 
 // services maps the sub-chart of each service to the service's short name.
 var services = map[string]string{
-	"dapr_operator": "operator", "dapr_placement": "placement", "dapr_sentry": "sentry", "dapr_sidecar_injector": "injector",
+	"dapr_operator": "operator", "dapr_placement": "placement", "dapr_scheduler": "scheduler", "dapr_sentry": "sentry", "dapr_sidecar_injector": "injector",
 }
 
 func everyChange() []string {
 	all := slices.Clone(changes)
 	for _, chart := range slices.Sorted(maps.Keys(services)) {
 		service := services[chart]
+		asRoot := "runAsNonRoot=false"
+		if chart == "dapr_scheduler" {
+			asRoot = "securityContext." + asRoot
+		}
 		for _, e := range []string{
-			"logLevel=debug", "image.name=mine", "runAsNonRoot=false", "extraEnvVars.A=b",
+			"logLevel=debug", "image.name=mine", asRoot, "extraEnvVars.A=b",
 			"resources.requests.cpu=1 %[1]s.resources.requests.memory=1Gi", "topologySpreadConstraints[0].maxSkew=1",
 			"livenessProbe.initialDelaySeconds=1 %[1]s.livenessProbe.periodSeconds=2 %[1]s.livenessProbe.failureThreshold=3 %[1]s.livenessProbe.timeoutSeconds=4",
 			"readinessProbe.initialDelaySeconds=5 %[1]s.readinessProbe.periodSeconds=6 %[1]s.readinessProbe.failureThreshold=7",
 		} {
 			all = append(all, strings.ReplaceAll(chart+"."+e, "%[1]s", chart))
 		}
-		if chart == "dapr_placement" {
-			all = append(all, "dapr_placement.replicaCount=3", "dapr_placement.service.annotations.a=b")
+		if chart == "dapr_placement" || chart == "dapr_scheduler" {
+			all = append(all, chart+".replicaCount=3", chart+".service.annotations.a=b")
 		} else {
 			all = append(all, chart+".replicaCount=2", chart+".deploymentAnnotations.a=1")
 		}
@@ -359,6 +375,9 @@ func TestRefusals(t *testing.T) {
 		"dapr_placement.ports.apiPort=50006",
 		"global.rbac.namespaced=true dapr_operator.watchNamespace=other",
 		"dapr_sentry.tls.root.certPEM=x",
+		"dapr_scheduler.replicaCount=2",
+		"dapr_scheduler.etcdEmbed=false",
+		"dapr_scheduler.cluster.storageSize=16GB",
 		"global.ha.enable=true global.ha.replicaCount=0",
 	} {
 		_, err := c.Template(t.Context(), target, values(t, strings.Fields(change)...))
@@ -385,7 +404,7 @@ func TestOfficialValues(t *testing.T) {
 		names = append(names, name)
 	}
 	require.Equal(t, []string{
-		"global.scheduler", "dapr_dashboard", "global.mtls.mountSentryToken=false",
+		"dapr_dashboard", "global.mtls.mountSentryToken=false",
 		"dapr_operator.debug.enabled", "dapr_placement.debug.enabled", "dapr_sentry.debug.enabled", "dapr_sidecar_injector.debug.enabled",
 	}, names)
 	require.Contains(t, r.Manifest, "--log-level=debug\n")
@@ -410,14 +429,6 @@ func TestVersionLabel(t *testing.T) {
 func TestOldClustersAreRefused(t *testing.T) {
 	_, err := loadChart(t).Template(t.Context(), Target{Release: "dapr", Namespace: "x", KubeVersion: "v1.24.0"}, nil)
 	require.ErrorContains(t, err, "1.25")
-}
-
-func TestSchedulerValues(t *testing.T) {
-	c := loadChart(t)
-	require.Equal(t, render(t, c), render(t, c, "dapr_scheduler.workers=10", "global.scheduler.enabled=true"))
-	r, err := c.Template(t.Context(), target, values(t, "dapr_scheduler.workers=10"))
-	require.NoError(t, err)
-	require.Equal(t, []string{"global.scheduler and dapr_scheduler have no effect: this release has no scheduler, so jobs and actor reminders are not available"}, r.Warnings())
 }
 
 // The chart repeats the owner's name, which package version defines.

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: dapr_scheduler
-description: Reserved for the scheduler, which this release does not have.
+description: Stores jobs and actor reminders, and fires them.
 type: application
 version: 0.0.0-edge
 appVersion: edge

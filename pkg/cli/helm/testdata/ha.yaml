@@ -36,6 +36,23 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
+  name: dapr-scheduler-server-disruption-budget
+  namespace: dapr-system
+  labels:
+    app.kubernetes.io/name: dapr-scheduler-server
+    app.kubernetes.io/component: scheduler
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+spec:
+  maxUnavailable: 25%
+  selector:
+    matchLabels:
+      app: dapr-scheduler-server
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
   name: dapr-sentry-disruption-budget
   namespace: dapr-system
   labels:
@@ -99,6 +116,18 @@ metadata:
   labels:
     app.kubernetes.io/name: dapr-placement
     app.kubernetes.io/component: placement
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: dapr-scheduler
+  namespace: dapr-system
+  labels:
+    app.kubernetes.io/name: dapr-scheduler
+    app.kubernetes.io/component: scheduler
     app.kubernetes.io/part-of: dapr
     app.kubernetes.io/instance: dapr
     app.kubernetes.io/managed-by: Helm
@@ -243,6 +272,22 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: dapr-scheduler
+  labels:
+    app.kubernetes.io/name: dapr-scheduler
+    app.kubernetes.io/component: scheduler
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+rules:
+  # The jobs of a namespace are deleted with it.
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: dapr-sentry-cluster
   labels:
     app.kubernetes.io/name: dapr-sentry
@@ -350,6 +395,25 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: dapr-operator
+    namespace: dapr-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: dapr-scheduler
+  labels:
+    app.kubernetes.io/name: dapr-scheduler
+    app.kubernetes.io/component: scheduler
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: dapr-scheduler
+subjects:
+  - kind: ServiceAccount
+    name: dapr-scheduler
     namespace: dapr-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -571,6 +635,47 @@ spec:
     - {name: api, port: 50005, targetPort: api, protocol: TCP, appProtocol: tls}
     - {name: raft-node, port: 8201, targetPort: raft, protocol: TCP, appProtocol: tcp}
     - {name: metrics, port: 9090, targetPort: metrics, protocol: TCP, appProtocol: http}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: dapr-scheduler-server
+  namespace: dapr-system
+  labels:
+    app.kubernetes.io/name: dapr-scheduler-server
+    app.kubernetes.io/component: scheduler
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+spec:
+  # Headless: it gives each pod a name, for the other members and for sidecars.
+  clusterIP: None
+  # The pods elect a leader before any of them is ready.
+  publishNotReadyAddresses: true
+  selector:
+    app: dapr-scheduler-server
+  ports:
+    - {name: api, port: 50006, targetPort: api, protocol: TCP, appProtocol: tls}
+    - {name: etcd-peer, port: 2380, targetPort: etcd-peer, protocol: TCP, appProtocol: tcp}
+    - {name: metrics, port: 9090, targetPort: metrics, protocol: TCP, appProtocol: http}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: dapr-scheduler-server-a
+  namespace: dapr-system
+  labels:
+    app.kubernetes.io/name: dapr-scheduler-server
+    app.kubernetes.io/component: scheduler
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+spec:
+  # A sidecar asks any ready pod who leads.
+  selector:
+    app: dapr-scheduler-server
+  ports:
+    - {name: api, port: 443, targetPort: api, protocol: TCP, appProtocol: tls}
 ---
 apiVersion: v1
 kind: Service
@@ -934,7 +1039,7 @@ spec:
             - --metrics-port=9090
             - --port=4000
             - --healthz-port=8080
-            - --scheduler-enabled=false
+            - --scheduler-enabled=true
           env:
             - name: NAMESPACE
               valueFrom:
@@ -1165,6 +1270,177 @@ spec:
                   path: token
                   expirationSeconds: 7200
                   audience: "spiffe://cluster.local/ns/dapr-system/dapr-sentry"
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: dapr-scheduler-server
+  namespace: dapr-system
+  labels:
+    app.kubernetes.io/name: dapr-scheduler-server
+    app.kubernetes.io/component: scheduler
+    app.kubernetes.io/part-of: dapr
+    app.kubernetes.io/instance: dapr
+    app.kubernetes.io/managed-by: Helm
+spec:
+  replicas: 3
+  serviceName: dapr-scheduler-server
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app: dapr-scheduler-server
+  template:
+    metadata:
+      labels:
+        app: dapr-scheduler-server
+        app.kubernetes.io/name: dapr-scheduler-server
+        app.kubernetes.io/component: scheduler
+        app.kubernetes.io/part-of: dapr
+        app.kubernetes.io/instance: dapr
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/version: "edge"
+        dapr.io/control-plane: scheduler
+      annotations:
+        dapr.io/control-plane: scheduler
+        dapr.io/config-checksum: "387a8bd6c995314e"
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "9090"
+        prometheus.io/path: /
+    spec:
+      serviceAccountName: dapr-scheduler
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+        fsGroup: 65532
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - {key: kubernetes.io/os, operator: In, values: [linux]}
+                  - {key: kubernetes.io/arch, operator: In, values: [amd64, arm64]}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    app: dapr-scheduler-server
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app: dapr-scheduler-server
+      containers:
+        - name: dapr-scheduler-server
+          image: ghcr.io/hyperdapr/dapr:edge
+          command: [/scheduler]
+          args:
+            - --log-level=info
+            - --log-as-json=false
+            - --enable-metrics=true
+            - --metrics-port=9090
+            - --mode=kubernetes
+            - --id=$(POD_NAME)
+            - --port=50006
+            - --tls-enabled=true
+            - --trust-domain=cluster.local
+            - --trust-anchors-file=/var/run/secrets/dapr.io/tls/ca.crt
+            - --sentry-address=dapr-sentry.dapr-system.svc.cluster.local:443
+            - --identity-directory-write=/var/run/dapr-identity
+            - --watch-namespaces=true
+            - --etcd-embed=true
+            - --etcd-initial-cluster=dapr-scheduler-server-0=https://dapr-scheduler-server-0.dapr-scheduler-server.dapr-system.svc.cluster.local:2380,dapr-scheduler-server-1=https://dapr-scheduler-server-1.dapr-scheduler-server.dapr-system.svc.cluster.local:2380,dapr-scheduler-server-2=https://dapr-scheduler-server-2.dapr-scheduler-server.dapr-system.svc.cluster.local:2380
+            - --etcd-data-dir=/var/run/data/dapr-scheduler/etcd
+            - --etcd-client-port=2379
+            - --etcd-space-quota=9.2E
+            - --etcd-compaction-mode=revision
+            - --etcd-compaction-retention=1000000
+            - --etcd-snapshot-count=2000
+            - --etcd-max-snapshots=5
+            - --etcd-max-wals=5
+            - --etcd-backend-batch-limit=10000
+            - --etcd-backend-batch-interval=100ms
+            - --etcd-max-txn-ops=10000
+            - --etcd-experimental-bootstrap-defrag-threshold-megabytes=100
+            - --etcd-initial-election-tick-advance=false
+            - --etcd-metrics=basic
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+          ports:
+            - {name: api, containerPort: 50006, protocol: TCP}
+            - {name: etcd-peer, containerPort: 2380, protocol: TCP}
+            - {name: health, containerPort: 8080, protocol: TCP}
+            - {name: metrics, containerPort: 9090, protocol: TCP}
+          imagePullPolicy: IfNotPresent
+          # After a crash the pod's status contains the last log lines.
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            runAsNonRoot: true
+            capabilities:
+              drop: [ALL]
+          resources:
+            requests:
+              cpu: 10m
+              memory: 32Mi
+          livenessProbe:
+            tcpSocket: {port: health}
+            failureThreshold: 5
+            initialDelaySeconds: 180
+            periodSeconds: 10
+          readinessProbe:
+            httpGet: {path: /healthz, port: health}
+            failureThreshold: 3
+            initialDelaySeconds: 1
+            periodSeconds: 1
+          volumeMounts:
+            - name: dapr-trust-bundle
+              mountPath: /var/run/secrets/dapr.io/tls
+              readOnly: true
+            - name: dapr-identity-token
+              mountPath: /var/run/secrets/dapr.io/sentrytoken
+              readOnly: true
+            - name: dapr-identity
+              mountPath: /var/run/dapr-identity
+            - name: jobs
+              mountPath: /var/run/data/dapr-scheduler
+      volumes:
+        - name: dapr-trust-bundle
+          configMap:
+            name: dapr-trust-bundle
+            items:
+              - {key: ca.crt, path: ca.crt}
+        - name: dapr-identity-token
+          projected:
+            sources:
+              - serviceAccountToken:
+                  path: token
+                  expirationSeconds: 7200
+                  audience: "spiffe://cluster.local/ns/dapr-system/dapr-sentry"
+        - name: dapr-identity
+          emptyDir: {medium: Memory}
+  # The claims outlive this StatefulSet. Their name is not Dapr's, whose volumes have another format.
+  volumeClaimTemplates:
+    - metadata:
+        name: jobs
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 16Gi
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration

@@ -36,7 +36,7 @@ spec:
             {{- include "dapr.args" $ctx | nindent 12 }}
             - --port={{ .Values.port }}
             - --healthz-port={{ .Values.healthzPort }}
-            - --scheduler-enabled=false
+            - --scheduler-enabled={{ include "dapr.scheduler.enabled" $global | default "false" }}
           env:
             {{- include "dapr.env" $ctx | nindent 12 }}
             - name: SIDECAR_IMAGE

@@ -1,0 +1,14 @@
+{{- if include "dapr.scheduler.enabled" .Values.global }}
+{{- $ctx := dict "root" . "service" "scheduler" }}
+{{ include "dapr.serviceAccount" $ctx }}
+{{- if not .Values.global.rbac.namespaced }}
+---
+{{- $rules := `
+# The jobs of a namespace are deleted with it.
+- apiGroups: [""]
+  resources: [namespaces]
+  verbs: [list, watch]
+` }}
+{{ include "dapr.role" (merge (dict "cluster" true "role" "dapr-scheduler" "rules" $rules) $ctx) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,63 @@
+{{- /* "true" if the scheduler is installed, otherwise empty. The argument is .Values.global. */ -}}
+{{- define "dapr.scheduler.enabled" -}}
+{{- if and .scheduler.enabled (not .scheduler.awaitsStorage) }}true{{ end -}}
+{{- end -}}
+
+{{- /* The templates below take the context of this sub-chart. */ -}}
+
+{{- /* The number of pods that the values ask for. */ -}}
+{{- define "dapr.scheduler.wanted" -}}
+{{ int .Values.replicaCount | default (.Values.global.ha.enabled | ternary 3 1) }}
+{{- end -}}
+
+{{- /*
+The number of pods. New members join the first one, but none can leave: the first alone would
+have no majority. Their volumes show that there are three, also after an uninstallation.
+*/ -}}
+{{- define "dapr.scheduler.replicas" -}}
+{{- $replicas := include "dapr.scheduler.wanted" . -}}
+{{- if and .Values.etcdEmbed .Values.cluster.inMemoryStorage -}}
+{{- $replicas = 1 -}}
+{{- else if .Values.etcdEmbed -}}
+{{- range $claim := list "jobs-dapr-scheduler-server-1" "jobs-dapr-scheduler-server-2" -}}
+{{- if dig "spec" "volumeName" "" (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) -}}
+{{- $replicas = 3 -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{ $replicas }}
+{{- end -}}
+
+{{- /* A value as an argument. A number from a values file is a float, which prints as 1e+06. */ -}}
+{{- define "dapr.scheduler.text" -}}
+{{ kindIs "float64" . | ternary (int64 .) . }}
+{{- end -}}
+
+{{- /* The lines for NOTES.txt. */ -}}
+{{- define "dapr.scheduler.warnings" -}}
+{{- /* The schema does not refuse unknown names: existing installations may have any. */}}
+{{- $unknown := keys (omit .Values
+  "global" "replicaCount" "logLevel" "image" "cluster" "etcdEmbed" "etcdClientEndpoints" "etcdClientUsername" "etcdClientPassword"
+  "etcdSpaceQuota" "etcdCompactionMode" "etcdCompactionRetention" "etcdSnapshotCount" "etcdMaxSnapshots" "etcdMaxWals"
+  "etcdBackendBatchLimit" "etcdBackendBatchInterval" "etcdMaxTxnOps" "etcdDefragThresholdMB" "etcdInitialElectionTickAdvance"
+  "etcdMetrics" "extraArgs" "workers" "overrideBroadcastHostPort" "statefulsetAnnotations" "service" "ports" "securityContext" "resources"
+  "extraEnvVars" "topologySpreadConstraints" "livenessProbe" "readinessProbe" "debug") }}
+{{- range keys (omit .Values.cluster "storageClassName" "storageSize" "inMemoryStorage" "etcdDataDirPath" "etcdDataDirWinPath") }}
+{{- $unknown = append $unknown (print "cluster." .) }}
+{{- end }}
+{{- range sortAlpha $unknown }}
+
+WARNING: dapr_scheduler.{{ . }} has no effect: there is no such value
+{{- end }}
+{{- if include "dapr.scheduler.enabled" .Values.global }}
+{{- $wanted := include "dapr.scheduler.wanted" . }}
+{{- $replicas := include "dapr.scheduler.replicas" . }}
+{{- if and .Values.etcdEmbed .Values.cluster.inMemoryStorage }}
+
+WARNING: dapr_scheduler.cluster.inMemoryStorage=true runs one scheduler without a volume: all jobs and reminders are lost when its pod ends
+{{- else if ne $wanted $replicas }}
+
+WARNING: The scheduler keeps its three pods, because it has their volumes and one alone would have no majority. For one pod, see "The scheduler" in docs/kubernetes.md
+{{- end }}
+{{- end }}
+{{- end -}}

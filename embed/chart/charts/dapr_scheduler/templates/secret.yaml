@@ -1,0 +1,11 @@
+{{- if and (include "dapr.scheduler.enabled" .Values.global) (not .Values.etcdEmbed) .Values.etcdClientPassword }}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: dapr-scheduler-etcd
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "dapr.labels" (dict "root" . "service" "scheduler" "name" "dapr-scheduler-server") | nindent 4 }}
+data:
+  password: {{ include "dapr.scheduler.text" .Values.etcdClientPassword | b64enc | quote }}
+{{- end }}

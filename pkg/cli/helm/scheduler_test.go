@@ -1,0 +1,74 @@
+package helm
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/engine"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+)
+
+// schedulerBeside renders the scheduler's StatefulSet and the notes for a cluster that has
+// one object.
+func schedulerBeside(t *testing.T, object string, apis common.VersionSet, expressions ...string) (set, notes string) {
+	t.Helper()
+	existing := &unstructured.Unstructured{}
+	require.NoError(t, yaml.Unmarshal([]byte(object), &existing.Object))
+	existing.SetAPIVersion("v1") // the fake cluster has no groups
+	existing.SetNamespace(target.Namespace)
+	parsed, err := loadChart(t).parse()
+	require.NoError(t, err)
+	capabilities := &common.Capabilities{APIVersions: apis, KubeVersion: common.KubeVersion{Version: recentKubernetes}}
+	all, err := util.ToRenderValues(parsed, values(t, expressions...), common.ReleaseOptions{Name: "dapr", Namespace: target.Namespace}, capabilities)
+	require.NoError(t, err)
+	files, err := engine.RenderWithClientProvider(parsed, all, secrets{existing})
+	require.NoError(t, err)
+	return files["dapr/charts/dapr_scheduler/templates/statefulset.yaml"], files["dapr/templates/NOTES.txt"]
+}
+
+func TestThreeSchedulersStayThree(t *testing.T) {
+	const claim = `{kind: PersistentVolumeClaim, metadata: {name: jobs-dapr-scheduler-server-1}, spec: {volumeName: pv}}`
+	set, notes := schedulerBeside(t, claim, nil)
+	require.Contains(t, set, "\n  replicas: 3\n")
+	require.Contains(t, set, ",dapr-scheduler-server-2=https://")
+	require.Contains(t, notes, "WARNING: The scheduler keeps its three pods")
+
+	_, notes = schedulerBeside(t, claim, nil, "global.ha.enabled=true")
+	require.NotContains(t, notes, "WARNING")
+
+	set, _ = schedulerBeside(t, strings.Replace(claim, "volumeName: pv", "", 1), nil)
+	require.Contains(t, set, "\n  replicas: 1\n", "a pod without a volume has never joined")
+}
+
+func TestSchedulerKeepsTheSizeOfItsVolumes(t *testing.T) {
+	const live = `{kind: StatefulSet, metadata: {name: dapr-scheduler-server}, spec: {volumeClaimTemplates: [{spec: {resources: {requests: {storage: 2Gi}}}}]}}`
+	set, _ := schedulerBeside(t, live, nil, "dapr_scheduler.cluster.storageSize=32Gi")
+	require.Contains(t, set, "storage: 2Gi\n")
+}
+
+func TestOpenShiftChoosesTheSchedulersGroup(t *testing.T) {
+	const other = `{kind: Secret, metadata: {name: other}}`
+	openShift := common.VersionSet{"security.openshift.io/v1"}
+	set, _ := schedulerBeside(t, other, openShift)
+	require.NotContains(t, set, "fsGroup")
+	set, _ = schedulerBeside(t, other, openShift, "dapr_scheduler.securityContext.fsGroup=1000680000")
+	require.Contains(t, set, "fsGroup: 1000680000\n")
+}
+
+// A values file gives floats, and installations have names that the scheduler does not know.
+func TestSchedulerValuesFromAFile(t *testing.T) {
+	var v Values
+	require.NoError(t, yaml.Unmarshal([]byte(`dapr_scheduler: {etcdSpaceQuota: 8589934592, etcdCompactionRetention: 2000000, ha: true, cluster: {inMemory: true}}`), &v))
+	r, err := loadChart(t).Template(t.Context(), target, v)
+	require.NoError(t, err)
+	require.Contains(t, r.Manifest, "--etcd-space-quota=8589934592\n")
+	require.Contains(t, r.Manifest, "--etcd-compaction-retention=2000000\n")
+	require.Equal(t, []string{
+		"dapr_scheduler.cluster.inMemory has no effect: there is no such value",
+		"dapr_scheduler.ha has no effect: there is no such value",
+	}, r.Warnings())
+}
