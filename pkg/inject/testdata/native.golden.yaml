@@ -58,6 +58,8 @@ spec:
     - --placement-host-address
     - dapr-placement-server.dapr-system.svc.cluster.local:50005
     - --enable-mtls
+    - --scheduler-host-address
+    - dapr-scheduler-server-a.dapr-system.svc.cluster.local:443
     env:
     - name: NAMESPACE
       value: batch

@@ -93,6 +93,8 @@ spec:
     - --enable-mtls
     - --unix-domain-socket
     - /var/run/dapr-sockets
+    - --scheduler-host-address
+    - dapr-scheduler-server-a.dapr-system.svc.cluster.local:443
     env:
     - name: NAMESPACE
       value: shop
