@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	build "github.com/hyperdapr/dapr/pkg/version"
@@ -105,8 +106,29 @@ func (c *Client) withoutPods(ctx context.Context, running []Service) []Service {
 			}
 			missing = append(missing, s)
 		}
+		if !slices.ContainsFunc(running, func(s Service) bool { return s.Name == Scheduler && s.Namespace == namespace }) {
+			if status := c.schedulerWithoutPods(ctx, namespace); status != "" {
+				missing = append(missing, Service{Name: Scheduler, Namespace: namespace, Status: status})
+			}
+		}
 	}
 	return missing
+}
+
+// schedulerWithoutPods returns the status of a scheduler that has no pods, or "" if it is
+// not installed.
+func (c *Client) schedulerWithoutPods(ctx context.Context, namespace string) string {
+	if _, err := c.Clientset.CoreV1().Services(namespace).Get(ctx, Scheduler, metav1.GetOptions{}); err != nil {
+		return ""
+	}
+	w, err := c.workload(ctx, namespace, "StatefulSet", Scheduler)
+	switch {
+	case apierrors.IsNotFound(err):
+		return "Missing"
+	case err == nil && w.Wanted == 0:
+		return "Scaled to 0"
+	}
+	return "No pods"
 }
 
 func (c *Client) hasWebhook(ctx context.Context) bool {

@@ -187,6 +187,7 @@ var restartOrder = []struct{ kind, name string }{
 	{"Deployment", "dapr-sidecar-injector"},
 	{"Deployment", "dapr-operator"},
 	{"StatefulSet", "dapr-placement-server"},
+	{"StatefulSet", Scheduler},
 }
 
 // Restart replaces the pods of the control plane, one service after the other. Services
@@ -198,6 +199,9 @@ func (c *Client) Restart(ctx context.Context, namespace string, now time.Time, w
 		return err
 	}
 	for _, service := range restartOrder {
+		if service.name == Scheduler && c.keepsJobsInMemory(ctx, namespace) {
+			continue // a restart would lose them, and the scheduler renews its certificate anyway
+		}
 		options := metav1.PatchOptions{FieldManager: FieldManager}
 		var err error
 		if service.kind == "StatefulSet" {

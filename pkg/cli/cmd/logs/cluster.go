@@ -12,6 +12,13 @@ func clusterRun(ctx context.Context, opts *logsOptions) error {
 	if err != nil {
 		return err
 	}
+	o := kubernetes.LogOptions{Follow: opts.logs.Follow, Tail: opts.logs.Tail}
+	if kubernetes.IsService(opts.logs.AppID) {
+		// An app with the name of a service takes precedence.
+		if _, err := cluster.FindApp(ctx, opts.namespace, opts.logs.AppID, ""); err != nil {
+			return cluster.ServiceLogs(ctx, opts.logs.AppID, opts.pod, opts.IOStreams.Out, o)
+		}
+	}
 	if opts.logs.Follow && opts.pod == "" {
 		return cluster.FollowSidecars(ctx, opts.namespace, opts.logs.AppID, opts.IOStreams.Out, opts.logs.Tail)
 	}
@@ -19,7 +26,7 @@ func clusterRun(ctx context.Context, opts *logsOptions) error {
 	if err != nil {
 		return err
 	}
-	err = cluster.SidecarLogs(ctx, app, opts.IOStreams.Out, kubernetes.LogOptions{Follow: opts.logs.Follow, Tail: opts.logs.Tail})
+	err = cluster.SidecarLogs(ctx, app, opts.IOStreams.Out, o)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,8 @@ At 10 MiB, a file gets the ending .1 and replaces the one before it, so the last
 keeps the last 100, and at most 200 MiB.
 
 With --kubernetes, show the log of the app's sidecar in a cluster. With
---follow too, show the logs of all sidecars of the app, also after they restart.`,
+--follow too, show the logs of all sidecars of the app, also after they restart. In
+place of an app, you can name a service that "dapr status -k" lists.`,
 		Example: `  # Show the whole log
   dapr logs nodeapp
 
@@ -43,7 +44,10 @@ With --kubernetes, show the log of the app's sidecar in a cluster. With
   dapr logs nodeapp --tail 10 --follow
 
   # Show the log of a sidecar in the current Kubernetes cluster
-  dapr logs --kubernetes nodeapp --namespace shop`,
+  dapr logs --kubernetes nodeapp --namespace shop
+
+  # Show the logs of all pods of the scheduler
+  dapr logs --kubernetes dapr-scheduler-server`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if opts.logs.AppID != "" {
