@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,6 +30,7 @@ type InstallOptions struct {
 
 // Install installs the control plane. When it fails, it removes what it created, except
 // the CustomResourceDefinitions: deleting them would delete all objects of their kinds.
+// If the cluster has no volume for the scheduler, it warns and installs the rest.
 // Errors have the type *helm.ValuesError for invalid values,
 // *kubernetes.MissingPermissionsError for missing permissions, and
 // *kubernetes.NotReadyError for pods that do not start.
@@ -39,7 +41,15 @@ func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Rep
 	if err != nil {
 		return err
 	}
-	for _, warning := range rendered.Warnings() {
+	volumes, err := c.checkVolumes(ctx, o.Namespace, rendered)
+	if err != nil {
+		return err
+	}
+	if volumes.lacking != "" {
+		request.Values.Put(true, awaitsStorage...)
+	}
+	warnings := append(rendered.Warnings(), volumes.warnings()...)
+	for _, warning := range warnings {
 		report.Warning("%s", warning)
 	}
 	definitions, err := c.definitions()
@@ -49,9 +59,9 @@ func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Rep
 	if err := c.applyCRDs(ctx, o.Namespace, definitions, report); err != nil {
 		return err
 	}
-	undo := &cleanup{cluster: c.Cluster, namespace: o.Namespace}
-	if err := c.install(ctx, o, request, undo, report); err != nil {
-		return undo.after(ctx, err, report)
+	undo := &cleanup{cluster: c.Cluster, namespace: o.Namespace, volumes: volumes}
+	if err := c.install(ctx, o, request, warnings, undo, report); err != nil {
+		return undo.after(ctx, volumes.explain(ctx, err), report)
 	}
 	if !o.Wait && strings.Contains(rendered.Manifest, "name: "+injector+"\n") {
 		report.Warning("The injector is not ready yet, and pods that are created before may start without a sidecar. Wait for it with \"kubectl rollout status deployment/%s -n %s\"", injector, o.Namespace)
@@ -90,6 +100,9 @@ func (c *ControlPlane) prepareInstall(ctx context.Context, o InstallOptions) (re
 		return request, nil, fmt.Errorf("rendered chart: %w", err)
 	}
 	permissions := append(permissionsFor(objects, "create", "get"), basePermissions(o.Namespace)...)
+	if set, _ := schedulerOf(rendered); hasVolumes(set) { // the chart reads the scheduler's claims
+		permissions = append(permissions, kubernetes.Permission{Verb: "get", Resource: "persistentvolumeclaims", Namespace: o.Namespace})
+	}
 	if o.Wait {
 		permissions = append(permissions, waitPermissions(o.Namespace)...)
 	}
@@ -151,8 +164,9 @@ func inNamespace(definitions []*unstructured.Unstructured, namespace string) []*
 	return all
 }
 
-// install creates the release, and records in undo what it created.
-func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request helm.Request, undo *cleanup, report Reporter) error {
+// install creates the release, and records in undo what it created. warned are the warnings
+// that the user has seen.
+func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request helm.Request, warned []string, undo *cleanup, report Reporter) error {
 	runner, err := c.Helm(o.Namespace)
 	if err != nil {
 		return err
@@ -160,6 +174,7 @@ func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request he
 	done := report.Spin(fmt.Sprintf("Installing version %s into the namespace %s", c.Version, o.Namespace))
 	undo.createdNamespace, err = c.Cluster.EnsureNamespace(ctx, o.Namespace)
 	var adopted bool
+	var made *helm.Release
 	if err == nil {
 		adopted, err = c.Cluster.AdoptTrust(ctx, o.Namespace, release)
 	}
@@ -167,7 +182,7 @@ func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request he
 		undo.release, undo.keepTrust = runner, adopted
 		// Helm continues in the background when its context ends, which would race with
 		// the undoing.
-		_, err = runner.Install(context.WithoutCancel(ctx), request)
+		made, err = runner.Install(context.WithoutCancel(ctx), request)
 	}
 	if err == nil {
 		err = ctx.Err()
@@ -175,6 +190,12 @@ func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request he
 	done(err)
 	if err != nil {
 		return err
+	}
+	// Some warnings depend on what the chart finds in the cluster.
+	for _, warning := range made.Warnings() {
+		if !slices.Contains(warned, warning) {
+			report.Warning("%s", warning)
+		}
 	}
 	if adopted {
 		report.Info("The existing certificate authority in the namespace %s stays in use, so that running sidecars trust new ones", o.Namespace)
@@ -199,6 +220,7 @@ type cleanup struct {
 	release helm.Runner
 	// keepTrust means that the certificate authority existed before.
 	keepTrust bool
+	volumes   volumes
 }
 
 // after removes what was created, and returns the error for the user.
@@ -221,6 +243,9 @@ func (u *cleanup) after(ctx context.Context, failure error, report Reporter) err
 func (u *cleanup) do(ctx context.Context) error {
 	if u.release != nil {
 		if err := remove(ctx, u.cluster, u.release, u.namespace, undoTimeout); err != nil && !errors.Is(err, helm.ErrNoRelease) {
+			return err
+		}
+		if err := u.volumes.deleteNew(ctx, false); err != nil {
 			return err
 		}
 		if !u.keepTrust {

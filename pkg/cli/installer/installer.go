@@ -71,6 +71,8 @@ type Reporter interface {
 // ControlPlane installs, upgrades and removes the control plane of one cluster.
 type ControlPlane struct {
 	Cluster Cluster
+	// Storage may be nil. The scheduler's volumes are then neither checked nor deleted.
+	Storage Storage
 	// Helm returns the client for the releases of a namespace.
 	Helm func(namespace string) (helm.Runner, error)
 	// Find returns the newest revision of each release with the given name, in all
@@ -86,6 +88,7 @@ type ControlPlane struct {
 func New(cluster *kubernetes.Client) *ControlPlane {
 	return &ControlPlane{
 		Cluster: cluster,
+		Storage: cluster,
 		Helm: func(namespace string) (helm.Runner, error) {
 			return helm.New(cluster.Getter(), namespace, nil)
 		},

@@ -23,7 +23,7 @@ const lease = "operator.dapr.io"
 type UninstallOptions struct {
 	Namespace string
 	// All also removes the CustomResourceDefinitions with all objects of their kinds,
-	// and the namespace if the installation created it and it has no pods.
+	// the scheduler's volumes, and the namespace if the installation created it and it has no pods.
 	All bool
 	// Dev also removes the sample resources.
 	Dev     bool
@@ -39,6 +39,8 @@ type UninstallPlan struct {
 	OtherNamespaces []string
 	// CRDs are the CustomResourceDefinitions to delete.
 	CRDs []kubernetes.InstalledCRD
+	// Claims are the volume claims with the scheduler's jobs. Only the option All deletes them.
+	Claims []string
 
 	options UninstallOptions
 	runner  helm.Runner
@@ -59,6 +61,11 @@ func (c *ControlPlane) PlanUninstall(ctx context.Context, o UninstallOptions) (*
 	if err != nil {
 		return nil, err
 	}
+	more, err := c.planClaims(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	permissions = append(permissions, more...)
 	definitions, err := c.definitions()
 	if err != nil {
 		return nil, err
@@ -198,8 +205,8 @@ func (c *ControlPlane) Uninstall(ctx context.Context, r *UninstallPlan, report R
 			report.Info("The certificate authority stays in the Secret dapr-trust-bundle of the namespace %s, so that running sidecars trust the next installation. Delete it with --all", r.Namespace)
 		}
 	}
-	if !r.options.All {
-		return nil
+	if err := c.removeClaims(ctx, r, report); err != nil || !r.options.All {
+		return err
 	}
 	if err := c.removeCRDs(ctx, r, report); err != nil {
 		return err

@@ -41,7 +41,8 @@ type UpgradePlan struct {
 	// Recreated are the StatefulSets that are deleted and created again, because an
 	// immutable field changes. Their pods keep running meanwhile.
 	Recreated []string
-	// Warnings are the chart's warnings about the values.
+	// Warnings are the chart's warnings about the values, and say if the scheduler is left
+	// out for lack of a volume.
 	Warnings []string
 
 	// unfinished means that a later upgrade than that of previous failed or was interrupted. It may
@@ -53,6 +54,9 @@ type UpgradePlan struct {
 	previous *helm.Release
 	crds     []*unstructured.Unstructured
 	timeout  time.Duration
+	volumes  volumes
+	// grown is the request for a second step, which adds members to the scheduler, or nil.
+	grown *helm.Request
 	// sidecar is the image for the sidecars of new pods.
 	sidecar string
 }
@@ -88,17 +92,20 @@ func (c *ControlPlane) PlanUpgrade(ctx context.Context, o UpgradeOptions) (*Upgr
 	if p.request, err = c.request(p.previous, o); err != nil {
 		return nil, err
 	}
-	next, err := p.runner.PlanUpgrade(ctx, p.request)
+	next, err := c.planRevision(ctx, p)
 	if err != nil {
 		return nil, err
 	}
 	if err := p.compare(p.previous, next); err != nil {
 		return nil, err
 	}
+	if err := p.planGrowth(next); err != nil {
+		return nil, err
+	}
 	if err := c.findMissing(ctx, p, next); err != nil {
 		return nil, err
 	}
-	p.Warnings = next.Warnings()
+	p.Warnings = append(next.Warnings(), p.volumes.warnings()...)
 	p.From, p.To = p.previous.Version, c.Version
 	p.Downgrade = older(p.To, p.From)
 	if p.Downgrade {
@@ -204,6 +211,7 @@ func (c *ControlPlane) request(previous *helm.Release, o UpgradeOptions) (helm.R
 	for _, part := range []string{"root", "issuer"} {
 		v.Remove("dapr_sentry", "tls", part)
 	}
+	v.Remove(awaitsStorage...) // the cluster may have storage by now
 	if o.Change != nil {
 		if err := o.Change(v); err != nil {
 			return helm.Request{}, err
@@ -240,11 +248,15 @@ func older(a, b string) bool {
 }
 
 // Upgrade makes the planned changes. If the new control plane does not become ready,
-// Upgrade rolls back and returns the error.
+// Upgrade rolls back and returns the error. New members of the scheduler come last, and
+// are not rolled back.
 func (c *ControlPlane) Upgrade(ctx context.Context, p *UpgradePlan, report Reporter) error {
 	var started bool
 	if err := c.upgrade(ctx, p, report, &started); err != nil {
-		return c.rollBack(ctx, p, err, started, report)
+		return c.rollBack(ctx, p, p.volumes.explain(ctx, err), started, report)
+	}
+	if err := c.grow(ctx, p, report); err != nil {
+		return err
 	}
 	return c.reportOldSidecars(ctx, p, report)
 }
@@ -323,6 +335,9 @@ func (c *ControlPlane) rollBack(ctx context.Context, p *UpgradePlan, failure err
 	}
 	if err != nil {
 		return fmt.Errorf("%w\nThe rollback to version %s also failed: %w", failure, p.From, err)
+	}
+	if err := p.volumes.deleteNew(ctx, true); err != nil {
+		report.Warning("A claim without a volume remains, and the next upgrade would use it: %v", err)
 	}
 	report.Info("Rolled back to version %s", p.From)
 	return failure

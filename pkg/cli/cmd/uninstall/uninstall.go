@@ -65,10 +65,12 @@ command lists the files that it keeps. With --all, it removes the state, the log
 the changed files too.
 
 With --kubernetes, remove the control plane from a Kubernetes cluster. Running pods
-keep their sidecars. With --all, also delete the CustomResourceDefinitions, and with
-them every Component, Configuration and other Dapr resource in the cluster. The
-command lists them first, and saves them to a file for "kubectl apply". The namespace is
-deleted too if "dapr init" created it and it has no other pods.`,
+keep their sidecars, and the scheduler's volumes keep jobs and reminders for the next
+installation. With --all, also delete these volumes and the CustomResourceDefinitions,
+and with them every Component, Configuration and other Dapr resource in the cluster. The
+command lists the resources first, and saves them to a file for "kubectl apply". It does
+not save jobs: "dapr scheduler export -k" does. The namespace is deleted too if
+"dapr init" created it and it has no other pods.`,
 		Example: `  # Show which files would be removed and which would be kept
   dapr uninstall --dry-run
 
@@ -93,7 +95,7 @@ deleted too if "dapr init" created it and it has no other pods.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&opts.all, "all", false, "Also remove state, logs and changed files; with -k, the CustomResourceDefinitions and all Dapr resources")
+	flags.BoolVar(&opts.all, "all", false, "Also remove state, logs and changed files; with -k, all jobs, the CustomResourceDefinitions and all Dapr resources")
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Print what would be removed, and remove nothing")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Uninstall from a Kubernetes cluster")
 	flags.BoolVar(&opts.dev, "dev", false, "With -k: also remove what \"dapr init --kubernetes --dev\" created")
@@ -177,6 +179,9 @@ func clusterRun(ctx context.Context, opts *uninstallOptions) error {
 	case removal.Version == "" && !opts.all && !opts.dev:
 		return nil
 	}
+	if opts.all && len(removal.Claims) > 0 {
+		p.Warning("All jobs and reminders will be deleted with the scheduler's volumes")
+	}
 	if err := opts.saveObjects(removal.Objects()); err != nil {
 		return err
 	}
@@ -239,6 +244,13 @@ func (opts *uninstallOptions) confirm() error {
 func showRemoval(p *cmdutil.Printer, r *installer.UninstallPlan, all bool) {
 	if r.Version != "" {
 		p.Info("Would remove the control plane of version %s from the namespace %s", r.Version, r.Namespace)
+	}
+	for _, claim := range r.Claims {
+		verb := "keep"
+		if all {
+			verb = "delete"
+		}
+		p.Info("Would %s the volume claim %s, which has jobs and reminders", verb, claim)
 	}
 	for _, crd := range r.CRDs {
 		p.Info("Would delete the CustomResourceDefinition %s and its resources (%d)", crd.Name, len(crd.Objects))

@@ -99,6 +99,9 @@ func upgradeRun(ctx context.Context, opts *upgradeOptions) error {
 		return err
 	}
 	if plan.Empty() {
+		for _, warning := range plan.Warnings {
+			opts.Status.Warning("%s", warning)
+		}
 		opts.Status.Success("Nothing to do: the namespace %s already has version %s with these settings", plan.Namespace, plan.To)
 		return nil
 	}
