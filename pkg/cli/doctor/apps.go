@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -111,7 +112,10 @@ func (s *snapshot) unbound(ctx context.Context, claim *corev1.PersistentVolumeCl
 		names = append(names, classes.Items[i].Name)
 		hasDefault = hasDefault || classes.Items[i].Annotations["storageclass.kubernetes.io/is-default-class"] == "true"
 	}
-	const choose = "dapr upgrade -k --set dapr_placement.volumeclaims.storageClassName=NAME with one of the cluster's (%s), or --set dapr_placement.cluster.forceInMemoryLog=true"
+	choose := "dapr upgrade -k --set dapr_placement.volumeclaims.storageClassName=NAME with one of the cluster's (%s), or --set dapr_placement.cluster.forceInMemoryLog=true"
+	if strings.Contains(claim.Name, kubernetes.Scheduler) {
+		choose = "kubectl delete pvc " + claim.Name + " -n " + claim.Namespace + "; then dapr upgrade -k with " + installer.StorageChoices + ". The cluster's classes: %s"
+	}
 	class := claim.Spec.StorageClassName
 	switch {
 	case class != nil && *class != "" && !slices.Contains(names, *class):

@@ -57,6 +57,7 @@ var clusterChecks = []check[*snapshot]{
 	{"injection", checkInjection},
 	{"pods", checkPods},
 	{"workloads", checkWorkloads},
+	{"scheduler", checkScheduler},
 	{"storage", checkStorage},
 	{"resources", checkClusterResources},
 }
@@ -123,6 +124,7 @@ func (s *snapshot) rights() []kubernetes.Permission {
 	return []kubernetes.Permission{
 		{Verb: "list", Group: "apps", Resource: "deployments", Namespace: s.namespace},
 		{Verb: "list", Group: "apps", Resource: "statefulsets", Namespace: s.namespace},
+		{Verb: "get", Group: "apps", Resource: "statefulsets", Namespace: s.namespace},
 		{Verb: "list", Resource: "persistentvolumeclaims", Namespace: s.namespace},
 		{Verb: "list", Group: "discovery.k8s.io", Resource: "endpointslices", Namespace: s.namespace},
 		{Verb: "list", Group: "dapr.io", Resource: "components"},
@@ -178,6 +180,7 @@ func checkControlPlane(ctx context.Context, s *snapshot) ([]Finding, error) {
 	ready := 0
 	for _, w := range workloads {
 		switch {
+		case w.Wanted == 0 && w.Name == kubernetes.Scheduler: // checkScheduler knows its number of pods
 		case w.Wanted == 0:
 			found = append(found, problem("%s is scaled to 0", w.Name).
 				fix("kubectl scale %s/%s -n %s --replicas=1", strings.ToLower(w.Kind), w.Name, s.namespace))

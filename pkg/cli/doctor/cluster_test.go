@@ -144,6 +144,14 @@ func sound(t *testing.T) *world {
 	w.objects["claim"] = &corev1.PersistentVolumeClaim{
 		ObjectMeta: meta(system, "raft-log-dapr-placement-server-0"), Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound},
 	}
+	w.objects["scheduler"] = &appsv1.StatefulSet{
+		ObjectMeta: meta(system, kubernetes.Scheduler),
+		Spec: appsv1.StatefulSetSpec{
+			Replicas: &one, Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": kubernetes.Scheduler}},
+			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "jobs"}}},
+		},
+		Status: appsv1.StatefulSetStatus{Replicas: 1, UpdatedReplicas: 1, AvailableReplicas: 1},
+	}
 	w.objects["class"] = &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}}
 	w.trust(bundle(t, authority.Lifetime))
 	service := &admissionv1.ServiceReference{Namespace: system, Name: injector}
@@ -370,6 +378,21 @@ func TestEveryClusterCheckFindsItsFault(t *testing.T) {
 			w.app().Status.ContainerStatuses[0].Ready = false
 			w.app().CreationTimestamp = metav1.NewTime(today)
 		}, Info, "is not ready", "dapr logs -k"},
+		{"no scheduler", "scheduler", func(w *world) { delete(w.objects, "scheduler") },
+			Info, "has no scheduler, and the cluster has no default StorageClass (it has fast)", "dapr_scheduler.cluster.storageClassName=NAME"},
+		{"a deleted scheduler", "scheduler", func(w *world) {
+			w.objects["scheduler"] = &corev1.Service{ObjectMeta: meta(system, kubernetes.Scheduler)}
+		}, Error, "there is no StatefulSet dapr-scheduler-server", "dapr upgrade -k -n dapr-system"},
+		{"too few schedulers", "scheduler", func(w *world) {
+			w.objects["scheduler"].(*appsv1.StatefulSet).Spec.Template.Spec.Containers = []corev1.Container{{Args: []string{"--etcd-initial-cluster=a=x,b=y,c=z"}}}
+		}, Error, "is scaled to 1, but needs 3 pods", "--replicas=3"},
+		{"jobs in memory", "scheduler", func(w *world) {
+			spec := &w.objects["scheduler"].(*appsv1.StatefulSet).Spec
+			spec.VolumeClaimTemplates, spec.Template.Spec.Volumes = nil, []corev1.Volume{{Name: "jobs"}}
+		}, Warning, "keeps its jobs in memory", "dapr scheduler export -k"},
+		{"no volume for the scheduler", "storage", func(w *world) {
+			w.objects["jobs"] = &corev1.PersistentVolumeClaim{ObjectMeta: meta(system, "jobs-dapr-scheduler-server-0")}
+		}, Error, "the cluster has no default", "dapr_scheduler.cluster.inMemoryStorage=true"},
 		{"a class that is not there", "storage", func(w *world) {
 			claim, class := w.objects["claim"].(*corev1.PersistentVolumeClaim), "slow"
 			claim.Status.Phase, claim.Spec.StorageClassName = corev1.ClaimPending, &class
