@@ -64,34 +64,44 @@ func (c cluster) leaders(t *testing.T) map[string]pod {
 	for _, service := range []string{"dapr-sentry", "dapr-sidecar-injector"} {
 		chosen[service] = c.replicas(t, service)[0]
 	}
-	for service, leads := range map[string]func(pod) (bool, error){
-		"dapr-operator": func(p pod) (bool, error) {
-			return p.Metadata.Name == c.kubectl(t, "get", "lease", "operator.dapr.io", "-n", "dapr-system", "-o", "jsonpath={.spec.holderIdentity}"), nil
-		},
-		"dapr-placement-server": func(p pod) (bool, error) {
-			metrics, err := c.get(t, "http://"+p.Status.PodIP+":9090/metrics")
-			return strings.Contains(metrics, "\ndapr_placement_leader_status 1\n"), err
-		},
-	} {
-		eventually(t, 40*time.Second, func() error {
-			var leading []pod
-			for _, p := range c.replicas(t, service) {
-				is, err := leads(p)
-				if err != nil {
-					return err
-				}
-				if is {
-					leading = append(leading, p)
-				}
-			}
-			if len(leading) != 1 {
-				return fmt.Errorf("%d pods of %s lead", len(leading), service)
-			}
-			chosen[service] = leading[0]
-			return nil
-		})
-	}
+	chosen["dapr-operator"] = c.leader(t, "dapr-operator", func(p pod) (bool, error) {
+		return p.Metadata.Name == c.kubectl(t, "get", "lease", "operator.dapr.io", "-n", "dapr-system", "-o", "jsonpath={.spec.holderIdentity}"), nil
+	})
+	chosen["dapr-placement-server"] = c.leader(t, "dapr-placement-server", c.reportsLead(t, "dapr_placement_leader_status"))
+	chosen[scheduler] = c.leader(t, scheduler, c.reportsLead(t, "dapr_scheduler_leader"))
 	return chosen
+}
+
+// reportsLead returns a function that tells whether a gauge of a pod is 1.
+func (c cluster) reportsLead(t *testing.T, gauge string) func(pod) (bool, error) {
+	t.Helper()
+	return func(p pod) (bool, error) {
+		metrics, err := c.get(t, "http://"+p.Status.PodIP+":9090/metrics")
+		return strings.Contains(metrics, "\n"+gauge+" 1\n"), err
+	}
+}
+
+// leader waits until exactly one pod of a service leads.
+func (c cluster) leader(t *testing.T, service string, leads func(pod) (bool, error)) pod {
+	t.Helper()
+	var leading []pod
+	eventually(t, 40*time.Second, func() error {
+		leading = nil
+		for _, p := range c.replicas(t, service) {
+			is, err := leads(p)
+			if err != nil {
+				return err
+			}
+			if is {
+				leading = append(leading, p)
+			}
+		}
+		if len(leading) != 1 {
+			return fmt.Errorf("%d pods of %s lead", len(leading), service)
+		}
+		return nil
+	})
+	return leading[0]
 }
 
 func (c cluster) replicas(t *testing.T, service string) []pod {

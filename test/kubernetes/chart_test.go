@@ -92,6 +92,7 @@ func asManifests(t *testing.T, c cluster) {
 	c.kubectl(t, "apply", "--server-side", "-f", all)
 	for _, workload := range []string{
 		"deployment/dapr-operator", "deployment/dapr-sentry", "deployment/dapr-sidecar-injector", "statefulset/dapr-placement-server",
+		"statefulset/" + scheduler,
 	} {
 		c.kubectl(t, "rollout", "status", workload, "-n", "dapr-system", "--timeout=90s")
 	}

@@ -150,26 +150,11 @@ func highAvailability(t *testing.T, c cluster) {
 		require.Equal(t, "True", s.Healthy, s.Name)
 	}
 	require.Equal(t, "3 3 3", c.kubectl(t, "get", "deployments", "-n", otherNamespace, "-o", "jsonpath={.items[*].status.readyReplicas}"))
-	require.Equal(t, "3", c.kubectl(t, "get", "statefulsets", "-n", otherNamespace, "-o", "jsonpath={.items[*].status.readyReplicas}"))
+	require.Equal(t, "3 3", c.kubectl(t, "get", "statefulsets", "-n", otherNamespace, "-o", "jsonpath={.items[*].status.readyReplicas}"))
 	require.Contains(t, c.kubectl(t, "get", "deployment", "dapr-operator", "-n", otherNamespace, "-o", "yaml"), "--log-as-json=true", "earlier values are kept")
 }
 
 func immutableField(t *testing.T, c cluster) {
-	// The cluster's volumes are folders that only root may write to.
-	done := make(chan struct{})
-	go func() {
-		for open := true; open; {
-			_, _ = c.run(t, filepath.Join(c.dir, "in-node"), "chmod", "-R", "a+rwX", "/tmp/hostpath_pv")
-			select {
-			case <-done:
-				open = false
-			case <-time.After(200 * time.Millisecond):
-			}
-		}
-		done <- struct{}{}
-	}()
-	defer func() { done <- struct{}{}; <-done }()
-
 	out := c.dapr(t, "upgrade", "-k", "--timeout", "180", "--set", "dapr_placement.cluster.forceInMemoryLog=false")
 	require.Contains(t, out, "Created again while its pods keep running, because an immutable field changes: StatefulSet dapr-placement-server")
 	require.Contains(t, c.kubectl(t, "get", "persistentvolumeclaims", "-n", otherNamespace, "-o", "name"), "raft-log-dapr-placement-server-2")

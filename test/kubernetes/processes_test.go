@@ -39,7 +39,7 @@ func (c cluster) processes(t *testing.T, p pod) map[int]string {
 }
 
 // memoryLimit is the most resident memory that the idle control plane may use, in kB.
-const memoryLimit = 150_000
+const memoryLimit = 150_000 + 60_000 // four services, and the scheduler with its etcd
 
 // idleMemory measures the resident memory of the control plane.
 func idleMemory(t *testing.T, c cluster) {
@@ -56,8 +56,8 @@ func idleMemory(t *testing.T, c cluster) {
 			}
 		}
 		figures += fmt.Sprintf("all %d kB", sum)
-		if strings.Count(figures, "\n") < 4 || sum > memoryLimit {
-			return fmt.Errorf("the limit for four services is %d kB:\n%s", memoryLimit, figures)
+		if strings.Count(figures, "\n") < 5 || sum > memoryLimit {
+			return fmt.Errorf("the limit for five services is %d kB:\n%s", memoryLimit, figures)
 		}
 		return nil
 	}

@@ -142,7 +142,7 @@ func (c cluster) services(t *testing.T) map[string]serviceStatus {
 
 func status(t *testing.T, c cluster) {
 	services := c.services(t)
-	for _, name := range []string{"dapr-operator", "dapr-placement-server", "dapr-sentry", "dapr-sidecar-injector"} {
+	for _, name := range []string{"dapr-operator", "dapr-placement-server", scheduler, "dapr-sentry", "dapr-sidecar-injector"} {
 		s := services[name]
 		require.Equal(t, "True", s.Healthy, name)
 		require.Equal(t, "Running", s.Status, name)

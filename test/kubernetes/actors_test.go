@@ -1,0 +1,136 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+const scheduler = "dapr-scheduler-server"
+
+// TestActors adds the scheduler to a control plane that has none, and then replaces hosts,
+// schedulers and the control plane under counters and a reminder. It leaves the cluster as
+// it was.
+func TestActors(t *testing.T) {
+	c := startedCluster(t)
+	images(t, c)
+	c.runSteps(t, []step{
+		{name: "without a storage class the scheduler is left out", do: withoutStorage},
+		{name: "an upgrade adds the scheduler", do: schedulerAdded},
+	})
+	defer c.kubectl(t, "uncordon", "kubeone") // if a step fails
+	c.kubectl(t, "apply", "-f", sample("redis"))
+	c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s")
+	c.kubectl(t, "apply", "-f", "testdata/counters.yaml")
+	c.kubectl(t, "rollout", "status", "deployment/counters", "--timeout=120s")
+	l := load{c, c.waitForPod(t, "app=load", "2/2").Metadata.Name}
+	l.waitForCalls(t)
+	l.clock(t, "start")
+	c.runSteps(t, []step{
+		{name: "a rolling update of the hosts", do: l.reminded(rollingUpdate)},
+		{name: "one scheduler becomes three", do: l.reminded(threeSchedulers)},
+		{name: "the leader of the schedulers is deleted", do: l.reminded(leaderDeleted)},
+		{name: "the deleted scheduler comes back", do: l.reminded(memberReturns)},
+		// No actor answers without placement, so calls may fail.
+		{name: "the control plane is installed again", do: func(t *testing.T, c cluster) {
+			jobsOutliveTheControlPlane(t, c)
+			l.waitForReminders(t)
+		}},
+	})
+	c.kubectl(t, "delete", "-f", "testdata/counters.yaml", "-f", sample("redis"))
+	c.kubectl(t, "wait", "--for=delete", "pods", "--all", "--timeout=60s")
+	require.Contains(t, c.dapr(t, "uninstall", "-k", "--all", "--yes"), "Deleted all jobs and reminders")
+	c.nothingLeft(t)
+}
+
+// clock calls a method of the counter that has the reminder, and returns its count.
+func (l load) clock(t *testing.T, method string) int {
+	t.Helper()
+	n, err := strconv.Atoi(l.c.kubectl(t, "exec", l.pod, "-c", "probe", "--", "/probe", "counter", "clock", method))
+	require.NoError(t, err)
+	return n
+}
+
+// reminded returns a step during which no counter may lose an increment, and after which the
+// reminder must still fire.
+func (l load) reminded(do func(*testing.T, cluster)) func(*testing.T, cluster) {
+	return l.step(func(t *testing.T, c cluster) {
+		do(t, c)
+		l.waitForReminders(t)
+	})
+}
+
+func (l load) waitForReminders(t *testing.T) {
+	t.Helper()
+	before := l.clock(t, "get")
+	eventually(t, 90*time.Second, func() error {
+		if now := l.clock(t, "get"); now < before+2 {
+			return fmt.Errorf("the reminder has fired %d times, and %d times before", now, before)
+		}
+		return nil
+	})
+}
+
+func withoutStorage(t *testing.T, c cluster) {
+	const isDefault = "storageclass.kubernetes.io/is-default-class="
+	c.kubectl(t, "annotate", "--overwrite", "storageclass", "standard", isDefault+"false")
+	defer c.kubectl(t, "annotate", "--overwrite", "storageclass", "standard", isDefault+"true")
+	const warning = "it needs a volume, and the cluster has no default StorageClass (it has standard)"
+	before, _, _ := strings.Cut(c.dapr(t, "init", "-k", "--wait", "--timeout", "120"), "Waiting for")
+	require.Contains(t, before, warning)
+	require.NotContains(t, c.services(t), scheduler)
+	require.Contains(t, c.dapr(t, "upgrade", "-k"), warning)
+	require.Contains(t, c.dapr(t, "doctor", "-k"), "the control plane has no scheduler")
+}
+
+func schedulerAdded(t *testing.T, c cluster) {
+	require.Regexp(t, "Objects to create: .*StatefulSet "+scheduler, c.dapr(t, "upgrade", "-k", "--timeout", "120"))
+	status(t, c)
+	require.Contains(t, c.dapr(t, "logs", "-k", scheduler), scheduler+"-0: ")
+}
+
+func rollingUpdate(t *testing.T, c cluster) {
+	c.kubectl(t, "rollout", "restart", "deployment/counters")
+	c.kubectl(t, "rollout", "status", "deployment/counters", "--timeout=120s")
+	eventually(t, time.Minute, func() error {
+		if pods := strings.Fields(c.kubectl(t, "get", "pods", "-l", "app=counters", "-o", "name")); len(pods) != 2 {
+			return fmt.Errorf("an old host still runs: %s", pods)
+		}
+		return nil
+	})
+}
+
+func threeSchedulers(t *testing.T, c cluster) {
+	c.dapr(t, "upgrade", "-k", "--timeout", "180", "--set", "dapr_scheduler.replicaCount=3")
+	require.Len(t, c.replicas(t, scheduler), 3)
+}
+
+func leaderDeleted(t *testing.T, c cluster) {
+	leader := c.leader(t, scheduler, c.reportsLead(t, "dapr_scheduler_leader"))
+	// On a cordoned node the pod cannot come back, so the other two must take over.
+	c.kubectl(t, "cordon", "kubeone")
+	c.kubectl(t, "delete", "pod", "-n", "dapr-system", leader.Metadata.Name)
+	next := c.leader(t, scheduler, func(p pod) (bool, error) {
+		if p.Metadata.Name == leader.Metadata.Name {
+			return false, nil
+		}
+		return c.reportsLead(t, "dapr_scheduler_leader")(p)
+	})
+	t.Logf("%s leads in place of %s", next.Metadata.Name, leader.Metadata.Name)
+}
+
+func memberReturns(t *testing.T, c cluster) {
+	c.kubectl(t, "uncordon", "kubeone")
+	c.kubectl(t, "rollout", "status", "statefulset/"+scheduler, "-n", "dapr-system", "--timeout=90s")
+}
+
+func jobsOutliveTheControlPlane(t *testing.T, c cluster) {
+	require.Contains(t, c.dapr(t, "uninstall", "-k"), "Jobs and reminders stay for the next installation")
+	require.Contains(t, c.dapr(t, "init", "-k", "--wait", "--timeout", "120"), "The scheduler keeps its three pods")
+}
