@@ -86,7 +86,7 @@ func withoutStorage(t *testing.T, c cluster) {
 	require.Contains(t, before, warning)
 	require.NotContains(t, c.services(t), scheduler)
 	require.Contains(t, c.dapr(t, "upgrade", "-k"), warning)
-	require.Contains(t, c.dapr(t, "doctor", "-k"), "the control plane has no scheduler")
+	c.waitForFinding(t, "scheduler", "info", "has no scheduler, and the cluster has no default StorageClass")
 }
 
 func schedulerAdded(t *testing.T, c cluster) {
