@@ -11,8 +11,8 @@ import (
 
 // The operations that only one API has. In Dapr, this is the same.
 var (
-	onlyHTTP = []string{"Healthz", "HealthzOutbound", "ListStateKeys", "WatchTopic"}
-	onlyGRPC = []string{"DeleteBulkState", "SubscribeTopicEvents"}
+	onlyHTTP = []string{"DeactivateActor", "Healthz", "HealthzOutbound", "ListActors", "ListStateKeys", "ShowActorState", "WatchTopic"}
+	onlyGRPC = []string{"DeleteBulkState", "SubscribeActorEvents", "SubscribeTopicEvents", "UnregisterActorRemindersByType"}
 )
 
 // A new operation needs both APIs, with the same name. TestParity in test/daprd then wants a case for it.
