@@ -25,23 +25,32 @@ import (
 func TestOneWriter(t *testing.T) {
 	t.Parallel()
 	for name, store := range map[string]func(*testing.T) component.Spec{
-		"memory": func(*testing.T) component.Spec { return spec("state.in-memory", "v1", map[string]string{}) },
+		"memory": func(t *testing.T) component.Spec {
+			t.Helper()
+			return spec("state.in-memory", "v1", map[string]string{})
+		},
 		"SQLite": func(t *testing.T) component.Spec {
+			t.Helper()
 			return spec("state.sqlite", "v1", map[string]string{"connectionString": "file:" + filepath.Join(t.TempDir(), "state.db") + "?_pragma=synchronous(NORMAL)"})
 		},
 		"Redis": func(t *testing.T) component.Spec {
+			t.Helper()
 			return spec("state.redis", "v1", map[string]string{"redisHost": servers.Redis(t), "ttlInSeconds": "3600"})
 		},
 		"PostgreSQL v1": func(t *testing.T) component.Spec {
+			t.Helper()
 			return spec("state.postgresql", "v1", map[string]string{"connectionString": servers.Postgres(t)})
 		},
 		"PostgreSQL v2": func(t *testing.T) component.Spec {
+			t.Helper()
 			return spec("state.postgresql", "v2", map[string]string{"connectionString": servers.Postgres(t)})
 		},
 		"etcd": func(t *testing.T) component.Spec {
+			t.Helper()
 			return spec("state.etcd", "v2", map[string]string{"endpoints": servers.Etcd(t), "keyPrefixPath": "dapr"})
 		},
 		"MySQL": func(t *testing.T) component.Spec {
+			t.Helper()
 			return spec("state.mysql", "v1", map[string]string{"connectionString": servers.MySQL(t)})
 		},
 	} {

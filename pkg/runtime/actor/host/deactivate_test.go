@@ -24,7 +24,8 @@ import (
 
 func TestIdleActorsAreDeactivated(t *testing.T) {
 	clock := clocktesting.NewFakeClock(time.Now())
-	alone(t, host.Settings{IdleTimeout: time.Hour}, host.Options{Clock: clock}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{IdleTimeout: time.Hour}, host.Options{Clock: clock})
 		step := func(d time.Duration) {
 			synctest.Wait()
 			clock.Step(d)
@@ -58,7 +59,8 @@ func TestIdleActorsAreDeactivated(t *testing.T) {
 }
 
 func TestCallsWaitForADeactivation(t *testing.T) {
-	alone(t, host.Settings{DrainTimeout: time.Minute}, host.Options{}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{DrainTimeout: time.Minute}, host.Options{})
 		release := s.holding()
 		first, second := s.start(t.Context(), s, "1", "hold"), s.start(t.Context(), s, "1", "second")
 		go func() { _, _ = s.Deactivate(t.Context(), cart("1")) }()
@@ -77,7 +79,8 @@ func TestDraining(t *testing.T) {
 		"placement's time-out": {time.Hour, time.Minute, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
-			alone(t, host.Settings{DrainTimeout: c.drain}, host.Options{}, func(t *testing.T, s *sidecar) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newCluster(t).add(host.Settings{DrainTimeout: c.drain}, host.Options{})
 				release := s.holding()
 				moving, staying := s.start(t.Context(), s, "1", "hold"), s.start(t.Context(), s, "2", "hold")
 				ctx, cancel := context.WithTimeout(t.Context(), c.limit)
@@ -96,7 +99,8 @@ func TestDraining(t *testing.T) {
 }
 
 func TestLosingPlacementEndsEverything(t *testing.T) {
-	alone(t, host.Settings{DrainTimeout: time.Hour}, host.Options{}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{DrainTimeout: time.Hour}, host.Options{})
 		s.holding()
 		require.NoError(t, s.call(t.Context(), "1", "m"))
 		running := s.start(t.Context(), s, "2", "hold")
@@ -107,7 +111,8 @@ func TestLosingPlacementEndsEverything(t *testing.T) {
 }
 
 func TestAnAppThatMissedADeactivationGetsItAgain(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{})
 		require.NoError(t, s.call(t.Context(), "1", "before"))
 		missed := 2
 		s.deactivate = func(context.Context, host.Actor) error {
@@ -126,7 +131,8 @@ func TestAnAppThatMissedADeactivationGetsItAgain(t *testing.T) {
 }
 
 func TestARefusedActivationIsDeactivated(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, old *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		old := newCluster(t).add(host.Settings{}, host.Options{})
 		next := old.cluster.add(host.Settings{}, host.Options{})
 		next.stale.Store(true)
 		for _, s := range []*sidecar{old, next} {
@@ -148,7 +154,8 @@ func TestARefusedActivationIsDeactivated(t *testing.T) {
 func TestRandomEventsNeverOverlapTurns(t *testing.T) {
 	for seed := range uint64(10) {
 		settings := host.Settings{IdleTimeout: 5 * time.Millisecond, DrainTimeout: 2 * time.Millisecond}
-		alone(t, settings, host.Options{}, func(t *testing.T, s *sidecar) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newCluster(t).add(settings, host.Options{})
 			var inside, instance [4]atomic.Bool
 			occupy := func(id string, active bool) {
 				i, _ := strconv.Atoi(id)

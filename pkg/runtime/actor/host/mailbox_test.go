@@ -18,14 +18,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
-// alone runs a test with one host, and with a clock that jumps whenever all goroutines wait.
-func alone(t *testing.T, s host.Settings, o host.Options, test func(*testing.T, *sidecar)) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) { test(t, newCluster(t).add(s, o)) })
-}
-
 func TestTurnsRunInOrderOfArrival(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{MaxWaiting: 3}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{MaxWaiting: 3})
 		release := s.holding()
 		leaving, leave := context.WithCancel(t.Context())
 		first, second, left := s.start(t.Context(), s, "1", "hold"), s.start(t.Context(), s, "1", "second"), s.start(leaving, s, "1", "left")
@@ -52,7 +47,8 @@ func TestTurnsRunInOrderOfArrival(t *testing.T) {
 }
 
 func TestATurnLastsUntilItsAnswerIsComplete(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{})
 		body, rest := io.Pipe()
 		s.turn = func(context.Context, *host.Call) (*app.Response, error) {
 			return &app.Response{Data: []byte("begun "), Body: body}, nil
@@ -69,7 +65,8 @@ func TestATurnLastsUntilItsAnswerIsComplete(t *testing.T) {
 }
 
 func TestATurnOutlastsItsCaller(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{})
 		s.holding()
 		ctx, leave := context.WithCancel(t.Context())
 		first, second := s.start(ctx, s, "1", "hold"), s.start(t.Context(), s, "1", "second")
@@ -83,7 +80,8 @@ func TestATurnOutlastsItsCaller(t *testing.T) {
 
 func TestTheTimeOutBeginsWithTheTurn(t *testing.T) {
 	o := host.Options{Rules: rules(t, `{policies: {timeouts: {short: 3s}}, targets: {actors: {cart: {timeout: short}}}}`)}
-	alone(t, host.Settings{}, o, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, o)
 		s.holding()
 		began := time.Now()
 		first, second := s.start(t.Context(), s, "1", "hold"), s.start(t.Context(), s, "1", "hold")
@@ -94,7 +92,8 @@ func TestTheTimeOutBeginsWithTheTurn(t *testing.T) {
 }
 
 func TestLimitOfActiveActors(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{MaxActive: 1}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{MaxActive: 1})
 		require.NoError(t, s.call(t.Context(), "1", "m"))
 		err := s.call(t.Context(), "2", "m")
 		require.ErrorIs(t, err, host.ErrFull)
@@ -107,7 +106,8 @@ func TestLimitOfActiveActors(t *testing.T) {
 }
 
 func TestNoTurnWithoutTheLease(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{})
 		release := s.holding()
 		first, waiting := s.start(t.Context(), s, "1", "hold"), s.start(t.Context(), s, "1", "waiting")
 		s.expired.Store(true)
@@ -120,7 +120,8 @@ func TestNoTurnWithoutTheLease(t *testing.T) {
 }
 
 func TestATypeWithoutHosts(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{})
 		began := time.Now()
 		_, err := s.Call(t.Context(), host.Call{Actor: host.Actor{Type: "unknown", ID: "1"}})
 		require.ErrorIs(t, err, placementclient.ErrNoHost)

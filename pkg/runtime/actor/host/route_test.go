@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
@@ -234,7 +235,8 @@ func TestCyclesAreNamed(t *testing.T) {
 
 // An event that a turn publishes has its trace, and its subscriber may call the actor.
 func TestACallInTheTraceOfATurnMayWaitForIt(t *testing.T) {
-	alone(t, host.Settings{}, host.Options{}, func(t *testing.T, s *sidecar) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{})
 		subscriber := make(chan error)
 		s.turn = func(_ context.Context, c *host.Call) (*app.Response, error) {
 			if state := c.Request.Header.Get("Tracestate"); c.Request.Path == "publish" {
