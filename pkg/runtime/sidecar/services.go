@@ -22,9 +22,10 @@ import (
 )
 
 const (
-	// servicePing is the silence after which a connection to placement or the scheduler is tested, and
-	// serviceTimeout the time for the answer and for a new connection.
-	servicePing, serviceTimeout = 10 * time.Second, 5 * time.Second
+	// servicePing is the silence after which a connection to placement or the scheduler is tested.
+	servicePing = 10 * time.Second
+	// serviceTimeout is the time for the answer to a ping, and for a new connection.
+	serviceTimeout = 5 * time.Second
 	// localAddress stands for the local service in logs, errors and the metadata.
 	localAddress = "local"
 	// schedulerTarget is not ready during the first attempt to reach the scheduler, for at most schedulerWait.
