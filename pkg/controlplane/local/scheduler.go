@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -115,11 +114,16 @@ func (s *markingStore) mark(text string) error {
 	if err != nil || key.ActorType != "" || s.marked[a] {
 		return nil //nolint:nilerr // the scheduler judges the keys
 	}
-	if !localservice.HasJobs(s.folder, a.namespace, a.id) {
-		err = errors.Join(os.MkdirAll(localservice.JobsMarks(s.folder), 0o700), atomicfile.WriteFile(localservice.JobsMark(s.folder, a.namespace, a.id), nil, 0o600))
+	if path := localservice.JobsMark(s.folder, a.namespace, a.id); !localservice.HasJobs(s.folder, a.namespace, a.id) {
+		if err := atomicfile.WriteFile(path, nil, 0o600); err != nil {
+			return err
+		}
+		// The name must survive a power failure, as the job does.
+		if folder, err := os.Open(filepath.Dir(path)); err == nil {
+			_ = folder.Sync() // Windows cannot
+			_ = folder.Close()
+		}
 	}
-	if err == nil {
-		s.marked[a] = true
-	}
-	return err
+	s.marked[a] = true
+	return nil
 }
