@@ -37,7 +37,7 @@ func (c *Client) Schedule(ctx context.Context, req *schedulerv1.ScheduleJobReque
 	if sent > 1 && status.Code(err) == codes.AlreadyExists {
 		// The job may be that of an attempt whose answer was lost.
 		stored, getErr := c.Get(ctx, &schedulerv1.GetJobRequest{Name: req.GetName(), Metadata: req.GetMetadata()})
-		if getErr == nil && req.GetJob().GetFailurePolicy() == nil && stored != nil {
+		if stored != nil && req.GetJob().GetFailurePolicy() == nil {
 			stored.FailurePolicy = nil // the scheduler has added its default
 		}
 		if getErr == nil && proto.Equal(stored, req.GetJob()) {
@@ -106,6 +106,10 @@ func (c *Client) call(ctx context.Context, attempt func(context.Context, schedul
 			if status.Code(err) != codes.Unavailable && !closed {
 				return err
 			}
+		}
+		select {
+		case c.callWaits <- struct{}{}:
+		default:
 		}
 		if giveUp.IsZero() {
 			giveUp = time.Now().Add(c.o.Patience)

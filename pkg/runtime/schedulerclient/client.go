@@ -56,6 +56,8 @@ type Client struct {
 	wanted, tried chan struct{}
 	want, try     func() // close the two channels
 	turn          atomic.Uint32
+	// callWaits gets a value, if somebody listens, whenever a call has found no scheduler.
+	callWaits chan struct{}
 	// open counts the open streams of firings.
 	open atomic.Int32
 	// warned is set while the log has the current outage.
@@ -76,7 +78,9 @@ func New(o Options) *Client {
 	o.Streams = cmp.Or(o.Streams, DefaultStreams)
 	o.Patience = cmp.Or(o.Patience, defaultPatience)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	c := &Client{o: o, wanted: make(chan struct{}), tried: make(chan struct{}), trouble: errNoAnswer, offerChanged: make(chan struct{})}
+	c := &Client{
+		o: o, wanted: make(chan struct{}), tried: make(chan struct{}), callWaits: make(chan struct{}), trouble: errNoAnswer, offerChanged: make(chan struct{}),
+	}
 	c.want = sync.OnceFunc(func() { close(c.wanted) })
 	c.try = sync.OnceFunc(func() { close(c.tried) })
 	return c

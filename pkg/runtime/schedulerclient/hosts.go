@@ -17,8 +17,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
-// maxHosts limits how many hosts of a list the client uses.
-const maxHosts = 32
+const (
+	// maxHosts limits how many hosts of a list the client uses.
+	maxHosts = 32
+	// After absentAfter without an answer, attempts are absentPause apart, unless a call waits. In a cluster
+	// without a scheduler, each pod would otherwise ask the DNS every second.
+	absentAfter, absentPause = time.Minute, 10 * time.Second
+)
 
 var errNoHosts = errors.New("it has no leader")
 
@@ -42,10 +47,12 @@ func (c *Client) followHosts(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	pauses := retryPauses()
+	var failing time.Time // since when
 	for i := rand.N(len(c.o.Addresses)); ; i++ {
 		addresses := append(slices.Clone(c.o.Addresses), c.Connected()...)
 		err := c.watchHosts(ctx, addresses[i%len(addresses)], func(hosts []string) {
 			pauses.Reset()
+			failing = time.Time{}
 			c.setHosts(ctx, &running, hosts)
 		})
 		if status.Code(err) == codes.Unimplemented {
@@ -60,6 +67,15 @@ func (c *Client) followHosts(ctx context.Context) {
 		c.mu.Unlock()
 		if len(c.Connected()) == 0 {
 			c.failed(err)
+		}
+		if failing.IsZero() {
+			failing = time.Now()
+		} else if time.Since(failing) > absentAfter {
+			select {
+			case <-time.After(absentPause):
+			case <-c.callWaits:
+			case <-ctx.Done():
+			}
 		}
 		if pauses.Wait(ctx) != nil {
 			return
