@@ -1,0 +1,52 @@
+package actors
+
+import (
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/authority"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+func TestJobsFollowTheLeaderWithMTLS(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	sentry, wait, err := authority.Start(t.Context(), folder, "{enabled: true}")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = wait() })
+	tls := []string{"--tls-enabled", "--sentry-address", sentry.Args[2], "--trust-anchors-file", filepath.Join(folder, "credentials", "ca.crt")}
+	all := newReplicas(t, 3, "https", tls...)
+	startReplicas(t, all...)
+	placementPort := servers.FreePort(t)
+	spawn(t, folder, "controlplane", append([]string{
+		"placement", "--port", placementPort, "--initial-cluster", "dapr-placement-0=127.0.0.1:" + servers.FreePort(t), "--healthz-port=0", "--metrics-port=0",
+		"--listen-address=127.0.0.1", "--healthz-listen-address=127.0.0.1", "--metrics-listen-address=127.0.0.1",
+	}, tls...), nil)
+
+	app, calls := jobApp(nil)
+	s := startSidecar(t, folder, "shop", given{appPort: serveApp(t, app), env: []string{sentry.Env}, args: append(sentry.Args,
+		"--scheduler-host-address", all[0].address+","+all[1].address+","+all[2].address, "--placement-host-address", "127.0.0.1:"+placementPort)})
+	described := func() string { return s.call(http.MethodGet, "/v1.0/metadata", "").body }
+	s.await("placement has accepted the sidecar", func() bool { return strings.Contains(described(), "placement: connected") })
+	s.scheduleJob("kept", `{"dueTime":"1h"}`)
+	var leader *replica
+	s.await("the sidecar is connected to the leader", func() bool {
+		for _, r := range all {
+			if strings.Contains(described(), `"connected_addresses":["`+r.address+`"]`) {
+				leader = r
+			}
+		}
+		return leader != nil
+	})
+
+	leader.kill()
+	s.await("a new leader takes a job", func() bool {
+		return s.call(http.MethodPost, "/v1.0/jobs/after", `{"dueTime":"0s","overwrite":true}`).status == http.StatusNoContent
+	})
+	require.Equal(t, "after", next(t, calls).name)
+	require.Equal(t, []string{"kept"}, s.jobNames("?prefix=k"))
+}
