@@ -1,0 +1,148 @@
+package schedules
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// An export has one JSON object in each line: a header, the records, and their number. Without the number, a file
+// that was cut off at the end of a line would look complete.
+const (
+	format  = "dapr-scheduler-export"
+	version = 1
+	// maxExportSize holds the 2 GiB that a scheduler keeps, in base64.
+	maxExportSize = 4 << 30
+)
+
+type header struct {
+	Format  string `json:"format"`
+	Version int    `json:"version"`
+}
+
+type line struct {
+	Record *schedulerapi.Record `json:"record,omitempty"`
+	Total  *int                 `json:"total,omitempty"`
+}
+
+// Export writes the jobs of all namespaces, with their data and progress, and counts them. It is no snapshot:
+// a job that is created or deleted meanwhile may or may not be in it.
+func (s Scheduler) Export(ctx context.Context, w io.Writer) (int, error) {
+	buffer := bufio.NewWriter(w)
+	lines := json.NewEncoder(buffer)
+	if err := lines.Encode(header{format, version}); err != nil {
+		return 0, err
+	}
+	total := 0
+	for r, err := range schedulerapi.All(ctx, s.admin, schedulerapi.ListRequest{WithData: true}) {
+		if err != nil {
+			return 0, explain(err)
+		}
+		if err := lines.Encode(line{Record: &r}); err != nil {
+			return 0, err
+		}
+		total++
+	}
+	if err := lines.Encode(line{Total: &total}); err != nil {
+		return 0, err
+	}
+	return total, buffer.Flush()
+}
+
+// Backup is the content of an export.
+type Backup struct {
+	Records []schedulerapi.Record
+	// Unreadable has an error for each job that the file has and Records lacks.
+	Unreadable []error
+}
+
+var errNoExport = errors.New(`it is not a file that "dapr scheduler export" has written, or it is damaged`)
+
+// Read reads a whole export: one of Export, or one of Dapr's CLI.
+func Read(r io.Reader) (Backup, error) {
+	limit := &io.LimitedReader{R: r, N: maxExportSize + 1}
+	in := bufio.NewReader(limit)
+	start, err := in.Peek(2)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return Backup{}, err
+	}
+	read := readDaprs
+	if string(start) == `{"` {
+		read = readOurs
+	}
+	backup, err := read(in)
+	if limit.N == 0 {
+		return Backup{}, fmt.Errorf("it is larger than %d GiB, which no scheduler holds", maxExportSize>>30)
+	}
+	return backup, err
+}
+
+func readOurs(in io.Reader) (Backup, error) {
+	lines := json.NewDecoder(in)
+	var h header
+	if err := lines.Decode(&h); err != nil || h.Format != format {
+		return Backup{}, errNoExport
+	}
+	if h.Version != version {
+		return Backup{}, fmt.Errorf("it has version %d of the format, and this program reads version %d; use a newer dapr", h.Version, version)
+	}
+	var records []schedulerapi.Record
+	for {
+		var l line
+		switch err := lines.Decode(&l); {
+		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+			return Backup{}, fmt.Errorf("it is cut off after line %d; export again", len(records)+1)
+		case err != nil:
+			return Backup{}, fmt.Errorf("line %d is damaged: %w", len(records)+2, err)
+		case l.Record != nil:
+			records = append(records, *l.Record)
+		case l.Total == nil || *l.Total != len(records) || lines.More():
+			return Backup{}, fmt.Errorf("line %d must be the last one and have the number of jobs before it: {\"total\":%d}", len(records)+2, len(records))
+		default:
+			return Backup{Records: records}, nil
+		}
+	}
+}
+
+// Imported says what became of the jobs of a Backup.
+type Imported struct {
+	schedulerapi.ImportResult
+	// Refused has an error for each job that is unreadable or invalid.
+	Refused []error
+}
+
+// Import stores the jobs with their progress. It replaces jobs that exist only with overwrite. An invalid job does
+// not hold up the others. With an error, the result counts what was done before.
+func (s Scheduler) Import(ctx context.Context, backup Backup, overwrite bool) (Imported, error) {
+	done := Imported{Refused: backup.Unreadable}
+	err := s.importValid(ctx, backup.Records, overwrite, &done)
+	return done, explain(err)
+}
+
+// importValid halves the records until it has found those for which the scheduler refuses a request.
+func (s Scheduler) importValid(ctx context.Context, records []schedulerapi.Record, overwrite bool, done *Imported) error {
+	result, err := schedulerapi.ImportAll(ctx, s.admin, schedulerapi.ImportRequest{Records: records, Overwrite: overwrite})
+	done.Imported += result.Imported
+	done.Existing += result.Existing
+	done.Finished += result.Finished
+	if status.Code(err) != codes.InvalidArgument {
+		return err
+	}
+	rest := records[min(result.Imported+result.Existing+result.Finished, len(records)):]
+	if len(rest) <= 1 {
+		done.Refused = append(done.Refused, explain(err))
+		return nil
+	}
+	if err := s.importValid(ctx, rest[:len(rest)/2], overwrite, done); err != nil {
+		return err
+	}
+	return s.importValid(ctx, rest[len(rest)/2:], overwrite, done)
+}

@@ -1,0 +1,101 @@
+package schedules
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// The kinds of jobs. Each is the first part of a name, and All selects every kind.
+const (
+	All      = "all"
+	App      = "app"
+	Actor    = "actor"
+	Workflow = "workflow"
+	Activity = "activity"
+)
+
+// activityReminder is the name of the one reminder that an activity has.
+const activityReminder = "run-activity"
+
+// internalTypes is what the actor types of workflows begin with.
+func internalTypes(namespace string) string { return "dapr.internal." + namespace + "." }
+
+func internalType(namespace, app, kind string) string {
+	return internalTypes(namespace) + app + "." + kind
+}
+
+// Name returns what users call a job within its namespace, such as app/shop/cleanup.
+func Name(k schedulerapi.Key) string {
+	if k.ActorType == "" {
+		return App + "/" + k.AppID + "/" + k.Name
+	}
+	if rest, ok := strings.CutPrefix(k.ActorType, internalTypes(k.Namespace)); ok {
+		if app, ok := strings.CutSuffix(rest, "."+Workflow); ok {
+			return Workflow + "/" + app + "/" + k.ActorID + "/" + k.Name
+		}
+		if app, ok := strings.CutSuffix(rest, "."+Activity); ok && k.Name == activityReminder {
+			return Activity + "/" + app + "/" + k.ActorID
+		}
+	}
+	return Actor + "/" + k.ActorType + "/" + k.ActorID + "/" + k.Name
+}
+
+// ParseName is the reverse of Name. Its error shows the forms of a name.
+func ParseName(namespace, name string) (schedulerapi.Key, error) {
+	key := schedulerapi.Key{Namespace: namespace}
+	parts := strings.Split(name, "/")
+	kind, last := parts[0], len(parts)-1
+	if slices.Contains(parts, "") {
+		kind = ""
+	}
+	switch {
+	case kind == App && last == 2:
+		key.AppID, key.Name = parts[1], parts[2]
+	case kind == Actor && last >= 3:
+		key.ActorType, key.ActorID, key.Name = parts[1], strings.Join(parts[2:last], "/"), parts[last]
+	case kind == Workflow && last >= 3:
+		key.ActorType, key.ActorID, key.Name = internalType(namespace, parts[1], Workflow), strings.Join(parts[2:last], "/"), parts[last]
+	case kind == Activity && last >= 2:
+		key.ActorType, key.ActorID, key.Name = internalType(namespace, parts[1], Activity), strings.Join(parts[2:], "/"), activityReminder
+	default:
+		return key, fmt.Errorf("%q is not the name of a job: write app/APP/JOB, actor/TYPE/ID/REMINDER, workflow/APP/INSTANCE/REMINDER or activity/APP/ID", name)
+	}
+	if err := key.Validate(); err != nil {
+		return key, fmt.Errorf("%q is not the name of a job: %w", name, err)
+	}
+	return key, nil
+}
+
+// Prefixes returns the prefixes of the keys that a filter selects, such as all or actor/Counter. Each part of a
+// filter matches as a whole. A filter for workflows selects their activities too.
+func Prefixes(namespace, filter string) ([]string, error) {
+	parts := strings.Split(filter, "/")
+	kind, rest := parts[0], parts[1:]
+	if slices.Contains(parts, "") { // an empty variable in a script must not select more
+		kind = ""
+	}
+	prefix := func(kind schedulerapi.Kind, parts ...string) string {
+		return schedulerapi.Prefix(kind, append([]string{namespace}, parts...)...)
+	}
+	switch {
+	case kind == All && len(rest) == 0:
+		return []string{prefix(schedulerapi.Reminder), prefix(schedulerapi.Job)}, nil
+	case kind == App && len(rest) <= 1:
+		return []string{prefix(schedulerapi.Job, rest...)}, nil
+	case kind == Actor && (len(rest) == 1 || len(rest) == 2):
+		return []string{prefix(schedulerapi.Reminder, rest...)}, nil
+	case kind == Workflow && len(rest) == 0:
+		return []string{prefix(schedulerapi.Reminder) + schedulerapi.Escape(internalTypes(namespace))}, nil
+	case kind == Workflow && len(rest) <= 2:
+		workflows := prefix(schedulerapi.Reminder, append([]string{internalType(namespace, rest[0], Workflow)}, rest[1:]...)...)
+		activities := prefix(schedulerapi.Reminder, internalType(namespace, rest[0], Activity))
+		if len(rest) == 2 {
+			activities += schedulerapi.Escape(rest[1]) + "::"
+		}
+		return []string{workflows, activities}, nil
+	}
+	return nil, fmt.Errorf("%q is not a filter: write all, app, app/APP, actor/TYPE, actor/TYPE/ID, workflow, workflow/APP or workflow/APP/INSTANCE", filter)
+}
