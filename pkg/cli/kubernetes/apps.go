@@ -25,8 +25,11 @@ type App struct {
 	Port    string
 	Created time.Time
 
-	ended bool
+	ended, running bool
 }
+
+// Running reports whether the pod has started and has not ended.
+func (a App) Running() bool { return a.running }
 
 // Apps lists the pods that have a sidecar, sorted by namespace in descending order,
 // then by app id and pod. Scripts depend on that order. An empty namespace means all
@@ -75,6 +78,7 @@ func fromPod(pod *corev1.Pod) (App, bool) {
 	return App{
 		Namespace: pod.Namespace, Pod: pod.Name, Created: pod.CreationTimestamp.Time,
 		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: ended(pod),
+		running: pod.Status.Phase == corev1.PodRunning,
 	}, true
 }
 

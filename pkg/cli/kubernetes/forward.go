@@ -18,19 +18,24 @@ const sidecarPort = 3500
 // ForwardSidecar forwards a free port of this machine to the HTTP API of an app's sidecar,
 // until stop is called or ctx ends. It returns the local address.
 func (c *Client) ForwardSidecar(ctx context.Context, app App) (address string, stop func(), err error) {
+	return c.forward(ctx, "sidecar", app.Namespace, app.Pod, sidecarPort)
+}
+
+// forward forwards a free port of this machine to the port of a program in a pod.
+func (c *Client) forward(ctx context.Context, program, namespace, pod string, port int) (address string, stop func(), err error) {
 	failed := func(err error) (string, func(), error) {
-		return "", nil, fmt.Errorf("connect to the sidecar of the pod %s: %w", app.Pod, err)
+		return "", nil, fmt.Errorf("connect to the %s of the pod %s: %w", program, pod, err)
 	}
 	transport, upgrader, err := spdy.RoundTripperFor(c.target.config)
 	if err != nil {
 		return failed(err)
 	}
-	url := c.Clientset.CoreV1().RESTClient().Post().Resource("pods").Namespace(app.Namespace).Name(app.Pod).SubResource("portforward").URL()
+	url := c.Clientset.CoreV1().RESTClient().Post().Resource("pods").Namespace(namespace).Name(pod).SubResource("portforward").URL()
 	dialer := spdy.NewDialer(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
 	ctx, cancel := context.WithCancel(ctx)
 	ready := make(chan struct{})
 	var problems strings.Builder
-	forwarder, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"}, []string{fmt.Sprintf(":%d", sidecarPort)}, ctx.Done(), ready, io.Discard, &problems)
+	forwarder, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"}, []string{fmt.Sprintf(":%d", port)}, ctx.Done(), ready, io.Discard, &problems)
 	if err != nil {
 		cancel()
 		return failed(err)

@@ -1,0 +1,51 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// schedulerAdminPort serves schedulerapi.Admin, and only the pod itself can reach it.
+const schedulerAdminPort = 50007
+
+// Scheduler connects to the service schedulerapi.Admin of the scheduler in a namespace, until stop is called or
+// ctx ends. Any member will do, because it passes calls on to the leader.
+func (c *Client) Scheduler(ctx context.Context, namespace string) (conn *grpc.ClientConn, stop func(), err error) {
+	var pods *corev1.PodList
+	err = c.request(ctx, "list the pods of the scheduler", func(ctx context.Context) (err error) {
+		pods, err = c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: "app=dapr-scheduler-server"})
+		return err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(pods.Items) == 0 {
+		return nil, nil, fmt.Errorf(`the namespace %s has no scheduler: give another with --scheduler-namespace, or add one with "dapr upgrade -k"`, namespace)
+	}
+	ready := slices.IndexFunc(pods.Items, func(pod corev1.Pod) bool {
+		healthy, _ := podStatus(&pod)
+		return healthy && pod.DeletionTimestamp == nil
+	})
+	if ready < 0 {
+		return nil, nil, fmt.Errorf(`no pod of the scheduler in the namespace %s is ready; see "dapr status -k"`, namespace)
+	}
+	address, stopForward, err := c.forward(ctx, "scheduler", namespace, pods.Items[ready].Name, schedulerAdminPort)
+	if err != nil {
+		return nil, nil, err
+	}
+	// The API server's connection is what authenticates and encrypts.
+	if conn, err = grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy()); err != nil {
+		stopForward()
+		return nil, nil, err
+	}
+	return conn, func() {
+		conn.Close()
+		stopForward()
+	}, nil
+}
