@@ -1,0 +1,137 @@
+// Package actors finds actors on the sidecars of this machine or of a cluster, reads their state and reminders,
+// and calls and deactivates them.
+package actors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/nearest"
+)
+
+// Actor is an active actor and its host. The JSON names are a contract with the tools that read them.
+type Actor struct {
+	sidecarapi.ActiveActor
+	Host
+}
+
+// Listing is the answer of List.
+type Listing struct {
+	// Actors is sorted by type and id.
+	Actors []Actor
+	// Total also counts the active actors that the limit has left out.
+	Total int
+	// Types has the hosted types that were asked for, sorted.
+	Types []string
+}
+
+// List returns at most limit active actors of one type, or of all if actorType is "". If some sidecars fail, it
+// returns what the others have, and an error.
+func (s Sidecars) List(ctx context.Context, actorType string, limit int) (Listing, error) {
+	answers, err := askAll(ctx, s, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, actorType, limit) })
+	l := Listing{Actors: []Actor{}, Types: typesOf(answers)}
+	for i, answer := range answers {
+		for _, a := range answer.Active {
+			l.Actors = append(l.Actors, Actor{a, s.all[i].Host})
+		}
+		for _, t := range answer.Types {
+			l.Total += t.Count
+		}
+	}
+	slices.SortStableFunc(l.Actors, func(a, b Actor) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.ID, b.ID)) })
+	l.Actors = l.Actors[:min(limit, len(l.Actors))]
+	if actorType != "" && len(l.Types) == 0 && err == nil {
+		_, err = s.hosting(ctx, actorType) // it names the other types
+	}
+	return l, err
+}
+
+func typesOf(answers []sidecarapi.Actors) []string {
+	var types []string
+	for _, answer := range answers {
+		for _, t := range answer.Types {
+			types = append(types, t.Type)
+		}
+	}
+	slices.Sort(types)
+	return slices.Compact(types)
+}
+
+func notHosted(actorType string, types []string) error {
+	hint := "the hosted types are " + strings.Join(types, ", ")
+	if near := nearest.Name(actorType, types); near != "" {
+		hint = "did you mean " + near + "?"
+	} else if len(types) == 0 {
+		hint = `no actors are hosted at all, and "dapr logs" may say why`
+	}
+	return fmt.Errorf("no sidecar that was asked hosts the actor type %q; %s", actorType, hint)
+}
+
+// hosting returns the sidecars that host a type. The error has those that did not answer, and says so if none hosts it.
+func (s Sidecars) hosting(ctx context.Context, actorType string) (Sidecars, error) {
+	answers, err := askAll(ctx, s, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, "", 1) })
+	hosts := Sidecars{token: s.token}
+	for i := range answers {
+		if slices.Contains(typesOf(answers[i:i+1]), actorType) {
+			hosts.all = append(hosts.all, s.all[i])
+		}
+	}
+	if len(hosts.all) == 0 {
+		err = errors.Join(notHosted(actorType, typesOf(answers)), err)
+	}
+	return hosts, err
+}
+
+// State reads keys of an actor, or all of them, and does not activate it. Keys without a value are left out.
+func (s Sidecars) State(ctx context.Context, actorType, id string, keys []string) ([]sidecarapi.ActorValue, error) {
+	hosts, err := s.hosting(ctx, actorType)
+	if len(hosts.all) == 0 {
+		return nil, err
+	}
+	first := hosts.all[0]
+	for _, other := range hosts.all {
+		if other.AppID != first.AppID {
+			return nil, fmt.Errorf("the apps %s and %s both host the actor type %q, and each has its own state; choose one with --app-id", first.AppID, other.AppID, actorType)
+		}
+	}
+	return ask(ctx, first, s.token, func(c sidecarapi.Client) ([]sidecarapi.ActorValue, error) {
+		return c.ActorState(ctx, actorType, id, keys)
+	})
+}
+
+// Reminders returns the reminders of one actor, or of all actors of the type if id is "".
+func (s Sidecars) Reminders(ctx context.Context, actorType, id string) ([]sidecarapi.Reminder, error) {
+	hosts, err := s.hosting(ctx, actorType)
+	if len(hosts.all) == 0 {
+		return nil, err
+	}
+	return ask(ctx, hosts.all[0], s.token, func(c sidecarapi.Client) ([]sidecarapi.Reminder, error) {
+		return c.Reminders(ctx, actorType, id)
+	})
+}
+
+// Invoke calls a method of an actor through a sidecar that hosts its type, and returns the answer.
+func (s Sidecars) Invoke(ctx context.Context, actorType, id, method string, data []byte) ([]byte, error) {
+	hosts, err := s.hosting(ctx, actorType)
+	if len(hosts.all) == 0 {
+		return nil, err
+	}
+	return ask(ctx, hosts.all[0], s.token, func(c sidecarapi.Client) ([]byte, error) {
+		return c.InvokeActor(ctx, actorType, id, method, data)
+	})
+}
+
+// Deactivate deactivates an actor after its running call. It returns the host, or nil if the actor was not active.
+func (s Sidecars) Deactivate(ctx context.Context, actorType, id string) (*Host, error) {
+	hosts, unknown := s.hosting(ctx, actorType)
+	wasActive, err := askAll(ctx, hosts, func(c sidecarapi.Client) (bool, error) { return c.Deactivate(ctx, actorType, id) })
+	if i := slices.Index(wasActive, true); i >= 0 {
+		return &hosts.all[i].Host, nil
+	}
+	return nil, errors.Join(unknown, err) // it may be active on a sidecar that did not answer
+}
