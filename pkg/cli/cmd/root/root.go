@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/actor"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/annotate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/buildinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/completion"
@@ -27,6 +28,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/publish"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/resources"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/run"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/scheduler"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/status"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/stop"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/subscribe"
@@ -106,6 +108,8 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		invoke.NewCmdInvoke(f),
 		publish.NewCmdPublish(f),
 		subscribe.NewCmdSubscribe(f),
+		actor.NewCmdActor(f),
+		scheduler.NewCmdScheduler(f),
 		trace.NewCmdTrace(f),
 		stop.NewCmdStop(f),
 		annotate.NewCmdAnnotate(f),

@@ -1,0 +1,85 @@
+// Package actor implements "dapr actor".
+package actor
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+)
+
+type options struct {
+	*cmdutil.Factory
+
+	kubernetes bool
+	scope      actors.Scope
+	output     string
+}
+
+// NewCmdActor returns the command "dapr actor" with its subcommands.
+func NewCmdActor(f *cmdutil.Factory) *cobra.Command {
+	opts := &options{Factory: f}
+	cmd := &cobra.Command{
+		Use:   "actor",
+		Short: "List, inspect, call and deactivate actors",
+		Long: `List, inspect, call and deactivate actors, on this machine or in a cluster. The commands
+ask every running sidecar of the namespace, or with --app-id only those of one app. They
+send the API token in DAPR_API_TOKEN.
+
+In a cluster, you need the right to forward ports to the pods of the apps.`,
+		Example: `  dapr actor list
+  dapr actor invoke Cart ann add --data '{"item":"hat"}'
+  dapr actor state Cart ann --kubernetes --app-id shop`,
+		Args: cmdutil.NoSuchCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	flags := cmd.PersistentFlags()
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Ask the sidecars in the current Kubernetes cluster")
+	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the apps")
+	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "Ask only the sidecars of this app")
+	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
+	for _, sub := range []*cobra.Command{newCmdList(opts), newCmdState(opts), newCmdReminders(opts), newCmdInvoke(opts), newCmdDeactivate(opts)} {
+		cmdutil.ClusterFlags(sub, f)
+		cmdutil.OutputFlag(sub, &opts.output, "", "json", "yaml")
+		cmd.AddCommand(sub)
+	}
+	return cmd
+}
+
+func (opts *options) sidecars(ctx context.Context) (actors.Sidecars, error) {
+	if opts.scope.Namespace == "" {
+		return actors.Sidecars{}, cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
+	}
+	opts.scope.Token = opts.Env.Get("DAPR_API_TOKEN")
+	if opts.kubernetes {
+		cluster, err := kube.Connect(opts.Factory)
+		if err != nil {
+			return actors.Sidecars{}, err
+		}
+		return actors.InCluster(ctx, cluster, opts.scope)
+	}
+	l, err := opts.Layout()
+	if err != nil {
+		return actors.Sidecars{}, err
+	}
+	return actors.OnMachine(l, opts.scope)
+}
+
+// showList prints items as data, or as a table with the cells of row, or else the line for none.
+func showList[T any](opts *options, items []T, none string, headers []string, row func(T) []string) error {
+	if cmdutil.IsData(opts.output) {
+		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, append([]T{}, items...))
+	}
+	if len(items) == 0 {
+		opts.Status.Info("%s", none)
+		return nil
+	}
+	t := cmdutil.Table{Headers: headers}
+	for _, item := range items {
+		t.Rows = append(t.Rows, row(item))
+	}
+	return t.Write(opts.IOStreams.Out)
+}

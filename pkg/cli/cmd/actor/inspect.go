@@ -1,0 +1,134 @@
+package actor
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+)
+
+const (
+	defaultLimit = 1000
+	// maxLimit is what a sidecar lists at most.
+	maxLimit = 100_000
+)
+
+func newCmdList(opts *options) *cobra.Command {
+	var limit int
+	cmd := &cobra.Command{
+		Use:   "list [TYPE]",
+		Short: "List the active actors",
+		Long: `List the active actors, or those of one type. An actor that is not active still has its
+state and its reminders. HOST is the pod or, on this machine, the process id of the sidecar.
+PENDING counts the calls that wait for their turn.
+
+If a sidecar does not answer, the command lists the actors of the others, and fails.`,
+		Example: `  dapr actor list
+  dapr actor list Cart --kubernetes --app-id shop --output json`,
+		Args: cmdutil.ArgsAsInUse(0, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if limit < 1 || limit > maxLimit {
+				return cmdutil.FlagErrorf("--limit is %d, but must be from 1 to %d", limit, maxLimit)
+			}
+			sidecars, err := opts.sidecars(cmd.Context())
+			if err != nil {
+				return err
+			}
+			listing, failed := sidecars.List(cmd.Context(), optional(args, 0), limit)
+			if failed != nil && len(listing.Actors) == 0 {
+				return failed
+			}
+			if err := opts.showActors(listing, limit); err != nil {
+				return err
+			}
+			return failed
+		},
+	}
+	cmd.Flags().IntVar(&limit, "limit", defaultLimit, "Most actors to list")
+	return cmd
+}
+
+func optional(args []string, i int) string {
+	if i < len(args) {
+		return args[i]
+	}
+	return ""
+}
+
+func (opts *options) showActors(l actors.Listing, limit int) error {
+	none := "No actors are hosted."
+	if len(l.Types) > 0 {
+		none = "No actors are active. Hosted types: " + strings.Join(l.Types, ", ")
+	}
+	err := showList(opts, l.Actors, none, []string{"TYPE", "ID", "APP ID", "HOST", "PENDING", "TIMERS", "IDLE"}, func(a actors.Actor) []string {
+		idle := time.Duration(a.IdleSeconds * float64(time.Second))
+		return []string{a.Type, a.ID, a.AppID, a.Name, strconv.Itoa(a.Pending), strconv.Itoa(a.Timers), cmdutil.Age(idle)}
+	})
+	if len(l.Actors) == limit && l.Total > limit {
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "These are the first %d of %d active actors; --limit lists more", limit, l.Total)
+	}
+	return err
+}
+
+func newCmdState(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "state TYPE ID [KEY...]",
+		Short: "Show the state of an actor",
+		Long: `Show the state of an actor as its store has it, without activating the actor. Without
+keys, show all values; this needs a store that can list its keys. A table shows runs of
+spaces as one, and binary values in base64; --output json is exact.`,
+		Example: `  dapr actor state Cart ann
+  dapr actor state Cart ann items --output json`,
+		Args: cmdutil.ArgsAsInUse(2, -1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			sidecars, err := opts.sidecars(cmd.Context())
+			if err != nil {
+				return err
+			}
+			values, err := sidecars.State(cmd.Context(), args[0], args[1], args[2:])
+			if err != nil {
+				return err
+			}
+			none := fmt.Sprintf("No values found for the actor %s/%s.", args[0], args[1])
+			return showList(opts, values, none, []string{"KEY", "EXPIRES", "VALUE"}, func(v sidecarapi.ActorValue) []string {
+				if v.Binary != nil {
+					return []string{v.Key, v.Expires, "base64:" + base64.StdEncoding.EncodeToString(v.Binary)}
+				}
+				return []string{v.Key, v.Expires, string(v.Value)}
+			})
+		},
+	}
+}
+
+func newCmdReminders(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reminders TYPE [ID]",
+		Short: "List the reminders of an actor type, or of one actor",
+		Long: `List the reminders of an actor type, or of one actor, with their data. "dapr scheduler"
+shows how often they have fired, and deletes them.`,
+		Example: `  dapr actor reminders Cart
+  dapr actor reminders Cart ann --output json`,
+		Args: cmdutil.ArgsAsInUse(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			sidecars, err := opts.sidecars(cmd.Context())
+			if err != nil {
+				return err
+			}
+			reminders, err := sidecars.Reminders(cmd.Context(), args[0], optional(args, 1))
+			if err != nil {
+				return err
+			}
+			none := fmt.Sprintf("No reminders found for %s.", strings.Join(args, "/"))
+			return showList(opts, reminders, none, []string{"ID", "NAME", "DUE TIME", "PERIOD", "TTL", "DATA"}, func(r sidecarapi.Reminder) []string {
+				return []string{r.ActorID, r.Name, r.DueTime, r.Period, r.TTL, string(r.Data)}
+			})
+		},
+	}
+}

@@ -1,0 +1,96 @@
+package actor
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/printable"
+)
+
+func newCmdInvoke(opts *options) *cobra.Command {
+	var data, dataFile string
+	cmd := &cobra.Command{
+		Use:   "invoke TYPE ID METHOD",
+		Short: "Call a method of an actor",
+		Long: `Call a method of an actor, and print its answer. The request body is sent as JSON. With
+--output, the answer is the field "data" if it is JSON, else the field "dataBase64".`,
+		Example: `  dapr actor invoke Cart ann add --data '{"item":"hat"}'
+  dapr actor invoke Cart ann total --kubernetes --output json`,
+		Args: cmdutil.ArgsAsInUse(3, 3),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			body, err := cmdutil.ReadData(cmd, opts.IOStreams.In, data, dataFile)
+			if err != nil {
+				return err
+			}
+			sidecars, err := opts.sidecars(cmd.Context())
+			if err != nil {
+				return err
+			}
+			answer, err := sidecars.Invoke(cmd.Context(), args[0], args[1], args[2], body)
+			if err != nil {
+				return err
+			}
+			return opts.showAnswer(answer)
+		},
+	}
+	cmd.Flags().StringVarP(&data, "data", "d", "", "Request body")
+	cmd.Flags().StringVarP(&dataFile, "data-file", "f", "", "File with the request body, or - for standard input")
+	return cmd
+}
+
+func (opts *options) showAnswer(answer []byte) error {
+	if cmdutil.IsData(opts.output) {
+		var shown struct {
+			Data   json.RawMessage `json:"data,omitempty"`
+			Binary []byte          `json:"dataBase64,omitempty"`
+		}
+		if json.Valid(answer) && utf8.Valid(answer) {
+			shown.Data = answer
+		} else {
+			shown.Binary = answer
+		}
+		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, shown)
+	}
+	if len(answer) > 0 {
+		fmt.Fprintln(opts.IOStreams.Out, printable.Text(strings.TrimSuffix(string(answer), "\n")))
+	}
+	opts.Status.Success("Actor invoked successfully")
+	return nil
+}
+
+func newCmdDeactivate(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "deactivate TYPE ID",
+		Short: "Remove an actor from the memory of its host",
+		Long: `Deactivate an actor after its running call, as if it had been idle. Its state, reminders
+and timers stay, and the next call activates it again. An actor that is not active is no error.`,
+		Example: `  dapr actor deactivate Cart ann`,
+		Args:    cmdutil.ArgsAsInUse(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			sidecars, err := opts.sidecars(cmd.Context())
+			if err != nil {
+				return err
+			}
+			switch host, err := sidecars.Deactivate(cmd.Context(), args[0], args[1]); {
+			case err != nil:
+				return err
+			case cmdutil.IsData(opts.output):
+				return cmdutil.WriteData(opts.IOStreams.Out, opts.output, struct {
+					Deactivated bool `json:"deactivated"`
+					*actors.Host
+				}{host != nil, host})
+			case host == nil:
+				opts.Status.Info("The actor %s/%s is not active", args[0], args[1])
+			default:
+				opts.Status.Success("Deactivated the actor %s/%s", args[0], args[1])
+			}
+			return nil
+		},
+	}
+}

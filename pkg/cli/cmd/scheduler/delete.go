@@ -1,0 +1,68 @@
+package scheduler
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+)
+
+func newCmdDelete(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "delete NAME...",
+		Aliases: []string{"d", "del"},
+		Short:   "Delete jobs and reminders by their names",
+		Long:    `Delete jobs and reminders by their names. A name that does not exist gets a warning.`,
+		Example: `  dapr scheduler delete app/shop/cleanup actor/Cart/ann/expire`,
+		Args:    cmdutil.ArgsAsInUse(1, -1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			keys, err := opts.keys(names)
+			if err != nil {
+				return err
+			}
+			return opts.use(cmd.Context(), func(s schedules.Scheduler) error {
+				for i, key := range keys {
+					switch existed, err := s.Delete(cmd.Context(), key); {
+					case err != nil:
+						return err
+					case existed:
+						opts.Status.Success("Deleted %s", names[i])
+					default:
+						opts.Status.Warning("Namespace %q has no job %s", opts.namespace, names[i])
+					}
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func newCmdDeleteAll(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "delete-all FILTER",
+		Aliases: []string{"da", "delall"},
+		Short:   "Delete all jobs and reminders that a filter selects",
+		Long: `Delete all jobs and reminders of a namespace that a filter selects:
+
+  all
+  app, app/APP
+  actor/TYPE, actor/TYPE/ID
+  workflow, workflow/APP, workflow/APP/INSTANCE (with their activities)`,
+		Example: `  dapr scheduler delete-all app/shop
+  dapr scheduler delete-all actor/Cart/ann`,
+		Args: cmdutil.ArgsAsInUse(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			prefixes, err := schedules.Prefixes(opts.namespace, args[0])
+			if err != nil {
+				return cmdutil.FlagErrorf("%w", err)
+			}
+			return opts.use(cmd.Context(), func(s schedules.Scheduler) error {
+				n, err := s.DeleteAll(cmd.Context(), prefixes)
+				if err == nil {
+					opts.Status.Success("Deleted %s in namespace %q", countOf(n), opts.namespace)
+				}
+				return err
+			})
+		},
+	}
+}

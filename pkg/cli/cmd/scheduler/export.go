@@ -1,0 +1,118 @@
+package scheduler
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+)
+
+func newCmdExport(opts *options) *cobra.Command {
+	var path string
+	cmd := &cobra.Command{
+		Use:   "export",
+		Short: "Write all jobs and reminders to a file",
+		Long: `Write the jobs and reminders of all namespaces to a file, with their data and their
+progress. Only you can read the file. If the export fails, an earlier file stays as it is.`,
+		Example: `  dapr scheduler export --output-file jobs.backup
+  dapr scheduler export --kubernetes --output-file - | gzip > jobs.backup.gz`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return opts.use(cmd.Context(), func(s schedules.Scheduler) error { return opts.export(cmd.Context(), s, path) })
+		},
+	}
+	cmd.Flags().StringVarP(&path, "output-file", "o", "", "File to write, or - for standard output (required)")
+	_ = cmd.MarkFlagRequired("output-file") // fails only for an undefined flag
+	return cmd
+}
+
+func (opts *options) export(ctx context.Context, s schedules.Scheduler, path string) error {
+	if path == "-" {
+		_, err := s.Export(ctx, opts.IOStreams.Out)
+		return err
+	}
+	var content bytes.Buffer
+	n, err := s.Export(ctx, &content)
+	if err != nil {
+		return err
+	}
+	write := atomicfile.WriteFile
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // a link or a device must stay one
+		write = os.WriteFile
+	}
+	if err := write(path, content.Bytes(), 0o600); err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	opts.Status.Success("Exported %s of all namespaces to %s", countOf(n), path)
+	return nil
+}
+
+func newCmdImport(opts *options) *cobra.Command {
+	var path string
+	var keep bool
+	cmd := &cobra.Command{
+		Use:   "import",
+		Short: "Read jobs and reminders from a file",
+		Long: `Read the jobs and reminders of all namespaces from a file that "dapr scheduler export" has
+written, with this CLI or with Dapr's. Each job goes on where it was, so it makes up for the
+firings that it has missed since the export. It replaces a job of the same name.
+
+A damaged file changes nothing. If single jobs are invalid, the command imports the others,
+names those jobs, and fails.`,
+		Example: `  dapr scheduler import --input-file jobs.backup
+  gunzip < jobs.backup.gz | dapr scheduler import --kubernetes --input-file -`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			backup, err := opts.read(path)
+			if err != nil {
+				return fmt.Errorf("--input-file %s: %w", path, err)
+			}
+			return opts.use(cmd.Context(), func(s schedules.Scheduler) error {
+				return opts.report(s.Import(cmd.Context(), backup, !keep))
+			})
+		},
+	}
+	cmd.Flags().StringVarP(&path, "input-file", "f", "", "File to read, or - for standard input (required)")
+	cmd.Flags().BoolVar(&keep, "keep-existing", false, "Leave jobs that exist as they are")
+	_ = cmd.MarkFlagRequired("input-file") // fails only for an undefined flag
+	return cmd
+}
+
+func (opts *options) read(path string) (schedules.Backup, error) {
+	if path == "-" {
+		return schedules.Read(opts.IOStreams.In)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return schedules.Backup{}, err
+	}
+	defer file.Close()
+	return schedules.Read(file)
+}
+
+func (opts *options) report(done schedules.Imported, err error) error {
+	for _, refused := range done.Refused {
+		opts.Status.Warning("Not imported: %v", refused)
+	}
+	summary := countOf(done.Imported)
+	if done.Existing > 0 {
+		summary += fmt.Sprintf(", and left out %d that existed", done.Existing)
+	}
+	if done.Finished > 0 {
+		summary += fmt.Sprintf(", and left out %d that had no firing left", done.Finished)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("the import stopped after %s: %w; go on with --keep-existing", countOf(done.Imported), err)
+	case len(done.Refused) > 0:
+		return fmt.Errorf("imported %s; %s could not be imported", summary, countOf(len(done.Refused)))
+	}
+	opts.Status.Success("Imported %s", summary)
+	return nil
+}

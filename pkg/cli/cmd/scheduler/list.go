@@ -1,0 +1,141 @@
+package scheduler
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+)
+
+func newCmdList(opts *options) *cobra.Command {
+	var output, kind string
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List jobs and reminders",
+		Long: `List the jobs and reminders of a namespace. BEGIN is the due time or, without one, the
+time of creation. COUNT is the number of firings that are done. JSON and YAML also have
+the time of the next firing, and how often it has failed.`,
+		Example: `  dapr scheduler list
+  dapr scheduler list --filter actor --output wide
+  dapr scheduler list --kubernetes --namespace shop --output json`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return opts.use(cmd.Context(), func(s schedules.Scheduler) error {
+				jobs, err := s.List(cmd.Context(), opts.namespace, kind)
+				if err != nil {
+					return err
+				}
+				return opts.show(output, jobs)
+			})
+		},
+	}
+	outputFlag(cmd, &output)
+	cmdutil.EnumVar(cmd, &kind, "filter", "", schedules.All, "Kind of jobs",
+		schedules.All, schedules.App, schedules.Actor, schedules.Workflow, schedules.Activity)
+	return cmd
+}
+
+func newCmdGet(opts *options) *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use:     "get NAME...",
+		Aliases: []string{"g", "ge"},
+		Short:   "Show jobs and reminders by their names",
+		Example: `  dapr scheduler get app/shop/cleanup
+  dapr scheduler get actor/Cart/ann/expire --output yaml`,
+		Args: cmdutil.ArgsAsInUse(1, -1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			keys, err := opts.keys(names)
+			if err != nil {
+				return err
+			}
+			return opts.use(cmd.Context(), func(s schedules.Scheduler) error {
+				jobs := make([]schedules.Job, len(keys))
+				for i, key := range keys {
+					if jobs[i], err = s.Get(cmd.Context(), key); err != nil {
+						return err
+					}
+				}
+				return opts.show(output, jobs)
+			})
+		},
+	}
+	outputFlag(cmd, &output)
+	return cmd
+}
+
+func outputFlag(cmd *cobra.Command, output *string) {
+	cmdutil.OutputFlag(cmd, output, "short", "short", "wide", "yaml", "json")
+}
+
+func (opts *options) show(output string, jobs []schedules.Job) error {
+	switch {
+	case cmdutil.IsData(output):
+		return cmdutil.WriteData(opts.IOStreams.Out, output, jobs)
+	case len(jobs) == 0: // scripts expect this line, and the exit code 0
+		opts.Status.Failure("No jobs found in namespace %q", opts.namespace)
+		return nil
+	case output == "wide":
+		return wideTable(jobs).Write(opts.IOStreams.Out)
+	default:
+		return shortTable(jobs, opts.Now()).Write(opts.IOStreams.Out)
+	}
+}
+
+func shortTable(jobs []schedules.Job, now time.Time) cmdutil.Table {
+	t := cmdutil.Table{Headers: []string{"NAME", "BEGIN", "COUNT", "LAST TRIGGER"}}
+	for _, j := range jobs {
+		t.Rows = append(t.Rows, []string{j.Name, relative(j.Begin.Sub(now)), cell(&j.Count), timeCell(j.LastTrigger)})
+	}
+	return t
+}
+
+func wideTable(jobs []schedules.Job) cmdutil.Table {
+	t := cmdutil.Table{Headers: []string{"NAMESPACE", "NAME", "BEGIN", "EXPIRATION", "SCHEDULE", "DUE TIME", "TTL", "REPEATS", "COUNT", "LAST TRIGGER"}}
+	for _, j := range jobs {
+		t.Rows = append(t.Rows, []string{
+			j.Namespace, j.Name, timeCell(&j.Begin), timeCell(j.Expiration), cell(j.Schedule), cell(j.DueTime), cell(j.TTL),
+			cell(j.Repeats), cell(&j.Count), timeCell(j.LastTrigger),
+		})
+	}
+	return t
+}
+
+func cell[T any](value *T) string {
+	if value == nil {
+		return ""
+	}
+	return fmt.Sprint(*value)
+}
+
+func timeCell(t *time.Time) string {
+	if t == nil {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+// relative returns a distance from now, such as +1.5h or -3.89s.
+func relative(d time.Duration) string {
+	switch {
+	case d.Abs() < time.Second:
+		return fmt.Sprintf("%+.1fms", d.Seconds()*1000)
+	case d.Abs() < time.Minute:
+		return fmt.Sprintf("%+.2fs", d.Seconds())
+	case d.Abs() < time.Hour:
+		return fmt.Sprintf("%+.1fm", d.Minutes())
+	default:
+		return fmt.Sprintf("%+.1fh", d.Hours())
+	}
+}
+
+func countOf(jobs int) string {
+	if jobs == 1 {
+		return "1 job"
+	}
+	return strconv.Itoa(jobs) + " jobs"
+}

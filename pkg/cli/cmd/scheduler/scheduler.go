@@ -1,0 +1,118 @@
+// Package scheduler implements "dapr scheduler".
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+type options struct {
+	*cmdutil.Factory
+
+	kubernetes         bool
+	namespace          string
+	schedulerNamespace string
+}
+
+// NewCmdScheduler returns the command "dapr scheduler" with its subcommands.
+func NewCmdScheduler(f *cmdutil.Factory) *cobra.Command {
+	opts := &options{Factory: f}
+	cmd := &cobra.Command{
+		Use:     "scheduler",
+		Aliases: []string{"sched"},
+		Short:   "List, delete, export and import jobs and reminders",
+		Long: `List, delete, export and import the jobs and reminders that the scheduler keeps, on this
+machine or in a cluster. Their apps need not run. They have these names:
+
+  app/APP/JOB                       a job of an app
+  actor/TYPE/ID/REMINDER            a reminder of an actor
+  workflow/APP/INSTANCE/REMINDER    a timer or an event of a workflow
+  activity/APP/ID                   an activity of a workflow
+
+In a cluster, you need the right to forward ports to the pods of the scheduler.`,
+		Example: `  dapr scheduler list
+  dapr scheduler delete app/shop/cleanup
+  dapr scheduler export --kubernetes --output-file jobs.backup`,
+		Args: cmdutil.NoSuchCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	flags := cmd.PersistentFlags()
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use the scheduler of the current Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps")
+	flags.StringVar(&opts.schedulerNamespace, "scheduler-namespace", "dapr-system", "With -k: namespace of the scheduler")
+	for _, sub := range []*cobra.Command{
+		newCmdList(opts), newCmdGet(opts), newCmdDelete(opts), newCmdDeleteAll(opts), newCmdExport(opts), newCmdImport(opts),
+	} {
+		cmdutil.ClusterFlags(sub, f)
+		cmd.AddCommand(sub)
+	}
+	return cmd
+}
+
+// use calls do with the scheduler that the flags choose.
+func (opts *options) use(ctx context.Context, do func(schedules.Scheduler) error) error {
+	if opts.namespace == "" {
+		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
+	}
+	connect := opts.onMachine
+	if opts.kubernetes {
+		connect = opts.inCluster
+	}
+	conn, stop, err := connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	return do(schedules.New(conn))
+}
+
+func (opts *options) inCluster(ctx context.Context) (*grpc.ClientConn, func(), error) {
+	cluster, err := kube.Connect(opts.Factory)
+	if err != nil {
+		return nil, nil, err
+	}
+	return cluster.Scheduler(ctx, opts.schedulerNamespace)
+}
+
+func (opts *options) onMachine(ctx context.Context) (*grpc.ClientConn, func(), error) {
+	l, err := opts.Layout()
+	if err != nil {
+		return nil, nil, err
+	}
+	if !install.Initialised(l) {
+		return nil, nil, errors.New(`the runtime is not installed on this machine: run "dapr init", or use --kubernetes for a cluster`)
+	}
+	source, err := opts.Source()
+	if err != nil {
+		return nil, nil, err
+	}
+	daprd, err := install.FindDaprd(ctx, l, source)
+	if err != nil {
+		return nil, nil, err
+	}
+	return local.Scheduler(ctx, l, filepath.Join(filepath.Dir(daprd), layout.ExecutableName(layout.ControlPlane)), opts.Env)
+}
+
+// keys checks all names before anything is done with one of them.
+func (opts *options) keys(names []string) ([]schedulerapi.Key, error) {
+	keys := make([]schedulerapi.Key, len(names))
+	for i, name := range names {
+		var err error
+		if keys[i], err = schedules.ParseName(opts.namespace, name); err != nil {
+			return nil, cmdutil.FlagErrorf("%w", err)
+		}
+	}
+	return keys, nil
+}
