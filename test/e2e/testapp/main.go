@@ -86,6 +86,8 @@ func main() {
 			subscribe(next())
 		case "work": // before "serve"
 			work()
+		case "actors": // before "serve"
+			hostCounters()
 		case "serve":
 			serve()
 		default:
