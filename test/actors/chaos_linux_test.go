@@ -1,0 +1,203 @@
+package actors
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+var (
+	chaosSeed   = flag.Uint64("chaos-seed", 1, "chooses the faults of TestChaos, and their order")
+	chaosRounds = flag.Int("chaos-rounds", 1, "rounds of TestChaos for each store; a round has three faults")
+)
+
+const (
+	chaosActors = 16
+	// chaosOutage is longer than the leases of placement.
+	chaosOutage = 4 * time.Second
+)
+
+// TestChaos increments counters and registers reminders on three hosts, while hosts and the leaders of placement
+// and the scheduler are killed, paused and cut off. In each round, the three stores together meet all nine faults.
+func TestChaos(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	t.Parallel()
+	for i, store := range []struct {
+		name, setting string
+		start         func(testing.TB) string
+	}{
+		{"sqlite", "connectionString", func(tb testing.TB) string { return filepath.Join(tb.TempDir(), "state.db") }},
+		{"redis", "redisHost", servers.Redis},
+		{"postgresql", "connectionString", servers.Postgres},
+	} {
+		t.Run(store.name, func(t *testing.T) {
+			t.Parallel()
+			t.Logf("-chaos-seed %d", *chaosSeed)
+			c := newChaosCluster(t, fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: store}\nspec:\n  type: state.%s\n  version: v1\n"+
+				"  metadata: [{name: actorStateStore, value: 'true'}, {name: %s, value: %q}]\n", store.name, store.setting, store.start(t)))
+			stopCallers := c.startCallers()
+			c.awaitProgress()
+			random := rand.New(rand.NewPCG(*chaosSeed, 0))
+			for range *chaosRounds {
+				faults := random.Perm(3)
+				for _, victim := range random.Perm(3) {
+					c.strike([]string{"host", "placement", "scheduler"}[victim], []string{"kill", "pause", "cut"}[(faults[victim]+i)%3], random.IntN(3))
+				}
+			}
+			stopCallers()
+			c.check()
+		})
+	}
+}
+
+// startCallers starts goroutines that each call one actor through all hosts, and register reminders for it.
+func (c *chaosCluster) startCallers() (stop func()) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	var callers sync.WaitGroup
+	for i := range chaosActors {
+		callers.Go(func() {
+			random, actor := rand.New(rand.NewPCG(*chaosSeed, uint64(i+1))), "a"+strconv.Itoa(i)
+			for n := 0; ctx.Err() == nil; n++ {
+				p := chaosPromise{actor: actor, cause: "call-" + strconv.Itoa(n)}
+				path, body := "/method/"+p.cause, ""
+				if random.IntN(5) == 0 {
+					p.cause = "reminder-" + strconv.Itoa(n)
+					// The default policy gives up after three retries.
+					path, body = "/reminders/"+p.cause, fmt.Sprintf(`{"dueTime":"%dms","failurePolicy":{"constant":{"interval":"1s"}}}`, random.IntN(1000))
+				}
+				call, cancel := context.WithTimeout(ctx, 2*time.Second)
+				if chaosCall(call, c.client, http.MethodPut, c.hosts[random.IntN(3)].url+"/v1.0/actors/Counter/"+actor+path, body, &p.count) == nil {
+					c.history.promise(p)
+				}
+				cancel()
+				time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
+			}
+		})
+	}
+	stop = func() {
+		cancel()
+		callers.Wait()
+	}
+	c.t.Cleanup(stop)
+	return stop
+}
+
+// strike brings a fault on a host or a leader, waits until the others do its work, and ends the fault.
+func (c *chaosCluster) strike(victim, fault string, host int) {
+	n, release := c.hosts[host], func() {}
+	switch victim {
+	case "host":
+		release = c.stall(n.app)
+		defer release()
+	case "placement":
+		n = c.leader(c.placements, "dapr_placement_leader_status")
+	case "scheduler":
+		n = c.leader(c.schedulers, "dapr_scheduler_leader")
+	}
+	finishTurns := func() {
+		release()
+		c.await("the outdated turns have ended", func() bool { return n.app == nil || n.app.turns.Load() == 0 })
+	}
+	began := time.Now()
+	c.t.Logf("%s: %s %s", began.UTC().Format("15:04:05.000"), fault, n.name)
+	switch fault {
+	case "kill":
+		n.process.kill()
+		c.awaitProgress()
+		finishTurns()
+		n.start()
+	case "pause":
+		n.process.signal(syscall.SIGSTOP)
+		c.awaitProgress()
+		release() // the outdated writes are the first thing that the sidecar sees
+		n.process.signal(syscall.SIGCONT)
+	case "cut":
+		n.cut.Store(true)
+		if victim == "host" { // it still reaches the store, the scheduler and the other hosts
+			c.awaitProgress()
+		} else { // it still reaches its peers, so it stays the leader
+			time.Sleep(chaosOutage)
+		}
+		finishTurns()
+		n.cut.Store(false)
+	}
+	c.t.Logf("the fault has ended after %s", time.Since(began).Round(time.Millisecond))
+	c.awaitProgress()
+}
+
+// stall holds up turns between their read and their write, so that they write after their host has lost the actor.
+func (c *chaosCluster) stall(app *chaosApp) (release func()) {
+	app.stalled.Store(true)
+	for start := time.Now(); app.turns.Load() == 0 && time.Since(start) < time.Second; { // it may have no actor
+		time.Sleep(5 * time.Millisecond)
+	}
+	return func() { app.stalled.Store(false) }
+}
+
+// awaitProgress waits until every actor has been written again, and a new reminder has fired.
+func (c *chaosCluster) awaitProgress() {
+	c.t.Helper()
+	oldWrites, oldPromises := c.history.snapshot()
+	c.await("all actors and a new reminder work", func() bool {
+		writes, promises := c.history.snapshot()
+		written, reminded := make(map[string]bool), false
+		for _, w := range writes[len(oldWrites):] {
+			if w.accepted {
+				written[w.actor] = true
+				reminded = reminded || slices.Contains(promises[len(oldPromises):], chaosPromise{w.actor, w.cause, 0})
+			}
+		}
+		return len(written) == chaosActors && reminded
+	})
+}
+
+// check waits for the reminders that are still to come, and compares the history with the store.
+func (c *chaosCluster) check() {
+	var problems []string
+	for start := time.Now(); time.Since(start) < 2*deadline; time.Sleep(200 * time.Millisecond) {
+		// A write that is accepted after the values were read would look lost.
+		before, promises := c.history.snapshot()
+		last, err := c.stored()
+		if err != nil {
+			problems = []string{err.Error()}
+			continue
+		}
+		writes, _ := c.history.snapshot()
+		if problems = chaosCheck(writes, promises, last); len(problems) == 0 && slices.Equal(before, writes) {
+			c.t.Logf("%d increments and reminders were acknowledged, and %d writes attempted", len(promises), len(writes))
+			return
+		}
+	}
+	require.Fail(c.t, "guarantees are broken, or the writes do not end", "%q", problems)
+}
+
+// stored reads the values from the store, without the actors.
+func (c *chaosCluster) stored() (map[string]chaosValue, error) {
+	last := make(map[string]chaosValue)
+	for i := range chaosActors {
+		var answer struct{ State []struct{ Value chaosValue } }
+		actor := "a" + strconv.Itoa(i)
+		if err := chaosCall(c.t.Context(), c.client, http.MethodGet, c.hosts[0].url+"/v1.0-alpha1/actors/Counter/"+actor+"/state?key=value", "", &answer); err != nil {
+			return nil, err
+		}
+		for _, entry := range answer.State {
+			last[actor] = entry.Value
+		}
+	}
+	return last, nil
+}
