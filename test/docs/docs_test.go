@@ -196,6 +196,9 @@ func TestPages(t *testing.T) {
 			} else { // the page of a sample
 				p.folder = filepath.Join(p.home, "dapr", folder)
 				p.replacePorts(t)
+				if _, err := os.Stat(filepath.Join(p.folder, "package.json")); err == nil {
+					p.addSDKs(t)
+				}
 			}
 			p.run(t, blocks)
 		})

@@ -2,4 +2,8 @@
 // beside these files when they are run.
 package shop
 
-import _ "github.com/dapr/go-sdk/client" // what the programs import
+import ( // what the programs import
+	_ "github.com/dapr/go-sdk/client"
+	_ "github.com/dapr/go-sdk/service/grpc"
+	_ "github.com/dapr/go-sdk/service/http"
+)

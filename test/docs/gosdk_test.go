@@ -1,0 +1,17 @@
+//go:build linux
+
+package docs
+
+import "testing"
+
+// TestGoSDKWithActorsAndJobs types a session that is too long for a page.
+func TestGoSDKWithActorsAndJobs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	t.Parallel()
+	const path = "testdata/gosdk-actors.md"
+	p := newPage(t, path)
+	p.addSDKs(t)
+	p.run(t, readPage(t, path))
+}
