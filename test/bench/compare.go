@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -62,7 +63,7 @@ func (b *bench) inTurns(ctx context.Context, pair [2]subject, connections int) (
 	return [2]float64{median(cpus[0]), median(cpus[1])}, [2]float64{median(rates[0]), median(rates[1])}, nil
 }
 
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+func median[T cmp.Ordered](values []T) T { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 // difference returns two values, and the first one's difference in percent of the second.
 func difference(format string, v [2]float64) []string {

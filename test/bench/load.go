@@ -33,7 +33,11 @@ func post(addr, path, body string, status int) connector {
 // connectHTTP returns a client that does as little as can be: it takes the processor
 // from what is measured. status is that of the expected answer.
 func connectHTTP(addr string, status int, request string) connector {
-	raw := []byte(request)
+	return connectEach(addr, status, func(buffer []byte) []byte { return append(buffer, request...) })
+}
+
+// connectEach is connectHTTP for requests that differ. next appends one to a buffer.
+func connectEach(addr string, status int, next func(buffer []byte) []byte) connector {
 	return func(ctx context.Context, _ int) (call func() error, err error) {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 		if err != nil {
@@ -41,7 +45,9 @@ func connectHTTP(addr string, status int, request string) connector {
 		}
 		context.AfterFunc(ctx, func() { conn.Close() })
 		in := bufio.NewReader(conn)
+		var raw []byte
 		return func() error {
+			raw = next(raw[:0])
 			if _, err := conn.Write(raw); err != nil {
 				return err
 			}

@@ -47,6 +47,8 @@ type options struct {
 	turn        time.Duration // of each sidecar in a comparison
 	soak        time.Duration // 0: measure
 	connections []int
+	// withoutActors is the sidecar to compare the start of an app without actors with; "" is daprd.
+	withoutActors string
 }
 
 func run(ctx context.Context, args []string, out, progress io.Writer) error {
@@ -58,9 +60,10 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags.StringVar(&connections, "connections", "1,32", "numbers of connections to measure with")
 	flags.StringVar(&only, "only", "", "measure only titles that match this regular expression, such as state")
 	flags.StringVar(&against, "against", "", "another build of the sidecar to compare with")
+	flags.StringVar(&o.withoutActors, "without-actors", "", "a build of the sidecar that has no actors, to see what unused actors cost (default: the same build without placement)")
 	flags.DurationVar(&o.turn, "turn", 50*time.Millisecond, "with -against: how long one sidecar is measured before the other")
 	flags.DurationVar(&o.soak, "soak", 0, "call the sidecars for this time, and compare their memory")
-	flags.StringVar(&role, "role", "", "what a child process is: app, bare or proxy")
+	flags.StringVar(&role, "role", "", "what a child process is: app, actors, bare or proxy")
 	flags.StringVar(&target, "target", "", "where the proxy sends requests")
 	if err := flags.Parse(args); err != nil {
 		return err

@@ -77,6 +77,7 @@ type report struct {
 	ready           []time.Duration // sorted
 	idle            memory
 	afterLoad       []namedMemory
+	unused          *overhead // of actors; nil: not measured
 	daprd, duration string
 }
 
@@ -136,6 +137,9 @@ func (b *bench) measure(ctx context.Context) (_ *report, err error) {
 			return nil, err
 		}
 		r.rows = append(r.rows, rows...)
+	}
+	if err := b.measureActors(ctx, r, groups); err != nil {
+		return nil, err
 	}
 	for _, s := range sidecars {
 		m, err := memoryOf(s.pid())

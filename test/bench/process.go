@@ -117,15 +117,23 @@ func startRole(ctx context.Context, role string, args ...string) (*process, erro
 // sidecar starts the program under test in a home folder of its own and
 // waits until it is ready; it also returns how long that took.
 func (b *bench) sidecar(ctx context.Context, appID string, args ...string) (*process, time.Duration, error) {
+	return b.sidecarOf(ctx, b.daprd, "", appID, args...)
+}
+
+// sidecarOf is sidecar for any program. env is one more environment variable, or "".
+func (b *bench) sidecarOf(ctx context.Context, program, env, appID string, args ...string) (*process, time.Duration, error) {
 	ports, err := freePorts(3)
 	if err != nil {
 		return nil, 0, err
 	}
-	cmd := command(ctx, b.daprd, append([]string{
+	cmd := command(ctx, program, append([]string{
 		"--app-id", appID, "--dapr-listen-addresses", "127.0.0.1",
 		"--dapr-http-port", ports[0], "--dapr-grpc-port", ports[1], "--metrics-port", ports[2],
 	}, args...)...)
 	cmd.Env = append(os.Environ(), "HOME="+b.home, b.authority.Env)
+	if env != "" { // as under "dapr run", the sidecar stays on this machine
+		cmd.Env = append(cmd.Env, env, "DAPR_HOST_IP=127.0.0.1")
+	}
 	began := time.Now()
 	p, err := start(cmd, net.JoinHostPort("127.0.0.1", ports[0]))
 	if err != nil {

@@ -34,7 +34,7 @@ func (r *report) write(w io.Writer) error {
 		rows = append(rows, line)
 	}
 	table(&b, rows)
-	b.WriteString("\nCPU is that of the sidecars (of both, where there are two), or of the baseline's program in their place.\n\n")
+	b.WriteString("\nCPU is that of the sidecars (of both, where there are two) with placement and the scheduler, or of the baseline's program in their place.\n\n")
 
 	ready := r.ready[len(r.ready)/2]
 	rows = [][]string{
@@ -43,6 +43,7 @@ func (r *report) write(w io.Writer) error {
 			fmt.Sprintf("≤ %.0f ms: %s", millis(readyGoal), met(ready <= readyGoal))},
 		{"private memory, idle", r.idle.String(), ""},
 	}
+	rows = append(rows, r.unused.rows()...)
 	for _, m := range r.afterLoad {
 		rows = append(rows, []string{"private memory after load, " + m.name, m.String(), ""})
 	}

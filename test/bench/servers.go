@@ -27,6 +27,8 @@ func serve(ctx context.Context, role, target string, out io.Writer) error {
 	switch role {
 	case "app":
 		handler = http.HandlerFunc(app)
+	case "actors":
+		handler = http.HandlerFunc(actorApp)
 	case "bare":
 		handler = http.HandlerFunc(bare)
 	case "proxy":
@@ -36,7 +38,7 @@ func serve(ctx context.Context, role, target string, out io.Writer) error {
 		}
 		handler = reverseProxy(u)
 	default:
-		return fmt.Errorf("-role: %q is not app, bare or proxy", role)
+		return fmt.Errorf("-role: %q is not app, actors, bare or proxy", role)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

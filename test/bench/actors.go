@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/localservice"
+)
+
+// The goals for actors: multiples of the baseline's CPU, and what a sidecar whose app has no actors may need in addition.
+const (
+	actorCallGoal    = 1.2
+	reminderGoal     = 2
+	unusedTimeGoal   = time.Millisecond
+	unusedMemoryGoal = memory(1_000_000)
+)
+
+const (
+	actorCallTitle, reminderTitle = "call an actor", "register a reminder"
+	// unusedStarts is more than starts, because the difference is small.
+	unusedStarts = 21
+)
+
+// actorApp is the app with the actor type Order.
+func actorApp(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "/dapr/config" {
+		answer(w, `{"entities":["Order"]}`)
+		return
+	}
+	app(w, r)
+}
+
+// localService starts placement and the scheduler. It returns the variable with which sidecars find them.
+func (b *bench) localService(ctx context.Context) (p *process, env string, err error) {
+	folder := filepath.Join(b.home, "local")
+	cmd := command(ctx, filepath.Join(filepath.Dir(b.daprd), "controlplane"), "local", "--folder", folder)
+	cmd.Env = append(os.Environ(), "HOME="+b.home)
+	if p, err = b.keep(start(cmd, "")); err != nil {
+		return nil, "", err
+	}
+	if err := p.wait(ctx, func(context.Context) bool {
+		s, err := localservice.Read(folder)
+		return err == nil && s.API != ""
+	}); err != nil {
+		return nil, "", p.failed("wait for the local service", err)
+	}
+	return p, localservice.FolderEnv + "=" + folder, nil
+}
+
+// measureActors adds the rows about actors to the report. Their baselines are among the other groups.
+func (b *bench) measureActors(ctx context.Context, r *report, others []group) error {
+	if !b.only.MatchString(actorCallTitle) && !b.only.MatchString(reminderTitle) {
+		return nil
+	}
+	service, env, err := b.localService(ctx)
+	if err != nil {
+		return err
+	}
+	if r.unused, err = b.unusedActors(ctx, env); err != nil {
+		return err
+	}
+	groups, err := b.actorGroups(ctx, service, env, others)
+	for _, g := range groups {
+		if err == nil && b.only.MatchString(g.title) {
+			var rows []row
+			rows, err = b.measureGroup(ctx, g)
+			r.rows = append(r.rows, rows...)
+		}
+	}
+	return err
+}
+
+func (b *bench) actorGroups(ctx context.Context, service *process, env string, others []group) ([]group, error) {
+	appServer, err := b.keep(startRole(ctx, "actors"))
+	if err != nil {
+		return nil, err
+	}
+	_, appPort, _ := strings.Cut(appServer.addr, ":")
+	store, err := b.component("statestore", "state.in-memory", map[string]string{"actorStateStore": "true"})
+	if err != nil {
+		return nil, err
+	}
+	host, _, err := b.sidecarOf(ctx, b.daprd, env, "bench-host", "--resources-path", store, "--app-port", appPort)
+	if _, err = b.keep(host, err); err != nil {
+		return nil, err
+	}
+	caller, _, err := b.sidecarOf(ctx, b.daprd, env, "bench-host-caller", "--resources-path", b.emptyFolder())
+	if _, err = b.keep(caller, err); err != nil {
+		return nil, err
+	}
+	call := func(ctx context.Context, connection int) (func() error, error) {
+		return post(caller.addr, fmt.Sprintf("/v1.0/actors/Order/%d/method/neworder", connection), order, 200)(ctx, connection)
+	}
+	if err := host.wait(ctx, func(ctx context.Context) bool {
+		_, err := send(ctx, call, 1, 0)
+		return err == nil
+	}); err != nil {
+		return nil, host.failed("wait for the first actor", err)
+	}
+	const reminder = `{"dueTime":"24h","data":` + order + `}`
+	var reminders atomic.Int64
+	register := connectEach(host.addr, 204, func(buffer []byte) []byte {
+		return fmt.Appendf(buffer, "POST /v1.0/actors/Order/%d/reminders/expire HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+			reminders.Add(1), host.addr, len(reminder), reminder)
+	})
+	invoke, save := borrow(others, "invoke an app", "two sidecars", "service invocation"), borrow(others, "save state", "sidecar, Redis", "a save to Redis")
+	return []group{
+		{actorCallTitle, []subject{
+			invoke, {title: "two sidecars", connect: call, measured: []*process{caller, host, service}, baseline: invoke.title, goal: actorCallGoal},
+		}},
+		{reminderTitle, []subject{
+			save, {title: "sidecar and scheduler", connect: register, measured: []*process{host, service}, baseline: save.title, goal: reminderGoal},
+		}},
+	}, nil
+}
+
+// borrow returns a subject of another group as a baseline with a new title.
+func borrow(groups []group, groupTitle, title, newTitle string) subject {
+	subjects := groups[slices.IndexFunc(groups, func(g group) bool { return g.title == groupTitle })].subjects
+	s := subjects[slices.IndexFunc(subjects, func(s subject) bool { return s.title == title })]
+	return subject{title: newTitle, connect: s.connect, measured: s.measured}
+}
+
+// overhead is what a sidecar needs more than another one.
+type overhead struct {
+	ready  time.Duration
+	memory memory
+}
+
+// unusedActors compares, for an app without actors, a sidecar that knows the local service with one that does
+// not. They start in turns, and the medians count.
+func (b *bench) unusedActors(ctx context.Context, env string) (*overhead, error) {
+	fmt.Fprintln(b.progress, "start-up without actors")
+	appServer, err := b.keep(startRole(ctx, "app"))
+	if err != nil {
+		return nil, err
+	}
+	_, appPort, _ := strings.Cut(appServer.addr, ":")
+	store, err := b.component("statestore", "state.in-memory", map[string]string{"actorStateStore": "true"})
+	if err != nil {
+		return nil, err
+	}
+	programs, envs := [2]string{b.daprd, cmp.Or(b.withoutActors, b.daprd)}, [2]string{env, ""}
+	var ready [2][]time.Duration
+	var idle [2][]memory
+	for i := range 2 * unusedStarts {
+		side := i % 2
+		p, took, err := b.sidecarOf(ctx, programs[side], envs[side], "startup", "--resources-path", store, "--app-port", appPort)
+		if err != nil {
+			return nil, err
+		}
+		time.Sleep(100 * time.Millisecond) // for what it starts in the background
+		m, err := memoryOf(p.pid())
+		p.stop()
+		if err != nil {
+			return nil, err
+		}
+		ready[side], idle[side] = append(ready[side], took), append(idle[side], m)
+	}
+	return &overhead{median(ready[0]) - median(ready[1]), median(idle[0]) - median(idle[1])}, nil
+}
+
+func (o *overhead) rows() [][]string {
+	if o == nil {
+		return nil
+	}
+	return [][]string{
+		{"unused actors: time to ready", fmt.Sprintf("%+.1f ms", millis(o.ready)), fmt.Sprintf("≤ %.0f ms: %s", millis(unusedTimeGoal), met(o.ready <= unusedTimeGoal))},
+		{"unused actors: private memory", fmt.Sprintf("%+.2f MB", float64(o.memory)/1e6), fmt.Sprintf("≤ %d MB: %s", unusedMemoryGoal/1e6, met(o.memory <= unusedMemoryGoal))},
+	}
+}
