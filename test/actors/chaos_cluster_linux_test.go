@@ -34,7 +34,7 @@ type chaosCluster struct {
 	hosts, placements, schedulers []*chaosNode
 }
 
-func newChaosCluster(t *testing.T, store string) *chaosCluster {
+func newChaosCluster(t *testing.T, sidecarProgram, store string) *chaosCluster {
 	t.Helper()
 	c := &chaosCluster{t: t, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32}}}
 	t.Cleanup(c.client.CloseIdleConnections)
@@ -66,7 +66,7 @@ func newChaosCluster(t *testing.T, store string) *chaosCluster {
 		host.start = func() { // the app begins anew with its sidecar
 			host.app = &chaosApp{host: host.name, sidecar: host.url, client: c.client, history: &c.history}
 			host.process = startSidecar(t, home, "counters", given{
-				appPort: serveApp(t, host.app.handler()), resources: store, env: []string{"DAPR_HOST_IP=127.0.0.1"},
+				appPort: serveApp(t, host.app.handler()), resources: store, program: sidecarProgram, env: []string{"DAPR_HOST_IP=127.0.0.1"},
 				args: []string{
 					"--dapr-http-port", port, "--dapr-internal-grpc-port", internal,
 					"--placement-host-address", strings.Join(placementLinks, ","), "--scheduler-host-address", strings.Join(schedulerLinks, ","),

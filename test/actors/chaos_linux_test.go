@@ -38,17 +38,17 @@ func TestChaos(t *testing.T) {
 	}
 	t.Parallel()
 	for i, store := range []struct {
-		name, setting string
-		start         func(testing.TB) string
+		name, program, setting string
+		start                  func(testing.TB) string
 	}{
-		{"sqlite", "connectionString", func(tb testing.TB) string { return filepath.Join(tb.TempDir(), "state.db") }},
-		{"redis", "redisHost", servers.Redis},
-		{"postgresql", "connectionString", servers.Postgres},
+		{"sqlite", "daprd", "connectionString", func(tb testing.TB) string { return filepath.Join(tb.TempDir(), "state.db") }},
+		{"redis", "daprd", "redisHost", servers.Redis},
+		{"postgresql", "daprd-all", "connectionString", servers.Postgres},
 	} {
 		t.Run(store.name, func(t *testing.T) {
 			t.Parallel()
 			t.Logf("-chaos-seed %d", *chaosSeed)
-			c := newChaosCluster(t, fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: store}\nspec:\n  type: state.%s\n  version: v1\n"+
+			c := newChaosCluster(t, store.program, fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: store}\nspec:\n  type: state.%s\n  version: v1\n"+
 				"  metadata: [{name: actorStateStore, value: 'true'}, {name: %s, value: %q}]\n", store.name, store.setting, store.start(t)))
 			stopCallers := c.startCallers()
 			c.awaitProgress()

@@ -2,6 +2,7 @@
 package actors
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -36,10 +37,17 @@ var buildPrograms = sync.OnceValues(func() (string, error) {
 	return programs.Build("../..", "./cmd/daprd", "./cmd/controlplane")
 })
 
-// program returns the path of daprd or controlplane.
+// buildAllDrivers takes long, so only the tests that need it wait for it.
+var buildAllDrivers = sync.OnceValues(func() (string, error) { return programs.Build("../..", "./cmd/daprd-all") })
+
+// program returns the path of daprd, daprd-all or controlplane.
 func program(t *testing.T, name string) string {
 	t.Helper()
-	folder, err := buildPrograms()
+	build := buildPrograms
+	if name == "daprd-all" {
+		build = buildAllDrivers
+	}
+	folder, err := build()
 	require.NoError(t, err)
 	return filepath.Join(folder, name)
 }
@@ -173,6 +181,8 @@ type given struct {
 	resources, config string
 	// args and env are added to those that all sidecars in these tests have.
 	args, env []string
+	// program is daprd-all for a driver that daprd lacks.
+	program string
 }
 
 // serveApp serves an HTTP app until the test ends, and returns its port.
@@ -224,7 +234,7 @@ func startSidecar(t *testing.T, home, appID string, g given) *sidecar {
 		args = append(args, "--config", write(g.config))
 	}
 	s := &sidecar{client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}}
-	s.process = spawn(t, home, "daprd", append(args, g.args...), append([]string{"DAPR_SAME_USER_ONLY=true"}, g.env...))
+	s.process = spawn(t, home, cmp.Or(g.program, "daprd"), append(args, g.args...), append([]string{"DAPR_SAME_USER_ONLY=true"}, g.env...))
 	s.await("daprd registers", func() bool {
 		all, _ := instances.List(instances.Folder(filepath.Join(home, ".dapr")))
 		i := slices.IndexFunc(all, func(i instances.Instance) bool { return i.PID == s.cmd.Process.Pid })
