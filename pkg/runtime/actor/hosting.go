@@ -137,7 +137,7 @@ func (b *Block) change(ctx context.Context, edit func()) {
 	b.mu.Unlock()
 
 	select {
-	case b.updating <- struct{}{}:
+	case b.updating <- struct{}{}: // also if the context has ended: the types must still be given up
 	default:
 		select {
 		case b.updating <- struct{}{}:
