@@ -195,6 +195,9 @@ func (s *size) Set(v string) error {
 	return err
 }
 
+// The defaults of the app's health check. They also apply to a flag that is 0.
+const defaultHealthSeconds, defaultHealthMillis, defaultHealthThreshold = 5, 500, 3
+
 // ParseOptions reads the command line and the environment. An error names the
 // flag, its value and the fix.
 func ParseOptions(args []string, env LookupEnv) (*Options, error) {
@@ -255,9 +258,9 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.BoolVar(&apiLogging, "enable-api-logging", false, "log every API call; the default comes from the Configuration")
 	f.BoolVar(&o.AppHealthCheck, "enable-app-health-check", false, "check the health of the app, and send it no calls while it is unhealthy")
 	f.StringVar(&o.AppHealthPath, "app-health-check-path", "/healthz", "path of the health check, for HTTP apps")
-	f.IntVar(&healthInterval, "app-health-probe-interval", 5, "seconds between health checks")
-	f.IntVar(&healthTimeoutMilli, "app-health-probe-timeout", 500, "milliseconds that a health check may take; must be less than the interval")
-	f.IntVar(&o.AppHealthThreshold, "app-health-threshold", 3, "number of health checks in a row that must fail before the app is unhealthy")
+	f.IntVar(&healthInterval, "app-health-probe-interval", defaultHealthSeconds, "seconds between health checks")
+	f.IntVar(&healthTimeoutMilli, "app-health-probe-timeout", defaultHealthMillis, "milliseconds that a health check may take; must be less than the interval")
+	f.IntVar(&o.AppHealthThreshold, "app-health-threshold", defaultHealthThreshold, "number of health checks in a row that must fail before the app is unhealthy")
 	f.StringSliceVar(&o.DisableInitEndpoints, "disable-init-endpoints", nil, "endpoints of the app that the sidecar does not call at the start: subscribe, config")
 	f.DurationVar(&o.BindingOptionsTimeout, "app-binding-options-timeout", defaultBindingOptionsTimeout, "how long the app may take to answer which bindings it handles")
 	f.StringVar(&logLevel, "log-level", "info", "debug, info, warn, error or fatal")
@@ -303,8 +306,9 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	if graceSeconds < 0 {
 		o.GracefulShutdown = 5 * time.Second
 	}
-	o.AppHealthInterval = time.Duration(healthInterval) * time.Second
-	o.AppHealthTimeout = time.Duration(healthTimeoutMilli) * time.Millisecond
+	o.AppHealthInterval = time.Duration(cmp.Or(healthInterval, defaultHealthSeconds)) * time.Second
+	o.AppHealthThreshold = cmp.Or(o.AppHealthThreshold, defaultHealthThreshold)
+	o.AppHealthTimeout = time.Duration(cmp.Or(healthTimeoutMilli, defaultHealthMillis)) * time.Millisecond
 	for _, host := range splitList(listenAddresses) {
 		o.ListenAddresses = append(o.ListenAddresses, strings.Trim(host, "[]"))
 	}

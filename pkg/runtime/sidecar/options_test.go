@@ -35,6 +35,17 @@ func TestParseOptionsDefaults(t *testing.T) {
 	require.Empty(t, o.Warnings)
 }
 
+func TestParseOptionsTakesZeroAsTheDefaultOfAHealthCheck(t *testing.T) {
+	o, err := ParseOptions([]string{
+		"--app-id=a", "--app-port=1", "--enable-app-health-check",
+		"--app-health-probe-interval=0", "--app-health-probe-timeout=0", "--app-health-threshold=0",
+	}, env())
+	require.NoError(t, err)
+	require.Equal(t, 5*time.Second, o.AppHealthInterval)
+	require.Equal(t, 500*time.Millisecond, o.AppHealthTimeout)
+	require.Equal(t, 3, o.AppHealthThreshold)
+}
+
 func TestParseOptionsReadsEveryForm(t *testing.T) {
 	o, err := ParseOptions([]string{
 		"--app-id=a", "--app-port", "-1", "--mode", "kubernetes", "--control-plane-address", "dapr-api:443", "--sentry-address", "dapr-sentry:443",
