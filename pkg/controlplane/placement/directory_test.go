@@ -12,6 +12,7 @@ import (
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -222,6 +223,23 @@ func TestReconnectChangesNothing(t *testing.T) {
 	require.Empty(t, a.take())
 	require.Equal(t, "lock 2, update 2, unlock 2", again.take())
 	require.Equal(t, []string{"a:50002", "b:50002"}, again.hosts("Cart"))
+}
+
+func TestGaugesOfAnEmptyNamespaceShowZeroForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := leading(0)
+		shop, office := join(t, d, "shop", "a", "Cart"), join(t, d, "office", "b", "Cart")
+		receiveAll(shop, office)
+		d.leave(shop.m, false)
+		d.leave(office.m, false)
+		receiveAll(join(t, d, "office", "b", "Cart"))
+		require.Equal(t, 2, testutil.CollectAndCount(d.metrics.actorRuntimes))
+		require.Zero(t, testutil.ToFloat64(d.metrics.actorRuntimes.WithLabelValues("shop")))
+
+		time.Sleep(keepEmptyMetrics)
+		synctest.Wait()
+		require.InDelta(t, 1, testutil.ToFloat64(d.metrics.actorRuntimes), 0, "only the office is left")
+	})
 }
 
 func TestMissingAcknowledgement(t *testing.T) {

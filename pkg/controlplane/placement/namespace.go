@@ -255,6 +255,19 @@ func (n *namespace) close() {
 	}
 	if n.namespaces[n.name] == n {
 		delete(n.namespaces, n.name)
+		n.metrics.count(n.name, 0, 0)
+		time.AfterFunc(keepEmptyMetrics, n.forgetMetrics)
+	}
+}
+
+// keepEmptyMetrics is how long the gauges of a namespace without members show 0, so that an alert can see it.
+const keepEmptyMetrics = 15 * time.Minute
+
+// forgetMetrics removes the gauges of a closed namespace, unless sidecars have opened it again.
+func (n *namespace) forgetMetrics() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.namespaces[n.name] == nil {
 		n.metrics.forget(n.name)
 	}
 }
