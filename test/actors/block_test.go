@@ -144,7 +144,9 @@ func TestActorMethodsOverBothAPIs(t *testing.T) {
 			_, err := s.try("POST", carts+"a/method/wait", "")
 			done <- err
 		}()
-		s.call("POST", carts+"a/method/add", "", "Dapr-Reentrancy-Id: "+next(t, entered)).isError(t, 500, "ERR_ACTOR_STACK_DEPTH", "raise maxStackDepth")
+		tooDeep := s.call("POST", carts+"a/method/add", "", "Dapr-Reentrancy-Id: "+next(t, entered))
+		tooDeep.isError(t, 500, "ERR_ACTOR_STACK_DEPTH", "raise maxStackDepth")
+		require.Contains(t, tooDeep.body, `"message":"maximum stack depth exceeded`, "clients compare the beginning")
 		release <- struct{}{}
 		require.NoError(t, next(t, done))
 	}

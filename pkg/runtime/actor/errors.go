@@ -107,6 +107,7 @@ func (b *Block) errInvoke(actor Ref, err error) error {
 	}
 	switch {
 	case errors.Is(err, host.ErrDepth):
+		message = strings.TrimPrefix(message, what+": ")
 		return as("ERR_ACTOR_STACK_DEPTH", http.StatusInternalServerError, codes.ResourceExhausted)
 	case errors.Is(err, host.ErrDenied):
 		return as("ERR_PERMISSION_DENIED", http.StatusForbidden, codes.PermissionDenied)
