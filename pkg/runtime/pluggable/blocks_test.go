@@ -59,6 +59,15 @@ func TestStateStore(t *testing.T) {
 	})
 }
 
+func TestQueryOfAStoreThatDoesNotListTheFeature(t *testing.T) {
+	b := newState()
+	open(t, b.Components(), start(t).spec("state", "feature=ETAG"))
+	require.Equal(t, []string{"ETAG"}, b.Components().Capabilities("mine"))
+	answer, err := b.Query(t.Context(), "mine", []byte(`{"filter": {"EQ": {"state": "CA"}}}`), nil)
+	require.NoError(t, err)
+	require.Len(t, answer.Items, 1)
+}
+
 func TestSecretStore(t *testing.T) {
 	b := secret.New(secret.Options{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	open(t, b.Components(), startWith(t, true).spec("secretstores", "password=1234"))

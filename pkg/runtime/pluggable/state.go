@@ -24,6 +24,7 @@ type stateStore struct {
 	*link
 	features      []contrib.Feature
 	maxOperations int
+	queries       bool
 }
 
 // NewStateStore returns the driver of a state store.
@@ -53,6 +54,7 @@ func (s *stateStore) Init(ctx context.Context, m contrib.Metadata) error {
 			s.features = append(s.features, contrib.Feature(f))
 		}
 	}
+	s.queries = c.has(optionalServices[contrib.FeatureQueryAPI])
 	if !c.has("TransactionalStoreMultiMaxSize") {
 		return nil
 	}
@@ -70,6 +72,9 @@ var optionalServices = map[contrib.Feature]string{
 
 // Features implements contrib.Store.
 func (s *stateStore) Features() []contrib.Feature { return s.features }
+
+// AnswersQueries reports whether the component has the service for queries. It need not list QUERY_API as well.
+func (s *stateStore) AnswersQueries() bool { return s.queries }
 
 // MultiMaxSize implements contrib.TransactionalStoreMultiMaxSize.
 func (s *stateStore) MultiMaxSize() int { return s.maxOperations }

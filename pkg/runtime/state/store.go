@@ -100,11 +100,14 @@ func (s *store) connect(ctx context.Context, spec component.Spec, log *slog.Logg
 	if limited, ok := s.driver.(contrib.TransactionalStoreMultiMaxSize); ok {
 		s.maxOperations = limited.MultiMaxSize()
 	}
-	if slices.Contains(s.features, contrib.FeatureQueryAPI) {
+	if unlisted, ok := s.driver.(unlistedQuerier); ok && unlisted.AnswersQueries() || slices.Contains(s.features, contrib.FeatureQueryAPI) {
 		s.querier, _ = s.driver.(contrib.Querier)
 	}
 	return nil
 }
+
+// unlistedQuerier is a driver that may answer queries although its features do not say so.
+type unlistedQuerier interface{ AnswersQueries() bool }
 
 // Close implements io.Closer.
 func (s *store) Close() error {

@@ -26,7 +26,11 @@ func (s stateStore) Init(ctx context.Context, r *componentsv1.InitRequest) (*com
 	return new(componentsv1.InitResponse), s.c.initialise(ctx, "state", r.GetMetadata())
 }
 
-func (stateStore) Features(context.Context, *componentsv1.FeaturesRequest) (*componentsv1.FeaturesResponse, error) {
+// Features returns only the setting "feature", if there is one.
+func (s stateStore) Features(ctx context.Context, _ *componentsv1.FeaturesRequest) (*componentsv1.FeaturesResponse, error) {
+	if settings, _ := s.c.of(ctx, "state"); settings["feature"] != "" {
+		return &componentsv1.FeaturesResponse{Features: []string{settings["feature"]}}, nil
+	}
 	return &componentsv1.FeaturesResponse{Features: []string{"ETAG", "TRANSACTIONAL", "TTL", "QUERY_API"}}, nil
 }
 
