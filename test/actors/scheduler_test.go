@@ -120,6 +120,9 @@ func TestSchedulersJoinAndAreReplaced(t *testing.T) {
 	first.stop()
 	first.launch(t, alone, "--etcd-force-new-cluster")
 	require.Equal(t, []string{"a", "b"}, first.names())
+	require.NoError(t, os.RemoveAll(filepath.Join(all[1].home, "data")))
+	all[1].launch(t)
+	all[1].waitHealth("started without --etcd-force-new-cluster")
 }
 
 func TestSchedulerWithATinyQuota(t *testing.T) {

@@ -3,14 +3,21 @@ package etcdmember_test
 import (
 	"context"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/test/eventually"
@@ -52,7 +59,16 @@ func FuzzParsePeers(f *testing.F) {
 	})
 }
 
+func fileSize(c etcdmember.Config) int64 {
+	info, err := os.Stat(filepath.Join(c.Folder, c.Name+".etcd", "member", "snap", "db"))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
 func TestTheFileShrinksAfterDeletions(t *testing.T) {
+	t.Parallel()
 	var log lockedbuffer.Buffer
 	c := etcdmember.Config{
 		Name: "a", Folder: t.TempDir(), Peers: []etcdmember.Peer{{Name: "a", URL: "http://127.0.0.1:0"}},
@@ -66,11 +82,59 @@ func TestTheFileShrinksAfterDeletions(t *testing.T) {
 		eventually.True(t, func() bool { return strings.Contains(m.Full(), "a has reached its quota of 4194304 bytes") }, "it is full")
 		_, err := m.Client.Delete(ctx, "k", clientv3.WithPrefix())
 		require.NoError(t, err)
-		eventually.True(t, func() bool {
-			info, err := os.Stat(filepath.Join(c.Folder, "a.etcd", "member", "snap", "db"))
-			return err == nil && info.Size() < 1<<20 && m.Full() == ""
-		}, "the file is small")
+		eventually.True(t, func() bool { return fileSize(c) < 1<<20 && m.Full() == "" }, "the file is small")
 		return nil
 	}))
 	require.Contains(t, log.String(), "Defragmented etcd from")
+}
+
+func TestMembersDefragmentInTurn(t *testing.T) {
+	t.Parallel()
+	peers := []etcdmember.Peer{{Name: "a"}, {Name: "b"}}
+	var reserved []net.Listener
+	for i := range peers {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		peers[i].URL, reserved = "http://"+l.Addr().String(), append(reserved, l)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	configs, members := make([]etcdmember.Config, 2), make([]atomic.Pointer[etcdmember.Member], 2)
+	for i, peer := range peers {
+		configs[i] = etcdmember.Config{Name: peer.Name, Folder: t.TempDir(), Peers: peers, Quota: 4 << 20, DefragThreshold: 1 << 20}
+		reserved[i].Close()
+		running.Go(func() {
+			assert.NoError(t, etcdmember.Run(ctx, configs[i], func(ctx context.Context, m *etcdmember.Member) error {
+				members[i].Store(m)
+				<-ctx.Done()
+				return nil
+			}))
+		})
+	}
+	defer running.Wait()
+	defer stop()
+	eventually.True(t, func() bool { return members[0].Load() != nil && members[1].Load() != nil }, "both run")
+	a, b := members[0].Load(), members[1].Load()
+	until := func(call func() (any, error)) {
+		t.Helper()
+		eventually.True(t, func() bool { _, err := call(); return err == nil }, "etcd takes the call")
+	}
+
+	// The test takes the turn, as a third member would.
+	conn, err := grpc.NewClient(a.ClientAddress, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	require.NoError(t, err)
+	defer conn.Close()
+	until(func() (any, error) {
+		return etcdserverpb.NewLeaseClient(conn).LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{ID: 1, TTL: 600})
+	})
+	for i := range 5 {
+		until(func() (any, error) { return a.Client.Put(ctx, "k"+strconv.Itoa(i), strings.Repeat("x", 1<<20)) })
+	}
+	eventually.True(t, func() bool { return a.Full() != "" && b.Full() != "" }, "both are full")
+	until(func() (any, error) { return a.Client.Delete(ctx, "k", clientv3.WithPrefix()) })
+	eventually.True(t, func() bool { return a.Full() == "" && b.Full() == "" }, "both have compacted")
+	require.Greater(t, min(fileSize(configs[0]), fileSize(configs[1])), int64(4<<20))
+
+	until(func() (any, error) { return a.Client.Revoke(ctx, 1) })
+	eventually.True(t, func() bool { return max(fileSize(configs[0]), fileSize(configs[1])) < 1<<20 }, "both files are small")
 }

@@ -117,6 +117,9 @@ func (m *Member) serveJoin(w http.ResponseWriter, r *http.Request) {
 
 // admit makes peer a member that has never run. It is a learner, so the cluster does not wait for it.
 func (m *Member) admit(ctx context.Context, peer Peer) ([]Peer, error) {
+	if m.server.Cfg.ForceNewCluster { // its next start would split the cluster
+		return nil, errors.New("it takes no members until it is started without --etcd-force-new-cluster")
+	}
 	if !m.admitting.TryLock() {
 		return nil, errors.New("it is adding another member")
 	}

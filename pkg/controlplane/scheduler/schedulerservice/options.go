@@ -179,9 +179,8 @@ func (o *options) validateEmbedded() error {
 	if err := t.validate(); err != nil {
 		return err
 	}
-	if t.forceNew && len(o.member.Peers) > 1 && o.member.Peers[0].Name != o.id {
-		// Replicas that share their flags must not each become a cluster.
-		return service.Usagef("--etcd-force-new-cluster is for one replica only: put %s first in its --etcd-initial-cluster", o.id)
+	if t.forceNew && len(o.member.Peers) > 1 {
+		return service.Usagef("--etcd-force-new-cluster is for one replica only: remove the others from --etcd-initial-cluster, and delete their data")
 	}
 	m := &o.member
 	m.Name, m.ListenAddress, m.ClientPort = o.id, o.address, *t.clientPort
@@ -191,7 +190,7 @@ func (o *options) validateEmbedded() error {
 		e.SnapshotCount, e.MaxSnapFiles, e.MaxWalFiles = t.snapshotCount, t.maxSnapshots, t.maxWALs
 		e.BackendBatchLimit, e.BackendBatchInterval, e.MaxTxnOps = t.batchLimit, t.batchInterval, t.maxTxnOps
 		e.InitialElectionTickAdvance, e.Metrics = t.tickAdvance, t.metrics
-		e.ForceNewCluster, t.forceNew = t.forceNew, false // not again when etcd restarts in this process
+		e.ForceNewCluster = t.forceNew
 	}
 	return nil
 }
