@@ -70,7 +70,7 @@ var stillLinked = map[string][]string{
 	"github.com/cenkalti/backoff":        {"github.com/grandcat/zeroconf"},
 	"github.com/dylibso/observe-sdk/go":  {"github.com/extism/go-sdk"},
 	"github.com/go-redis/redis/v8":       {"MODULE", "github.com/dapr/components-contrib"},
-	"github.com/golang/protobuf":         {"github.com/aliyun/aliyun-tablestore-go-sdk", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3"},
+	"github.com/golang/protobuf":         {"github.com/aliyun/aliyun-tablestore-go-sdk", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.etcd.io/etcd/server/v3"},
 	"github.com/google/btree":            {"github.com/peterbourgon/diskv"},
 	"github.com/google/shlex":            {"github.com/AthenZ/athenz"},
 	"github.com/grandcat/zeroconf":       {"github.com/dapr/components-contrib"},

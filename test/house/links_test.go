@@ -18,6 +18,8 @@ var neverLinks = []struct {
 	{"daprd", "k8s.io/client-go/kubernetes", "it needs several megabytes; the sidecar asks the operator instead"},
 	{"daprd", "github.com/aws/aws-sdk-go-v2", "it costs memory and makes the start longer; register the driver that needs it in pkg/runtime/components/all"},
 	{"daprd-all", "helm.sh/helm", "only the CLI installs charts"},
+	{"daprd-all", "go.etcd.io/etcd/server", "only the scheduler runs etcd"},
+	{"dapr", "go.etcd.io/etcd", "the CLI reaches jobs through the scheduler"},
 	{"controlplane", "helm.sh/helm", "only the CLI installs charts"},
 	{"controlplane", "github.com/spf13/cobra", "the control plane has no commands"},
 	{"controlplane", "github.com/dapr/components-contrib", "only the sidecar needs drivers"},
