@@ -9,14 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func diskFree(path string) (uint64, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(path, &s); err != nil {
-		return 0, err
-	}
-	return s.Bavail * uint64(s.Bsize), nil
-}
-
 // ownerOf returns the user id of a file's owner.
 func ownerOf(info fs.FileInfo) (int, bool) {
 	s, ok := info.Sys().(*syscall.Stat_t)

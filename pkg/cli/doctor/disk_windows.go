@@ -1,20 +1,6 @@
 package doctor
 
-import (
-	"io/fs"
-
-	"golang.org/x/sys/windows"
-)
-
-func diskFree(path string) (uint64, error) {
-	name, err := windows.UTF16PtrFromString(path)
-	if err != nil {
-		return 0, err
-	}
-	var free uint64
-	err = windows.GetDiskFreeSpaceEx(name, &free, nil, nil)
-	return free, err
-}
+import "io/fs"
 
 // ownerOf returns false: Windows has no numeric user ids.
 func ownerOf(fs.FileInfo) (int, bool) { return 0, false }

@@ -11,6 +11,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/system/diskspace"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
@@ -50,7 +51,7 @@ func ThisMachine(l layout.Layout, s install.Source, env []string, getenv func(st
 		PortOwner: freeport.Owner,
 		PortsOf:   freeport.PortsOf,
 		Processes: install.Processes,
-		DiskFree:  diskFree,
+		DiskFree:  diskspace.Free,
 		Abandoned: apps.Abandoned,
 		Outbound: func(ctx context.Context, i instances.Instance) (bool, string, error) {
 			return sidecarapi.Of(i).Outbound(ctx)
