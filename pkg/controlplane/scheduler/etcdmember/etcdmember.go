@@ -268,7 +268,9 @@ func (c *Config) startIn(ctx context.Context, cluster []Peer) (*embed.Etcd, erro
 	if e.QuotaBackendBytes = c.hardQuota(); e.QuotaBackendBytes > maxHardQuota {
 		e.QuotaBackendBytes = -1
 	}
-	e.SnapshotCatchUpEntries = catchUpEntries
+	if e.SnapshotCatchUpEntries = catchUpEntries; len(c.Peers) == 1 {
+		e.SnapshotCatchUpEntries /= 10
+	}
 	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(Logger(ctx, c.Log))
 	if c.Identity != nil {
 		if err := c.dialWithIdentity(e); err != nil {

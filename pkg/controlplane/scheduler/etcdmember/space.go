@@ -85,14 +85,14 @@ func (m *Member) Full() string {
 type janitor struct {
 	*Member
 	compacted int64 // the revision of the last compaction
-	live      int64 // the bytes in use after it
+	live      int64 // the bytes in use after it, or at the start
 	// defragmented is the value of compacted at the last defragmentation.
 	defragmented int64
 }
 
 // maintain works until ctx ends, and for at most a tenth of the time.
 func (m *Member) maintain(ctx context.Context) {
-	j := &janitor{Member: m}
+	j := &janitor{Member: m, live: m.usage().used} // a compaction at once would delay the load of the jobs
 	for pause, last := time.Duration(0), ""; ; {
 		select {
 		case <-time.After(pause):

@@ -13,6 +13,9 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
+// maxValueLength cuts the values in warnings, where etcd lists all keys of a slow transaction.
+const maxValueLength = 300
+
 // harmless begins the warnings that etcd gives at a start, or about settings that are on purpose.
 var harmless = []string{
 	"Running http and grpc server on single port",
@@ -73,7 +76,11 @@ func (c core) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	}
 	var attrs []slog.Attr
 	for _, name := range slices.Sorted(maps.Keys(values.Fields)) {
-		attrs = append(attrs, slog.Any(name, values.Fields[name]))
+		value := values.Fields[name]
+		if text, ok := value.(string); ok && len(text) > maxValueLength && entry.Level <= zapcore.ErrorLevel {
+			value = text[:maxValueLength] + "..."
+		}
+		attrs = append(attrs, slog.Any(name, value))
 	}
 	c.log.LogAttrs(context.Background(), level(entry.Level), "etcd: "+entry.Message, attrs...)
 	return nil

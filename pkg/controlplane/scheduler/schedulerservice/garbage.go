@@ -7,15 +7,17 @@ import (
 	"time"
 )
 
-// The heap may grow by garbageSize between two collections, or by garbagePercent if that is more.
+// The heap may grow by garbageSize between two collections, or by garbagePercent if that is more. While
+// the jobs are loaded, which makes much garbage, time matters more than memory.
 const (
 	garbageSize    = 64 << 20
 	garbagePercent = 20
+	loadingPercent = 60
 )
 
 // limitGarbage keeps a large heap from doubling, as it would by Go's default, until ctx ends. Most of it is jobs,
 // which stay. A fixed low percentage would make a small heap collect all the time.
-func limitGarbage(ctx context.Context) {
+func (r *replica) limitGarbage(ctx context.Context) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	ticker := time.NewTicker(time.Second / 4)
 	defer ticker.Stop()
@@ -25,8 +27,12 @@ func limitGarbage(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		least := uint64(garbagePercent)
+		if r.router.current.Load().reason != nil {
+			least = loadingPercent
+		}
 		metrics.Read(live)
-		if wanted := max(100*garbageSize/max(live[0].Value.Uint64(), garbageSize), garbagePercent); wanted != percent {
+		if wanted := max(100*garbageSize/max(live[0].Value.Uint64(), garbageSize), least); wanted != percent {
 			percent = wanted
 			debug.SetGCPercent(int(percent))
 		}

@@ -97,7 +97,7 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 		g.Go(func() error { return r.watchNamespaces(ctx, namespaces) })
 	}
 	if p.Env.Get("GOGC") == "" {
-		g.Go(func() error { limitGarbage(ctx); return nil })
+		g.Go(func() error { r.limitGarbage(ctx); return nil })
 	}
 	if o.tls {
 		g.Go(func() error { return p.RunIdentity(ctx, r.identity) })
