@@ -22,7 +22,6 @@ type chaosApp struct {
 	active  sync.Map // of *chaosCounter
 	// While stalled is set, turns wait between their read and their write.
 	stalled atomic.Bool
-	turns   atomic.Int32 // that are running
 }
 
 type chaosCounter struct {
@@ -35,8 +34,6 @@ func (a *chaosApp) handler() http.Handler {
 	mux.HandleFunc("GET /dapr/config", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"entities":["Counter"]}`) })
 	mux.HandleFunc("DELETE /actors/Counter/{id}", func(_ http.ResponseWriter, r *http.Request) { a.active.Delete(r.PathValue("id")) })
 	turn := func(w http.ResponseWriter, r *http.Request) {
-		a.turns.Add(1)
-		defer a.turns.Add(-1)
 		count, err := a.increment(r.Context(), r.PathValue("id"), r.PathValue("cause"))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)

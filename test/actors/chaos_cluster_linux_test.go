@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -21,22 +22,33 @@ type chaosNode struct {
 	url     string
 	process *process
 	start   func()
-	// cut makes the links from and to the node drop into silence.
+	// cut stops the links from and to the node.
 	cut atomic.Bool
 	app *chaosApp // of a sidecar
+}
+
+// chaosStore is a state store.
+type chaosStore struct {
+	name, sidecar string
+	// setting is the metadata that gets the result of start.
+	setting string
+	start   func(testing.TB) string
+	// locks means that a host that stops within a transaction holds up the other hosts.
+	locks bool
 }
 
 // chaosCluster has three of each.
 type chaosCluster struct {
 	t                             *testing.T
+	store                         chaosStore
 	client                        *http.Client
 	history                       chaosHistory
 	hosts, placements, schedulers []*chaosNode
 }
 
-func newChaosCluster(t *testing.T, sidecarProgram, store string) *chaosCluster {
+func newChaosCluster(t *testing.T, store chaosStore) *chaosCluster {
 	t.Helper()
-	c := &chaosCluster{t: t, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32}}}
+	c := &chaosCluster{t: t, store: store, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 32}}}
 	t.Cleanup(c.client.CloseIdleConnections)
 	var raft, etcd, placementPorts, schedulerLinks []string
 	for i := range 3 {
@@ -54,19 +66,24 @@ func newChaosCluster(t *testing.T, sidecarProgram, store string) *chaosCluster {
 			"--etcd-initial-cluster", strings.Join(etcd, ","), "--etcd-client-port", "0", "--etcd-data-dir", t.TempDir())
 		c.schedulers, schedulerLinks = append(c.schedulers, scheduler), append(schedulerLinks, link)
 	}
-	home := t.TempDir()
+	home, database := t.TempDir(), store.start(t)
 	for i := range 3 {
 		host := &chaosNode{name: fmt.Sprintf("host-%d", i)}
 		var placementLinks []string
 		for j, placement := range c.placements {
 			placementLinks = append(placementLinks, c.link(placementPorts[j], host, placement))
 		}
+		linked := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(database, func(address string) string {
+			return c.link(strings.TrimPrefix(address, "127.0.0.1:"), host)
+		})
+		component := fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: store}\nspec:\n  type: state.%s\n  version: v1\n"+
+			"  metadata: [{name: actorStateStore, value: 'true'}, {name: %s, value: %q}]\n", store.name, store.setting, linked)
 		port, internal := servers.FreePort(t), servers.FreePort(t)
 		host.url = "http://127.0.0.1:" + port
 		host.start = func() { // the app begins anew with its sidecar
 			host.app = &chaosApp{host: host.name, sidecar: host.url, client: c.client, history: &c.history}
 			host.process = startSidecar(t, home, "counters", given{
-				appPort: serveApp(t, host.app.handler()), resources: store, program: sidecarProgram, env: []string{"DAPR_HOST_IP=127.0.0.1"},
+				appPort: serveApp(t, host.app.handler()), resources: component, program: store.sidecar, env: []string{"DAPR_HOST_IP=127.0.0.1"},
 				args: []string{
 					"--dapr-http-port", port, "--dapr-internal-grpc-port", internal,
 					"--placement-host-address", strings.Join(placementLinks, ","), "--scheduler-host-address", strings.Join(schedulerLinks, ","),
@@ -91,7 +108,7 @@ func (c *chaosCluster) startService(n *chaosNode, role string, args ...string) {
 }
 
 // link returns an address that leads to the port. While one of the nodes is cut off, nothing passes, not even the
-// end of a connection.
+// end of a connection. What was sent arrives afterwards.
 func (c *chaosCluster) link(port string, nodes ...*chaosNode) string {
 	ctx := c.t.Context()
 	pass := func(to, from net.Conn) {

@@ -26,6 +26,8 @@ var (
 
 const (
 	chaosActors = 16
+	// chaosLongestPause is the most time between two calls of an actor.
+	chaosLongestPause = 200 * time.Millisecond
 	// chaosOutage is longer than the leases of placement.
 	chaosOutage = 4 * time.Second
 )
@@ -37,19 +39,15 @@ func TestChaos(t *testing.T) {
 		t.Skip("slow")
 	}
 	t.Parallel()
-	for i, store := range []struct {
-		name, program, setting string
-		start                  func(testing.TB) string
-	}{
-		{"sqlite", "daprd", "connectionString", func(tb testing.TB) string { return filepath.Join(tb.TempDir(), "state.db") }},
-		{"redis", "daprd", "redisHost", servers.Redis},
-		{"postgresql", "daprd-all", "connectionString", servers.Postgres},
+	for i, store := range []chaosStore{
+		{"sqlite", "daprd", "connectionString", func(tb testing.TB) string { return filepath.Join(tb.TempDir(), "state.db") }, true},
+		{"redis", "daprd", "redisHost", servers.Redis, false},
+		{"postgresql", "daprd-all", "connectionString", servers.Postgres, true},
 	} {
 		t.Run(store.name, func(t *testing.T) {
 			t.Parallel()
 			t.Logf("-chaos-seed %d", *chaosSeed)
-			c := newChaosCluster(t, store.program, fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: store}\nspec:\n  type: state.%s\n  version: v1\n"+
-				"  metadata: [{name: actorStateStore, value: 'true'}, {name: %s, value: %q}]\n", store.name, store.setting, store.start(t)))
+			c := newChaosCluster(t, store)
 			stopCallers := c.startCallers()
 			c.awaitProgress()
 			random := rand.New(rand.NewPCG(*chaosSeed, 0))
@@ -85,7 +83,7 @@ func (c *chaosCluster) startCallers() (stop func()) {
 					c.history.promise(p)
 				}
 				cancel()
-				time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
+				time.Sleep(time.Duration(random.Int64N(int64(chaosLongestPause))))
 			}
 		})
 	}
@@ -97,63 +95,76 @@ func (c *chaosCluster) startCallers() (stop func()) {
 	return stop
 }
 
-// strike brings a fault on a host or a leader, waits until the others do its work, and ends the fault.
+// strike brings a fault on a host or a leader, ends it, and waits until everything works.
 func (c *chaosCluster) strike(victim, fault string, host int) {
-	n, release := c.hosts[host], func() {}
+	n, strike := c.hosts[host], c.strikeHost
 	switch victim {
-	case "host":
-		release = c.stall(n.app)
-		defer release()
 	case "placement":
-		n = c.leader(c.placements, "dapr_placement_leader_status")
+		n, strike = c.leader(c.placements, "dapr_placement_leader_status"), c.strikeLeader
 	case "scheduler":
-		n = c.leader(c.schedulers, "dapr_scheduler_leader")
-	}
-	finishTurns := func() {
-		release()
-		c.await("the outdated turns have ended", func() bool { return n.app == nil || n.app.turns.Load() == 0 })
+		n, strike = c.leader(c.schedulers, "dapr_scheduler_leader"), c.strikeLeader
 	}
 	began := time.Now()
 	c.t.Logf("%s: %s %s", began.UTC().Format("15:04:05.000"), fault, n.name)
-	switch fault {
-	case "kill":
-		n.process.kill()
-		c.awaitProgress()
-		finishTurns()
-		n.start()
-	case "pause":
-		n.process.signal(syscall.SIGSTOP)
-		c.awaitProgress()
-		release() // the outdated writes are the first thing that the sidecar sees
-		n.process.signal(syscall.SIGCONT)
-	case "cut":
-		n.cut.Store(true)
-		if victim == "host" { // it still reaches the store, the scheduler and the other hosts
-			c.awaitProgress()
-		} else { // it still reaches its peers, so it stays the leader
-			time.Sleep(chaosOutage)
-		}
-		finishTurns()
-		n.cut.Store(false)
-	}
+	strike(n, fault)
 	c.t.Logf("the fault has ended after %s", time.Since(began).Round(time.Millisecond))
 	c.awaitProgress()
 }
 
-// stall holds up turns between their read and their write, so that they write after their host has lost the actor.
-func (c *chaosCluster) stall(app *chaosApp) (release func()) {
-	app.stalled.Store(true)
-	for start := time.Now(); app.turns.Load() == 0 && time.Since(start) < time.Second; { // it may have no actor
-		time.Sleep(5 * time.Millisecond)
+func (c *chaosCluster) strikeLeader(n *chaosNode, fault string) {
+	switch fault {
+	case "kill":
+		n.process.kill()
+		c.awaitProgress()
+		n.start()
+	case "pause":
+		n.process.signal(syscall.SIGSTOP)
+		c.awaitProgress()
+		n.process.signal(syscall.SIGCONT)
+	case "cut": // it still reaches its peers, so nobody takes its place
+		n.cut.Store(true)
+		time.Sleep(chaosOutage)
+		n.cut.Store(false)
 	}
-	return func() { app.stalled.Store(false) }
 }
 
-// awaitProgress waits until every actor has been written again, and a new reminder has fired.
+// strikeHost arranges that writes of the host arrive after other hosts have taken over its actors.
+func (c *chaosCluster) strikeHost(n *chaosNode, fault string) {
+	defer n.app.stalled.Store(false)
+	switch fault {
+	case "kill":
+		n.process.kill()
+		c.awaitProgress()
+		n.start()
+	case "pause": // the writes wait in the sidecar's sockets
+		n.app.stalled.Store(true)
+		time.Sleep(2 * chaosLongestPause)
+		n.process.signal(syscall.SIGSTOP)
+		n.app.stalled.Store(false)
+		c.awaitTakeover()
+		n.process.signal(syscall.SIGCONT)
+	case "cut": // the writes wait in the link to the store, where only the store can refuse them
+		n.cut.Store(true)
+		c.awaitTakeover()
+		n.cut.Store(false)
+	}
+}
+
+// awaitTakeover is awaitProgress while a host may hold a lock in the store.
+func (c *chaosCluster) awaitTakeover() {
+	progress, began := c.progress(), time.Now()
+	c.await("the other hosts take over", func() bool { return progress() || c.store.locks && time.Since(began) > 4*chaosOutage })
+}
+
 func (c *chaosCluster) awaitProgress() {
 	c.t.Helper()
+	c.await("all actors and a new reminder work", c.progress())
+}
+
+// progress returns a condition: every actor has been written again, and a new reminder has fired.
+func (c *chaosCluster) progress() func() bool {
 	oldWrites, oldPromises := c.history.snapshot()
-	c.await("all actors and a new reminder work", func() bool {
+	return func() bool {
 		writes, promises := c.history.snapshot()
 		written, reminded := make(map[string]bool), false
 		for _, w := range writes[len(oldWrites):] {
@@ -163,7 +174,7 @@ func (c *chaosCluster) awaitProgress() {
 			}
 		}
 		return len(written) == chaosActors && reminded
-	})
+	}
 }
 
 // check waits for the reminders that are still to come, and compares the history with the store.
