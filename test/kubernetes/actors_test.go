@@ -33,6 +33,7 @@ func TestActors(t *testing.T) {
 	l.waitForCalls(t)
 	l.clock(t, "start")
 	c.runSteps(t, []step{
+		{name: "the commands reach actors and reminders", do: actorCommands},
 		{name: "a rolling update of the hosts", do: l.reminded(rollingUpdate)},
 		{name: "one scheduler becomes three", do: l.reminded(threeSchedulers)},
 		{name: "the leader of the schedulers is deleted", do: l.reminded(leaderDeleted)},
@@ -47,6 +48,12 @@ func TestActors(t *testing.T) {
 	c.kubectl(t, "wait", "--for=delete", "pods", "--all", "--timeout=60s")
 	require.Contains(t, c.dapr(t, "uninstall", "-k", "--all", "--yes"), "Deleted all jobs and reminders")
 	c.nothingLeft(t)
+}
+
+func actorCommands(t *testing.T, c cluster) {
+	require.Contains(t, c.dapr(t, "actor", "invoke", "-k", "-a", "counters", "counter", "clock", "get"), "Actor invoked successfully")
+	require.Regexp(t, `counter +clock +counters +counters-`, c.dapr(t, "actor", "list", "-k", "-a", "counters"))
+	require.Contains(t, c.dapr(t, "scheduler", "list", "-k"), "actor/counter/clock/tick")
 }
 
 // clock calls a method of the counter that has the reminder, and returns its count.
