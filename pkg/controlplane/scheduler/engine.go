@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/btree"
 	"k8s.io/utils/clock"
+	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -41,7 +41,7 @@ type engine struct {
 	hasEarlierJob, hasWrites, hasProgress signal
 
 	mu     sync.Mutex
-	jobs   *btree.BTreeG[*entry]
+	jobs   *btree.BTree[*entry]
 	probe  entry // for searches in jobs
 	memory int64
 	future queue // the jobs that are not due yet
@@ -74,7 +74,7 @@ func newEngine(store Store, o Options, m *metrics) *engine {
 		store: store, clock: o.Clock, log: o.Log, metrics: m, maxMemory: o.MaxMemory,
 		loaded: make(chan struct{}), stopped: make(chan struct{}),
 		hasEarlierJob: newSignal(), hasWrites: newSignal(), hasProgress: newSignal(),
-		jobs:   btree.NewG(32, func(a, b *entry) bool { return a.key < b.key }),
+		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),
 		routes: map[string]*route{}, schedules: map[string]schedule.Schedule{}, unstored: map[string]struct{}{},
 	}
 	e.stop = sync.OnceFunc(func() { close(e.stopped) })
