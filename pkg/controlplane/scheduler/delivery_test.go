@@ -74,6 +74,21 @@ func TestFailurePolicies(t *testing.T) {
 	}
 }
 
+func TestOverdueJobPausesBetweenRetries(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{})
+	w.schedule(job("a"), in("0s"))
+	w.clock.Step(time.Hour)
+	for range schedulerapi.DefaultRetries {
+		require.Len(t, w.connect(shop()).answerAll(false), 1)
+		require.NoError(t, w.stop())
+		w.run()
+		require.Equal(t, w.clock.Now().Add(time.Second), w.status().Next, "a restart keeps the pause")
+		w.clock.Step(time.Second)
+	}
+	assert.Len(t, w.connect(shop()).answerAll(false), 1)
+	assert.Empty(t, w.keys())
+}
+
 func TestFiringsWaitForTheirStream(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{})
 	for i, key := range []schedulerapi.Key{job("job"), reminder("Cart", "1", "cart"), reminder("Cart2", "1", "other")} {
@@ -203,7 +218,8 @@ func TestMetrics(t *testing.T) {
 	s := w.connect(shop())
 	w.clock.Step(time.Second)
 	s.answer(s.next(), false)
-	s.answer(s.next(), true)
+	w.clock.Step(time.Second)
+	s.answerAll(true)
 	assert.Subset(t, gather(t, registry), map[string]float64{
 		"jobs_created_total job": 1, "jobs_created_total actor": 1, "jobs_created_failed_total job": 1, "jobs_deleted_total job": 1,
 		"jobs_bulk_deleted_total": 1, "jobs_undelivered_total job": 1, "jobs_undelivered_total actor": 1, "jobs_failed_total job": 1,

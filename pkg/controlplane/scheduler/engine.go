@@ -294,7 +294,8 @@ func (e *engine) enqueue(job *entry, now time.Time) {
 func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
 	d, p := job.definition(), job.progress
 	p.attempts++
-	retry := !succeeded && (d.retries == forever || int64(job.attempts) < d.retries) && !d.expired(d.due(p))
+	due := instant(now.UnixMicro() + d.retryInterval)
+	retry := !succeeded && (d.retries == forever || int64(job.attempts) < d.retries) && !d.expired(due)
 	if !retry {
 		s, err := e.schedule(d.schedule)
 		if err != nil {
@@ -315,8 +316,9 @@ func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
 			return
 		}
 		p = progress{planned: instantOf(next), last: job.planned, count: job.count + 1}
+		due = d.due(p.planned)
 	}
-	job.progress, job.due = p, d.due(p)
+	job.progress, job.due = p, due
 	e.markUnstored(job.key)
 	e.enqueue(job, now)
 }

@@ -25,7 +25,7 @@ func newEntry(key string, encoded []byte, p progress) (*entry, bool) {
 	both := key + string(encoded) // one allocation
 	e := &entry{key: both[:len(key)], encoded: both[len(key):], progress: p}
 	d, ok := decodeDefinition(e.encoded)
-	e.due = d.due(p)
+	e.due = d.due(p.planned)
 	return e, ok
 }
 

@@ -26,12 +26,18 @@ type modelJob struct {
 	retries, retryInterval int // -1 retries for ever
 	collapse               bool
 	next, count, attempts  int
+	retry                  int
 }
 
-func (j modelJob) due() int { return j.next + j.attempts*j.retryInterval }
+func (j modelJob) due() int {
+	if j.attempts > 0 {
+		return j.retry
+	}
+	return j.next
+}
 
-func (j modelJob) after(succeeded bool, sent int) (later modelJob, exists bool) {
-	j.attempts++
+func (j modelJob) after(succeeded bool, sent, now int) (later modelJob, exists bool) {
+	j.attempts, j.retry = j.attempts+1, now+j.retryInterval
 	if !succeeded && (j.retries < 0 || j.attempts <= j.retries) && (j.expiry == 0 || j.due() < j.expiry) {
 		return j, true
 	}
@@ -147,7 +153,7 @@ func (m *model) answer(i int, succeeded bool) {
 	if m.jobs[name].data != string(f.GetData().GetValue()) {
 		return // deleted or replaced
 	}
-	if later, exists := m.jobs[name].after(succeeded, f.sent); exists {
+	if later, exists := m.jobs[name].after(succeeded, f.sent, m.now); exists {
 		m.jobs[name], m.history[name] = later, append(m.history[name], later)
 	} else {
 		delete(m.jobs, name)

@@ -4,14 +4,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 )
 
-// A stored value is a zero byte, the format's version, the progress and the definition. No protobuf message
-// begins with a zero byte, so a value of Dapr's scheduler is never taken for ours. Numbers are varints, and
-// texts follow their length. The definition stays encoded in memory, where it needs a fraction of the room of
-// a protobuf message and has no pointers for the garbage collector.
+// A stored value is a zero byte, the format's version, the progress, after a failed attempt the time of the retry,
+// and the definition. No protobuf message begins with a zero byte, so a value of Dapr's scheduler is never taken for
+// ours. Numbers are varints, and texts follow their length. The definition stays encoded in memory, where it needs a
+// fraction of the room of a protobuf message and has no pointers for the garbage collector.
 const formatVersion = 1
 
 var (
@@ -66,15 +65,12 @@ const (
 	bytesValueFlag
 )
 
-// due returns when the scheduler must next look at a job.
-func (d definition) due(p progress) instant {
-	if d.expired(p.planned) {
+// due returns when the scheduler must look at a job whose next firing has not been tried.
+func (d definition) due(planned instant) instant {
+	if d.expired(planned) {
 		return d.expiry
 	}
-	if p.attempts > 0 && d.retryInterval > math.MaxInt64/2/int64(p.attempts) {
-		return math.MaxInt64 / 2
-	}
-	return p.planned + instant(int64(p.attempts)*d.retryInterval)
+	return planned
 }
 
 func (d definition) expired(at instant) bool { return d.expiry != 0 && at >= d.expiry }
@@ -117,11 +113,14 @@ func decodeDefinition(encoded string) (d definition, ok bool) {
 func (e *entry) encode() []byte {
 	b := append(make([]byte, 0, 32+len(e.encoded)), 0, formatVersion)
 	b = appendNumbers(b, int64(e.planned), int64(e.last), int64(e.count), int64(e.attempts))
+	if e.attempts > 0 {
+		b = appendNumbers(b, int64(e.due))
+	}
 	return append(b, e.encoded...)
 }
 
 func decodeEntry(key, value []byte) (*entry, error) {
-	const header, longestProgress = 2, 4 * binary.MaxVarintLen64
+	const header, longestProgress = 2, 5 * binary.MaxVarintLen64
 	if len(value) < header || value[0] != 0 || value[1] == 0 {
 		return nil, errUnreadable
 	}
@@ -132,10 +131,15 @@ func decodeEntry(key, value []byte) (*entry, error) {
 	start := string(value[:min(len(value), longestProgress)])
 	r := reader{rest: start}
 	p := progress{planned: instant(r.number()), last: instant(r.number()), count: uint32(r.number()), attempts: uint32(r.number())}
+	var retry instant
+	if p.attempts > 0 {
+		retry = instant(r.number())
+	}
 	e, ok := newEntry(string(key), value[len(start)-len(r.rest):], p)
 	if r.failed || !ok {
 		return nil, errUnreadable
 	}
+	e.due = max(e.due, retry)
 	return e, nil
 }
 
