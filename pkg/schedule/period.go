@@ -59,7 +59,7 @@ func (p Period) after(t time.Time) time.Time {
 }
 
 // ParseTime reads a point in time: RFC 3339, or a Go or ISO 8601 duration that counts from the given time.
-// Days, months and years are those of UTC.
+// Days, months and years are those of UTC. A time up to the start of 1970 stands for the given one.
 func ParseTime(text string, from time.Time) (time.Time, error) {
 	if len(text) > MaxLength {
 		return time.Time{}, errTooLong
@@ -76,7 +76,7 @@ func ParseTime(text string, from time.Time) (time.Time, error) {
 	} else if t, err = time.Parse(time.RFC3339Nano, text); err != nil {
 		return time.Time{}, fmt.Errorf("%q is neither a time nor a duration; write it like 2030-01-31T09:00:00Z, 1m30s or PT90S", text)
 	} else if t.Unix() < 1 {
-		t = time.Unix(1, 0) // SDKs send their zero time for "at once", and here it means "none"
+		t = from // SDKs send their zero time for "at once"; a schedule must not catch up on the years since then
 	}
 	if t.UTC().Year() > lastYear {
 		return time.Time{}, fmt.Errorf("%q is after the year %d", text, lastYear)

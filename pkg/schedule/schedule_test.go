@@ -33,7 +33,6 @@ func TestParseTime(t *testing.T) {
 		"P1Y1M1W1DT1M":                "2031-05-07T12:01:00Z",
 		"P1DT":                        "2030-03-30T12:00:00Z",
 		"2552-01-01T00:00:00.5+01:00": "2551-12-31T23:00:00.5Z",
-		"0001-01-01T00:00:00Z":        "1970-01-01T00:00:01Z",
 	} {
 		got, err := schedule.ParseTime(text, now)
 		require.NoError(t, err, text)
@@ -163,4 +162,14 @@ func FuzzReminder(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, firings(timer), firings(job))
 	})
+}
+
+func TestZeroDueTimeMeansNow(t *testing.T) {
+	created := time.Date(2030, time.January, 1, 0, 0, 0, 0, time.UTC)
+	for _, zero := range []string{"0001-01-01T00:00:00Z", "1970-01-01T00:00:00Z"} {
+		plan, err := schedule.ForJob(schedule.Spec{DueTime: zero, Schedule: "@every 1s", TTL: "1m"}, created)
+		require.NoError(t, err)
+		require.Equal(t, created, plan.First)
+		require.Equal(t, created.Add(time.Minute), plan.Expiry)
+	}
 }
