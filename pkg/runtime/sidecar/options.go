@@ -398,9 +398,6 @@ func (o *Options) validate() error {
 	case o.needsIdentity() && o.TrustAnchors == "":
 		return fail("%s needs the environment variable DAPR_TRUST_ANCHORS: the PEM root certificates to trust", o.identityFlag())
 	}
-	if err := o.validateServices(fail); err != nil {
-		return err
-	}
 	if err := o.validateHealth(fail); err != nil || o.UnixDomainSocket != "" {
 		return err
 	}

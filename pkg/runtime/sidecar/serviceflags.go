@@ -17,6 +17,8 @@ const (
 	schedulerFlag, schedulerPort = "scheduler-host-address", "50006"
 	// maxSchedulerStreams limits --scheduler-job-streams.
 	maxSchedulerStreams = 100
+	// defaultDisseminateTimeout is the default of --actors-disseminate-timeout.
+	defaultDisseminateTimeout = 30 * time.Second
 )
 
 // serviceFlags are the flags that say where placement and the scheduler are, as they were given.
@@ -32,7 +34,7 @@ func (o *Options) addServiceFlags(f *pflag.FlagSet) *serviceFlags {
 	f.StringVar(&s.actors, "actors-service", "", "placement:ADDRESSES, in place of --"+placementFlag)
 	f.StringVar(&s.reminders, "reminders-service", "", "scheduler:ADDRESSES, in place of --"+schedulerFlag)
 	f.IntVar(&o.SchedulerStreams, "scheduler-job-streams", schedulerclient.DefaultStreams, "number of streams on which each scheduler sends jobs and reminders")
-	f.DurationVar(&o.DisseminateTimeout, "actors-disseminate-timeout", 30*time.Second, "how long placement may take to move actors")
+	f.DurationVar(&o.DisseminateTimeout, "actors-disseminate-timeout", defaultDisseminateTimeout, "how long placement may take to move actors")
 	return s
 }
 
@@ -52,6 +54,16 @@ func (o *Options) readServices(s *serviceFlags, given func(string) bool, env Loo
 	o.PlacementAddresses, o.SchedulerAddresses = addressList(placement, placementPort), addressList(scheduler, schedulerPort)
 	o.placementOff = given(placementFlag) && len(o.PlacementAddresses) == 0
 	o.schedulerOff = given(schedulerFlag) && len(o.SchedulerAddresses) == 0
+
+	// These are no errors, because command lines with such values have worked in a released version.
+	if o.SchedulerStreams < 1 || o.SchedulerStreams > maxSchedulerStreams {
+		o.Warnings = append(o.Warnings, fmt.Sprintf("flag --scheduler-job-streams %d has no effect: use 1 to %d", o.SchedulerStreams, maxSchedulerStreams))
+		o.SchedulerStreams = schedulerclient.DefaultStreams
+	}
+	if o.DisseminateTimeout <= 0 {
+		o.Warnings = append(o.Warnings, fmt.Sprintf("flag --actors-disseminate-timeout %s has no effect: use a time above zero, such as 30s", o.DisseminateTimeout))
+		o.DisseminateTimeout = defaultDisseminateTimeout
+	}
 }
 
 // service returns the addresses in a value of the form NAME:ADDRESSES. It warns if the name is another one.
@@ -78,16 +90,6 @@ func addressList(list, port string) []string {
 		all = append(all, address)
 	}
 	return all
-}
-
-func (o *Options) validateServices(fail func(string, ...any) error) error {
-	switch {
-	case o.SchedulerStreams < 1 || o.SchedulerStreams > maxSchedulerStreams:
-		return fail("--scheduler-job-streams %d must be from 1 to %d", o.SchedulerStreams, maxSchedulerStreams)
-	case o.DisseminateTimeout <= 0:
-		return fail("--actors-disseminate-timeout %s must be above zero, such as 30s", o.DisseminateTimeout)
-	}
-	return nil
 }
 
 // whyNoPlacement says why the sidecar has no placement, and how it gets one. It is empty if it has one.

@@ -38,8 +38,12 @@ func TestAddressesOfServices(t *testing.T) {
 		require.Contains(t, o.whyNoScheduler(), tt.whyNoScheduler, tt.args)
 	}
 	for _, flag := range []string{"--scheduler-job-streams=0", "--scheduler-job-streams=101", "--actors-disseminate-timeout=0s"} {
-		_, err := ParseOptions([]string{"--app-id", "a", flag}, env())
-		require.ErrorContains(t, err, strings.Replace(flag, "=", " ", 1))
+		o, err := ParseOptions([]string{"--app-id", "a", flag}, env())
+		require.NoError(t, err)
+		require.Len(t, o.Warnings, 1)
+		require.Contains(t, o.Warnings[0], strings.Replace(flag, "=", " ", 1)+" has no effect")
+		require.Equal(t, 3, o.SchedulerStreams)
+		require.Equal(t, defaultDisseminateTimeout, o.DisseminateTimeout)
 	}
 }
 
