@@ -67,6 +67,21 @@ func (s *sidecar) waitNoJobs() {
 	s.await("all jobs are done", func() bool { return len(s.jobNames("")) == 0 })
 }
 
+func TestJobsPathsWithAnAppIDReachThatApp(t *testing.T) {
+	t.Parallel()
+	app := http.NewServeMux()
+	for _, version := range []string{"/v1.0/", "/v1.0-alpha1/"} {
+		app.HandleFunc(version, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.Path) })
+	}
+	s := newMachine(t).start("shop", given{appPort: serveApp(t, app)})
+	s.waitFor("/v1.0/healthz")
+	for _, path := range []string{"/v1.0/jobs", "/v1.0/jobs/x", "/v1.0-alpha1/jobs/x"} {
+		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodDelete} {
+			require.Equal(t, path, s.call(method, path, "", "dapr-app-id: shop").body, method)
+		}
+	}
+}
+
 func TestJobsAPI(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)

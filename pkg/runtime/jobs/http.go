@@ -25,6 +25,7 @@ func (b *Block) Routes() []httpapi.Route {
 		add := func(method, path, name string, h httpapi.HandlerFunc) {
 			all = append(all, httpapi.Route{
 				Methods: []string{method}, Path: v.path + path, Group: group, Version: v.name, ErrorCategory: errorCategory, MetricSegments: 2, Name: name, Handler: h,
+				YieldsToApp: true,
 			})
 		}
 		add(http.MethodPost, "/{name}", "ScheduleJob", b.schedule)
