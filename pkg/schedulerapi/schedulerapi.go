@@ -59,3 +59,12 @@ func Collapses(job *schedulerv1.Job) bool {
 	}
 	return false
 }
+
+// A scheduler whose answer to WatchJobs has the header TakesBackHeader knows the result GivenBack. It passes that firing to
+// another stream without counting a failure, and puts no more firings on this one. Dapr's scheduler takes a firing back
+// only when its stream ends.
+const (
+	TakesBackHeader = "dapr-scheduler-takes-back"
+
+	GivenBack schedulerv1.WatchJobsRequestResultStatus = 10001
+)

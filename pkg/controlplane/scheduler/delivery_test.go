@@ -128,6 +128,22 @@ func TestStuckStreamHoldsOneFiringUntilItEnds(t *testing.T) {
 	assert.Equal(t, []string{"first"}, healthy.answerAll(true))
 }
 
+func TestFiringThatIsGivenBackGoesToAnotherStream(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{})
+	first := w.connect(shop())
+	w.schedule(job("slow"), in("0s"))
+	slow := first.next()
+	w.schedule(job("back"), &pb.Job{DueTime: new("0s"), FailurePolicy: constant(0, new(uint32(0)))})
+	back := result(first.next().GetId(), true)
+	back.GetResult().Status = schedulerapi.GivenBack
+	first.tell(back)
+	w.schedule(job("new"), in("0s"))
+	assert.Equal(t, 2, w.status().Waiting, "the stream gets no more")
+	first.answer(slow, true)
+	assert.ElementsMatch(t, []string{"back", "new"}, w.connect(shop()).answerAll(true))
+	assert.Empty(t, w.keys())
+}
+
 func TestStuckActorTypeHoldsUpNoOther(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{})
 	var records []schedulerapi.Record

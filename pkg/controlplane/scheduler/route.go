@@ -40,6 +40,7 @@ type stream struct {
 	unanswered map[uint64]*firing
 	unsent     []*firing
 	hasUnsent  signal
+	retired    bool // it has given a firing back, and stays open only for those that it still runs
 }
 
 type firing struct {
@@ -87,7 +88,7 @@ func (r *route) setLimits() {
 func (r *route) leastBusy() int {
 	best, fewest := -1, schedulerapi.MaxUnanswered
 	for n := 0; n < len(r.members) && fewest > 0; n++ {
-		if i := (r.turn + n) % len(r.members); r.members[i].running < fewest {
+		if i := (r.turn + n) % len(r.members); r.members[i].running < fewest && !r.members[i].stream.retired {
 			best, fewest = i, r.members[i].running
 		}
 	}
@@ -190,6 +191,15 @@ func (f *firing) release() *route {
 	return r
 }
 
+// putBack lets a firing wait for a stream again, and returns its route.
+func (f *firing) putBack() *route {
+	r := f.release()
+	if !f.job.gone {
+		r.ready.add(f.job)
+	}
+	return r
+}
+
 // join opens a stream for routes, which are given by their keys, with the stream's limits for each.
 func (e *engine) join(routes map[string]map[string]int) *stream {
 	e.mu.Lock()
@@ -214,9 +224,7 @@ func (e *engine) leave(s *stream) {
 	defer e.mu.Unlock()
 	e.streams--
 	for _, f := range s.unanswered {
-		if r := f.release(); !f.job.gone {
-			r.ready.add(f.job)
-		}
+		f.putBack()
 	}
 	s.unsent = nil
 	for _, m := range s.members {
@@ -246,6 +254,16 @@ func (e *engine) nextUnsent(s *stream) (id uint64, job entry, ok bool) {
 		}
 	}
 	return 0, entry{}, false
+}
+
+// takeBack gives a firing to another stream, and retires this one.
+func (e *engine) takeBack(s *stream, id uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s.retired = true
+	if f := s.unanswered[id]; f != nil {
+		e.dispatch(f.putBack())
+	}
 }
 
 // answer takes the result of a firing. It ignores an id that the stream does not hold.

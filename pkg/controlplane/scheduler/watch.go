@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -46,6 +48,7 @@ func (s *Scheduler) WatchJobs(call schedulerv1.Scheduler_WatchJobsServer) error 
 	if err != nil {
 		return err
 	}
+	_ = grpc.SetHeader(call.Context(), metadata.Pairs(schedulerapi.TakesBackHeader, "true")) // the stream works without it
 	// Recv and Send can block on a stuck peer until this function returns, so they have goroutines of their own.
 	ended := make(chan error, 2)
 	go func() { ended <- s.receive(e, call, ended) }()
@@ -88,7 +91,11 @@ func (s *Scheduler) receive(e *engine, call schedulerv1.Scheduler_WatchJobsServe
 		if result == nil {
 			return status.Error(codes.InvalidArgument, "only results may follow the initial message; open a new stream to change it")
 		}
-		e.answer(stream, result.GetId(), result.GetStatus() == schedulerv1.WatchJobsRequestResultStatus_SUCCESS)
+		if result.GetStatus() == schedulerapi.GivenBack {
+			e.takeBack(stream, result.GetId())
+		} else {
+			e.answer(stream, result.GetId(), result.GetStatus() == schedulerv1.WatchJobsRequestResultStatus_SUCCESS)
+		}
 	}
 }
 

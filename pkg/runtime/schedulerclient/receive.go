@@ -21,9 +21,9 @@ const closeTimeout = 2 * time.Second
 // its failure policy applies. The context ends when the connection is lost: the scheduler then sends the firing again.
 type Handler func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error
 
-// ErrNotDelivered in the error of a Handler gives the firing back without counting a failure. The protocol has no
-// such answer, so the client ends the stream, once its other firings are answered. Use it only while no firing
-// can be delivered.
+// ErrNotDelivered in the error of a Handler gives the firing back without counting a failure. The client
+// replaces the stream, and ends it once its other firings are answered. Our scheduler takes the firing back at once, and
+// Dapr's only then.
 var ErrNotDelivered = errors.New("the firing was not delivered")
 
 // receiver is a handler with its running calls.
@@ -131,7 +131,7 @@ type stream struct {
 	// replaced means that there is a stream for a newer offer. This one still takes what that offer includes,
 	// because the scheduler goes on sending here while a slow firing runs.
 	replaced bool
-	// refusing means that a firing was left without an answer.
+	// refusing means that a firing was given back.
 	refusing, closed bool
 }
 
@@ -176,14 +176,14 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 	}
 }
 
-// take returns the receiver for a firing, or nil if the firing stays without an answer.
+// take returns the receiver for a firing, or nil if the firing is given back.
 func (s *stream) take(firing *schedulerv1.WatchJobsResponse) (r *receiver) {
 	s.update(func() {
 		if !s.refusing {
 			r = s.client.admit(firing)
 		}
 		if r == nil {
-			s.refuse()
+			s.giveBack(firing.GetId())
 			return
 		}
 		s.running++
@@ -194,13 +194,25 @@ func (s *stream) take(firing *schedulerv1.WatchJobsResponse) (r *receiver) {
 func (s *stream) answer(id uint64, err error) {
 	s.running--
 	if errors.Is(err, ErrNotDelivered) {
-		s.refuse()
+		s.giveBack(id)
 		return
 	}
 	result := &schedulerv1.WatchJobsRequestResult{Id: id}
 	if err != nil {
 		result.Status = schedulerv1.WatchJobsRequestResultStatus_FAILED
 	}
+	s.send(result)
+}
+
+func (s *stream) giveBack(id uint64) {
+	s.refuse()
+	// The header has come before the firing, so this does not block. Sending after CloseSend would abort the stream.
+	if header, _ := s.call.Header(); !s.closed && len(header.Get(schedulerapi.TakesBackHeader)) > 0 {
+		s.send(&schedulerv1.WatchJobsRequestResult{Id: id, Status: schedulerapi.GivenBack})
+	}
+}
+
+func (s *stream) send(result *schedulerv1.WatchJobsRequestResult) {
 	_ = s.call.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Result{Result: result}}) // Recv has the error
 }
 
