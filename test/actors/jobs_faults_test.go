@@ -131,6 +131,37 @@ func TestASlowJobFinishesBeforeTheSidecarEnds(t *testing.T) {
 	m.start("shop", given{}).waitNoJobs()
 }
 
+func TestASlowJobHoldsUpNoneThatWasGivenBack(t *testing.T) {
+	t.Parallel()
+	hold, release := heldJobs()
+	defer release()
+	app, calls := jobApp(func(r *http.Request) int {
+		if r.PathValue("name") == "slow" {
+			return hold(r)
+		}
+		return http.StatusOK
+	})
+	server := &http.Server{Handler: app}
+	server.SetKeepAlivesEnabled(false)
+	t.Cleanup(func() { server.Close() })
+	port := servers.FreePortNumber(t)
+	listen := func() net.Listener {
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		require.NoError(t, err)
+		go server.Serve(l)
+		return l
+	}
+	first := listen()
+	s := newMachine(t).start("shop", given{appPort: port, args: []string{"--scheduler-job-streams", "1", "--log-level", "debug"}})
+	s.scheduleJob("slow", `{"dueTime":"0s"}`)
+	require.Equal(t, "slow", next(t, calls).name)
+	require.NoError(t, first.Close())
+	s.scheduleJob("once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
+	s.waitLog("goes back to the scheduler")
+	listen()
+	require.Equal(t, "once", next(t, calls).name)
+}
+
 func TestAJobWaitsForAnAppThatIsDown(t *testing.T) {
 	t.Parallel()
 	app, calls := jobApp(nil)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
@@ -41,15 +42,20 @@ func (b *Block) Receive(ctx context.Context) {
 	if b.o.Scheduler == nil {
 		return
 	}
+	var receiving sync.WaitGroup // a slow job of an earlier round must not hold up the next one
+	defer receiving.Wait()
 	for {
 		present, absent := context.WithCancel(ctx)
-		b.o.Scheduler.ReceiveJobs(present, func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
-			err := b.fire(ctx, firing)
-			if errors.Is(err, schedulerclient.ErrNotDelivered) {
-				absent()
-			}
-			return err
+		receiving.Go(func() {
+			b.o.Scheduler.ReceiveJobs(present, func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
+				err := b.fire(ctx, firing)
+				if errors.Is(err, schedulerclient.ErrNotDelivered) {
+					absent()
+				}
+				return err
+			})
 		})
+		<-present.Done()
 		absent()
 		select {
 		case <-ctx.Done():

@@ -33,13 +33,17 @@ type receiver struct {
 }
 
 // ReceiveJobs passes the firings of the app's jobs to the handler until ctx ends. It returns when the running
-// ones have ended. Firings wait in the scheduler while no sidecar of the app receives them. Only one call may run
-// at a time.
+// ones have ended. Firings wait in the scheduler while no sidecar of the app receives them. A later call takes over
+// from an earlier one.
 func (c *Client) ReceiveJobs(ctx context.Context, h Handler) {
 	r := &receiver{handle: h}
 	c.change(func() { c.jobs = r })
 	<-ctx.Done()
-	c.change(func() { c.jobs = nil })
+	c.change(func() {
+		if c.jobs == r {
+			c.jobs = nil
+		}
+	})
 	r.running.Wait()
 }
 
