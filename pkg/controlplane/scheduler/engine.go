@@ -48,6 +48,7 @@ type engine struct {
 
 	routes     map[string]*route
 	streams    int
+	joined     chan struct{} // closed and replaced when a stream opens
 	lastFiring uint64
 	schedules  map[string]schedule.Schedule
 
@@ -72,7 +73,7 @@ func (s signal) send() {
 func newEngine(store Store, o Options, m *metrics) *engine {
 	e := &engine{
 		store: store, clock: o.Clock, log: o.Log, metrics: m, maxMemory: o.MaxMemory,
-		loaded: make(chan struct{}), stopped: make(chan struct{}),
+		loaded: make(chan struct{}), stopped: make(chan struct{}), joined: make(chan struct{}),
 		hasEarlierJob: newSignal(), hasWrites: newSignal(), hasProgress: newSignal(),
 		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),
 		routes: map[string]*route{}, schedules: map[string]schedule.Schedule{}, unstored: map[string]struct{}{},

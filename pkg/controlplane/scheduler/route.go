@@ -36,6 +36,7 @@ type member struct {
 
 // A stream is one call of WatchJobs.
 type stream struct {
+	appID      string
 	members    []*member
 	unanswered map[uint64]*firing
 	unsent     []*firing
@@ -201,11 +202,13 @@ func (f *firing) putBack() *route {
 }
 
 // join opens a stream for routes, which are given by their keys, with the stream's limits for each.
-func (e *engine) join(routes map[string]map[string]int) *stream {
+func (e *engine) join(appID string, routes map[string]map[string]int) *stream {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	s := &stream{unanswered: map[uint64]*firing{}, hasUnsent: newSignal()}
+	s := &stream{appID: appID, unanswered: map[uint64]*firing{}, hasUnsent: newSignal()}
 	e.streams++
+	close(e.joined)
+	e.joined = make(chan struct{})
 	for key, limits := range routes {
 		r := e.route(key)
 		m := &member{stream: s, route: r, limits: limits}

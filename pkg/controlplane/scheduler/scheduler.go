@@ -44,6 +44,9 @@ type Options struct {
 	// Authorize says whether the caller in ctx may act as an app. An error without a gRPC status becomes
 	// PermissionDenied. Without this function, everyone may.
 	Authorize func(ctx context.Context, namespace, appID string) error
+	// GuardReminders keeps an app from reading, replacing and deleting a reminder that another app has registered,
+	// unless it has a stream for the actor type. It protects only as far as Authorize checks who an app is.
+	GuardReminders bool
 	// Address is the host and port that WatchHosts names. Without it, WatchHosts answers Unimplemented, and
 	// sidecars use the addresses that they were given.
 	Address string

@@ -20,6 +20,10 @@ func (s *Scheduler) ScheduleJob(ctx context.Context, req *schedulerv1.ScheduleJo
 		return nil, err
 	}
 	counters := s.metrics.of(key.ActorType)
+	if err := s.guardOne(ctx, e, key); err != nil {
+		counters.createFailed.Inc()
+		return nil, err
+	}
 	if err := e.create(ctx, key, req); err != nil {
 		counters.createFailed.Inc()
 		return nil, err
@@ -52,6 +56,9 @@ func (s *Scheduler) GetJob(ctx context.Context, req *schedulerv1.GetJobRequest) 
 	if err != nil {
 		return nil, err
 	}
+	if err := s.guardOne(ctx, e, key); err != nil {
+		return nil, err
+	}
 	r, err := e.record(key)
 	if err != nil {
 		return nil, err
@@ -79,6 +86,9 @@ func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobReq
 	if err := key.Validate(); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
+	if err := s.guardOne(ctx, e, key); err != nil {
+		return nil, err
+	}
 	if _, err := e.deleteKeys(ctx, key.String()); err != nil {
 		return nil, err
 	}
@@ -90,6 +100,9 @@ func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobReq
 func (s *Scheduler) ListJobs(ctx context.Context, req *schedulerv1.ListJobsRequest) (*schedulerv1.ListJobsResponse, error) {
 	e, key, err := s.admit(ctx, "", req.GetMetadata())
 	if err != nil {
+		return nil, err
+	}
+	if err := s.guardAll(ctx, e, key, prefixOf(key)); err != nil {
 		return nil, err
 	}
 	answer, size := &schedulerv1.ListJobsResponse{}, 0
@@ -115,7 +128,11 @@ func (s *Scheduler) DeleteByNamePrefix(ctx context.Context, req *schedulerv1.Del
 	if key.ActorType != "" && key.ActorID == "" && req.GetNamePrefix() != "" {
 		return nil, status.Error(codes.InvalidArgument, "deleting reminders by a prefix of their name needs an actor id")
 	}
-	if _, err := e.deletePrefix(ctx, prefixOf(key)+req.GetNamePrefix()); err != nil {
+	prefix := prefixOf(key) + req.GetNamePrefix()
+	if err := s.guardAll(ctx, e, key, prefix); err != nil {
+		return nil, err
+	}
+	if _, err := e.deletePrefix(ctx, prefix); err != nil {
 		return nil, err
 	}
 	s.metrics.bulkDeleted.Inc()
@@ -140,6 +157,9 @@ func (s *Scheduler) DeleteByMetadata(ctx context.Context, req *schedulerv1.Delet
 			}
 			last = job.routeKey()
 		}
+	}
+	if err := s.guardAll(ctx, e, key, prefixes[0]); err != nil {
+		return nil, err
 	}
 	for _, prefix := range prefixes {
 		if _, err := e.deletePrefix(ctx, prefix); err != nil {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
@@ -15,12 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-const (
-	// maxActorTypes limits the actor types of a stream, and its concurrency limits.
-	maxActorTypes = 10_000
-	// internalTypes begins the actor types of workflows: dapr.internal.NAMESPACE.APP.KIND.
-	internalTypes = "dapr.internal."
-)
+// maxActorTypes limits the actor types of a stream, and its concurrency limits.
+const maxActorTypes = 10_000
 
 // WatchHosts names Options.Address, and ends with Run.
 func (s *Scheduler) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Scheduler_WatchHostsServer) error {
@@ -79,7 +74,7 @@ func (s *Scheduler) receive(e *engine, call schedulerv1.Scheduler_WatchJobsServe
 	if err != nil {
 		return err
 	}
-	stream := e.join(routes)
+	stream := e.join(initial.GetAppId(), routes)
 	defer e.leave(stream)
 	go func() { ended <- e.send(stream, call) }()
 	for {
@@ -138,7 +133,7 @@ func routesOf(initial *schedulerv1.WatchJobsRequestInitial) (map[string]map[stri
 		return routes, nil
 	}
 	for _, actorType := range initial.GetActorTypes() {
-		if strings.HasPrefix(actorType, internalTypes) && !strings.HasPrefix(actorType, internalTypes+namespace+"."+appID+".") {
+		if !mayHost(namespace, appID, actorType) {
 			return nil, status.Errorf(codes.PermissionDenied, "the actor type %q belongs to the workflows of another app than %q", actorType, appID)
 		}
 		if actorType != "" {

@@ -81,7 +81,9 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	self := etcdstore.Candidate{ID: o.id, Address: address, Broadcast: cmp.Or(o.broadcast, address), Secret: rand.Text()}
 	r.router = newRouter(p, self, r.identity)
 	r.store = etcdstore.New(o.prefix, self, etcdstore.Options{Log: p.Log, Follow: r.router.follow, Wait: r.router.wait})
-	r.engine = scheduler.New(r.store, scheduler.Options{Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, MaxMemory: o.maxMemory.bytes})
+	r.engine = scheduler.New(r.store, scheduler.Options{
+		Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, GuardReminders: o.tls, MaxMemory: o.maxMemory.bytes,
+	})
 	server, admin := r.servers()
 
 	var namespaces cache.SharedIndexInformer

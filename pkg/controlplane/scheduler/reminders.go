@@ -1,0 +1,79 @@
+package scheduler
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+const (
+	// internalTypes begins the actor types of workflows: dapr.internal.NAMESPACE.APP.KIND.
+	internalTypes = "dapr.internal."
+	// hostWait is how long a call waits for its app to become a host. After a sidecar has started, or the leader has
+	// changed, calls can arrive before the stream that names the actor types.
+	hostWait = 5 * time.Second
+)
+
+// mayHost is false for the actor types of another app's workflows.
+func mayHost(namespace, appID, actorType string) bool {
+	return !strings.HasPrefix(actorType, internalTypes) || strings.HasPrefix(actorType, internalTypes+namespace+"."+appID+".")
+}
+
+// guardOne applies Options.GuardReminders to a call about one key.
+func (s *Scheduler) guardOne(ctx context.Context, e *engine, key schedulerapi.Key) error {
+	return s.guard(ctx, e, key, func() bool {
+		job, found := e.get(key.String())
+		return found && job.definition().appID != key.AppID
+	})
+}
+
+// guardAll applies Options.GuardReminders to a call about all keys with a prefix.
+func (s *Scheduler) guardAll(ctx context.Context, e *engine, key schedulerapi.Key, prefix string) error {
+	return s.guard(ctx, e, key, func() bool {
+		for job := range e.scan(prefix, "") {
+			if job.definition().appID != key.AppID {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func (s *Scheduler) guard(ctx context.Context, e *engine, key schedulerapi.Key, reachesOthers func() bool) error {
+	if !s.options.GuardReminders || key.ActorType == "" {
+		return nil
+	}
+	hosts, joined := e.hosts(key)
+	if hosts || !reachesOthers() {
+		return nil
+	}
+	timer := e.clock.NewTimer(hostWait)
+	defer timer.Stop()
+	for ; !hosts; hosts, joined = e.hosts(key) {
+		select {
+		case <-joined:
+		case <-e.stopped:
+			return errNotServing
+		case <-ctx.Done():
+			return status.FromContextError(ctx.Err()).Err()
+		case <-timer.C():
+			return status.Errorf(codes.PermissionDenied,
+				"another app has registered the reminder, and %q does not host the actor type %q; use an app that does", key.AppID, key.ActorType)
+		}
+	}
+	return nil
+}
+
+// hosts reports whether the key's app has a stream for its actor type. joined is closed when the next stream opens.
+func (e *engine) hosts(key schedulerapi.Key) (hosts bool, joined <-chan struct{}) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r := e.routes[schedulerapi.Prefix(schedulerapi.Reminder, key.Namespace, key.ActorType)]
+	return r != nil && slices.ContainsFunc(r.members, func(m *member) bool { return m.stream.appID == key.AppID }), e.joined
+}

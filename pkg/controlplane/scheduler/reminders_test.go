@@ -1,0 +1,62 @@
+package scheduler_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	pb "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/test/eventually"
+)
+
+func TestOnlyHostsReachTheRemindersOfOthers(t *testing.T) {
+	failure := func(_ any, err error) error { return err }
+	type call func(context.Context, *world, schedulerapi.Key) error
+	for name, call := range map[string]call{
+		"overwrite": func(_ context.Context, w *world, k schedulerapi.Key) error { return w.trySchedule(k, in("0s"), true) },
+		"delete":    func(_ context.Context, w *world, k schedulerapi.Key) error { return w.delete(k) },
+		"get": func(ctx context.Context, w *world, k schedulerapi.Key) error {
+			return failure(w.GetJob(ctx, &pb.GetJobRequest{Name: k.Name, Metadata: k.Metadata()}))
+		},
+		"list": func(ctx context.Context, w *world, k schedulerapi.Key) error {
+			return failure(w.ListJobs(ctx, &pb.ListJobsRequest{Metadata: k.Metadata()}))
+		},
+		"delete by name": func(ctx context.Context, w *world, k schedulerapi.Key) error {
+			return failure(w.DeleteByNamePrefix(ctx, &pb.DeleteByNamePrefixRequest{Metadata: k.Metadata()}))
+		},
+		"delete by id": func(ctx context.Context, w *world, k schedulerapi.Key) error {
+			k.ActorID = ""
+			return failure(w.DeleteByMetadata(ctx, &pb.DeleteByMetadataRequest{Metadata: k.Metadata(), IdPrefixMatch: new(true)}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := start(t, newStore(), scheduler.Options{GuardReminders: true})
+			own := reminder("Cart", "1", "a")
+			w.schedule(own, in("0s"))
+			require.NoError(t, call(t.Context(), w, own), "who has registered it needs no stream")
+			w.schedule(own, in("0s"))
+
+			other, ended := own, make(chan error, 1)
+			other.AppID = "web"
+			begin := func() {
+				go func() { ended <- call(t.Context(), w, other) }()
+				eventually.True(t, w.clock.HasWaiters, "the call waits") // no job is in the future, so the timer is the call's
+			}
+			w.connect(shop("Cart"))
+			w.connect(&pb.WatchJobsRequestInitial{Namespace: "default", AppId: "web", ActorTypes: []string{"Page"}})
+			begin()
+			w.clock.Step(time.Minute)
+			assertStatus(t, <-ended, codes.PermissionDenied, `"web" does not host the actor type "Cart"`)
+			require.Equal(t, own, w.records()[0].Key)
+
+			begin()
+			w.connect(&pb.WatchJobsRequestInitial{Namespace: "default", AppId: "web", ActorTypes: []string{"Cart"}})
+			require.NoError(t, <-ended)
+		})
+	}
+}
