@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -159,6 +160,31 @@ func TestASlowJobHoldsUpNoneThatWasGivenBack(t *testing.T) {
 	s.scheduleJob("once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
 	s.waitLog("goes back to the scheduler")
 	listen()
+	require.Equal(t, "once", next(t, calls).name)
+}
+
+func TestJobsResumeAfterFailedHealthChecksWhileOneRuns(t *testing.T) {
+	t.Parallel()
+	hold, release := heldJobs()
+	defer release()
+	jobs, calls := jobApp(hold)
+	var sick atomic.Bool
+	app := http.NewServeMux()
+	app.Handle("/job/", jobs)
+	app.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) {
+		if sick.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
+	s := newMachine(t).start("shop", given{appPort: serveApp(t, app), args: []string{
+		"--enable-app-health-check", "--app-health-probe-interval", "1", "--app-health-probe-timeout", "990", "--app-health-threshold", "1",
+	}})
+	s.scheduleJob("slow", `{"dueTime":"0s"}`)
+	require.Equal(t, "slow", next(t, calls).name)
+	sick.Store(true)
+	s.waitLog("app is not healthy")
+	s.scheduleJob("once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
+	sick.Store(false)
 	require.Equal(t, "once", next(t, calls).name)
 }
 

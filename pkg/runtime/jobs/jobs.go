@@ -40,6 +40,8 @@ type Block struct {
 	onJob   *app.Renamed[*runtimev1.JobEventRequest, runtimev1.JobEventResponse]
 	// warnNoPort logs only at its first call.
 	warnNoPort func()
+	// receiving has the calls of ReceiveJobs, also earlier ones whose jobs still run.
+	receiving sync.WaitGroup
 }
 
 var (

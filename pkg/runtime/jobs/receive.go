@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 	"time"
 
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
@@ -38,15 +37,21 @@ var errNoHandler = errors.New("the app has no handler for it")
 
 // Receive implements block.Receiver. A firing that cannot reach the app goes back to the scheduler without using up
 // its retries, and the sidecar takes no more until the app listens again.
+//
+// While the app is unhealthy, Receive returns without waiting for running jobs, and its next call waits for them.
+// A job has no time limit, and would keep all blocks from receiving after the app has recovered.
 func (b *Block) Receive(ctx context.Context) {
 	if b.o.Scheduler == nil {
 		return
 	}
-	var receiving sync.WaitGroup // a slow job of an earlier round must not hold up the next one
-	defer receiving.Wait()
+	defer func() {
+		if health := b.o.App.Health(); health == nil || health.Healthy() {
+			b.receiving.Wait()
+		}
+	}()
 	for {
 		present, absent := context.WithCancel(ctx)
-		receiving.Go(func() {
+		b.receiving.Go(func() {
 			b.o.Scheduler.ReceiveJobs(present, func(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
 				err := b.fire(ctx, firing)
 				if errors.Is(err, schedulerclient.ErrNotDelivered) {

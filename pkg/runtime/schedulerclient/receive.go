@@ -37,7 +37,11 @@ type receiver struct {
 // from an earlier one.
 func (c *Client) ReceiveJobs(ctx context.Context, h Handler) {
 	r := &receiver{handle: h}
-	c.change(func() { c.jobs = r })
+	c.change(func() {
+		if ctx.Err() == nil { // or else a later call may run already
+			c.jobs = r
+		}
+	})
 	<-ctx.Done()
 	c.change(func() {
 		if c.jobs == r {
