@@ -17,13 +17,13 @@ const claimAttempts = 10
 type State struct {
 	store         *Store
 	actorType, id string
-	token         uuid.UUID
 	mayClaim      func() error
 
 	mu sync.Mutex
 	// busy exists during a claim or a write, and is closed at its end. Whoever has made it may use the
 	// following fields.
 	busy   chan struct{}
+	token  uuid.UUID
 	writes uint32
 	phase  phase
 }
@@ -43,7 +43,7 @@ const (
 // mayClaim returns an error if the actor may have moved. It keeps a host that has been paused from taking
 // the owner key from its successor, which would be safe, but would fail a call of the successor.
 func (s *Store) Activate(actorType, id string, mayClaim func() error) *State {
-	return &State{store: s, actorType: actorType, id: id, token: uuid.New(), mayClaim: mayClaim}
+	return &State{store: s, actorType: actorType, id: id, mayClaim: mayClaim}
 }
 
 // Get reads a key. If it has no value, the item's Data is empty. An activation that has lost the actor learns that
@@ -148,6 +148,10 @@ func (s *State) own(ctx context.Context) error {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
+		if s.phase == unclaimed {
+			// A failed attempt may be executed after a successor has come and gone. It must not give the actor back.
+			s.token = uuid.New()
+		}
 		failure := s.write(ctx, before, nil)
 		if failure == nil {
 			s.phase = owning

@@ -1,0 +1,64 @@
+package fenced_test
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/dapr/components-contrib/state"
+	"github.com/dapr/kit/logger"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	block "github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/inmemory"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// shared returns a store in memory, from which owner keys are deleted.
+func shared(t *testing.T) *block.Block {
+	t.Helper()
+	typ := "state.test" + strings.ToLower(rand.Text())
+	block.Drivers.Register(typ, func(*slog.Logger) state.Store { return inmemory.New(logger.NewLogger("test")) })
+	b := block.New(block.Options{AppID: "shop", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("shop")})
+	spec := component.Spec{Name: "store", Type: typ, Version: "v1", Metadata: map[string]string{"actorStateStore": "true"}}
+	require.NoError(t, b.Components().Open(t.Context(), spec))
+	t.Cleanup(func() { require.NoError(t, b.Components().Close(context.WithoutCancel(t.Context()), "store")) })
+	return b
+}
+
+func set(t *testing.T, s *fenced.State, value string) error {
+	t.Helper()
+	return s.Transact(t.Context(), []block.Operation{upsert("n", value)})
+}
+
+// delaying answers its first write with a time-out, and keeps it for the test to execute.
+type delaying struct {
+	*block.Block
+	delayed []block.Operation
+}
+
+func (d *delaying) TransactActorKeys(ctx context.Context, actorType, id string, operations []block.Operation) error {
+	if d.delayed == nil {
+		d.delayed = operations
+		return context.DeadlineExceeded
+	}
+	return d.Block.TransactActorKeys(ctx, actorType, id, operations)
+}
+
+func TestADelayedClaimDoesNotReviveItsActivation(t *testing.T) {
+	b := shared(t)
+	slow := &delaying{Block: b}
+	old := fenced.New(slow).Activate("cart", "1", placed)
+	require.ErrorIs(t, set(t, old, "1"), context.DeadlineExceeded)
+	require.NoError(t, set(t, old, "1"))
+
+	successor := fenced.New(b).Activate("cart", "1", placed)
+	require.NoError(t, set(t, successor, "2"))
+	require.NoError(t, successor.Release(t.Context()))
+	require.NoError(t, b.TransactActorKeys(t.Context(), "cart", "1", slow.delayed))
+	require.ErrorIs(t, set(t, old, "3"), fenced.ErrLost)
+}
