@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 const (
@@ -16,6 +17,9 @@ const (
 	deactivateTimeout = 30 * time.Second
 	// lostTimeout is how long Lost waits for the deactivations.
 	lostTimeout = 2 * time.Second
+	// stallTimeout is how long Moved waits while no deactivation ends. With the default time for draining, it is
+	// below the 8 seconds after which placement drops a host.
+	stallTimeout = 4 * time.Second
 )
 
 // Reason says why an actor is deactivated.
@@ -46,13 +50,14 @@ type chores struct {
 	released  []*fenced.State // whose owner keys are to delete
 	workers   int
 	releasing int
+	lastMoved time.Time // the end of the last deactivation that was not for being idle
 	nextSweep time.Time // zero if the sweeper waits until it is woken
 	closed    bool
 }
 
 // Moved drains and deactivates the actors for which moved is true. Their waiting calls go to the next host. When
-// ctx ends, it cancels the turns that still run, and the deactivations go on in the background. It is the
-// callback of the same name for placement.
+// ctx ends or the deactivations stall, it cancels the turns that still run, and the deactivations go on in the
+// background. It is the callback of the same name for placement.
 func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool) {
 	h.mu.Lock()
 	all := make([]*mailbox, 0, h.mailboxes)
@@ -63,6 +68,7 @@ func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool)
 	}
 	h.mu.Unlock()
 	var endings []*ending
+	var drain time.Duration
 	for _, m := range all {
 		if !moved(m.of.name, m.id) { // without the lock, because it takes long for many actors
 			continue
@@ -70,9 +76,23 @@ func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool)
 		h.mu.Lock()
 		if m.of.mailboxes[m.id] == m {
 			endings = append(endings, h.evict(m, Moved, m.of.settings.DrainTimeout))
+			if len(m.running) > 0 {
+				drain = max(drain, m.of.settings.DrainTimeout)
+			}
 		}
 		h.mu.Unlock()
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		// A deactivation may call an actor that moves too. That call waits for the end of the round.
+		for wait := drain + stallTimeout; wait > 0 && resiliency.Sleep(ctx, wait); {
+			h.mu.Lock()
+			wait = stallTimeout - time.Since(h.chores.lastMoved)
+			h.mu.Unlock()
+		}
+		cancel()
+	}()
 	h.await(ctx, endings)
 }
 
@@ -233,6 +253,9 @@ func (h *Host) deactivate(m *mailbox) {
 	}
 	if m.state != nil {
 		h.chores.released = append(h.chores.released, m.state)
+	}
+	if e.why != Idle {
+		h.chores.lastMoved = time.Now()
 	}
 	m.state, m.ending = nil, nil
 	close(e.done)

@@ -98,6 +98,31 @@ func TestDraining(t *testing.T) {
 	}
 }
 
+func TestAMoveWaitsOnlyWhileDeactivationsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{DrainTimeout: time.Minute}, host.Options{})
+		roundOver := make(chan struct{})
+		s.deactivate = func(ctx context.Context, a host.Actor) error {
+			if seconds, err := strconv.Atoi(a.ID); err == nil {
+				time.Sleep(time.Duration(seconds) * time.Second)
+				return nil
+			}
+			<-roundOver // as in a call of an actor that moves
+			assert.ErrorIs(t, s.TransactState(ctx, a, save("1")), fenced.ErrLost, "the next host may have it")
+			return nil
+		}
+		for _, id := range []string{"stuck", "3", "6"} {
+			require.NoError(t, s.call(t.Context(), id, "m"))
+		}
+		began := time.Now()
+		s.Moved(t.Context(), func(string, string) bool { return true })
+		close(roundOver)
+		require.Equal(t, 10*time.Second, time.Since(began))
+		synctest.Wait()
+		require.Empty(t, s.List(""))
+	})
+}
+
 func TestLosingPlacementEndsEverything(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newCluster(t).add(host.Settings{DrainTimeout: time.Hour}, host.Options{})
