@@ -40,6 +40,8 @@ type ending struct {
 	why  Reason
 	done chan struct{}
 	cut  *time.Timer // cancels the running turns; may be nil
+	// drained says that the running turns were cancelled.
+	drained bool
 	// disowned says that another host may have the actor already.
 	disowned bool
 }
@@ -163,6 +165,7 @@ func (h *Host) cutAfter(e *ending, drain time.Duration) {
 	switch {
 	case e.in.ending != e || len(e.in.running) == 0:
 	case drain <= 0:
+		e.drained = true
 		for _, t := range e.in.running {
 			t.cancel(ErrCutOff)
 		}

@@ -155,6 +155,46 @@ func TestAnAppThatMissedADeactivationGetsItAgain(t *testing.T) {
 	})
 }
 
+func TestReentrantCallsWaitForTheActivation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{Reentrant: true}, host.Options{})
+		require.NoError(t, s.call(t.Context(), "1", "before"))
+		s.deactivate = func(context.Context, host.Actor) error { return host.ErrNotRun }
+		s.Lost(nil)
+		s.deactivate = func(context.Context, host.Actor) error {
+			time.Sleep(time.Second)
+			return nil
+		}
+		s.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
+			return answer(""), s.TransactState(ctx, c.Actor, save("1"))
+		}
+		var wg sync.WaitGroup
+		for range 2 {
+			wg.Go(func() { assert.NoError(t, s.call(t.Context(), "1", "m", host.ReentrancyHeader, "one caller")) })
+		}
+		wg.Wait()
+	})
+}
+
+func TestNoReentrantCallEntersAfterTheDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{Reentrant: true}, host.Options{})
+		s.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
+			if c.Request.Path == "slow" {
+				<-ctx.Done()
+				time.Sleep(time.Second)
+			}
+			return answer(""), nil
+		}
+		go func() { _ = s.call(t.Context(), "1", "slow", host.ReentrancyHeader, "chain") }()
+		synctest.Wait()
+		go func() { _, _ = s.Deactivate(t.Context(), cart("1")) }()
+		synctest.Wait()
+		require.NoError(t, s.call(t.Context(), "1", "late", host.ReentrancyHeader, "chain"))
+		require.Equal(t, []string{"1 slow", "1 is requested", "1 late"}, s.seen())
+	})
+}
+
 func TestARefusedActivationIsDeactivated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := newCluster(t).add(host.Settings{}, host.Options{})

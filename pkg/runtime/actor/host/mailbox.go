@@ -65,9 +65,11 @@ func (h *Host) reenters(c *Call) bool {
 	return m != nil && m.admits(id)
 }
 
-// admits reports whether a call with the reentrancy id enters beside the running turns.
+// admits reports whether a call with the reentrancy id enters beside the running turns. It does not before the
+// first one has activated the actor, nor after they were cut off: nothing would end it then.
 func (m *mailbox) admits(id string) bool {
-	return id != "" && m.of.settings.Reentrant && len(m.running) > 0 && m.running[0].reentrancy == id
+	return id != "" && m.of.settings.Reentrant && len(m.running) > 0 && m.running[0].reentrancy == id &&
+		m.active && (m.ending == nil || !m.ending.drained)
 }
 
 // enter puts a turn into the mailbox of its actor, and waits until it may begin. Then leave must follow.
