@@ -244,14 +244,14 @@ func (h *Host) nextDue() *mailbox {
 // deactivate ends the activation of an actor. It gives up the lock while the app answers.
 func (h *Host) deactivate(m *mailbox) {
 	e, handler, wasActive := m.ending, m.of.handler, m.active
-	if wasActive || m.remembered && e.why == Idle {
+	if m.known || m.remembered && e.why == Idle {
 		h.mu.Unlock()
 		forgotten := h.makeForget(h.background, handler, m.actor(), e.why)
 		h.mu.Lock()
 		m.remembered = wasActive && !forgotten // after another idle time-out, one more attempt is the last
 	}
 	if wasActive {
-		m.active = false
+		m.active, m.known = false, false
 		m.of.active--
 	}
 	if m.state != nil {

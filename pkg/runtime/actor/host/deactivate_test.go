@@ -195,6 +195,21 @@ func TestNoReentrantCallEntersAfterTheDrain(t *testing.T) {
 	})
 }
 
+func TestAnActorThatNeverReachedTheAppGetsNoDeactivation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{}, host.Options{})
+		require.NoError(t, s.call(t.Context(), "1", "m"))
+		s.turn = func(context.Context, *host.Call) (*app.Response, error) { return nil, app.ErrNotListening }
+		for _, id := range []string{"1", "2"} {
+			require.ErrorIs(t, s.call(t.Context(), id, "m"), host.ErrNotRun)
+		}
+		s.Lost(nil)
+		require.Contains(t, s.seen(), "1 is lost")
+		require.NotContains(t, s.seen(), "2 is lost")
+		require.Empty(t, s.List(""))
+	})
+}
+
 func TestARefusedActivationIsDeactivated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := newCluster(t).add(host.Settings{}, host.Options{})

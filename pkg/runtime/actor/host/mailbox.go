@@ -27,6 +27,9 @@ type mailbox struct {
 	ending  *ending // set from the decision to deactivate until that is done; no waiting turn begins then
 
 	active bool
+	// known says that a turn of the activation may have reached the app. Others get no deactivation, because an
+	// SDK may crash on that of an actor which it does not have.
+	known bool
 	// remembered says that the actor is not active, but the app may not know.
 	remembered bool
 	state      *fenced.State // nil until the activation uses it
@@ -51,6 +54,9 @@ type turn struct {
 	name    string
 	handler Handler
 	nested  bool // another turn has let it in
+
+	// sent is set before leave, if the turn may have reached the app.
+	sent bool
 }
 
 // reenters reports whether a call belongs to the running turn of a reentrant actor.
@@ -183,6 +189,7 @@ func (h *Host) leave(t *turn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := t.in
+	m.known = m.known || t.sent
 	delete(h.turns, t.name)
 	m.of.pending--
 	if m.running = slices.DeleteFunc(m.running, func(other *turn) bool { return other == t }); len(m.running) == 0 {

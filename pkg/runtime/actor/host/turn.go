@@ -46,13 +46,15 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 		header[ReentrancyHeader] = []string{t.reentrancy}
 	}
 	announce(header, t.name)
+	t.sent = true
 	resp, err := h.perform(own, t.handler, c)
 	switch {
 	case err == nil:
 		return resp, nil
-	case errors.Is(err, app.ErrNotListening):
+	case errors.Is(err, app.ErrNotListening), errors.Is(err, ErrNotRun):
+		t.sent = false
 		return nil, marked{err, ErrNotRun}
-	case errors.Is(context.Cause(own), ErrCutOff) && !errors.Is(err, ErrNotRun):
+	case errors.Is(context.Cause(own), ErrCutOff):
 		return nil, fmt.Errorf("%w: %s may have run it", ErrCutOff, c.Actor)
 	}
 	return nil, err
