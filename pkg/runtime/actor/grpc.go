@@ -78,6 +78,7 @@ func (r rpc) ExecuteActorStateTransaction(ctx context.Context, in *runtimev1.Exe
 			Key: o.GetKey(), Value: o.GetValue().GetValue(), Condition: state.Condition{Metadata: o.GetMetadata()},
 		}}
 	}
+	ctx = host.InTurn(ctx, metadata.ValueFromIncomingContext(ctx, host.TurnHeader), metadata.ValueFromIncomingContext(ctx, "tracestate"))
 	return new(emptypb.Empty), r.block.SaveState(ctx, refIn(in), operations)
 }
 

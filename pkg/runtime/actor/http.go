@@ -8,6 +8,7 @@ import (
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
@@ -90,7 +91,8 @@ func (b *Block) saveState(w http.ResponseWriter, r *http.Request) error {
 			Key: o.Request.Key, Value: o.Request.Value, JSON: true, Condition: state.Condition{Metadata: o.Request.Metadata},
 		}}
 	}
-	return emptyUnless(w, b.SaveState(r.Context(), refOf(r), operations))
+	ctx := host.InTurn(r.Context(), r.Header[host.TurnHeader], r.Header["Tracestate"])
+	return emptyUnless(w, b.SaveState(ctx, refOf(r), operations))
 }
 
 func (b *Block) getState(w http.ResponseWriter, r *http.Request) error {

@@ -61,10 +61,21 @@ func (s *State) Get(ctx context.Context, key string) (state.Item, error) {
 // Transact executes all operations or none. The error wraps ErrLost if another activation has claimed the actor.
 // After an error the operations may have been executed, but never after a later Get or Transact has succeeded.
 func (s *State) Transact(ctx context.Context, operations []state.Operation) error {
+	return s.TransactIf(ctx, operations, func() error { return nil })
+}
+
+// TransactIf is Transact for a writer that may be outdated. If current returns nil, each Get and Transact that
+// begins later comes after this transaction. Otherwise the activation is lost, because it shares its memory with
+// the writer.
+func (s *State) TransactIf(ctx context.Context, operations []state.Operation, current func() error) error {
 	if err := s.store.check(operations); err != nil || len(operations) == 0 {
 		return err
 	}
 	return s.locked(ctx, func(ctx context.Context) error {
+		if err := current(); err != nil {
+			s.phase = lost
+			return fmt.Errorf("%w: %w", s.errLost(), err)
+		}
 		if err := s.own(ctx); err != nil {
 			return err
 		}

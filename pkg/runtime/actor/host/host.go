@@ -17,6 +17,7 @@ import (
 
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 	"k8s.io/utils/clock"
+	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -128,8 +129,9 @@ type Host struct {
 	o                       Options
 	peers                   *peer.Client
 	secrets                 secrets
-	caller, callerNamespace []string // the values of headers
-	turnPrefix              string   // makes the names of turns unique among sidecars
+	caller, callerNamespace []string   // the values of headers
+	turnPrefix              string     // makes the names of turns unique among sidecars
+	unanswered              *lru.Cache // has the names of ended turns that the app may still run
 
 	background context.Context //nolint:containedctx // of deactivations; ends with Close
 	stop       context.CancelFunc
@@ -177,6 +179,7 @@ func New(o Options) *Host {
 		o: o, peers: peer.NewClient(o.Peers), secrets: secrets{folder: o.Registry},
 		caller: []string{o.AppID}, callerNamespace: []string{o.Namespace}, turnPrefix: rand.Text()[:10],
 		wake: make(chan struct{}, 1), types: make(map[string]*actorType), turns: make(map[string]*turn),
+		unanswered: lru.New(maxUnanswered),
 	}
 	h.background, h.stop = context.WithCancel(context.Background())
 	return h

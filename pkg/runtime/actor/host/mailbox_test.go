@@ -3,6 +3,7 @@ package host_test
 import (
 	"context"
 	"io"
+	"net/http"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -89,6 +91,46 @@ func TestTheTimeOutBeginsWithTheTurn(t *testing.T) {
 		require.ErrorIs(t, <-second, outbound.ErrTimeout)
 		require.Equal(t, 6*time.Second, time.Since(began))
 	})
+}
+
+func TestACancelledTurnCannotWrite(t *testing.T) {
+	o := host.Options{Rules: rules(t, `{policies: {timeouts: {short: 3s}}, targets: {actors: {cart: {timeout: short}}}}`)}
+	for name, inTurn := range map[string]func(context.Context, http.Header) context.Context{
+		"header": func(ctx context.Context, h http.Header) context.Context {
+			return host.InTurn(ctx, h[host.TurnHeader], nil)
+		},
+		"trace": func(ctx context.Context, h http.Header) context.Context {
+			return host.InTurn(ctx, nil, h["Tracestate"])
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newCluster(t).add(host.Settings{}, o)
+				headers := map[string]http.Header{}
+				s.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
+					headers[c.Request.Path] = c.Request.Header
+					if c.Request.Path == "slow" {
+						<-ctx.Done()
+						return nil, ctx.Err()
+					}
+					return answer(""), nil
+				}
+				write := func(turn, value string) error {
+					return s.TransactState(inTurn(t.Context(), headers[turn]), cart("1"), save(value))
+				}
+				const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+				require.ErrorIs(t, s.call(t.Context(), "1", "slow", "Traceparent", parent), outbound.ErrTimeout)
+				require.NoError(t, s.call(t.Context(), "1", "next", "Traceparent", parent))
+				require.NoError(t, write("next", "2"), "a turn that has answered may leave work behind")
+				require.ErrorIs(t, write("slow", "1"), fenced.ErrLost)
+				synctest.Wait()
+				require.Equal(t, []string{"1 slow", "1 next", "1 is lost"}, s.seen())
+				item, err := s.GetState(t.Context(), cart("1"), "n")
+				require.NoError(t, err)
+				require.Equal(t, "2", string(item.Data))
+			})
+		})
+	}
 }
 
 func TestLimitOfActiveActors(t *testing.T) {

@@ -33,7 +33,34 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 	if s == nil {
 		return ErrNotActive
 	}
-	return h.checkLoss(a, s, s.Transact(ctx, operations))
+	return h.checkLoss(a, s, s.TransactIf(ctx, operations, func() error {
+		if name, ok := ctx.Value(turnKey{}).(string); ok {
+			if _, found := h.unanswered.Get(name); found {
+				return errUnanswered
+			}
+		}
+		return nil
+	}))
+}
+
+// maxUnanswered is how many turns that have ended without an answer are remembered.
+const maxUnanswered = 10_000
+
+var errUnanswered = errors.New("the write comes from a turn that was cancelled, and later turns may have run")
+
+type turnKey struct{}
+
+// InTurn returns the context for TransactState of a request with these values of TurnHeader and tracestate. If they
+// name a turn that has ended without the app's answer, the transaction fails with fenced.ErrLost.
+func InTurn(ctx context.Context, turn, tracestate []string) context.Context {
+	name := member(tracestate)
+	if len(turn) > 0 {
+		name = turn[0]
+	}
+	if name == "" {
+		return ctx
+	}
+	return context.WithValue(ctx, turnKey{}, name)
 }
 
 // stateOf returns the state of an actor's activation, or nil if it has none.
@@ -79,7 +106,7 @@ func (h *Host) checkLoss(a Actor, s *fenced.State, err error) error {
 	}
 	h.mu.Unlock()
 	if unexpected {
-		h.o.Log.Warn("the state store has refused an actor, which is deactivated: another sidecar has had it, or its key "+fenced.OwnerKey+" was deleted", "actor", a.String())
+		h.o.Log.Warn("an actor is deactivated, because its state may be outdated, or its key "+fenced.OwnerKey+" was deleted", "actor", a.String(), "error", err)
 	}
 	return err
 }

@@ -48,6 +48,9 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	announce(header, t.name)
 	t.sent = true
 	resp, err := h.perform(own, t.handler, c)
+	if err != nil && (own.Err() != nil || errors.Is(err, outbound.ErrTimeout) || errors.Is(err, app.ErrInterrupted)) {
+		h.unanswered.Add(t.name, nil)
+	}
 	switch {
 	case err == nil:
 		return resp, nil
