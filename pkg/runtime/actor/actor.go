@@ -123,7 +123,7 @@ func New(o Options) *Block {
 		o.Clock = clock.RealClock{}
 	}
 	b := &Block{
-		o: o, log: telemetry.Scope(o.Log, "dapr.runtime.actors"), store: fenced.New(o.Store),
+		o: o, log: telemetry.Scope(o.Log, "dapr.runtime.actors"), store: fenced.NewAt(o.Store, o.Address),
 		asked: make(chan struct{}), used: make(chan struct{}), left: make(chan struct{}), updating: make(chan struct{}, 1),
 	}
 	b.use = sync.OnceFunc(func() { close(b.used) })

@@ -11,10 +11,12 @@ package fenced
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -43,10 +45,20 @@ var _ Backend = (*state.Block)(nil)
 
 // Store gives access to the state of all actors of the app. Without a store for actors, errors wrap
 // state.ErrNoActorStore. It is safe for concurrent use.
-type Store struct{ backend Backend }
+type Store struct {
+	backend     Backend
+	self        sidecar
+	activations atomic.Uint32
+}
 
-// New returns a Store.
+// New returns a Store for actors that end with this process.
 func New(b Backend) *Store { return &Store{backend: b} }
+
+// NewAt returns a Store for the actors of an app that can outlive its sidecar. The app's next sidecar has the same
+// address, and refuses the writes of instances that have missed those of another host.
+func NewAt(b Backend, address string) *Store {
+	return &Store{backend: b, self: sidecar{Address: address, Run: rand.Text()[:10]}}
+}
 
 // Get reads a key without an activation. The value may be outdated at once. If the key has no value, the item's
 // Data is empty.

@@ -20,6 +20,11 @@ type owner struct {
 	Token   string `json:"token"`
 	// Write counts the writes of the activation. It shows whether one without an answer was executed.
 	Write uint32 `json:"write"`
+	// Host is the sidecar, and Activation the number that it has given to the activation.
+	Host       sidecar `json:"host,omitzero"`
+	Activation uint32  `json:"activation,omitempty"`
+	// Former lists the sidecars whose apps may have an outdated instance.
+	Former []sidecar `json:"former,omitempty"`
 
 	etag string // empty if there is no owner key
 }
@@ -46,7 +51,14 @@ func (s *State) readOwner(ctx context.Context) (owner, error) {
 // read.
 func (s *State) write(ctx context.Context, read owner, operations []state.Operation) error {
 	s.writes++
-	value, err := json.Marshal(owner{Version: ownerVersion, Token: s.token.String(), Write: s.writes})
+	next := owner{Token: s.token.String(), Write: s.writes, Host: s.store.self, Activation: s.number, Former: s.formerAfter(read)}
+	return s.replace(ctx, read, next, operations)
+}
+
+// replace executes the operations and writes the owner key, if that is still as it was read.
+func (s *State) replace(ctx context.Context, read, next owner, operations []state.Operation) error {
+	next.Version = ownerVersion
+	value, err := json.Marshal(next)
 	if err != nil {
 		return err
 	}

@@ -62,3 +62,57 @@ func TestADelayedClaimDoesNotReviveItsActivation(t *testing.T) {
 	require.NoError(t, b.TransactActorKeys(t.Context(), "cart", "1", slow.delayed))
 	require.ErrorIs(t, set(t, old, "3"), fenced.ErrLost)
 }
+
+func TestAnAppThatOutlivesItsSidecar(t *testing.T) {
+	// moved returns the sidecars of a cart that has gone from the first one to the second, without a release.
+	moved := func(t *testing.T) (b *block.Block, first *fenced.Store) {
+		t.Helper()
+		b = shared(t)
+		first = fenced.NewAt(b, "first")
+		require.NoError(t, set(t, first.Activate("cart", "1", placed), "1"))
+		second := fenced.NewAt(b, "second").Activate("cart", "1", placed)
+		require.NoError(t, set(t, second, "2"))
+		require.NoError(t, second.Release(t.Context()))
+		return b, first
+	}
+	requireNoOwnerKey := func(t *testing.T, b *block.Block) {
+		t.Helper()
+		item, err := b.GetActorKey(t.Context(), "cart", "1", fenced.OwnerKey)
+		require.NoError(t, err)
+		require.Empty(t, item.Data)
+	}
+	t.Run("its old instance cannot write, and the next one can", func(t *testing.T) {
+		b, _ := moved(t)
+		restarted := fenced.NewAt(b, "first")
+		old := restarted.Activate("cart", "1", placed)
+		_, err := old.Get(t.Context(), "other")
+		require.NoError(t, err)
+		require.ErrorIs(t, set(t, old, "2"), fenced.ErrLost)
+		next := restarted.Activate("cart", "1", placed)
+		require.NoError(t, set(t, next, "3"))
+		require.NoError(t, next.Release(t.Context()))
+		requireNoOwnerKey(t, b)
+	})
+	t.Run("an instance that reads first can write", func(t *testing.T) {
+		b, _ := moved(t)
+		s := fenced.NewAt(b, "first").Activate("cart", "1", placed)
+		_, err := s.Get(t.Context(), "n")
+		require.NoError(t, err)
+		require.NoError(t, set(t, s, "3"))
+		require.NoError(t, s.Release(t.Context()))
+		requireNoOwnerKey(t, b)
+	})
+	t.Run("a sidecar that has lived on has deactivated the instance", func(t *testing.T) {
+		b, first := moved(t)
+		s := first.Activate("cart", "1", placed)
+		require.NoError(t, set(t, s, "3"))
+		require.NoError(t, s.Release(t.Context()))
+		requireNoOwnerKey(t, b)
+	})
+	t.Run("without another host, the instance has missed nothing", func(t *testing.T) {
+		b := shared(t)
+		for range 2 {
+			require.NoError(t, set(t, fenced.NewAt(b, "first").Activate("cart", "1", placed), "1"))
+		}
+	})
+}

@@ -2,7 +2,10 @@ package fenced
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/google/uuid"
@@ -18,12 +21,14 @@ type State struct {
 	store         *Store
 	actorType, id string
 	mayClaim      func() error
+	number        uint32
 
 	mu sync.Mutex
 	// busy exists during a claim or a write, and is closed at its end. Whoever has made it may use the
 	// following fields.
 	busy   chan struct{}
 	token  uuid.UUID
+	read   map[string]bool // the keys that were read, if the app may have an outdated instance; otherwise nil
 	writes uint32
 	phase  phase
 }
@@ -43,7 +48,7 @@ const (
 // mayClaim returns an error if the actor may have moved. It keeps a host that has been paused from taking
 // the owner key from its successor, which would be safe, but would fail a call of the successor.
 func (s *Store) Activate(actorType, id string, mayClaim func() error) *State {
-	return &State{store: s, actorType: actorType, id: id, mayClaim: mayClaim}
+	return &State{store: s, actorType: actorType, id: id, mayClaim: mayClaim, number: s.activations.Add(1)}
 }
 
 // Get reads a key. If it has no value, the item's Data is empty. An activation that has lost the actor learns that
@@ -52,7 +57,13 @@ func (s *State) Get(ctx context.Context, key string) (state.Item, error) {
 	if err := checkKey(key); err != nil {
 		return state.Item{}, err
 	}
-	if err := s.locked(ctx, s.own); err != nil {
+	if err := s.locked(ctx, func(ctx context.Context) error {
+		err := s.own(ctx)
+		if s.read != nil && len(s.read) < maxRead {
+			s.read[strings.Clone(key)] = true
+		}
+		return err
+	}); err != nil {
 		return state.Item{}, err
 	}
 	return s.store.backend.GetActorKey(ctx, s.actorType, s.id, key)
@@ -72,12 +83,12 @@ func (s *State) TransactIf(ctx context.Context, operations []state.Operation, cu
 		return err
 	}
 	return s.locked(ctx, func(ctx context.Context) error {
-		if err := current(); err != nil {
-			s.phase = lost
-			return fmt.Errorf("%w: %w", s.errLost(), err)
-		}
 		if err := s.own(ctx); err != nil {
 			return err
+		}
+		if err := errors.Join(current(), s.checkRead(operations)); err != nil {
+			s.phase = lost
+			return fmt.Errorf("%w: %w", s.errLost(), err)
 		}
 		// A transaction returns no ETag, so each one reads it.
 		before, err := s.readOwn(ctx)
@@ -101,8 +112,9 @@ func (s *State) TransactIf(ctx context.Context, operations []state.Operation, cu
 	})
 }
 
-// Release ends the activation, and deletes its owner key. The key stays in a store whose ETags begin again after a
-// delete, because the outdated ETag of a paused host could match there later.
+// Release ends the activation, and deletes its owner key. The key stays, without a token, if it lists other sidecars.
+// It also stays in a store whose ETags begin again after a delete, because the outdated ETag of a paused host could
+// match there later.
 func (s *State) Release(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context) error {
 		s.phase = lost
@@ -110,12 +122,15 @@ func (s *State) Release(ctx context.Context) error {
 			return nil
 		}
 		store, err := s.store.backend.ActorStore()
-		if err != nil || store.Unique == nil {
+		if err != nil {
 			return err
 		}
 		o, err := s.readOwner(ctx)
 		if err != nil || !s.has(o) {
 			return err
+		}
+		if former := slices.DeleteFunc(o.Former, s.store.self.sameApp); len(former) > 0 || store.Unique == nil {
+			return s.replace(ctx, o, owner{Former: former}, nil)
 		}
 		last := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: OwnerKey, Condition: state.Condition{ETag: o.etag}}}
 		return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, []state.Operation{last})
@@ -165,7 +180,7 @@ func (s *State) own(ctx context.Context) error {
 		}
 		failure := s.write(ctx, before, nil)
 		if failure == nil {
-			s.phase = owning
+			s.claimed(before)
 			return nil
 		}
 		// Not all drivers say that a condition has failed, so the key tells.
@@ -174,9 +189,9 @@ func (s *State) own(ctx context.Context) error {
 		case err != nil:
 			return err
 		case s.wrote(after):
-			s.phase = owning
+			s.claimed(before)
 			return nil
-		case after == before || attempt == claimAttempts:
+		case after.etag == before.etag || attempt == claimAttempts:
 			return fmt.Errorf("claim the actor %s/%s: %w", s.actorType, s.id, failure)
 		}
 		before = after

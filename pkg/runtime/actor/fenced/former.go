@@ -1,0 +1,63 @@
+package fenced
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// A sidecar that is killed deactivates nothing, so its app keeps instances which the next sidecar does not know. That
+// one cannot deactivate them to be sure, because an SDK may crash on the deactivation of an actor which it does not
+// have. So whoever takes over a claim that was not released lists its sidecar in the owner key. A later sidecar
+// at a listed address lets the activation write only the keys that it has read.
+
+const (
+	// maxFormer limits the sidecars that an owner key lists.
+	maxFormer = 8
+	// maxRead limits the keys that such an activation may write.
+	maxRead = 10_000
+)
+
+// sidecar is one process.
+type sidecar struct {
+	Address string `json:"address"`
+	Run     string `json:"run"`
+}
+
+func (s sidecar) sameApp(other sidecar) bool { return s.Address == other.Address }
+
+// formerAfter returns the list of the owner key with which the activation replaces o.
+func (s *State) formerAfter(o owner) []sidecar {
+	self, former := s.store.self, slices.Clone(o.Former)
+	switch {
+	case o.Host == sidecar{}:
+	case o.Host == self && s.phase == unclaimed && o.Activation != s.number: // the app has got its deactivation
+		former = slices.DeleteFunc(former, self.sameApp)
+	case !o.Host.sameApp(self):
+		former = append(slices.DeleteFunc(former, o.Host.sameApp), o.Host)
+	}
+	former = slices.DeleteFunc(former, func(other sidecar) bool { return other == self })
+	return former[max(len(former)-maxFormer, 0):]
+}
+
+// claimed begins the ownership. before is the owner key that the claim has replaced.
+func (s *State) claimed(before owner) {
+	if s.phase == unclaimed && slices.ContainsFunc(s.formerAfter(before), s.store.self.sameApp) {
+		s.read = make(map[string]bool)
+	}
+	s.phase = owning
+}
+
+// checkRead returns an error if an instance that may be outdated writes a key which it has not read.
+func (s *State) checkRead(operations []state.Operation) error {
+	if s.read == nil {
+		return nil
+	}
+	for i := range operations {
+		if key := operations[i].Key; !s.read[key] {
+			return fmt.Errorf("the app may remember the key %.100q from before the restart of its sidecar", key)
+		}
+	}
+	return nil
+}
