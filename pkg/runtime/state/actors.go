@@ -23,6 +23,13 @@ type UniqueETagger interface {
 	UniqueETags() map[string]string
 }
 
+// SlotFinder is a driver whose transactions may be limited to the keys of one slot.
+type SlotFinder interface {
+	// SlotSuffix returns what puts a key into the slot of another one when it is appended. That is "" if nothing is
+	// needed, or nothing would do.
+	SlotSuffix(key, other string) string
+}
+
 // ActorStore describes the store that keeps the state of actors.
 type ActorStore struct {
 	Name string
@@ -30,6 +37,18 @@ type ActorStore struct {
 	MaxOperations int
 	// Unique is nil if a key that was deleted may get an earlier ETag again.
 	Unique UniqueETagger
+
+	appID string
+	slots SlotFinder // may be nil
+}
+
+// SlotSuffix is that of SlotFinder for two keys of an actor.
+func (s ActorStore) SlotSuffix(actorType, id, key, other string) string {
+	if s.slots == nil {
+		return ""
+	}
+	prefix := s.appID + separator + actorType + separator + id + separator
+	return s.slots.SlotSuffix(prefix+key, prefix+other)
 }
 
 // ActorStore returns the store with the metadata actorStateStore. It fails if that is not open.
@@ -41,7 +60,8 @@ func (b *Block) ActorStore() (ActorStore, error) {
 	defer open.Release()
 	s := open.Component
 	unique, _ := s.driver.(UniqueETagger)
-	return ActorStore{Name: s.name, MaxOperations: s.maxOperations, Unique: unique}, nil
+	slots, _ := s.driver.(SlotFinder)
+	return ActorStore{Name: s.name, MaxOperations: s.maxOperations, Unique: unique, appID: b.appID, slots: slots}, nil
 }
 
 // GetActorKey reads a key of an actor, with strong consistency.

@@ -75,6 +75,52 @@ func TestOneWriter(t *testing.T) {
 	}
 }
 
+func TestOneWriterOnARedisCluster(t *testing.T) {
+	t.Parallel()
+	address := servers.RedisCluster(t)[0].Primary
+	b := open(t, spec("state.redis", "v1", map[string]string{"redisHost": address, "redisType": "cluster", "actorStateStore": "true"}))
+	ctx, host := t.Context(), &intercepted{Block: b}
+	left := func(n int) []state.Operation { return both(n)[:1] }
+
+	old := fenced.New(host).Activate("counter", "plain", placed)
+	require.NoError(t, old.Transact(ctx, left(1)))
+	err := old.Transact(ctx, both(2))
+	require.ErrorIs(t, err, fenced.ErrInvalid)
+	require.ErrorContains(t, err, "put the actor's id in braces")
+	tagged := both(3)
+	tagged[0].Key, tagged[1].Key = "{t}left", "{t}right"
+	require.NoError(t, old.Transact(ctx, tagged))
+
+	next := fenced.New(b).Activate("counter", "plain", placed)
+	host.next = func(write func() error) error { // it is paused after its checks
+		item, err := next.Get(ctx, "left")
+		require.NoError(t, err)
+		require.Equal(t, 1, number(item))
+		err = write()
+		require.Error(t, err, "the store itself refuses it")
+		return err
+	}
+	require.Error(t, old.Transact(ctx, left(100)))
+	_, err = old.Get(ctx, "right")
+	require.ErrorIs(t, err, fenced.ErrLost)
+	require.NoError(t, old.Release(ctx))
+	require.NoError(t, next.Transact(ctx, left(2)))
+
+	last := fenced.New(b).Activate("counter", "plain", placed)
+	_, err = last.Get(ctx, "right")
+	require.NoError(t, err)
+	require.ErrorIs(t, next.Transact(ctx, left(100)), fenced.ErrLost, "also a key that the successor has not used")
+	require.NoError(t, next.Release(ctx))
+	for key, want := range map[string]string{"left": "2", fenced.OwnerKey + "{t}": "", fenced.OwnerKey + "{app||counter||plain||left}": ""} {
+		item, err := b.GetActorKey(ctx, "counter", "plain", key)
+		require.NoError(t, err)
+		require.Equal(t, want, string(item.Data), key)
+	}
+
+	require.NoError(t, fenced.New(b).Activate("counter", "{42}", placed).Transact(ctx, both(1)))
+	require.Equal(t, 1, stored(t, b, "{42}"))
+}
+
 func placed() error { return nil }
 
 // both returns a transaction that gives two keys the same value.

@@ -79,6 +79,7 @@ func (s *Store) Keys(ctx context.Context, actorType, id string, r state.KeysRequ
 // reserved reports whether a key may be an owner key in the database. Some databases ignore the case of letters
 // and trailing spaces, and the key "|K" of the actor "a" is the key "K" of the actor "a|".
 func reserved(key string) bool {
+	key, _, _ = strings.Cut(key, "{") // see slotOf
 	return strings.EqualFold(strings.TrimRight(strings.TrimLeft(key, "|"), " "), OwnerKey)
 }
 

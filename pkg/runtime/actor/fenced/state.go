@@ -28,7 +28,8 @@ type State struct {
 	// following fields.
 	busy   chan struct{}
 	token  uuid.UUID
-	read   map[string]bool // the keys that were read, if the app may have an outdated instance; otherwise nil
+	read   map[string]bool   // the keys that were read, if the app may have an outdated instance; otherwise nil
+	slots  map[string]*State // by the suffix of their owner keys
 	writes uint32
 	phase  phase
 }
@@ -57,16 +58,25 @@ func (s *State) Get(ctx context.Context, key string) (state.Item, error) {
 	if err := checkKey(key); err != nil {
 		return state.Item{}, err
 	}
-	if err := s.locked(ctx, func(ctx context.Context) error {
-		err := s.own(ctx)
-		if s.read != nil && len(s.read) < maxRead {
-			s.read[strings.Clone(key)] = true
-		}
-		return err
-	}); err != nil {
+	if err := s.locked(ctx, func(ctx context.Context) error { return s.ownKey(ctx, key) }); err != nil {
 		return state.Item{}, err
 	}
 	return s.store.backend.GetActorKey(ctx, s.actorType, s.id, key)
+}
+
+// ownKey is own before the read of a key.
+func (s *State) ownKey(ctx context.Context, key string) error {
+	if err := s.own(ctx); err != nil {
+		return err
+	}
+	if s.read != nil && len(s.read) < maxRead {
+		s.read[strings.Clone(key)] = true
+	}
+	slot, err := s.slotOf(state.Operation{SaveRequest: state.SaveRequest{Key: key}})
+	if slot == nil {
+		return err
+	}
+	return s.follow(slot, slot.own(ctx))
 }
 
 // Transact executes all operations or none. The error wraps ErrLost if another activation has claimed the actor.
@@ -89,6 +99,12 @@ func (s *State) TransactIf(ctx context.Context, operations []state.Operation, cu
 		if err := errors.Join(current(), s.checkRead(operations)); err != nil {
 			s.phase = lost
 			return fmt.Errorf("%w: %w", s.errLost(), err)
+		}
+		switch slot, err := s.slotOf(operations...); {
+		case err != nil:
+			return err
+		case slot != nil:
+			return s.follow(slot, slot.Transact(ctx, operations))
 		}
 		// A transaction returns no ETag, so each one reads it.
 		before, err := s.readOwn(ctx)
@@ -120,6 +136,11 @@ func (s *State) Release(ctx context.Context) error {
 		s.phase = lost
 		if s.writes == 0 {
 			return nil
+		}
+		for _, slot := range s.slots {
+			if err := slot.Release(ctx); err != nil {
+				return err
+			}
 		}
 		store, err := s.store.backend.ActorStore()
 		if err != nil {
