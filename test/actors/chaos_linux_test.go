@@ -40,7 +40,7 @@ func TestChaos(t *testing.T) {
 	}
 	t.Parallel()
 	for i, store := range []chaosStore{
-		{"sqlite", "daprd", "connectionString", func(tb testing.TB) string { return filepath.Join(tb.TempDir(), "state.db") }, true},
+		{"sqlite", "daprd", "connectionString", sqliteFile, true},
 		{"redis", "daprd", "redisHost", servers.Redis, false},
 		{"postgresql", "daprd-all", "connectionString", servers.Postgres, true},
 	} {
@@ -211,4 +211,9 @@ func (c *chaosCluster) stored() (map[string]chaosValue, error) {
 		}
 	}
 	return last, nil
+}
+
+func sqliteFile(tb testing.TB) string {
+	tb.Helper()
+	return filepath.Join(tb.TempDir(), "state.db")
 }

@@ -125,5 +125,6 @@ func askAll[T any](ctx context.Context, s Sidecars, call func(sidecarapi.Client)
 			return nil
 		})
 	}
-	return answers, errors.Join(append(errs, group.Wait())...)
+	_ = group.Wait() // the errors are in errs
+	return answers, errors.Join(errs...)
 }

@@ -141,7 +141,7 @@ func (c *Config) run(parent context.Context, use func(context.Context, *Member) 
 	defer end(nil)
 	result := func(err error) error {
 		if parent.Err() != nil {
-			return nil
+			return nil //nolint:nilerr // the caller has asked for the end
 		}
 		return cmp.Or(context.Cause(ctx), err)
 	}

@@ -107,6 +107,7 @@ func put(key string, size int) []scheduler.Change {
 func TestEmbedded(t *testing.T) {
 	t.Parallel()
 	storetest.Run(t, func(t *testing.T) storetest.Subject {
+		t.Helper()
 		t.Parallel()
 		var diskFull atomic.Bool
 		config := etcdmember.Config{Folder: t.TempDir(), DiskFree: func(string) (uint64, error) {
@@ -142,6 +143,7 @@ func TestEmbedded(t *testing.T) {
 func TestEtcdOfTheUser(t *testing.T) {
 	t.Parallel()
 	storetest.Run(t, func(t *testing.T) storetest.Subject {
+		t.Helper()
 		t.Parallel()
 		m, _ := startEtcd(t, etcdmember.Config{Tune: func(e *embed.Config) {
 			e.QuotaBackendBytes, e.MaxRequestBytes = 24<<20, embed.DefaultMaxRequestBytes

@@ -22,8 +22,8 @@ func (s *State) slotOf(operations ...state.Operation) (*State, error) {
 	}
 	first := operations[0].Key
 	suffix := store.SlotSuffix(s.actorType, s.id, OwnerKey, first)
-	for i := range operations[1:] {
-		if key := operations[i+1].Key; store.SlotSuffix(s.actorType, s.id, OwnerKey, key) != suffix {
+	for _, operation := range operations[1:] {
+		if key := operation.Key; store.SlotSuffix(s.actorType, s.id, OwnerKey, key) != suffix {
 			return nil, fmt.Errorf("%w: on a Redis Cluster, the keys %.100q and %.100q must be in the same hash slot: put the actor's id in braces, or save one key at a time",
 				ErrInvalid, first, key)
 		}
