@@ -16,7 +16,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -46,9 +45,8 @@ var _ Backend = (*state.Block)(nil)
 // Store gives access to the state of all actors of the app. Without a store for actors, errors wrap
 // state.ErrNoActorStore. It is safe for concurrent use.
 type Store struct {
-	backend     Backend
-	self        sidecar
-	activations atomic.Uint32
+	backend Backend
+	self    sidecar
 }
 
 // New returns a Store for actors that end with this process.

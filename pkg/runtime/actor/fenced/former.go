@@ -32,7 +32,7 @@ func (s *State) formerAfter(o owner) []sidecar {
 	self, former := s.store.self, slices.Clone(o.Former)
 	switch {
 	case o.Host == sidecar{}:
-	case o.Host == self && s.phase == unclaimed && o.Activation != s.number: // the app has got its deactivation
+	case o.Host == self && o.Token != s.token.String(): // the app has got its deactivation
 		former = slices.DeleteFunc(former, self.sameApp)
 	case !o.Host.sameApp(self):
 		former = append(slices.DeleteFunc(former, o.Host.sameApp), o.Host)

@@ -16,13 +16,12 @@ const ownerVersion = 1
 
 // owner is the value of an owner key.
 type owner struct {
-	Version int    `json:"version"`
 	Token   string `json:"token"`
+	Version uint32 `json:"version"`
 	// Write counts the writes of the activation. It shows whether one without an answer was executed.
 	Write uint32 `json:"write"`
-	// Host is the sidecar, and Activation the number that it has given to the activation.
-	Host       sidecar `json:"host,omitzero"`
-	Activation uint32  `json:"activation,omitempty"`
+	// Host is the sidecar of the activation.
+	Host sidecar `json:"host,omitzero"`
 	// Former lists the sidecars whose apps may have an outdated instance.
 	Former []sidecar `json:"former,omitempty"`
 
@@ -51,7 +50,7 @@ func (s *State) readOwner(ctx context.Context) (owner, error) {
 // read.
 func (s *State) write(ctx context.Context, read owner, operations []state.Operation) error {
 	s.writes++
-	next := owner{Token: s.token.String(), Write: s.writes, Host: s.store.self, Activation: s.number, Former: s.formerAfter(read)}
+	next := owner{Token: s.token.String(), Write: s.writes, Host: s.store.self, Former: s.formerAfter(read)}
 	return s.replace(ctx, read, next, operations)
 }
 
@@ -78,8 +77,8 @@ func (s *State) replace(ctx context.Context, read, next owner, operations []stat
 	return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, append([]state.Operation{fence}, operations...))
 }
 
-// has reports whether the owner key has the activation's token.
-func (s *State) has(o owner) bool { return o.Token == s.token.String() }
+// has reports whether the owner key has the activation's token, and not from an attempt that was given up.
+func (s *State) has(o owner) bool { return o.Token == s.token.String() && o.Write >= s.claim }
 
 // wrote reports whether the owner key is that of the activation's last write.
 func (s *State) wrote(o owner) bool { return s.has(o) && o.Write == s.writes }

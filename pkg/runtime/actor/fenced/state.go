@@ -21,16 +21,16 @@ type State struct {
 	store         *Store
 	actorType, id string
 	mayClaim      func() error
-	number        uint32
+	token         uuid.UUID
 
 	mu sync.Mutex
 	// busy exists during a claim or a write, and is closed at its end. Whoever has made it may use the
 	// following fields.
 	busy   chan struct{}
-	token  uuid.UUID
 	read   map[string]bool   // the keys that were read, if the app may have an outdated instance; otherwise nil
 	slots  map[string]*State // by the suffix of their owner keys
 	writes uint32
+	claim  uint32 // the number of the write that was the last attempt to claim
 	phase  phase
 }
 
@@ -49,7 +49,7 @@ const (
 // mayClaim returns an error if the actor may have moved. It keeps a host that has been paused from taking
 // the owner key from its successor, which would be safe, but would fail a call of the successor.
 func (s *Store) Activate(actorType, id string, mayClaim func() error) *State {
-	return &State{store: s, actorType: actorType, id: id, mayClaim: mayClaim, number: s.activations.Add(1)}
+	return &State{store: s, actorType: actorType, id: id, mayClaim: mayClaim, token: uuid.New()}
 }
 
 // Get reads a key. If it has no value, the item's Data is empty. An activation that has lost the actor learns that
@@ -197,7 +197,7 @@ func (s *State) own(ctx context.Context) error {
 	for attempt := 1; ; attempt++ {
 		if s.phase == unclaimed {
 			// A failed attempt may be executed after a successor has come and gone. It must not give the actor back.
-			s.token = uuid.New()
+			s.claim = s.writes + 1
 		}
 		failure := s.write(ctx, before, nil)
 		if failure == nil {
