@@ -17,10 +17,12 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -93,6 +95,15 @@ type Member struct {
 // Alone reports whether the cluster has no other member, and expects none.
 func (m *Member) Alone() bool {
 	return len(m.config.Peers) == 1 && len(m.server.Cluster().Members()) == 1
+}
+
+// Read returns at most limit keys that are at least from and less than end. The member may be behind the others.
+func (m *Member) Read(ctx context.Context, from, end string, limit int) ([]*mvccpb.KeyValue, error) {
+	result, err := m.server.KV().Range(ctx, []byte(from), []byte(end), mvcc.RangeOptions{Limit: int64(limit)})
+	if err != nil {
+		return nil, err
+	}
+	return result.KVs, nil
 }
 
 // Run starts a member, calls use when most members run, and stops the member when use returns. The context of use

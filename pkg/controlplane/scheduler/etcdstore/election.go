@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -54,6 +55,8 @@ type Member interface {
 	Full() string
 	// Alone reports whether it is the only member.
 	Alone() bool
+	// Read returns the first keys of a range from its own copy, and does not count the others as etcd's API does.
+	Read(ctx context.Context, from, end string, limit int) ([]*mvccpb.KeyValue, error)
 }
 
 // A session is the life of one lease, and of the candidate's key that has it.

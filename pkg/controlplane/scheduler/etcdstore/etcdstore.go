@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
@@ -84,23 +85,38 @@ func (s *Store) Load(ctx context.Context, visit func(key, value []byte) error) e
 	prefix := s.prefix + jobKeys
 	from, end := prefix, clientv3.GetPrefixRangeEnd(prefix)
 	for limit := firstPageKeys; ; {
-		answer, err := session.commit(ctx, clientv3.OpGet(from, clientv3.WithRange(end), clientv3.WithLimit(int64(limit))))
+		page, err := session.page(ctx, from, end, limit)
 		if err != nil {
 			return fmt.Errorf("read from etcd: %w", err)
 		}
-		page, size := answer.Responses[0].GetResponseRange(), 0
-		for _, kv := range page.Kvs {
+		size := 0
+		for _, kv := range page {
 			if err := visit(kv.Key[len(prefix):], kv.Value); err != nil {
 				return err
 			}
 			size += len(kv.Key) + len(kv.Value)
 		}
-		if !page.More {
+		if len(page) < limit {
 			return nil
 		}
-		from = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"
-		limit = min(max(pageSize/(size/len(page.Kvs)), 1), 16*limit, maxPageKeys)
+		from = string(page[len(page)-1].Key) + "\x00"
+		limit = min(max(pageSize/(size/len(page)), 1), 16*limit, maxPageKeys)
 	}
+}
+
+func (s *session) page(ctx context.Context, from, end string, limit int) ([]*mvccpb.KeyValue, error) {
+	if s.member != nil {
+		// After a read through etcd, the member has everything that was committed before.
+		if _, err := s.commit(ctx, clientv3.OpGet(s.key)); err != nil {
+			return nil, err
+		}
+		return s.member.Read(ctx, from, end, limit)
+	}
+	answer, err := s.commit(ctx, clientv3.OpGet(from, clientv3.WithRange(end), clientv3.WithLimit(int64(limit))))
+	if err != nil {
+		return nil, err
+	}
+	return answer.Responses[0].GetResponseRange().Kvs, nil
 }
 
 // Apply implements scheduler.Store.

@@ -209,9 +209,10 @@ func TestTheCandidateThatWaitedLongestTakesOver(t *testing.T) {
 	require.ErrorIs(t, a.Apply(t.Context(), put("k", 1)), scheduler.ErrNotLeader)
 }
 
-type fakeMember struct{ full atomic.Bool }
-
-func (*fakeMember) Alone() bool { return true }
+type fakeMember struct {
+	*etcdmember.Member
+	full atomic.Bool
+}
 
 func (m *fakeMember) Full() string {
 	if m.full.Load() {
@@ -223,7 +224,7 @@ func (m *fakeMember) Full() string {
 func TestAFullFollowerStopsTheLeadersWrites(t *testing.T) {
 	t.Parallel()
 	m, _ := startEtcd(t, etcdmember.Config{})
-	leader, disk := stand(t, "a", m.Client, &fakeMember{}), &fakeMember{}
+	leader, disk := stand(t, "a", m.Client, m), &fakeMember{Member: m}
 	next(t, leader.leads)
 	disk.full.Store(true)
 	stand(t, "b", m.Client, disk)

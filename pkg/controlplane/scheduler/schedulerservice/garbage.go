@@ -10,8 +10,8 @@ import (
 // The heap may grow by garbageSize between two collections, or by garbagePercent if that is more. While
 // the jobs are loaded, which makes much garbage, time matters more than memory.
 const (
-	garbageSize    = 64 << 20
-	garbagePercent = 20
+	garbageSize    = 48 << 20
+	garbagePercent = 10
 	loadingPercent = 60
 )
 
@@ -33,8 +33,11 @@ func (r *replica) limitGarbage(ctx context.Context) {
 		}
 		metrics.Read(live)
 		if wanted := max(100*garbageSize/max(live[0].Value.Uint64(), garbageSize), least); wanted != percent {
+			debug.SetGCPercent(int(wanted))
+			if percent == loadingPercent && wanted < percent/2 { // Go would keep the load's garbage for minutes
+				debug.FreeOSMemory()
+			}
 			percent = wanted
-			debug.SetGCPercent(int(percent))
 		}
 	}
 }
