@@ -137,6 +137,9 @@ func (s *eventStream) ask(ctx context.Context, id, method string, out *toApp) (*
 			}
 			return in, nil
 		case <-s.ended:
+			if len(answer) > 0 { // the app has answered before it closed the stream
+				continue
+			}
 			if send != nil {
 				return nil, fmt.Errorf("%w: %w", host.ErrNotRun, errStreamEnded)
 			}

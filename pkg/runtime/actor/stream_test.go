@@ -1,0 +1,23 @@
+package actor
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAnAnswerCountsWhenTheStreamEndsRightAfterIt(t *testing.T) {
+	for range 200 {
+		s := &eventStream{out: make(chan *toApp), ended: make(chan struct{})}
+		done := make(chan error)
+		go func() {
+			_, err := s.ask(t.Context(), "1", "add", new(toApp))
+			done <- err
+		}()
+		<-s.out
+		answer, _ := s.waiting.Load("1")
+		answer.(chan *fromApp) <- new(fromApp)
+		close(s.ended)
+		require.NoError(t, <-done)
+	}
+}
