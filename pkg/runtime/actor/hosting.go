@@ -142,9 +142,18 @@ func (b *Block) change(ctx context.Context, edit func()) {
 		select {
 		case b.updating <- struct{}{}:
 		case <-ctx.Done():
-			return // the running update looks again at its end
+			b.background.Go(func() { // the running update may have had its last look already
+				b.updating <- struct{}{}
+				b.settle(ctx)
+			})
+			return
 		}
 	}
+	b.settle(ctx)
+}
+
+// settle updates until nothing changes. The caller has filled b.updating, and settle empties it.
+func (b *Block) settle(ctx context.Context) {
 	for b.update(ctx) {
 		b.announce()
 	}
