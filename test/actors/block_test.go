@@ -331,6 +331,19 @@ func TestAccessRulesAndAPIListsApplyToActors(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, limited.call("GET", "/v1.0-alpha1/actors", "").status)
 	_, err := limited.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{})
 	require.Equal(t, codes.Unimplemented, status.Code(err))
+
+	// Who has denied the only version that Dapr has must not find the state open on another route.
+	for i, c := range []struct {
+		api    string
+		status int
+	}{
+		{"{denied: [{name: actors, version: v1.0, protocol: http}]}", http.StatusNotFound},
+		{"{allowed: [{name: actors, version: v1.0, protocol: http}]}", http.StatusNotFound},
+		{"{allowed: [{name: actors, version: v1alpha1, protocol: http}]}", http.StatusOK},
+	} {
+		s := m.start(fmt.Sprint("lists", i), given{config: head + "  api: " + c.api})
+		require.Equal(t, c.status, s.call("GET", "/v1.0-alpha1/actors", "").status, c.api)
+	}
 }
 
 func TestActorCallsAndFiringsHaveSpans(t *testing.T) {

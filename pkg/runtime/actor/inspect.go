@@ -23,8 +23,8 @@ const (
 func (b *Block) inspectRoutes() []httpapi.Route {
 	route := func(name, method, path string, h httpapi.HandlerFunc) httpapi.Route {
 		return httpapi.Route{
-			Methods: []string{method}, Path: "/v1.0-alpha1/actors" + path, Group: group, Version: "v1alpha1", ErrorCategory: errorCategory,
-			MetricSegments: 3, Name: name, Handler: h, YieldsToApp: true,
+			Methods: []string{method}, Path: "/v1.0-alpha1/actors" + path, Group: group, Version: "v1alpha1", Extends: "v1",
+			ErrorCategory: errorCategory, MetricSegments: 3, Name: name, Handler: h, YieldsToApp: true,
 		}
 	}
 	return []httpapi.Route{

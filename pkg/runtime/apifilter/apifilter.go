@@ -3,6 +3,7 @@
 package apifilter
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,12 +45,17 @@ type Operation struct {
 	Version  string
 	// Path is the pattern of the HTTP route, with the version. It is empty for gRPC.
 	Path string
+	// Extends is another version of the group, whose data the operation reaches too. A rule that denies that
+	// version also denies the operation. It is empty for the operations of Dapr.
+	Extends string
 }
 
 // Allows reports whether the sidecar offers the operation.
 func (f Filter) Allows(op Operation) bool {
 	names := func(r Rule) bool { return r.names(op) }
-	if slices.ContainsFunc(f.Denied, names) {
+	extended := op
+	extended.Version = cmp.Or(op.Extends, op.Version)
+	if slices.ContainsFunc(f.Denied, func(r Rule) bool { return r.names(op) || r.names(extended) }) {
 		return false
 	}
 	concerns := func(r Rule) bool { return r.concerns(op.Protocol) }

@@ -45,9 +45,11 @@ type Route struct {
 	// YieldsToApp leaves a request that names an app in a header to the fallback,
 	// because the path may be one of that app.
 	YieldsToApp bool
+	// Extends is that of apifilter.Operation.
+	Extends string
 }
 
 // Operation returns what the allow and deny lists know about the route.
 func (r *Route) Operation() apifilter.Operation {
-	return apifilter.Operation{Protocol: apifilter.HTTP, Group: r.Group, Version: r.Version, Path: r.Path}
+	return apifilter.Operation{Protocol: apifilter.HTTP, Group: r.Group, Version: r.Version, Path: r.Path, Extends: r.Extends}
 }
