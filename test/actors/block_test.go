@@ -377,3 +377,20 @@ func TestActorCallsAndFiringsHaveSpans(t *testing.T) {
 	require.Equal(t, trace("web callactor/cart/add"), trace("shop callactor/cart/add"))
 	require.NotEqual(t, trace("web callactor/cart/add"), trace("shop callactor/cart/remind"))
 }
+
+func TestActorPathsWithAnAppIDReachThatApp(t *testing.T) {
+	t.Parallel()
+	app := http.NewServeMux()
+	for _, version := range []string{"/v1.0/", "/v1.0-alpha1/"} {
+		app.HandleFunc(version, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.URL.Path) })
+	}
+	s := newMachine(t).start("films", given{appPort: serveApp(t, app)})
+	s.waitFor("/v1.0/healthz")
+	for _, path := range []string{
+		carts + "a/method/m", carts + "a/state", carts + "a/state/k", carts + "a/reminders/r", carts + "a/timers/t", "/v1.0-alpha1/actors", "/v1.0-alpha1/actors/Cart/a",
+	} {
+		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
+			s.call(method, path, "", "dapr-app-id: films").is(t, 200, path)
+		}
+	}
+}

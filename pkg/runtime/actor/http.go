@@ -26,7 +26,7 @@ func (b *Block) Routes() []httpapi.Route {
 	route := func(name, path string, h httpapi.HandlerFunc, methods ...string) httpapi.Route {
 		return httpapi.Route{
 			Methods: methods, Path: "/v1.0/actors/{type}/{id}/" + path, Group: group, Version: "v1", ErrorCategory: errorCategory,
-			MetricSegments: 5, MetricID: 4, Name: name, Handler: h,
+			MetricSegments: 5, MetricID: 4, Name: name, Handler: h, YieldsToApp: true,
 		}
 	}
 	const get, post, put, del = http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
