@@ -35,6 +35,9 @@ var notRun = map[string]map[string]string{
 	"README.md": {
 		"git clone https://github.com/hyperdapr/dapr && cd dapr": "test/install and the demo have their own tests",
 	},
+	"docs/actor-guarantees.md": {
+		"actors call each other in a cycle: cart/1 -> stock/tea -> cart/1: enable reentrancy for the type cart, or call back with a reminder or a timer": "pkg/runtime/actor/host tests the message",
+	},
 	"docs/architecture.md": {
 		"pkg/runtime/state/": "a list of files",
 	},
@@ -316,7 +319,7 @@ func TestStatusLinesAreInCode(t *testing.T) {
 }
 
 // The headings of docs/troubleshooting.md quote messages. A command in the pages must print
-// each of them, except those about the stand-in for Redis, which its code and its test must have.
+// each of them, except those about the stand-in for Redis and a missing scheduler, which their code or tests must have.
 func TestMessagesInTroubleshootingArePrinted(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "docs", "troubleshooting.md"))
 	require.NoError(t, err)
@@ -330,7 +333,7 @@ func TestMessagesInTroubleshootingArePrinted(t *testing.T) {
 			}
 		}
 	}
-	for _, file := range []string{"pkg/controlplane/local/standin/limits.go", "test/e2e/testdata/local-redis-real.txtar"} {
+	for _, file := range []string{"pkg/controlplane/local/standin/limits.go", "test/e2e/testdata/local-redis-real.txtar", "test/actors/jobs_test.go"} {
 		source, err := os.ReadFile(filepath.Join(root, file))
 		require.NoError(t, err)
 		printed.WriteString(strings.ReplaceAll(string(source), "'$REDIS',", "6379 "))
