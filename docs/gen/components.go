@@ -58,7 +58,7 @@ var experiences = map[string]experience{
 	"bindings.smtp":                   {mock, "sends e-mails. `metadata.emailTo` is the recipient, and the data is the text in HTML"},
 	"bindings.twilio.sendgrid":        {unopened, "sends e-mails. The data is the text in HTML"},
 	"bindings.twilio.sms":             {unopened, "the data is the text. A `toNumber` in the component takes precedence over that of the call"},
-	"bindings.zeebe.command":          {mock, "for `withResult` or a `requestTimeout` of more than 5 seconds, declare a longer [time-out](resiliency.md)"},
+	"bindings.zeebe.command":          {mock, ""},
 	"bindings.zeebe.jobworker":        {mock, "sends the jobs of Zeebe to your app. If your app answers with a JSON object, its fields become variables of the process"},
 
 	"configuration.azure.appconfig": {mock, "to subscribe, give `metadata.sentinelKey`, a key that you change after other keys"},
