@@ -8,6 +8,7 @@ require (
 	github.com/creack/pty v1.1.24
 	github.com/dapr/components-contrib v1.18.4
 	github.com/dapr/dapr v1.18.1
+	github.com/dapr/durabletask-go v0.12.1
 	github.com/eclipse/paho.mqtt.golang v1.5.1
 	github.com/evanphx/json-patch/v5 v5.9.11
 	github.com/fsnotify/fsnotify v1.9.0
