@@ -12,9 +12,24 @@ import (
 
 func allowed(conn net.Conn) bool {
 	client, server := address(conn.RemoteAddr()), address(conn.LocalAddr())
+	if socket, found := lookUp(client, server); found {
+		connected := socket.Inode != 0 && socket.ID.RemotePort != [2]byte{}
+		return connected && trusted(int(socket.User))
+	}
+	if _, found := lookUp(server, client); found {
+		return false // the kernel answers, so the client has left
+	}
+	return allowedByTable(client, server)
+}
+
+func trusted(user int) bool { return user == 0 || user == os.Getuid() }
+
+// allowedByTable is for kernels that cannot look up one socket. It reads all sockets of the machine, which
+// takes seconds on a busy one.
+func allowedByTable(client, server netip.AddrPort) bool {
 	for range 3 { // while other connections come and go, the table can lack one
 		if user, found := owner(client, server); found {
-			return user == 0 || user == os.Getuid()
+			return trusted(user)
 		}
 	}
 	return false // the client has left
