@@ -2,6 +2,7 @@ package etcdstore_test
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 	"sync"
@@ -162,6 +163,9 @@ func TestEtcdOfTheUser(t *testing.T) {
 			Fill: func() func() {
 				for i := range 18 {
 					_, err := client.Put(ctx, "other/"+strconv.Itoa(i), strings.Repeat("x", 1<<20))
+					if errors.Is(err, rpctypes.ErrNoSpace) { // the size of the file depends on when etcd commits
+						break
+					}
 					require.NoError(t, err)
 				}
 				return func() {
