@@ -55,16 +55,28 @@ func Start(l net.Listener, file string, limits Limits, log *slog.Logger) (*Serve
 	}
 	s.front.SetPreHook(s.serve)
 	s.maintaining.Go(s.maintain)
-	s.accepting.Go(func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			s.front.ServeConn(conn)
-		}
-	})
+	s.accepting.Go(s.accept)
 	return s, nil
+}
+
+// accept serves new clients until the listener is closed. Other errors pass, such as a lack of file descriptors.
+func (s *Server) accept() {
+	for {
+		conn, err := s.listener.Accept()
+		switch {
+		case err == nil:
+			s.front.ServeConn(conn)
+		case errors.Is(err, net.ErrClosed):
+			return
+		default:
+			s.log.Warn("the Redis stand-in cannot accept a connection", "error", err)
+			select {
+			case <-s.closing:
+				return
+			case <-time.After(time.Second):
+			}
+		}
+	}
 }
 
 // Clients returns the number of connected clients.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -334,4 +335,30 @@ func words(command string) (all []any) {
 		all = append(all, word)
 	}
 	return all
+}
+
+// exhausted is a listener whose first Accept fails.
+type exhausted struct {
+	net.Listener
+	failed bool
+}
+
+func (l *exhausted) Accept() (net.Conn, error) {
+	if !l.failed {
+		l.failed = true
+		return nil, syscall.EMFILE
+	}
+	return l.Listener.Accept()
+}
+
+func TestAcceptsAgainAfterAnError(t *testing.T) {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	s, err := standin.Start(&exhausted{Listener: l}, filepath.Join(t.TempDir(), "6379"), standin.Limits{}, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	defer s.Close()
+	c := redis.NewClient(&redis.Options{Addr: l.Addr().String(), ReadTimeout: patience, MaxRetries: -1})
+	defer c.Close()
+	require.NoError(t, c.Ping(t.Context()).Err())
 }
