@@ -168,6 +168,12 @@ homebrew_casks:
     binaries: [dapr]
     # A test of docs/man checks that the list is complete.
     manpages:
+      - man/man1/dapr-actor-deactivate.1
+      - man/man1/dapr-actor-invoke.1
+      - man/man1/dapr-actor-list.1
+      - man/man1/dapr-actor-reminders.1
+      - man/man1/dapr-actor-state.1
+      - man/man1/dapr-actor.1
       - man/man1/dapr-annotate.1
       - man/man1/dapr-build-info.1
       - man/man1/dapr-completion-bash.1
@@ -193,6 +199,13 @@ homebrew_casks:
       - man/man1/dapr-mtls.1
       - man/man1/dapr-publish.1
       - man/man1/dapr-run.1
+      - man/man1/dapr-scheduler-delete-all.1
+      - man/man1/dapr-scheduler-delete.1
+      - man/man1/dapr-scheduler-export.1
+      - man/man1/dapr-scheduler-get.1
+      - man/man1/dapr-scheduler-import.1
+      - man/man1/dapr-scheduler-list.1
+      - man/man1/dapr-scheduler.1
       - man/man1/dapr-status.1
       - man/man1/dapr-stop.1
       - man/man1/dapr-subscribe.1
