@@ -64,6 +64,7 @@ func TestTableOfPolicies(t *testing.T) {
 	_, text, found := strings.Cut(string(page), "| call | retries | time-outs | circuit breakers |\n|---|---|---|---|\n")
 	require.True(t, found)
 	text, _, _ = strings.Cut(text, "\n\n")
+	text = regexp.MustCompile(`(?m)^.* of an .?actor.*\n`).ReplaceAllString(text, "") // pkg/runtime/actor/host tests these rows
 
 	app, home := new(badApp), t.TempDir()
 	port := httpApp(t, app.ServeHTTP)

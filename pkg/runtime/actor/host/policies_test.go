@@ -1,0 +1,56 @@
+package host_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"regexp"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+)
+
+// TestTableOfPolicies tests the rows about actors of the table in docs/resiliency.md.
+func TestTableOfPolicies(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/resiliency.md")
+	require.NoError(t, err)
+	rows := regexp.MustCompile(`(?m)^\| a (method|reminder or timer) of an .?actor.* \| (yes|no) \| (yes|no) \| (yes|no) \|$`).FindAllStringSubmatch(string(page), -1)
+	require.Len(t, rows, 2)
+	// Without a policy, two calls are two turns, and each fails after a minute.
+	policies := []string{
+		`{policies: {retries: {p: {policy: constant, duration: 1ms, maxRetries: 2}}}, targets: {actors: {cart: {retry: p}}}}`,
+		`{policies: {timeouts: {p: 1s}}, targets: {actors: {cart: {timeout: p}}}}`,
+		`{policies: {circuitBreakers: {p: {trip: consecutiveFailures >= 1, timeout: 1h}}}, targets: {actors: {cart: {circuitBreaker: p, circuitBreakerScope: type}}}}`,
+	}
+	for _, row := range rows {
+		for i, policy := range policies {
+			o := host.Options{Rules: rules(t, policy)}
+			synctest.Test(t, func(t *testing.T) {
+				s := newCluster(t).add(host.Settings{}, o)
+				s.turn = func(ctx context.Context, _ *host.Call) (*app.Response, error) {
+					select {
+					case <-ctx.Done():
+					case <-time.After(time.Minute):
+					}
+					return nil, errors.New("failed")
+				}
+				began := time.Now()
+				for range 2 {
+					call := host.Call{Actor: cart("1")}
+					if row[1] != "method" {
+						call.Reminder = &internalsv1.Reminder{ActorType: "cart", ActorId: "1"}
+					}
+					_, err := s.Call(t.Context(), call)
+					require.Error(t, err)
+				}
+				require.Equal(t, row[2+i] == "yes", time.Since(began) != 2*time.Minute, "%s: %s", row[1], policy)
+			})
+		}
+	}
+}
