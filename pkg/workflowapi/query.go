@@ -1,0 +1,88 @@
+package workflowapi
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The default and the largest Query.Limit.
+const DefaultLimit, MaxLimit = 100, 10_000
+
+// Statuses returns the values of Instance.Status.
+func Statuses() []string {
+	return []string{"PENDING", "RUNNING", "SUSPENDED", "STALLED", "COMPLETED", "FAILED", "TERMINATED", "CANCELED", "CONTINUED_AS_NEW"}
+}
+
+// Query selects a page of instances. A zero field selects all.
+type Query struct {
+	// Statuses are alternatives. Their case does not matter.
+	Statuses []string
+	// Name is that of the workflow.
+	Name                        string
+	CreatedAfter, CreatedBefore time.Time
+	// Limit is the most instances in the page. 0 means DefaultLimit.
+	Limit int
+	// Token is that of the last Page of the same query.
+	Token string
+}
+
+// Values returns the query of the URL.
+func (q Query) Values() url.Values {
+	v := url.Values{"status": q.Statuses}
+	set := func(name, value string, wanted bool) {
+		if wanted {
+			v.Set(name, value)
+		}
+	}
+	set("name", q.Name, q.Name != "")
+	set("createdAfter", q.CreatedAfter.Format(time.RFC3339Nano), !q.CreatedAfter.IsZero())
+	set("createdBefore", q.CreatedBefore.Format(time.RFC3339Nano), !q.CreatedBefore.IsZero())
+	set("limit", strconv.Itoa(q.Limit), q.Limit != 0)
+	set("token", q.Token, q.Token != "")
+	return v
+}
+
+// ParseQuery reverses Values. The result has a Limit, and its statuses are in upper case.
+func ParseQuery(v url.Values) (q Query, err error) {
+	q = Query{Name: v.Get("name"), Token: v.Get("token"), Limit: DefaultLimit}
+	for _, status := range v["status"] {
+		if !slices.Contains(Statuses(), strings.ToUpper(status)) {
+			return q, fmt.Errorf("status is %.100q: use one of %s", status, strings.Join(Statuses(), ", "))
+		}
+		q.Statuses = append(q.Statuses, strings.ToUpper(status))
+	}
+	if text := v.Get("limit"); text != "" {
+		if q.Limit, err = strconv.Atoi(text); err != nil || q.Limit < 1 || q.Limit > MaxLimit {
+			return q, fmt.Errorf("limit is %.100q: use a number from 1 to %d", text, MaxLimit)
+		}
+	}
+	if q.CreatedAfter, err = parseTime(v, "createdAfter"); err != nil {
+		return q, err
+	}
+	q.CreatedBefore, err = parseTime(v, "createdBefore")
+	return q, err
+}
+
+func parseTime(v url.Values, name string) (time.Time, error) {
+	text := v.Get(name)
+	if text == "" {
+		return time.Time{}, nil
+	}
+	t, err := time.Parse(time.RFC3339Nano, text)
+	if err != nil {
+		return t, fmt.Errorf("%s is %.100q: use a time such as 2026-01-02T15:04:05Z", name, text)
+	}
+	return t, nil
+}
+
+// Matches reports whether the query selects an instance.
+func (q Query) Matches(i Instance) bool {
+	return (len(q.Statuses) == 0 || slices.ContainsFunc(q.Statuses, func(s string) bool { return strings.EqualFold(s, i.Status) })) &&
+		(q.Name == "" || q.Name == i.Name) &&
+		(q.CreatedAfter.IsZero() || i.Created.After(q.CreatedAfter)) &&
+		(q.CreatedBefore.IsZero() || i.Created.Before(q.CreatedBefore))
+}

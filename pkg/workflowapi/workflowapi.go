@@ -1,0 +1,155 @@
+// Package workflowapi has the paths and the JSON of the sidecar's routes for operators of workflows, which Dapr does
+// not have. The routes belong to the API group "workflows", and concern the instances of the sidecar's own app.
+//
+//	GET  Path?QUERY             Query.Values   -> Page
+//	POST Path                   StartRequest   -> Started
+//	GET  Path/ID                               -> Instance, with input and output
+//	GET  Path/ID/history?from=N                -> History
+//	GET  Path/ID/explain                       -> Explanation
+//	POST Path/ID/ACTION         ActionRequest  -> 204, or Started for Rerun
+//
+// The GET routes need only the state store. The others need a worker on some replica of the app. An error has the
+// JSON of all errors of the HTTP API.
+package workflowapi
+
+import (
+	"encoding/json"
+	"net/url"
+	"time"
+)
+
+// Path begins all routes.
+const Path = "/v1.0-alpha1/workflow-instances"
+
+// InstancePath returns the path of an instance. With a part, such as HistoryPart or an action, it returns the path
+// of that.
+func InstancePath(id, part string) string {
+	if part != "" {
+		part = "/" + part
+	}
+	return Path + "/" + url.PathEscape(id) + part
+}
+
+// The parts of an instance that GET reads.
+const (
+	HistoryPart = "history"
+	ExplainPart = "explain"
+)
+
+// The actions on an instance. Each answers when it has taken effect.
+const (
+	Suspend   = "suspend"
+	Resume    = "resume"
+	Terminate = "terminate"
+	Purge     = "purge"
+	Raise     = "raise-event"
+	Rerun     = "rerun"
+	// Recover sends again what the history shows as unfinished: timers, activities and children. It moves on an
+	// instance that Dapr has left, and does no harm to others.
+	Recover = "recover"
+)
+
+// The error codes on which clients branch.
+const (
+	// CodeNotFound has the status 404.
+	CodeNotFound = "ERR_INSTANCE_ID_NOT_FOUND"
+	// CodeNoWorker has the status 503: no replica of the app has a connected worker.
+	CodeNoWorker = "ERR_WORKFLOW_NO_WORKER"
+	// CodeConflict has the status 409: the id is in use, or the instance's status does not allow the action.
+	CodeConflict = "ERR_WORKFLOW_CONFLICT"
+)
+
+// Instance is the summary of one run of a workflow.
+type Instance struct {
+	ID   string `json:"instanceID"`
+	Name string `json:"name"`
+	// Status is one of Statuses.
+	Status       string    `json:"runtimeStatus"`
+	Created      time.Time `json:"created"`
+	Updated      time.Time `json:"lastUpdate"`
+	CustomStatus string    `json:"customStatus,omitempty"`
+	// Failure is the message of a failed instance, or why the instance cannot be read.
+	Failure string `json:"failureMessage,omitempty"`
+	// Parent is the id of the instance that has started this one. A Page may lack it.
+	Parent string `json:"parentInstanceID,omitempty"`
+	// Input and Output are as the SDK has serialized them. A Page lacks them.
+	Input  *string `json:"input,omitempty"`
+	Output *string `json:"output,omitempty"`
+}
+
+// Page is a part of the instances that match a Query, in the order of the store. It may be short or empty even if
+// more follow, because the work for one page is limited.
+type Page struct {
+	AppID     string     `json:"appID"`
+	Namespace string     `json:"namespace"`
+	Instances []Instance `json:"instances"`
+	// Token continues the list in the next Query. It is empty at the end.
+	Token string `json:"token,omitempty"`
+}
+
+// History is a part of the events of an instance, the oldest first.
+type History struct {
+	// Events are messages HistoryEvent of durabletask-go, in protobuf's JSON.
+	Events []json.RawMessage `json:"events"`
+	// Next is the parameter "from" for the following events. It is 0 at the end.
+	Next int `json:"next,omitempty"`
+}
+
+// Explanation says what an instance waits for.
+type Explanation struct {
+	Instance
+	// Waits is empty for an instance that has ended.
+	Waits []Wait `json:"waits"`
+	// More is the number of waits that were left out.
+	More int `json:"more,omitempty"`
+}
+
+// Wait is one thing that an instance waits for.
+type Wait struct {
+	// Kind is a word such as "timer", "event", "activity", "child", "worker", "suspended", "stalled" or "error".
+	Kind string `json:"kind"`
+	// Name is that of the event, the activity or the child's workflow.
+	Name string `json:"name,omitempty"`
+	// What describes the wait, and Remedy what would end it. Both are for people.
+	What   string `json:"what"`
+	Remedy string `json:"remedy,omitempty"`
+	// Since is when the wait began, and Until when it ends by itself. Either may be zero.
+	Since time.Time `json:"since,omitzero"`
+	Until time.Time `json:"until,omitzero"`
+	// EventID is that of the event that has begun the wait.
+	EventID *int32 `json:"eventId,omitempty"`
+	// AppID names the other app of an activity or a child, and InstanceID the child.
+	AppID      string `json:"appID,omitempty"`
+	InstanceID string `json:"instanceID,omitempty"`
+}
+
+// StartRequest starts a workflow. The answer comes after its first turn, unless StartTime is set.
+type StartRequest struct {
+	Name string `json:"name"`
+	// ID is chosen by the sidecar if it is empty.
+	ID        string    `json:"instanceID,omitempty"`
+	Input     *string   `json:"input,omitempty"`
+	StartTime time.Time `json:"startTime,omitzero"`
+}
+
+// Started names a new instance.
+type Started struct {
+	ID string `json:"instanceID"`
+}
+
+// ActionRequest has the arguments of all actions. An action ignores those of the others.
+type ActionRequest struct {
+	// Reason is recorded by Suspend and Resume.
+	Reason string `json:"reason,omitempty"`
+	// Event is the name of the event for Raise.
+	Event string `json:"event,omitempty"`
+	// Data is that of the event for Raise, the output for Terminate, and the new input for Rerun.
+	Data *string `json:"data,omitempty"`
+	// KeepChildren keeps Terminate and Purge from acting on the instance's children too.
+	KeepChildren bool `json:"keepChildren,omitempty"`
+	// Force makes Purge delete an instance that has not ended. It needs no worker.
+	Force bool `json:"force,omitempty"`
+	// EventID is the event from which Rerun goes on, and NewID the id of the new instance, or empty.
+	EventID uint32 `json:"eventId,omitempty"`
+	NewID   string `json:"newInstanceID,omitempty"`
+}
