@@ -96,10 +96,7 @@ func unreadable(file string, err error) *Error {
 	if e, ok := errors.AsType[*textfile.EncodingError](err); ok {
 		return &Error{File: file, Line: e.Line, Message: "not text in UTF-8 or UTF-16; save the file as UTF-8"}
 	}
-	if cause := errors.Unwrap(err); cause != nil {
-		err = cause // without the path
-	}
-	return &Error{File: file, Message: "cannot be read: " + err.Error()}
+	return &Error{File: file, Message: "cannot be read: " + textfile.Cause(err).Error()}
 }
 
 // items returns the items of a list, as "kubectl get -o yaml" writes it, or else the node itself.

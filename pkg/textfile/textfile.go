@@ -4,6 +4,7 @@ package textfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,30 +32,51 @@ func (e *EncodingError) Error() string {
 	return fmt.Sprintf("line %d is not text in UTF-8 or UTF-16: save the file as UTF-8", e.Line)
 }
 
-// Read returns the decoded text of the file. Its errors name the file.
+// Read returns the decoded text of the file. Its errors name the file; see Cause.
 func Read(path string) ([]byte, error) {
+	data, err := ReadRaw(path)
+	if err != nil {
+		return nil, err
+	}
+	text, err := Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return text, nil
+}
+
+// ReadRaw is Read without Decode, for a file that may be no text.
+func ReadRaw(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := ReadAll(file)
-	if _, named := errors.AsType[*os.PathError](err); err != nil && !named {
+	data, err := readLimited(file)
+	if errors.Is(err, ErrTooLarge) {
 		err = fmt.Errorf("%s: %w", path, err)
 	}
-	return text, err
+	return data, err
 }
+
+// Cause returns an error of Read without the path, for a message that names the file already.
+func Cause(err error) error { return cmp.Or(errors.Unwrap(err), err) }
 
 // ReadAll returns the decoded text of a stream, such as the standard input. It reads little more than MaxSize.
 func ReadAll(r io.Reader) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
+	data, err := readLimited(r)
 	if err != nil {
 		return nil, err
 	}
+	return Decode(data)
+}
+
+func readLimited(r io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
 	if len(data) > MaxSize {
 		return nil, fmt.Errorf("%w: the limit is %d MiB; split it", ErrTooLarge, MaxSize>>20)
 	}
-	return Decode(data)
+	return data, err
 }
 
 // Decode returns the text in the data. The error is an *EncodingError: a code page such as Windows-1252 is

@@ -3,8 +3,6 @@ package envfile
 import (
 	"bytes"
 	"fmt"
-	"io"
-	"os"
 	"regexp"
 
 	"github.com/hyperdapr/dapr/pkg/textfile"
@@ -15,19 +13,14 @@ var commentLine = regexp.MustCompile(`(?m)^[ \t]*#[^\r\n]*`)
 // Read returns the decoded text of a file, as textfile.Read does. Lines with only a comment may be in
 // a code page such as Windows-1252, because no value depends on them.
 func Read(path string) (string, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, textfile.MaxSize+1))
+	data, err := textfile.ReadRaw(path)
 	if err != nil {
 		return "", err
 	}
 	if bytes.IndexByte(data, 0) < 0 { // it is not UTF-16
 		data = commentLine.ReplaceAllFunc(data, func(line []byte) []byte { return bytes.ToValidUTF8(line, []byte("?")) })
 	}
-	text, err := textfile.ReadAll(io.MultiReader(bytes.NewReader(data), file))
+	text, err := textfile.Decode(data)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}

@@ -238,9 +238,4 @@ func isTemplate(path string, text []byte, err error) bool {
 	return bytes.Contains(text, []byte("{{")) && (inChart || err != nil && hasAction.Match(text))
 }
 
-func cannotRead(err error) error {
-	if cause := errors.Unwrap(err); cause != nil {
-		err = cause // without the path
-	}
-	return fmt.Errorf("cannot be read: %w", err)
-}
+func cannotRead(err error) error { return fmt.Errorf("cannot be read: %w", textfile.Cause(err)) }

@@ -51,10 +51,10 @@ func withPlainFiles[T any](s Spec, open func(Spec) (T, error)) (opened T, err er
 // plainText returns the text of a file, and whether the file differs from it in more than CRLF, which all
 // drivers read. It leaves to the driver what is no text file: inline PEM, PKCS #12, a wrong path.
 func plainText(path string) (text []byte, differs bool) {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > textfile.MaxSize {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil, false
 	}
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadRaw(path)
 	if err != nil {
 		return nil, false
 	}

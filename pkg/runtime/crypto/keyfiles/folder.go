@@ -8,8 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -89,17 +87,9 @@ func (f *folder) key(_ context.Context, name string) (jwk.Key, error) {
 }
 
 func readTextOrBinary(path string) ([]byte, error) {
-	file, err := os.Open(path)
+	data, err := textfile.ReadRaw(path)
 	if err != nil {
 		return nil, err
-	}
-	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, textfile.MaxSize+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(data) > textfile.MaxSize {
-		return nil, fmt.Errorf("%w: the limit is %d MiB", textfile.ErrTooLarge, textfile.MaxSize>>20)
 	}
 	if text, err := textfile.Decode(data); err == nil && !slices.Contains(rawSizes, len(data)) {
 		return text, nil
