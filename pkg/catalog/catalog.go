@@ -132,17 +132,11 @@ func CheckSettings(c *resource.Component) []*resource.Error {
 		mistake.Harmless = true
 		if likely := nearest.Name(item.Name, known.Settings); likely != "" && !sets(c, likely) {
 			mistake.Message += fmt.Sprintf("; did you mean %s?", likely)
-			mistake.Harmless = !nearMiss(item.Name, likely) && !resource.Protects(likely)
+			mistake.Harmless = !nearest.IsTypo(item.Name, likely) && !resource.Protects(likely)
 		}
 		mistakes = append(mistakes, mistake)
 	}
 	return mistakes
-}
-
-// nearMiss reports whether a name differs from a setting in one letter, or in two if it is long.
-func nearMiss(name, setting string) bool {
-	distance := nearest.Distance(strings.ToLower(name), strings.ToLower(setting))
-	return distance == 1 || distance == 2 && len(setting) >= 8
 }
 
 func sets(c *resource.Component, name string) bool {

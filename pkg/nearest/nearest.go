@@ -23,6 +23,12 @@ func Hint(s string, candidates []string) string {
 	return ""
 }
 
+// IsTypo reports whether s differs from a name, ignoring case, in at most one letter, or in two of at least eight.
+func IsTypo(s, name string) bool {
+	distance := Distance(strings.ToLower(s), strings.ToLower(name))
+	return distance <= 1 || distance == 2 && len(name) >= 8
+}
+
 // Distance returns the optimal string alignment distance: the number of letters to
 // insert, delete, replace, or swap with their neighbour.
 func Distance(a, b string) int {

@@ -63,6 +63,5 @@ func Likely(name string, known []string) (likely string, nearMiss bool) {
 	if likely = nearest.Name(name, known); likely == "" {
 		return "", false
 	}
-	distance := nearest.Distance(name, strings.ToLower(likely))
-	return likely, distance <= 1 || distance == 2 && len(likely) >= 8
+	return likely, nearest.IsTypo(name, likely)
 }
