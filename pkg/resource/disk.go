@@ -86,7 +86,7 @@ func yamlFiles(folders []string) ([]string, error) {
 	var files []string
 	var errs []error
 	for i, folder := range folders {
-		if hasFolder(folders[:i], folder) {
+		if HasFolder(folders[:i], folder) {
 			continue
 		}
 		found, _, err := yamlfile.List(folder)
@@ -103,8 +103,8 @@ func yamlFiles(folders []string) ([]string, error) {
 	return files, errors.Join(errs...)
 }
 
-// hasFolder reports whether one of the paths leads to the folder, maybe through a link.
-func hasFolder(paths []string, folder string) bool {
+// HasFolder reports whether one of the paths leads to the folder, maybe through a link.
+func HasFolder(paths []string, folder string) bool {
 	info, err := os.Stat(folder)
 	return err == nil && slices.ContainsFunc(paths, func(path string) bool {
 		other, err := os.Stat(path)

@@ -34,7 +34,7 @@ func firstBelow(folder string, loaded []string, matters func(*Header) bool) stri
 	_, queue, _ := yamlfile.List(folder) // loading the folder reports the error
 	for left := maxSearched; len(queue) > 0 && left > 0; left-- {
 		next := queue[0]
-		if queue = queue[1:]; IsForeignFolder(next) || hasFolder(loaded, next) {
+		if queue = queue[1:]; IsForeignFolder(next) || HasFolder(loaded, next) {
 			continue
 		}
 		files, below, _ := yamlfile.List(next)

@@ -64,11 +64,7 @@ func (s *Sidecar) hiddenFolder() string {
 		return ""
 	}
 	folder := filepath.Join(dir, "components")
-	defaults, err := os.Stat(folder)
-	if err != nil || slices.ContainsFunc(s.o.ResourcesPaths, func(path string) bool {
-		info, err := os.Stat(path)
-		return err == nil && os.SameFile(info, defaults)
-	}) {
+	if _, err := os.Stat(folder); err != nil || resource.HasFolder(s.o.ResourcesPaths, folder) {
 		return ""
 	}
 	return folder
