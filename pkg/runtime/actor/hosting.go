@@ -39,6 +39,8 @@ type hosting struct {
 
 	// hosted has the registered types. Only update changes it.
 	hosted map[string]*declaration
+	// reported and internal are the app's types and the sidecar's own, as placement was told last.
+	reported, internal []string
 	// reason and watched are what announce has said last.
 	reason  string
 	watched []string
@@ -207,7 +209,7 @@ func (b *Block) update(ctx context.Context) bool {
 		}
 	}
 	if len(gone) > 0 {
-		b.placement.SetTypes(staying)
+		b.report(staying)
 		draining, cancel := context.WithTimeout(ctx, b.o.Round)
 		b.host.Unregister(draining, gone...)
 		cancel()
@@ -217,7 +219,7 @@ func (b *Block) update(ctx context.Context) bool {
 		s := d.types[name]
 		b.host.Register(name, host.Settings{IdleTimeout: s.idle, DrainTimeout: s.drain, Reentrant: s.depth > 0, MaxDepth: s.depth}, handler{b, d.callbacks})
 	}
-	b.placement.SetTypes(slices.Collect(maps.Keys(wanted)))
+	b.report(slices.Collect(maps.Keys(wanted)))
 	b.mu.Lock()
 	b.hosted = wanted
 	b.mu.Unlock()
@@ -231,13 +233,17 @@ func (b *Block) update(ctx context.Context) bool {
 func (b *Block) announce() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	reason, watched := "", slices.Sorted(maps.Keys(b.hosted))
-	switch err := b.placement.Serving(); {
+	reason, watched := "", append(slices.Sorted(maps.Keys(b.hosted)), b.internal...)
+	err := b.placement.Serving()
+	if err != nil {
+		watched = nil // so the scheduler gives their reminders to other sidecars
+	}
+	switch {
 	case b.starting:
 		reason = "the app has not named its actor types yet"
 	case len(b.hosted) == 0:
 	case err != nil:
-		reason, watched = err.Error(), nil // so the scheduler gives their reminders to other sidecars
+		reason = err.Error()
 	case !b.placement.Ready():
 		reason = "placement has not confirmed the app's actor types yet"
 	}

@@ -17,7 +17,7 @@ const reservedPrefix = "dapr.internal."
 
 // checkActor returns an error if the API must not reach an actor.
 func checkActor(actor Ref) error {
-	if strings.HasPrefix(actor.Type, reservedPrefix) {
+	if isInternal(actor.Type) {
 		return errReserved(actor.Type)
 	}
 	if err := host.CheckActor(actor); err != nil {

@@ -70,6 +70,10 @@ func spanAttributes(actor Ref) []attribute.KeyValue {
 
 // fire passes a reminder or a timer to its actor on any sidecar, in a trace of its own.
 func (b *Block) fire(ctx context.Context, c host.Call) error {
+	if isInternal(c.Type) {
+		_, err := b.host.Call(ctx, c)
+		return err
+	}
 	ctx, link, span := b.o.Tracer.Start(ctx, trace.SpanKindClient, spanName(c.Actor, spanMethod(&c)), tracing.Link{}, spanAttributes(c.Actor)...)
 	c.Request = &app.Request{Header: make(http.Header)}
 	link.WriteHeader(c.Request.Header)
@@ -103,7 +107,7 @@ func methodOf(c *host.Call) (string, error) {
 // authorize applies the app's access rules to the calls of other apps. Its replicas pass calls to each other, so
 // the rules do not concern them.
 func (b *Block) authorize(ctx context.Context, c *host.Call) error {
-	if c.Caller.AppID == b.o.AppID {
+	if c.Caller.AppID == b.o.AppID || isInternal(c.Type) {
 		return nil
 	}
 	method, err := methodOf(c)

@@ -108,7 +108,7 @@ func (r *Rules) For(t Target) *Policies {
 		return nil
 	}
 	d := r.current.Load()
-	if d == nil {
+	if d == nil || t.kind == actorKind && strings.HasPrefix(t.name, "dapr.internal.") { // workflows have their own retries
 		return nil
 	}
 	names, named := d.names(t)
