@@ -95,6 +95,7 @@ func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool)
 		}
 		cancel()
 	}()
+	h.release(ctx, moved)
 	h.await(ctx, endings)
 }
 
@@ -114,6 +115,7 @@ func (h *Host) Lost(error) {
 	h.mu.Unlock()
 	ctx, cancel := context.WithTimeout(h.background, lostTimeout)
 	defer cancel()
+	h.release(ctx, func(string, string) bool { return true })
 	h.await(ctx, endings)
 }
 

@@ -88,6 +88,10 @@ type Settings struct {
 	Reentrant bool
 	// MaxDepth limits the reentrant turns of one actor. 0 means 32.
 	MaxDepth int
+	// Concurrent gives the type no mailboxes, and the other settings no meaning. Handler.Turn runs at once, beside
+	// other calls of the actor, with the context of its caller, and its response must have no Body. It is never cut
+	// off, and Handler.Deactivate is never called: see Resident.
+	Concurrent bool
 }
 
 // Placement says where actors live. *placementclient.Client implements it, and has the contracts. Its callbacks
@@ -224,6 +228,7 @@ func (h *Host) Unregister(ctx context.Context, names ...string) {
 		}
 	}
 	h.mu.Unlock()
+	h.release(ctx, func(actorType, _ string) bool { return slices.Contains(names, actorType) })
 	h.await(ctx, all)
 }
 
@@ -282,12 +287,16 @@ type Count struct {
 
 // Counts returns the registered types, sorted by name.
 func (h *Host) Counts() []Count {
+	resident := make(map[string]int)
+	for name, r := range h.residents() {
+		resident[name] = r.Count(name)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	all := make([]Count, 0, len(h.types))
 	for _, t := range h.types {
 		if t.hosted {
-			all = append(all, Count{Type: t.name, Active: t.active, Pending: t.pending})
+			all = append(all, Count{Type: t.name, Active: t.active + resident[t.name], Pending: t.pending})
 		}
 	}
 	slices.SortFunc(all, func(a, b Count) int { return cmp.Compare(a.Type, b.Type) })

@@ -22,6 +22,9 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 			return nil, marked{err, ErrDenied}
 		}
 	}
+	if handler := h.concurrent(c.Type); handler != nil {
+		return h.runAtOnce(ctx, handler, c)
+	}
 	header := c.Request.Header
 	own, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
