@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 const memoryForActors = `
@@ -72,28 +73,13 @@ func (a *cartApp) await(t *testing.T, n int, text string) {
 }
 
 // hostCarts starts a sidecar for the app, and waits until it hosts the actors.
-func (m *machine) hostCarts(app http.Handler, g given) *sidecar {
-	m.t.Helper()
-	g.appPort, g.resources = serveApp(m.t, app), memoryForActors
-	s := m.start("shop", g)
-	s.waitLog("hosting the actor types Cart")
-	s.waitFor("/v1.0/healthz")
+func hostCarts(m *rig.Machine, app http.Handler, g rig.Given) *rig.Sidecar {
+	m.T.Helper()
+	g.AppPort, g.Resources = rig.ServeApp(m.T, app), memoryForActors
+	s := m.Start("shop", g)
+	s.WaitLog("hosting the actor types Cart")
+	s.WaitFor("/v1.0/healthz")
 	return s
-}
-
-// is checks the status and the body of an answer.
-func (a answer) is(t *testing.T, status int, body string) {
-	t.Helper()
-	require.Equal(t, fmt.Sprint(status, " ", body), fmt.Sprint(a.status, " ", a.body))
-}
-
-// isError checks the status, the code and a part of the message.
-func (a answer) isError(t *testing.T, status int, code, message string) {
-	t.Helper()
-	var e struct{ ErrorCode, Message string }
-	require.NoError(t, json.Unmarshal([]byte(a.body), &e), "%d %s", a.status, a.body)
-	assert.Equal(t, fmt.Sprint(status, " ", code), fmt.Sprint(a.status, " ", e.ErrorCode), e.Message)
-	assert.Contains(t, e.Message, message)
 }
 
 const carts = "/v1.0/actors/Cart/"
@@ -119,17 +105,17 @@ func TestActorMethodsOverBothAPIs(t *testing.T) {
 			fmt.Fprint(w, r.Header.Get("X-Question"), " ", r.Header.Get("Dapr-Caller-App-Id"), " ", r.Header.Get("Traceparent") != "")
 		}
 	}
-	m := newMachine(t)
-	own := m.hostCarts(app, given{})
-	for id, s := range map[string]*sidecar{"shop": own, "web": m.start("web", given{})} {
-		a := s.call("POST", carts+"a%20b/method/add?n=1", "hat", "X-Question: why")
-		a.is(t, 200, "why "+id+" true")
-		require.Equal(t, "42", a.header.Get("X-Answer"))
-		s.call("GET", carts+"a/method/fail", "").isError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "error from actor service: (409) no stock")
-		s.call("GET", carts+"a/method/unknown", "").isError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "actor method not found: unknown")
-		a = s.call("GET", carts+"a/method/throw", "")
-		a.is(t, 200, "an exception")
-		require.NotEmpty(t, a.header.Get("X-DaprErrorResponseHeader"))
+	m := rig.NewMachine(t)
+	own := hostCarts(m, app, rig.Given{})
+	for id, s := range map[string]*rig.Sidecar{"shop": own, "web": m.Start("web", rig.Given{})} {
+		a := s.Call("POST", carts+"a%20b/method/add?n=1", "hat", "X-Question: why")
+		a.Is(t, 200, "why "+id+" true")
+		require.Equal(t, "42", a.Header.Get("X-Answer"))
+		s.Call("GET", carts+"a/method/fail", "").IsError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "error from actor service: (409) no stock")
+		s.Call("GET", carts+"a/method/unknown", "").IsError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "actor method not found: unknown")
+		a = s.Call("GET", carts+"a/method/throw", "")
+		a.Is(t, 200, "an exception")
+		require.NotEmpty(t, a.Header.Get("X-DaprErrorResponseHeader"))
 
 		res, err := s.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{
 			ActorType: "Cart", ActorId: "a", Method: "x/../../add", Data: []byte("cap"), Metadata: map[string]string{"x-question": "how"},
@@ -141,31 +127,31 @@ func TestActorMethodsOverBothAPIs(t *testing.T) {
 
 		done := make(chan error)
 		go func() {
-			_, err := s.try("POST", carts+"a/method/wait", "")
+			_, err := s.Try("POST", carts+"a/method/wait", "")
 			done <- err
 		}()
-		tooDeep := s.call("POST", carts+"a/method/add", "", "Dapr-Reentrancy-Id: "+next(t, entered))
-		tooDeep.isError(t, 500, "ERR_ACTOR_STACK_DEPTH", "raise maxStackDepth")
-		require.Contains(t, tooDeep.body, `"message":"maximum stack depth exceeded`, "clients compare the beginning")
+		tooDeep := s.Call("POST", carts+"a/method/add", "", "Dapr-Reentrancy-Id: "+rig.Next(t, entered))
+		tooDeep.IsError(t, 500, "ERR_ACTOR_STACK_DEPTH", "raise maxStackDepth")
+		require.Contains(t, tooDeep.Body, `"message":"maximum stack depth exceeded`, "clients compare the beginning")
 		release <- struct{}{}
-		require.NoError(t, next(t, done))
+		require.NoError(t, rig.Next(t, done))
 	}
 	require.Equal(t, 2, app.count("PUT /actors/Cart/a%20b/method/add?n=1 hat"))
 	require.Equal(t, 2, app.count("PUT /actors/Cart/a/method/add cap"))
 	require.Equal(t, 4, app.count("PUT /actors/Cart/a/method/fail"), "a failure is not repeated")
 
-	require.Contains(t, own.call("GET", "/v1.0/metadata", "").body,
+	require.Contains(t, own.Call("GET", "/v1.0/metadata", "").Body,
 		`"actorRuntime":{"runtimeStatus":"RUNNING","activeActors":[{"type":"Cart","count":2}],"hostReady":true,"placement":"placement: connected"}`)
-	own.waitMetric(`dapr_runtime_actor_active_actors{actor_type="Cart",app_id="shop"} 2`)
-	own.waitMetric(`path="/v1.0/actors/Cart/{id}/method"`)
-	own.waitMetric(`path="/actors/Cart/{id}/method/add"`)
+	own.WaitMetric(`dapr_runtime_actor_active_actors{actor_type="Cart",app_id="shop"} 2`)
+	own.WaitMetric(`path="/v1.0/actors/Cart/{id}/method"`)
+	own.WaitMetric(`path="/actors/Cart/{id}/method/add"`)
 }
 
 func TestActorErrorsNameTheFix(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	s := m.hostCarts(&cartApp{config: cartTypes}, given{})
-	s.call("POST", carts+"a/method/add", "").is(t, 200, "")
+	m := rig.NewMachine(t)
+	s := hostCarts(m, &cartApp{config: cartTypes}, rig.Given{})
+	s.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
 	for _, tt := range []struct {
 		path, body    string
 		status        int
@@ -188,29 +174,29 @@ func TestActorErrorsNameTheFix(t *testing.T) {
 		{"Cart/a/reminders/r", `{"failurePolicy":{"never":{}}}`, 400, "ERR_MALFORMED_REQUEST", "never"},
 		{"Cart/a/timers/t", `{"dueTime":"soon"}`, 500, "ERR_ACTOR_TIMER_CREATE", "dueTime"},
 	} {
-		s.call("POST", "/v1.0/actors/"+tt.path, tt.body).isError(t, tt.status, tt.code, tt.message)
+		s.Call("POST", "/v1.0/actors/"+tt.path, tt.body).IsError(t, tt.status, tt.code, tt.message)
 	}
 	_, err := s.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{ActorType: "Cart", Method: "add"})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 
-	alone := startSidecar(t, t.TempDir(), "alone", given{})
-	alone.call("POST", carts+"a/method/add", "").isError(t, 500, "ERR_ACTOR_RUNTIME_NOT_FOUND", "--placement-host-address")
-	unscheduled := newMachine(t).hostCarts(&cartApp{config: cartTypes}, given{args: []string{"--scheduler-host-address", ""}})
-	unscheduled.call("POST", carts+"a/reminders/r", "{}").isError(t, 500, "ERR_ACTOR_REMINDER_CREATE", "--scheduler-host-address")
+	alone := rig.StartSidecar(t, t.TempDir(), "alone", rig.Given{})
+	alone.Call("POST", carts+"a/method/add", "").IsError(t, 500, "ERR_ACTOR_RUNTIME_NOT_FOUND", "--placement-host-address")
+	unscheduled := hostCarts(rig.NewMachine(t), &cartApp{config: cartTypes}, rig.Given{Args: []string{"--scheduler-host-address", ""}})
+	unscheduled.Call("POST", carts+"a/reminders/r", "{}").IsError(t, 500, "ERR_ACTOR_REMINDER_CREATE", "--scheduler-host-address")
 }
 
 func TestActorStateOverBothAPIs(t *testing.T) {
 	t.Parallel()
 	app := &cartApp{config: cartTypes}
-	s := newMachine(t).hostCarts(app, given{})
-	s.call("GET", carts+"a/state/items", "").is(t, 204, "")
-	s.call("POST", carts+"a/method/add", "").is(t, 200, "")
-	s.call("POST", carts+"a/state", `[
+	s := hostCarts(rig.NewMachine(t), app, rig.Given{})
+	s.Call("GET", carts+"a/state/items", "").Is(t, 204, "")
+	s.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
+	s.Call("POST", carts+"a/state", `[
 		{"operation":"upsert","request":{"key":"items","value":["hat"]}},
 		{"operation":"upsert","request":{"key":"old","value":1}},
-		{"operation":"upsert","request":{"key":"offer","value":5,"metadata":{"ttlInSeconds":"3600"}}}]`).is(t, 204, "")
-	s.call("GET", carts+"a/state/items", "").is(t, 200, `["hat"]`)
-	require.NotEmpty(t, s.call("GET", carts+"a/state/offer", "").header.Get("metadata.ttlExpireTime"))
+		{"operation":"upsert","request":{"key":"offer","value":5,"metadata":{"ttlInSeconds":"3600"}}}]`).Is(t, 204, "")
+	s.Call("GET", carts+"a/state/items", "").Is(t, 200, `["hat"]`)
+	require.NotEmpty(t, s.Call("GET", carts+"a/state/offer", "").Header.Get("metadata.ttlExpireTime"))
 
 	_, err := s.ExecuteActorStateTransaction(t.Context(), &runtimev1.ExecuteActorStateTransactionRequest{
 		ActorType: "Cart", ActorId: "a", Operations: []*runtimev1.TransactionalActorStateOperation{
@@ -224,13 +210,13 @@ func TestActorStateOverBothAPIs(t *testing.T) {
 	require.Equal(t, []byte{0xff}, res.GetData())
 
 	const inspect = "/v1.0-alpha1/actors"
-	require.Contains(t, s.call("GET", inspect, "").body, `{"actors":[{"type":"Cart","id":"a","pending":0,`)
-	s.call("DELETE", inspect+"/Cart/a", "").is(t, 204, "")
+	require.Contains(t, s.Call("GET", inspect, "").Body, `{"actors":[{"type":"Cart","id":"a","pending":0,`)
+	s.Call("DELETE", inspect+"/Cart/a", "").Is(t, 204, "")
 	require.Equal(t, 1, app.count("DELETE /actors/Cart/a"))
-	s.call("DELETE", inspect+"/Cart/a", "").isError(t, 400, "ERR_ACTOR_INSTANCE_MISSING", "is not active")
-	s.call("GET", inspect+"/Cart/a/state", "").is(t, 200, `{"state":[{"key":"items","value":["hat"]},{"key":"raw","valueBase64":"/w=="}]}`)
-	s.call("GET", inspect+"/Cart/a/state?key=old&key=items", "").is(t, 200, `{"state":[{"key":"items","value":["hat"]}]}`)
-	s.call("GET", inspect, "").is(t, 200, `{"actors":[],"truncated":false,"types":[{"type":"Cart","count":0}]}`)
+	s.Call("DELETE", inspect+"/Cart/a", "").IsError(t, 400, "ERR_ACTOR_INSTANCE_MISSING", "is not active")
+	s.Call("GET", inspect+"/Cart/a/state", "").Is(t, 200, `{"state":[{"key":"items","value":["hat"]},{"key":"raw","valueBase64":"/w=="}]}`)
+	s.Call("GET", inspect+"/Cart/a/state?key=old&key=items", "").Is(t, 200, `{"state":[{"key":"items","value":["hat"]}]}`)
+	s.Call("GET", inspect, "").Is(t, 200, `{"actors":[],"truncated":false,"types":[{"type":"Cart","count":0}]}`)
 }
 
 func TestActorRemindersOverBothAPIs(t *testing.T) {
@@ -243,23 +229,23 @@ func TestActorRemindersOverBothAPIs(t *testing.T) {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 	}}
-	s := newMachine(t).hostCarts(app, given{})
-	s.call("POST", carts+"a/reminders/now", `{"period":"R3/PT1S","ttl":"1ms","data":{"n": 1}}`).is(t, 204, "")
+	s := hostCarts(rig.NewMachine(t), app, rig.Given{})
+	s.Call("POST", carts+"a/reminders/now", `{"period":"R3/PT1S","ttl":"1ms","data":{"n": 1}}`).Is(t, 204, "")
 	app.await(t, 1, `PUT /actors/Cart/a/method/remind/now {"data":{"n":1},"dueTime":"","period":""}`)
-	s.call("POST", carts+"a/reminders/last", `{"period":"1h"}`).is(t, 204, "")
-	s.call("POST", carts+"a/reminders/failing", `{"failurePolicy":{"constant":{"interval":"0.001s","maxRetries":5}}}`).is(t, 204, "")
-	s.await("all reminders have ended", func() bool { return s.call("GET", "/v1.0-alpha1/actors/Cart/reminders", "").body == `{"reminders":[]}` })
+	s.Call("POST", carts+"a/reminders/last", `{"period":"1h"}`).Is(t, 204, "")
+	s.Call("POST", carts+"a/reminders/failing", `{"failurePolicy":{"constant":{"interval":"0.001s","maxRetries":5}}}`).Is(t, 204, "")
+	s.Await("all reminders have ended", func() bool { return s.Call("GET", "/v1.0-alpha1/actors/Cart/reminders", "").Body == `{"reminders":[]}` })
 	require.Equal(t, 6, app.count("PUT /actors/Cart/a/method/remind/failing"))
-	s.waitMetric(`dapr_runtime_actor_reminders_fired_total{actor_type="Cart",app_id="shop",success="true"} 2`)
+	s.WaitMetric(`dapr_runtime_actor_reminders_fired_total{actor_type="Cart",app_id="shop",success="true"} 2`)
 
-	s.call("PUT", carts+"a/reminders/daily", `{"dueTime":"1h","period":"24h","data":"x"}`).is(t, 204, "")
-	s.call("PUT", carts+"a/reminders/daily", `{"overwrite":false}`).isError(t, 409, "ERR_ACTOR_REMINDER_ALREADY_EXISTS", "daily")
-	s.call("GET", carts+"a/reminders/daily", "").is(t, 200, `{"actorID":"a","actorType":"Cart","dueTime":"1h","period":"@every 24h0m0s","data":"x"}`)
+	s.Call("PUT", carts+"a/reminders/daily", `{"dueTime":"1h","period":"24h","data":"x"}`).Is(t, 204, "")
+	s.Call("PUT", carts+"a/reminders/daily", `{"overwrite":false}`).IsError(t, 409, "ERR_ACTOR_REMINDER_ALREADY_EXISTS", "daily")
+	s.Call("GET", carts+"a/reminders/daily", "").Is(t, 200, `{"actorID":"a","actorType":"Cart","dueTime":"1h","period":"@every 24h0m0s","data":"x"}`)
 	for _, id := range []string{"b", "bb", "c"} {
 		_, err := s.RegisterActorReminder(t.Context(), &runtimev1.RegisterActorReminderRequest{ActorType: "Cart", ActorId: id, Name: "r", DueTime: "1h", Data: []byte("hi")})
 		require.NoError(t, err)
 	}
-	s.call("GET", carts+"b/reminders/r", "").is(t, 200, `{"actorID":"b","actorType":"Cart","dueTime":"1h","data":"aGk="}`)
+	s.Call("GET", carts+"b/reminders/r", "").Is(t, 200, `{"actorID":"b","actorType":"Cart","dueTime":"1h","data":"aGk="}`)
 	listed := func(id *string) (names []string) {
 		res, err := s.ListActorReminders(t.Context(), &runtimev1.ListActorRemindersRequest{ActorType: "Cart", ActorId: id})
 		require.NoError(t, err)
@@ -269,7 +255,7 @@ func TestActorRemindersOverBothAPIs(t *testing.T) {
 		return names
 	}
 	require.Equal(t, []string{"b/r"}, listed(new("b")))
-	s.call("DELETE", carts+"c/reminders/r", "").is(t, 204, "")
+	s.Call("DELETE", carts+"c/reminders/r", "").Is(t, 204, "")
 	_, err := s.GetActorReminder(t.Context(), &runtimev1.GetActorReminderRequest{ActorType: "Cart", ActorId: "c", Name: "r"})
 	require.EqualError(t, err, "rpc error: code = NotFound desc = actor reminder not found: r")
 	_, err = s.UnregisterActorRemindersByType(t.Context(), &runtimev1.UnregisterActorRemindersByTypeRequest{ActorType: "Cart", ActorId: new("b")})
@@ -288,47 +274,47 @@ func TestActorTimersOverBothAPIs(t *testing.T) {
 			<-release
 		}
 	}}
-	m := newMachine(t)
-	s, other := m.hostCarts(app, given{}), m.start("web", given{})
-	s.call("POST", carts+"a/timers/tick", `{"period":"1ms","callback":"onTick","data":[1]}`).is(t, 204, "")
+	m := rig.NewMachine(t)
+	s, other := hostCarts(m, app, rig.Given{}), m.Start("web", rig.Given{})
+	s.Call("POST", carts+"a/timers/tick", `{"period":"1ms","callback":"onTick","data":[1]}`).Is(t, 204, "")
 	app.await(t, 3, `PUT /actors/Cart/a/method/timer/tick {"data":[1],"callback":"onTick","dueTime":"","period":"1ms"}`)
-	s.call("DELETE", carts+"a/timers/tick", "").is(t, 204, "")
-	s.waitMetric(`dapr_runtime_actor_timers{actor_type="Cart",app_id="shop"} 0`)
+	s.Call("DELETE", carts+"a/timers/tick", "").Is(t, 204, "")
+	s.WaitMetric(`dapr_runtime_actor_timers{actor_type="Cart",app_id="shop"} 0`)
 
 	_, err := other.RegisterActorTimer(t.Context(), &runtimev1.RegisterActorTimerRequest{ActorType: "Cart", ActorId: "b", Name: "far", Callback: "c", Data: []byte("hi")})
 	require.NoError(t, err)
 	app.await(t, 1, `PUT /actors/Cart/b/method/timer/far {"data":"aGk=","callback":"c"`)
 
 	// A turn deletes a timer whose firing waits behind it.
-	s.call("POST", carts+"c/timers/wait", `{}`).is(t, 204, "")
+	s.Call("POST", carts+"c/timers/wait", `{}`).Is(t, 204, "")
 	app.await(t, 1, "PUT /actors/Cart/c/method/timer/wait")
-	s.call("POST", carts+"c/timers/late", `{}`).is(t, 204, "")
-	s.await("the firing waits", func() bool {
-		return strings.Contains(s.call("GET", "/v1.0-alpha1/actors", "").body, `"id":"c","pending":2`)
+	s.Call("POST", carts+"c/timers/late", `{}`).Is(t, 204, "")
+	s.Await("the firing waits", func() bool {
+		return strings.Contains(s.Call("GET", "/v1.0-alpha1/actors", "").Body, `"id":"c","pending":2`)
 	})
 	_, err = s.UnregisterActorTimer(t.Context(), &runtimev1.UnregisterActorTimerRequest{ActorType: "Cart", ActorId: "c", Name: "late"})
 	require.NoError(t, err)
 	close(release)
-	s.call("POST", carts+"c/method/add", "").is(t, 200, "")
+	s.Call("POST", carts+"c/method/add", "").Is(t, 200, "")
 	require.Zero(t, app.count("PUT /actors/Cart/c/method/timer/late"))
 }
 
 func TestAccessRulesAndAPIListsApplyToActors(t *testing.T) {
 	t.Parallel()
 	const head = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\nspec:\n"
-	m := newMachine(t)
-	denying := given{config: head + "  accessControl: {defaultAction: deny}"}
+	m := rig.NewMachine(t)
+	denying := rig.Given{Config: head + "  accessControl: {defaultAction: deny}"}
 	apps := []*cartApp{{config: cartTypes}, {config: cartTypes}}
-	s := m.hostCarts(apps[0], denying)
-	m.hostCarts(apps[1], denying)
+	s := hostCarts(m, apps[0], denying)
+	hostCarts(m, apps[1], denying)
 	for i := 0; apps[0].count("PUT") == 0 || apps[1].count("PUT") == 0; i++ {
-		s.call("POST", fmt.Sprint(carts, i, "/method/add"), "").is(t, 200, "")
+		s.Call("POST", fmt.Sprint(carts, i, "/method/add"), "").Is(t, 200, "")
 	}
-	m.start("web", given{}).call("POST", carts+"a/method/add", "").isError(t, 403, "ERR_PERMISSION_DENIED", "PUT /actors/Cart/a/method/add is denied")
+	m.Start("web", rig.Given{}).Call("POST", carts+"a/method/add", "").IsError(t, 403, "ERR_PERMISSION_DENIED", "PUT /actors/Cart/a/method/add is denied")
 
-	limited := m.start("limited", given{config: head + "  api: {denied: [{name: actors}]}"})
-	require.Equal(t, http.StatusNotFound, limited.call("POST", carts+"a/method/add", "").status)
-	require.Equal(t, http.StatusNotFound, limited.call("GET", "/v1.0-alpha1/actors", "").status)
+	limited := m.Start("limited", rig.Given{Config: head + "  api: {denied: [{name: actors}]}"})
+	require.Equal(t, http.StatusNotFound, limited.Call("POST", carts+"a/method/add", "").Status)
+	require.Equal(t, http.StatusNotFound, limited.Call("GET", "/v1.0-alpha1/actors", "").Status)
 	_, err := limited.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{})
 	require.Equal(t, codes.Unimplemented, status.Code(err))
 
@@ -341,15 +327,15 @@ func TestAccessRulesAndAPIListsApplyToActors(t *testing.T) {
 		{"{allowed: [{name: actors, version: v1.0, protocol: http}]}", http.StatusNotFound},
 		{"{allowed: [{name: actors, version: v1alpha1, protocol: http}]}", http.StatusOK},
 	} {
-		s := m.start(fmt.Sprint("lists", i), given{config: head + "  api: " + c.api})
-		require.Equal(t, c.status, s.call("GET", "/v1.0-alpha1/actors", "").status, c.api)
+		s := m.Start(fmt.Sprint("lists", i), rig.Given{Config: head + "  api: " + c.api})
+		require.Equal(t, c.status, s.Call("GET", "/v1.0-alpha1/actors", "").Status, c.api)
 	}
 }
 
 func TestActorCallsAndFiringsHaveSpans(t *testing.T) {
 	t.Parallel()
 	var spans sync.Map // by app and name
-	collector := serveApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	collector := rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var batch []struct {
 			TraceID, Name string
 			LocalEndpoint struct{ ServiceName string }
@@ -360,13 +346,13 @@ func TestActorCallsAndFiringsHaveSpans(t *testing.T) {
 		}
 		w.WriteHeader(http.StatusAccepted)
 	}))
-	traced := given{config: fmt.Sprintf(`{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: c},
+	traced := rig.Given{Config: fmt.Sprintf(`{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: c},
   spec: {tracing: {samplingRate: "1", zipkin: {endpointAddress: "http://127.0.0.1:%d/api/v2/spans"}}}}`, collector)}
-	m, app := newMachine(t), &cartApp{config: cartTypes}
-	s, web := m.hostCarts(app, traced), m.start("web", traced)
-	s.call("POST", carts+"a/reminders/r", "{}").is(t, 204, "")
+	m, app := rig.NewMachine(t), &cartApp{config: cartTypes}
+	s, web := hostCarts(m, app, traced), m.Start("web", traced)
+	s.Call("POST", carts+"a/reminders/r", "{}").Is(t, 204, "")
 	app.await(t, 1, "PUT /actors/Cart/a/method/remind/r")
-	web.call("POST", carts+"a/method/add", "").is(t, 200, "")
+	web.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
 	trace := func(name string) (id any) {
 		eventually.True(t, func() (ok bool) {
 			id, ok = spans.Load(name)
@@ -384,13 +370,13 @@ func TestActorPathsWithAnAppIDReachThatApp(t *testing.T) {
 	for _, version := range []string{"/v1.0/", "/v1.0-alpha1/"} {
 		app.HandleFunc(version, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.URL.Path) })
 	}
-	s := newMachine(t).start("films", given{appPort: serveApp(t, app)})
-	s.waitFor("/v1.0/healthz")
+	s := rig.NewMachine(t).Start("films", rig.Given{AppPort: rig.ServeApp(t, app)})
+	s.WaitFor("/v1.0/healthz")
 	for _, path := range []string{
 		carts + "a/method/m", carts + "a/state", carts + "a/state/k", carts + "a/reminders/r", carts + "a/timers/t", "/v1.0-alpha1/actors", "/v1.0-alpha1/actors/Cart/a",
 	} {
 		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
-			s.call(method, path, "", "dapr-app-id: films").is(t, 200, path)
+			s.Call(method, path, "", "dapr-app-id: films").Is(t, 200, path)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -20,7 +21,7 @@ type chaosNode struct {
 	name string
 	// url is that of a sidecar's API, or of a service's metrics.
 	url     string
-	process *process
+	process *rig.Process
 	start   func()
 	// cut stops the links from and to the node.
 	cut atomic.Bool
@@ -82,13 +83,13 @@ func newChaosCluster(t *testing.T, store chaosStore) *chaosCluster {
 		host.url = "http://127.0.0.1:" + port
 		host.start = func() { // the app begins anew with its sidecar
 			host.app = &chaosApp{host: host.name, sidecar: host.url, client: c.client, history: &c.history}
-			host.process = startSidecar(t, home, "counters", given{
-				appPort: serveApp(t, host.app.handler()), resources: component, program: store.sidecar, env: []string{"DAPR_HOST_IP=127.0.0.1"},
-				args: []string{
+			host.process = rig.StartSidecar(t, home, "counters", rig.Given{
+				AppPort: rig.ServeApp(t, host.app.handler()), Resources: component, Program: store.sidecar, Env: []string{"DAPR_HOST_IP=127.0.0.1"},
+				Args: []string{
 					"--dapr-http-port", port, "--dapr-internal-grpc-port", internal,
 					"--placement-host-address", strings.Join(placementLinks, ","), "--scheduler-host-address", strings.Join(schedulerLinks, ","),
 				},
-			}).process
+			}).Process
 		}
 		host.start()
 		c.hosts = append(c.hosts, host)
@@ -103,7 +104,7 @@ func (c *chaosCluster) startService(n *chaosNode, role string, args ...string) {
 		"--healthz-port", servers.FreePort(c.t), "--healthz-listen-address", "127.0.0.1",
 	}, args...)
 	n.url = "http://127.0.0.1:" + metrics + "/metrics"
-	n.start = func() { n.process = spawn(c.t, home, "controlplane", args, nil) }
+	n.start = func() { n.process = rig.Spawn(c.t, home, "controlplane", args, nil) }
 	n.start()
 }
 
@@ -153,8 +154,8 @@ func (c *chaosCluster) leader(replicas []*chaosNode, metric string) (leader *cha
 func (c *chaosCluster) await(what string, condition func() bool) {
 	c.t.Helper()
 	for start := time.Now(); !condition(); time.Sleep(50 * time.Millisecond) {
-		if time.Since(start) > 4*deadline {
-			c.t.Fatalf("not true after %s: %s", 4*deadline, what)
+		if time.Since(start) > 4*rig.Deadline {
+			c.t.Fatalf("not true after %s: %s", 4*rig.Deadline, what)
 		}
 	}
 }

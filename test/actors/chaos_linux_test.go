@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -114,13 +115,13 @@ func (c *chaosCluster) strike(victim, fault string, host int) {
 func (c *chaosCluster) strikeLeader(n *chaosNode, fault string) {
 	switch fault {
 	case "kill":
-		n.process.kill()
+		n.process.Kill()
 		c.awaitProgress()
 		n.start()
 	case "pause":
-		n.process.signal(syscall.SIGSTOP)
+		n.process.Signal(syscall.SIGSTOP)
 		c.awaitProgress()
-		n.process.signal(syscall.SIGCONT)
+		n.process.Signal(syscall.SIGCONT)
 	case "cut": // it still reaches its peers, so nobody takes its place
 		n.cut.Store(true)
 		time.Sleep(chaosOutage)
@@ -133,16 +134,16 @@ func (c *chaosCluster) strikeHost(n *chaosNode, fault string) {
 	defer n.app.stalled.Store(false)
 	switch fault {
 	case "kill":
-		n.process.kill()
+		n.process.Kill()
 		c.awaitProgress()
 		n.start()
 	case "pause": // the writes wait in the sidecar's sockets
 		n.app.stalled.Store(true)
 		time.Sleep(2 * chaosLongestPause)
-		n.process.signal(syscall.SIGSTOP)
+		n.process.Signal(syscall.SIGSTOP)
 		n.app.stalled.Store(false)
 		c.awaitTakeover()
-		n.process.signal(syscall.SIGCONT)
+		n.process.Signal(syscall.SIGCONT)
 	case "cut": // the writes wait in the link to the store, where only the store can refuse them
 		n.cut.Store(true)
 		c.awaitTakeover()
@@ -180,7 +181,7 @@ func (c *chaosCluster) progress() func() bool {
 // check waits for the reminders that are still to come, and compares the history with the store.
 func (c *chaosCluster) check() {
 	var problems []string
-	for start := time.Now(); time.Since(start) < 2*deadline; time.Sleep(200 * time.Millisecond) {
+	for start := time.Now(); time.Since(start) < 2*rig.Deadline; time.Sleep(200 * time.Millisecond) {
 		// A write that is accepted after the values were read would look lost.
 		before, promises := c.history.snapshot()
 		last, err := c.stored()

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // cartStream is an app that hosts actors on a stream.
@@ -19,16 +21,16 @@ type cartStream struct {
 	end context.CancelFunc
 }
 
-func openCartStream(s *sidecar, types ...string) cartStream {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 2*deadline)
-	s.t.Cleanup(cancel)
+func openCartStream(s *rig.Sidecar, types ...string) cartStream {
+	s.T.Helper()
+	ctx, cancel := context.WithTimeout(s.T.Context(), 2*rig.Deadline)
+	s.T.Cleanup(cancel)
 	stream, err := s.SubscribeActorEventsAlpha1(ctx)
-	require.NoError(s.t, err)
+	require.NoError(s.T, err)
 	_ = stream.Send(&runtimev1.SubscribeActorEventsRequestAlpha1{RequestType: &runtimev1.SubscribeActorEventsRequestAlpha1_InitialRequest{
 		InitialRequest: &runtimev1.SubscribeActorEventsRequestInitialAlpha1{Entities: types},
 	}}) // Recv has the error
-	return cartStream{s.t, stream, cancel}
+	return cartStream{s.T, stream, cancel}
 }
 
 func (c cartStream) receive() *runtimev1.SubscribeActorEventsResponseAlpha1 {
@@ -62,10 +64,10 @@ func (c cartStream) deactivates(id string) {
 	c.reply(&runtimev1.SubscribeActorEventsRequestDeactivateResponseAlpha1{Id: request.GetId()})
 }
 
-func callCartLater(s *sidecar, method, body string, headers ...string) <-chan answer {
-	done := make(chan answer, 1)
+func callCartLater(s *rig.Sidecar, method, body string, headers ...string) <-chan rig.Answer {
+	done := make(chan rig.Answer, 1)
 	go func() {
-		a, _ := s.try(http.MethodPost, carts+"a/method/"+method, body, headers...)
+		a, _ := s.Try(http.MethodPost, carts+"a/method/"+method, body, headers...)
 		done <- a
 	}()
 	return done
@@ -73,7 +75,7 @@ func callCartLater(s *sidecar, method, body string, headers ...string) <-chan an
 
 func TestActorsOnAStream(t *testing.T) {
 	t.Parallel()
-	s := newMachine(t).start("shop", given{resources: memoryForActors, args: []string{"--dapr-graceful-shutdown-seconds", "30"}})
+	s := rig.NewMachine(t).Start("shop", rig.Given{Resources: memoryForActors, Args: []string{"--dapr-graceful-shutdown-seconds", "30"}})
 	app := openCartStream(s, "Cart")
 	require.NotNil(t, app.receive().GetInitialResponse())
 
@@ -83,24 +85,24 @@ func TestActorsOnAStream(t *testing.T) {
 		[]string{call.GetActorType(), call.GetActorId(), call.GetMethod(), string(call.GetData()), call.GetMetadata()["content-type"]})
 	app.reply(&runtimev1.SubscribeActorEventsRequestInvokeResponseAlpha1{Id: "late"})
 	app.reply(&runtimev1.SubscribeActorEventsRequestInvokeResponseAlpha1{Id: call.GetId(), Data: []byte("oops"), Error: true, Metadata: map[string]string{"content-type": "a/b"}})
-	a := next(t, done)
-	a.is(t, 200, "oops")
-	require.Equal(t, "a/b true", a.header.Get("Content-Type")+" "+a.header.Get("X-DaprErrorResponseHeader"))
+	a := rig.Next(t, done)
+	a.Is(t, 200, "oops")
+	require.Equal(t, "a/b true", a.Header.Get("Content-Type")+" "+a.Header.Get("X-DaprErrorResponseHeader"))
 
 	done = callCartLater(s, "drop", "")
 	app.reply(&runtimev1.SubscribeActorEventsRequestFailedAlpha1{Id: app.receive().GetInvokeRequest().GetId(), Code: uint32(codes.NotFound)})
-	next(t, done).isError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "actor method not found: drop")
-	next(t, callCartLater(s, "add", strings.Repeat("x", 4<<20))).isError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "--max-body-size")
+	rig.Next(t, done).IsError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "actor method not found: drop")
+	rig.Next(t, callCartLater(s, "add", strings.Repeat("x", 4<<20))).IsError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "--max-body-size")
 
-	s.call("POST", carts+"a/timers/t", `{"period":"1ms","callback":"tick"}`).is(t, 204, "")
+	s.Call("POST", carts+"a/timers/t", `{"period":"1ms","callback":"tick"}`).Is(t, 204, "")
 	timer := app.receive().GetTimerRequest()
 	require.Equal(t, "t tick 1ms", timer.GetName()+" "+timer.GetCallback()+" "+timer.GetPeriod())
 	app.reply(&runtimev1.SubscribeActorEventsRequestReminderResponseAlpha1{Id: timer.GetId(), Cancel: true})
-	s.call("POST", carts+"a/reminders/r", `{"period":"1h"}`).is(t, 204, "")
+	s.Call("POST", carts+"a/reminders/r", `{"period":"1h"}`).Is(t, 204, "")
 	reminder := app.receive().GetReminderRequest()
 	require.Equal(t, "r", reminder.GetName())
 	app.reply(&runtimev1.SubscribeActorEventsRequestReminderResponseAlpha1{Id: reminder.GetId(), Cancel: true})
-	s.await("the reminder has ended", func() bool { return s.call("GET", carts+"a/reminders/r", "").status == http.StatusNotFound })
+	s.Await("the reminder has ended", func() bool { return s.Call("GET", carts+"a/reminders/r", "").Status == http.StatusNotFound })
 
 	// A newer stream takes the type, after the older one has forgotten its actors.
 	newer := openCartStream(s, "Cart")
@@ -109,26 +111,26 @@ func TestActorsOnAStream(t *testing.T) {
 	done = callCartLater(s, "add", "")
 	require.NotNil(t, newer.receive().GetInvokeRequest())
 	newer.end()
-	next(t, done).isError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "closed its stream")
+	rig.Next(t, done).IsError(t, 500, "ERR_ACTOR_INVOKE_METHOD", "closed its stream")
 
 	done = callCartLater(s, "add", "")
 	app.deactivates("a") // the newer one could not be told
 	app.reply(&runtimev1.SubscribeActorEventsRequestInvokeResponseAlpha1{Id: app.receive().GetInvokeRequest().GetId()})
-	next(t, done).is(t, 200, "")
+	rig.Next(t, done).Is(t, 200, "")
 
-	s.call("POST", "/v1.0/shutdown", "").is(t, 204, "")
+	s.Call("POST", "/v1.0/shutdown", "").Is(t, 204, "")
 	app.deactivates("a")
 	_, err := app.Recv()
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	require.Zero(t, s.wait())
+	require.Zero(t, s.Wait())
 }
 
 func TestWrongActorStreamsAreRefused(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	_, err := openCartStream(m.start("portless", given{}), "a/b").Recv()
+	m := rig.NewMachine(t)
+	_, err := openCartStream(m.Start("portless", rig.Given{}), "a/b").Recv()
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
-	_, err = openCartStream(m.start("http", given{appPort: serveApp(t, http.NotFoundHandler())}), "Cart").Recv()
+	_, err = openCartStream(m.Start("http", rig.Given{AppPort: rig.ServeApp(t, http.NotFoundHandler())}), "Cart").Recv()
 	require.Equal(t, codes.FailedPrecondition, status.Code(err))
 	require.ErrorContains(t, err, "--app-protocol grpc")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/authority"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -22,19 +23,19 @@ func TestJobsFollowTheLeaderWithMTLS(t *testing.T) {
 	all := newReplicas(t, 3, "https", tls...)
 	startReplicas(t, all...)
 	placementPort := servers.FreePort(t)
-	spawn(t, folder, "controlplane", append([]string{
+	rig.Spawn(t, folder, "controlplane", append([]string{
 		"placement", "--port", placementPort, "--initial-cluster", "dapr-placement-0=127.0.0.1:" + servers.FreePort(t), "--healthz-port=0", "--metrics-port=0",
 		"--listen-address=127.0.0.1", "--healthz-listen-address=127.0.0.1", "--metrics-listen-address=127.0.0.1",
 	}, tls...), nil)
 
 	app, calls := jobApp(nil)
-	s := startSidecar(t, folder, "shop", given{appPort: serveApp(t, app), env: []string{sentry.Env}, args: append(sentry.Args,
+	s := rig.StartSidecar(t, folder, "shop", rig.Given{AppPort: rig.ServeApp(t, app), Env: []string{sentry.Env}, Args: append(sentry.Args,
 		"--scheduler-host-address", all[0].address+","+all[1].address+","+all[2].address, "--placement-host-address", "127.0.0.1:"+placementPort)})
-	described := func() string { return s.call(http.MethodGet, "/v1.0/metadata", "").body }
-	s.await("placement has accepted the sidecar", func() bool { return strings.Contains(described(), "placement: connected") })
-	s.scheduleJob("kept", `{"dueTime":"1h"}`)
+	described := func() string { return s.Call(http.MethodGet, "/v1.0/metadata", "").Body }
+	s.Await("placement has accepted the sidecar", func() bool { return strings.Contains(described(), "placement: connected") })
+	scheduleJob(s, "kept", `{"dueTime":"1h"}`)
 	var leader *replica
-	s.await("the sidecar is connected to the leader", func() bool {
+	s.Await("the sidecar is connected to the leader", func() bool {
 		for _, r := range all {
 			if strings.Contains(described(), `"connected_addresses":["`+r.address+`"]`) {
 				leader = r
@@ -43,10 +44,10 @@ func TestJobsFollowTheLeaderWithMTLS(t *testing.T) {
 		return leader != nil
 	})
 
-	leader.kill()
-	s.await("a new leader takes a job", func() bool {
-		return s.call(http.MethodPost, "/v1.0/jobs/after", `{"dueTime":"0s","overwrite":true}`).status == http.StatusNoContent
+	leader.Kill()
+	s.Await("a new leader takes a job", func() bool {
+		return s.Call(http.MethodPost, "/v1.0/jobs/after", `{"dueTime":"0s","overwrite":true}`).Status == http.StatusNoContent
 	})
-	require.Equal(t, "after", next(t, calls).name)
-	require.Equal(t, []string{"kept"}, s.jobNames("?prefix=k"))
+	require.Equal(t, "after", rig.Next(t, calls).name)
+	require.Equal(t, []string{"kept"}, jobNames(s, "?prefix=k"))
 }

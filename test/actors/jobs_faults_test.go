@@ -15,16 +15,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // jobsHosted returns what the local service has started for the sidecars.
-func (m *machine) jobsHosted() []string {
-	m.t.Helper()
-	s, err := localservice.Read(m.folder)
-	require.NoError(m.t, err)
+func jobsHosted(m *rig.Machine) []string {
+	m.T.Helper()
+	s, err := localservice.Read(m.Folder)
+	require.NoError(m.T, err)
 	var status localservice.Status
-	require.NoError(m.t, s.Call(m.t.Context(), http.MethodGet, "/status", &status))
+	require.NoError(m.T, s.Call(m.T.Context(), http.MethodGet, "/status", &status))
 	return status.Hosted
 }
 
@@ -42,77 +43,77 @@ func heldJobs() (reply func(*http.Request) int, release func()) {
 
 func TestOnlyAnAppWithJobsConnects(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := rig.NewMachine(t)
 	app, calls := jobApp(nil)
-	s := m.start("shop", given{appPort: serveApp(t, app)})
-	s.waitFor("/v1.0/healthz")
-	require.Empty(t, m.jobsHosted())
+	s := m.Start("shop", rig.Given{AppPort: rig.ServeApp(t, app)})
+	s.WaitFor("/v1.0/healthz")
+	require.Empty(t, jobsHosted(m))
 
-	description, err := localservice.Read(m.folder)
+	description, err := localservice.Read(m.Folder)
 	require.NoError(t, err)
 	description.Secret = "wrong"
 	_, err = description.Connect(t.Context(), localservice.Scheduler)
 	require.EqualError(t, err, "the secret is missing or wrong")
-	require.Empty(t, m.jobsHosted())
+	require.Empty(t, jobsHosted(m))
 
-	m.start("shop", given{}).scheduleJob("of-a-replica", `{"dueTime":"0s"}`)
-	require.Equal(t, "of-a-replica", next(t, calls).name)
-	require.Equal(t, []string{localservice.Scheduler}, m.jobsHosted())
+	scheduleJob(m.Start("shop", rig.Given{}), "of-a-replica", `{"dueTime":"0s"}`)
+	require.Equal(t, "of-a-replica", rig.Next(t, calls).name)
+	require.Equal(t, []string{localservice.Scheduler}, jobsHosted(m))
 }
 
 func TestJobsSurviveKills(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := rig.NewMachine(t)
 	reply, release := heldJobs()
 	app, calls := jobApp(reply)
-	g := given{appPort: serveApp(t, app)}
-	s := m.start("shop", g)
-	s.scheduleJob("once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
-	next(t, calls)
+	g := rig.Given{AppPort: rig.ServeApp(t, app)}
+	s := m.Start("shop", g)
+	scheduleJob(s, "once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
+	rig.Next(t, calls)
 
-	s.kill()
-	s = m.start("shop", g)
-	next(t, calls)
-	m.service.kill()
-	m.startService()
-	next(t, calls)
+	s.Kill()
+	s = m.Start("shop", g)
+	rig.Next(t, calls)
+	m.Service.Kill()
+	m.StartService()
+	rig.Next(t, calls)
 	for range 2 { // as a reboot does
-		s.kill()
-		m.service.kill()
-		m.startService()
-		s = m.start("shop", g)
-		next(t, calls)
+		s.Kill()
+		m.Service.Kill()
+		m.StartService()
+		s = m.Start("shop", g)
+		rig.Next(t, calls)
 	}
 	release()
-	s.waitNoJobs()
+	waitNoJobs(s)
 
-	s.stop()
-	m.service.stop()
-	m.startService()
-	require.Empty(t, m.start("other", given{}).jobNames(""))
-	require.False(t, localservice.HasJobs(m.folder, "default", "shop"))
+	s.Stop()
+	m.Service.Stop()
+	m.StartService()
+	require.Empty(t, jobNames(m.Start("other", rig.Given{}), ""))
+	require.False(t, localservice.HasJobs(m.Folder, "default", "shop"))
 }
 
 func TestJobCallsWaitForARestartOfTheService(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	s := m.start("shop", given{})
-	s.scheduleJob("before", `{"dueTime":"1h"}`)
-	m.service.kill()
-	s.waitLog("jobs and reminders wait")
-	answers := make(chan answer, 1)
+	m := rig.NewMachine(t)
+	s := m.Start("shop", rig.Given{})
+	scheduleJob(s, "before", `{"dueTime":"1h"}`)
+	m.Service.Kill()
+	s.WaitLog("jobs and reminders wait")
+	answers := make(chan rig.Answer, 1)
 	go func() {
-		a, _ := s.try(http.MethodPost, "/v1.0/jobs/meanwhile", `{"dueTime":"1h"}`)
+		a, _ := s.Try(http.MethodPost, "/v1.0/jobs/meanwhile", `{"dueTime":"1h"}`)
 		answers <- a
 	}()
-	m.startService()
-	require.Equal(t, http.StatusNoContent, next(t, answers).status)
-	require.Equal(t, []string{"before", "meanwhile"}, s.jobNames(""))
+	m.StartService()
+	require.Equal(t, http.StatusNoContent, rig.Next(t, answers).Status)
+	require.Equal(t, []string{"before", "meanwhile"}, jobNames(s, ""))
 }
 
 func TestASlowJobFinishesBeforeTheSidecarEnds(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := rig.NewMachine(t)
 	hold, release := heldJobs()
 	app, calls := jobApp(func(r *http.Request) int {
 		if r.PathValue("name") == "slow" {
@@ -120,16 +121,16 @@ func TestASlowJobFinishesBeforeTheSidecarEnds(t *testing.T) {
 		}
 		return http.StatusOK
 	})
-	s := m.start("shop", given{appPort: serveApp(t, app), args: []string{"--dapr-graceful-shutdown-seconds", "30"}})
+	s := m.Start("shop", rig.Given{AppPort: rig.ServeApp(t, app), Args: []string{"--dapr-graceful-shutdown-seconds", "30"}})
 	for _, name := range []string{"slow", "quick"} {
-		s.scheduleJob(name, `{"dueTime":"0s"}`)
-		require.Equal(t, name, next(t, calls).name)
+		scheduleJob(s, name, `{"dueTime":"0s"}`)
+		require.Equal(t, name, rig.Next(t, calls).name)
 	}
-	s.signal(syscall.SIGTERM)
-	s.waitLog("Dapr is shutting down")
+	s.Signal(syscall.SIGTERM)
+	s.WaitLog("Dapr is shutting down")
 	release()
-	require.Zero(t, s.wait())
-	m.start("shop", given{}).waitNoJobs()
+	require.Zero(t, s.Wait())
+	waitNoJobs(m.Start("shop", rig.Given{}))
 }
 
 func TestASlowJobHoldsUpNoneThatWasGivenBack(t *testing.T) {
@@ -153,14 +154,14 @@ func TestASlowJobHoldsUpNoneThatWasGivenBack(t *testing.T) {
 		return l
 	}
 	first := listen()
-	s := newMachine(t).start("shop", given{appPort: port, args: []string{"--scheduler-job-streams", "1", "--log-level", "debug"}})
-	s.scheduleJob("slow", `{"dueTime":"0s"}`)
-	require.Equal(t, "slow", next(t, calls).name)
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: port, Args: []string{"--scheduler-job-streams", "1", "--log-level", "debug"}})
+	scheduleJob(s, "slow", `{"dueTime":"0s"}`)
+	require.Equal(t, "slow", rig.Next(t, calls).name)
 	require.NoError(t, first.Close())
-	s.scheduleJob("once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
-	s.waitLog("goes back to the scheduler")
+	scheduleJob(s, "once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
+	s.WaitLog("goes back to the scheduler")
 	listen()
-	require.Equal(t, "once", next(t, calls).name)
+	require.Equal(t, "once", rig.Next(t, calls).name)
 }
 
 func TestJobsResumeAfterFailedHealthChecksWhileOneRuns(t *testing.T) {
@@ -176,16 +177,16 @@ func TestJobsResumeAfterFailedHealthChecksWhileOneRuns(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})
-	s := newMachine(t).start("shop", given{appPort: serveApp(t, app), args: []string{
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: rig.ServeApp(t, app), Args: []string{
 		"--enable-app-health-check", "--app-health-probe-interval", "1", "--app-health-probe-timeout", "990", "--app-health-threshold", "1",
 	}})
-	s.scheduleJob("slow", `{"dueTime":"0s"}`)
-	require.Equal(t, "slow", next(t, calls).name)
+	scheduleJob(s, "slow", `{"dueTime":"0s"}`)
+	require.Equal(t, "slow", rig.Next(t, calls).name)
 	sick.Store(true)
-	s.waitLog("app is not healthy")
-	s.scheduleJob("once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
+	s.WaitLog("app is not healthy")
+	scheduleJob(s, "once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
 	sick.Store(false)
-	require.Equal(t, "once", next(t, calls).name)
+	require.Equal(t, "once", rig.Next(t, calls).name)
 }
 
 func TestAJobWaitsForAnAppThatIsDown(t *testing.T) {
@@ -202,38 +203,38 @@ func TestAJobWaitsForAnAppThatIsDown(t *testing.T) {
 		return server
 	}
 	first := listen()
-	s := newMachine(t).start("shop", given{appPort: port})
-	s.waitFor("/v1.0/healthz")
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: port})
+	s.WaitFor("/v1.0/healthz")
 	require.NoError(t, first.Close())
-	s.scheduleJob("once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
-	s.waitLog("waiting on port")
+	scheduleJob(s, "once", `{"dueTime":"0s","failurePolicy":{"drop":{}}}`)
+	s.WaitLog("waiting on port")
 	listen()
-	require.Equal(t, "once", next(t, calls).name)
+	require.Equal(t, "once", rig.Next(t, calls).name)
 }
 
 func TestMissedJobsCollapseOnRequest(t *testing.T) {
 	t.Parallel()
 	app, calls := jobApp(nil)
-	s := newMachine(t).start("shop", given{appPort: serveApp(t, app)})
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: rig.ServeApp(t, app)})
 	fields := fmt.Sprintf(`"schedule":"@every 1h","dueTime":%q`, time.Now().Add(-150*time.Minute).Format(time.RFC3339))
-	s.scheduleJob("collapsed", `{"collapseMissed":true,"repeats":3,`+fields+`}`)
-	require.Equal(t, "collapsed", next(t, calls).name)
-	s.scheduleJob("all", `{"repeats":3,`+fields+`}`)
+	scheduleJob(s, "collapsed", `{"collapseMissed":true,"repeats":3,`+fields+`}`)
+	require.Equal(t, "collapsed", rig.Next(t, calls).name)
+	scheduleJob(s, "all", `{"repeats":3,`+fields+`}`)
 	for range 3 {
-		require.Equal(t, "all", next(t, calls).name)
+		require.Equal(t, "all", rig.Next(t, calls).name)
 	}
 }
 
 func TestADamagedFileOfJobsIsNamed(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	file := localservice.JobsData(m.folder)
+	m := rig.NewMachine(t)
+	file := localservice.JobsData(m.Folder)
 	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 	require.NoError(t, os.WriteFile(file, []byte("no database"), 0o600))
-	description, err := localservice.Read(m.folder)
+	description, err := localservice.Read(m.Folder)
 	require.NoError(t, err)
 	_, err = description.Connect(t.Context(), localservice.Scheduler)
 	require.ErrorContains(t, err, file)
 	require.NoError(t, os.Remove(file))
-	m.start("shop", given{}).scheduleJob("a", `{"dueTime":"1h"}`)
+	scheduleJob(m.Start("shop", rig.Given{}), "a", `{"dueTime":"1h"}`)
 }

@@ -22,6 +22,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // jobCall is a firing as an HTTP app gets it.
@@ -44,27 +46,27 @@ func jobApp(reply func(r *http.Request) int) (http.Handler, <-chan jobCall) {
 	return mux, calls
 }
 
-func (s *sidecar) scheduleJob(name, body string) {
-	s.t.Helper()
-	a := s.call(http.MethodPost, "/v1.0/jobs/"+url.PathEscape(name), body)
-	require.Equal(s.t, http.StatusNoContent, a.status, a.body)
+func scheduleJob(s *rig.Sidecar, name, body string) {
+	s.T.Helper()
+	a := s.Call(http.MethodPost, "/v1.0/jobs/"+url.PathEscape(name), body)
+	require.Equal(s.T, http.StatusNoContent, a.Status, a.Body)
 }
 
-func (s *sidecar) jobNames(query string) (names []string) {
-	s.t.Helper()
-	a := s.call(http.MethodGet, "/v1.0/jobs"+query, "")
-	require.Equal(s.t, http.StatusOK, a.status, a.body)
+func jobNames(s *rig.Sidecar, query string) (names []string) {
+	s.T.Helper()
+	a := s.Call(http.MethodGet, "/v1.0/jobs"+query, "")
+	require.Equal(s.T, http.StatusOK, a.Status, a.Body)
 	var list struct{ Jobs []struct{ Name string } }
-	require.NoError(s.t, json.Unmarshal([]byte(a.body), &list))
+	require.NoError(s.T, json.Unmarshal([]byte(a.Body), &list))
 	for _, job := range list.Jobs {
 		names = append(names, job.Name)
 	}
 	return names
 }
 
-func (s *sidecar) waitNoJobs() {
-	s.t.Helper()
-	s.await("all jobs are done", func() bool { return len(s.jobNames("")) == 0 })
+func waitNoJobs(s *rig.Sidecar) {
+	s.T.Helper()
+	s.Await("all jobs are done", func() bool { return len(jobNames(s, "")) == 0 })
 }
 
 func TestJobsPathsWithAnAppIDReachThatApp(t *testing.T) {
@@ -73,26 +75,26 @@ func TestJobsPathsWithAnAppIDReachThatApp(t *testing.T) {
 	for _, version := range []string{"/v1.0/", "/v1.0-alpha1/"} {
 		app.HandleFunc(version, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.URL.Path) })
 	}
-	s := newMachine(t).start("shop", given{appPort: serveApp(t, app)})
-	s.waitFor("/v1.0/healthz")
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: rig.ServeApp(t, app)})
+	s.WaitFor("/v1.0/healthz")
 	for _, path := range []string{"/v1.0/jobs", "/v1.0/jobs/x", "/v1.0-alpha1/jobs/x"} {
 		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodDelete} {
-			require.Equal(t, path, s.call(method, path, "", "dapr-app-id: shop").body, method)
+			require.Equal(t, path, s.Call(method, path, "", "dapr-app-id: shop").Body, method)
 		}
 	}
 }
 
 func TestJobsAPI(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	s, other, ctx := m.start("shop", given{}), m.start("other", given{}), t.Context()
-	other.scheduleJob("a-1", `{"schedule":"@daily"}`)
-	s.scheduleJob("a-1", `{"schedule":"@daily","repeats":3,"due_time":"1h","ttl":"100h","data":{"n":1},"failurePolicy":{"drop":{}},"collapseMissed":true}`)
-	s.waitLog("the app gets no jobs, because it has no port")
+	m := rig.NewMachine(t)
+	s, other, ctx := m.Start("shop", rig.Given{}), m.Start("other", rig.Given{}), t.Context()
+	scheduleJob(other, "a-1", `{"schedule":"@daily"}`)
+	scheduleJob(s, "a-1", `{"schedule":"@daily","repeats":3,"due_time":"1h","ttl":"100h","data":{"n":1},"failurePolicy":{"drop":{}},"collapseMissed":true}`)
+	s.WaitLog("the app gets no jobs, because it has no port")
 	require.JSONEq(t, `{"name":"a-1","schedule":"@daily","repeats":3,"dueTime":"1h","ttl":"100h",
 		"data":{"@type":"type.googleapis.com/google.protobuf.Value","value":{"n":1}},"failurePolicy":{"drop":{}},"collapseMissed":true}`,
-		s.call(http.MethodGet, "/v1.0-alpha1/jobs/a-1", "").body)
-	s.scheduleJob("a-1", `{"schedule":"@weekly","overwrite":true}`)
+		s.Call(http.MethodGet, "/v1.0-alpha1/jobs/a-1", "").Body)
+	scheduleJob(s, "a-1", `{"schedule":"@weekly","overwrite":true}`)
 	got, err := s.GetJob(ctx, &runtimev1.GetJobRequest{Name: "a-1"})
 	require.NoError(t, err)
 	require.Equal(t, "@weekly", got.GetJob().GetSchedule())
@@ -103,13 +105,13 @@ func TestJobsAPI(t *testing.T) {
 		})
 		require.NoError(t, err)
 	}
-	body := s.call(http.MethodGet, "/v1.0/jobs/a-2", "").body
+	body := s.Call(http.MethodGet, "/v1.0/jobs/a-2", "").Body
 	require.Contains(t, body, `"data":{"@type":"own/Type","value":"aGk="}`)
 	require.Contains(t, body, `"collapseMissed":true`)
-	require.Equal(t, []string{"a-1", "a-2"}, s.jobNames("?prefix=a-"))
-	require.Equal(t, http.StatusBadRequest, s.call(http.MethodDelete, "/v1.0/jobs", "").status)
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodDelete, "/v1.0/jobs?prefix=a-", "").status)
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodDelete, "/v1.0/jobs/b-1", "").status)
+	require.Equal(t, []string{"a-1", "a-2"}, jobNames(s, "?prefix=a-"))
+	require.Equal(t, http.StatusBadRequest, s.Call(http.MethodDelete, "/v1.0/jobs", "").Status)
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodDelete, "/v1.0/jobs?prefix=a-", "").Status)
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodDelete, "/v1.0/jobs/b-1", "").Status)
 	_, err = s.DeleteJob(ctx, &runtimev1.DeleteJobRequest{Name: "c-1"})
 	require.NoError(t, err)
 	list, err := s.ListJobs(ctx, &runtimev1.ListJobsRequest{})
@@ -117,15 +119,15 @@ func TestJobsAPI(t *testing.T) {
 	require.Len(t, list.GetJobs(), 1)
 	_, err = s.DeleteJobsByPrefix(ctx, &runtimev1.DeleteJobsByPrefixRequest{})
 	require.NoError(t, err)
-	require.JSONEq(t, `{"jobs":[]}`, s.call(http.MethodGet, "/v1.0/jobs", "").body)
-	require.Equal(t, []string{"a-1"}, other.jobNames(""))
-	require.Contains(t, s.call(http.MethodGet, "/v1.0/metadata", "").body, `"scheduler":{"connected_addresses":["local"]}`)
+	require.JSONEq(t, `{"jobs":[]}`, s.Call(http.MethodGet, "/v1.0/jobs", "").Body)
+	require.Equal(t, []string{"a-1"}, jobNames(other, ""))
+	require.Contains(t, s.Call(http.MethodGet, "/v1.0/metadata", "").Body, `"scheduler":{"connected_addresses":["local"]}`)
 }
 
 //nolint:staticcheck // SDKs use the deprecated names
 func TestJobsAlphaNames(t *testing.T) {
 	t.Parallel()
-	s, ctx := newMachine(t).start("shop", given{config: `apiVersion: dapr.io/v1alpha1
+	s, ctx := rig.NewMachine(t).Start("shop", rig.Given{Config: `apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: c}
 spec: {api: {denied: [{name: jobs, version: v1, protocol: grpc}, {name: jobs, version: v1alpha1, protocol: http}]}}
@@ -147,27 +149,27 @@ spec: {api: {denied: [{name: jobs, version: v1, protocol: grpc}, {name: jobs, ve
 
 	_, err = s.GetJob(ctx, &runtimev1.GetJobRequest{Name: "c"})
 	require.Equal(t, codes.Unimplemented, status.Code(err))
-	require.Equal(t, http.StatusNotFound, s.call(http.MethodGet, "/v1.0-alpha1/jobs/c", "").status)
-	require.Equal(t, http.StatusOK, s.call(http.MethodGet, "/v1.0/jobs/c", "").status)
+	require.Equal(t, http.StatusNotFound, s.Call(http.MethodGet, "/v1.0-alpha1/jobs/c", "").Status)
+	require.Equal(t, http.StatusOK, s.Call(http.MethodGet, "/v1.0/jobs/c", "").Status)
 }
 
 func TestJobsRefuseWrongInputInBothAPIs(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	s, alone := m.start("shop", given{}), startSidecar(t, m.home, "alone", given{})
-	s.scheduleJob("taken", `{"schedule":"@daily"}`)
-	same := func(a answer, err error, httpStatus int, code codes.Code, errorCode, text string) {
+	m := rig.NewMachine(t)
+	s, alone := m.Start("shop", rig.Given{}), rig.StartSidecar(t, m.Home, "alone", rig.Given{})
+	scheduleJob(s, "taken", `{"schedule":"@daily"}`)
+	same := func(a rig.Answer, err error, httpStatus int, code codes.Code, errorCode, text string) {
 		t.Helper()
 		var body struct{ ErrorCode, Message string }
-		require.NoError(t, json.Unmarshal([]byte(a.body), &body), a.body)
-		require.Equal(t, httpStatus, a.status, a.body)
+		require.NoError(t, json.Unmarshal([]byte(a.Body), &body), a.Body)
+		require.Equal(t, httpStatus, a.Status, a.Body)
 		require.Equal(t, "DAPR_SCHEDULER_"+errorCode, body.ErrorCode)
 		require.Contains(t, body.Message, text)
-		require.Equal(t, code, status.Code(err), a.body)
+		require.Equal(t, code, status.Code(err), a.Body)
 		require.Equal(t, body.Message, status.Convert(err).Message())
 	}
 	for _, tt := range []struct {
-		on              *sidecar
+		on              *rig.Sidecar
 		name, schedule  string
 		status          int
 		code            codes.Code
@@ -182,14 +184,14 @@ func TestJobsRefuseWrongInputInBothAPIs(t *testing.T) {
 		{alone, "a", "@daily", 500, codes.FailedPrecondition, "SCHEDULE_JOB", `this sidecar has no scheduler: start the app with "dapr run"`},
 	} {
 		_, err := tt.on.ScheduleJob(t.Context(), &runtimev1.ScheduleJobRequest{Job: &runtimev1.Job{Name: tt.name, Schedule: &tt.schedule}})
-		same(tt.on.call(http.MethodPost, "/v1.0/jobs/"+url.PathEscape(tt.name), fmt.Sprintf(`{"schedule":%q}`, tt.schedule)), err, tt.status, tt.code, tt.errorCode, tt.text)
+		same(tt.on.Call(http.MethodPost, "/v1.0/jobs/"+url.PathEscape(tt.name), fmt.Sprintf(`{"schedule":%q}`, tt.schedule)), err, tt.status, tt.code, tt.errorCode, tt.text)
 	}
 	_, err := s.GetJob(t.Context(), &runtimev1.GetJobRequest{Name: "none"})
-	same(s.call(http.MethodGet, "/v1.0/jobs/none", ""), err, 500, codes.Internal, "GET_JOB", "job not found: none")
+	same(s.Call(http.MethodGet, "/v1.0/jobs/none", ""), err, 500, codes.Internal, "GET_JOB", "job not found: none")
 	for _, body := range []string{"", "[]", `{"name":"a","dueTime":"1s"}`, `{"dueTime":"1s","repeats":-1}`, `{"dueTime":"1s","collapseMissed":"yes"}`} {
-		require.Equal(t, http.StatusBadRequest, s.call(http.MethodPost, "/v1.0/jobs/a", body).status, body)
+		require.Equal(t, http.StatusBadRequest, s.Call(http.MethodPost, "/v1.0/jobs/a", body).Status, body)
 	}
-	require.Equal(t, []string{"taken"}, s.jobNames(""))
+	require.Equal(t, []string{"taken"}, jobNames(s, ""))
 }
 
 func TestJobsReachAnHTTPApp(t *testing.T) {
@@ -204,10 +206,10 @@ func TestJobsReachAnHTTPApp(t *testing.T) {
 		}
 		return http.StatusOK
 	})
-	s := newMachine(t).start("shop", given{appPort: serveApp(t, app), env: []string{"APP_API_TOKEN=token"}})
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: rig.ServeApp(t, app), Env: []string{"APP_API_TOKEN=token"}})
 	const odd = "a b|c%41é"
-	s.scheduleJob(odd, `{"dueTime":"0s","data":{ "n": [1, "two"] }}`)
-	call := next(t, calls)
+	scheduleJob(s, odd, `{"dueTime":"0s","data":{ "n": [1, "two"] }}`)
+	call := rig.Next(t, calls)
 	require.Equal(t, []string{odd, `{"n":[1,"two"]}`, "token"}, []string{call.name, call.body, call.header.Get("Dapr-Api-Token")})
 	require.NotEmpty(t, call.header.Get("Traceparent"))
 
@@ -218,17 +220,17 @@ func TestJobsReachAnHTTPApp(t *testing.T) {
 	} {
 		_, err := s.ScheduleJob(t.Context(), &runtimev1.ScheduleJobRequest{Job: &runtimev1.Job{Name: fmt.Sprint(len(want)), DueTime: proto.String("0s"), Data: data}})
 		require.NoError(t, err)
-		require.Equal(t, want, next(t, calls).body)
+		require.Equal(t, want, rig.Next(t, calls).body)
 	}
 
 	for _, name := range []string{"unknown", "flaky"} {
-		s.scheduleJob(name, `{"dueTime":"0s","failurePolicy":{"constant":{"interval":"0s"}}}`)
+		scheduleJob(s, name, `{"dueTime":"0s","failurePolicy":{"constant":{"interval":"0s"}}}`)
 	}
-	s.waitNoJobs()
+	waitNoJobs(s)
 	require.Len(t, calls, 4, "404 is not retried")
-	s.waitLog("it answers POST /job/unknown with 404")
-	s.waitMetric(`dapr_component_job_success_count{app_id="shop",namespace="",operation="job_trigger_op"} 6`)
-	s.waitMetric(`dapr_component_job_failure_count{app_id="shop",namespace="",operation="job_trigger_op"} 3`)
+	s.WaitLog("it answers POST /job/unknown with 404")
+	s.WaitMetric(`dapr_component_job_success_count{app_id="shop",namespace="",operation="job_trigger_op"} 6`)
+	s.WaitMetric(`dapr_component_job_failure_count{app_id="shop",namespace="",operation="job_trigger_op"} 3`)
 }
 
 // jobAlphaApp is a gRPC app of an SDK that knows only the callback's older name.
@@ -250,11 +252,11 @@ func TestJobsReachAGRPCApp(t *testing.T) {
 	runtimev1.RegisterAppCallbackAlphaServer(server, app)
 	go server.Serve(l)
 	t.Cleanup(server.Stop)
-	s := newMachine(t).start("shop", given{appPort: l.Addr().(*net.TCPAddr).Port, args: []string{"--app-protocol", "grpc"}})
-	s.scheduleJob("tick", `{"schedule":"@every 10ms","repeats":2,"data":"text"}`)
-	s.waitNoJobs()
+	s := rig.NewMachine(t).Start("shop", rig.Given{AppPort: l.Addr().(*net.TCPAddr).Port, Args: []string{"--app-protocol", "grpc"}})
+	scheduleJob(s, "tick", `{"schedule":"@every 10ms","repeats":2,"data":"text"}`)
+	waitNoJobs(s)
 	require.Len(t, app.calls, 2)
-	call := next(t, app.calls)
+	call := rig.Next(t, app.calls)
 	require.Equal(t, []string{"tick", "job/tick", "type.googleapis.com/google.protobuf.Value"}, []string{call.GetName(), call.GetMethod(), call.GetContentType()})
 	var value structpb.Value
 	require.NoError(t, call.GetData().UnmarshalTo(&value))

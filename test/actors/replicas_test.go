@@ -26,11 +26,12 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // replica is a process of "controlplane scheduler", with clients that are good until its next start.
 type replica struct {
-	*process
+	*rig.Process
 	schedulerv1.SchedulerClient
 	admin schedulerapi.Admin
 
@@ -81,7 +82,7 @@ func startReplicas(t *testing.T, all ...*replica) {
 // launch starts the process with more arguments, and waits only for its ports.
 func (r *replica) launch(t *testing.T, args ...string) {
 	t.Helper()
-	r.process = spawn(t, r.home, "controlplane", slices.Concat(r.args, args), nil)
+	r.Process = rig.Spawn(t, r.home, "controlplane", slices.Concat(r.args, args), nil)
 	r.address, r.health = r.logged(`scheduler \S+ is listening on`), r.logged(`healthz server is listening on`)
 	r.SchedulerClient = schedulerv1.NewSchedulerClient(r.dial(r.address, insecure.NewCredentials()))
 	r.admin = schedulerapi.NewAdminClient(r.dial(r.logged(`for dapr scheduler on`), insecure.NewCredentials()))
@@ -89,26 +90,26 @@ func (r *replica) launch(t *testing.T, args ...string) {
 
 // logged waits for the address that follows a text in the log.
 func (r *replica) logged(before string) string {
-	r.t.Helper()
+	r.T.Helper()
 	pattern := regexp.MustCompile(before + ` (127\.0\.0\.1:\d+)`)
-	r.await("the log has "+before, func() bool { return pattern.MatchString(r.log()) })
-	return pattern.FindStringSubmatch(r.log())[1]
+	r.Await("the log has "+before, func() bool { return pattern.MatchString(r.Log()) })
+	return pattern.FindStringSubmatch(r.Log())[1]
 }
 
 func (r *replica) dial(address string, c credentials.TransportCredentials) *grpc.ClientConn {
-	r.t.Helper()
+	r.T.Helper()
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(c))
-	require.NoError(r.t, err)
-	r.t.Cleanup(func() { conn.Close() })
+	require.NoError(r.T, err)
+	r.T.Cleanup(func() { conn.Close() })
 	return conn
 }
 
 // waitPage waits until an HTTP server of the scheduler answers with a text.
 func (r *replica) waitPage(url, text string) {
-	r.t.Helper()
+	r.T.Helper()
 	client := &http.Client{Transport: &http.Transport{}}
 	defer client.CloseIdleConnections()
-	r.await(fmt.Sprintf("%s of %s has %q", url, r.id, text), func() bool {
+	r.Await(fmt.Sprintf("%s of %s has %q", url, r.id, text), func() bool {
 		resp, err := client.Get("http://" + url)
 		if err != nil {
 			return false
@@ -124,13 +125,13 @@ func (r *replica) waitPage(url, text string) {
 }
 
 func (r *replica) waitHealth(text string) {
-	r.t.Helper()
+	r.T.Helper()
 	r.waitPage(r.health+"/healthz", text)
 }
 
 // persist repeats a call while there is no leader, as a sidecar does, and returns its last error.
 func (r *replica) persist(call func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(r.t.Context(), 3*deadline)
+	ctx, cancel := context.WithTimeout(r.T.Context(), 3*rig.Deadline)
 	defer cancel()
 	for {
 		if err := call(ctx); status.Code(err) != codes.Unavailable {
@@ -157,8 +158,8 @@ func (r *replica) schedule(key schedulerapi.Key, due string, size int) error {
 
 // names lists the jobs of all apps, as "dapr scheduler list" does.
 func (r *replica) names() (names []string) {
-	r.t.Helper()
-	require.NoError(r.t, r.persist(func(ctx context.Context) error {
+	r.T.Helper()
+	require.NoError(r.T, r.persist(func(ctx context.Context) error {
 		names = nil
 		for record, err := range schedulerapi.All(ctx, r.admin, schedulerapi.ListRequest{}) {
 			if err != nil {
@@ -173,8 +174,8 @@ func (r *replica) names() (names []string) {
 
 // receive answers the firings of the app shop until one has the name.
 func (r *replica) receive(name string) {
-	r.t.Helper()
-	require.NoError(r.t, r.persist(func(ctx context.Context) error {
+	r.T.Helper()
+	require.NoError(r.T, r.persist(func(ctx context.Context) error {
 		stream, err := r.WatchJobs(ctx)
 		if err != nil {
 			return err

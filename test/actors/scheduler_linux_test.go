@@ -28,7 +28,7 @@ func TestSchedulerOnAFullDisk(t *testing.T) {
 	err := s.schedule(shopJob("refused"), "1h", 0)
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
 	require.ErrorContains(t, err, "the disk of s0 has less than 256 MiB free; delete jobs, or enlarge the volume")
-	s.kill()
+	s.Kill()
 	startReplicas(t, s)
 	_, err = s.admin.Delete(t.Context(), schedulerapi.DeleteRequest{Keys: []schedulerapi.Key{shopJob("a")}})
 	require.NoError(t, err)

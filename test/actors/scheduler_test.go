@@ -30,6 +30,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/test/authority"
 	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {
@@ -38,7 +39,7 @@ func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {
 	startReplicas(t, s)
 	require.NoError(t, s.schedule(shopJob("a"), "1h", 4<<20))
 	require.NoError(t, s.schedule(shopJob("due"), "0s", 0))
-	s.kill()
+	s.Kill()
 
 	startReplicas(t, s)
 	require.Equal(t, []string{"a", "due"}, s.names())
@@ -47,16 +48,16 @@ func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {
 	metrics := s.logged("metrics server started on")
 	s.waitPage(metrics, "dapr_scheduler_leader 1")
 	s.waitPage(metrics, "etcd_mvcc_db_total_size_in_bytes")
-	s.stop()
+	s.Stop()
 
 	startReplicas(t, s)
 	require.Subset(t, s.names(), []string{"a", "b"})
 	_, err := schedulerapi.NewAdminClient(s.dial(s.address, insecure.NewCredentials())).List(t.Context(), schedulerapi.ListRequest{})
 	require.Equal(t, codes.PermissionDenied, status.Code(err), "the port for apps has no admin calls")
 
-	second := spawn(t, s.home, "controlplane", s.args, nil)
-	require.Equal(t, 1, second.wait())
-	require.Contains(t, second.log(), "another scheduler uses")
+	second := rig.Spawn(t, s.home, "controlplane", s.args, nil)
+	require.Equal(t, 1, second.Wait())
+	require.Contains(t, second.Log(), "another scheduler uses")
 }
 
 func TestSchedulersOutliveTheirLeader(t *testing.T) {
@@ -67,24 +68,24 @@ func TestSchedulersOutliveTheirLeader(t *testing.T) {
 	require.NoError(t, others[0].schedule(shopJob("a"), "1h", 0))
 	require.NoError(t, leader.schedule(shopJob("first"), "0s", 0))
 
-	leader.kill()
+	leader.Kill()
 	require.NoError(t, others[0].schedule(shopJob("b"), "1h", 0))
 	_, followers := leaderAndOthers(t, others...)
 	followers[0].receive("first")
 	startReplicas(t, leader)
 
 	leader, others = leaderAndOthers(t, all...)
-	leader.signal(syscall.SIGSTOP)
+	leader.Signal(syscall.SIGSTOP)
 	require.NoError(t, others[0].schedule(shopJob("c"), "1h", 0))
-	leader.signal(syscall.SIGCONT)
+	leader.Signal(syscall.SIGCONT)
 	require.NoError(t, leader.schedule(shopJob("d"), "1h", 0))
 
 	leader, others = leaderAndOthers(t, all...)
-	leader.stop()
+	leader.Stop()
 	require.Subset(t, others[0].names(), []string{"a", "b", "c", "d"})
-	others[1].kill()
+	others[1].Kill()
 	others[0].waitHealth("not ready: leader:")
-	others[0].stop()
+	others[0].Stop()
 }
 
 func TestSchedulersJoinAndAreReplaced(t *testing.T) {
@@ -95,7 +96,7 @@ func TestSchedulersJoinAndAreReplaced(t *testing.T) {
 	require.NoError(t, first.schedule(shopJob("a"), "1h", 0))
 
 	// The two new ones would be a majority, but must not found a cluster without the jobs.
-	first.stop()
+	first.Stop()
 	all[1].launch(t)
 	all[2].launch(t)
 	all[1].waitHealth("s2: it has no data either")
@@ -105,19 +106,19 @@ func TestSchedulersJoinAndAreReplaced(t *testing.T) {
 	}
 
 	// The founder loses its disk.
-	first.stop()
+	first.Stop()
 	require.NoError(t, os.RemoveAll(filepath.Join(first.home, "data")))
 	require.NoError(t, all[1].schedule(shopJob("b"), "1h", 0))
 	startReplicas(t, first)
 	require.Equal(t, []string{"a", "b"}, first.names())
 
 	// The two others are lost for good.
-	all[1].kill()
-	all[2].kill()
-	first.kill()
+	all[1].Kill()
+	all[2].Kill()
+	first.Kill()
 	first.launch(t, alone)
 	first.waitHealth("start it once with --etcd-force-new-cluster")
-	first.stop()
+	first.Stop()
 	first.launch(t, alone, "--etcd-force-new-cluster")
 	require.Equal(t, []string{"a", "b"}, first.names())
 	require.NoError(t, os.RemoveAll(filepath.Join(all[1].home, "data")))
@@ -142,7 +143,7 @@ func TestSchedulerWithATinyQuota(t *testing.T) {
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
 	require.ErrorContains(t, err, "s0 has reached its quota of 2097152 bytes; delete jobs, or raise --etcd-space-quota")
 
-	s.kill()
+	s.Kill()
 	startReplicas(t, s)
 	require.Equal(t, append(stored, "due"), s.names())
 	s.receive("due")
@@ -167,9 +168,9 @@ func TestSchedulersInAnEtcdOfTheUser(t *testing.T) {
 	startReplicas(t, all...)
 	leader, others := leaderAndOthers(t, all...)
 	require.NoError(t, others[0].schedule(shopJob("ours"), "1h", 0))
-	leader.stop()
+	leader.Stop()
 	require.Equal(t, []string{"ours"}, others[0].names())
-	others[0].stop()
+	others[0].Stop()
 	jobs, err := etcd.Get(ctx, "", clientv3.WithFromKey(), clientv3.WithKeysOnly())
 	require.NoError(t, err)
 	var keys []string
@@ -189,10 +190,10 @@ func TestSchedulersInAnEtcdOfTheUser(t *testing.T) {
 	require.NoError(t, err)
 	leader.launch(t)
 	leader.waitHealth("set --etcd-client-username")
-	leader.stop()
+	leader.Stop()
 	leader.launch(t, "--etcd-client-username=root", "--etcd-client-password=wrong")
-	require.Equal(t, 1, leader.wait())
-	require.Contains(t, leader.log(), "check --etcd-client-username and --etcd-client-password")
+	require.Equal(t, 1, leader.Wait())
+	require.Contains(t, leader.Log(), "check --etcd-client-username and --etcd-client-password")
 	leader.launch(t, "--etcd-client-username=root", "--etcd-client-password=secret")
 	require.Equal(t, []string{"ours"}, leader.names())
 }
@@ -214,7 +215,7 @@ func TestSchedulersWithMTLS(t *testing.T) {
 	})
 	require.NoError(t, err)
 	go func() { _ = shop.Run(t.Context()) }()
-	next(t, shop.Ready())
+	rig.Next(t, shop.Ready())
 	scheduler := security.Exactly(named(security.Scheduler))
 
 	for _, r := range all { // one leads, and two forward
@@ -254,7 +255,7 @@ func TestSchedulersWithMTLS(t *testing.T) {
 	require.NoError(t, os.WriteFile(both, []byte(strings.ReplaceAll(sentry.Env+other.Env, "DAPR_TRUST_ANCHORS=", "")), 0o600))
 	require.NoError(t, os.Rename(both, roots))
 	for _, r := range all {
-		r.waitLog("Restarting etcd, because the trusted roots have changed")
+		r.WaitLog("Restarting etcd, because the trusted roots have changed")
 	}
 	for _, r := range all {
 		require.Contains(t, r.names(), "a")

@@ -8,6 +8,8 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 func TestATurnThatWasCutOffCannotSaveState(t *testing.T) {
@@ -19,24 +21,24 @@ func TestATurnThatWasCutOffCannotSaveState(t *testing.T) {
 			<-r.Context().Done()
 		}
 	}}
-	s := newMachine(t).hostCarts(app, given{})
-	go func() { _, _ = s.try("POST", carts+"a/method/slow", "") }()
-	slow := next(t, turns)
-	s.call("DELETE", "/v1.0-alpha1/actors/Cart/a", "").is(t, 204, "")
+	s := hostCarts(rig.NewMachine(t), app, rig.Given{})
+	go func() { _, _ = s.Try("POST", carts+"a/method/slow", "") }()
+	slow := rig.Next(t, turns)
+	s.Call("DELETE", "/v1.0-alpha1/actors/Cart/a", "").Is(t, 204, "")
 
 	const refusal, remove = "a turn that was cancelled", `[{"operation":"delete","request":{"key":"items"}}]`
 	for _, name := range []string{"dapr-actor-turn", "tracestate"} {
-		s.call("POST", carts+"a/method/add", "").is(t, 200, "")
-		s.call("POST", carts+"a/state", remove, "traceparent: "+slow.Get("traceparent"), name+": "+slow.Get(name)).
-			isError(t, 500, "ERR_ACTOR_STATE_TRANSACTION_SAVE", refusal)
+		s.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
+		s.Call("POST", carts+"a/state", remove, "traceparent: "+slow.Get("traceparent"), name+": "+slow.Get(name)).
+			IsError(t, 500, "ERR_ACTOR_STATE_TRANSACTION_SAVE", refusal)
 
-		s.call("POST", carts+"a/method/add", "").is(t, 200, "")
+		s.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "traceparent", slow.Get("traceparent"), name, slow.Get(name))
 		_, err := s.ExecuteActorStateTransaction(ctx, &runtimev1.ExecuteActorStateTransactionRequest{
 			ActorType: "Cart", ActorId: "a", Operations: []*runtimev1.TransactionalActorStateOperation{{OperationType: "delete", Key: "items"}},
 		})
 		require.ErrorContains(t, err, refusal)
 	}
-	s.call("POST", carts+"a/method/add", "").is(t, 200, "")
-	s.call("POST", carts+"a/state", remove).is(t, 204, "")
+	s.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
+	s.Call("POST", carts+"a/state", remove).Is(t, 204, "")
 }
