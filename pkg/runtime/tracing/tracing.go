@@ -80,6 +80,7 @@ func (t *Tracer) newProvider(ctx context.Context, spec resource.Tracing, share f
 	}
 	sdk := sdktrace.NewTracerProvider(
 		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(share))), sdktrace.WithResource(app), sdktrace.WithRawSpanLimits(limits),
+		sdktrace.WithIDGenerator(ids{}),
 	)
 	p := &provider{spec: spec, tracer: sdk.Tracer("dapr"), batches: t.batches(ctx, spec, app)}
 	for _, b := range p.batches {
@@ -148,10 +149,14 @@ func (t *Tracer) On() bool { return t != nil && t.current.Load() != nil }
 
 // End ends a span. A failed call is marked as an error.
 func End(span trace.Span, err error) {
+	markFailed(span, err)
+	span.End()
+}
+
+func markFailed(span trace.Span, err error) {
 	if err != nil && span.IsRecording() {
 		span.SetStatus(codes.Error, shorten(err.Error()))
 	}
-	span.End()
 }
 
 // SetStatus adds the HTTP status of a call to its span, and other attributes.

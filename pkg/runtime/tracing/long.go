@@ -1,0 +1,70 @@
+package tracing
+
+import (
+	"context"
+	"crypto/sha256"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+)
+
+// Long is a span that may outlive the process, such as that of a workflow. Its ID follows from Caller and Key, so
+// every sidecar can give it children, and nothing needs to be stored.
+type Long struct {
+	// Caller is the parent. Without a valid and sampled one, there is no span.
+	Caller Link
+	// Key tells the span from the other children of its parent.
+	Key string
+}
+
+func (l Long) id(parent trace.SpanContext) (id trace.SpanID) {
+	sum := sha256.Sum256([]byte(parent.SpanID().String() + l.Key))
+	copy(id[:], sum[:])
+	id[0] |= 1 // never 0
+	return id
+}
+
+// Within returns the trace context for the children of a long span. If there is no span, that is its caller's.
+func (t *Tracer) Within(l Long) Link {
+	if !t.On() {
+		return l.Caller
+	}
+	parent := l.Caller.context()
+	if !parent.IsSampled() {
+		return l.Caller
+	}
+	return newLink(parent.WithSpanID(l.id(parent)))
+}
+
+// Finish records a long span that has ended. A failure marks it as an error.
+func (t *Tracer) Finish(ctx context.Context, l Long, name string, start, end time.Time, failure error, attributes ...attribute.KeyValue) {
+	if t == nil {
+		return
+	}
+	p, parent := t.current.Load(), l.Caller.context()
+	if p == nil || !parent.IsSampled() {
+		return
+	}
+	ctx = context.WithValue(trace.ContextWithRemoteSpanContext(ctx, parent), idKey{}, l.id(parent))
+	_, span := p.tracer.Start(ctx, shorten(name), trace.WithSpanKind(trace.SpanKindServer), trace.WithTimestamp(start))
+	setAttributes(span, attributes)
+	markFailed(span, failure)
+	span.End(trace.WithTimestamp(end))
+}
+
+type idKey struct{}
+
+// ids gives spans random IDs, except those that Finish has chosen.
+type ids struct{}
+
+// NewIDs implements the SDK's IDGenerator.
+func (ids) NewIDs(context.Context) (trace.TraceID, trace.SpanID) { return newTraceID(), newSpanID() }
+
+// NewSpanID implements the SDK's IDGenerator.
+func (ids) NewSpanID(ctx context.Context, _ trace.TraceID) trace.SpanID {
+	if id, ok := ctx.Value(idKey{}).(trace.SpanID); ok {
+		return id
+	}
+	return newSpanID()
+}
