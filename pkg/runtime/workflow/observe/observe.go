@@ -1,0 +1,190 @@
+// Package observe makes the metrics and the spans of workflows, with Dapr's names.
+//
+// A workflow is one trace. The span that creates it is stored in its first event. The workflow's own span follows
+// from that event, and is recorded when the workflow ends. Its activities and children are below it.
+package observe
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+)
+
+// Options configure an Observer. Metrics is required.
+type Options struct {
+	// Namespace is a label of all metrics.
+	Namespace string
+	// MaxPayload is the limit for a work item in bytes, to which the sizes are compared.
+	MaxPayload int
+	Metrics    prometheus.Registerer
+	Tracer     *tracing.Tracer
+}
+
+// Observer records what happens to workflows. It is safe for concurrent use. A nil Observer records nothing.
+//
+// An argument named started is the event of an execution that has an ExecutionStarted.
+type Observer struct {
+	o       Options
+	metrics atomic.Pointer[metrics] // nil while metrics are off
+	last    *metrics                // what is registered
+}
+
+// New returns an Observer. It has metrics after SetMetrics.
+func New(o Options) *Observer { return &Observer{o: o} }
+
+// The operations of the API that have metrics.
+const (
+	Create   = "create_workflow"
+	Get      = "get_workflow"
+	AddEvent = "add_event"
+	Purge    = "purge_workflow"
+)
+
+// Operation counts an operation of the API that has ended just now.
+func (o *Observer) Operation(name string, began time.Time, err error) {
+	if m := o.current(); m != nil {
+		m.operations.observe(name, outcome(err), time.Since(began))
+	}
+}
+
+// Creating begins the span that creates an instance, and puts it into the request. Call end with the result.
+func (o *Observer) Creating(ctx context.Context, req *protos.CreateInstanceRequest) (end func(error)) {
+	caller := linkOf(req.GetParentTraceContext())
+	if caller.Parent == "" {
+		caller = tracing.FromContext(ctx)
+	}
+	if o == nil || !o.o.Tracer.On() {
+		if strings.HasSuffix(caller.Parent, "-01") { // the app traces by itself; the sidecar's own IDs are not sampled
+			req.ParentTraceContext = contextOf(caller)
+		}
+		return func(error) {}
+	}
+	_, link, span := o.o.Tracer.Start(ctx, trace.SpanKindClient, "create_orchestration||"+req.GetName(), caller,
+		attributes("orchestration", req.GetName(), req.GetInstanceId())...)
+	req.ParentTraceContext = contextOf(link)
+	return func(err error) { tracing.End(span, err) }
+}
+
+// TraceContext returns the parent for the activities and children of an execution, or nil.
+func (o *Observer) TraceContext(started *protos.HistoryEvent) *protos.TraceContext {
+	parent := started.GetExecutionStarted().GetParentTraceContext()
+	if o == nil || parent == nil || !o.o.Tracer.On() {
+		return parent
+	}
+	return contextOf(o.o.Tracer.Within(spanOf(started)))
+}
+
+// Began records how long an execution has waited for its first turn.
+func (o *Observer) Began(started *protos.HistoryEvent, now time.Time) {
+	if m := o.current(); m != nil {
+		m.scheduling.WithLabelValues(m.label(started.GetExecutionStarted().GetName())).Observe(milliseconds(now.Sub(due(started))))
+	}
+}
+
+// Ended records the end of an execution, also one that continues as new. failure may be nil.
+func (o *Observer) Ended(started *protos.HistoryEvent, status protos.OrchestrationStatus, failure *protos.TaskFailureDetails, now time.Time) {
+	if o == nil {
+		return
+	}
+	e, word := started.GetExecutionStarted(), strings.TrimPrefix(status.String(), "ORCHESTRATION_STATUS_")
+	if m := o.current(); m != nil && word != "CONTINUED_AS_NEW" {
+		label := strings.ToLower(word)
+		if word == "COMPLETED" {
+			label = success
+		}
+		m.executions.observe(m.label(e.GetName()), label, now.Sub(due(started)))
+	}
+	if o.o.Tracer.On() {
+		o.o.Tracer.Finish(context.Background(), spanOf(started), "orchestration||"+e.GetName(), started.GetTimestamp().AsTime(), now, errorOf(failure),
+			attributes("orchestration", e.GetName(), e.GetWorkflowInstance().GetInstanceId(), attribute.String("durabletask.runtime_status", word))...)
+	}
+}
+
+// Activity begins the span of one attempt of an activity. It returns the trace context for the worker, and a
+// function that takes the worker's answer, or why there is none.
+func (o *Observer) Activity(ctx context.Context, req *protos.ActivityRequest) (within *protos.TraceContext, end func(*protos.ActivityResponse, error)) {
+	within, began := req.GetParentTraceContext(), time.Now()
+	var span trace.Span
+	if o != nil && o.o.Tracer.On() {
+		var link tracing.Link
+		_, link, span = o.o.Tracer.Start(ctx, trace.SpanKindServer, "activity||"+req.GetName(), linkOf(within),
+			attributes("activity", req.GetName(), req.GetWorkflowInstance().GetInstanceId(), attribute.Int("durabletask.task.task_id", int(req.GetTaskId())))...)
+		within = contextOf(link)
+	}
+	return within, func(res *protos.ActivityResponse, err error) {
+		failure := errorOf(res.GetFailureDetails())
+		if span != nil {
+			tracing.End(span, errors.Join(err, failure))
+		}
+		if m := o.current(); m != nil {
+			name, status, took := m.label(req.GetName()), outcome(failure), time.Since(began)
+			if err != nil {
+				status = "recoverable" // it runs again
+			}
+			m.activityOperations.observe(name, outcome(err), took)
+			m.activities.observe(name, status, took)
+		}
+	}
+}
+
+// WorkflowPayload records the size of a turn's work item, in bytes.
+func (o *Observer) WorkflowPayload(workflow string, size int) {
+	if m := o.current(); m != nil && o.o.MaxPayload > 0 {
+		m.payload.WithLabelValues(m.label(workflow)).Observe(float64(size) / float64(o.o.MaxPayload))
+	}
+}
+
+// ActivityPayload records the size of an activity's work item, in bytes.
+func (o *Observer) ActivityPayload(workflow, activity string, size int) {
+	if m := o.current(); m != nil && o.o.MaxPayload > 0 {
+		m.activityPayload.WithLabelValues(m.label(workflow), m.label(activity)).Observe(float64(size) / float64(o.o.MaxPayload))
+	}
+}
+
+// due returns when an execution was meant to begin.
+func due(started *protos.HistoryEvent) time.Time {
+	created, wanted := started.GetTimestamp().AsTime(), started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime()
+	if wanted.After(created) {
+		return wanted
+	}
+	return created
+}
+
+func spanOf(started *protos.HistoryEvent) tracing.Long {
+	e := started.GetExecutionStarted()
+	instance := e.GetWorkflowInstance()
+	return tracing.Long{Caller: linkOf(e.GetParentTraceContext()), Key: instance.GetInstanceId() + "/" + instance.GetExecutionId().GetValue()}
+}
+
+func attributes(kind, name, id string, more ...attribute.KeyValue) []attribute.KeyValue {
+	return append(more, attribute.String("durabletask.type", kind), attribute.String("durabletask.task.name", name), attribute.String("durabletask.task.instance_id", id))
+}
+
+func linkOf(c *protos.TraceContext) tracing.Link {
+	return tracing.Link{Parent: c.GetTraceParent(), State: c.GetTraceState().GetValue()}
+}
+
+func contextOf(l tracing.Link) *protos.TraceContext {
+	c := &protos.TraceContext{TraceParent: l.Parent}
+	if l.State != "" {
+		c.TraceState = wrapperspb.String(l.State)
+	}
+	return c
+}
+
+func errorOf(failure *protos.TaskFailureDetails) error {
+	if failure == nil {
+		return nil
+	}
+	return errors.New(failure.GetErrorMessage())
+}
