@@ -32,6 +32,7 @@ func openScheduler(ctx context.Context, server *grpc.Server, folder string, log 
 	s := scheduler.New(&markingStore{Store: store, folder: folder}, scheduler.Options{Log: log})
 	schedulerv1.RegisterSchedulerServer(server, s)
 	schedulerapi.RegisterAdmin(server, s.Admin())
+	schedulerapi.RegisterPermits(server, s.Hold)
 
 	ctx, cancel := context.WithCancel(ctx)
 	loading, failed := context.WithCancelCause(ctx)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/semaphores"
 )
 
 const (
@@ -37,6 +38,8 @@ type engine struct {
 
 	loaded, stopped chan struct{}
 	stop            func()
+	loadedAt        time.Time
+	permits         semaphores.Set
 	// These wake the timer and the writer.
 	hasEarlierJob, hasWrites, hasProgress signal
 
@@ -98,6 +101,7 @@ func (e *engine) run(ctx context.Context) error {
 	if err := e.load(ctx); err != nil {
 		return unlessEnded(ctx, fmt.Errorf("load the jobs: %w", err))
 	}
+	e.loadedAt = e.clock.Now()
 	close(e.loaded)
 	wg.Go(e.keepTime)
 

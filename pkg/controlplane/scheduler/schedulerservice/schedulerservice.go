@@ -135,6 +135,7 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	public = grpc.NewServer(options...)
 	schedulerv1.RegisterSchedulerServer(public, server{r.engine, r.router})
 	schedulerapi.RegisterAdmin(public, r.engine.Admin())
+	schedulerapi.RegisterPermits(public, r.engine.Hold)
 
 	admin = grpc.NewServer(append(scheduler.ServerOptions(), grpc.UnaryInterceptor(r.router.unary))...)
 	schedulerapi.RegisterAdmin(admin, r.engine.Admin())

@@ -1,0 +1,62 @@
+package schedulerclient
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// Acquire waits until fewer than limit callers hold a key on all replicas of the app, also while no scheduler serves.
+// The caller then holds it until it calls release, which does not block, or until the sidecar ends. The error is
+// errors.ErrUnsupported with Dapr's scheduler.
+func (c *Client) Acquire(ctx context.Context, key string, limit int) (release func(), err error) {
+	held, release := context.WithCancel(context.WithoutCancel(ctx))
+	p := schedulerapi.Permit{Namespace: c.o.Namespace, AppID: c.o.AppID, Key: key, Limit: int32(min(limit, math.MaxInt32))}
+	keep := context.AfterFunc(ctx, release)
+	lost, err := c.hold(held, p)
+	if !keep() {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	go func() {
+		p.Limit = 0
+		for err := error(nil); err == nil; lost, err = c.hold(held, p) {
+			lost()
+		}
+	}()
+	return release, nil
+}
+
+// hold repeats schedulerapi.Hold while no scheduler serves.
+func (c *Client) hold(ctx context.Context, p schedulerapi.Permit) (lost func(), err error) {
+	c.want()
+	pauses := backoff.Doubling{First: 10 * time.Millisecond, Longest: 200 * time.Millisecond}
+	for ctx.Err() == nil {
+		if h, err := c.pick(); err == nil {
+			lost, err = schedulerapi.Hold(ctx, h.conn, p)
+			switch status.Code(err) {
+			case codes.Unavailable, codes.Canceled:
+			case codes.Unimplemented:
+				return nil, errors.ErrUnsupported
+			default:
+				return lost, err
+			}
+		}
+		select {
+		case c.callWaits <- struct{}{}:
+		default:
+		}
+		_ = pauses.Wait(ctx) // the loop checks ctx
+	}
+	return nil, ctx.Err()
+}
