@@ -92,6 +92,9 @@ type Settings struct {
 	// other calls of the actor, with the context of its caller, and its response must have no Body. It is never cut
 	// off, and Handler.Deactivate is never called: see Resident.
 	Concurrent bool
+	// Unplaced lets a concurrent type take all calls of other sidecars, wherever placement has the actor, and without
+	// Options.Authorize. See CallAt.
+	Unplaced bool
 }
 
 // Placement says where actors live. *placementclient.Client implements it, and has the contracts. Its callbacks

@@ -151,7 +151,10 @@ func (h *Host) forward(ctx context.Context, to placementclient.Host, c *Call) (r
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer time.AfterFunc(watchEvery, func() { h.watch(ctx, c.Actor, to, cancel) }).Stop()
+	return h.send(ctx, to, c)
+}
 
+func (h *Host) send(ctx context.Context, to placementclient.Host, c *Call) (resp *app.Response, err error) {
 	target := peer.Target{Address: to.Address, AppID: to.AppID, Namespace: h.o.Namespace, Secret: h.secrets.of(to)}
 	if c.Reminder != nil {
 		err = h.peers.CallReminder(ctx, target, c.Reminder, c.Callback)
@@ -209,6 +212,9 @@ func (h *Host) serve(ctx context.Context, c *Call) (*app.Response, error) {
 	}
 	if from := c.Caller.Namespace; from != "" && from != h.o.Namespace {
 		return nil, fmt.Errorf("%w: the caller is in the namespace %q, and actors take calls only from their own, %q", ErrDenied, from, h.o.Namespace)
+	}
+	if handler := h.unplaced(c.Type); handler != nil {
+		return handler.Turn(ctx, c)
 	}
 	if h.o.Placement.Serving() != nil || !h.Hosts(c.Type) { // Lookup would wait for tables, which the caller has
 		return nil, ErrMoved

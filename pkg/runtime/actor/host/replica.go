@@ -1,0 +1,50 @@
+package host
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+)
+
+// lister is a Placement that knows all hosts of a type.
+type lister interface {
+	Hosts(ctx context.Context, actorType string) ([]placementclient.Host, error)
+}
+
+// CallAt calls a method of a type with Settings.Unplaced on another sidecar. It makes one attempt, which lasts while
+// that sidecar hosts the type. Its errors are those of Call.
+func (h *Host) CallAt(ctx context.Context, to placementclient.Host, c Call) (*app.Response, error) {
+	header := c.header()
+	header[callerHeader], header[callerNamespaceHeader] = h.caller, h.callerNamespace
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if l, ok := h.o.Placement.(lister); ok {
+		defer time.AfterFunc(watchEvery, func() { watchHost(ctx, l, c.Type, to, false, cancel) }).Stop()
+	}
+	return h.send(ctx, to, &c)
+}
+
+// watchHost is watch for CallAt. Thousands of such calls can last for hours, so it keeps no goroutine.
+func watchHost(ctx context.Context, l lister, actorType string, asked placementclient.Host, wasGone bool, cancel context.CancelCauseFunc) {
+	hosts, err := l.Hosts(ctx, actorType)
+	gone := err == nil && !slices.Contains(hosts, asked)
+	if gone && wasGone {
+		cancel(errHostGone)
+	}
+	if ctx.Err() == nil {
+		time.AfterFunc(watchEvery, func() { watchHost(ctx, l, actorType, asked, gone, cancel) })
+	}
+}
+
+// unplaced returns the handler of a hosted type with Settings.Unplaced, or nil.
+func (h *Host) unplaced(name string) Handler {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if t := h.types[name]; t != nil && t.hosted && t.settings.Unplaced {
+		return t.handler
+	}
+	return nil
+}
