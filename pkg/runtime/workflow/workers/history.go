@@ -1,0 +1,107 @@
+package workers
+
+import (
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+// These are in dapr/durabletask-protobuf, but not in the library's version of it.
+const (
+	capabilitiesField  = 4 // GetWorkItemsRequest.capabilities
+	statefulHistory    = 2 // WORKER_CAPABILITY_STATEFUL_HISTORY
+	cachedHistoryField = 9 // WorkflowRequest.cachedHistory
+	eventCountField    = 1 // CachedHistory.eventCount
+)
+
+// maxKept limits the instances whose last turn is remembered. Others get their whole history.
+const maxKept = 10_000
+
+// keepsHistory reports whether a worker has announced that it keeps the past events of a turn for the next one.
+func keepsHistory(req *protos.GetWorkItemsRequest) bool {
+	for fields := []byte(req.ProtoReflect().GetUnknown()); len(fields) > 0; {
+		number, kind, length := protowire.ConsumeField(fields)
+		if length < 0 {
+			return false
+		}
+		_, _, tag := protowire.ConsumeTag(fields)
+		values := fields[tag:length]
+		fields = fields[length:]
+		if kind == protowire.BytesType { // packed
+			values, _ = protowire.ConsumeBytes(values)
+		} else if kind != protowire.VarintType {
+			continue
+		}
+		for number == capabilitiesField && len(values) > 0 {
+			value, n := protowire.ConsumeVarint(values)
+			if n < 0 {
+				break
+			}
+			if value == statefulHistory {
+				return true
+			}
+			values = values[n:]
+		}
+	}
+	return false
+}
+
+// keptHistory describes the past events of an instance's last turn.
+type keptHistory struct {
+	// worker has these events, or is nil.
+	worker      *worker
+	count, size int
+	// execution and lastTime tell them from those of another history with the same instance ID.
+	execution string
+	lastTime  int64
+}
+
+func timeOf(e *protos.HistoryEvent) int64 { return e.GetTimestamp().AsTime().UnixNano() }
+
+// measure describes the past events of the last turn, if this one continues them, and those of this one. It reads
+// only the events that were added.
+func (p *Pool) measure(req *protos.WorkflowRequest, started *protos.ExecutionStartedEvent) (old, now keptHistory) {
+	past := req.GetPastEvents()
+	if len(past) == 0 {
+		return old, now
+	}
+	now = keptHistory{count: len(past), execution: started.GetWorkflowInstance().GetExecutionId().GetValue(), lastTime: timeOf(past[len(past)-1])}
+	if value, ok := p.kept.Get(req.GetInstanceId()); ok {
+		if k := value.(*keptHistory); k.count <= now.count && k.execution == now.execution && k.lastTime == timeOf(past[k.count-1]) {
+			old = *k
+		}
+	}
+	now.size = old.size + proto.Size(&protos.WorkflowRequest{PastEvents: past[old.count:]})
+	return old, now
+}
+
+// remember records a turn. res is nil if it has failed. A worker drops the history of an execution that ends.
+func (p *Pool) remember(instanceID string, w *worker, k keptHistory, res *protos.WorkflowResponse) {
+	ends := func(a *protos.WorkflowAction) bool { return a.GetCompleteWorkflow() != nil }
+	if res == nil || k.count == 0 || slices.ContainsFunc(res.GetActions(), ends) {
+		p.kept.Remove(instanceID)
+		return
+	}
+	if w.keepsHistory {
+		k.worker = w
+	}
+	p.kept.Add(instanceID, &k)
+}
+
+// withPast returns a shallow copy of a request with other past events.
+func withPast(req *protos.WorkflowRequest, past []*protos.HistoryEvent) *protos.WorkflowRequest {
+	return &protos.WorkflowRequest{
+		InstanceId: req.GetInstanceId(), ExecutionId: req.GetExecutionId(), PastEvents: past, NewEvents: req.GetNewEvents(),
+		Router: req.GetRouter(), PropagatedHistory: req.GetPropagatedHistory(),
+	}
+}
+
+// delta returns a request for a worker that has the first events.
+func delta(req *protos.WorkflowRequest, kept int) *protos.WorkflowRequest {
+	short := withPast(req, req.GetPastEvents()[kept:])
+	cached := protowire.AppendVarint(protowire.AppendTag(nil, eventCountField, protowire.VarintType), uint64(kept))
+	short.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, cachedHistoryField, protowire.BytesType), cached))
+	return short
+}

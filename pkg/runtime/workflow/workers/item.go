@@ -1,0 +1,197 @@
+package workers
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+// tokenField is WorkItem.completionToken.
+const tokenField = 10
+
+// address is what an answer without a token says of its item.
+type address struct {
+	instance string
+	turn     bool
+	task     int32
+}
+
+// item is a turn, or a run of an activity.
+type item struct {
+	address
+	taskID  int32 // differs from address.task if that was taken
+	since   time.Time
+	token   string
+	worker  *worker
+	release func() // frees its share of the limits
+
+	// done is closed when answer or err is set.
+	done   chan struct{}
+	answer proto.Message
+	err    error
+	// vacated is made by whoever waits for the address, and closed when that is free.
+	vacated chan struct{}
+}
+
+// hold returns a new item, which Waiting lists until it is posted or dropped.
+func (p *Pool) hold(a address) (*item, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.workers) == 0 {
+		return nil, ErrNoWorker
+	}
+	it := &item{address: a, taskID: a.task, since: p.o.Clock.Now(), token: p.newToken(), done: make(chan struct{}), release: func() {}}
+	p.held[it] = struct{}{}
+	return it, nil
+}
+
+// drop ends an item that was not posted, and returns err.
+func (p *Pool) drop(it *item, err error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.held, it)
+	it.release()
+	return err
+}
+
+// assign gives an item, whose address is free, to a worker. The caller holds mu.
+func (p *Pool) assign(it *item, w *worker) {
+	delete(p.held, it)
+	it.worker, it.since = w, p.o.Clock.Now()
+	p.sent[it.address], w.items[it] = it, struct{}{}
+	if it.turn {
+		if w.turns++; w.turns == 1 {
+			w.heard = it.since
+		}
+	}
+}
+
+// post sends an assigned item, or fails it. It encodes without the lock, because a history can be long.
+func (p *Pool) post(it *item, message *protos.WorkItem) {
+	encoded, err := proto.Marshal(message)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := it.worker
+	if err != nil {
+		p.settle(it, nil, fmt.Errorf("encode the work item: %w", err))
+		return
+	}
+	if w.items != nil {
+		w.unsent = append(w.unsent, protowire.AppendString(protowire.AppendTag(encoded, tokenField, protowire.BytesType), it.token))
+		select {
+		case w.hasUnsent <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// finish wakes the caller of an item, unless it has done so before. The caller holds mu.
+func (it *item) finish(answer proto.Message, err error) {
+	if it.answer == nil && it.err == nil {
+		it.answer, it.err = answer, err
+		it.release()
+		close(it.done)
+	}
+}
+
+// vacate frees the address of an item. The caller holds mu.
+func (p *Pool) vacate(it *item) {
+	if p.sent[it.address] == it {
+		delete(p.sent, it.address)
+		if it.vacated != nil {
+			close(it.vacated)
+		}
+	}
+}
+
+// settle ends an assigned item. The caller holds mu.
+func (p *Pool) settle(it *item, answer proto.Message, err error) {
+	delete(it.worker.items, it)
+	if it.turn {
+		it.worker.turns--
+	}
+	p.vacate(it)
+	p.wake(1)
+	it.finish(answer, err)
+}
+
+// CompleteWorkflow takes the answer to a turn. The error wraps ErrUnknown.
+func (p *Pool) CompleteWorkflow(res *protos.WorkflowResponse) error {
+	if !p.complete(address{instance: res.GetInstanceId(), turn: true}, res.GetCompletionToken(), res, nil) {
+		return fmt.Errorf("%w: %.200s", ErrUnknown, res.GetInstanceId())
+	}
+	return nil
+}
+
+// CompleteActivity takes the result of an activity. The error wraps ErrUnknown.
+func (p *Pool) CompleteActivity(res *protos.ActivityResponse) error {
+	if !p.complete(address{instance: res.GetInstanceId(), task: res.GetTaskId()}, res.GetCompletionToken(), res, nil) {
+		return fmt.Errorf("%w: %.200s/%d", ErrUnknown, res.GetInstanceId(), res.GetTaskId())
+	}
+	return nil
+}
+
+// Refused takes a request that the server has refused for its size. If that is the answer to an item, the item fails
+// with a *TooLargeError, because the worker will send no other.
+func (p *Pool) Refused(request any) {
+	switch res := request.(type) {
+	case *protos.WorkflowResponse:
+		p.complete(address{instance: res.GetInstanceId(), turn: true}, res.GetCompletionToken(), nil,
+			&TooLargeError{What: "the answer of the workflow", Size: proto.Size(res), Limit: p.o.MaxBodySize})
+	case *protos.ActivityResponse:
+		p.complete(address{instance: res.GetInstanceId(), task: res.GetTaskId()}, res.GetCompletionToken(), nil,
+			&TooLargeError{What: "the result of the activity", Size: proto.Size(res), Limit: p.o.MaxBodySize})
+	}
+}
+
+func (p *Pool) complete(a address, token string, answer proto.Message, err error) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	it := p.sent[a]
+	if it == nil || token != "" && token != it.token {
+		return false
+	}
+	it.worker.heard = p.o.Clock.Now()
+	if token != "" {
+		it.worker.returnsTokens = true
+	}
+	p.settle(it, answer, err)
+	return true
+}
+
+// Item describes a turn or an activity without an answer.
+type Item struct {
+	// Turn is false for an activity, which has the TaskID.
+	Turn   bool
+	TaskID int32
+	// Sent says that a worker has the item. Otherwise it waits for a concurrency limit, for a worker with room, or
+	// for the answer to an earlier turn.
+	Sent bool
+	// Since is when it was sent, or began to wait.
+	Since time.Time
+}
+
+// Waiting returns the items of an instance, the oldest first. It looks at the items of all instances.
+func (p *Pool) Waiting(instanceID string) []Item {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var all []Item
+	add := func(it *item) {
+		if it.instance == instanceID && it.err == nil {
+			all = append(all, Item{Turn: it.turn, TaskID: it.taskID, Sent: it.worker != nil, Since: it.since})
+		}
+	}
+	for it := range p.held {
+		add(it)
+	}
+	for _, it := range p.sent {
+		add(it)
+	}
+	slices.SortFunc(all, func(a, b Item) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.TaskID, b.TaskID)) })
+	return all
+}

@@ -1,0 +1,75 @@
+package workers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Scheduler counts what runs on all replicas of the app. *schedulerclient.Client implements it, and has the contract.
+type Scheduler interface {
+	Acquire(ctx context.Context, key string, limit int) (release func(), err error)
+}
+
+// admit waits for the limits of an item. All items take them in the same order, so they cannot deadlock, and the
+// narrowest first, so an item that waits for its name holds up no other names.
+func (p *Pool) admit(ctx context.Context, it *item, name string) error {
+	if err := ctx.Err(); err != nil || p.o.Limits == nil {
+		return err
+	}
+	l := p.o.Limits()
+	kind, named, own, global := "activity", l.ActivityConcurrencyLimits, l.MaxConcurrentActivityInvocations, l.GlobalMaxConcurrentActivityInvocations
+	if it.turn {
+		kind, named, own, global = "workflow", l.WorkflowConcurrencyLimits, l.MaxConcurrentWorkflowInvocations, l.GlobalMaxConcurrentWorkflowInvocations
+	}
+	for _, n := range named {
+		if n.Name == name {
+			if err := p.takeShared(ctx, it, kind+"/"+name, n.MaxConcurrent); err != nil {
+				return err
+			}
+			break
+		}
+	}
+	if own > 0 {
+		if err := it.keep(p.slots.Acquire(ctx, "own "+kind, own)); err != nil {
+			return err
+		}
+	}
+	return p.takeShared(ctx, it, kind, global)
+}
+
+// takeShared takes a limit of all replicas. It takes it here first, so that the scheduler has few waiting calls.
+func (p *Pool) takeShared(ctx context.Context, it *item, key string, limit int) error {
+	if limit <= 0 {
+		return nil
+	}
+	if err := it.keep(p.slots.Acquire(ctx, key, limit)); err != nil {
+		return err
+	}
+	err := errors.ErrUnsupported
+	if p.o.Scheduler != nil {
+		err = it.keep(p.o.Scheduler.Acquire(ctx, key, limit))
+	}
+	if errors.Is(err, errors.ErrUnsupported) {
+		p.uncounted.Do(func() {
+			p.o.Log.Warn("the concurrency limits for all replicas apply to each sidecar alone, because its scheduler does not count them: use this project's scheduler")
+		})
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("wait for the concurrency limit %q: %w", key, err)
+	}
+	return nil
+}
+
+// keep adds a share of a limit to those that the item releases.
+func (it *item) keep(release func(), err error) error {
+	if err == nil {
+		earlier := it.release
+		it.release = func() {
+			release()
+			earlier()
+		}
+	}
+	return err
+}

@@ -1,0 +1,163 @@
+package workers
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/proto"
+)
+
+// aliasStep is added to the number of a task while another task of the instance has that number. That one belongs to
+// an earlier execution, or to another app.
+const aliasStep = 1_000_001
+
+// TooLargeError says that a work item or its answer does not fit into a message.
+type TooLargeError struct {
+	// What names the payload, such as "the history of the workflow".
+	What string
+	// Size and Limit are in bytes.
+	Size, Limit int
+}
+
+// Error implements error.
+func (e *TooLargeError) Error() string {
+	return fmt.Sprintf("%s has a payload of %d bytes, which exceeds the limit of %d; increase daprd --max-body-size, or pass large data by reference",
+		e.What, e.Size, e.Limit)
+}
+
+// MaxPayload returns the limit for a work item in bytes: 95 % of Options.MaxBodySize, which leaves room for envelopes.
+func (p *Pool) MaxPayload() int { return int(int64(p.o.MaxBodySize) * 95 / 100) }
+
+// RunWorkflow sends a turn to a worker, when the concurrency limits allow it, and waits for the answer. It does not
+// change the request, and does not use it after it has returned.
+//
+// PastEvents must be the whole committed history. A worker that keeps it gets only what it lacks, and may call
+// GetInstanceHistory during the turn, which must then answer at once with these same events.
+//
+// The error is ErrNoWorker, ErrWorkerGone, a *TooLargeError, that of ctx, or that of the scheduler. A turn that was
+// sent when ctx ends holds up the instance's next one until the worker answers or disconnects.
+func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
+	id, started := req.GetInstanceId(), startOf(req)
+	old, now := p.measure(req, started)
+	size := now.size + proto.Size(withPast(req, nil))
+	if p.o.Sized != nil {
+		p.o.Sized(started.GetName(), size)
+	}
+	if size > p.MaxPayload() {
+		return nil, &TooLargeError{What: "the history of the workflow", Size: size, Limit: p.MaxPayload()}
+	}
+	it, err := p.hold(address{instance: id, turn: true})
+	if err != nil {
+		return nil, err
+	}
+	if err := p.admit(ctx, it, started.GetName()); err != nil {
+		return nil, p.drop(it, err)
+	}
+	if err := p.assignTurn(ctx, it, old.worker); err != nil {
+		return nil, p.drop(it, err)
+	}
+	if it.worker == old.worker {
+		req = delta(req, old.count)
+	}
+	p.post(it, &protos.WorkItem{Request: &protos.WorkItem_WorkflowRequest{WorkflowRequest: req}})
+
+	defer p.o.Clock.AfterFunc(warnAfter, func() {
+		p.o.Log.Warn("a worker has not answered the turn of a workflow for a minute: it is paused, or the workflow's code blocks; "+
+			"the turn is repeated when the worker disconnects", "instance", id, "workflow", started.GetName())
+	}).Stop()
+	select {
+	case <-it.done:
+	case <-ctx.Done():
+		p.kept.Remove(id)
+		return nil, ctx.Err()
+	}
+	res, _ := it.answer.(*protos.WorkflowResponse)
+	p.remember(id, it.worker, now, res)
+	return res, it.err
+}
+
+// assignTurn waits until the instance has no other turn out.
+func (p *Pool) assignTurn(ctx context.Context, it *item, preferred *worker) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for {
+		w, err := p.await(ctx, preferred)
+		if err != nil {
+			return err
+		}
+		earlier := p.sent[it.address]
+		switch {
+		case earlier == nil:
+			p.assign(it, w)
+			return nil
+		case earlier.worker.returnsTokens:
+			p.settle(earlier, nil, ErrWorkerGone)
+		default:
+			if earlier.vacated == nil {
+				earlier.vacated = make(chan struct{})
+			}
+			p.wake(1) // the room is for another item
+			p.sleep(ctx, earlier.vacated)
+		}
+	}
+}
+
+// RunActivity sends an activity to a worker, when the concurrency limits allow it, and waits for the result. ctx ends
+// only the wait before that: nothing can stop an activity that a worker has. The errors are those of RunWorkflow.
+func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+	if size := proto.Size(req); size > p.MaxPayload() {
+		return nil, &TooLargeError{What: fmt.Sprintf("the activity %q", req.GetName()), Size: size, Limit: p.MaxPayload()}
+	}
+	it, err := p.hold(address{instance: req.GetWorkflowInstance().GetInstanceId(), task: req.GetTaskId()})
+	if err != nil {
+		return nil, err
+	}
+	if err := p.admit(ctx, it, req.GetName()); err != nil {
+		return nil, p.drop(it, err)
+	}
+	if err := p.assignActivity(ctx, it); err != nil {
+		return nil, p.drop(it, err)
+	}
+	if it.task != it.taskID {
+		req = proto.CloneOf(req)
+		req.TaskId = it.task
+	}
+	p.post(it, &protos.WorkItem{Request: &protos.WorkItem_ActivityRequest{ActivityRequest: req}})
+	<-it.done
+	if it.err != nil {
+		return nil, it.err
+	}
+	res := it.answer.(*protos.ActivityResponse)
+	if size := proto.Size(res); size > p.MaxPayload() { // no turn could carry it
+		return nil, &TooLargeError{What: "the result of the activity", Size: size, Limit: p.MaxPayload()}
+	}
+	res.TaskId = it.taskID
+	return res, nil
+}
+
+func (p *Pool) assignActivity(ctx context.Context, it *item) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w, err := p.await(ctx, nil)
+	if err != nil {
+		return err
+	}
+	for p.sent[it.address] != nil {
+		it.task += aliasStep
+	}
+	p.assign(it, w)
+	return nil
+}
+
+// startOf returns the event that has begun the execution, or nil.
+func startOf(req *protos.WorkflowRequest) *protos.ExecutionStartedEvent {
+	for _, events := range [][]*protos.HistoryEvent{req.GetPastEvents(), req.GetNewEvents()} {
+		for _, e := range events {
+			if started := e.GetExecutionStarted(); started != nil {
+				return started
+			}
+		}
+	}
+	return nil
+}

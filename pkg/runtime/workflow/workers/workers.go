@@ -1,0 +1,308 @@
+// Package workers passes the turns of workflows and the runs of activities to the app's workers, and takes their
+// answers. A worker is one call of GetWorkItems.
+//
+// Each work item has a token, but the SDKs for Go and JavaScript do not return it. Their answers are known only by
+// the instance and the number of the task, so a Pool never has two items out that would be answered alike.
+package workers
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"k8s.io/utils/clock"
+	"k8s.io/utils/lru"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/semaphores"
+)
+
+const (
+	maxWorkers = 1000
+	// nodeItems limits the unanswered items of a worker of the JavaScript SDK, which runs 10, queues 100, and drops the
+	// others without a word.
+	nodeItems = 100
+	// closedPause slows a worker that connects again and again while the sidecar ends.
+	closedPause = 100 * time.Millisecond
+	// A worker that has a turn and has answered nothing for stuckAfter gets work only if all others are like it.
+	stuckAfter = 5 * time.Second
+	// warnAfter is when the log names a turn without an answer.
+	warnAfter = time.Minute
+	// lateAnswers is how long the answer to a turn is still expected after its stream has ended.
+	lateAnswers = time.Second
+)
+
+var (
+	// ErrNoWorker means that no worker is connected to this sidecar. The item was not sent.
+	ErrNoWorker = errors.New("no worker is connected to the sidecar")
+	// ErrWorkerGone means that the worker has disconnected without an answer. It may have run the item.
+	ErrWorkerGone = errors.New("the worker has disconnected before it answered")
+	// ErrUnknown means that this sidecar does not wait for an answer: it is late, repeated, or for another replica.
+	ErrUnknown = errors.New("unknown instance ID/task ID combo")
+)
+
+// Options configure a Pool. The zero value works.
+type Options struct {
+	// MaxBodySize limits a message to or from a worker, in bytes. 0 means 4 MiB.
+	MaxBodySize int
+	// Connected is called with true when the first worker has come, and with false when the last one has gone and
+	// its items have failed. Calls alternate and do not overlap. It may block. Its context does not end.
+	Connected func(ctx context.Context, connected bool)
+	// Limits returns the current concurrency limits. It is called for each item.
+	Limits func() resource.Workflow
+	// Scheduler counts for the limits of all replicas. Without it, each sidecar has these limits for itself.
+	Scheduler Scheduler
+	// Sized gets the name and the size in bytes of each turn with its whole history, also of one that is too large.
+	Sized func(workflow string, size int)
+	// Clock measures how long workers are silent. Nil means the real one.
+	Clock clock.WithDelayedExecution
+	Log   *slog.Logger
+}
+
+// Pool has the workers of one sidecar. It is safe for concurrent use.
+type Pool struct {
+	o           Options
+	tokenPrefix string
+	kept        *lru.Cache // of *keptHistory, by instance
+	slots       semaphores.Set
+	uncounted   sync.Once
+
+	announcing sync.Mutex
+	announced  bool
+
+	closed chan struct{}
+	close  func()
+
+	// mu also protects all workers and items.
+	mu        sync.Mutex
+	workers   []*worker
+	next      int // where the search for a worker begins
+	lastToken uint64
+	sent      map[address]*item
+	held      map[*item]struct{} // not sent yet
+	crowded   []chan struct{}    // of the items that wait, because all workers are full
+}
+
+// Stream is the sidecar's side of GetWorkItems.
+type Stream interface {
+	Context() context.Context
+	Send(item *protos.WorkItem) error
+}
+
+type worker struct {
+	keepsHistory  bool
+	returnsTokens bool
+	maxItems      int
+	items         map[*item]struct{}
+	turns         int       // of the items
+	heard         time.Time // its last answer, or when it got a turn while it had none
+	unsent        [][]byte
+	hasUnsent     chan struct{}
+}
+
+// New returns a Pool without workers.
+func New(o Options) *Pool {
+	o.MaxBodySize, o.Log = cmp.Or(o.MaxBodySize, 4<<20), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if o.Clock == nil {
+		o.Clock = clock.RealClock{}
+	}
+	p := &Pool{
+		o: o, tokenPrefix: rand.Text()[:10], kept: lru.New(maxKept), closed: make(chan struct{}),
+		sent: make(map[address]*item), held: make(map[*item]struct{}),
+	}
+	p.close = sync.OnceFunc(func() { close(p.closed) })
+	return p
+}
+
+// Close ends all streams, and refuses new ones. It does not wait.
+func (p *Pool) Close() { p.close() }
+
+// Count returns the number of connected workers.
+func (p *Pool) Count() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.workers)
+}
+
+// Serve implements GetWorkItems. It returns when the worker disconnects, or after Close. Its error has a gRPC status.
+// After Close there is none, because the JavaScript SDK does not connect again after an error.
+func (p *Pool) Serve(req *protos.GetWorkItemsRequest, stream Stream) error {
+	select {
+	case <-p.closed:
+		time.Sleep(closedPause)
+		return nil
+	default:
+	}
+	w := &worker{keepsHistory: keepsHistory(req), maxItems: math.MaxInt, items: make(map[*item]struct{}), hasUnsent: make(chan struct{}, 1)}
+	agent := strings.Join(metadata.ValueFromIncomingContext(stream.Context(), "user-agent"), " ")
+	if strings.Contains(agent, "grpc-node") {
+		w.maxItems = nodeItems
+	}
+	if err := p.add(w); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer func() {
+		cancel()
+		p.o.Log.Info("work item stream closed", "unanswered", p.remove(w))
+		p.announce(ctx)
+	}()
+	p.o.Log.Info("work item stream established by user-agent: "+agent, "keepsHistory", w.keepsHistory)
+	// Send blocks on a paused worker until this function returns.
+	failed := make(chan error, 1)
+	go func() { failed <- p.send(ctx, w, stream) }()
+	p.announce(ctx)
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return nil
+	case <-p.closed:
+		return nil
+	}
+}
+
+func (p *Pool) add(w *worker) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.workers) >= maxWorkers {
+		return status.Errorf(codes.ResourceExhausted, "the sidecar has %d workflow workers, which is its limit: start one worker for all workflows of a process", maxWorkers)
+	}
+	p.workers = append(p.workers, w)
+	p.wake(len(p.crowded))
+	return nil
+}
+
+// remove fails the items of a worker, and returns their number.
+func (p *Pool) remove(w *worker) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.workers = slices.DeleteFunc(p.workers, func(other *worker) bool { return other == w })
+	unanswered := len(w.items)
+	for it := range w.items {
+		it.finish(nil, ErrWorkerGone)
+		if !it.turn || w.returnsTokens {
+			p.vacate(it)
+			continue
+		}
+		// The process may live on, and its answer would pass for that of the next turn.
+		p.o.Clock.AfterFunc(lateAnswers, func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.vacate(it)
+		})
+	}
+	w.items, w.unsent = nil, nil
+	p.wake(len(p.crowded))
+	return unanswered
+}
+
+func (p *Pool) announce(ctx context.Context) {
+	p.announcing.Lock()
+	defer p.announcing.Unlock()
+	if connected := p.Count() > 0; connected != p.announced && p.o.Connected != nil {
+		p.announced = connected
+		p.o.Connected(context.WithoutCancel(ctx), connected)
+	}
+}
+
+func (p *Pool) send(ctx context.Context, w *worker, stream Stream) error {
+	for {
+		select {
+		case <-w.hasUnsent:
+		case <-ctx.Done():
+			return nil
+		}
+		p.mu.Lock()
+		unsent := w.unsent
+		w.unsent = nil
+		p.mu.Unlock()
+		for _, encoded := range unsent {
+			// Items are encoded by their callers, who may change them once they stop waiting.
+			message := new(protos.WorkItem)
+			message.ProtoReflect().SetUnknown(encoded)
+			if err := stream.Send(message); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// await returns a worker with room for an item. The caller holds mu, which await unlocks while it waits.
+func (p *Pool) await(ctx context.Context, preferred *worker) (*worker, error) {
+	for ctx.Err() == nil {
+		if len(p.workers) == 0 {
+			return nil, ErrNoWorker
+		}
+		if w := p.pick(preferred); w != nil {
+			return w, nil
+		}
+		room := make(chan struct{})
+		p.crowded = append(p.crowded, room)
+		p.sleep(ctx, room)
+		if ctx.Err() != nil {
+			p.crowded = slices.DeleteFunc(p.crowded, func(other chan struct{}) bool { return other == room })
+		}
+	}
+	p.wake(1) // it may have been woken in place of another one
+	return nil, ctx.Err()
+}
+
+// sleep unlocks mu until a channel is closed or ctx ends.
+func (p *Pool) sleep(ctx context.Context, until <-chan struct{}) {
+	p.mu.Unlock()
+	defer p.mu.Lock()
+	select {
+	case <-until:
+	case <-ctx.Done():
+	}
+}
+
+// wake lets the first n callers of await look again. The caller holds mu.
+func (p *Pool) wake(n int) {
+	n = min(n, len(p.crowded))
+	for _, room := range p.crowded[:n] {
+		close(room)
+	}
+	p.crowded = p.crowded[n:]
+}
+
+// pick returns the worker for an item, or nil if all are full. That is the preferred one unless it is stuck,
+// and otherwise they take turns among the least busy. The caller holds mu.
+func (p *Pool) pick(preferred *worker) *worker {
+	now := p.o.Clock.Now()
+	stuck := func(w *worker) bool { return w.turns > 0 && now.Sub(w.heard) > stuckAfter }
+	if preferred != nil && preferred.items != nil && len(preferred.items) < preferred.maxItems && !stuck(preferred) {
+		return preferred
+	}
+	var best *worker
+	p.next++
+	for i := range p.workers {
+		w := p.workers[(p.next+i)%len(p.workers)]
+		if len(w.items) >= w.maxItems {
+			continue
+		}
+		if best == nil || stuck(best) && !stuck(w) || stuck(best) == stuck(w) && len(w.items) < len(best.items) {
+			best = w
+		}
+	}
+	return best
+}
+
+// newToken returns a token that no other sidecar has made. The caller holds mu.
+func (p *Pool) newToken() string {
+	p.lastToken++
+	return p.tokenPrefix + strconv.FormatUint(p.lastToken, 36)
+}
