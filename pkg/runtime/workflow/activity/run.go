@@ -1,0 +1,157 @@
+package activity
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
+)
+
+const (
+	// keepResult is how long a result is offered to an instance that does not take it.
+	keepResult = time.Hour
+	// linger is how long a result stays after another sidecar has taken it. That one may have read the history before,
+	// and be about to ask for the task.
+	linger = 10 * time.Second
+)
+
+// run is a task that a worker of this sidecar runs, or whose result this sidecar has.
+type run struct {
+	users int // Runner.mu protects it
+	// done is closed when result or err is set.
+	done   chan struct{}
+	result *protos.HistoryEvent
+	err    error
+}
+
+// join returns the run of a task, which the caller must leave, or nil.
+func (r *Runner) join(k key) *run {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := r.runs[k]
+	if known != nil {
+		known.users++
+	}
+	return known
+}
+
+// enter is join, but adds a run if there is none. The caller must then finish it.
+func (r *Runner) enter(k key) (_ *run, added bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := r.runs[k]
+	if added = known == nil; added {
+		known = &run{done: make(chan struct{})}
+		r.runs[k] = known
+	}
+	known.users++
+	return known, added
+}
+
+func (r *Runner) leave(k key, left *run) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if left.users--; (left.users == 0 || left.err != nil) && r.runs[k] == left {
+		delete(r.runs, k)
+	}
+}
+
+// keep returns a finished run with a result from elsewhere, which the caller must leave.
+func (r *Runner) keep(k key, result *protos.HistoryEvent) *run {
+	kept := &run{users: 1, done: make(chan struct{}), result: result}
+	close(kept.done)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.runs[k] == nil {
+		r.runs[k] = kept
+	}
+	return kept
+}
+
+// await waits for a run that the caller has joined. It leaves the run if there is no result.
+func (r *Runner) await(ctx context.Context, k key, joined *run) (*run, error) {
+	var err error
+	select {
+	case <-joined.done:
+		if err = joined.err; err == nil {
+			return joined, nil
+		}
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	r.leave(k, joined)
+	return nil, err
+}
+
+// execute gives a task to a worker of this sidecar, unless one has it. The caller must leave the returned run.
+func (r *Runner) execute(ctx context.Context, k key, t *Task) (*run, error) {
+	own, added := r.enter(k)
+	if !added {
+		return r.await(ctx, k, own)
+	}
+	scheduled := t.Event.GetTaskScheduled()
+	res, err := r.o.Workers.RunActivity(ctx, &protos.ActivityRequest{
+		Name: scheduled.GetName(), Version: scheduled.GetVersion(), Input: scheduled.GetInput(),
+		WorkflowInstance: &protos.WorkflowInstance{InstanceId: k.instanceID}, TaskId: k.taskID, TaskExecutionId: scheduled.GetTaskExecutionId(),
+		ParentTraceContext: scheduled.GetParentTraceContext(), PropagatedHistory: t.PropagatedHistory,
+	})
+	if _, tooLarge := errors.AsType[*workers.TooLargeError](err); err == nil || tooLarge {
+		own.result = r.resultOf(t, res, err)
+		close(own.done)
+		return own, nil
+	}
+	r.mu.Lock()
+	own.err = err
+	r.mu.Unlock()
+	r.leave(k, own)
+	close(own.done)
+	return nil, err
+}
+
+// resultOf returns the event for a worker's answer, or for the reason why there can be none.
+func (r *Runner) resultOf(t *Task, res *protos.ActivityResponse, reason error) *protos.HistoryEvent {
+	id, execution, failure := t.Event.GetEventId(), t.Event.GetTaskScheduled().GetTaskExecutionId(), res.GetFailureDetails()
+	if reason != nil {
+		failure = &protos.TaskFailureDetails{ErrorType: "ActivityRefused", ErrorMessage: status.Convert(reason).Message(), IsNonRetriable: true}
+	}
+	e := &protos.HistoryEvent{EventId: -1, Timestamp: timestamppb.New(r.o.Clock.Now()), Router: t.Event.GetRouter()}
+	if failure != nil {
+		e.EventType = &protos.HistoryEvent_TaskFailed{TaskFailed: &protos.TaskFailedEvent{TaskScheduledId: id, TaskExecutionId: execution, FailureDetails: failure}}
+	} else {
+		e.EventType = &protos.HistoryEvent_TaskCompleted{TaskCompleted: &protos.TaskCompletedEvent{TaskScheduledId: id, TaskExecutionId: execution, Result: res.GetResult()}}
+	}
+	return e
+}
+
+// deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner finds it here.
+func (r *Runner) deliver(ctx context.Context, k key, finished *run) {
+	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
+	began, failures := time.Now(), 0
+	for ctx.Err() == nil {
+		err := r.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(finished.result))
+		if err == nil {
+			break
+		}
+		if isFinal(err) || time.Since(began) > keepResult {
+			r.o.Log.Warn("the result of an activity is dropped, because its workflow does not take it; the activity runs again if the workflow still needs it",
+				"app", k.appID, "instance", k.instanceID, "task", k.taskID, "error", err)
+			break
+		}
+		if failures++; failures == warnAfter {
+			r.o.Log.Info("the result of an activity waits for its workflow", "app", k.appID, "instance", k.instanceID, "task", k.taskID, "error", err)
+		}
+		_ = pauses.Wait(ctx) // the loop checks ctx
+	}
+	if ctx.Err() != nil || failures == 0 && r.o.Placement.Owns("dapr.internal."+r.o.Namespace+"."+k.appID+".workflow", k.instanceID) {
+		r.leave(k, finished)
+		return
+	}
+	time.AfterFunc(linger, func() { r.leave(k, finished) })
+}

@@ -1,0 +1,177 @@
+package activity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
+)
+
+// The methods of Type.
+const (
+	// executeMethod takes an ActivityInvocation, as in Dapr, and answers with the event of the result.
+	executeMethod = "Execute"
+	// findMethod answers yes if the sidecar runs the task, or has its result.
+	findMethod = "Find"
+	// These take the answer of a worker, and answer yes if the sidecar has waited for it.
+	completeActivityMethod, completeWorkflowMethod = "CompleteActivityTask", "CompleteWorkflowTask"
+
+	yes = "yes"
+	// executionHeader has the quoted execution ID of a task.
+	executionHeader = "Dapr-Workflow-Execution"
+)
+
+var (
+	_ host.Handler  = (*Runner)(nil)
+	_ host.Resident = (*Runner)(nil)
+)
+
+// Turn implements host.Handler for the calls of other sidecars.
+func (r *Runner) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
+	if c.Reminder != nil { // one that Dapr has left: the instance starts its activities again
+		return nil, nil
+	}
+	switch c.Request.Path {
+	case executeMethod:
+		return r.serveExecute(ctx, c)
+	case findMethod:
+		k, err := keyOf(c)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return answer(r.runs[k] != nil), err
+	case completeActivityMethod:
+		return serveAnswer(r.o.AppID, c, new(protos.ActivityResponse), r.o.Workers.CompleteActivity)
+	case completeWorkflowMethod:
+		return serveAnswer(r.o.AppID, c, new(protos.WorkflowResponse), r.o.Workers.CompleteWorkflow)
+	}
+	return nil, host.Permanent(fmt.Errorf("activities have no method %.100q", c.Request.Path))
+}
+
+// Deactivate implements host.Handler.
+func (*Runner) Deactivate(context.Context, host.Actor, host.Reason) error { return nil }
+
+// Release implements host.Resident. A run stays where it has begun.
+func (*Runner) Release(context.Context, string, func(string) bool) {}
+
+// Count implements host.Resident. It counts the runs without a result.
+func (r *Runner) Count(string) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := 0
+	for _, known := range r.runs {
+		select {
+		case <-known.done:
+		default:
+			n++
+		}
+	}
+	return n
+}
+
+func answer(found bool) *app.Response {
+	if found {
+		return &app.Response{Status: http.StatusOK, Data: []byte(yes)}
+	}
+	return &app.Response{Status: http.StatusOK}
+}
+
+// keyOf returns the task that a call names. It belongs to the caller's app.
+func keyOf(c *host.Call) (key, error) {
+	execution, err := strconv.Unquote(c.Request.Header.Get(executionHeader))
+	if err != nil {
+		// It would not send the activity again after a failure, and nothing here is stored.
+		return key{}, host.Permanent(errors.New("a workflow on a sidecar of Dapr cannot call the activities of this sidecar: move the calling app to this runtime too"))
+	}
+	if parts := strings.Split(c.ID, "::"); len(parts) >= 3 && c.Caller.AppID != "" {
+		n := len(parts) - 2
+		task, taskErr := strconv.ParseInt(parts[n], 10, 32)
+		generation, generationErr := strconv.ParseUint(parts[n+1], 10, 64)
+		if taskErr == nil && generationErr == nil {
+			return key{c.Caller.AppID, strings.Join(parts[:n], "::"), execution, generation, int32(task)}, nil
+		}
+	}
+	return key{}, fmt.Errorf("%w: an activity needs the caller's app ID, and an ID of the form INSTANCE::TASK::GENERATION", host.ErrInvalid)
+}
+
+func (r *Runner) serveExecute(ctx context.Context, c *host.Call) (*app.Response, error) {
+	k, err := keyOf(c)
+	if err != nil {
+		return nil, err
+	}
+	var invocation protos.ActivityInvocation
+	err = proto.Unmarshal(c.Request.Data, &invocation)
+	event := invocation.GetHistoryEvent()
+	if err != nil || event.GetTaskScheduled() == nil || event.GetEventId() != k.taskID {
+		return nil, fmt.Errorf("%w: the body is no ActivityInvocation for the task %d", host.ErrInvalid, k.taskID)
+	}
+	finished, err := r.execute(ctx, k, &Task{
+		InstanceID: k.instanceID, ExecutionID: k.executionID, Generation: k.generation, Event: event, PropagatedHistory: invocation.GetPropagatedHistory(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	if ctx.Err() != nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.life.Err() == nil {
+			r.working.Go(func() { r.deliver(r.life, k, finished) })
+		}
+		return nil, ctx.Err()
+	}
+	defer r.leave(k, finished)
+	data, err := proto.Marshal(finished.result)
+	return &app.Response{Status: http.StatusOK, Data: data}, err
+}
+
+func serveAnswer[M proto.Message](appID string, c *host.Call, res M, complete func(M) error) (*app.Response, error) {
+	if c.Caller.AppID != appID {
+		return nil, fmt.Errorf("%w: only replicas of %q may pass on the answers of its workers", host.ErrDenied, appID)
+	}
+	if err := proto.Unmarshal(c.Request.Data, res); err != nil {
+		return nil, host.Permanent(err)
+	}
+	return answer(complete(res) == nil), nil
+}
+
+// CompleteActivity implements CompleteActivityTask. It passes the result to the replica that waits for it. The error has
+// the gRPC code NotFound if none does.
+func (r *Runner) CompleteActivity(ctx context.Context, res *protos.ActivityResponse) error {
+	return r.passOn(ctx, r.o.Workers.CompleteActivity(res), completeActivityMethod, res.GetCompletionToken(), res)
+}
+
+// CompleteWorkflow implements CompleteWorkflowTask and CompleteOrchestratorTask, like CompleteActivity.
+func (r *Runner) CompleteWorkflow(ctx context.Context, res *protos.WorkflowResponse) error {
+	return r.passOn(ctx, r.o.Workers.CompleteWorkflow(res), completeWorkflowMethod, res.GetCompletionToken(), res)
+}
+
+// passOn offers an answer to the other replicas, if this one has said that it does not know it.
+func (r *Runner) passOn(ctx context.Context, own error, method, token string, res proto.Message) error {
+	if !errors.Is(own, workers.ErrUnknown) {
+		return own
+	}
+	if token == "" && (r.o.Balanced == nil || !r.o.Balanced()) {
+		return status.Errorf(codes.NotFound, "%v: the answer is late or repeated; if a load balancer is between the worker and the sidecars, "+
+			"turn on the feature WorkflowsClusteredDeployment", own)
+	}
+	body, err := proto.Marshal(res)
+	if err != nil {
+		return err
+	}
+	actor := host.Actor{Type: Type(r.o.Namespace, r.o.AppID), ID: "answer"}
+	if _, taken := r.ask(ctx, actor.Type, placementclient.Host{}, func() host.Call { return callOf(actor, key{}, method, body) }); !taken {
+		return status.Errorf(codes.NotFound, "%v: the answer is late or repeated", own)
+	}
+	return nil
+}
