@@ -40,7 +40,7 @@ custom resources.
 // noEffect lists kinds and fields of features that are not available yet. A test
 // compares the list with the warnings of the sidecar.
 var noEffect = []string{
-	"MCPServer", "WorkflowAccessPolicy",
+	"MCPServer",
 	"Configuration.spec.httpPipeline.handlers[].selector", "Configuration.spec.appHttpPipeline.handlers[].selector",
 	"Configuration.spec.metrics.rules", "Configuration.spec.metrics.workflow",
 	"Configuration.spec.workflow",
@@ -165,6 +165,9 @@ func (w *fieldWriter) fields(kind, typ, path string) {
 
 func (w *fieldWriter) row(kind, owner, path string, f *ast.Field) {
 	shape, elem, suffix := shapeOf(f.Type)
+	if path == "spec" && kind == resource.KindWorkflowAccessPolicy { // its Spec is a map
+		elem = kind + "Spec"
+	}
 	sub, nested := w.types[elem]
 	if path == "spec" && nested { // every kind has a spec, which needs no row
 		w.fields(kind, elem, path)

@@ -20,7 +20,9 @@ import (
 type decoder struct {
 	header *Header
 	root   reflect.Type
-	errs   []*Error
+	// document is the whole resource. It is nil for other files.
+	document *yaml.Node
+	errs     []*Error
 	// misspelled is true after a near miss of a field. Missing fields are not reported then.
 	misspelled bool
 }
@@ -31,7 +33,7 @@ const maxMistakes = 100
 // decode fills r from a document.
 func decode(file string, n *yaml.Node, r Resource) []*Error {
 	v := reflect.ValueOf(r).Elem()
-	d := &decoder{header: r.Head(), root: v.Type()}
+	d := &decoder{header: r.Head(), root: v.Type(), document: n}
 	d.header.Source, d.header.lines = Source{File: file, Line: n.Line}, make(map[string]int)
 	d.value(n, v, "")
 	if _, ok := r.(*Configuration); !ok { // the file of a Configuration may omit the name
@@ -198,10 +200,10 @@ func (d *decoder) unknown(key *yaml.Node, path string, known []string, set map[s
 	}
 }
 
-// restrictsAccess reports whether a field is inside a section that says who may do what. Only a
-// Configuration has such sections.
+// restrictsAccess reports whether a field is inside a section that says who may do what. A Configuration
+// and a WorkflowAccessPolicy have such sections.
 func restrictsAccess(field string) bool {
-	sections := []string{"spec.accessControl.", "spec.api.", "spec.components.", "spec.secrets.", "spec.mtls.tokenValidators["}
+	sections := []string{"spec.accessControl.", "spec.api.", "spec.components.", "spec.secrets.", "spec.mtls.tokenValidators[", "spec.rules["}
 	return slices.ContainsFunc(sections, func(section string) bool {
 		return len(field) >= len(section) && strings.EqualFold(field[:len(section)], section)
 	})

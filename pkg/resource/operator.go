@@ -75,6 +75,8 @@ func (o *Operator) Load(ctx context.Context) (Loaded, error) {
 	add(KindSubscription, subscriptions.GetSubscriptions(), err)
 	resiliencies, err := o.Client.ListResiliency(ctx, &operatorv1.ListResiliencyRequest{Namespace: o.Namespace})
 	add(KindResiliency, resiliencies.GetResiliencies(), err)
+	policies, err := o.Client.ListWorkflowAccessPolicy(ctx, &operatorv1.ListWorkflowAccessPolicyRequest{Namespace: o.Namespace})
+	add(KindWorkflowAccessPolicy, policies.GetPolicies(), err)
 	return loaded, errors.Join(errs...)
 }
 
@@ -132,6 +134,14 @@ func (o *Operator) Watch(ctx context.Context, changed func()) error {
 		changed := func(e *operatorv1.ResiliencyUpdateEvent) { note(KindResiliency, e.GetResiliency(), e.GetType()) }
 		follow(ctx, changed, func() (grpc.ServerStreamingClient[operatorv1.ResiliencyUpdateEvent], error) {
 			return o.Client.ResiliencyUpdate(ctx, &operatorv1.ResiliencyUpdateRequest{Namespace: o.Namespace})
+		})
+	})
+	streams.Go(func() {
+		changed := func(e *operatorv1.WorkflowAccessPolicyUpdateEvent) {
+			note(KindWorkflowAccessPolicy, e.GetPolicy(), e.GetType())
+		}
+		follow(ctx, changed, func() (grpc.ServerStreamingClient[operatorv1.WorkflowAccessPolicyUpdateEvent], error) {
+			return o.Client.WorkflowAccessPolicyUpdate(ctx, &operatorv1.WorkflowAccessPolicyUpdateRequest{Namespace: o.Namespace})
 		})
 	})
 	<-ctx.Done()

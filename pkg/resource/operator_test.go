@@ -19,9 +19,9 @@ import (
 type operatorServer struct {
 	operatorv1.UnimplementedOperatorServer
 	component string
-	// subscription and resiliency are optional.
-	subscription, resiliency string
-	events                   chan *operatorv1.ComponentUpdateEvent
+	// subscription, resiliency and policy are optional.
+	subscription, resiliency, policy string
+	events                           chan *operatorv1.ComponentUpdateEvent
 }
 
 func (s *operatorServer) ListComponents(_ context.Context, req *operatorv1.ListComponentsRequest) (*operatorv1.ListComponentResponse, error) {
@@ -47,6 +47,24 @@ func (s *operatorServer) ListResiliency(context.Context, *operatorv1.ListResilie
 		return nil, status.Error(codes.Unimplemented, "older operators cannot do this")
 	}
 	return &operatorv1.ListResiliencyResponse{Resiliencies: [][]byte{[]byte(s.resiliency)}}, nil
+}
+
+func (s *operatorServer) ListWorkflowAccessPolicy(context.Context, *operatorv1.ListWorkflowAccessPolicyRequest) (*operatorv1.ListWorkflowAccessPolicyResponse, error) {
+	if s.policy == "" {
+		return nil, status.Error(codes.Unimplemented, "older operators cannot do this")
+	}
+	return &operatorv1.ListWorkflowAccessPolicyResponse{Policies: [][]byte{[]byte(s.policy)}}, nil
+}
+
+func (s *operatorServer) WorkflowAccessPolicyUpdate(_ *operatorv1.WorkflowAccessPolicyUpdateRequest, stream operatorv1.Operator_WorkflowAccessPolicyUpdateServer) error {
+	if s.policy == "" {
+		return status.Error(codes.Unimplemented, "older operators cannot do this")
+	}
+	if err := stream.Send(&operatorv1.WorkflowAccessPolicyUpdateEvent{Policy: []byte(s.policy), Type: operatorv1.ResourceEventType_DELETED}); err != nil {
+		return err
+	}
+	<-stream.Context().Done()
+	return nil
 }
 
 func (*operatorServer) GetConfiguration(_ context.Context, req *operatorv1.GetConfigurationRequest) (*operatorv1.GetConfigurationResponse, error) {

@@ -6,4 +6,6 @@ type Settings struct {
 	Configuration *Configuration
 	// Resources are the others, of every kind. Select picks those of one kind.
 	Resources []Resource
+	// Mistakes are the reasons why documents are not among the Resources, or only in an older version.
+	Mistakes []*Error
 }

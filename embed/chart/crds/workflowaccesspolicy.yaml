@@ -30,7 +30,6 @@ spec:
             metadata: {type: object}
             spec:
               type: object
-              required: [rules]
               properties:
                 rules:
                   type: array

@@ -46,4 +46,4 @@ spec: {endpoint: {stdio: {command: x}}}
 apiVersion: dapr.io/v1alpha1
 kind: WorkflowAccessPolicy
 metadata: {name: w}
-spec: {rules: [{callers: [{appID: a}]}]}
+spec: {rules: [{callers: [{appID: a}], activities: [{name: b}]}]}

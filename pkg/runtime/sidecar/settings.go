@@ -55,7 +55,7 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 		config = resource.NewConfiguration() // to report other mistakes too
 	}
 	s.warnWithoutEffect(config, loaded.Resources)
-	set := &resource.Settings{Configuration: config}
+	set := &resource.Settings{Configuration: config, Mistakes: loaded.Mistakes}
 	for _, r := range loaded.Resources {
 		if c, ok := r.(*resource.Component); !ok || s.usable(config, c) {
 			set.Resources = append(set.Resources, r)
@@ -223,7 +223,8 @@ func (s *Sidecar) warnWithoutEffect(config *resource.Configuration, all []resour
 	names := map[string][]string{}
 	for _, r := range all {
 		switch h := r.Head(); h.Kind {
-		case resource.KindComponent, resource.KindConfiguration, resource.KindHTTPEndpoint, resource.KindResiliency, resource.KindSubscription:
+		case resource.KindComponent, resource.KindConfiguration, resource.KindHTTPEndpoint, resource.KindResiliency, resource.KindSubscription,
+			resource.KindWorkflowAccessPolicy:
 		default:
 			names[h.Kind] = append(names[h.Kind], h.Name())
 		}

@@ -1,0 +1,127 @@
+package resource
+
+import (
+	"fmt"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/nearest"
+)
+
+// Operations on a workflow that a WorkflowAccessPolicy can allow.
+const (
+	WorkflowSchedule  = "schedule"
+	WorkflowTerminate = "terminate"
+	WorkflowRaise     = "raise"
+	WorkflowPause     = "pause"
+	WorkflowResume    = "resume"
+	WorkflowPurge     = "purge"
+	WorkflowGet       = "get"
+	WorkflowRerun     = "rerun"
+)
+
+var workflowOperations = []string{
+	WorkflowSchedule, WorkflowTerminate, WorkflowRaise, WorkflowPause, WorkflowResume, WorkflowPurge, WorkflowGet, WorkflowRerun,
+}
+
+// WorkflowAccessPolicy says which other apps may use the workflows and activities of the apps in its scopes.
+type WorkflowAccessPolicy struct {
+	Header
+	// Spec is the spec as the document has it.
+	Spec map[string]any `json:"spec"`
+	// Access is the same spec, checked.
+	Access WorkflowAccessPolicySpec `json:"-"`
+}
+
+// WorkflowAccessPolicySpec is the spec of a WorkflowAccessPolicy.
+type WorkflowAccessPolicySpec struct {
+	// Rules are what other apps may do. An app with a policy denies them everything else.
+	Rules []WorkflowAccessRule `json:"rules,omitempty"`
+}
+
+// WorkflowAccessRule allows some apps to use some workflows and activities.
+type WorkflowAccessRule struct {
+	// Callers are the apps that the rule is for.
+	Callers []WorkflowCaller `json:"callers"`
+	// Workflows are the workflows that they may use.
+	Workflows []WorkflowGrant `json:"workflows,omitempty"`
+	// Activities are the activities that they may call.
+	Activities []ActivityGrant `json:"activities,omitempty"`
+}
+
+// WorkflowCaller is an app in a WorkflowAccessRule.
+type WorkflowCaller struct {
+	// AppID is the ID of an app in the same namespace.
+	AppID string `json:"appID"`
+}
+
+// WorkflowGrant allows operations on workflows.
+type WorkflowGrant struct {
+	// Name is the name of a workflow, or a pattern such as "order-*".
+	Name string `json:"name"`
+	// Operations are some of schedule, terminate, raise, pause, resume, purge, get and rerun.
+	Operations []string `json:"operations"`
+	// Action can only be allow, and is not needed.
+	Action string `json:"action,omitempty"`
+}
+
+// ActivityGrant allows calls of activities.
+type ActivityGrant struct {
+	// Name is the name of an activity, or a pattern such as "refund-*".
+	Name string `json:"name"`
+}
+
+func (p *WorkflowAccessPolicy) validate(d *decoder) {
+	d.require("spec", p.Spec != nil)
+	if p.Spec == nil {
+		return
+	}
+	for _, field := range pairs(followAlias(d.document)) {
+		if strings.EqualFold(field.key.Value, "spec") {
+			d.value(field.value, reflect.ValueOf(&p.Access).Elem(), "spec")
+		}
+	}
+	for i, rule := range p.Access.Rules {
+		rule.validate(d, fmt.Sprintf("spec.rules[%d]", i))
+	}
+}
+
+func (r WorkflowAccessRule) validate(d *decoder, field string) {
+	d.require(field+".callers", len(r.Callers) > 0)
+	for i, caller := range r.Callers {
+		at := fmt.Sprintf("%s.callers[%d].appID", field, i)
+		d.require(at, caller.AppID != "")
+		if strings.Contains(caller.AppID, "*") {
+			d.problem(at, "%q is a pattern; list the ID of each app", caller.AppID)
+		}
+	}
+	for i, grant := range r.Workflows {
+		at := fmt.Sprintf("%s.workflows[%d]", field, i)
+		validatePattern(d, at+".name", grant.Name)
+		d.require(at+".operations", len(grant.Operations) > 0)
+		for j, operation := range grant.Operations {
+			if !slices.Contains(workflowOperations, operation) {
+				d.problem(fmt.Sprintf("%s.operations[%d]", at, j), "%q is not one of %s%s",
+					operation, strings.Join(workflowOperations, ", "), nearest.Hint(operation, workflowOperations))
+			}
+		}
+		if grant.Action != "" && grant.Action != "allow" {
+			d.problem(at+".action", "a rule can only allow; remove this workflow from the rule to deny it")
+		}
+	}
+	for i, grant := range r.Activities {
+		validatePattern(d, fmt.Sprintf("%s.activities[%d].name", field, i), grant.Name)
+	}
+	if len(r.Workflows)+len(r.Activities) == 0 && !d.misspelled {
+		d.problem(field, "the rule allows nothing; add workflows or activities")
+	}
+}
+
+func validatePattern(d *decoder, field, pattern string) {
+	d.require(field, pattern != "")
+	if _, err := path.Match(pattern, ""); err != nil {
+		d.problem(field, `%q is no valid pattern; close each "[", or write "\[" for the character itself`, pattern)
+	}
+}

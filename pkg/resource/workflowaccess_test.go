@@ -1,0 +1,61 @@
+package resource
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+)
+
+func TestWorkflowAccessPolicyMistakes(t *testing.T) {
+	const head = "apiVersion: dapr.io/v1alpha1\nkind: WorkflowAccessPolicy\nmetadata: {name: p}\n"
+	rule := func(fields string) string { return "spec:\n  rules:\n    - {" + fields + "}" }
+	const callers = "callers: [{appID: a}], "
+	for spec, want := range map[string]string{
+		"spec: {}":          "",
+		"spec: {rules: []}": "",
+		rule(callers + `workflows: [{name: "o-*", operations: [get], action: allow}]`): "",
+		"":                                 "f.yaml:1: spec: missing",
+		"spec: {rule: []}":                 "f.yaml:4: spec.rule: unknown field; did you mean rules?",
+		"spec: {rules: {}}":                "f.yaml:4: spec.rules: must be a list, not a mapping",
+		rule("activities: [{name: b}]"):    "f.yaml:6: spec.rules[0].callers: missing",
+		rule("callers: [{appID: a}]"):      "f.yaml:6: spec.rules[0]: the rule allows nothing; add workflows or activities",
+		rule(callers + "activities: [{}]"): "f.yaml:6: spec.rules[0].activities[0].name: missing",
+		rule(`callers: [{appID: "*"}], activities: [{name: b}]`):                  `f.yaml:6: spec.rules[0].callers[0].appID: "*" is a pattern; list the ID of each app`,
+		rule(callers + `activities: [{name: "a["}]`):                              `f.yaml:6: spec.rules[0].activities[0].name: "a[" is no valid pattern`,
+		rule(callers + "workflows: [{name: w}]"):                                  "f.yaml:6: spec.rules[0].workflows[0].operations: missing",
+		rule(callers + "workflows: [{name: w, operations: [shedule]}]"):           `spec.rules[0].workflows[0].operations[0]: "shedule" is not one of schedule, terminate,`,
+		rule(callers + "workflows: [{name: w, operations: [get], action: deny}]"): "spec.rules[0].workflows[0].action: a rule can only allow",
+		rule(callers + "activities: [{name: b, requires: [{name: c}]}]"):          "spec.rules[0].activities[0].requires: unknown field in a section that restricts access",
+	} {
+		all, err := Parse("f.yaml", []byte(head+spec))
+		if want == "" {
+			require.NoError(t, err, spec)
+			require.Len(t, all, 1, spec)
+		} else {
+			require.ErrorContains(t, err, want, spec)
+			require.Empty(t, all, spec)
+		}
+	}
+}
+
+func TestOperatorSendsWorkflowAccessPolicies(t *testing.T) {
+	server := &operatorServer{component: sentComponent, policy: `{"metadata":{"name":"p"},"spec":{"rules":[{"callers":[{"appID":"a"}],"activities":[{"name":"b"}]}]}}`}
+	o := &Operator{Client: dialOperator(t, server), Namespace: "shop"}
+	policies := func() []*WorkflowAccessPolicy {
+		loaded, err := o.Load(t.Context())
+		require.NoError(t, err)
+		return Select[*WorkflowAccessPolicy](loaded.Resources)
+	}
+	require.Len(t, policies(), 1)
+	require.Equal(t, []WorkflowAccessRule{{Callers: []WorkflowCaller{{"a"}}, Activities: []ActivityGrant{{"b"}}}}, policies()[0].Access.Rules)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- o.Watch(ctx, func() {}) }()
+	eventually.True(t, func() bool { return len(policies()) == 0 }, "the event has deleted the policy")
+	cancel()
+	require.NoError(t, <-ended)
+}
