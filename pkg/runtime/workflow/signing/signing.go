@@ -1,0 +1,173 @@
+// Package signing makes changes of a workflow's stored history visible. It signs the events of each
+// turn, the results of activities and children, and propagated histories with the sidecar's
+// certificate, in Dapr's formats, and verifies them.
+package signing
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/kit/crypto/spiffe/signer"
+	"github.com/dapr/kit/crypto/spiffe/trustanchors"
+	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
+	"github.com/spiffe/go-spiffe/v2/spiffeid"
+	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"k8s.io/utils/lru"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/security"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// Feature is the name in a Configuration's spec.features that turns signing on.
+const Feature = "WorkflowHistorySigning"
+
+// Errors of the verification.
+var (
+	// ErrTampered says that something signed was changed, or that its signature is missing. The
+	// instance cannot go on.
+	ErrTampered = errors.New("signature verification failed")
+	// ErrSetup says that the sidecar's settings do not fit an instance, which may be whole. The
+	// instance must be left as it is, so that it goes on with other settings.
+	ErrSetup = errors.New("the history cannot be verified")
+)
+
+// Identity is the certificate of the sidecar and the roots that it trusts. *security.Provider is one.
+type Identity interface {
+	x509svid.Source
+	Anchors() *security.Anchors
+}
+
+// Options configure a Signer. Metrics may be nil.
+type Options struct {
+	// Namespace may be empty, which is "default" in certificates.
+	AppID, Namespace string
+	// Identity is nil without mTLS.
+	Identity Identity
+	Log      *slog.Logger
+	Metrics  *telemetry.Metrics
+}
+
+// Signer signs and verifies for one app, while the Configuration has the Feature. It is safe for
+// concurrent use. A nil *Signer is one that is off.
+type Signer struct {
+	o         Options
+	namespace string
+	on        atomic.Bool
+	verifier  *signer.Signer
+	trusted   *lru.Cache // of trustedChain, by the bytes of the chain
+	metrics   metrics
+
+	warnSent, warnReceived sync.Once
+}
+
+var (
+	_ block.Checker = (*Signer)(nil)
+	_ block.Applier = (*Signer)(nil)
+)
+
+// New returns a Signer that is off until Apply finds the Feature.
+func New(o Options) *Signer {
+	s := &Signer{o: o, namespace: o.Namespace, trusted: lru.New(trustedChains), metrics: newMetrics(o.Metrics, o.Namespace)}
+	if s.namespace == "" {
+		s.namespace = "default"
+	}
+	if o.Identity != nil {
+		s.verifier = signer.New(nil, roots{from: o.Identity.Anchors()})
+	}
+	return s
+}
+
+// Check implements block.Checker.
+func (s *Signer) Check(set *resource.Settings) error {
+	if set.Configuration.FeatureEnabled(Feature) && s.o.Identity == nil {
+		return errors.New("the " + Feature + " feature flag is enabled but mTLS is not configured: histories are signed with the " +
+			"sidecar's certificate, so turn mTLS on, or remove the feature from the Configuration")
+	}
+	return nil
+}
+
+// Apply implements block.Applier.
+func (s *Signer) Apply(_ context.Context, set *resource.Settings) error {
+	s.on.Store(set.Configuration.FeatureEnabled(Feature) && s.o.Identity != nil)
+	return nil
+}
+
+// On reports whether the Signer signs and verifies.
+func (s *Signer) On() bool { return s != nil && s.on.Load() }
+
+// roots gives the library the one method of its interface that a verification calls.
+type roots struct {
+	trustanchors.Interface
+	from x509bundle.Source
+}
+
+func (r roots) GetX509BundleForTrustDomain(td spiffeid.TrustDomain) (*x509bundle.Bundle, error) {
+	return r.from.GetX509BundleForTrustDomain(td)
+}
+
+// key is one certificate of the sidecar, so that a renewal cannot come between two steps of a signature.
+type key struct{ svid *x509svid.SVID }
+
+func (k key) GetX509SVID() (*x509svid.SVID, error) { return k.svid, nil }
+
+func (k key) signer() *signer.Signer { return signer.New(k, nil) }
+
+// key returns the current certificate. Certificates follow the real time, whatever clock workflows have.
+func (s *Signer) key() (key, error) {
+	svid, err := s.o.Identity.GetX509SVID()
+	if err != nil {
+		return key{}, err
+	}
+	if _, until := validity(svid.Certificates); time.Now().After(until) {
+		return key{}, fmt.Errorf("the sidecar's certificate expired at %s, and the certificate authority has not renewed it", until.Format(time.RFC3339))
+	}
+	return key{svid}, nil
+}
+
+// date moves the time of an event into the life of the certificate, and reports whether it had to.
+// A signature is valid only if its certificate was so at the time of its last event, and an event may
+// have waited since before the certificate was issued.
+func (k key) date(e *protos.HistoryEvent) bool {
+	from, until := validity(k.svid.Certificates)
+	at := e.GetTimestamp().AsTime()
+	switch {
+	case at.Before(from):
+		e.Timestamp = timestamppb.New(from)
+	case at.After(until):
+		e.Timestamp = timestamppb.New(until)
+	default:
+		return false
+	}
+	return true
+}
+
+// validity returns the time in which a chain is valid. Its end is that of the leaf, because a chain may
+// also have cross-signed issuers that expire sooner and are not needed.
+func validity(chain []*x509.Certificate) (from, until time.Time) {
+	for _, c := range chain {
+		if c.NotBefore.After(from) {
+			from = c.NotBefore
+		}
+	}
+	return from, chain[0].NotAfter
+}
+
+// failed classifies an error of the verification of something stored. An unknown root is much more
+// often a replaced one than a forged one, and must not end every instance of the app for good.
+func failed(what string, err error) error {
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		return fmt.Errorf("%w: %s is signed under a root certificate that the sidecar does not trust; "+
+			"add that root to the trust anchors again, or purge the instance", ErrSetup, what)
+	}
+	return fmt.Errorf("%w for %s: %w", ErrTampered, what, err)
+}
