@@ -21,6 +21,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // maxActive limits the activities of one instance that run at once. The others wait in a list, without a goroutine.
@@ -97,6 +99,9 @@ type Options struct {
 	// Balanced reports whether workers reach the replicas through a load balancer. Only then is an answer without a
 	// token offered to other replicas: it might as well be a late one, which would pass for that of a later turn.
 	Balanced func() bool
+	// Access decides which other apps may call activities, and Signer attests the results. Both may be nil.
+	Access *access.Policies
+	Signer *signing.Signer
 	// Clock gives the times of results and of a Status. Nil means the real one.
 	Clock clock.PassiveClock
 	Log   *slog.Logger

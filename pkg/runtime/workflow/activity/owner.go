@@ -34,7 +34,10 @@ func (r *Runner) pursue(g *group, s *start) *start {
 	for {
 		held, err := r.attempt(g.ctx, s, k, recovered)
 		if isFinal(err) {
-			held, err = r.keep(k, r.resultOf(&s.Task, nil, err)), nil
+			var failure *protos.HistoryEvent
+			if failure, err = r.attested(&s.Task, nil, err); err == nil {
+				held = r.keep(k, failure)
+			}
 		}
 		if err != nil {
 			r.failed(g, s, err)
@@ -90,6 +93,9 @@ func (r *Runner) attempt(ctx context.Context, s *start, k key, recovered bool) (
 		return nil, err
 	}
 	answer, err := r.o.Peers.CallAt(ctx, to, callOf(actor, k, executeMethod, body))
+	if err == nil && answer.Status == int(codes.PermissionDenied) {
+		return nil, status.Error(codes.PermissionDenied, answer.Message)
+	}
 	if err != nil || len(answer.Data) == 0 { // a sidecar of Dapr only acknowledges, and sends the result to the instance
 		return nil, err
 	}

@@ -103,7 +103,9 @@ func (r *Runner) execute(ctx context.Context, k key, t *Task) (*run, error) {
 		ParentTraceContext: scheduled.GetParentTraceContext(), PropagatedHistory: t.PropagatedHistory,
 	})
 	if _, tooLarge := errors.AsType[*workers.TooLargeError](err); err == nil || tooLarge {
-		own.result = r.resultOf(t, res, err)
+		own.result, err = r.attested(t, res, err)
+	}
+	if err == nil {
 		close(own.done)
 		return own, nil
 	}

@@ -116,6 +116,11 @@ func (r *Runner) serveExecute(ctx context.Context, c *host.Call) (*app.Response,
 	if err != nil || event.GetTaskScheduled() == nil || event.GetEventId() != k.taskID {
 		return nil, fmt.Errorf("%w: the body is no ActivityInvocation for the task %d", host.ErrInvalid, k.taskID)
 	}
+	if err := r.admit(k.appID, &invocation); status.Code(err) == codes.PermissionDenied {
+		return &app.Response{Status: int(codes.PermissionDenied), Message: status.Convert(err).Message()}, nil
+	} else if err != nil {
+		return nil, err
+	}
 	finished, err := r.execute(ctx, k, &Task{
 		InstanceID: k.instanceID, ExecutionID: k.executionID, Generation: k.generation, Event: event, PropagatedHistory: invocation.GetPropagatedHistory(),
 	})
