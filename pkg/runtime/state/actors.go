@@ -30,6 +30,13 @@ type SlotFinder interface {
 	SlotSuffix(key, other string) string
 }
 
+// ETagPredictor is a driver that knows the ETag that a conditional write of bytes gives to its key.
+type ETagPredictor interface {
+	// NextETag returns that ETag, or "" if it cannot tell. etag and metadata are those of the write. The etag of a
+	// first-write is "".
+	NextETag(etag string, metadata map[string]string) string
+}
+
 // ActorStore describes the store that keeps the state of actors.
 type ActorStore struct {
 	Name string
@@ -37,9 +44,25 @@ type ActorStore struct {
 	MaxOperations int
 	// Unique is nil if a key that was deleted may get an earlier ETag again.
 	Unique UniqueETagger
+	// Expires says that the component has a ttlInSeconds for the values that have none of their own.
+	Expires bool
 
 	appID string
-	slots SlotFinder // may be nil
+	slots SlotFinder    // may be nil
+	etags ETagPredictor // may be nil
+}
+
+// NextETag is that of ETagPredictor.
+func (s ActorStore) NextETag(etag string, metadata map[string]string) string {
+	if s.etags == nil {
+		return ""
+	}
+	return s.etags.NextETag(etag, metadata)
+}
+
+// Key returns the key in the database for a key of an actor.
+func (s ActorStore) Key(actorType, id, key string) string {
+	return s.appID + separator + actorType + separator + id + separator + key
 }
 
 // SlotSuffix is that of SlotFinder for two keys of an actor.
@@ -47,8 +70,7 @@ func (s ActorStore) SlotSuffix(actorType, id, key, other string) string {
 	if s.slots == nil {
 		return ""
 	}
-	prefix := s.appID + separator + actorType + separator + id + separator
-	return s.slots.SlotSuffix(prefix+key, prefix+other)
+	return s.slots.SlotSuffix(s.Key(actorType, id, key), s.Key(actorType, id, other))
 }
 
 // ActorStore returns the store with the metadata actorStateStore. It fails if that is not open.
@@ -61,7 +83,8 @@ func (b *Block) ActorStore() (ActorStore, error) {
 	s := open.Component
 	unique, _ := s.driver.(UniqueETagger)
 	slots, _ := s.driver.(SlotFinder)
-	return ActorStore{Name: s.name, MaxOperations: s.maxOperations, Unique: unique, appID: b.appID, slots: slots}, nil
+	etags, _ := s.driver.(ETagPredictor)
+	return ActorStore{Name: s.name, MaxOperations: s.maxOperations, Unique: unique, Expires: s.expires, appID: b.appID, slots: slots, etags: etags}, nil
 }
 
 // GetActorKey reads a key of an actor, with strong consistency.
@@ -86,7 +109,10 @@ func (b *Block) TransactActorKeys(ctx context.Context, actorType, id string, ope
 	s, partition := b.ofActor(open.Component, actorType, id)
 	own := make([]Operation, len(operations))
 	for i, o := range operations {
-		own[i] = o
+		if own[i] = o; len(o.Metadata) == 0 {
+			own[i].Metadata = partition
+			continue
+		}
 		own[i].Metadata = make(map[string]string, len(o.Metadata)+1)
 		maps.Copy(own[i].Metadata, o.Metadata)
 		maps.Copy(own[i].Metadata, partition)

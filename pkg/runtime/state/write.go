@@ -298,8 +298,8 @@ func (c *Condition) etag() *string {
 // does not look for a conflict behind its other errors.
 type ConflictReporter interface{ ReportsConflicts() }
 
-// unanswered reports whether err may be the lack of an answer. The database may have executed the write then.
-func unanswered(err error) bool {
+// Unanswered reports whether err may be the lack of an answer. The database may have executed the write then.
+func Unanswered(err error) bool {
 	return errors.Is(err, outbound.ErrTimeout) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(net.Error))
 }
 
@@ -308,7 +308,7 @@ func unanswered(err error) bool {
 // write failed. If the write may have succeeded, the value may be its own, and that is no conflict.
 func (s *store) explain(ctx context.Context, unsaved []contrib.SetRequest, err error) error {
 	var etag *contrib.ETagError
-	if _, reports := s.driver.(ConflictReporter); reports || errors.As(err, &etag) || unanswered(err) {
+	if _, reports := s.driver.(ConflictReporter); reports || errors.As(err, &etag) || Unanswered(err) {
 		return err
 	}
 	for _, set := range unsaved {

@@ -279,6 +279,9 @@ func (s *Store) encode(ctx context.Context, r *state.SetRequest, leases map[int6
 	return string(encoded), lease, err
 }
 
+// ListsByPrefix tells the building block which patterns KeysLike knows.
+func (*Store) ListsByPrefix() {}
+
 // KeysLike implements state.KeysLiker for patterns that end with "%".
 func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.KeysLikeResponse, error) {
 	prefix := s.folder() + strings.NewReplacer(`\\`, `\`, `\%`, `%`, `\_`, `_`).Replace(strings.TrimSuffix(r.Pattern, "%"))

@@ -69,6 +69,9 @@ func (d *document) metadata() map[string]string {
 	return map[string]string{state.GetRespMetaKeyTTLExpireTime: d.Expires.UTC().Format(time.RFC3339)}
 }
 
+// ListsByPrefix tells the building block which patterns KeysLike knows.
+func (*store) ListsByPrefix() {}
+
 // KeysLike implements state.KeysLiker for patterns that end with "%". The token is the last key of a page.
 func (s *store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.KeysLikeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.listTimeout)

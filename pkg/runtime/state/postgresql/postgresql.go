@@ -11,6 +11,7 @@ import (
 	v2 "github.com/dapr/components-contrib/state/postgresql/v2"
 	"github.com/dapr/kit/logger"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -21,21 +22,28 @@ type driver interface {
 	state.TransactionalStore
 	state.KeysLiker
 	GetComponentMetadata() metadata.MetadataMap
+	GetDB() *pgxpool.Pool
 }
 
-type store struct{ driver }
+type store struct {
+	driver
+	scanOf func(state.Metadata) string
+	scan   string // the query of Scan
+}
 
 // NewV1 returns a store for components of version v1. Call Init before other methods.
 func NewV1(log logger.Logger) state.Store {
 	d := v1.NewPostgreSQLStateStore(log)
 	return struct {
-		store
+		*store
 		state.Querier
-	}{store{d.(driver)}, d.(state.Querier)}
+	}{&store{driver: d.(driver), scanOf: scanV1}, d.(state.Querier)}
 }
 
 // NewV2 returns a store for components of version v2. Call Init before other methods.
-func NewV2(log logger.Logger) state.Store { return store{v2.NewPostgreSQLStateStore(log).(driver)} }
+func NewV2(log logger.Logger) state.Store {
+	return &store{driver: v2.NewPostgreSQLStateStore(log).(driver), scanOf: scanV2}
+}
 
 // CheckKey implements keyrule.Checker. Only the server can check the length, because it compresses keys.
 func (store) CheckKey(key string) error {

@@ -14,6 +14,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // the script
 	"encoding/json"
@@ -90,6 +91,18 @@ func (*Store) UniqueETags() map[string]string {
 	return map[string]string{firstVersion: strconv.FormatInt(1+rand.Int64N(1<<52), 10)}
 }
 
+// NextETag tells the building block the version that a write leads to.
+func (*Store) NextETag(etag string, metadata map[string]string) string {
+	if etag == "" {
+		return cmp.Or(metadata[firstVersion], "1")
+	}
+	version, err := strconv.ParseUint(etag, 10, 63)
+	if err != nil {
+		return ""
+	}
+	return strconv.FormatUint(version+1, 10)
+}
+
 // reach returns an error at once if no server listens. Otherwise the driver would retry
 // until the context ends, and not say why.
 func reach(ctx context.Context, hosts string) error {
@@ -132,14 +145,13 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 	return state.DoBulkGet(ctx, r, o, s.Get)
 }
 
-// KeysLike implements state.KeysLiker for patterns that end with "%". The library's version reads
-// all keys for each page, and only those of one server of a cluster.
+// KeysLike implements state.KeysLiker. The library's version reads all keys for each page, and only those of
+// one server of a cluster.
 func (s *Store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.KeysLikeResponse, error) {
 	if s.client.Settings.RedisType == library.ClusterType {
-		return nil, errors.New("redis: the keys of a cluster cannot be listed")
+		return nil, errCluster
 	}
-	prefix := strings.NewReplacer(`\\`, `\`, `\%`, `%`, `\_`, `_`).Replace(strings.TrimSuffix(r.Pattern, "%"))
-	glob := strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `]`, `\]`).Replace(prefix) + "*"
+	glob := globOf(r.Pattern)
 	cursor, limit := uint64(0), int(*r.PageSize)
 	if r.ContinuationToken != nil {
 		var err error

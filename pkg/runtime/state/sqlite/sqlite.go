@@ -7,6 +7,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ import (
 type Store struct {
 	*driver.SQLiteStore
 	writer chan struct{} // full during a write
+	table  string
 }
 
 // New returns a store. Call Init before other methods.
@@ -37,6 +39,8 @@ func New(log logger.Logger) state.Store {
 
 // Init opens the database file. It creates the file if it does not exist.
 func (s *Store) Init(ctx context.Context, md state.Metadata) error {
+	table, _ := md.GetProperty("tableName")
+	s.table = cmp.Or(table, "state")
 	err := s.SQLiteStore.Init(ctx, md)
 	if err == nil {
 		return nil
