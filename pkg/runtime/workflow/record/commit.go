@@ -1,0 +1,300 @@
+package record
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// Commit writes all of a change or nothing, and applies it to in. It creates the instance if that does not exist.
+//
+// That takes one transaction, with the new rows and the metadata. If the store allows fewer operations, rows are
+// first written beyond the ends of their tables, where no reader looks, and the last transaction makes them count.
+//
+// After an error, the exported fields of in are unchanged. With ErrConflict, another writer came first. With an error
+// that wraps ErrInvalid, the change can never be written. After any other error it may have been written, or may be
+// later: Load the instance again. Of that change and the next one from the same state, at most one takes effect.
+func (s *Store) Commit(ctx context.Context, in *Instance, c Change) error {
+	w, err := s.writer(in)
+	if err == nil {
+		err = w.commit(ctx, &c)
+	}
+	if err != nil {
+		return fmt.Errorf("save workflow instance %s: %w", in.ID, err)
+	}
+	return nil
+}
+
+// edit is the change of one table.
+type edit struct {
+	rows    [][]byte
+	replace bool // or else append
+}
+
+func (w *writer) commit(ctx context.Context, c *Change) error {
+	in := w.in
+	edits, waiting, err := in.edits(c)
+	if err != nil {
+		return err
+	}
+	singles, after, err := w.singles(c)
+	if err != nil {
+		return err
+	}
+	if err := w.tidy(ctx); err != nil { // after a writer that was interrupted
+		return err
+	}
+	next, progress := in.next(c, waiting)
+	rows := w.place(&next, &edits, false)
+	all := append(rows, singles...)
+	if !w.fits(all) {
+		rows = w.place(&next, &edits, true)
+		during := in.meta
+		for t := range tables {
+			during.spans[t].extent = next.spans[t].extent
+		}
+		if all, err = w.stage(ctx, during, rows, singles); err != nil {
+			return err
+		}
+	} else if !in.damaged {
+		all = w.withDeletes(&next, all)
+	}
+	if err := w.transact(ctx, &next, all); err != nil {
+		return err
+	}
+
+	in.Generation, in.Inbox, in.progress = next.generation, waiting, progress
+	in.CustomStatus, in.Propagated, in.hasCustomStatus, in.hasPropagated = after.customStatus, after.propagated, after.hasCustomStatus, after.hasPropagated
+	if c.Reset {
+		in.History, in.RawHistory, in.Signatures, in.Certificates, in.ExternalCertificates, in.damaged = nil, nil, nil, nil, nil, false
+	}
+	in.History = append(in.History, c.History...)
+	if w.keepRaw {
+		in.RawHistory = append(in.RawHistory, edits[history].rows...)
+	}
+	for t := signatures; t < tables; t++ {
+		*in.signing(t) = append(*in.signing(t), edits[t].rows...)
+	}
+	_ = w.tidy(ctx) // the change counts already, and the next writer tries again
+	return nil
+}
+
+// edits returns the change of each table, and the new inbox.
+func (in *Instance) edits(c *Change) (edits [tables]edit, waiting []*protos.HistoryEvent, err error) {
+	if c.DropInbox < 0 || c.DropInbox > len(in.Inbox) {
+		return edits, nil, fmt.Errorf("%w: %d events cannot be removed from an inbox of %d", ErrInvalid, c.DropInbox, len(in.Inbox))
+	}
+	if c.RawHistory != nil && len(c.RawHistory) != len(c.History) {
+		return edits, nil, fmt.Errorf("%w: there are bytes for %d of %d events", ErrInvalid, len(c.RawHistory), len(c.History))
+	}
+	edits = [tables]edit{
+		history: {c.RawHistory, c.Reset}, inbox: {nil, c.DropInbox > 0 || in.damaged},
+		signatures: {c.Signatures, c.Reset}, certificates: {c.Certificates, c.Reset}, externalCertificates: {c.ExternalCertificates, c.Reset},
+	}
+	if c.RawHistory == nil {
+		if edits[history].rows, err = marshal(c.History); err != nil {
+			return edits, nil, err
+		}
+	}
+	written := c.Inbox
+	if edits[inbox].replace {
+		waiting = slices.Concat(in.Inbox[c.DropInbox:], c.Inbox)
+		written = waiting
+	} else {
+		waiting = append(in.Inbox, c.Inbox...)
+	}
+	if edits[inbox].rows, err = marshal(written); err != nil {
+		return edits, nil, err
+	}
+	for t, e := range edits {
+		if len(e.rows) > MaxRows || !e.replace && in.meta.spans[t].length+len(e.rows) > MaxRows {
+			return edits, nil, fmt.Errorf("%w: there would be more than %d rows %s*: use continue-as-new", ErrInvalid, MaxRows, tablePrefix[t])
+		}
+		if slices.ContainsFunc(e.rows, func(row []byte) bool { return len(row) == 0 }) {
+			return edits, nil, fmt.Errorf("%w: a row %s* is empty", ErrInvalid, tablePrefix[t])
+		}
+	}
+	return edits, waiting, nil
+}
+
+func marshal(events []*protos.HistoryEvent) (rows [][]byte, err error) {
+	rows = make([][]byte, len(events))
+	for i, e := range events {
+		if rows[i], err = marshalOne(e); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+func marshalOne(m proto.Message) ([]byte, error) {
+	row, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	return row, nil
+}
+
+// singleRows is the state of the rows that are in no table.
+type singleRows struct {
+	customStatus                   *wrapperspb.StringValue
+	propagated                     *protos.PropagatedHistory
+	hasCustomStatus, hasPropagated bool
+}
+
+// singles returns the operations for the rows that are in no table, and what they lead to.
+func (w *writer) singles(c *Change) (operations []state.Operation, after singleRows, err error) {
+	in := w.in
+	after = singleRows{in.CustomStatus, in.Propagated, in.hasCustomStatus, in.hasPropagated}
+	if c.Reset || c.CustomStatus != nil {
+		if after.customStatus = c.CustomStatus; c.CustomStatus.GetValue() == "" {
+			after.customStatus = nil
+		}
+	}
+	// As in Dapr, an instance with a history has the row even if it is empty.
+	if after.customStatus.GetValue() != in.CustomStatus.GetValue() || in.damaged || !in.hasCustomStatus && len(c.History) > 0 {
+		row, err := marshalOne(after.customStatus)
+		if err != nil {
+			return nil, after, err
+		}
+		operations, after.hasCustomStatus = append(operations, w.put(customStatusKey, row)), true
+	}
+	switch {
+	case c.Propagated != nil:
+		row, err := marshalOne(c.Propagated)
+		if err != nil {
+			return nil, after, err
+		}
+		operations, after.propagated, after.hasPropagated = append(operations, w.put(propagatedKey, row)), c.Propagated, true
+	case c.Reset && in.hasPropagated:
+		operations, after.propagated, after.hasPropagated = append(operations, w.drop(propagatedKey)), nil, false
+	}
+	return operations, after, nil
+}
+
+// next returns the metadata after a change, with the spans from before it.
+func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, progress) {
+	m, p, length := in.meta, in.progress, in.meta.spans[history].length
+	switch {
+	case c.Generation > 0:
+		m.generation = c.Generation
+	case !in.Exists():
+		m.generation = 1
+	case c.Reset:
+		m.generation++
+	}
+	if c.Reset {
+		p, length = progress{}, 0
+	}
+	if c.Reset || m.run == 0 {
+		m.run = rand.Uint64() | 1
+	}
+	for i, e := range c.History {
+		p.add(length+i, e)
+	}
+	p.summarize(&m, waiting)
+	return m, p
+}
+
+// place returns the writes of the tables' new rows, and sets the spans of next. With aside, none of them overwrites
+// a row that counts before the commit.
+func (w *writer) place(next *metadata, edits *[tables]edit, aside bool) []state.Operation {
+	count := minOperations
+	for _, e := range edits {
+		count += len(e.rows)
+	}
+	operations := make([]state.Operation, 0, count)
+	for t, e := range edits {
+		at := w.in.meta.spans[t]
+		if e.replace {
+			if aside && at.length > 0 && len(e.rows) > 0 {
+				at.start = max(at.length, len(e.rows))
+			}
+			at.length = 0
+		}
+		for _, row := range e.rows {
+			operations = append(operations, w.put(rowKey(t, at.start+at.length), row))
+			at.length++
+		}
+		at.extent = max(at.extent, at.start+at.length)
+		next.spans[t] = at
+	}
+	return operations
+}
+
+// withDeletes adds the deletes of the rows beyond the ends of next's tables, if they fit into the transaction. All
+// these rows must exist.
+func (w *writer) withDeletes(next *metadata, operations []state.Operation) []state.Operation {
+	count := len(operations)
+	for _, at := range next.spans {
+		count += at.extent - at.length
+	}
+	if count > w.room {
+		return operations
+	}
+	for t := range next.spans {
+		at := &next.spans[t]
+		for n := at.length; n < at.extent; n++ {
+			operations = append(operations, w.drop(rowKey(t, n)))
+		}
+		at.extent = at.length
+	}
+	return operations
+}
+
+// Purge deletes all rows of an instance and empties in. Its errors are those of Commit.
+//
+// If that takes several transactions, the instance ends with the first. A purge that is interrupted after it leaves
+// rows behind: Load gives ErrNotFound, and Purge or Commit of the Instance that comes with it deletes them.
+func (s *Store) Purge(ctx context.Context, in *Instance) error {
+	if in.row == nil {
+		return nil
+	}
+	w, err := s.writer(in)
+	if err == nil {
+		err = w.purge(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("purge workflow instance %s: %w", in.ID, err)
+	}
+	return nil
+}
+
+func (w *writer) purge(ctx context.Context) error {
+	in := w.in
+	var deletes []state.Operation
+	if in.hasCustomStatus {
+		deletes = append(deletes, w.drop(customStatusKey))
+	}
+	if in.hasPropagated {
+		deletes = append(deletes, w.drop(propagatedKey))
+	}
+	rest := metadata{tagged: in.meta.tagged}
+	for t, at := range in.meta.spans {
+		rest.spans[t].extent = at.extent
+	}
+	if in.meta.tidy() && !in.damaged {
+		deletes = w.withDeletes(&rest, deletes)
+	}
+	if !rest.tidy() {
+		if err := w.transact(ctx, &rest, deletes); err != nil {
+			return err
+		}
+		*in, deletes = Instance{ID: in.ID, stored: stored{meta: in.meta, row: in.row, etag: in.etag}}, nil
+		if err := w.tidy(ctx); err != nil {
+			return err
+		}
+	}
+	if err := w.transact(ctx, nil, deletes); err != nil {
+		return err
+	}
+	*in = Instance{ID: in.ID}
+	return nil
+}

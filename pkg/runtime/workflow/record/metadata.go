@@ -1,0 +1,205 @@
+package record
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// The keys of the rows that are in no table.
+const metadataKey, customStatusKey, propagatedKey = "metadata", "customStatus", "propagated-history"
+
+// The tables.
+const (
+	history = iota
+	inbox
+	signatures
+	certificates
+	externalCertificates
+	tables
+)
+
+var tablePrefix = [tables]string{"history-", "inbox-", "signature-", "sigcert-", "ext-sigcert-"}
+
+func rowKey(table, n int) string {
+	digits := strconv.Itoa(n)
+	return tablePrefix[table] + "000000"[min(len(digits), 6):] + digits
+}
+
+// span says where the rows of a table are.
+type span struct {
+	// start is the number of the first row. It is 0 except during a commit of several transactions.
+	start, length int
+	// extent is a number that all rows in the store are below, also those that are not part of the table.
+	extent int
+}
+
+// metadata is the row "metadata": Dapr's message BackendWorkflowStateMetadata, with one more field that Dapr ignores.
+type metadata struct {
+	generation uint64
+	spans      [tables]span
+
+	// fromDapr says that the row lacks our field, which has all that follows.
+	fromDapr bool
+	// run is random. While it stays, rows are only appended, except in the inbox.
+	run uint64
+	// tagged says that keys end with the hash tag that puts them into the metadata's slot of a Redis Cluster.
+	tagged bool
+
+	name             string
+	status           protos.OrchestrationStatus
+	created, updated int64 // Unix time in nanoseconds
+	// first and last are the positions of ExecutionStarted and ExecutionCompleted in the history, from 1, or 0.
+	first, last int
+}
+
+// format is the version of our field.
+const format = 1
+
+// Dapr's fields are those of lengthField and generationField.
+const generationField, ownField = 3, 1000
+
+var lengthField = [tables]protowire.Number{history: 2, inbox: 1, signatures: 4, certificates: 5, externalCertificates: 6}
+
+// The fields of the message in ownField. All are varints but the name.
+const (
+	formatField = iota + 1
+	writeField  // random
+	runField
+	taggedField
+	nameField
+	statusField
+	createdField
+	updatedField
+	firstField
+	lastField
+	startField                        // one for each table
+	extentField = startField + tables // one for each table, left out if it is the table's end
+	ownFields   = extentField + tables
+)
+
+var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
+
+func (m *metadata) exists() bool { return m.spans[history].length > 0 || m.spans[inbox].length > 0 }
+
+// tidy reports whether the store has the rows where Dapr expects them, and no others.
+func (m *metadata) tidy() bool {
+	for _, s := range m.spans {
+		if s.start > 0 || s.extent > s.length {
+			return false
+		}
+	}
+	return true
+}
+
+func (m *metadata) summary(id string) Summary {
+	return Summary{ID: id, Name: m.name, Status: m.status, Created: toTime(m.created), Updated: toTime(m.updated), FromDapr: m.fromDapr}
+}
+
+func toTime(nanoseconds int64) time.Time {
+	if nanoseconds == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, nanoseconds).UTC()
+}
+
+// encode returns the row. write makes it differ from that of every other write.
+func (m *metadata) encode(write uint64) []byte {
+	var dapr [7]uint64
+	own := [ownFields]uint64{
+		formatField: format, writeField: write, runField: m.run, taggedField: protowire.EncodeBool(m.tagged),
+		statusField: uint64(m.status), createdField: uint64(m.created), updatedField: uint64(m.updated),
+		firstField: uint64(m.first), lastField: uint64(m.last),
+	}
+	dapr[generationField] = m.generation
+	for t, s := range m.spans {
+		dapr[lengthField[t]], own[startField+t] = uint64(s.length), uint64(s.start)
+		if s.extent > s.start+s.length {
+			own[extentField+t] = uint64(s.extent)
+		}
+	}
+	inner := appendNumbers(make([]byte, 0, 128), own[:])
+	inner = protowire.AppendString(protowire.AppendTag(inner, nameField, protowire.BytesType), m.name)
+	row := appendNumbers(make([]byte, 0, len(inner)+24), dapr[:])
+	return protowire.AppendBytes(protowire.AppendTag(row, ownField, protowire.BytesType), inner)
+}
+
+// appendNumbers appends the values that are not 0, each as the field with its index.
+func appendNumbers(b []byte, values []uint64) []byte {
+	for field, v := range values {
+		if v != 0 {
+			b = protowire.AppendVarint(protowire.AppendTag(b, protowire.Number(field), protowire.VarintType), v)
+		}
+	}
+	return b
+}
+
+// readFields puts each varint of a message at the index of its field, and returns the bytes of one other field.
+func readFields(b []byte, numbers []uint64, bytesField protowire.Number) (value []byte, err error) {
+	for len(b) > 0 {
+		field, kind, n := protowire.ConsumeTag(b)
+		if n < 0 {
+			return nil, protowire.ParseError(n)
+		}
+		switch b = b[n:]; {
+		case kind == protowire.VarintType && int(field) < len(numbers):
+			numbers[field], n = protowire.ConsumeVarint(b)
+		case kind == protowire.BytesType && field == bytesField:
+			value, n = protowire.ConsumeBytes(b)
+		default:
+			n = protowire.ConsumeFieldValue(field, kind, b)
+		}
+		if n < 0 {
+			return nil, protowire.ParseError(n)
+		}
+		b = b[n:]
+	}
+	return value, nil
+}
+
+func decodeMetadata(row []byte) (m metadata, err error) {
+	var (
+		dapr  [7]uint64
+		own   [ownFields]uint64
+		inner []byte
+	)
+	if len(row) > 0 && row[0] == '{' { // Dapr before 1.15
+		var old struct{ InboxLength, HistoryLength, Generation uint64 }
+		err = json.Unmarshal(row, &old)
+		dapr[lengthField[inbox]], dapr[lengthField[history]], dapr[generationField] = old.InboxLength, old.HistoryLength, old.Generation
+	} else {
+		inner, err = readFields(row, dapr[:], ownField)
+	}
+	if err != nil {
+		return m, err
+	}
+	name, err := readFields(inner, own[:], nameField)
+	switch {
+	case err != nil:
+		return m, err
+	case own[formatField] > format:
+		return m, errNewer
+	case dapr == [7]uint64{} && own[formatField] == 0:
+		return m, errors.New("it has neither lengths nor a generation")
+	case max(own[firstField], own[lastField]) > MaxRows:
+		return m, errors.New("it names an event beyond the limit of a history")
+	}
+	m = metadata{
+		generation: dapr[generationField], fromDapr: own[formatField] == 0, run: own[runField], tagged: own[taggedField] != 0,
+		name: string(name), status: protos.OrchestrationStatus(own[statusField]),
+		created: int64(own[createdField]), updated: int64(own[updatedField]), first: int(own[firstField]), last: int(own[lastField]),
+	}
+	for t := range tables {
+		length, start, extent := dapr[lengthField[t]], own[startField+t], own[extentField+t]
+		if length > MaxRows || start > MaxRows || extent > 2*MaxRows {
+			return metadata{}, fmt.Errorf("it gives more than %d rows for %s", MaxRows, tablePrefix[t]+"*")
+		}
+		m.spans[t] = span{start: int(start), length: int(length), extent: int(max(extent, start+length))}
+	}
+	return m, nil
+}

@@ -1,0 +1,169 @@
+// Package record keeps workflow instances in the state store of actors, with Dapr's keys and values.
+//
+// An instance has the row "metadata", five numbered tables (history, inbox, signature, sigcert, ext-sigcert), and the
+// rows "customStatus" and "propagated-history". The metadata says how long the tables are. Every transaction
+// rewrites it on the condition of its ETag, so whoever has missed a write cannot write at all.
+package record
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+)
+
+// MaxRows limits each table of an instance, such as its history.
+const MaxRows = 1_000_000
+
+var (
+	// ErrNotFound means that there is no instance with the ID.
+	ErrNotFound = errors.New("no such instance exists")
+	// ErrConflict means that somebody else has written the instance since it was loaded. Load it again.
+	ErrConflict = errors.New("another writer has changed the workflow instance")
+	// ErrInvalid is wrapped by the error of a request that can never succeed.
+	ErrInvalid = errors.New("invalid request")
+)
+
+// DamagedError says that a row of an instance is missing or cannot be decoded.
+type DamagedError struct {
+	ID string
+	// Key is that of the first such row, such as "history-000004".
+	Key string
+	// Cause is nil if the row is missing.
+	Cause error
+}
+
+func (e *DamagedError) Error() string {
+	what := "is missing"
+	if e.Cause != nil {
+		what = "cannot be decoded: " + e.Cause.Error()
+	}
+	return fmt.Sprintf("the record of workflow instance %s is damaged: its row %s in the state store %s; restore the row or purge the instance", e.ID, e.Key, what)
+}
+
+// Backend is the state store. *state.Block implements it. Its methods are called from many goroutines and may
+// block. A write that has returned an error may have been executed, or may be later.
+type Backend interface {
+	ActorStore() (state.ActorStore, error)
+	GetActorKey(ctx context.Context, actorType, id, key string) (state.Item, error)
+	GetActorKeys(ctx context.Context, actorType, id string, keys []string) ([]state.Item, error)
+	TransactActorKeys(ctx context.Context, actorType, id string, operations []state.Operation) error
+	ListActors(ctx context.Context, actorType, key string, limit int, token string) (state.ActorsPage, error)
+	ScanActors(ctx context.Context, actorType, key string, visit func(id string, value []byte)) error
+}
+
+var _ Backend = (*state.Block)(nil)
+
+// Options configures a Store. The zero value works.
+type Options struct {
+	// KeepRaw fills Instance.RawHistory.
+	KeepRaw bool
+}
+
+// Store reads and writes the instances of one app. Without a store for actors, errors wrap state.ErrNoActorStore.
+// It is safe for concurrent use.
+type Store struct {
+	backend   Backend
+	actorType string
+	keepRaw   bool
+	fromDapr  summaries
+}
+
+// New returns a Store. actorType is "dapr.internal.NAMESPACE.APP.workflow".
+func New(b Backend, actorType string, o Options) *Store {
+	return &Store{backend: b, actorType: actorType, keepRaw: o.KeepRaw}
+}
+
+// Instance is what the store has of an instance. Commit and Purge keep it up to date. Others must not change it,
+// nor its events, nor append to its slices. A slice that was read from it keeps its elements. It is not safe for
+// concurrent use.
+type Instance struct {
+	ID string
+	// Generation is 1 for a new instance, and 0 for one that does not exist.
+	Generation uint64
+	History    []*protos.HistoryEvent
+	// RawHistory has the stored bytes of each event of History, if Options.KeepRaw is set.
+	RawHistory [][]byte
+	// Inbox has the events that no turn has handled.
+	Inbox []*protos.HistoryEvent
+	// CustomStatus is nil if it is empty.
+	CustomStatus *wrapperspb.StringValue
+	// Signatures, Certificates and ExternalCertificates are the stored bytes of the tables signature, sigcert and
+	// ext-sigcert.
+	Signatures, Certificates, ExternalCertificates [][]byte
+	// Propagated is the history that the instance got from its caller, or nil.
+	Propagated *protos.PropagatedHistory
+
+	stored
+}
+
+// stored is what a writer must know about the rows.
+type stored struct {
+	meta metadata
+	// row is the value of the metadata, or nil if there is none. No two writes have the same.
+	row []byte
+	// etag is that of row. It is empty if it has yet to be read.
+	etag string
+
+	hasCustomStatus, hasPropagated bool // the row exists
+	damaged                        bool
+	progress                       progress
+}
+
+// Blank returns an instance that is assumed not to exist, which saves a read. If it does, Commit returns ErrConflict.
+func Blank(id string) *Instance { return &Instance{ID: id} }
+
+// Exists reports whether the instance has been created and not purged.
+func (in *Instance) Exists() bool { return in.meta.exists() || in.damaged }
+
+// Summary describes the instance.
+func (in *Instance) Summary() Summary { return in.meta.summary(in.ID) }
+
+// Summary is what a list shows of an instance.
+type Summary struct {
+	ID, Name string
+	Status   protos.OrchestrationStatus
+	// Created is the time of the event ExecutionStarted. Updated is that of the history's last event, or Created.
+	Created, Updated time.Time
+	// FromDapr says that Dapr has made the last write. Its timers and activities were jobs of Dapr's scheduler.
+	FromDapr bool
+
+	// Get fills the following fields, and so does List with Query.Details.
+
+	// Start is the event ExecutionStarted, and End the event ExecutionCompleted. Each may be nil.
+	Start, End *protos.HistoryEvent
+	// CustomStatus is nil if it is empty.
+	CustomStatus *wrapperspb.StringValue
+	// Damage is not nil if a row was found to be damaged. Not all rows are read.
+	Damage *DamagedError
+}
+
+// Change is what one commit writes. The zero value only takes the instance from other writers. Its events belong
+// to the Instance after the commit.
+type Change struct {
+	// Reset begins the next generation. It first empties the history, the three tables of signing, the custom status
+	// and the propagated history, but not the inbox.
+	Reset bool
+	// Generation replaces the number of the generation, if it is not 0.
+	Generation uint64
+	// History is appended.
+	History []*protos.HistoryEvent
+	// RawHistory has the bytes to store for each event of History. If it is nil, the events are marshaled
+	// deterministically.
+	RawHistory [][]byte
+	// DropInbox is how many events are removed from the start of the inbox.
+	DropInbox int
+	// Inbox is appended.
+	Inbox []*protos.HistoryEvent
+	// CustomStatus replaces the custom status, if it is not nil.
+	CustomStatus *wrapperspb.StringValue
+	// Signatures, Certificates and ExternalCertificates are appended.
+	Signatures, Certificates, ExternalCertificates [][]byte
+	// Propagated replaces the propagated history, if it is not nil.
+	Propagated *protos.PropagatedHistory
+}

@@ -1,0 +1,143 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/proto"
+)
+
+// Get describes an instance, with the details. It makes two reads, however long the history is, unless Dapr has made
+// the last write or a row is damaged. The error may be ErrNotFound. Damage is no error: see Summary.Damage.
+func (s *Store) Get(ctx context.Context, id string) (Summary, error) {
+	item, err := s.backend.GetActorKey(ctx, s.actorType, id, metadataKey)
+	if err != nil {
+		return Summary{}, fmt.Errorf("load workflow instance %s: %w", id, err)
+	}
+	if !found(item) {
+		return Summary{}, ErrNotFound
+	}
+	m, err := decodeMetadata(item.Data)
+	if err != nil || m.fromDapr || !m.exists() {
+		return s.summarize(ctx, id)
+	}
+	return s.details(ctx, id, &m)
+}
+
+// details reads the rows that m points to.
+func (s *Store) details(ctx context.Context, id string, m *metadata) (Summary, error) {
+	start := m.spans[history].start
+	keys := []string{customStatusKey, rowKey(inbox, m.spans[inbox].start)}
+	if m.first > 0 {
+		keys[1] = rowKey(history, start+m.first-1)
+	}
+	if m.last > 0 {
+		keys = append(keys, rowKey(history, start+m.last-1))
+	}
+	items, err := s.readRows(ctx, id, m.tagged, nil, keys...)
+	if err != nil {
+		return Summary{}, fmt.Errorf("load workflow instance %s: %w", id, err)
+	}
+	summary := m.summary(id)
+	summary.CustomStatus, err = decodeCustomStatus(items[0].Data)
+	summary.Start = decodeEvent(items[1].Data)
+	whole := err == nil && summary.Start.GetExecutionStarted() != nil && timeOf(summary.Start) == m.created
+	if m.last > 0 {
+		summary.End = decodeEvent(items[2].Data)
+		whole = whole && summary.End.GetExecutionCompleted() != nil
+	}
+	if !whole { // it is damaged, or was written in the meantime
+		return s.summarize(ctx, id)
+	}
+	return summary, nil
+}
+
+// decodeEvent returns nil for a damaged row.
+func decodeEvent(row []byte) *protos.HistoryEvent {
+	e := new(protos.HistoryEvent)
+	if proto.Unmarshal(row, e) != nil {
+		return nil
+	}
+	return e
+}
+
+// summarize is Get from all rows.
+func (s *Store) summarize(ctx context.Context, id string) (Summary, error) {
+	in, err := s.Load(ctx, id)
+	damage, damaged := errors.AsType[*DamagedError](err)
+	if err != nil && !damaged {
+		return Summary{}, err
+	}
+	summary := in.Summary()
+	summary.Start, summary.End = in.progress.startEvent(in.Inbox), in.progress.end
+	summary.CustomStatus, summary.Damage = in.CustomStatus, damage
+	return summary, nil
+}
+
+// completeFromDapr fills the summary in the metadata of an instance that Dapr wrote. The error may be ErrNotFound.
+func (s *Store) completeFromDapr(ctx context.Context, id string, m *metadata) error {
+	// The rows at both ends are enough for an instance that has finished.
+	const ends = 2
+	if length := m.spans[history].length; length > 0 {
+		head := min(ends, length)
+		tail := max(head, length-ends)
+		items, err := s.readRows(ctx, id, false, nil, appendKeys(appendKeys(nil, history, 0, head), history, tail, length)...)
+		if err != nil {
+			return err
+		}
+		var p progress
+		for i, item := range items {
+			if i >= head {
+				i += tail - head
+			}
+			p.add(i, decodeEvent(item.Data))
+		}
+		if p.start != nil && p.end != nil {
+			p.summarize(m, nil)
+			return nil
+		}
+	}
+	in, err := s.Load(ctx, id)
+	if err != nil && !errors.As(err, new(*DamagedError)) {
+		return err
+	}
+	*m = in.meta
+	return nil
+}
+
+// maxSummaries limits the summaries in memory. Each takes about 200 bytes.
+const maxSummaries = 100_000
+
+// summaries remembers what lists have found out about the instances that Dapr wrote, whose metadata has no summary.
+type summaries struct {
+	mu   sync.Mutex
+	byID map[string]remembered
+}
+
+type remembered struct {
+	row, name        string // row is the metadata that the rest belongs to
+	created, updated int64
+	status           protos.OrchestrationStatus
+}
+
+// recall fills the summary in m, if that is known for this metadata row.
+func (s *summaries) recall(id string, row []byte, m *metadata) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, ok := s.byID[id]
+	if !ok || r.row != string(row) {
+		return false
+	}
+	m.name, m.created, m.updated, m.status = r.name, r.created, r.updated, r.status
+	return true
+}
+
+// replace forgets all but these.
+func (s *summaries) replace(byID map[string]remembered) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.byID = byID
+}
