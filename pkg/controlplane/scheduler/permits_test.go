@@ -1,0 +1,48 @@
+package scheduler_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"google.golang.org/grpc/codes"
+	"k8s.io/utils/clock"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+func TestPermitsLastAsLongAsTheirCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, newStore(), scheduler.Options{Clock: clock.RealClock{}})
+		granted, ended := make(chan string, 9), make(chan error, 9)
+		hold := func(name, appID string, limit int32) (release func()) {
+			ctx, cancel := context.WithCancel(t.Context())
+			go func() {
+				ended <- w.Hold(ctx, schedulerapi.Permit{Namespace: "default", AppID: appID, Key: "activity", Limit: limit}, func() error {
+					granted <- name
+					return nil
+				})
+			}()
+			synctest.Wait()
+			return cancel
+		}
+		hold("new", "shop", 1)
+		release := hold("from the last leader", "shop", 0)
+		hold("other app", "bank", 1)
+		time.Sleep(time.Minute)
+		assert.Equal(t, []string{"from the last leader", "other app"}, []string{<-granted, <-granted})
+		assert.Empty(t, granted)
+		release()
+		assert.Equal(t, "new", <-granted)
+
+		hold("too late", "shop", 1)
+		assert.NoError(t, w.stop())
+		for range 4 {
+			assertStatus(t, <-ended, codes.Unavailable, "")
+		}
+		assert.Empty(t, granted)
+	})
+}
