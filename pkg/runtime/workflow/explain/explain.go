@@ -1,0 +1,294 @@
+// Package explain says what a workflow instance waits for, since when, and what would move it.
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+type (
+	event = protos.HistoryEvent
+	wait  = workflowapi.Wait
+)
+
+// MaxWaits limits the waits of an explanation.
+const MaxWaits = 100
+
+// overdueAfter is how late a timer or a start may be before it is worth a remark.
+const overdueAfter = time.Minute
+
+// Facts is what is known of an instance.
+type Facts struct {
+	// AppID is the instance's app.
+	AppID, ID      string
+	History, Inbox []*protos.HistoryEvent
+	Now            time.Time
+	// FromDapr says that Dapr has made the last write.
+	FromDapr bool
+	// Damage says why the record could not be read whole, or is nil.
+	Damage error
+	// NoWorker says that no replica of the app has a connected worker.
+	NoWorker bool
+	// Troubles are those that the instance's owner knows.
+	Troubles []Trouble
+}
+
+// Trouble is something that fails and is tried again, or is held back.
+type Trouble struct {
+	// EventID is that of the event that has begun the step. It is nil for a trouble of the whole instance.
+	EventID *int32
+	Error   string
+	Since   time.Time
+}
+
+// Waits returns what holds up the whole instance, then the steps in trouble, then the others, oldest first. more is
+// the number of waits beyond MaxWaits. An instance that has ended has no waits but its troubles. The result is not nil.
+func Waits(f Facts) (waits []workflowapi.Wait, more int) {
+	waits = []wait{}
+	if f.Damage != nil {
+		return append(waits, wait{
+			Kind: "error", What: f.Damage.Error(), Remedy: "restore the row from a backup, or delete the instance: " + command("purge", f.ID) + " --force",
+		}), 0
+	}
+	troubles := make(map[int32]Trouble)
+	for _, t := range f.Troubles {
+		if t.EventID != nil {
+			troubles[*t.EventID] = t
+			continue
+		}
+		waits = append(waits, wait{Kind: "error", What: t.Error, Since: t.Since, Remedy: "the sidecar tries again by itself: remove the cause"})
+	}
+	if slices.ContainsFunc(f.History, func(e *event) bool { return e.GetExecutionCompleted() != nil }) {
+		return waits, 0
+	}
+	waits = append(waits, f.ofInstance()...)
+
+	var others []wait
+	open := steps.Open(slices.Concat(f.History, f.Inbox))
+	for _, e := range open {
+		w := f.ofStep(e)
+		if t, ok := troubles[e.GetEventId()]; ok {
+			w.What += fmt.Sprintf(", held up since %s: %s", t.Since.UTC().Format(time.RFC3339), t.Error)
+			w.Remedy = "the sidecar tries again by itself: remove the cause"
+			if e.GetTimerCreated() == nil {
+				w.Remedy += ", and check that " + app(w.AppID) + " has a worker with " + w.Name
+			}
+			waits = append(waits, w)
+		} else {
+			others = append(others, w)
+		}
+	}
+	waits = append(waits, others...)
+	if f.mayWaitUnrecorded(open) {
+		waits = append(waits, wait{
+			Kind: "event", What: "perhaps an event whose name the SDK does not record", Since: timeOf(f.History[len(f.History)-1]),
+			Remedy: "look up the name in the workflow's code, then: " + command("raise-event", f.ID+"/NAME"),
+		})
+	}
+	kept := min(len(waits), MaxWaits)
+	return waits[:kept], len(waits) - kept
+}
+
+// ofInstance returns the waits that belong to no step.
+func (f *Facts) ofInstance() (waits []wait) {
+	if f.FromDapr {
+		waits = append(waits, wait{
+			Kind: "recovery", What: "its recovery: Dapr has left it, and its timers and activities were in Dapr's scheduler",
+			Since: lastTime(f.History, f.Inbox), Remedy: command("recover", f.ID),
+		})
+	}
+	if f.NoWorker {
+		waits = append(waits, wait{
+			Kind: "worker", What: "a worker: no replica of the app has one connected", Remedy: "start the app with its workflow worker",
+		})
+	}
+	var last, suspension *event
+	for _, last = range f.History {
+		if last.GetExecutionSuspended() != nil && suspension == nil {
+			suspension = last
+		} else if last.GetExecutionResumed() != nil {
+			suspension = nil
+		}
+	}
+	stalled := last.GetExecutionStalled()
+	if stalled != nil {
+		waits = append(waits, f.ofStall(stalled, timeOf(last)))
+	}
+	if suspension != nil {
+		waits = append(waits, wait{
+			Kind: "suspended", What: "being resumed" + suffix(": it was suspended because of ", suspension.GetExecutionSuspended().GetInput().GetValue()),
+			Since: timeOf(suspension), Remedy: command("resume", f.ID),
+		})
+	}
+	if len(f.Inbox) > 0 && stalled == nil {
+		waits = append(waits, f.ofInbox())
+	}
+	return waits
+}
+
+func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) wait {
+	w := wait{Kind: "stalled", Since: since}
+	switch stalled.GetReason() {
+	case protos.StalledReason_PATCH_MISMATCH:
+		w.What, w.Remedy = "a worker whose patches fit the history", "start a worker with the code that has these patches in this order"
+	case protos.StalledReason_VERSION_NOT_AVAILABLE:
+		w.What, w.Remedy = "a worker with another version of the workflow", "start a worker that registers that version"
+		for _, e := range f.History {
+			w.Name = cmp.Or(w.Name, e.GetWorkflowStarted().GetVersion().GetName())
+		}
+		if w.Name != "" {
+			w.What = "a worker with the version " + w.Name + " of the workflow"
+		}
+	case protos.StalledReason_PAYLOAD_SIZE_EXCEEDED:
+		w.What, w.Remedy = "a larger limit for payloads", "restart the sidecar with a larger --max-body-size"
+	default:
+		w.What, w.Remedy = "the end of a stall, "+stalled.GetReason().String(), "restart the worker"
+	}
+	w.What += suffix(": ", stalled.GetDescription())
+	w.Remedy += ", or end the instance: " + command("terminate", f.ID)
+	return w
+}
+
+func (f *Facts) ofInbox() wait {
+	first := f.Inbox[0]
+	w := wait{Kind: "worker", Since: timeOf(first), Remedy: "a worker's answer; check that the workflow's code does not block"}
+	switch {
+	case first.GetExecutionStarted() != nil:
+		w.What = "its first turn"
+	case len(f.Inbox) == 1:
+		w.What = "a turn that handles 1 new event"
+	default:
+		w.What = fmt.Sprintf("a turn that handles %d new events", len(f.Inbox))
+	}
+	if at := first.GetExecutionStarted().GetScheduledStartTimestamp(); at != nil {
+		if at.AsTime().After(f.Now) {
+			return wait{Kind: "start", What: "its start time", Since: w.Since, Until: at.AsTime(), Remedy: "it starts by itself"}
+		}
+		w.Since = at.AsTime()
+	}
+	if f.NoWorker {
+		w.Remedy = "start the app with its workflow worker"
+	}
+	return w
+}
+
+func (f *Facts) ofStep(e *event) wait {
+	w := wait{Since: timeOf(e), EventID: new(e.GetEventId())}
+	if timer := e.GetTimerCreated(); timer != nil {
+		return f.ofTimer(w, timer)
+	}
+	if target := e.GetRouter().GetTargetAppID(); target != f.AppID {
+		w.AppID = target
+	}
+	if child := e.GetChildWorkflowInstanceCreated(); child != nil {
+		w.Kind, w.Name, w.InstanceID = "child", child.GetName(), child.GetInstanceId()
+		w.What = "the child workflow " + w.Name + suffix(" in the app ", w.AppID)
+		w.Remedy = "see what the child waits for: " + command("explain", w.InstanceID) + suffix(" --app-id ", w.AppID)
+		return w
+	}
+	w.Kind, w.Name = "activity", e.GetTaskScheduled().GetName()
+	w.What, w.Remedy = "the activity "+w.Name+suffix(" in the app ", w.AppID), "its result; if that takes too long, look at the log of "+app(w.AppID)
+	if f.NoWorker && w.AppID == "" {
+		w.What, w.Remedy = w.What+", which no worker has", "start the app with its workflow worker"
+	}
+	return w
+}
+
+// never is the year of the timers with which SDKs record a wait without a time-out.
+const never = 9999
+
+func (f *Facts) ofTimer(w wait, timer *protos.TimerCreatedEvent) wait {
+	if at := timer.GetFireAt().AsTime(); at.Year() < never {
+		w.Until = at
+	}
+	w.Kind, w.Name, w.Remedy = "timer", timer.GetName(), "it fires by itself"
+	switch origin := timer.GetOrigin().(type) {
+	case *protos.TimerCreatedEvent_ExternalEvent:
+		w.Kind, w.Name = "event", origin.ExternalEvent.GetName()
+		w.What, w.Remedy = "the event "+w.Name, command("raise-event", f.ID+"/"+w.Name)
+	case *protos.TimerCreatedEvent_ActivityRetry:
+		w.What = "the next attempt of an activity" + f.lastFailure(origin.ActivityRetry.GetTaskExecutionId())
+	case *protos.TimerCreatedEvent_ChildWorkflowRetry:
+		w.InstanceID = origin.ChildWorkflowRetry.GetInstanceId()
+		w.What = "the next attempt of the child workflow " + w.InstanceID
+	default:
+		w.What = "a timer" + suffix(" with the name ", w.Name)
+	}
+	if !w.Until.IsZero() && f.Now.Sub(w.Until) > overdueAfter {
+		w.What += ", whose time is over"
+		w.Remedy = "check that a worker is connected and the scheduler runs, then: " + command("recover", f.ID)
+	}
+	return w
+}
+
+// lastFailure names the activity with an execution ID, and its last error.
+func (f *Facts) lastFailure(executionID string) string {
+	var attempt *event
+	message := ""
+	for _, e := range f.History {
+		if task := e.GetTaskScheduled(); task != nil && executionID != "" && task.GetTaskExecutionId() == executionID {
+			attempt = e
+		} else if failed := e.GetTaskFailed(); failed != nil && attempt != nil && failed.GetTaskScheduledId() == attempt.GetEventId() {
+			message = failed.GetFailureDetails().GetErrorMessage()
+		}
+	}
+	return suffix(": ", attempt.GetTaskScheduled().GetName()) + suffix(" has failed with ", message)
+}
+
+// mayWaitUnrecorded reports whether the instance may wait for an event of which the history shows nothing. Node's SDK
+// records no such wait, and gives its timers no origin.
+func (f *Facts) mayWaitUnrecorded(open []*event) bool {
+	if len(f.History) == 0 || len(f.Inbox) > 0 || f.History[len(f.History)-1].GetExecutionStalled() != nil {
+		return false
+	}
+	return !slices.ContainsFunc(open, func(e *event) bool { return e.GetTimerCreated() == nil || e.GetTimerCreated().GetOrigin() != nil })
+}
+
+func timeOf(e *event) time.Time {
+	if e.GetTimestamp() == nil {
+		return time.Time{}
+	}
+	return e.GetTimestamp().AsTime()
+}
+
+// lastTime returns the time of the last event of the last list that has one.
+func lastTime(lists ...[]*event) (last time.Time) {
+	for _, events := range lists {
+		if len(events) > 0 {
+			last = timeOf(events[len(events)-1])
+		}
+	}
+	return last
+}
+
+func app(id string) string { return "the app" + suffix(" ", id) }
+
+// maxQuote limits a text from a workflow in an explanation, in characters.
+const maxQuote = 500
+
+// suffix returns nothing for an empty text.
+func suffix(lead, text string) string {
+	if text == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s%.*s", lead, maxQuote, text)
+}
+
+var plainWord = regexp.MustCompile(`^[\w:./@+=-]+$`)
+
+// command returns a command line that can be pasted into a shell.
+func command(verb, argument string) string {
+	if !plainWord.MatchString(argument) {
+		argument = "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+	}
+	return "dapr workflow " + verb + " " + argument
+}
