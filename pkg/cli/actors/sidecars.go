@@ -128,3 +128,32 @@ func askAll[T any](ctx context.Context, s Sidecars, call func(sidecarapi.Client)
 	_ = group.Wait() // the errors are in errs
 	return answers, errors.Join(errs...)
 }
+
+// AppIDs returns the apps of the sidecars, sorted.
+func (s Sidecars) AppIDs() []string {
+	var ids []string
+	for _, one := range s.all {
+		ids = append(ids, one.AppID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Connect returns a client of the first sidecar that is ready for calls, or else of the last one, whose answers
+// then say what is wrong. The client works until stop is called.
+func (s Sidecars) Connect(ctx context.Context) (c sidecarapi.Client, stop func(), err error) {
+	for i, one := range s.all {
+		if c, stop, err = one.connect(ctx); err != nil {
+			continue
+		}
+		c.Token = s.token
+		if i == len(s.all)-1 {
+			break
+		}
+		if ready, _, _ := c.Outbound(ctx); ready {
+			break
+		}
+		stop()
+	}
+	return c, stop, err
+}

@@ -50,22 +50,7 @@ In a cluster, you need the right to forward ports to the pods of the apps.`,
 }
 
 func (opts *options) sidecars(ctx context.Context) (actors.Sidecars, error) {
-	if opts.scope.Namespace == "" {
-		return actors.Sidecars{}, cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
-	}
-	opts.scope.Token = opts.Env.Get("DAPR_API_TOKEN")
-	if opts.kubernetes {
-		cluster, err := kube.Connect(opts.Factory)
-		if err != nil {
-			return actors.Sidecars{}, err
-		}
-		return actors.InCluster(ctx, cluster, opts.scope)
-	}
-	l, err := opts.Layout()
-	if err != nil {
-		return actors.Sidecars{}, err
-	}
-	return actors.OnMachine(l, opts.scope)
+	return kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
 }
 
 // showList prints items as data, or as a table with the cells of row, or else the line for none.
