@@ -29,6 +29,8 @@ type Client struct {
 	Token string
 	// host is the Host header; empty means localhost.
 	host string
+	// kept is nil, or has the connections of KeepAlive.
+	kept *http.Client
 }
 
 // Of returns a client of a sidecar in the registry.
@@ -50,7 +52,18 @@ func (c Client) do(ctx context.Context, method, path string, header http.Header,
 	if c.Token != "" {
 		req.Header.Set("dapr-api-token", c.Token)
 	}
+	if c.kept != nil {
+		return c.kept.Do(req)
+	}
 	return HTTPClient(c.Network, c.Address).Do(req)
+}
+
+// KeepAlive returns a client for many calls, which keeps up to n idle connections until release is called.
+func (c Client) KeepAlive(n int) (kept Client, release func()) {
+	c.kept = HTTPClient(c.Network, c.Address)
+	transport := c.kept.Transport.(*http.Transport)
+	transport.DisableKeepAlives, transport.MaxIdleConnsPerHost = false, n
+	return c, transport.CloseIdleConnections
 }
 
 // Outbound reports whether the sidecar is ready for calls from its app. If it is not,

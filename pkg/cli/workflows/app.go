@@ -1,0 +1,61 @@
+// Package workflows lists, explains, starts and changes the workflow instances of an app, through one of its
+// sidecars on this machine or in a cluster.
+package workflows
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// App is a connection to a sidecar of one app. Goroutines may share it.
+type App struct {
+	ID, Namespace string
+
+	client sidecarapi.Client
+	close  func()
+}
+
+// Open connects to one of the sidecars of a namespace. They must all belong to the same app. Call Close afterwards.
+func Open(ctx context.Context, sidecars actors.Sidecars, namespace string) (*App, error) {
+	ids := sidecars.AppIDs()
+	if len(ids) != 1 {
+		return nil, fmt.Errorf("each app has its own workflows: choose one of %s with --app-id", strings.Join(ids, ", "))
+	}
+	client, stop, err := sidecars.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	client, release := client.KeepAlive(atOnce)
+	return &App{ID: ids[0], Namespace: namespace, client: client, close: func() {
+		release()
+		stop()
+	}}, nil
+}
+
+// Close ends the connection.
+func (a *App) Close() { a.close() }
+
+// Start starts a workflow, and returns the id of the instance.
+func (a *App) Start(ctx context.Context, req workflowapi.StartRequest) (string, error) {
+	var started workflowapi.Started
+	err := a.client.Workflows(ctx, http.MethodPost, workflowapi.Path, req, &started)
+	return started.ID, err
+}
+
+// Get returns an instance with its input and output.
+func (a *App) Get(ctx context.Context, id string) (i workflowapi.Instance, err error) {
+	err = a.client.Workflows(ctx, http.MethodGet, workflowapi.InstancePath(id, ""), nil, &i)
+	return i, err
+}
+
+// Explain returns what an instance waits for.
+func (a *App) Explain(ctx context.Context, id string) (e workflowapi.Explanation, err error) {
+	err = a.client.Workflows(ctx, http.MethodGet, workflowapi.InstancePath(id, workflowapi.ExplainPart), nil, &e)
+	return e, err
+}

@@ -1,0 +1,135 @@
+package workflows
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// atOnce is how many instances ApplyAll changes at the same time.
+const atOnce = 16
+
+var (
+	unfinished = []string{"PENDING", "RUNNING", "SUSPENDED", "STALLED"}
+	ended      = []string{"COMPLETED", "FAILED", "TERMINATED", "CANCELED", "CONTINUED_AS_NEW"}
+)
+
+// Change is an action of package workflowapi, such as Suspend, with its arguments.
+type Change struct {
+	Action string
+	workflowapi.ActionRequest
+}
+
+// statuses returns those of the instances on which the action has an effect.
+func (c Change) statuses() []string {
+	switch c.Action {
+	case workflowapi.Suspend:
+		return []string{"PENDING", "RUNNING"}
+	case workflowapi.Resume:
+		return []string{"SUSPENDED"}
+	case workflowapi.Raise:
+		return []string{"PENDING", "RUNNING", "SUSPENDED"}
+	case workflowapi.Purge, workflowapi.Rerun:
+		return ended
+	}
+	return unfinished
+}
+
+// Narrow limits a query to the instances on which the change has an effect. It is an error if the query names
+// another status. A forced purge takes any status, but selects an unfinished instance only if the query names its
+// status.
+func (c Change) Narrow(q workflowapi.Query) (workflowapi.Query, error) {
+	for _, status := range q.Statuses {
+		switch {
+		case slices.Contains(c.statuses(), status) || c.Force:
+		case c.Action == workflowapi.Purge:
+			return q, fmt.Errorf("an instance that is %s has not ended: terminate it first, or purge it with --force", status)
+		default:
+			return q, fmt.Errorf("%s does nothing to an instance that is %s: use the status %s", c.Action, status, strings.Join(c.statuses(), ", "))
+		}
+	}
+	if len(q.Statuses) == 0 {
+		q.Statuses = c.statuses()
+	}
+	return q, nil
+}
+
+// Select returns all instances for ApplyAll that match a query from Narrow, the oldest first.
+func (a *App) Select(ctx context.Context, c Change, q workflowapi.Query) ([]workflowapi.Instance, error) {
+	found, _, err := a.List(ctx, q)
+	if c.Action == workflowapi.Rerun { // a child runs again only with its parent
+		found = slices.DeleteFunc(found, func(i workflowapi.Instance) bool { return i.Parent != "" })
+	}
+	return found, err
+}
+
+// Result is what a change has done to one instance.
+type Result struct {
+	ID string
+	// NewID is the instance that Rerun has started.
+	NewID string
+	// Skipped is "", or why there was nothing to do, such as "it is COMPLETED".
+	Skipped string
+	Err     error
+}
+
+// Apply changes one instance. It skips one that has ended, unless the change is for those.
+func (a *App) Apply(ctx context.Context, c Change, id string) Result {
+	if c.Action != workflowapi.Purge && c.Action != workflowapi.Rerun {
+		// The sidecar accepts these actions without an effect, as the SDKs expect.
+		if i, err := a.Get(ctx, id); err == nil && slices.Contains(ended, i.Status) {
+			if c.Action == workflowapi.Raise {
+				return Result{ID: id, Err: fmt.Errorf("the instance %q is %s, and takes no more events", id, i.Status)}
+			}
+			return Result{ID: id, Skipped: "it is " + i.Status}
+		}
+	}
+	return a.send(ctx, c, id)
+}
+
+func (a *App) send(ctx context.Context, c Change, id string) Result {
+	var started workflowapi.Started
+	err := a.client.Workflows(ctx, http.MethodPost, workflowapi.InstancePath(id, c.Action), c.ActionRequest, &started)
+	return Result{ID: id, NewID: started.ID, Err: err}
+}
+
+// ApplyAll changes the instances from Select, several at a time, and passes each result to report, one after the
+// other. It goes on if the sidecar refuses an instance. After an error that all others would get too, such as a lost
+// connection or an app without a worker, it stops and returns that error.
+func (a *App) ApplyAll(ctx context.Context, c Change, instances []workflowapi.Instance, report func(Result)) error {
+	var reporting sync.Mutex
+	group, going := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	for _, i := range instances {
+		group.Go(func() error {
+			if going.Err() != nil {
+				return ctx.Err()
+			}
+			r := a.send(ctx, c, i.ID) // with ctx, so that another's failure leaves no outcome unknown
+			switch code := sidecarapi.ErrorCode(r.Err); {
+			case r.Err == nil:
+			case code == "" || code == workflowapi.CodeNoWorker:
+				return r.Err
+			case code == workflowapi.CodeNotFound: // such as the child of a purged instance
+				r = Result{ID: i.ID, Skipped: "it is purged already"}
+			case code == workflowapi.CodeConflict:
+				if now, err := a.Get(ctx, i.ID); err == nil && now.Status != i.Status {
+					r = Result{ID: i.ID, Skipped: "it has become " + now.Status}
+				}
+			}
+			reporting.Lock()
+			defer reporting.Unlock()
+			report(r)
+			return nil
+		})
+	}
+	return group.Wait()
+}

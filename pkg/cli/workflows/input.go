@@ -1,0 +1,54 @@
+package workflows
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// ParseData returns what a user has typed as the JSON that the SDKs expect. Plain text becomes a JSON string. Text
+// that begins like an object, an array or a string must be one.
+func ParseData(text string) (string, error) {
+	if !utf8.ValidString(text) {
+		return "", errors.New("it is not UTF-8")
+	}
+	err := json.Unmarshal([]byte(text), new(json.RawMessage))
+	if err == nil {
+		return text, nil
+	}
+	if strings.IndexAny(strings.TrimSpace(text), `{["`) == 0 {
+		return "", fmt.Errorf("it begins like JSON, but is none (%w); check that the shell keeps its quotes", err)
+	}
+	quoted, err := json.Marshal(text)
+	return string(quoted), err
+}
+
+// ParseAge returns the time that lies a duration before now, such as "90m" or "7d", or the time that text names.
+// A time without a zone is in that of now.
+func ParseAge(text string, now time.Time) (time.Time, error) { return parseTime(text, now, -1) }
+
+// ParseDelay is like ParseAge, but a duration leads into the future.
+func ParseDelay(text string, now time.Time) (time.Time, error) { return parseTime(text, now, 1) }
+
+func parseTime(text string, now time.Time, direction time.Duration) (time.Time, error) {
+	d, err := time.ParseDuration(text)
+	if number, ok := strings.CutSuffix(text, "d"); ok {
+		var days uint64
+		days, err = strconv.ParseUint(number, 10, 16)
+		d = time.Duration(days) * 24 * time.Hour
+	}
+	if err == nil && d >= 0 {
+		return now.Add(direction * d), nil
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateOnly} {
+		// The zero time would select every instance.
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil && t.Year() > 1 {
+			return t, nil
+		}
+	}
+	return time.Time{}, errors.New("use a duration that is not negative, such as 90m or 7d, or a time such as 2026-01-02T15:04:05Z")
+}

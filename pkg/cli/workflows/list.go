@@ -1,0 +1,42 @@
+package workflows
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// pageSize is the most instances that one request asks for.
+const pageSize = 1000
+
+// List returns the instances that match a query, the oldest first. With a Limit, it returns at most that many of
+// those that the store has next, and the Token for the rest, or "" at the end. Without one, it returns all.
+func (a *App) List(ctx context.Context, q workflowapi.Query) (found []workflowapi.Instance, token string, err error) {
+	limit, seen := q.Limit, map[string]bool{}
+	for {
+		q.Limit = pageSize
+		if limit > 0 {
+			q.Limit = min(pageSize, limit-len(found))
+		}
+		var page workflowapi.Page
+		if err := a.client.Workflows(ctx, http.MethodGet, workflowapi.Path+"?"+q.Values().Encode(), nil, &page); err != nil {
+			return nil, "", err
+		}
+		for _, i := range page.Instances {
+			if !seen[i.ID] { // a scan of Redis can return a key twice
+				seen[i.ID] = true
+				found = append(found, i)
+			}
+		}
+		if q.Token = page.Token; q.Token == "" || limit > 0 && len(found) >= limit {
+			break
+		}
+	}
+	slices.SortFunc(found, func(a, b workflowapi.Instance) int {
+		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID))
+	})
+	return found, q.Token, nil
+}
