@@ -213,6 +213,18 @@ homebrew_casks:
       - man/man1/dapr-uninstall.1
       - man/man1/dapr-upgrade.1
       - man/man1/dapr-version.1
+      - man/man1/dapr-workflow-explain.1
+      - man/man1/dapr-workflow-history.1
+      - man/man1/dapr-workflow-list.1
+      - man/man1/dapr-workflow-purge.1
+      - man/man1/dapr-workflow-raise-event.1
+      - man/man1/dapr-workflow-recover.1
+      - man/man1/dapr-workflow-rerun.1
+      - man/man1/dapr-workflow-resume.1
+      - man/man1/dapr-workflow-run.1
+      - man/man1/dapr-workflow-suspend.1
+      - man/man1/dapr-workflow-terminate.1
+      - man/man1/dapr-workflow.1
       - man/man1/dapr.1
     completions:
       bash: completions/bash/dapr

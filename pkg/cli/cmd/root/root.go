@@ -37,6 +37,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/upgrade"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/version"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/workflow"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/nearest"
@@ -109,6 +110,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		publish.NewCmdPublish(f),
 		subscribe.NewCmdSubscribe(f),
 		actor.NewCmdActor(f),
+		workflow.NewCmdWorkflow(f),
 		scheduler.NewCmdScheduler(f),
 		trace.NewCmdTrace(f),
 		stop.NewCmdStop(f),

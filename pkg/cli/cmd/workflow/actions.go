@@ -1,0 +1,158 @@
+package workflow
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+func (opts *options) changer(action, doing string, done func(workflows.Result) string) *changer {
+	return &changer{options: opts, change: workflows.Change{Action: action}, doing: doing, done: done}
+}
+
+func newCmdRaiseEvent(opts *options) *cobra.Command {
+	c := opts.changer(workflowapi.Raise, "Raising the event in", nil)
+	c.done = func(r workflows.Result) string {
+		return fmt.Sprintf("Workflow '%s' raised event '%s' successfully", r.ID, c.change.Event)
+	}
+	cmd := c.command(&cobra.Command{
+		Use:   "raise-event [ID/]EVENT",
+		Short: "Send an event to workflow instances",
+		Long: `Send an event to a workflow instance, which keeps it until the workflow waits for an event
+of that name. With filters or --all, the argument is only the name of the event.`,
+		Example: `  dapr workflow raise-event a1/approval --input true
+  dapr workflow raise-event approval --input false --filter-name order --filter-min-age 2d`,
+		Args: cmdutil.ArgsAsInUse(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, event, hasID := strings.Cut(args[0], "/")
+			switch {
+			case !hasID && c.selects():
+				c.change.Event = args[0]
+				return c.run(cmd.Context(), nil)
+			case id == "" || event == "":
+				return cmdutil.FlagErrorf("%q is not ID/EVENT, such as a1/approval; the name of an event alone needs a filter or --all", args[0])
+			}
+			c.change.Event = event
+			return c.run(cmd.Context(), []string{id})
+		},
+	})
+	dataFlag(cmd, &c.change.Data, "input", "x", "Data of the event")
+	return cmd
+}
+
+func newCmdSuspend(opts *options) *cobra.Command {
+	c := opts.changer(workflowapi.Suspend, "Suspending", withID("Workflow '%s' suspended successfully"))
+	cmd := c.command(&cobra.Command{
+		Use:   "suspend [ID...]",
+		Short: "Pause workflow instances",
+		Long: `Pause workflow instances until "dapr workflow resume". Running activities go on. Their
+results, events and timers wait for the instance.`,
+		Example: `  dapr workflow suspend a1 --reason "the bank is down"
+  dapr workflow suspend --filter-name order --dry-run`,
+	})
+	cmd.Flags().StringVarP(&c.change.Reason, "reason", "r", "", "Reason, for the history")
+	return cmd
+}
+
+func newCmdResume(opts *options) *cobra.Command {
+	c := opts.changer(workflowapi.Resume, "Resuming", withID("Workflow '%s' resumed successfully"))
+	cmd := c.command(&cobra.Command{
+		Use:   "resume [ID...]",
+		Short: "Continue suspended workflow instances",
+		Long:  `Continue suspended workflow instances. For those that Dapr has left unfinished, use "dapr workflow recover".`,
+		Example: `  dapr workflow resume a1
+  dapr workflow resume --all`,
+	})
+	cmd.Flags().StringVarP(&c.change.Reason, "reason", "r", "", "Reason, for the history")
+	return cmd
+}
+
+func newCmdTerminate(opts *options) *cobra.Command {
+	c := opts.changer(workflowapi.Terminate, "Terminating", withID("Workflow '%s' terminated successfully"))
+	cmd := c.command(&cobra.Command{
+		Use:   "terminate [ID...]",
+		Short: "End workflow instances",
+		Long: `End workflow instances and their children. No more of their code runs, so they undo
+nothing, and running activities go on. Their histories stay.`,
+		Example: `  dapr workflow terminate a1 --output '{"reason":"withdrawn"}'
+  dapr workflow terminate --filter-name order --filter-min-age 30d --dry-run`,
+	})
+	dataFlag(cmd, &c.change.Data, "output", "o", "Output of the instance")
+	return cmd
+}
+
+func newCmdPurge(opts *options) *cobra.Command {
+	c := opts.changer(workflowapi.Purge, "Purging", withID("Purged workflow instance %q"))
+	cmd := c.command(&cobra.Command{
+		Use:   "purge [ID...]",
+		Short: "Delete workflow instances that have ended",
+		Long: `Delete workflow instances that have ended, with their histories and their children. This
+cannot be undone. --force also deletes an instance that has not ended, if you name its id
+or its status, and works while the app has no worker.`,
+		Example: `  dapr workflow purge a1 a2
+  dapr workflow purge --filter-status COMPLETED --filter-min-age 30d --dry-run`,
+		Args: cmdutil.ArgsAsInUse(0, -1),
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			if cmd.Flags().Changed("all-filter-status") && c.query.CreatedBefore.IsZero() {
+				return cmdutil.FlagErrorf("--all-filter-status needs --all-older-than; for instances of any age, use --filter-status")
+			}
+			return c.run(cmd.Context(), ids)
+		},
+	})
+	opts.ageFlag(cmd, &c.query.CreatedBefore, "all-older-than", "", "The same as --filter-min-age")
+	statusFlag(cmd, &c.query.Statuses, "all-filter-status", "", "The same as --filter-status, but needs --all-older-than")
+	cmd.MarkFlagsMutuallyExclusive("all-older-than", "filter-min-age")
+	cmd.Flags().BoolVar(&c.change.Force, "force", false, "Also delete instances that have not ended")
+	cmdutil.CommandLineOnly(cmd.Flags(), "force")
+	opts.databaseFlags(cmd, cmdutil.IgnoredFlag{Name: "scheduler-namespace", Default: "dapr-system", Why: "the sidecar deletes the timers"})
+	return cmd
+}
+
+func newCmdRerun(opts *options) *cobra.Command {
+	c := opts.changer(workflowapi.Rerun, "Rerunning", nil)
+	c.done = func(r workflows.Result) string {
+		if c.selects() {
+			return fmt.Sprintf("Rerunning workflow instance %q as %s", r.ID, r.NewID)
+		}
+		return "Rerunning workflow instance: " + r.NewID
+	}
+	cmd := c.command(&cobra.Command{
+		Use:   "rerun [ID...]",
+		Short: "Run workflow instances again, from one of their tasks",
+		Long: `Start a new instance with the history of one that has ended, up to the activity, timer or
+child that --event-id names. This task and all after it run again. "dapr workflow history"
+shows the ids. A child cannot be rerun alone.`,
+		Example: `  dapr workflow rerun a1 --event-id 2 --new-instance-id a1-again
+  dapr workflow rerun --filter-status FAILED --filter-max-age 1h --dry-run`,
+		Args: cmdutil.ArgsAsInUse(0, -1),
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			if c.change.NewID != "" && len(ids) != 1 {
+				return cmdutil.FlagErrorf("--new-instance-id needs the id of exactly one instance")
+			}
+			return c.run(cmd.Context(), ids)
+		},
+	})
+	cmd.Flags().Uint32VarP(&c.change.EventID, "event-id", "e", 0, "Id of the first task that runs again")
+	cmd.Flags().StringVar(&c.change.NewID, "new-instance-id", "", "Id of the new instance (default: a random one)")
+	dataFlag(cmd, &c.change.Data, "input", "x", "New input of that task")
+	return cmd
+}
+
+func newCmdRecover(opts *options) *cobra.Command {
+	c := opts.changer(workflowapi.Recover, "Recovering", withID("Workflow '%s' recovered successfully"))
+	return c.command(&cobra.Command{
+		Use:   "recover [ID...]",
+		Short: "Continue the workflow instances that Dapr has left unfinished",
+		Long: `Set the timers of unfinished workflow instances again, and send their open activities and
+children again, as their histories show them. Run it once for each app after a move from
+Dapr, or after the scheduler has lost its data. It does no harm to other instances, and a
+suspended one stays suspended.`,
+		Example: `  dapr workflow recover --all --dry-run
+  dapr workflow recover --all --kubernetes --app-id shop`,
+	})
+}

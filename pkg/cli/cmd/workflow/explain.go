@@ -1,0 +1,89 @@
+package workflow
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+func newCmdExplain(opts *options) *cobra.Command {
+	var output string
+	cmd := &cobra.Command{
+		Use:   "explain ID",
+		Short: "Say what a workflow instance waits for",
+		Long: `Say what a workflow instance waits for, since when, and what would move it on: a timer, an
+event, an activity, a child, or a worker with the right code. For an instance that has
+ended, show its output or why it has failed. --output json has long values in full.`,
+		Example: `  dapr workflow explain a1
+  dapr workflow explain a1 --kubernetes --app-id shop --output json`,
+		Args: cmdutil.ArgsAsInUse(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return opts.withApp(cmd.Context(), func(app *workflows.App) error {
+				e, err := app.Explain(cmd.Context(), args[0])
+				if err != nil {
+					return err
+				}
+				if cmdutil.IsData(output) {
+					return cmdutil.WriteData(opts.IOStreams.Out, output, e)
+				}
+				_, err = fmt.Fprint(opts.IOStreams.Out, opts.explanation(e))
+				return err
+			})
+		},
+	}
+	cmdutil.OutputFlag(cmd, &output, "", "json", "yaml")
+	return cmd
+}
+
+func (opts *options) explanation(e workflowapi.Explanation) string {
+	var b strings.Builder
+	field := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(&b, "%-15s%s\n", name+":", printable.Line(value))
+		}
+	}
+	field("Instance", e.ID)
+	field("Workflow", e.Name)
+	field("Parent", e.Parent)
+	field("Status", e.Status)
+	field("Custom status", cut(e.CustomStatus))
+	field("Created", opts.moment(e.Created))
+	field("Last change", opts.moment(e.Updated))
+	if e.Input != nil {
+		field("Input", cut(*e.Input))
+	}
+	if e.Output != nil {
+		field("Output", cut(*e.Output))
+	}
+	field("Failure", e.Failure)
+	for _, w := range e.Waits {
+		b.WriteString("\n")
+		field("Waits for", w.What)
+		field("  since", opts.moment(w.Since))
+		field("  until", opts.moment(w.Until))
+		field("  to go on", w.Remedy)
+	}
+	if e.More > 0 {
+		fmt.Fprintf(&b, "\nIt waits for %d more; \"dapr workflow history\" shows all tasks.\n", e.More)
+	}
+	return b.String()
+}
+
+// moment returns a time with its distance from now, or "" for the zero time.
+func (opts *options) moment(t time.Time) string {
+	switch ahead := t.Sub(opts.Now()); {
+	case t.IsZero():
+		return ""
+	case ahead > 0:
+		return stamp(t) + ", in " + cmdutil.Age(ahead)
+	default:
+		return stamp(t) + ", " + opts.age(t) + " ago"
+	}
+}

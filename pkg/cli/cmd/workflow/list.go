@@ -1,0 +1,131 @@
+package workflow
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+const (
+	// tableRows is the default of --limit for a table.
+	tableRows = 1000
+	// cellLength is the most characters of a value from an app in a cell of a table.
+	cellLength = 100
+)
+
+// listed is an instance in JSON. The names are a contract with the tools that read them.
+type listed struct {
+	Namespace    string    `json:"namespace"`
+	AppID        string    `json:"appID"`
+	Name         string    `json:"name"`
+	ID           string    `json:"instanceID"`
+	Created      time.Time `json:"created"`
+	Updated      time.Time `json:"lastUpdate"`
+	Status       string    `json:"runtimeStatus"`
+	CustomStatus string    `json:"customStatus"`
+	Failure      string    `json:"failureMessage"`
+}
+
+func newCmdList(opts *options) *cobra.Command {
+	var q workflowapi.Query
+	var output string
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List workflow instances",
+		Long: `List the workflow instances of an app, the oldest first. The sidecar applies the filters.
+
+A table has at most 1000 rows, and the other formats have all instances. If a limit cuts
+the list, it has the instances that the store returns first, and the command names the
+--page that continues it.`,
+		Example: `  dapr workflow list
+  dapr workflow list --filter-status FAILED,STALLED --filter-max-age 1d --output wide
+  dapr workflow list --kubernetes --app-id shop --filter-name order --output json`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if q.Limit < 0 {
+				return cmdutil.FlagErrorf("--limit is %d, but must be 1 or more, or 0 for all instances", q.Limit)
+			}
+			if !cmd.Flags().Changed("limit") && (output == "short" || output == "wide") {
+				q.Limit = tableRows
+			}
+			return opts.withApp(cmd.Context(), func(app *workflows.App) error {
+				found, token, err := app.List(cmd.Context(), q)
+				if err != nil {
+					return err
+				}
+				err = opts.showInstances(app, found, output)
+				if token != "" {
+					opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Info, "There may be more instances: --limit 0 lists all, and the next are on --page %s", token)
+				}
+				return err
+			})
+		},
+	}
+	opts.filterFlags(cmd, &q)
+	cmd.Flags().IntVar(&q.Limit, "limit", 0, "Most instances to list, or 0 for all (default: 1000 in a table, else all)")
+	cmd.Flags().StringVar(&q.Token, "page", "", "Continue a list with the same filters, from the token that it has printed")
+	cmdutil.CommandLineOnly(cmd.Flags(), "page")
+	cmdutil.OutputFlag(cmd, &output, "short", "short", "wide", "json", "yaml", "ids")
+	opts.databaseFlags(cmd)
+	return cmd
+}
+
+func (opts *options) showInstances(app *workflows.App, instances []workflowapi.Instance, output string) error {
+	var t cmdutil.Table
+	switch {
+	case cmdutil.IsData(output):
+		items := make([]listed, len(instances))
+		for n, i := range instances {
+			items[n] = listed{app.Namespace, app.ID, i.Name, i.ID, i.Created, i.Updated, i.Status, i.CustomStatus, i.Failure}
+		}
+		return cmdutil.WriteData(opts.IOStreams.Out, output, items)
+	case output == "ids":
+		for _, i := range instances {
+			fmt.Fprintln(opts.IOStreams.Out, printable.Line(i.ID))
+		}
+		return nil
+	case len(instances) == 0:
+		opts.Status.Failure("No workflow found in namespace %q for app ID %q", app.Namespace, app.ID)
+		return nil
+	case output == "wide":
+		t.Headers = []string{"NAMESPACE", "APP ID", "NAME", "INSTANCE ID", "CREATED", "LAST UPDATE", "STATUS", "CUSTOM STATUS", "FAILURE MESSAGE"}
+		for _, i := range instances {
+			t.Rows = append(t.Rows, []string{app.Namespace, app.ID, i.Name, i.ID, stamp(i.Created), stamp(i.Updated), i.Status, cut(i.CustomStatus), cut(i.Failure)})
+		}
+	default:
+		t.Headers = []string{"NAME", "ID", "STATUS", "CUSTOM STATUS", "AGE"}
+		for _, i := range instances {
+			t.Rows = append(t.Rows, []string{i.Name, i.ID, i.Status, cut(i.CustomStatus), opts.age(i.Created)})
+		}
+	}
+	return t.Write(opts.IOStreams.Out)
+}
+
+// stamp and age return "" for the zero time, which an unreadable instance has.
+func stamp(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+func (opts *options) age(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return cmdutil.Age(max(0, opts.Now().Sub(t)))
+}
+
+func cut(s string) string {
+	if short := fmt.Sprintf("%.*s", cellLength, s); len(short) < len(s) {
+		return short + "..."
+	}
+	return s
+}

@@ -1,0 +1,46 @@
+package workflow
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+func newCmdRun(opts *options) *cobra.Command {
+	var req workflowapi.StartRequest
+	cmd := &cobra.Command{
+		Use:   "run NAME",
+		Short: "Start a workflow",
+		Long: `Start an instance of a workflow, and print its id. The command returns after the first
+turn of the workflow, or with --start-time once the instance is stored. The id of an
+instance that has ended can be used again, which replaces its history.`,
+		Example: `  dapr workflow run order --instance-id a1 --input '{"item":"hat"}'
+  dapr workflow run report --start-time 2h --kubernetes --app-id shop`,
+		Args: cmdutil.ArgsAsInUse(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			req.Name = args[0]
+			return opts.withApp(cmd.Context(), func(app *workflows.App) error {
+				id, err := app.Start(cmd.Context(), req)
+				if err != nil {
+					return err
+				}
+				// A worker fails a workflow whose name it does not know, and the start still succeeds.
+				if i, err := app.Get(cmd.Context(), id); err == nil && i.Status == "FAILED" {
+					defer opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "It has failed already: %s", i.Failure)
+				}
+				opts.Status.Success("Workflow instance started successfully: %s", id)
+				return nil
+			})
+		},
+	}
+	cmd.Flags().StringVarP(&req.ID, "instance-id", "i", "", "Id of the instance (default: a random one)")
+	cmdutil.CommandLineOnly(cmd.Flags(), "instance-id")
+	dataFlag(cmd, &req.Input, "input", "x", "Input of the workflow")
+	defineParsed(cmd, "start-time", "s", "Start after this duration, such as 90m or 7d, or at this time", func(text string) (err error) {
+		req.StartTime, err = workflows.ParseDelay(text, opts.Now())
+		return err
+	})
+	return cmd
+}

@@ -1,0 +1,68 @@
+// Package workflow implements "dapr workflow".
+package workflow
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+)
+
+type options struct {
+	*cmdutil.Factory
+
+	kubernetes bool
+	scope      actors.Scope
+}
+
+// NewCmdWorkflow returns the command "dapr workflow" with its subcommands.
+func NewCmdWorkflow(f *cmdutil.Factory) *cobra.Command {
+	opts := &options{Factory: f}
+	cmd := &cobra.Command{
+		Use:     "workflow",
+		Aliases: []string{"wf"},
+		Short:   "Start, list, explain and change workflows",
+		Long: `Start, list, explain and change the workflow instances of an app, on this machine or in a
+cluster. The commands ask a running sidecar of the app, so they need no access to its
+database. They send the API token in DAPR_API_TOKEN.
+
+In a cluster, you need the right to forward ports to the pods of the app.`,
+		Example: `  dapr workflow run order --instance-id a1 --input '{"item":"hat"}'
+  dapr workflow explain a1
+  dapr workflow list --kubernetes --app-id shop --filter-status FAILED`,
+		Args: cmdutil.NoSuchCommand,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	flags := cmd.PersistentFlags()
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Ask a sidecar in the current Kubernetes cluster")
+	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the app")
+	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "The app; not needed if only one runs")
+	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
+	for _, newCmd := range []func(*options) *cobra.Command{
+		newCmdRun, newCmdList, newCmdHistory, newCmdExplain, newCmdRaiseEvent,
+		newCmdSuspend, newCmdResume, newCmdTerminate, newCmdPurge, newCmdRerun, newCmdRecover,
+	} {
+		sub := newCmd(opts)
+		cmdutil.ClusterFlags(sub, f)
+		cmd.AddCommand(sub)
+	}
+	return cmd
+}
+
+// withApp calls use while it is connected to a sidecar of the app.
+func (opts *options) withApp(ctx context.Context, use func(*workflows.App) error) error {
+	sidecars, err := kube.Sidecars(ctx, opts.Factory, opts.kubernetes, opts.scope)
+	if err != nil {
+		return err
+	}
+	app, err := workflows.Open(ctx, sidecars, opts.scope.Namespace)
+	if err != nil {
+		return err
+	}
+	defer app.Close()
+	return use(app)
+}
