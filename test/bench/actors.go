@@ -15,16 +15,19 @@ import (
 	"github.com/hyperdapr/dapr/pkg/localservice"
 )
 
-// The goals for actors: multiples of the baseline's CPU, and what a sidecar whose app has no actors may need in addition.
+// The goals for actors: multiples of the baseline's CPU, and what a sidecar whose app has no actors, or has
+// activeActors, may need in addition.
 const (
 	actorCallGoal    = 1.2
 	reminderGoal     = 2
 	unusedTimeGoal   = time.Millisecond
 	unusedMemoryGoal = memory(1_000_000)
+	activeMemoryGoal = memory(100_000_000)
 )
 
 const (
 	actorCallTitle, reminderTitle = "call an actor", "register a reminder"
+	activeTitle, activeActors     = "100,000 active actors", 100_000
 	// unusedStarts is more than starts, because the difference is small.
 	unusedStarts = 21
 )
@@ -38,10 +41,12 @@ func actorApp(w http.ResponseWriter, r *http.Request) {
 	app(w, r)
 }
 
+func (b *bench) controlplane() string { return filepath.Join(filepath.Dir(b.daprd), "controlplane") }
+
 // localService starts placement and the scheduler. It returns the variable with which sidecars find them.
 func (b *bench) localService(ctx context.Context) (p *process, env string, err error) {
 	folder := filepath.Join(b.home, "local")
-	cmd := command(ctx, filepath.Join(filepath.Dir(b.daprd), "controlplane"), "local", "--folder", folder)
+	cmd := command(ctx, b.controlplane(), "local", "--folder", folder)
 	cmd.Env = append(os.Environ(), "HOME="+b.home)
 	if p, err = b.keep(start(cmd, "")); err != nil {
 		return nil, "", err
@@ -57,7 +62,7 @@ func (b *bench) localService(ctx context.Context) (p *process, env string, err e
 
 // measureActors adds the rows about actors to the report. Their baselines are among the other groups.
 func (b *bench) measureActors(ctx context.Context, r *report, others []group) error {
-	if !b.only.MatchString(actorCallTitle) && !b.only.MatchString(reminderTitle) {
+	if !slices.ContainsFunc([]string{actorCallTitle, reminderTitle, activeTitle}, b.only.MatchString) {
 		return nil
 	}
 	service, env, err := b.localService(ctx)
@@ -66,6 +71,11 @@ func (b *bench) measureActors(ctx context.Context, r *report, others []group) er
 	}
 	if r.unused, err = b.unusedActors(ctx, env); err != nil {
 		return err
+	}
+	if b.only.MatchString(activeTitle) {
+		if r.active, err = b.activate(ctx, env); err != nil {
+			return err
+		}
 	}
 	groups, err := b.actorGroups(ctx, service, env, others)
 	for _, g := range groups {
@@ -78,7 +88,8 @@ func (b *bench) measureActors(ctx context.Context, r *report, others []group) er
 	return err
 }
 
-func (b *bench) actorGroups(ctx context.Context, service *process, env string, others []group) ([]group, error) {
+// actorHost starts the app with actors and its sidecar, and waits until an actor answers.
+func (b *bench) actorHost(ctx context.Context, env string) (*process, error) {
 	appServer, err := b.keep(startRole(ctx, "actors"))
 	if err != nil {
 		return nil, err
@@ -92,18 +103,62 @@ func (b *bench) actorGroups(ctx context.Context, service *process, env string, o
 	if _, err = b.keep(host, err); err != nil {
 		return nil, err
 	}
+	return host, host.waitForActor(ctx)
+}
+
+func (p *process) callActor(ctx context.Context, id int) (func() error, error) {
+	return post(p.addr, fmt.Sprintf("/v1.0/actors/Order/%d/method/neworder", id), order, 200)(ctx, id)
+}
+
+func (p *process) waitForActor(ctx context.Context) error {
+	if err := p.wait(ctx, func(ctx context.Context) bool {
+		_, err := send(ctx, p.callActor, 1, 0)
+		return err == nil
+	}); err != nil {
+		return p.failed("wait for the first actor", err)
+	}
+	return nil
+}
+
+// activate returns the most private memory that a new sidecar gains while each of activeActors is called once.
+func (b *bench) activate(ctx context.Context, env string) (memory, error) {
+	fmt.Fprintln(b.progress, activeTitle)
+	host, err := b.actorHost(ctx, env)
+	if err != nil {
+		return 0, err
+	}
+	defer host.stop()
+	before, err := memoryOf(host.pid())
+	if err != nil {
+		return 0, err
+	}
+	var ids atomic.Int64
+	connect := connectEach(host.addr, 200, func(buffer []byte) []byte {
+		return fmt.Appendf(buffer, "POST /v1.0/actors/Order/order-%d/method/neworder HTTP/1.1\r\nHost: %s\r\nContent-Length: 0\r\n\r\n", ids.Add(1), host.addr)
+	})
+	peak, err := host.peakUntil(ctx, func(ctx context.Context) (err error) {
+		for err == nil && ids.Load() < activeActors {
+			_, err = send(ctx, connect, 32, 100*time.Millisecond)
+		}
+		return err
+	})
+	if err != nil {
+		return 0, host.failed("activate actors", err)
+	}
+	return peak - before, nil
+}
+
+func (b *bench) actorGroups(ctx context.Context, service *process, env string, others []group) ([]group, error) {
+	host, err := b.actorHost(ctx, env)
+	if err != nil {
+		return nil, err
+	}
 	caller, _, err := b.sidecarOf(ctx, b.daprd, env, "bench-host-caller", "--resources-path", b.emptyFolder())
 	if _, err = b.keep(caller, err); err != nil {
 		return nil, err
 	}
-	call := func(ctx context.Context, connection int) (func() error, error) {
-		return post(caller.addr, fmt.Sprintf("/v1.0/actors/Order/%d/method/neworder", connection), order, 200)(ctx, connection)
-	}
-	if err := host.wait(ctx, func(ctx context.Context) bool {
-		_, err := send(ctx, call, 1, 0)
-		return err == nil
-	}); err != nil {
-		return nil, host.failed("wait for the first actor", err)
+	if err := caller.waitForActor(ctx); err != nil {
+		return nil, err
 	}
 	const reminder = `{"dueTime":"24h","data":` + order + `}`
 	var reminders atomic.Int64
@@ -114,7 +169,7 @@ func (b *bench) actorGroups(ctx context.Context, service *process, env string, o
 	invoke, save := borrow(others, "invoke an app", "two sidecars", "service invocation"), borrow(others, "save state", "sidecar, Redis", "a save to Redis")
 	return []group{
 		{actorCallTitle, []subject{
-			invoke, {title: "two sidecars", connect: call, measured: []*process{caller, host, service}, baseline: invoke.title, goal: actorCallGoal},
+			invoke, {title: "two sidecars", connect: caller.callActor, measured: []*process{caller, host, service}, baseline: invoke.title, goal: actorCallGoal},
 		}},
 		{reminderTitle, []subject{
 			save, {title: "sidecar and scheduler", connect: register, measured: []*process{host, service}, baseline: save.title, goal: reminderGoal},

@@ -8,6 +8,8 @@
 // With -soak 30m, it calls two sidecars for this time instead, and fails if one of them
 // needs more and more memory.
 //
+// With -reminders 1000000, it kills a scheduler that has so many, and measures its next start instead.
+//
 // CPU is the time that the measured processes used, by the kernel's account. That of
 // the load generator counts only where it is itself the client of a message broker.
 package main
@@ -47,6 +49,7 @@ type options struct {
 	turn        time.Duration // of each sidecar in a comparison
 	soak        time.Duration // 0: measure
 	connections []int
+	reminders   int // 0: measure
 	// withoutActors is the sidecar to compare the start of an app without actors with; "" is daprd.
 	withoutActors string
 }
@@ -63,6 +66,7 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags.StringVar(&o.withoutActors, "without-actors", "", "a build of the sidecar that has no actors, to see what unused actors cost (default: the same build without placement)")
 	flags.DurationVar(&o.turn, "turn", 50*time.Millisecond, "with -against: how long one sidecar is measured before the other")
 	flags.DurationVar(&o.soak, "soak", 0, "call the sidecars for this time, and compare their memory")
+	flags.IntVar(&o.reminders, "reminders", 0, "kill a scheduler that has so many reminders, and measure its next start")
 	flags.StringVar(&role, "role", "", "what a child process is: app, actors, bare or proxy")
 	flags.StringVar(&target, "target", "", "where the proxy sends requests")
 	if err := flags.Parse(args); err != nil {
@@ -91,6 +95,9 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	return within(ctx, o, progress, func(ctx context.Context, b *bench) error {
 		if o.soak > 0 {
 			return b.runSoak(ctx, out)
+		}
+		if o.reminders > 0 {
+			return b.runRestart(ctx, out)
 		}
 		if against != "" {
 			o.daprd = against

@@ -78,6 +78,7 @@ type report struct {
 	idle            memory
 	afterLoad       []namedMemory
 	unused          *overhead // of actors; nil: not measured
+	active          memory    // what active actors add; 0: not measured
 	daprd, duration string
 }
 

@@ -44,6 +44,10 @@ func (r *report) write(w io.Writer) error {
 		{"private memory, idle", r.idle.String(), ""},
 	}
 	rows = append(rows, r.unused.rows()...)
+	if r.active != 0 {
+		rows = append(rows, []string{activeTitle + ": private memory", "+" + r.active.megabytes(),
+			fmt.Sprintf("≤ %s: %s", activeMemoryGoal.megabytes(), met(r.active <= activeMemoryGoal))})
+	}
 	for _, m := range r.afterLoad {
 		rows = append(rows, []string{"private memory after load, " + m.name, m.String(), ""})
 	}
@@ -55,6 +59,8 @@ func (r *report) write(w io.Writer) error {
 func (m memory) String() string {
 	return fmt.Sprintf("%.1f MiB", mebi(int64(m)))
 }
+
+func (m memory) megabytes() string { return fmt.Sprintf("%.0f MB", float64(m)/1e6) }
 
 func met(ok bool) string {
 	if ok {
