@@ -15,6 +15,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/system/socket"
 )
 
 // The gRPC services that the local service hosts. They have no ports of their own: a request for "/NAME" with
@@ -33,6 +36,7 @@ const connectTimeout = 40 * time.Second
 func Dial(folder, name string, start func(context.Context) error) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+name,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(schedulerapi.StreamWindow), grpc.WithStaticConnWindowSize(schedulerapi.ConnWindow),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second},
 			MinConnectTimeout: connectTimeout,
@@ -64,6 +68,7 @@ func (s Service) Connect(ctx context.Context, name string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	conn = socket.Conn(conn)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() }) // the handshake then fails
 	reader := bufio.NewReader(conn)
 	err = s.handshake(conn, reader, name)

@@ -30,6 +30,13 @@ const (
 	DefaultRetryInterval = time.Second
 )
 
+// StreamWindow and ConnWindow are the fixed sizes of gRPC's flow control, in bytes. Without them, each side of a
+// connection measures it with a ping after nearly every call.
+const (
+	StreamWindow = 1 << 20
+	ConnWindow   = 8 << 20
+)
+
 // LargeAnswers is the option that a client needs for large jobs and long lists.
 func LargeAnswers() grpc.CallOption { return grpc.MaxCallRecvMsgSize(math.MaxInt32) }
 

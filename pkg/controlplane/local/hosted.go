@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/system/socket"
 )
 
 // hosted is a gRPC service that starts when the first client connects. See localservice.Connect.
@@ -94,7 +96,7 @@ func (l *local) connect(h *hosted) http.HandlerFunc {
 		}
 		defer conn.Close()
 		if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: grpc\r\n\r\n"); err == nil {
-			listener.give(conn)
+			listener.give(socket.Conn(conn))
 		}
 	}
 }

@@ -29,6 +29,8 @@ const (
 	defaultMemory = 2 << 30
 	pingAfter     = 5 * time.Second
 	pingTimeout   = 5 * time.Second
+	// streamWorkers spare a call the growth of a new goroutine's stack. When all are busy, it gets a new one.
+	streamWorkers = 64
 )
 
 var errNotServing = status.Error(codes.Unavailable, "this scheduler does not lead, or is stopping; try again")
@@ -85,6 +87,8 @@ func New(store Store, o Options) *Scheduler {
 func ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(schedulerapi.MaxRequestSize),
+		grpc.StaticStreamWindowSize(schedulerapi.StreamWindow), grpc.StaticConnWindowSize(schedulerapi.ConnWindow),
+		grpc.NumStreamWorkers(streamWorkers),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}

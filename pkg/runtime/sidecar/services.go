@@ -17,6 +17,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -41,6 +42,7 @@ func (s *Sidecar) dialService(service, address string) (*grpc.ClientConn, error)
 	// Each attempt resolves the name. gRPC's own resolver would keep the address of a deleted pod for 30 s.
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(credentials),
+		grpc.WithStaticStreamWindowSize(schedulerapi.StreamWindow), grpc.WithStaticConnWindowSize(schedulerapi.ConnWindow),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: servicePing, Timeout: serviceTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second},
