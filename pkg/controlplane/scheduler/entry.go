@@ -21,8 +21,8 @@ type entry struct {
 	gone  bool // finished, deleted or replaced
 }
 
-func newEntry(key string, encoded []byte, p progress) (*entry, bool) {
-	both := key + string(encoded) // one allocation
+func newEntry(key, encoded []byte, p progress) (*entry, bool) {
+	both := string(key) + string(encoded) // one allocation
 	e := &entry{key: both[:len(key)], encoded: both[len(key):], progress: p}
 	d, ok := decodeDefinition(e.encoded)
 	e.due = d.due(p.planned)

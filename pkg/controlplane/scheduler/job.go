@@ -46,7 +46,7 @@ func entryOf(r schedulerapi.Record, now time.Time) (*entry, error) {
 		return nil, nil
 	}
 	p := progress{planned: instantOf(next), last: instantOf(r.LastTrigger), count: r.Count, attempts: r.Attempts}
-	e, _ := newEntry(r.Key.String(), d.appendTo(make([]byte, 0, 128+len(d.job))), p)
+	e, _ := newEntry([]byte(r.Key.String()), d.appendTo(make([]byte, 0, 128+len(d.job))), p)
 	return e, nil
 }
 

@@ -135,7 +135,7 @@ func decodeEntry(key, value []byte) (*entry, error) {
 	if p.attempts > 0 {
 		retry = instant(r.number())
 	}
-	e, ok := newEntry(string(key), value[len(start)-len(r.rest):], p)
+	e, ok := newEntry(key, value[len(start)-len(r.rest):], p)
 	if r.failed || !ok {
 		return nil, errUnreadable
 	}

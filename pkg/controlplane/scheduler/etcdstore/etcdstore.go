@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -41,6 +42,8 @@ const (
 	firstPageKeys = 16
 	maxPageKeys   = 100_000
 	pageSize      = 16 << 20
+	// A member in this process counts nothing, so its pages can be small.
+	memberPageSize = 1 << 20
 )
 
 // ErrFormat means that the keys below the prefix are not a record that this release can use. None was changed.
@@ -83,24 +86,51 @@ func (s *Store) Load(ctx context.Context, visit func(key, value []byte) error) e
 		return scheduler.ErrNotLeader
 	}
 	prefix := s.prefix + jobKeys
-	from, end := prefix, clientv3.GetPrefixRangeEnd(prefix)
+	// etcd reads the next page while this one is visited.
+	pages := make(chan []*mvccpb.KeyValue, 1)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer close(pages)
+		return session.readAll(ctx, prefix, pages)
+	})
+	g.Go(func() error {
+		for page := range pages {
+			for _, kv := range page {
+				if err := visit(kv.Key[len(prefix):], kv.Value); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	return g.Wait()
+}
+
+// readAll sends the keys with a prefix, a page at a time.
+func (s *session) readAll(ctx context.Context, prefix string, pages chan<- []*mvccpb.KeyValue) error {
+	from, end, wanted := prefix, clientv3.GetPrefixRangeEnd(prefix), pageSize
+	if s.member != nil {
+		wanted = memberPageSize
+	}
 	for limit := firstPageKeys; ; {
-		page, err := session.page(ctx, from, end, limit)
+		page, err := s.page(ctx, from, end, limit)
 		if err != nil {
 			return fmt.Errorf("read from etcd: %w", err)
 		}
-		size := 0
-		for _, kv := range page {
-			if err := visit(kv.Key[len(prefix):], kv.Value); err != nil {
-				return err
-			}
-			size += len(kv.Key) + len(kv.Value)
+		select {
+		case pages <- page:
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 		if len(page) < limit {
 			return nil
 		}
+		size := 0
+		for _, kv := range page {
+			size += len(kv.Key) + len(kv.Value)
+		}
 		from = string(page[len(page)-1].Key) + "\x00"
-		limit = min(max(pageSize/(size/len(page)), 1), 16*limit, maxPageKeys)
+		limit = min(max(wanted/(size/len(page)), 1), 16*limit, maxPageKeys)
 	}
 }
 
@@ -199,19 +229,21 @@ func (s *session) noSpace() string {
 // claim marks an unused prefix as ours, and refuses one that is somebody else's.
 func (s *Store) claim(ctx context.Context, client *clientv3.Client) error {
 	key := s.prefix + formatKey
-	answer, err := client.Txn(ctx).Then(clientv3.OpGet(key), clientv3.OpGet(s.prefix, clientv3.WithPrefix(), clientv3.WithLimit(1))).Commit()
+	unclaimed := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
+	// etcd counts all keys of a range, also with a limit.
+	answer, err := client.Txn(ctx).If(unclaimed).Then(clientv3.OpGet(s.prefix, clientv3.WithPrefix(), clientv3.WithLimit(1))).Else(clientv3.OpGet(key)).Commit()
 	if err != nil {
 		return err
 	}
-	stored, first := answer.Responses[0].GetResponseRange().Kvs, answer.Responses[1].GetResponseRange().Kvs
+	found, claimed := answer.Responses[0].GetResponseRange().Kvs, !answer.Succeeded
 	switch {
-	case len(stored) > 0 && string(stored[0].Value) != format:
-		return fmt.Errorf("%w: %s is %.20q, and this release knows format %s; run the release that wrote it, or a later one", ErrFormat, key, stored[0].Value, format)
-	case len(stored) > 0:
+	case claimed && string(found[0].Value) != format:
+		return fmt.Errorf("%w: %s is %.20q, and this release knows format %s; run the release that wrote it, or a later one", ErrFormat, key, found[0].Value, format)
+	case claimed:
 		return nil
-	case len(first) > 0:
-		return fmt.Errorf("%w: another program wrote the key %q; choose another --etcd-key-prefix, and move Dapr's jobs with dapr scheduler import", ErrFormat, first[0].Key)
+	case len(found) > 0:
+		return fmt.Errorf("%w: another program wrote the key %q; choose another --etcd-key-prefix, and move Dapr's jobs with dapr scheduler import", ErrFormat, found[0].Key)
 	}
-	_, err = client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).Then(clientv3.OpPut(key, format)).Commit()
+	_, err = client.Txn(ctx).If(unclaimed).Then(clientv3.OpPut(key, format)).Commit()
 	return err
 }
