@@ -67,6 +67,10 @@ func Collapses(job *schedulerv1.Job) bool {
 	return false
 }
 
+// LeaderOnlyHeader in a call of WatchHosts asks for the leader alone, which spares calls and firings the way through
+// a follower. Without it, the answer has all replicas. Dapr's scheduler has no leader, and ignores it.
+const LeaderOnlyHeader = "dapr-scheduler-leader-only"
+
 // A scheduler whose answer to WatchJobs has the header TakesBackHeader knows the result GivenBack. It passes that firing to
 // another stream without counting a failure, and puts no more firings on this one. Dapr's scheduler takes a firing back
 // only when its stream ends.

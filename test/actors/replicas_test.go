@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -189,6 +190,8 @@ func (r *replica) receive(name string) {
 			if err != nil {
 				return err
 			}
+			header, _ := stream.Header()
+			require.NotEmpty(r.T, header.Get(schedulerapi.TakesBackHeader), "also through a follower")
 			_ = stream.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Result{
 				Result: &schedulerv1.WatchJobsRequestResult{Id: firing.GetId()},
 			}})
@@ -199,11 +202,32 @@ func (r *replica) receive(name string) {
 	}))
 }
 
+// waitHosts asks for the hosts as Dapr's sidecar does, until they are those of all.
+func (r *replica) waitHosts(all ...*replica) {
+	r.T.Helper()
+	var wanted []string
+	for _, other := range all {
+		wanted = append(wanted, other.address)
+	}
+	slices.Sort(wanted)
+	require.NoError(r.T, r.persist(func(ctx context.Context) error {
+		hosts, err := r.WatchHosts(ctx, &schedulerv1.WatchHostsRequest{})
+		for err == nil {
+			var named *schedulerv1.WatchHostsResponse
+			named, err = hosts.Recv()
+			if slices.EqualFunc(named.GetHosts(), wanted, func(h *schedulerv1.Host, address string) bool { return h.GetAddress() == address }) {
+				break
+			}
+		}
+		return err
+	}))
+}
+
 // leaderAndOthers asks the first scheduler who leads, until that is one of all.
 func leaderAndOthers(t *testing.T, all ...*replica) (leader *replica, others []*replica) {
 	t.Helper()
 	require.NoError(t, all[0].persist(func(ctx context.Context) error {
-		hosts, err := all[0].WatchHosts(ctx, &schedulerv1.WatchHostsRequest{})
+		hosts, err := all[0].WatchHosts(metadata.AppendToOutgoingContext(ctx, schedulerapi.LeaderOnlyHeader, "true"), &schedulerv1.WatchHostsRequest{})
 		for err == nil && leader == nil {
 			var named *schedulerv1.WatchHostsResponse
 			if named, err = hosts.Recv(); err == nil {

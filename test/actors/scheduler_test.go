@@ -67,11 +67,13 @@ func TestSchedulersOutliveTheirLeader(t *testing.T) {
 	leader, others := leaderAndOthers(t, all...)
 	require.NoError(t, others[0].schedule(shopJob("a"), "1h", 0))
 	require.NoError(t, leader.schedule(shopJob("first"), "0s", 0))
+	leader.waitHosts(all...)
 
 	leader.Kill()
 	require.NoError(t, others[0].schedule(shopJob("b"), "1h", 0))
 	_, followers := leaderAndOthers(t, others...)
 	followers[0].receive("first")
+	followers[0].waitHosts(others...)
 	startReplicas(t, leader)
 
 	leader, others = leaderAndOthers(t, all...)

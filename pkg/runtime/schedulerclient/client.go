@@ -1,7 +1,7 @@
 // Package schedulerclient is a sidecar's connection to the scheduler, for jobs and reminders.
 //
-// It asks one of the given addresses which hosts serve, and follows their changes. Our scheduler names only
-// its leader, and Dapr's names all members. A call goes to any of these hosts, and firings come from each.
+// It asks one of the given addresses which hosts serve, and follows their changes. Our scheduler names it only
+// the leader, and Dapr's names all members. A call goes to any of these hosts, and firings come from each.
 package schedulerclient
 
 import (

@@ -249,15 +249,17 @@ func (s *Store) observe(ctx context.Context, session *session, elected func()) e
 		answer, err := session.client.Get(call, prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
 		cancel()
 		if err == nil { // otherwise renew decides whether to give up
-			leader, present := session.read(answer)
-			switch {
-			case !present:
+			all, present := session.read(answer)
+			if !present {
 				return errLeaseLost
+			}
+			s.options.Candidates(all)
+			switch {
 			case answer.Kvs[0].CreateRevision == session.created:
 				elected()
 			case answer.Kvs[0].CreateRevision != known:
 				known = answer.Kvs[0].CreateRevision
-				s.options.Follow(leader)
+				s.options.Follow(all[0])
 			}
 		}
 		select {
@@ -272,15 +274,13 @@ func (s *Store) observe(ctx context.Context, session *session, elected func()) e
 	}
 }
 
-// read returns the first of the candidates, and whether the session is among them. It notes if another one is full.
-func (s *session) read(candidates *clientv3.GetResponse) (first Candidate, present bool) {
+// read returns the candidates, and whether the session is among them. It notes if another one is full.
+func (s *session) read(candidates *clientv3.GetResponse) (all []Candidate, present bool) {
 	full := ""
-	for i, kv := range candidates.Kvs {
+	for _, kv := range candidates.Kvs {
 		var a announcement
 		_ = json.Unmarshal(kv.Value, &a) // a candidate counts by its key, even if it cannot be reached
-		if i == 0 {
-			first = a.Candidate
-		}
+		all = append(all, a.Candidate)
 		if kv.CreateRevision == s.created {
 			present = true
 		} else {
@@ -288,7 +288,7 @@ func (s *session) read(candidates *clientv3.GetResponse) (first Candidate, prese
 		}
 	}
 	s.othersFull.Store(&full)
-	return first, present
+	return all, present
 }
 
 // reportRoom tells the leader when this member is full: each member stores everything, and on a disk of its own.

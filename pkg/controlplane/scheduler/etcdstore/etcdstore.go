@@ -57,6 +57,8 @@ type Options struct {
 	// They must not block, and are not called while this scheduler leads.
 	Follow func(leader Candidate)
 	Wait   func(reason error)
+	// Candidates is called about once a second and after each change, with the leader first. It must not block.
+	Candidates func(all []Candidate)
 }
 
 // A Store is a scheduler.Store while Campaign lets it lead. At other times it returns scheduler.ErrNotLeader.
@@ -75,6 +77,9 @@ func New(prefix string, self Candidate, o Options) *Store {
 	}
 	if o.Wait == nil {
 		o.Wait = func(error) {}
+	}
+	if o.Candidates == nil {
+		o.Candidates = func([]Candidate) {}
 	}
 	return &Store{prefix: prefix, self: self, options: o}
 }

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -39,8 +39,9 @@ type router struct {
 	identity *security.Provider // nil without TLS
 	leads    prometheus.Gauge
 
-	current atomic.Pointer[route]
-	stopped chan struct{}
+	current  atomic.Pointer[route]
+	replicas atomic.Pointer[replicas]
+	stopped  chan struct{}
 }
 
 // A route is what a replica knows of the leader for some time.
@@ -59,6 +60,7 @@ func newRouter(p *service.Process, self etcdstore.Candidate, identity *security.
 		leads: prometheus.NewGauge(prometheus.GaugeOpts{Name: "dapr_scheduler_leader", Help: "1 on the replica that leads, else 0."}),
 	}
 	p.Metrics.MustRegister(r.leads)
+	r.replicas.Store(&replicas{ended: make(chan struct{})})
 	r.wait(errors.New("no leader is elected yet"))
 	return r
 }
@@ -180,6 +182,9 @@ func (r *router) stream(server any, call grpc.ServerStream, info *grpc.StreamSer
 			_ = leader.CloseSend()
 		}
 	}()
+	if header, _ := leader.Header(); len(header.Get(schedulerapi.TakesBackHeader)) > 0 { // RecvMsg has the error
+		_ = call.SetHeader(metadata.Pairs(schedulerapi.TakesBackHeader, "true")) // the stream works without it
+	}
 	if err := pipe(leader.RecvMsg, call.SendMsg); !errors.Is(err, io.EOF) {
 		return route.explain(err)
 	}
@@ -194,40 +199,6 @@ func pipe(receive, send func(any) error) error {
 		}
 		if err := send(message); err != nil {
 			return err
-		}
-	}
-}
-
-// server is the engine, but for WatchHosts, which every replica answers itself.
-type server struct {
-	*scheduler.Scheduler
-	router *router
-}
-
-// WatchHosts names the leader, and each later one.
-func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Scheduler_WatchHostsServer) error {
-	var timeout <-chan time.Time
-	for sent := ""; ; {
-		route := s.router.current.Load()
-		if route.reason == nil && route.leader.Broadcast != sent {
-			sent = route.leader.Broadcast
-			if err := call.Send(&schedulerv1.WatchHostsResponse{Hosts: []*schedulerv1.Host{{Address: sent}}}); err != nil {
-				return err
-			}
-		}
-		if route.reason == nil {
-			timeout = nil
-		} else if timeout == nil { // this replica may be cut off, and the sidecar should ask another one
-			timeout = time.After(leaderTimeout)
-		}
-		select {
-		case <-route.ended:
-		case <-timeout:
-			return status.Errorf(codes.Unavailable, "no scheduler leads: %v", route.reason)
-		case <-s.router.stopped:
-			return errStopping
-		case <-call.Context().Done():
-			return status.FromContextError(call.Context().Err()).Err()
 		}
 	}
 }

@@ -80,7 +80,9 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	address := net.JoinHostPort(o.host(p.Env), strconv.Itoa(freeport.Port(l)))
 	self := etcdstore.Candidate{ID: o.id, Address: address, Broadcast: cmp.Or(o.broadcast, address), Secret: rand.Text()}
 	r.router = newRouter(p, self, r.identity)
-	r.store = etcdstore.New(o.prefix, self, etcdstore.Options{Log: p.Log, Follow: r.router.follow, Wait: r.router.wait})
+	r.store = etcdstore.New(o.prefix, self, etcdstore.Options{
+		Log: p.Log, Follow: r.router.follow, Wait: r.router.wait, Candidates: r.router.setReplicas,
+	})
 	r.engine = scheduler.New(r.store, scheduler.Options{
 		Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, GuardReminders: o.tls, MaxMemory: o.maxMemory.bytes,
 	})

@@ -1,0 +1,83 @@
+package schedulerservice
+
+import (
+	"slices"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// replicas are the schedulers that take part in the election for some time.
+type replicas struct {
+	addresses []string // for sidecars; sorted, so that the order does not change with the leader
+	ended     chan struct{}
+}
+
+// setReplicas gets one call at a time from the election.
+func (r *router) setReplicas(all []etcdstore.Candidate) {
+	var addresses []string
+	for _, c := range all {
+		if c.Broadcast != "" {
+			addresses = append(addresses, c.Broadcast)
+		}
+	}
+	slices.Sort(addresses)
+	addresses = slices.Compact(addresses)
+	if old := r.replicas.Load(); !slices.Equal(old.addresses, addresses) {
+		r.replicas.Store(&replicas{addresses: addresses, ended: make(chan struct{})})
+		close(old.ended)
+	}
+}
+
+// server is the engine, but for WatchHosts, which every replica answers itself.
+type server struct {
+	*scheduler.Scheduler
+	router *router
+}
+
+// WatchHosts names all replicas or, with schedulerapi.LeaderOnlyHeader, the leader, and then each change. It names
+// none while there is no leader.
+func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Scheduler_WatchHostsServer) error {
+	leaderOnly := len(metadata.ValueFromIncomingContext(call.Context(), schedulerapi.LeaderOnlyHeader)) > 0
+	var timeout <-chan time.Time
+	var sent []string
+	for {
+		route, all := s.router.current.Load(), s.router.replicas.Load()
+		addresses := all.addresses
+		if leaderOnly {
+			addresses = []string{route.leader.Broadcast}
+		}
+		if route.reason == nil && !slices.Equal(addresses, sent) {
+			sent = addresses
+			answer := &schedulerv1.WatchHostsResponse{}
+			for _, address := range addresses {
+				answer.Hosts = append(answer.Hosts, &schedulerv1.Host{Address: address})
+			}
+			if err := call.Send(answer); err != nil {
+				return err
+			}
+		}
+		if route.reason == nil {
+			timeout = nil
+		} else if timeout == nil { // this replica may be cut off, and the sidecar should ask another one
+			timeout = time.After(leaderTimeout)
+		}
+		select {
+		case <-route.ended:
+		case <-all.ended:
+		case <-timeout:
+			return status.Errorf(codes.Unavailable, "no scheduler leads: %v", route.reason)
+		case <-s.router.stopped:
+			return errStopping
+		case <-call.Context().Done():
+			return status.FromContextError(call.Context().Err()).Err()
+		}
+	}
+}
