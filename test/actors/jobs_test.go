@@ -95,8 +95,10 @@ func TestJobsAPI(t *testing.T) {
 		"data":{"@type":"type.googleapis.com/google.protobuf.Value","value":{"n":1}},"failurePolicy":{"drop":{}},"collapseMissed":true}`,
 		s.Call(http.MethodGet, "/v1.0-alpha1/jobs/a-1", "").Body)
 	scheduleJob(s, "a-1", `{"schedule":"@weekly","overwrite":true}`)
-	got, err := s.GetJob(ctx, &runtimev1.GetJobRequest{Name: "a-1"})
+	var header metadata.MD
+	got, err := s.GetJob(ctx, &runtimev1.GetJobRequest{Name: "a-1"}, grpc.Header(&header))
 	require.NoError(t, err)
+	require.Empty(t, header.Get("dapr-collapse-missed"))
 	require.Equal(t, "@weekly", got.GetJob().GetSchedule())
 
 	for _, name := range []string{"a-2", "b-1", "c-1", "d-1"} {
@@ -108,6 +110,9 @@ func TestJobsAPI(t *testing.T) {
 	body := s.Call(http.MethodGet, "/v1.0/jobs/a-2", "").Body
 	require.Contains(t, body, `"data":{"@type":"own/Type","value":"aGk="}`)
 	require.Contains(t, body, `"collapseMissed":true`)
+	_, err = s.GetJob(ctx, &runtimev1.GetJobRequest{Name: "a-2"}, grpc.Header(&header))
+	require.NoError(t, err)
+	require.Equal(t, []string{"true"}, header.Get("dapr-collapse-missed"))
 	require.Equal(t, []string{"a-1", "a-2"}, jobNames(s, "?prefix=a-"))
 	require.Equal(t, http.StatusBadRequest, s.Call(http.MethodDelete, "/v1.0/jobs", "").Status)
 	require.Equal(t, http.StatusNoContent, s.Call(http.MethodDelete, "/v1.0/jobs?prefix=a-", "").Status)

@@ -5,12 +5,14 @@ import (
 	"strconv"
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 )
 
-// collapseKey is the metadata of ScheduleJob for Job.CollapseMissed, for which Dapr's message has no field.
+// collapseKey is the metadata of ScheduleJob, and the header of the answer to GetJob, for Job.CollapseMissed, for
+// which Dapr's message has no field.
 const collapseKey = "dapr-collapse-missed"
 
 // Methods returns the gRPC methods.
@@ -42,6 +44,9 @@ func (r rpc) ScheduleJob(ctx context.Context, in *runtimev1.ScheduleJobRequest) 
 // GetJob implements runtimev1.DaprServer.
 func (r rpc) GetJob(ctx context.Context, in *runtimev1.GetJobRequest) (*runtimev1.GetJobResponse, error) {
 	job, err := r.block.Get(ctx, in.GetName())
+	if job.CollapseMissed {
+		_ = grpc.SetHeader(ctx, metadata.Pairs(collapseKey, "true")) // it fails only if the caller has left
+	}
 	return &runtimev1.GetJobResponse{Job: job.Job}, err
 }
 
