@@ -256,7 +256,7 @@ func (h *Host) deactivate(m *mailbox) {
 		m.active, m.known = false, false
 		m.of.active--
 	}
-	if m.state != nil {
+	if m.state != nil && len(h.chores.released) < h.o.MaxActive { // or else the key stays, as after a failed deletion
 		h.chores.released = append(h.chores.released, m.state)
 	}
 	if e.why != Idle {
