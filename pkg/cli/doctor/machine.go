@@ -79,6 +79,7 @@ var machineChecks = []check[*Machine]{
 	{"resources", checkResources},
 	{"services", checkServices},
 	{"local", checkLocal},
+	{"jobs", checkJobs},
 	{"logs", checkLogs},
 	{"other-installation", checkOther},
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,6 +18,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/system/boltfile"
 )
 
 const (
@@ -42,23 +42,12 @@ var _ scheduler.Store = (*Store)(nil)
 // Open opens the file at path, and creates it and its folder if needed. One process at a time can have it open.
 func Open(path string) (*Store, error) {
 	s := &Store{path: path}
-	var file *os.File
-	openFile := func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-		file, err = os.OpenFile(name, flag, mode)
-		return file, err
+	_, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = boltfile.Guard(func() error { return create(path) })
 	}
-	err := guarded(func() (err error) {
-		if _, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			err = create(path)
-		}
-		if err == nil {
-			s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, OpenFile: openFile})
-		}
-		return err
-	})
-	if errors.Is(err, errDamaged) { // bbolt has panicked, and would keep the lock
-		unlock(file)
-		file.Close()
+	if err == nil {
+		s.db, err = boltfile.Open(path, bbolt.Options{Timeout: lockTimeout})
 	}
 	if err != nil {
 		return nil, s.explain(err)
@@ -100,7 +89,7 @@ func (s *Store) Close() error { return s.db.Close() }
 
 // Load implements scheduler.Store.
 func (s *Store) Load(_ context.Context, visit func(key, value []byte) error) error {
-	return s.explain(guarded(func() error {
+	return s.explain(boltfile.Guard(func() error {
 		return s.db.View(func(tx *bbolt.Tx) error {
 			b := tx.Bucket([]byte(bucket))
 			if b == nil {
@@ -126,7 +115,7 @@ func (s *Store) Apply(_ context.Context, changes []scheduler.Change) error {
 }
 
 func (s *Store) update(changes []scheduler.Change) error {
-	return guarded(func() error {
+	return boltfile.Guard(func() error {
 		return s.db.Update(func(tx *bbolt.Tx) (err error) {
 			b := tx.Bucket([]byte(bucket))
 			if b == nil {
@@ -152,21 +141,7 @@ func (s *Store) makeReserve() {
 	s.hasReserve = err == nil && info.Size() == reserveSize || os.WriteFile(s.reservePath(), make([]byte, reserveSize), 0o600) == nil
 }
 
-var (
-	errDamaged       = errors.New("it is damaged")
-	errUnknownLayout = errors.New("a newer version or another program has written it")
-)
-
-// guarded turns the panics and memory faults with which bbolt meets a damaged file into an error.
-func guarded(f func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("%w (%v)", errDamaged, r)
-		}
-	}()
-	return f()
-}
+var errUnknownLayout = errors.New("a newer version or another program has written it")
 
 func isFull(err error) bool {
 	if err == nil {
@@ -188,7 +163,7 @@ func (s *Store) explain(err error) error {
 		return fmt.Errorf("%w: there is no room for %s; free some space on that disk, or delete jobs", scheduler.ErrFull, s.path)
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("the file of the jobs, %s, is open in another process; stop that one", s.path)
-	case errors.Is(err, errDamaged), errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum):
+	case errors.Is(err, boltfile.ErrDamaged), errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum):
 		return fmt.Errorf("the file of the jobs, %s: %w; restore it from a backup, or move it away to begin without jobs", s.path, err)
 	}
 	return fmt.Errorf("the file of the jobs, %s: %w", s.path, err)

@@ -1,6 +1,6 @@
 //go:build !windows
 
-package boltstore
+package boltfile
 
 import (
 	"os"
