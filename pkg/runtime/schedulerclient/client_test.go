@@ -139,6 +139,7 @@ func TestFollowsTheHosts(t *testing.T) {
 	seed.hosts <- []string{a.address, b.address}
 	c := run(t, schedulerclient.Options{Addresses: []string{seed.address}}, nil)
 	fromA, fromB := next(t, a.streams), next(t, b.streams)
+	eventually.True(t, func() bool { return len(c.Connected()) == 2 }, "gRPC reports both") // it uses a connection before that
 	require.ElementsMatch(t, []string{a.address, b.address}, c.Connected())
 	fromA.fire(t, 7, "fails")
 	require.Equal(t, schedulerv1.WatchJobsRequestResultStatus_FAILED, next(t, fromA.results).GetStatus())
