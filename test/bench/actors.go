@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -29,7 +30,7 @@ const (
 	actorCallTitle, reminderTitle = "call an actor", "register a reminder"
 	activeTitle, activeActors     = "100,000 active actors", 100_000
 	// unusedStarts is more than starts, because the difference is small.
-	unusedStarts = 21
+	unusedStarts = 41
 )
 
 // actorApp is the app with the actor type Order.
@@ -208,7 +209,7 @@ func (b *bench) unusedActors(ctx context.Context, env string) (*overhead, error)
 	var idle [2][]memory
 	for i := range 2 * unusedStarts {
 		side := i % 2
-		p, took, err := b.sidecarOf(ctx, programs[side], envs[side], "startup", "--resources-path", store, "--app-port", appPort)
+		p, _, err := b.sidecarOf(ctx, programs[side], envs[side], "startup", "--resources-path", store, "--app-port", appPort)
 		if err != nil {
 			return nil, err
 		}
@@ -218,9 +219,26 @@ func (b *bench) unusedActors(ctx context.Context, env string) (*overhead, error)
 		if err != nil {
 			return nil, err
 		}
+		took, err := p.readyByLog()
+		if err != nil {
+			return nil, err
+		}
 		ready[side], idle[side] = append(ready[side], took), append(idle[side], m)
 	}
 	return &overhead{median(ready[0]) - median(ready[1]), median(idle[0]) - median(idle[1])}, nil
+}
+
+var readyLine = regexp.MustCompile(`time="([^"]+)" level=info msg="dapr initialized`)
+
+// readyByLog returns how long a sidecar that has ended took to get ready. Polling its health is too coarse for
+// a difference of a millisecond.
+func (p *process) readyByLog() (time.Duration, error) {
+	line := readyLine.FindSubmatch(p.log.Bytes())
+	if line == nil {
+		return 0, fmt.Errorf("the sidecar has not logged that it is ready:\n%s", &p.log)
+	}
+	at, err := time.Parse(time.RFC3339Nano, string(line[1]))
+	return at.Sub(p.began), err
 }
 
 func (o *overhead) rows() [][]string {

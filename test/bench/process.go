@@ -24,12 +24,13 @@ type process struct {
 	addr  string // where its server listens
 	grpc  string // the same for the gRPC API of a sidecar
 	log   bytes.Buffer
+	began time.Time
 	ended chan struct{} // closed when it has; log is complete then
 }
 
 // start starts the child. Its output is kept, to be told when it fails.
 func start(cmd *exec.Cmd, addr string) (*process, error) {
-	p := &process{cmd: cmd, addr: addr, ended: make(chan struct{})}
+	p := &process{cmd: cmd, addr: addr, began: time.Now(), ended: make(chan struct{})}
 	if cmd.Stdout == nil {
 		cmd.Stdout = &p.log
 	}
@@ -134,7 +135,6 @@ func (b *bench) sidecarOf(ctx context.Context, program, env, appID string, args 
 	if env != "" { // as under "dapr run", the sidecar stays on this machine
 		cmd.Env = append(cmd.Env, env, "DAPR_HOST_IP=127.0.0.1")
 	}
-	began := time.Now()
 	p, err := start(cmd, net.JoinHostPort("127.0.0.1", ports[0]))
 	if err != nil {
 		return nil, 0, err
@@ -143,7 +143,7 @@ func (b *bench) sidecarOf(ctx context.Context, program, env, appID string, args 
 	if err := p.wait(ctx, p.healthy); err != nil {
 		return nil, 0, p.failed("wait for the sidecar of "+appID, err)
 	}
-	return p, time.Since(began), nil
+	return p, time.Since(p.began), nil
 }
 
 // healthy asks the sidecar on a connection of its own: one that was refused
