@@ -1,0 +1,162 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+)
+
+const (
+	// An event is committed with its turn. If a worker takes longer than this, the event is written to the inbox, so
+	// that its caller gets an answer. Nobody is in a hurry to hear that a result has arrived.
+	callerPatience, resultPatience = 250 * time.Millisecond, 5 * time.Second
+	// maxWaiting limits the events that wait for a turn, if another one is raised.
+	maxWaiting = 10_000
+)
+
+// queue makes an event wait for a turn.
+func (in *instance) queue(r *request, e *event, patience time.Duration) error {
+	since := time.Now()
+	if in.turn != nil {
+		since = in.turn.began
+	}
+	r.event, r.saveBy = e, since.Add(patience)
+	if len(in.unsaved) == 0 || r.saveBy.Before(in.saveBy) {
+		in.saveBy = r.saveBy
+	}
+	in.unsaved = append(in.unsaved, r)
+	in.noteWaiting(e)
+	return errQueued
+}
+
+func (in *instance) exists() bool { return in.start != nil || in.rec.Exists() }
+
+// addEvent returns when an event is committed, or known to be of no use.
+func (e *Engine) addEvent(ctx context.Context, id string, expected expectation, added *event) error {
+	if added.GetTimestamp() == nil {
+		added.Timestamp = timestamppb.New(e.stamp())
+	}
+	r := new(request)
+	_, isSignal := signalOf(added)
+	switch kind, _, isResult := dedup.Of(added); {
+	case isResult && kind != dedup.KindTimer:
+		r.do = func(in *instance) error { return in.admitResult(r, expected.execution, added) }
+	case isSignal || added.GetExecutionTerminated() != nil:
+		r.do = func(in *instance) error { return in.admitSignal(r, expected, added) }
+	default:
+		return refuse(codes.InvalidArgument, "an event of the type %T cannot be added to a workflow", added.GetEventType())
+	}
+	return e.submit(ctx, id, r)
+}
+
+// admitResult queues the result of an activity or a child, unless its step is over. execution may be empty.
+func (in *instance) admitResult(r *request, execution string, result *event) error {
+	kind, id, _ := dedup.Of(result)
+	if execution == "" {
+		execution = executionOf(in.start)
+	}
+	r.execution = execution
+	if in.book.ended != nil || execution != executionOf(in.book.started) || !in.book.awaits(kind, id) {
+		delete(in.activities, effectKey{execution, id, performing})
+		return nil
+	}
+	return in.queue(r, result, resultPatience)
+}
+
+// noteSaved gives a request whose event is committed the new status, and forgets its activity.
+func (in *instance) noteSaved(r *request) {
+	r.status = in.book.status()
+	if kind, id, _ := dedup.Of(r.event); kind == dedup.KindTask {
+		delete(in.activities, effectKey{r.execution, id, performing})
+	}
+}
+
+// admitSignal queues an event that is raised, or one that suspends, resumes or terminates.
+func (in *instance) admitSignal(r *request, expected expectation, e *event) error {
+	s, _ := signalOf(e)
+	switch {
+	case !in.exists() || !expected.metBy(in.start):
+		return errNotFound(in.id)
+	case in.book.ended != nil || in.book.outside[s]:
+		return nil
+	case in.book.stalled == nil || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
+	case in.retryStalled:
+		return errParked
+	default:
+		return in.errStalled()
+	}
+	if e.GetEventRaised() != nil && len(in.rec.Inbox)+len(in.unsaved) >= maxWaiting {
+		return refuse(codes.ResourceExhausted, "%d events wait for the workflow instance %s already: raise fewer, or find out why it is slow", maxWaiting, in.id)
+	}
+	return in.queue(r, e, callerPatience)
+}
+
+func (in *instance) errStalled() error {
+	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or purge the instance %s by force: %s", in.id, in.book.stalled.GetDescription())
+}
+
+// create returns when an instance is committed. The answer has its status.
+func (e *Engine) create(ctx context.Context, id string, req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
+	start := req.GetStartEvent()
+	started := start.GetExecutionStarted()
+	if started.GetName() == "" {
+		return nil, refuse(codes.InvalidArgument, "the workflow instance %s has no workflow's name", id)
+	}
+	if at := started.GetScheduledStartTimestamp(); at != nil && at.CheckValid() != nil {
+		return nil, refuse(codes.InvalidArgument, "the start time of the workflow instance %s is not between the years 1 and 9999", id)
+	}
+	if start.GetTimestamp() == nil {
+		start.Timestamp = timestamppb.New(e.o.Clock.Now())
+	}
+	if started.GetWorkflowInstance().GetInstanceId() != id || executionOf(start) == "" {
+		started.WorkflowInstance = execution(id)
+	}
+	r := new(request)
+	r.do = func(in *instance) error { return in.admitStart(r, start, req.GetPropagatedHistory()) }
+	if err := e.submit(ctx, id, r); err != nil {
+		return nil, err
+	}
+	return &protos.WorkflowState{WorkflowStatus: r.status}, nil
+}
+
+func (in *instance) admitStart(r *request, start *event, received *protos.PropagatedHistory) error {
+	switch {
+	case !in.exists() && received == nil:
+		return in.queue(r, start, callerPatience)
+	case !in.exists():
+	case sameCreation(in.start, start) && !in.rec.Exists():
+		return errParked
+	case sameCreation(in.start, start):
+		r.status = in.book.status()
+		if in.book.ended != nil && start.GetExecutionStarted().GetParentInstance() != nil { // the parent has missed the result
+			in.report()
+		}
+		return nil
+	case in.book.ended == nil:
+		return refuse(codes.AlreadyExists, "an active workflow with ID '%s' already exists", in.id)
+	default:
+		if err := in.settled(); err != nil {
+			return err
+		}
+	}
+	r.status, in.due = pending, false
+	return in.commit(change{Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received}, taken: len(in.rec.Inbox)})
+}
+
+// sameCreation reports whether a start event repeats the one that has created an instance.
+func sameCreation(known, start *event) bool {
+	a, b := known.GetExecutionStarted().GetParentInstance(), start.GetExecutionStarted().GetParentInstance()
+	if a == nil || b == nil {
+		return executionOf(known) == executionOf(start)
+	}
+	x, y := a.GetWorkflowInstance(), b.GetWorkflowInstance()
+	return a.GetTaskScheduledId() == b.GetTaskScheduledId() && (a.AppID == nil || a.GetAppID() == b.GetAppID()) && x.GetInstanceId() == y.GetInstanceId() &&
+		(x.GetExecutionId() == nil || x.GetExecutionId().GetValue() == y.GetExecutionId().GetValue())
+}

@@ -1,0 +1,288 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+)
+
+// commitTimeout limits a write. A move of the instance does not end it, because its outcome would be unknown.
+const commitTimeout = time.Minute
+
+// doubt is what an instance remembers of a write that has failed, and may have been executed.
+type doubt struct {
+	// execution is set if the write began one. Its history would lack the events of taken, though it has used them.
+	execution string
+	taken     []*request
+}
+
+// Load reads an instance from the store. It needs no owner. With a *record.DamagedError, it returns what is left.
+func (e *Engine) Load(ctx context.Context, id string) (*record.Instance, error) {
+	rec, err := e.read(ctx, id)
+	if errors.Is(err, record.ErrNotFound) {
+		return nil, errNotFound(id)
+	}
+	return rec, err
+}
+
+// read is the one way from the store. Its results are those of record.Store.Load.
+func (e *Engine) read(ctx context.Context, id string) (*record.Instance, error) {
+	if !e.canExist(id) {
+		return record.Blank(id), record.ErrNotFound
+	}
+	return e.o.Records.Load(ctx, id)
+}
+
+func (e *Engine) canExist(id string) bool {
+	return host.CheckActor(host.Actor{Type: e.workflowType, ID: id}) == nil
+}
+
+func lost(damage error) *protos.TaskFailureDetails {
+	return &protos.TaskFailureDetails{ErrorType: FailureHistoryLost, ErrorMessage: damage.Error(), IsNonRetriable: true}
+}
+
+// load reads the record, and repairs what a failed write or Dapr has left.
+func (in *instance) load() error {
+	rec, err := in.e.read(in.ctx, in.id)
+	if rec == nil {
+		return err
+	}
+	in.rec, in.book, in.reviewed = rec, newLedger(rec.History), false
+	in.survey()
+	d := in.doubt
+	in.doubt = nil
+	if d != nil && d.execution != "" && d.execution == executionOf(in.start) {
+		in.backlog = slices.DeleteFunc(in.backlog, func(r *request) bool {
+			taken := slices.Contains(d.taken, r)
+			if taken {
+				r.answered <- nil
+			}
+			return taken
+		})
+	}
+	switch {
+	case !rec.Exists():
+	case in.book.ended == nil && (err != nil || in.start == nil):
+		if err == nil {
+			err = fmt.Errorf("the record of workflow instance %s is damaged: it has no event ExecutionStarted; purge the instance", in.id)
+		}
+		return in.fail(lost(err))
+	case in.book.ended == nil && rec.Summary().FromDapr:
+		return in.recover(true)
+	case d != nil:
+		return in.resend()
+	}
+	return nil
+}
+
+// survey looks through the events that wait for a turn.
+func (in *instance) survey() {
+	in.start, in.terminating = in.book.started, false
+	for _, e := range in.waiting() {
+		in.noteWaiting(e)
+	}
+	for i, r := range in.unsaved {
+		if i == 0 || r.saveBy.Before(in.saveBy) {
+			in.saveBy = r.saveBy
+		}
+	}
+}
+
+func (in *instance) noteWaiting(e *event) {
+	if in.start == nil && e.GetExecutionStarted() != nil {
+		in.start = e
+	}
+	in.terminating = in.terminating || e.GetExecutionTerminated() != nil
+}
+
+// waiting returns the events that no committed turn has taken, in the order of their arrival.
+func (in *instance) waiting() []*event {
+	all := make([]*event, 0, len(in.rec.Inbox)+len(in.unsaved))
+	all = append(all, in.rec.Inbox...)
+	for _, r := range in.unsaved {
+		all = append(all, r.event)
+	}
+	return all
+}
+
+// change is a step from one record to the next.
+type change struct {
+	record.Change
+	// taken is how many of the waiting events the change has used. The others go on waiting.
+	taken int
+	// keep writes those others to the inbox.
+	keep bool
+}
+
+// commit is the one way to the store. It first creates the reminders that the new record depends on. After the write,
+// it answers the requests whose events are safe, and sends what the new events ask for.
+func (in *instance) commit(c change) error {
+	fromInbox := min(c.taken, len(in.rec.Inbox))
+	acknowledged, rest := in.unsaved[:c.taken-fromInbox], in.unsaved[c.taken-fromInbox:]
+	c.DropInbox = fromInbox
+	inbox := in.rec.Inbox[fromInbox:]
+	ends := slices.ContainsFunc(c.History, func(e *event) bool { return e.GetExecutionCompleted() != nil })
+	if c.Reset || ends { // results belong to the execution that is over
+		c.DropInbox, c.Inbox, inbox = len(in.rec.Inbox), append(c.Inbox, surviving(inbox, ends)...), nil
+		c.keep = true
+	}
+	if c.keep {
+		for _, r := range rest {
+			if !c.Reset && !ends || survives(r.event, ends) {
+				c.Inbox = append(c.Inbox, r.event)
+			}
+		}
+		acknowledged, rest = in.unsaved, nil
+	}
+
+	started := in.start
+	if c.Reset {
+		started = firstStart(c.History, c.Inbox)
+	}
+	if err := cmp.Or(in.prepare(started, c.History, len(inbox)+len(c.Inbox) > 0), in.ctx.Err()); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(in.ctx), commitTimeout)
+	defer cancel()
+	old, oldHistory := in.book, in.rec.History
+	if err := in.e.o.Records.Commit(ctx, in.rec, c.Change); err != nil {
+		if c.Reset {
+			in.doubt = &doubt{execution: executionOf(started), taken: acknowledged}
+		}
+		return err
+	}
+
+	in.commits++
+	in.pauses.Reset()
+	in.firings = 0
+	if c.Reset {
+		in.dropTimers(old.started, oldHistory, old.open())
+		in.book, in.due = newLedger(nil), false
+	}
+	from := in.book.length
+	cancelled := in.book.add(c.History)
+	in.unsaved = rest
+	for _, r := range acknowledged {
+		in.noteSaved(r)
+	}
+	in.survey()
+	in.afterCommit(from, cancelled)
+	for _, r := range acknowledged {
+		r.answered <- nil
+	}
+	return nil
+}
+
+// survives reports whether a waiting event goes on waiting when its execution continues as new, or ends.
+func survives(e *event, ends bool) bool {
+	_, _, isResult := dedup.Of(e)
+	return !ends && !isResult
+}
+
+func surviving(events []*event, ends bool) []*event {
+	return slices.DeleteFunc(slices.Clone(events), func(e *event) bool { return !survives(e, ends) })
+}
+
+// firstStart returns the ExecutionStarted of a record, or nil.
+func firstStart(history, inbox []*event) *event {
+	for _, events := range [][]*event{history, inbox} {
+		if i := slices.IndexFunc(events, func(e *event) bool { return e.GetExecutionStarted() != nil }); i >= 0 {
+			return events[i]
+		}
+	}
+	return nil
+}
+
+// prepare creates the reminders for the new events of an execution, and for an inbox that is not empty. If the commit
+// then fails, they fire and are ignored.
+func (in *instance) prepare(started *event, events []*event, hasInbox bool) error {
+	var reminders []reminder
+	needsRecovery := false
+	for _, e := range events {
+		switch t := e.GetEventType().(type) {
+		case *protos.HistoryEvent_TimerCreated:
+			reminders = appendTimer(reminders, started, e)
+		case *protos.HistoryEvent_TaskScheduled, *protos.HistoryEvent_ChildWorkflowInstanceCreated, *protos.HistoryEvent_EventSent:
+			needsRecovery = true
+		case *protos.HistoryEvent_ExecutionTerminated:
+			needsRecovery = needsRecovery || t.ExecutionTerminated.GetRecurse()
+		case *protos.HistoryEvent_ExecutionCompleted:
+			reminders = in.appendRetention(nil, e) // in place of the timers, which nothing awaits
+			needsRecovery = needsRecovery || started.GetExecutionStarted().GetParentInstance() != nil
+		}
+	}
+	switch {
+	case hasInbox && in.startsLater(started):
+		reminders = append(reminders, startReminder(started))
+	case hasInbox:
+		needsRecovery = true
+	}
+	if needsRecovery {
+		if err := in.arm(); err != nil {
+			return err
+		}
+	}
+	return in.schedule(started, reminders)
+}
+
+// afterCommit sends what the events from an index on ask for. cancelled are the ids of timers.
+func (in *instance) afterCommit(from int, cancelled []int32) {
+	history, o := in.rec.History, in.e.o.Observer
+	if in.ctx.Err() != nil {
+		in.handOver()
+		return
+	}
+	var timers []int
+	for _, id := range cancelled {
+		timers = append(timers, in.book.steps[id].at)
+	}
+	for i := from; i < len(history); i++ {
+		e := history[i]
+		if _, ok := kindOf(e); ok && !in.book.steps[e.GetEventId()].done {
+			in.send(i, false)
+		} else if kind, id, ok := dedup.Of(e); ok && kind == dedup.KindChild {
+			in.stopEffect(effectKey{executionOf(in.start), id, creating})
+		}
+		if e.GetExecutionStarted() != nil {
+			o.Began(e, history[from].GetTimestamp().AsTime())
+		}
+		if end := e.GetExecutionCompleted(); end != nil {
+			o.Ended(in.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
+			timers = append(timers, in.book.open()...)
+			in.reviewed = true
+			in.sendEnd()
+		}
+	}
+	in.dropTimers(in.start, history, timers)
+}
+
+// handOver tells the next owner of a commit that it may not have read.
+func (in *instance) handOver() {
+	e, id := in.e, in.id
+	e.working.Go(func() {
+		ctx, cancel := context.WithTimeout(e.life, commitTimeout)
+		defer cancel()
+		_ = e.Recover(ctx, id) // the recovery reminder is there too
+	})
+}
+
+// fail ends the instance without a worker. Its waiting events are lost, except for its start.
+func (in *instance) fail(failure *protos.TaskFailureDetails) error {
+	in.e.o.Log.Error("a workflow instance has failed", "instance", in.id, "error", failure.GetErrorMessage())
+	in.dropTurn()
+	now := in.e.o.Clock.Now()
+	var events []*event
+	if in.book.started == nil && in.start != nil {
+		events = append(events, turnStarted(now), in.start)
+	}
+	return in.commit(change{Change: record.Change{History: append(events, ending(in.book.nextID, failed, nil, failure, now))}})
+}

@@ -1,0 +1,189 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate"
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// The types of the failures that the engine itself gives to an instance or to a child.
+const (
+	// FailureHistoryLost ends an instance whose rows in the store are missing or damaged.
+	FailureHistoryLost = "HistoryLost"
+	// FailureBadAction ends an instance whose worker has answered with something that does not fit the history.
+	FailureBadAction = "InvalidWorkflowAction"
+	// FailureNotStarted is the result of a child that was refused.
+	FailureNotStarted = "ChildWorkflowNotStarted"
+	// FailureTerminated is the result of a child that was terminated.
+	FailureTerminated = "ChildWorkflowTerminated"
+)
+
+// question is a turn that a worker has answered.
+type question struct {
+	appID, namespace, id string
+	past                 *ledger
+	// events are the new ones. The first is WorkflowStarted.
+	events []*event
+	// started is the ExecutionStarted of past or of events.
+	started *event
+	trace   *protos.TraceContext
+	now     time.Time
+}
+
+// verdict is what follows from an answer. Exactly one of its fields is set.
+type verdict struct {
+	// events go to the end of the history. They include those of the question.
+	events []*event
+	// stall leaves the question open.
+	stall *protos.ExecutionStalledEvent
+	// restart has the first events of the next generation.
+	restart []*event
+}
+
+// decide turns a worker's answer into events.
+func decide(q question, answer *protos.WorkflowResponse) verdict {
+	actions := answer.GetActions()
+	if slices.ContainsFunc(actions, func(a *protos.WorkflowAction) bool { return a.GetWorkflowVersionNotAvailable() != nil }) {
+		return verdict{stall: stall(protos.StalledReason_VERSION_NOT_AVAILABLE, "Version not available: %s", q.past.version)}
+	}
+	recorded, reported := q.past.patches, appendNew(nil, answer.GetVersion().GetPatches())
+	if len(reported) < len(recorded) || !slices.Equal(reported[:len(recorded)], recorded) {
+		return verdict{stall: stall(protos.StalledReason_PATCH_MISMATCH, "Patch mismatch. History patches: [%s], current patches: [%s]. ",
+			strings.Join(recorded, ", "), strings.Join(reported, ", "))}
+	}
+
+	// Some workers answer in the order of a map.
+	slices.SortStableFunc(actions, func(a, b *protos.WorkflowAction) int { return cmp.Compare(a.GetId(), b.GetId()) })
+	var steps []*protos.WorkflowAction
+	var end *protos.WorkflowAction
+	for _, a := range actions {
+		if a.GetCompleteWorkflow() == nil {
+			steps = append(steps, a)
+		} else if end == nil {
+			end = a
+		}
+	}
+	if end.GetCompleteWorkflow().GetWorkflowStatus() == continued {
+		return verdict{restart: q.restart(end.GetCompleteWorkflow())}
+	}
+	events := make([]*event, len(q.events), len(q.events)+len(actions))
+	copy(events, q.events)
+	if added, v := reported[len(recorded):], answer.GetVersion(); len(added) > 0 || v.GetName() != "" {
+		events[0] = turnStarted(q.events[0].GetTimestamp().AsTime())
+		events[0].GetWorkflowStarted().Version = &protos.WorkflowVersion{Patches: added, Name: v.Name}
+	}
+	all, err := q.apply(events, steps, end)
+	if err != nil {
+		all = append(events, ending(q.past.nextID, failed, nil, &protos.TaskFailureDetails{
+			ErrorType: FailureBadAction, ErrorMessage: err.Error(), IsNonRetriable: true,
+		}, q.now))
+	}
+	return verdict{events: all}
+}
+
+// apply appends the events of actions. end may be nil.
+func (q question) apply(events []*event, steps []*protos.WorkflowAction, end *protos.WorkflowAction) ([]*event, error) {
+	for i, a := range steps {
+		e, err := q.eventOf(a)
+		if err != nil {
+			return nil, err
+		}
+		kind, _ := kindOf(e)
+		switch s, known := q.past.steps[a.GetId()]; {
+		case known && s.kind != kind, i > 0 && steps[i-1].GetId() == a.GetId():
+			return nil, fmt.Errorf("the worker has used the number %d for two different steps, so the workflow's code does not fit its history: "+
+				"keep the code deterministic, and change it only with a patch or a new version", a.GetId())
+		case !known || s.at < 0:
+			events = append(events, e)
+		}
+	}
+	if end == nil {
+		return events, nil
+	}
+	if s := end.GetCompleteWorkflow().GetWorkflowStatus(); !hasEnded(s) {
+		return nil, fmt.Errorf("the worker has ended the workflow with the status %s: use one that is final", s)
+	}
+	e, err := q.eventOf(end)
+	return append(events, e), err
+}
+
+// eventOf returns the event that records an action.
+func (q question) eventOf(a *protos.WorkflowAction) (*event, error) {
+	if sent := a.GetSendEvent(); sent != nil && sent.GetInstance() == nil {
+		return nil, fmt.Errorf("the worker sends the event %q to no instance: name one", sent.GetName())
+	}
+	if timer := a.GetCreateTimer(); timer != nil && timer.GetFireAt().CheckValid() != nil {
+		return nil, fmt.Errorf("the timer %d has no time between the years 1 and 9999", a.GetId())
+	}
+	// The applier looks through all events of its state, so it gets an empty one.
+	state := &protos.WorkflowRuntimeState{InstanceId: q.id, StartEvent: &protos.ExecutionStartedEvent{}}
+	_, err := runtimestate.NewApplier(q.appID, q.namespace).Actions(state, nil, []*protos.WorkflowAction{a}, q.trace, nil)
+	if err != nil || len(state.GetNewEvents()) != 1 {
+		return nil, fmt.Errorf("the action %d of the worker (%T) is not supported: use an older SDK, or a newer sidecar", a.GetId(), a.GetWorkflowActionType())
+	}
+	e := state.GetNewEvents()[0]
+	e.Timestamp = timestamppb.New(q.now)
+	return e, nil
+}
+
+// restart returns the start of the next generation, and the events that the workflow takes along.
+func (q question) restart(end *protos.CompleteWorkflowAction) []*event {
+	old := q.started.GetExecutionStarted()
+	start := startEvent(q.now, &protos.ExecutionStartedEvent{
+		Name: old.GetName(), Version: cmp.Or(end.GetNewVersion(), old.GetVersion()), Input: end.GetResult(), Tags: old.GetTags(),
+		WorkflowInstance: execution(q.id), ParentInstance: old.GetParentInstance(), ParentTraceContext: old.GetParentTraceContext(),
+	})
+	start.Router = &protos.TaskRouter{SourceAppID: q.appID}
+	events := []*event{start}
+	for _, e := range end.GetCarryoverEvents() {
+		if e.GetEventRaised() != nil {
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
+func stall(reason protos.StalledReason, format string, a ...any) *protos.ExecutionStalledEvent {
+	return &protos.ExecutionStalledEvent{Reason: reason, Description: new(fmt.Sprintf(format, a...))}
+}
+
+func tooLarge(why error) *protos.ExecutionStalledEvent {
+	return stall(protos.StalledReason_PAYLOAD_SIZE_EXCEEDED, "%v", why)
+}
+
+func execution(id string) *protos.WorkflowInstance {
+	return &protos.WorkflowInstance{InstanceId: id, ExecutionId: wrapperspb.String(uuid.NewString())}
+}
+
+func executionOf(started *event) string {
+	return started.GetExecutionStarted().GetWorkflowInstance().GetExecutionId().GetValue()
+}
+
+// eventAt returns an event that has no id. The caller sets its type.
+func eventAt(t time.Time) *event { return &event{EventId: -1, Timestamp: timestamppb.New(t)} }
+
+func startEvent(t time.Time, started *protos.ExecutionStartedEvent) *event {
+	e := eventAt(t)
+	e.EventType = &protos.HistoryEvent_ExecutionStarted{ExecutionStarted: started}
+	return e
+}
+
+func turnStarted(t time.Time) *event {
+	e := eventAt(t)
+	e.EventType = &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}
+	return e
+}
+
+func ending(id int32, s protos.OrchestrationStatus, result *wrapperspb.StringValue, failure *protos.TaskFailureDetails, t time.Time) *event {
+	return &event{EventId: id, Timestamp: timestamppb.New(t), EventType: &protos.HistoryEvent_ExecutionCompleted{
+		ExecutionCompleted: &protos.ExecutionCompletedEvent{WorkflowStatus: s, Result: result, FailureDetails: failure},
+	}}
+}

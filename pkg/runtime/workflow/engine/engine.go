@@ -1,0 +1,208 @@
+// Package engine owns workflow instances. It runs their turns on a worker, commits each turn in one transaction, and
+// then sends what the turn has asked for.
+//
+// Placement gives each instance to one sidecar, and the exported methods call that one. There, an instance with work
+// has one goroutine, which takes whatever has arrived into the next turn. The store is the only truth: after a crash, a
+// reminder makes the next owner send again what the history shows as unfinished.
+package engine
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/dapr/durabletask-go/api/protos"
+	"k8s.io/utils/clock"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+)
+
+// Workers run turns. *workers.Pool implements it, and has the contracts.
+type Workers interface {
+	RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
+	MaxPayload() int
+}
+
+// Activities runs activities, and passes their results to Engine.Deliver. *activity.Runner implements it, and has the
+// contracts.
+type Activities interface {
+	Start(t activity.Task)
+	Cancel(instanceID string)
+	Moved(gone func(instanceID string) bool)
+	Unfinished(instanceID string) []activity.Status
+}
+
+// Actors reaches the owners of instances. *host.Host implements it, and has the contracts.
+type Actors interface {
+	Call(ctx context.Context, c host.Call) (*app.Response, error)
+	Owns(a host.Actor) bool
+}
+
+// Placement says whether an instance has an owner. *placementclient.Client implements it, and has the contract.
+type Placement interface {
+	Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error)
+}
+
+// Scheduler keeps reminders. *schedulerclient.Client implements it, and has the contracts.
+type Scheduler interface {
+	ReminderMetadata(actorType, id string) *schedulerv1.JobMetadata
+	Schedule(ctx context.Context, req *schedulerv1.ScheduleJobRequest) error
+	List(ctx context.Context, req *schedulerv1.ListJobsRequest) ([]*schedulerv1.NamedJob, error)
+	Delete(ctx context.Context, req *schedulerv1.DeleteJobRequest) error
+	DeleteByMetadata(ctx context.Context, req *schedulerv1.DeleteByMetadataRequest) error
+}
+
+// Options configure an Engine. The fields up to Scheduler are required.
+type Options struct {
+	AppID, Namespace string
+	Records          *record.Store
+	Workers          Workers
+	Activities       Activities
+	Actors           Actors
+	Placement        Placement
+	Scheduler        Scheduler
+
+	// Retention returns how long an instance is kept after it has ended with a status. If it is nil or returns false,
+	// the instance stays until it is purged.
+	Retention func(protos.OrchestrationStatus) (time.Duration, bool)
+	// Observer may be nil.
+	Observer *observe.Observer
+	// Clock gives the times of events. It must be the scheduler's. Nil means the real one.
+	Clock clock.PassiveClock
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+// Engine runs the instances of one app that placement gives to this sidecar, and reaches all others. Register it as
+// the handler of WorkflowType and RetentionType, with host.Settings.Concurrent. It is safe for concurrent use.
+//
+// The errors of its operations are gRPC statuses for what an instance refuses: NotFound, AlreadyExists,
+// FailedPrecondition, InvalidArgument, ResourceExhausted and PermissionDenied. Others wrap ErrNoWorker, or come from
+// the store, the scheduler or the network; after those, the operation may have taken effect.
+type Engine struct {
+	o                           Options
+	workflowType, retentionType string
+	lastStamp                   atomic.Int64
+
+	life    context.Context //nolint:containedctx // of all instances; ends with Close
+	stop    context.CancelFunc
+	working sync.WaitGroup
+
+	mu        sync.Mutex // also protects the desk of each instance
+	instances map[string]*instance
+	idle      int
+}
+
+var (
+	_ host.Handler  = (*Engine)(nil)
+	_ host.Resident = (*Engine)(nil)
+)
+
+// New returns an Engine. End it with Close.
+func New(o Options) *Engine {
+	o.Namespace, o.Log = cmp.Or(o.Namespace, "default"), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if o.Clock == nil {
+		o.Clock = clock.RealClock{}
+	}
+	e := &Engine{
+		o: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
+	}
+	e.life, e.stop = context.WithCancel(context.Background())
+	return e
+}
+
+// Close gives up all instances, and waits for their running commits.
+func (e *Engine) Close() {
+	e.mu.Lock()
+	e.stop()
+	e.mu.Unlock()
+	e.Release(context.Background(), e.workflowType, func(string) bool { return true })
+	e.working.Wait()
+}
+
+// Release implements host.Resident. It waits for running commits, so that the next owner reads them.
+func (e *Engine) Release(ctx context.Context, actorType string, gone func(id string) bool) {
+	if actorType != e.workflowType {
+		return
+	}
+	var leaving []*instance
+	e.mu.Lock()
+	for id, in := range e.instances {
+		if gone(id) {
+			leaving = append(leaving, in)
+			in.wake()
+			e.remove(in)
+		}
+	}
+	e.mu.Unlock()
+	for _, in := range leaving {
+		select {
+		case <-in.left:
+		case <-ctx.Done():
+		}
+	}
+	e.o.Activities.Moved(gone)
+}
+
+// Count implements host.Resident.
+func (e *Engine) Count(actorType string) int {
+	if actorType != e.workflowType {
+		return 0
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.instances)
+}
+
+// submit passes a request to an instance of this sidecar, and waits for its answer.
+func (e *Engine) submit(ctx context.Context, id string, r *request) error {
+	r.answered, r.abandoned = make(chan error, 1), ctx.Done()
+	e.mu.Lock()
+	in := e.instances[id]
+	if in == nil {
+		// With the lock, so that Release either finds the instance or has come before.
+		if e.life.Err() != nil || !e.o.Actors.Owns(host.Actor{Type: e.workflowType, ID: id}) {
+			e.mu.Unlock()
+			return host.ErrMoved
+		}
+		in = newInstance(e, id)
+		e.instances[in.id] = in
+	}
+	in.mail = append(in.mail, r)
+	in.wake()
+	e.mu.Unlock()
+	select {
+	case err := <-r.answered:
+		return err
+	case <-ctx.Done():
+		in.post(nil)
+		return ctx.Err()
+	}
+}
+
+// remove forgets an instance. The caller holds mu.
+func (e *Engine) remove(in *instance) {
+	delete(e.instances, in.id)
+	in.setIdle(false)
+	in.removed = true
+	in.cancel()
+}
+
+// stamp returns the time for an event from outside. No two are equal, so that a repeated event can be recognized.
+func (e *Engine) stamp() time.Time {
+	for {
+		last := e.lastStamp.Load()
+		if next := max(last+1, e.o.Clock.Now().UnixNano()); e.lastStamp.CompareAndSwap(last, next) {
+			return time.Unix(0, next)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// Create starts an instance. The request must have an id, which may be that of an instance that has ended. Create
+// returns after the first turn, or once the instance is stored if it has a start time.
+func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) error {
+	id := req.GetInstanceId()
+	start := startEvent(e.o.Clock.Now(), &protos.ExecutionStartedEvent{
+		Name: req.GetName(), Version: req.GetVersion(), Input: req.GetInput(), Tags: req.GetTags(), WorkflowInstance: execution(id),
+		ScheduledStartTimestamp: req.GetScheduledStartTimestamp(), ParentTraceContext: req.GetParentTraceContext(),
+	})
+	var state protos.WorkflowState
+	err := e.call(ctx, address{id: id}, methodCreate, &protos.CreateWorkflowInstanceRequest{StartEvent: start}, &state)
+	if err == nil && state.GetWorkflowStatus() == pending && req.GetScheduledStartTimestamp() == nil {
+		_, err = e.WaitStarted(ctx, id)
+	}
+	return err
+}
+
+// Raise returns once an event is stored. An instance that has ended ignores it, and a stalled one refuses it. That also
+// holds for Suspend, Resume and Terminate.
+func (e *Engine) Raise(ctx context.Context, req *protos.RaiseEventRequest) error {
+	raised := eventAt(e.stamp())
+	raised.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: req.GetName(), Input: req.GetInput()}}
+	return e.call(ctx, address{id: req.GetInstanceId()}, methodAddEvent, raised, nil)
+}
+
+// Suspend returns once an instance is suspended, or will be when it gets its next turn.
+func (e *Engine) Suspend(ctx context.Context, req *protos.SuspendRequest) error {
+	s := eventAt(e.stamp())
+	s.EventType = &protos.HistoryEvent_ExecutionSuspended{ExecutionSuspended: &protos.ExecutionSuspendedEvent{Input: unlessEmpty(req.GetReason())}}
+	return e.steer(ctx, req.GetInstanceId(), s)
+}
+
+// Resume reverses Suspend.
+func (e *Engine) Resume(ctx context.Context, req *protos.ResumeRequest) error {
+	s := eventAt(e.stamp())
+	s.EventType = &protos.HistoryEvent_ExecutionResumed{ExecutionResumed: &protos.ExecutionResumedEvent{Input: unlessEmpty(req.GetReason())}}
+	return e.steer(ctx, req.GetInstanceId(), s)
+}
+
+func (e *Engine) steer(ctx context.Context, id string, s *event) error {
+	err := e.call(ctx, address{id: id}, methodAddEvent, s, nil)
+	if err == nil {
+		_, err = e.wait(ctx, id, untilSteered)
+	}
+	return err
+}
+
+func unlessEmpty(s *wrapperspb.StringValue) *wrapperspb.StringValue {
+	if s.GetValue() == "" {
+		return nil
+	}
+	return s
+}
+
+// Terminate returns once an instance has ended. Its children follow in the background.
+func (e *Engine) Terminate(ctx context.Context, req *protos.TerminateRequest) error {
+	stop := eventAt(e.stamp())
+	stop.EventType = &protos.HistoryEvent_ExecutionTerminated{
+		ExecutionTerminated: &protos.ExecutionTerminatedEvent{Input: req.GetOutput(), Recurse: req.GetRecursive()},
+	}
+	return e.call(ctx, address{id: req.GetInstanceId()}, methodAddEvent, stop, nil)
+}
+
+// Recover sends again what the history of an instance shows as unfinished: timers, activities and children. For one
+// that has ended, it applies the retention policy. It is for instances that Dapr has left, and does no harm to others.
+func (e *Engine) Recover(ctx context.Context, id string) error {
+	return e.call(ctx, address{id: id}, methodRecover, nil, nil)
+}
+
+// Deliver passes the result of an activity or a child to an instance of any app. It returns nil once the result is
+// committed or known to be obsolete. executionID may be empty. A result may be delivered more than once.
+func (e *Engine) Deliver(ctx context.Context, appID, instanceID, executionID string, result *protos.HistoryEvent) error {
+	return e.call(ctx, address{appID: appID, id: instanceID, expectation: expectation{execution: executionID}}, methodAddEvent, result, nil)
+}

@@ -1,0 +1,181 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/dapr/durabletask-go/api/protos"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+)
+
+// maxPurging limits the children of one instance that are purged at once.
+const maxPurging = 8
+
+// PurgeOptions say what Purge may delete.
+type PurgeOptions struct {
+	// Recursive purges the children first, also those in other apps. Those of earlier generations are not known.
+	Recursive bool
+	// Force purges instances that have not ended, and needs no worker in this app.
+	Force bool
+}
+
+// Purge deletes an instance with its reminders, and returns how many instances it has deleted. After an error, it can
+// be called again for the rest.
+func (e *Engine) Purge(ctx context.Context, id string, o PurgeOptions) (int, error) {
+	return e.purge(ctx, address{id: id}, o)
+}
+
+func (e *Engine) purge(ctx context.Context, to address, o PurgeOptions) (int, error) {
+	if o.Force && cmp.Or(to.appID, e.o.AppID) == e.o.AppID && !e.hasOwner(ctx, to.id) {
+		return e.purgeOwnerless(ctx, to, o)
+	}
+	var res protos.PurgeInstancesResponse
+	err := e.call(ctx, to, methodPurge, &protos.PurgeInstancesRequest{Recursive: o.Recursive, Force: &o.Force}, &res)
+	return int(res.GetDeletedInstanceCount()), err
+}
+
+// purgeOwn answers methodPurge.
+func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, o PurgeOptions) (int, error) {
+	children := 0
+	if o.Recursive {
+		var history []*event
+		err := e.submit(ctx, id, &request{do: func(in *instance) error {
+			history = in.rec.History
+			return in.mayPurge(expected, o.Force)
+		}})
+		if err == nil {
+			children, err = e.purgeChildren(ctx, id, history, o)
+		}
+		if err != nil {
+			return children, err
+		}
+	}
+	r := new(request)
+	r.do = func(in *instance) error {
+		if r.tries > 0 && !in.exists() { // the write that has failed was executed
+			return in.erase()
+		}
+		if err := in.mayPurge(expected, o.Force); err != nil {
+			return err
+		}
+		return in.erase()
+	}
+	if err := e.submit(ctx, id, r); err != nil {
+		return children, err
+	}
+	return children + 1, nil
+}
+
+func (in *instance) mayPurge(expected expectation, force bool) error {
+	switch {
+	case !in.exists():
+		if err := in.e.o.Records.Purge(in.ctx, in.rec); err != nil { // the rest of one that was interrupted
+			return err
+		}
+		return errNotFound(in.id)
+	case !expected.metBy(in.start):
+		return errNotFound(in.id)
+	case force:
+		return nil
+	case in.book.ended != nil:
+		return in.settled()
+	case in.book.stalled != nil:
+		return in.errStalled()
+	}
+	return refuse(codes.FailedPrecondition, "orchestration has not yet completed: terminate the instance %s first, or purge it by force", in.id)
+}
+
+// erase deletes the instance, and gives up all its work.
+func (in *instance) erase() error {
+	in.dropTurn()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(in.ctx), commitTimeout)
+	defer cancel()
+	if err := in.e.o.Records.Purge(ctx, in.rec); err != nil {
+		return err
+	}
+	for _, r := range in.unsaved {
+		r.answered <- nil
+	}
+	for key := range in.effects {
+		in.stopEffect(key)
+	}
+	if in.book.ended == nil { // those that it has not awaited go on after a regular end
+		in.e.o.Activities.Cancel(in.id)
+	}
+	clear(in.activities)
+	in.book, in.unsaved, in.due, in.recovery = newLedger(nil), nil, false, recovery{}
+	in.survey()
+	in.commits++
+	in.e.dropAll(in.ctx, in.id)
+	return nil
+}
+
+// dropAll deletes all reminders of an instance. One that stays fires, finds nothing, and is gone.
+func (e *Engine) dropAll(ctx context.Context, id string) {
+	s := e.o.Scheduler
+	for _, actorType := range []string{e.workflowType, e.retentionType} {
+		if s.DeleteByMetadata(ctx, &schedulerv1.DeleteByMetadataRequest{Metadata: s.ReminderMetadata(actorType, id)}) != nil {
+			return
+		}
+	}
+}
+
+// purgeOwnerless is a forced purge, straight in the store. An owner that turns up cannot write afterwards.
+func (e *Engine) purgeOwnerless(ctx context.Context, to address, o PurgeOptions) (int, error) {
+	rec, err := e.read(ctx, to.id)
+	if rec == nil {
+		return 0, err
+	}
+	if errors.Is(err, record.ErrNotFound) {
+		return 0, cmp.Or(e.o.Records.Purge(ctx, rec), errNotFound(to.id))
+	}
+	if !to.metBy(firstStart(rec.History, rec.Inbox)) {
+		return 0, errNotFound(to.id)
+	}
+	children := 0
+	if o.Recursive {
+		if children, err = e.purgeChildren(ctx, to.id, rec.History, o); err != nil {
+			return children, err
+		}
+	}
+	if err := e.o.Records.Purge(ctx, rec); err != nil {
+		return children, err
+	}
+	e.dropAll(ctx, to.id)
+	return children + 1, nil
+}
+
+func (e *Engine) purgeChildren(ctx context.Context, id string, history []*event, o PurgeOptions) (int, error) {
+	var count atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxPurging)
+	seen := make(map[address]bool)
+	for _, step := range history {
+		if step.GetChildWorkflowInstanceCreated() == nil || seen[childOf(id, step)] {
+			continue
+		}
+		child := childOf(id, step)
+		seen[child] = true
+		group.Go(func() error {
+			n, err := e.purge(ctx, child, o)
+			count.Add(int64(n))
+			switch s, refused := status.FromError(err); {
+			case err == nil || s.Code() == codes.NotFound || s.Code() == codes.InvalidArgument:
+				return nil
+			case refused && s.Code() != codes.Internal:
+				return refuse(s.Code(), "failed to purge the child workflow %s: %s", child.id, s.Message())
+			}
+			return fmt.Errorf("failed to purge the child workflow %s: %w", child.id, err)
+		})
+	}
+	err := group.Wait()
+	return int(count.Load()), err
+}

@@ -1,0 +1,312 @@
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+)
+
+// The names of reminders, or how they begin. Whoever owns an instance may be a former owner by the time that the
+// scheduler hears from it. So a name is never used for two purposes, and no call can replace or delete another's reminder.
+const (
+	recoveryPrefix = "recover-"
+	timerPrefix    = "timer-"
+	startPrefix    = "start-"
+	retentionName  = "retention"
+)
+
+const (
+	// The recovery reminder fires every recoverEvery. After slowAfter firings without a commit, it slows down.
+	recoverEvery, slowRecoverEvery = 3 * time.Second, 30 * time.Second
+	slowAfter                      = 20
+	// refireAfter is the pause after a firing that has failed.
+	refireAfter = time.Second
+	// maxScheduling limits the calls that one instance makes of the scheduler at once.
+	maxScheduling = 32
+	// never is the year of the timer that SDKs give to a wait without a time-out.
+	never = 9999
+)
+
+// recovery is the state of an instance's recovery reminder.
+type recovery struct {
+	// armed is the name of the reminder that this sidecar has created, or empty.
+	armed   string
+	slow    bool
+	firings int
+	// reviewed says that all that the history asks for has been sent from here.
+	reviewed bool
+}
+
+// reminder fires once.
+type reminder struct {
+	name string
+	due  time.Time
+	// retention selects RetentionType.
+	retention bool
+}
+
+func fingerprint(text string) string {
+	h := fnv.New64a()
+	h.Write([]byte(text))
+	return strconv.FormatUint(h.Sum64(), 36)
+}
+
+func timerName(started, timer *event) string {
+	at := timer.GetTimerCreated().GetFireAt()
+	return timerPrefix + strconv.Itoa(int(timer.GetEventId())) + "-" + fingerprint(fmt.Sprint(executionOf(started), " ", at.GetSeconds(), at.GetNanos()))
+}
+
+// appendTimer appends the reminder of an event, if that creates a timer which can fire.
+func appendTimer(all []reminder, started, e *event) []reminder {
+	if timer := e.GetTimerCreated(); timer != nil && timer.GetFireAt().AsTime().Year() < never {
+		return append(all, reminder{name: timerName(started, e), due: timer.GetFireAt().AsTime()})
+	}
+	return all
+}
+
+func startReminder(started *event) reminder {
+	return reminder{name: startPrefix + fingerprint(executionOf(started)), due: started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime()}
+}
+
+// appendRetention appends the reminder that purges an instance, if there is a policy for its end.
+func (in *instance) appendRetention(all []reminder, ended *event) []reminder {
+	if keep, ok := in.e.retention(ended); ok {
+		return append(all, reminder{name: retentionName, due: ended.GetTimestamp().AsTime().Add(keep), retention: true})
+	}
+	return all
+}
+
+func (e *Engine) retention(ended *event) (keep time.Duration, limited bool) {
+	if e.o.Retention == nil {
+		return 0, false
+	}
+	return e.o.Retention(ended.GetExecutionCompleted().GetWorkflowStatus())
+}
+
+// schedule creates reminders for an execution.
+func (in *instance) schedule(started *event, reminders []reminder) error {
+	if len(reminders) == 0 {
+		return nil
+	}
+	group, ctx := errgroup.WithContext(in.ctx)
+	group.SetLimit(maxScheduling)
+	for _, r := range reminders {
+		job, actorType := &schedulerv1.Job{DueTime: new(r.due.UTC().Format(time.RFC3339Nano))}, in.e.workflowType
+		if r.retention {
+			actorType = in.e.retentionType
+			job.Data, _ = anypb.New(wrapperspb.String(executionOf(started))) // it came from a message
+		}
+		group.Go(func() error { return in.createReminder(ctx, actorType, r.name, job) })
+	}
+	return group.Wait()
+}
+
+func (in *instance) createReminder(ctx context.Context, actorType, name string, job *schedulerv1.Job) error {
+	s := in.e.o.Scheduler
+	job.FailurePolicy = &commonv1.JobFailurePolicy{Policy: &commonv1.JobFailurePolicy_Constant{
+		Constant: &commonv1.JobFailurePolicyConstant{Interval: durationpb.New(refireAfter)},
+	}}
+	if job.Schedule != nil {
+		job.FailurePolicy.Policy = &commonv1.JobFailurePolicy_Drop{Drop: &commonv1.JobFailurePolicyDrop{}}
+	}
+	if err := s.Schedule(ctx, &schedulerv1.ScheduleJobRequest{Name: name, Metadata: s.ReminderMetadata(actorType, in.id), Job: job, Overwrite: true}); err != nil {
+		return fmt.Errorf("create the reminder %s of workflow instance %s: %s", name, in.id, status.Convert(err).Message())
+	}
+	return nil
+}
+
+// drop deletes reminders in the background. One that stays does no harm.
+func (e *Engine) drop(id string, names ...string) {
+	if len(names) == 0 {
+		return
+	}
+	about := e.o.Scheduler.ReminderMetadata(e.workflowType, id)
+	for part := range slices.Chunk(names, (len(names)+maxScheduling-1)/maxScheduling) {
+		e.working.Go(func() {
+			for _, name := range part {
+				if e.o.Scheduler.Delete(e.life, &schedulerv1.DeleteJobRequest{Name: name, Metadata: about}) != nil {
+					return
+				}
+			}
+		})
+	}
+}
+
+// dropTimers deletes the reminders of the timers among the events with some indexes.
+func (in *instance) dropTimers(started *event, history []*event, indexes []int) {
+	var names []string
+	for _, i := range indexes {
+		for _, r := range appendTimer(nil, started, history[i]) {
+			names = append(names, r.name)
+		}
+	}
+	in.e.drop(in.id, names...)
+}
+
+// arm creates the recovery reminder, unless this sidecar has done that.
+func (in *instance) arm() error {
+	if in.armed != "" {
+		return nil
+	}
+	name := recoveryPrefix + strings.ToLower(rand.Text()[:12])
+	if err := in.repeat(name, recoverEvery); err != nil {
+		return err
+	}
+	in.armed, in.slow, in.firings = name, false, 0
+	return nil
+}
+
+func (in *instance) repeat(name string, every time.Duration) error {
+	return in.createReminder(in.ctx, in.e.workflowType, name, &schedulerv1.Job{Schedule: new("@every " + every.String())})
+}
+
+// disarm deletes the recovery reminder of an instance that only waits.
+func (in *instance) disarm() {
+	if in.armed != "" && in.ctx.Err() == nil {
+		in.e.drop(in.id, in.armed)
+		in.armed = ""
+	}
+}
+
+// remind handles the firing of a reminder.
+func (e *Engine) remind(ctx context.Context, c *host.Call) error {
+	name := c.Reminder.GetName()
+	if c.Type == e.retentionType {
+		var execution wrapperspb.StringValue
+		_ = c.Reminder.GetData().UnmarshalTo(&execution) // Dapr's have none
+		err := e.call(ctx, address{id: c.ID, expectation: expectation{execution: execution.GetValue()}}, methodPurge, &protos.PurgeInstancesRequest{}, nil)
+		if code := status.Code(err); code == codes.NotFound || code == codes.FailedPrecondition { // the id is in use again
+			return nil
+		}
+		return err
+	}
+	r := new(request)
+	r.do = func(in *instance) error {
+		if name == in.armed {
+			in.ownFiring()
+			return nil
+		}
+		if timer, over := in.timerOf(name); over {
+			return nil
+		} else if timer != nil {
+			fired := eventAt(e.o.Clock.Now())
+			fired.EventType = &protos.HistoryEvent_TimerFired{
+				TimerFired: &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: timer.GetTimerCreated().GetFireAt()},
+			}
+			return in.queue(r, fired, resultPatience)
+		}
+		if in.start != nil && name == startReminder(in.start).name {
+			in.due = true
+			return in.resend()
+		}
+		isRecovery := strings.HasPrefix(name, recoveryPrefix)
+		if err := in.recover(!isRecovery); err != nil {
+			return err
+		}
+		if isRecovery {
+			e.drop(in.id, name)
+		}
+		return nil
+	}
+	return e.submit(ctx, c.ID, r)
+}
+
+// timerOf returns the event of the timer with a reminder's name, or nil. over says that the timer needs no firing.
+func (in *instance) timerOf(name string) (timer *event, over bool) {
+	number, _, _ := strings.Cut(strings.TrimPrefix(name, timerPrefix), "-")
+	id, err := strconv.ParseInt(number, 10, 32)
+	s, ok := in.book.steps[int32(id)]
+	if err != nil || !ok || s.kind != dedup.KindTimer || s.at < 0 || timerName(in.start, in.rec.History[s.at]) != name {
+		return nil, false
+	}
+	return in.rec.History[s.at], s.done || in.book.ended != nil
+}
+
+// ownFiring handles a firing of the recovery reminder that finds the sidecar alive.
+func (in *instance) ownFiring() {
+	in.retryStalled = true
+	if in.firings++; in.firings < slowAfter {
+		return
+	}
+	if !in.slow {
+		in.slow = in.repeat(in.armed, slowRecoverEvery) == nil
+	}
+	if len(in.activities) > 0 && len(in.e.o.Activities.Unfinished(in.id)) == 0 { // their results were given up
+		clear(in.activities)
+		_ = in.resend() // it is armed
+	}
+}
+
+// recover takes over from a former owner, which may be Dapr. It sends all that is unfinished.
+func (in *instance) recover(withTimers bool) error {
+	if !in.rec.Exists() {
+		return nil
+	}
+	var reminders []reminder
+	switch {
+	case in.book.ended != nil && withTimers:
+		return in.schedule(in.start, in.appendRetention(nil, in.book.ended))
+	case in.book.ended != nil:
+		return in.resend()
+	case withTimers:
+		for _, i := range in.book.open() {
+			reminders = appendTimer(reminders, in.start, in.rec.History[i])
+		}
+	}
+	if err := in.schedule(in.start, reminders); err != nil {
+		return err
+	}
+	in.retryStalled = true
+	if err := in.resend(); err != nil {
+		return err
+	}
+	// The former owner may only be slow. This write keeps it from making one that nobody would follow up.
+	return in.commit(change{})
+}
+
+// settled returns nil if an instance that has ended has nothing more to tell others, so that its record may go.
+func (in *instance) settled() error {
+	if !in.reviewed && (in.start.GetExecutionStarted().GetParentInstance() != nil || slices.ContainsFunc(in.book.open(), in.concernsOthers)) {
+		s := in.e.o.Scheduler
+		jobs, err := s.List(in.ctx, &schedulerv1.ListJobsRequest{Metadata: s.ReminderMetadata(in.e.workflowType, in.id)})
+		if err != nil {
+			return fmt.Errorf("list the reminders of workflow instance %s: %s", in.id, status.Convert(err).Message())
+		}
+		if slices.ContainsFunc(jobs, func(job *schedulerv1.NamedJob) bool { return strings.Contains(job.GetName(), recoveryPrefix) }) {
+			if err := in.resend(); err != nil {
+				return err
+			}
+		}
+		in.reviewed = true
+	}
+	if len(in.effects) == 0 {
+		return nil
+	}
+	if stuck := in.e.troublesOf(in.id); len(stuck) > 0 {
+		return refuse(codes.Aborted, "the workflow instance %s has ended, but cannot tell its parent or a child: try again later, or purge it by force: %s", in.id, stuck[0].Error)
+	}
+	return errParked
+}
+
+func (in *instance) concernsOthers(index int) bool {
+	e := in.rec.History[index]
+	return e.GetChildWorkflowInstanceCreated() != nil || e.GetEventSent() != nil
+}

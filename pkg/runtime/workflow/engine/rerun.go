@@ -1,0 +1,47 @@
+package engine
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
+)
+
+// Rerun creates an instance that goes on from an event of one that has ended, and returns its id.
+func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRequest) (string, error) {
+	id, err := rerun.NewID(req)
+	if err != nil {
+		return "", err
+	}
+	return id, e.call(ctx, address{id: id}, methodRerun, req, nil)
+}
+
+// rerun answers methodRerun. The owner of the new instance reads the source itself, which may be too large for a call.
+func (e *Engine) rerun(ctx context.Context, id string, req *protos.RerunWorkflowFromEventRequest) error {
+	source, err := e.read(ctx, req.GetSourceInstanceID())
+	if errors.Is(err, record.ErrNotFound) {
+		return refusal{status.Convert(rerun.NoSource(req.GetSourceInstanceID()))}
+	} else if _, damaged := errors.AsType[*record.DamagedError](err); damaged {
+		return refuse(codes.FailedPrecondition, "%v", err)
+	} else if err != nil {
+		return err
+	}
+	history, err := rerun.History(source.History, req, id, e.o.Clock.Now())
+	if err != nil {
+		return refusal{status.Convert(err)}
+	}
+	return e.submit(ctx, id, &request{do: func(in *instance) error {
+		switch {
+		case !in.exists():
+			return in.commit(change{Change: record.Change{Reset: true, History: history, Propagated: source.Propagated}})
+		case executionOf(in.start) == executionOf(firstStart(history, nil)): // a write that has failed was executed
+			return nil
+		}
+		return refusal{status.Convert(rerun.Exists(id))}
+	}})
+}

@@ -1,0 +1,154 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+)
+
+const (
+	// appearWithin is how long a wait lets an instance take to exist, such as a child that is about to be created.
+	appearWithin = 10 * time.Second
+	// pollEvery is how often a wait reads the store while the instance has no owner.
+	pollEvery = 250 * time.Millisecond
+	// lookupTimeout limits the wait for placement where the store can answer too.
+	lookupTimeout = time.Second
+)
+
+// The conditions of methodWait.
+const (
+	untilStarted = "started"
+	untilEnded   = "ended"
+	// untilSteered holds when no suspension or resumption waits for a turn that can come.
+	untilSteered = "steered"
+)
+
+// Get describes an instance, with its input and output. It needs no owner. A damaged one has the status FAILED.
+func (e *Engine) Get(ctx context.Context, id string) (*protos.WorkflowState, error) {
+	if !e.canExist(id) {
+		return nil, errNotFound(id)
+	}
+	s, err := e.o.Records.Get(ctx, id)
+	if errors.Is(err, record.ErrNotFound) {
+		return nil, errNotFound(id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return stateOf(s), nil
+}
+
+func stateOf(s record.Summary) *protos.WorkflowState {
+	start, end := s.Start.GetExecutionStarted(), s.End.GetExecutionCompleted()
+	state := &protos.WorkflowState{
+		InstanceId: s.ID, Name: s.Name, Version: start.GetVersion(), WorkflowStatus: s.Status, Tags: start.GetTags(),
+		ExecutionId: start.GetWorkflowInstance().GetExecutionId(), ScheduledStartTimestamp: start.GetScheduledStartTimestamp(),
+		CreatedTimestamp: timestamppb.New(s.Created), LastUpdatedTimestamp: timestamppb.New(s.Updated), CompletedTimestamp: s.End.GetTimestamp(),
+		Input: start.GetInput(), Output: end.GetResult(), CustomStatus: s.CustomStatus, FailureDetails: end.GetFailureDetails(),
+	}
+	if parent := start.GetParentInstance(); parent != nil {
+		state.ParentInstanceId = wrapperspb.String(parent.GetWorkflowInstance().GetInstanceId())
+		if parent.AppID != nil {
+			state.ParentAppId = wrapperspb.String(parent.GetAppID())
+		}
+	}
+	if s.Damage != nil && end == nil {
+		state.WorkflowStatus, state.FailureDetails = failed, lost(s.Damage)
+	}
+	return state
+}
+
+// WaitStarted is Get, once the instance is no longer PENDING.
+func (e *Engine) WaitStarted(ctx context.Context, id string) (*protos.WorkflowState, error) {
+	return e.wait(ctx, id, untilStarted)
+}
+
+// WaitEnded is Get, once the instance has ended. Like WaitStarted, it outlasts moves of the instance and times without
+// an owner. It fails with NotFound if the instance is purged, or does not exist within 10 seconds.
+func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowState, error) {
+	return e.wait(ctx, id, untilEnded)
+}
+
+func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
+	for giveUp := time.Now().Add(appearWithin); ; {
+		if e.hasOwner(ctx, id) {
+			state := new(protos.WorkflowState)
+			if err := e.call(ctx, address{id: id}, methodWait, wrapperspb.String(condition), state); err == nil {
+				return state, nil
+			} else if isFinal(err) {
+				return nil, err
+			}
+		}
+		stored, err := e.Get(ctx, id)
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case err == nil && (condition == untilSteered || reached(condition, stored.GetWorkflowStatus())):
+			return stored, nil
+		case err == nil:
+			giveUp = time.Time{}
+		case errors.Is(err, state.ErrNoActorStore), status.Code(err) == codes.NotFound && time.Now().After(giveUp):
+			return nil, err
+		}
+		resiliency.Sleep(ctx, pollEvery)
+	}
+}
+
+func reached(condition string, s protos.OrchestrationStatus) bool {
+	return hasEnded(s) || condition == untilStarted && s != pending
+}
+
+// await answers methodWait.
+func (e *Engine) await(ctx context.Context, id, condition string) (proto.Message, error) {
+	var state *protos.WorkflowState
+	var alarm *time.Timer
+	giveUp := time.Now().Add(appearWithin)
+	err := e.submit(ctx, id, &request{do: func(in *instance) error {
+		if !in.rec.Exists() {
+			if !time.Now().Before(giveUp) {
+				return errNotFound(id)
+			}
+			if alarm == nil {
+				alarm = time.AfterFunc(appearWithin, func() { in.post(nil) })
+			}
+			return errParked
+		}
+		giveUp = time.Time{}
+		if !reached(condition, in.book.status()) && (condition != untilSteered || in.steering()) {
+			return errParked
+		}
+		s := in.rec.Summary()
+		s.Start, s.End, s.CustomStatus = in.start, in.book.ended, in.rec.CustomStatus
+		state = stateOf(s)
+		return nil
+	}})
+	if err != nil {
+		return nil, err
+	}
+	return state, nil
+}
+
+// steering reports whether a suspension or a resumption is about to take effect.
+func (in *instance) steering() bool {
+	return in.runnable() && slices.ContainsFunc(in.rec.Inbox, func(e *event) bool { return e.GetExecutionSuspended() != nil || e.GetExecutionResumed() != nil })
+}
+
+// hasOwner reports whether some replica of the app has a worker.
+func (e *Engine) hasOwner(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	_, err := e.o.Placement.Lookup(ctx, e.workflowType, id)
+	return err == nil
+}

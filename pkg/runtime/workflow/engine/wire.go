@@ -1,0 +1,182 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+)
+
+// The methods of an instance's actor, with their bodies. The first three are Dapr's, and other apps may call them.
+const (
+	methodCreate   = "CreateWorkflowInstance" // CreateWorkflowInstanceRequest -> WorkflowState with only the status
+	methodAddEvent = "AddWorkflowEvent"       // HistoryEvent
+	methodPurge    = "PurgeWorkflowState"     // PurgeInstancesRequest, which may be empty -> PurgeInstancesResponse
+	methodWait     = "WaitForStatus"          // StringValue with a condition -> WorkflowState
+	methodRerun    = "RerunFromSource"        // RerunWorkflowFromEventRequest, to the new instance
+	methodRecover  = "Recover"
+	methodTroubles = "Troubles" // -> BytesValue with JSON
+)
+
+// These headers keep a call from acting on another instance that has the same id.
+const (
+	executionHeader = "Dapr-Workflow-Execution"
+	parentHeader    = "Dapr-Workflow-Parent"
+)
+
+// ErrNoWorker means that no replica of an app has a connected worker, so that its instances have no owner.
+var ErrNoWorker = errors.New("no workflow worker is connected")
+
+// WorkflowType returns the actor type whose ids are the instances of an app.
+func WorkflowType(namespace, appID string) string {
+	return "dapr.internal." + namespace + "." + appID + ".workflow"
+}
+
+// RetentionType returns the actor type whose reminders purge the instances of an app.
+func RetentionType(namespace, appID string) string {
+	return "dapr.internal." + namespace + "." + appID + ".retentioner"
+}
+
+// address names an instance, and says what the caller expects of it.
+type address struct {
+	// appID is empty for this app.
+	appID, id string
+	expectation
+}
+
+// expectation has the id of the execution and that of the parent, or is empty where any will do.
+type expectation struct{ execution, parent string }
+
+// metBy reports whether an ExecutionStarted, which may be nil, is that of the expected instance.
+func (x expectation) metBy(started *event) bool {
+	parent := started.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId()
+	return (x.execution == "" || x.execution == executionOf(started)) && (x.parent == "" || x.parent == parent)
+}
+
+func expectationOf(h http.Header) expectation {
+	return expectation{execution: h.Get(executionHeader), parent: h.Get(parentHeader)}
+}
+
+// call calls the owner of an instance. in and out may be nil. A refusal of the owner comes back as a gRPC status.
+func (e *Engine) call(ctx context.Context, to address, method string, in, out proto.Message) error {
+	actor := host.Actor{Type: e.workflowType, ID: to.id}
+	if to.appID == "" {
+		to.appID = e.o.AppID
+	} else {
+		actor.Type = WorkflowType(e.o.Namespace, to.appID)
+	}
+	if err := host.CheckActor(actor); err != nil {
+		return status.Errorf(codes.InvalidArgument, "the workflow instance %.100q of the app %.100q cannot exist: %v", to.id, to.appID, err)
+	}
+	data, err := proto.Marshal(in)
+	if err != nil {
+		return status.Errorf(codes.InvalidArgument, "the request for the workflow instance %q is invalid: %v", to.id, err)
+	}
+	req := &app.Request{Verb: http.MethodPost, Path: method, Header: make(http.Header, 4), Data: data, ContentLength: int64(len(data))}
+	if to.execution != "" {
+		req.Header[executionHeader] = []string{to.execution}
+	}
+	if to.parent != "" {
+		req.Header[parentHeader] = []string{to.parent}
+	}
+	resp, err := e.o.Actors.Call(ctx, host.Call{Actor: actor, Request: req})
+	switch {
+	case errors.Is(err, placementclient.ErrNoHost):
+		return fmt.Errorf("%w to a sidecar of the app %s: start the app's worker (%w)", ErrNoWorker, to.appID, err)
+	case err != nil:
+		return err
+	case resp.Status != 0 && !resp.IsHTTP():
+		return status.Error(codes.Code(resp.Status), resp.Message)
+	case out == nil:
+		return nil
+	}
+	return proto.Unmarshal(resp.Data, out)
+}
+
+// refusal is an answer of an instance that a repetition would not change.
+type refusal struct{ s *status.Status }
+
+func refuse(code codes.Code, format string, a ...any) error {
+	return refusal{status.Newf(code, format, a...)}
+}
+
+func (r refusal) Error() string { return r.s.Message() }
+
+func (r refusal) GRPCStatus() *status.Status { return r.s }
+
+func errNotFound(id string) error { return refuse(codes.NotFound, "no such instance exists: %s", id) }
+
+// Turn implements host.Handler for WorkflowType and RetentionType, which must be concurrent types.
+func (e *Engine) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
+	if c.Reminder != nil {
+		return nil, e.remind(ctx, c)
+	}
+	out, err := e.serve(ctx, c)
+	if r, ok := errors.AsType[refusal](err); ok {
+		return &app.Response{Status: int(r.s.Code()), Message: r.s.Message()}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	data, err := proto.Marshal(out)
+	return &app.Response{Status: http.StatusOK, Data: data}, err
+}
+
+// Deactivate implements host.Handler.
+func (*Engine) Deactivate(context.Context, host.Actor, host.Reason) error { return nil }
+
+// serve runs a method of an instance that this sidecar owns.
+func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error) {
+	expected, method := expectationOf(c.Request.Header), c.Request.Path
+	switch {
+	case c.Type != e.workflowType:
+	case method == methodAddEvent:
+		return decoding(c, func(added *event) (proto.Message, error) { return nil, e.addEvent(ctx, c.ID, expected, added) })
+	case method == methodCreate:
+		return decoding(c, func(req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
+			return e.create(ctx, c.ID, req)
+		})
+	case method == methodPurge:
+		return decoding(c, func(req *protos.PurgeInstancesRequest) (proto.Message, error) {
+			n, err := e.purgeOwn(ctx, c.ID, expected, PurgeOptions{Recursive: req.GetRecursive(), Force: req.GetForce()})
+			return &protos.PurgeInstancesResponse{DeletedInstanceCount: int32(n)}, err
+		})
+	case c.Caller.AppID != e.o.AppID:
+		return nil, refuse(codes.PermissionDenied, "only the app %s itself may call the method %.100q of its workflows", e.o.AppID, method)
+	case method == methodWait:
+		return decoding(c, func(condition *wrapperspb.StringValue) (proto.Message, error) {
+			return e.await(ctx, c.ID, condition.GetValue())
+		})
+	case method == methodRerun:
+		return decoding(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
+			return nil, e.rerun(ctx, c.ID, req)
+		})
+	case method == methodRecover:
+		return nil, e.submit(ctx, c.ID, &request{do: func(in *instance) error { return in.recover(true) }})
+	case method == methodTroubles:
+		return e.troubles(c.ID)
+	}
+	return nil, refuse(codes.Unimplemented, "the type %s has no method %.100q", c.Type, method)
+}
+
+// decoding passes the body of a call to a function.
+func decoding[T any, M interface {
+	*T
+	proto.Message
+}](c *host.Call, serve func(M) (proto.Message, error)) (proto.Message, error) {
+	body := M(new(T))
+	if err := proto.Unmarshal(c.Request.Data, body); err != nil {
+		return nil, refuse(codes.InvalidArgument, "the body of %s is invalid: %v", c.Request.Path, err)
+	}
+	return serve(body)
+}
