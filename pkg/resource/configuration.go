@@ -150,9 +150,9 @@ type MetricLabel struct {
 
 // MetricWorkflow sets the buckets of workflow metrics.
 type MetricWorkflow struct {
-	// LatencyDistributionBuckets are the upper bounds of the buckets.
+	// LatencyDistributionBuckets are the upper bounds of the buckets. Default: those of the other latencies.
 	LatencyDistributionBuckets []int `json:"latencyDistributionBuckets,omitempty"`
-	// LatencyDistributionUnits is the unit of the bounds.
+	// LatencyDistributionUnits is the unit of the bounds, such as s or 100ms. Default: ms.
 	LatencyDistributionUnits string `json:"latencyDistributionUnits,omitempty"`
 }
 
@@ -385,6 +385,7 @@ func (c *Configuration) validate(d *decoder) {
 	}
 	c.validateSecrets(d)
 	c.validateAccess(d)
+	c.validateWorkflow(d)
 	validateRules(d, "spec.api.allowed", c.Spec.API.Allowed)
 	validateRules(d, "spec.api.denied", c.Spec.API.Denied)
 	for i, f := range c.Spec.Features {

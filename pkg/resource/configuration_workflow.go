@@ -1,0 +1,82 @@
+package resource
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// validateWorkflow reports the values for workflows that have no effect, and removes them.
+func (c *Configuration) validateWorkflow(d *decoder) {
+	ignore := func(field, format string, args ...any) {
+		d.problem(field, format, args...)
+		d.harmless(field)
+	}
+	w := &c.Spec.Workflow
+	for _, limit := range []struct {
+		name  string
+		value *int
+	}{
+		{"maxConcurrentWorkflowInvocations", &w.MaxConcurrentWorkflowInvocations}, {"maxConcurrentActivityInvocations", &w.MaxConcurrentActivityInvocations},
+		{"globalMaxConcurrentWorkflowInvocations", &w.GlobalMaxConcurrentWorkflowInvocations}, {"globalMaxConcurrentActivityInvocations", &w.GlobalMaxConcurrentActivityInvocations},
+	} {
+		if *limit.value < 0 {
+			ignore("spec.workflow."+limit.name, "%d limits nothing: use 1 or more, or remove the field", *limit.value)
+			*limit.value = 0
+		}
+	}
+	effective := func(name string, limits []ConcurrencyLimit) (kept []ConcurrencyLimit) {
+		for i, l := range limits {
+			switch item := fmt.Sprintf("spec.workflow.%s[%d]", name, i); {
+			case l.Name == "":
+				ignore(item+".name", "missing, so the item limits nothing")
+			case l.MaxConcurrent < 1:
+				ignore(item+".maxConcurrent", "%d limits nothing: use 1 or more, or remove the item", l.MaxConcurrent)
+			case slices.ContainsFunc(kept, func(k ConcurrencyLimit) bool { return k.Name == l.Name }):
+				ignore(item+".name", "%q has a limit already, and that one applies: remove one of them", l.Name)
+			default:
+				kept = append(kept, l)
+			}
+		}
+		return kept
+	}
+	w.WorkflowConcurrencyLimits = effective("workflowConcurrencyLimits", w.WorkflowConcurrencyLimits)
+	w.ActivityConcurrencyLimits = effective("activityConcurrencyLimits", w.ActivityConcurrencyLimits)
+	p := &w.StateRetentionPolicy
+	for i, keep := range []**Duration{&p.AnyTerminal, &p.Completed, &p.Failed, &p.Terminated} {
+		if *keep != nil && **keep < 0 {
+			name := [...]string{"anyTerminal", "completed", "failed", "terminated"}[i]
+			ignore("spec.workflow.stateRetentionPolicy."+name, "%s is negative, and ignored: use 0s to purge at once", time.Duration(**keep))
+			*keep = nil
+		}
+	}
+	if m := c.Metrics().Workflow; m != nil && m.unit() <= 0 {
+		ignore("spec.metrics.workflow.latencyDistributionUnits", "%q is no unit, so the buckets are ignored: use one such as ms, s or 100ms", m.LatencyDistributionUnits)
+	}
+}
+
+// unit is not positive if the unit has a mistake.
+func (m *MetricWorkflow) unit() time.Duration {
+	text := cmp.Or(m.LatencyDistributionUnits, "ms")
+	unit, err := time.ParseDuration(text)
+	if err != nil {
+		unit, _ = time.ParseDuration("1" + text) // 0 after an error
+	}
+	return unit
+}
+
+// WorkflowBuckets returns the buckets for the latencies of workflows, in milliseconds and in ascending order. It
+// returns nil if the Configuration names none.
+func (m MetricSpec) WorkflowBuckets() []float64 {
+	bounds, unit := m.LatencyDistributionBuckets, time.Millisecond
+	if w := m.Workflow; w != nil && len(w.LatencyDistributionBuckets) > 0 && w.unit() > 0 {
+		bounds, unit = w.LatencyDistributionBuckets, w.unit()
+	}
+	var buckets []float64
+	for _, bound := range bounds {
+		buckets = append(buckets, float64(bound)*float64(unit)/float64(time.Millisecond))
+	}
+	slices.Sort(buckets)
+	return slices.Compact(buckets)
+}
