@@ -90,11 +90,15 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 		delete(md, tokenKey)
 		ctx = metadata.NewIncomingContext(ctx, md)
 	}
-	if _, known := s.methods[fullMethod]; !known && set.refusesProxy {
+	m, known := s.methods[fullMethod]
+	if !known && set.refusesProxy {
 		return ctx, noTrace, errNotAllowed
 	}
 	if refusal := set.refused[fullMethod]; refusal != nil {
 		return ctx, noTrace, refusal
+	}
+	if m.untraced {
+		return ctx, noTrace, nil
 	}
 	admitted, end = trace(ctx, set.Tracer, fullMethod)
 	return admitted, end, nil

@@ -46,6 +46,7 @@ type method struct {
 	// building block implements the method.
 	operation     apifilter.Operation
 	errorCategory string
+	untraced      bool
 }
 
 // register registers one Dapr service that passes each method to its building
@@ -60,7 +61,7 @@ func register(s *grpc.Server, blocks []Methods) map[string]method {
 				panic("grpcapi: two building blocks implement " + name)
 			}
 			servers[name] = b.Server
-			methods[prefix+name] = method{b.Operation(name), cmp.Or(b.ErrorCategory, b.Group)}
+			methods[prefix+name] = method{operation: b.Operation(name), errorCategory: cmp.Or(b.ErrorCategory, b.Group)}
 		}
 	}
 	// take returns the server of a method and removes it from servers.

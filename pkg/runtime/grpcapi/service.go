@@ -19,6 +19,8 @@ type Service struct {
 	Group string
 	// Version is their version in these lists. The default is "v1".
 	Version string
+	// Untraced names the methods whose calls get no span, such as "Hello".
+	Untraced []string
 }
 
 // Operation returns what the allow and deny lists know about each method of the service.
@@ -29,11 +31,15 @@ func (s Service) Operation() apifilter.Operation {
 // register registers the service, and adds its methods to methods by their full names.
 func (s Service) register(server *grpc.Server, methods map[string]method) {
 	server.RegisterService(s.Desc, s.Server)
-	prefix, each := "/"+s.Desc.ServiceName+"/", method{s.Operation(), s.Group}
+	prefix, each := "/"+s.Desc.ServiceName+"/", method{operation: s.Operation(), errorCategory: s.Group}
 	for _, m := range s.Desc.Methods {
 		methods[prefix+m.MethodName] = each
 	}
 	for _, m := range s.Desc.Streams {
 		methods[prefix+m.StreamName] = each
+	}
+	each.untraced = true
+	for _, name := range s.Untraced {
+		methods[prefix+name] = each
 	}
 }

@@ -228,7 +228,7 @@ func (m *Metrics) path(route *Route, path string) string {
 	if m.o.LowCardinality || route.Name == notFoundName {
 		return ""
 	}
-	return hideSegment(firstSegments(path, route.MetricSegments), route.MetricID)
+	return hideSegment(firstSegments(path, route.MetricSegments), route.MetricID) + route.MetricTail
 }
 
 // hideSegment replaces the nth segment of a path by "{id}", unless n is below 2 or the path has fewer.

@@ -32,6 +32,8 @@ type Route struct {
 	MetricSegments int
 	// MetricID is the position of a later segment that the label has as "{id}", 2 for the second; 0 means none.
 	MetricID int
+	// MetricTail follows these segments in the label, such as "/{instanceId}/pause".
+	MetricTail string
 	// Name replaces the URL in the log of API calls if URLs are obfuscated,
 	// such as "GetState".
 	Name string
@@ -45,6 +47,8 @@ type Route struct {
 	// YieldsToApp leaves a request that names an app in a header to the fallback,
 	// because the path may be one of that app.
 	YieldsToApp bool
+	// Untraced gives its requests no span, because tools poll it.
+	Untraced bool
 	// Extends is that of apifilter.Operation.
 	Extends string
 }

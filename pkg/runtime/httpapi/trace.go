@@ -13,7 +13,7 @@ import (
 // context in the header of the request and passes it on.
 func (a *api) trace(t *tracing.Tracer, next step) step {
 	return func(rec *recorder, r *http.Request) {
-		if rec.route.AlwaysAllowed { // no spans of health checks
+		if rec.route.AlwaysAllowed || rec.route.Untraced { // no spans of health checks
 			next(rec, r)
 			return
 		}
