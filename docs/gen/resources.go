@@ -42,8 +42,7 @@ custom resources.
 var noEffect = []string{
 	"MCPServer",
 	"Configuration.spec.httpPipeline.handlers[].selector", "Configuration.spec.appHttpPipeline.handlers[].selector",
-	"Configuration.spec.metrics.rules", "Configuration.spec.metrics.workflow",
-	"Configuration.spec.workflow",
+	"Configuration.spec.metrics.rules",
 }
 
 // controlPlaneOnly is a section that sidecars do not use.

@@ -70,19 +70,20 @@ type Instance struct {
 	CustomStatus string    `json:"customStatus,omitempty"`
 	// Failure is the message of a failed instance, or why the instance cannot be read.
 	Failure string `json:"failureMessage,omitempty"`
-	// Parent is the id of the instance that has started this one. A Page may lack it.
+	// Parent is the id of the instance that has started this one.
 	Parent string `json:"parentInstanceID,omitempty"`
 	// Input and Output are as the SDK has serialized them. A Page lacks them.
 	Input  *string `json:"input,omitempty"`
 	Output *string `json:"output,omitempty"`
 }
 
-// Page is a part of the instances that match a Query, in the order of the store. It may be short or empty even if
-// more follow, because the work for one page is limited.
+// Page is a part of the instances that match a Query, the newest first.
 type Page struct {
 	AppID     string     `json:"appID"`
 	Namespace string     `json:"namespace"`
 	Instances []Instance `json:"instances"`
+	// Total is how many instances match, on all pages.
+	Total int `json:"total"`
 	// Token continues the list in the next Query. It is empty at the end.
 	Token string `json:"token,omitempty"`
 }

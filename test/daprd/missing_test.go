@@ -1,7 +1,6 @@
 package daprd
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"testing"
@@ -14,36 +13,23 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-func TestErrorsNameMissingBlocks(t *testing.T) {
+func TestPathsOfWorkflowsYieldToApps(t *testing.T) {
 	t.Parallel()
 	s := start(t, "a", given{args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "the app: "+r.URL.Path)
 	})}})
-	for _, tt := range []struct{ method, path, block string }{
-		{"POST", "/v1.0-beta1/workflows/dapr/w/start", "workflow"},
-	} {
-		a := s.call(tt.method, tt.path, "{}")
-		require.Equal(t, http.StatusNotImplemented, a.status, "%s: %s", tt.path, a.body)
-		var body struct{ ErrorCode, Message string }
-		require.NoError(t, json.Unmarshal([]byte(a.body), &body))
-		require.Equal(t, "ERR_NOT_IMPLEMENTED", body.ErrorCode)
-		require.Equal(t, `the building block "`+tt.block+`" is not available yet`, body.Message)
-	}
-
-	// Other paths and calls of apps are not affected.
 	for _, path := range []string{"/lock/store", "/v1.0/locker", "/v1.0"} {
 		require.Equal(t, http.StatusNotFound, s.call("POST", path, "").status, path)
 	}
-	require.Equal(t, "the app: /v1.0/workflows/x", s.call("POST", "/v1.0/workflows/x", "", "dapr-app-id: a").body)
-
-	_, err := s.StartWorkflowBeta1(t.Context(), &runtimev1.StartWorkflowRequest{})
-	require.Equal(t, codes.Unimplemented, status.Code(err))
-	require.Equal(t, "method StartWorkflowBeta1 is not available yet", status.Convert(err).Message())
+	for _, path := range []string{"/v1.0/workflows/x", "/v1.0/workflows/dapr/w/start"} {
+		require.Equal(t, "the app: "+path, s.call("POST", path, "", "dapr-app-id: a").body)
+	}
 }
 
-func TestEveryMethodAnswersOrSaysThatItIsNotAvailable(t *testing.T) {
+func TestEveryMethodAnswers(t *testing.T) {
 	t.Parallel()
-	require.NotContains(t, availableMethods(start(t, "a", given{})), "StartWorkflowBeta1")
+	desc := runtimev1.Dapr_ServiceDesc
+	require.Len(t, availableMethods(start(t, "a", given{})), len(desc.Methods)+len(desc.Streams)-1, "all but Shutdown")
 }
 
 // availableMethods returns the methods of the Dapr service that do not answer that they are not available yet.

@@ -615,7 +615,7 @@ func TestParity(t *testing.T) {
 			if stable != name && slices.Contains(methods, stable) || slices.Contains(notInTable, name) {
 				continue
 			}
-			if strings.Contains(name, "Job") || strings.Contains(name, "Actor") { // they need the control plane, so test/actors compares them
+			if strings.Contains(name, "Job") || strings.Contains(name, "Actor") || strings.Contains(name, "Workflow") { // they need the control plane, so test/actors and test/workflows compare them
 				continue
 			}
 			require.True(t, called[service+name], "no case calls %s over gRPC", name)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -58,7 +57,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 	}
 	v.public = httpapi.New(public)
 	api := public
-	api.Public, api.Fallback, api.Origins, api.Token = false, orNotAvailable(s.invoke.Fallback), o.AllowedOrigins, o.APIToken
+	api.Public, api.Fallback, api.Origins, api.Token = false, s.invoke.Fallback, o.AllowedOrigins, o.APIToken
 	api.RefuseWebsites = o.SameUserOnly && o.UnixDomainSocket == "" // browsers do not use sockets
 	api.Routes = slices.Concat(api.Routes, s.pauseRoutes())
 	v.http = httpapi.New(api)
@@ -92,7 +91,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 
 // checkAPI checks the sections of the Configuration that concern the API.
 func (s *Sidecar) checkAPI(c *resource.Configuration) error {
-	err := errors.Join(apiFilter(c).Validate(operations(s.blocks), slices.Collect(maps.Keys(notAvailable))), httpMetrics(c).Validate())
+	err := errors.Join(apiFilter(c).Validate(operations(s.blocks), nil), httpMetrics(c).Validate())
 	if err != nil {
 		return fmt.Errorf("Configuration %s: %w", c.Name(), err)
 	}

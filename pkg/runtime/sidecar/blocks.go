@@ -2,15 +2,10 @@ package sidecar
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"slices"
-	"strings"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
-	"google.golang.org/grpc/codes"
 
-	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
@@ -64,6 +59,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics})
 	cryptography := crypto.New(crypto.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.actors = s.newActors(states, rules)
+	s.workflows = s.newWorkflows(states)
 	return []block.Block{
 		rules,
 		s.tracer,
@@ -82,6 +78,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		conversation.New(conversation.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		lock.New(lock.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		s.actors,
+		s.workflows,
 		jobs.New(jobs.Options{
 			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app,
 			Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
@@ -90,12 +87,6 @@ func (s *Sidecar) newBlocks() []block.Block {
 		metadata.New(s.describe, &s.extended),
 		shutdown.Block{Stop: func() { s.end(nil) }, Force: func() { s.end(errForced) }},
 	}
-}
-
-// notAvailable names the building blocks of Dapr that newBlocks does not have
-// yet, by API group. In an HTTP path, the group follows the version.
-var notAvailable = map[string]string{
-	"workflows": "workflow",
 }
 
 // each calls f for every block that implements T.
@@ -150,23 +141,6 @@ func operations(blocks []block.Block) []apifilter.Operation {
 		all = append(all, service.Operation())
 	}
 	return all
-}
-
-// orNotAvailable changes the error of a request to a building block that is not
-// available yet. Otherwise the error would say that the request names no app.
-func orNotAvailable(fallback httpapi.HandlerFunc) httpapi.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		err := fallback(w, r)
-		if errors.Is(err, invoke.ErrNoTarget) {
-			version, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
-			group, _, _ := strings.Cut(rest, "/")
-			if name := notAvailable[group]; name != "" && strings.HasPrefix(version, "v1.0") {
-				return apierror.New("ERR_NOT_IMPLEMENTED", http.StatusNotImplemented, codes.Unimplemented,
-					"the building block %q is not available yet", name)
-			}
-		}
-		return err
-	}
 }
 
 // openResolver opens the name resolution that the Configuration selects. By

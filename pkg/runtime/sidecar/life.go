@@ -63,7 +63,7 @@ func (s *Sidecar) Run(ctx context.Context, reload <-chan struct{}) error {
 }
 
 // runParts starts everything and stops it in reverse: first the receivers of events, then the app's
-// actors, which still need the API, then the servers, which finish running calls, then the components.
+// workflows and actors, which still need the API, then the servers, which finish running calls, then the components.
 func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <-chan struct{}) error {
 	failed := make(chan error, 1)
 	phase := func() (phaseCtx context.Context, start func(func() error), stop func() error) {
@@ -133,7 +133,9 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	s.ready.Set(health.TargetRunning, "shutting down")
 	each(s.blocks, func(b block.Streamer) { b.EndStreams() })
 	err = firstOf(err, stopReceiving())
+	s.leaveWorkflows(ctx)
 	s.leaveActors(ctx)
+	s.workflows.Close()
 	return errors.Join(firstOf(err, stopServing(), stopActors(), stopOpening()), s.closeParts(ctx))
 }
 

@@ -11,14 +11,17 @@ import (
 
 // The operations that only one API has. In Dapr, this is the same.
 var (
-	onlyHTTP = []string{"DeactivateActor", "Healthz", "HealthzOutbound", "ListActors", "ListStateKeys", "ShowActorState", "WatchTopic"}
+	onlyHTTP = []string{
+		"DeactivateActor", "Healthz", "HealthzOutbound", "ListActors", "ListStateKeys", "ShowActorState", "WatchTopic",
+		"ChangeWorkflowInstance", "ExplainWorkflowInstance", "GetWorkflowHistory", "GetWorkflowInstance", "ListWorkflowInstances", "StartWorkflowInstance",
+	}
 	onlyGRPC = []string{"DeleteBulkState", "SubscribeActorEvents", "SubscribeTopicEvents", "UnregisterActorRemindersByType"}
 )
 
 // A new operation needs both APIs, with the same name. TestParity in test/daprd then wants a case for it.
 func TestOperationsHaveBothAPIs(t *testing.T) {
 	s := startSidecar(t, t.TempDir(), nil, "--app-id", "a").s
-	stable := func(name string) string { return regexp.MustCompile(`Alpha\d$`).ReplaceAllString(name, "") }
+	stable := func(name string) string { return regexp.MustCompile(`(Alpha|Beta)\d$`).ReplaceAllString(name, "") }
 	inHTTP, inGRPC := map[string]bool{}, map[string]bool{}
 	for _, r := range routes(s.blocks) {
 		inHTTP[stable(r.Name)] = true

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -208,7 +207,7 @@ func (s *Sidecar) usable(config *resource.Configuration, c *resource.Component) 
 	spec := specOf(c)
 	switch {
 	case s.owners[spec.Category()] == nil:
-		s.warnOnce(fmt.Sprintf("component %s (%s) is left out: the building block %q is not available yet", spec.Name, spec.Type, spec.Category()))
+		s.warnOnce(fmt.Sprintf("component %s (%s) is left out: the sidecar has no components of the category %q, so remove it", spec.Name, spec.Type, spec.Category()))
 	case config.Denies(spec.Type, spec.Version):
 		s.warnOnce(fmt.Sprintf("component %s is left out: the Configuration's spec.components.deny names its type %s", spec.Name, spec.Type))
 	default:
@@ -276,9 +275,7 @@ func sectionsWithoutEffect(c *resource.Configuration) []string {
 		{"spec.httpPipeline.handlers[].selector", selects(spec.HTTPPipeline)},
 		{"spec.appHttpPipeline.handlers[].selector", selects(spec.AppHTTPPipeline)},
 		{"spec.metrics.rules", len(c.Metrics().Rules) > 0},
-		{"spec.metrics.workflow", c.Metrics().Workflow != nil},
 		{"spec.mtls.tokenValidators", len(spec.MTLS.TokenValidators) > 0},
-		{"spec.workflow", !reflect.ValueOf(spec.Workflow).IsZero()},
 	} {
 		if s.set {
 			sections = append(sections, s.name)

@@ -27,6 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/secret"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/signals"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -70,6 +71,7 @@ type Sidecar struct {
 	middleware *middleware.Block
 	invoke     *invoke.Block
 	actors     *actor.Block
+	workflows  *workflow.Block
 	owners     map[string]component.Owner // by category
 	servers    *servers
 	opener     *opener.Opener

@@ -1,0 +1,71 @@
+package workflow
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// ownerTimeout limits the wait for what only the owner of an instance knows. An explanation is needed most when
+// the owner does not answer.
+const ownerTimeout = 10 * time.Second
+
+func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
+	ctx, id := r.Context(), idOf(r)
+	var summary record.Summary
+	facts := explain.Facts{AppID: b.o.AppID, ID: id, Now: b.o.Clock.Now()}
+	err := b.on(ctx, id, "", storeOnly, func(ctx context.Context) (err error) {
+		if summary, err = b.records.Get(ctx, id); errors.Is(err, record.ErrNotFound) {
+			return errNotFound(id)
+		} else if err != nil {
+			return err
+		}
+		instance, err := b.records.Load(ctx, id)
+		if damage, ok := errors.AsType[*record.DamagedError](err); ok {
+			facts.Damage = damage
+			return nil
+		} else if err != nil {
+			return err
+		}
+		facts.History, facts.Inbox, facts.FromDapr = instance.History, instance.Inbox, summary.FromDapr
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if facts.Damage == nil {
+		b.askOwner(ctx, &facts, summary.End != nil)
+	}
+	e := workflowapi.Explanation{Instance: listed(summary)}
+	e.Waits, e.More = explain.Waits(facts)
+	return httpapi.WriteJSON(w, http.StatusOK, e)
+}
+
+// askOwner adds the facts that are not in the store.
+func (b *Block) askOwner(ctx context.Context, facts *explain.Facts, ended bool) {
+	err := b.do(ctx, "", services, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
+		defer cancel()
+		// A call would wait some seconds for a worker.
+		_, err := b.o.Actors.Placement().Lookup(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), facts.ID)
+		if facts.NoWorker = errors.Is(err, placementclient.ErrNoHost); facts.NoWorker {
+			return nil
+		}
+		troubles, err := b.engine.Troubles(ctx, facts.ID)
+		for _, t := range troubles {
+			facts.Troubles = append(facts.Troubles, explain.Trouble(t))
+		}
+		return err
+	})
+	if err != nil && !ended {
+		facts.Troubles = append(facts.Troubles, explain.Trouble{Error: "the replica that owns the instance cannot be asked: " + err.Error()})
+	}
+}

@@ -1,0 +1,94 @@
+package workflow
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
+)
+
+const (
+	// releaseTimeout limits how long the instances take to leave this sidecar after its last worker.
+	releaseTimeout = 30 * time.Second
+	// drainPoll is how often Leave looks whether the activities have ended.
+	drainPoll = 10 * time.Millisecond
+)
+
+// connected makes the sidecar own instances and run activities while it has a worker.
+func (b *Block) connected(ctx context.Context, connected bool) {
+	b.hosting.Lock()
+	defer b.hosting.Unlock()
+	if !connected || b.leaving.Load() {
+		ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+		defer cancel()
+		b.o.Actors.HostInternal(ctx)
+		return
+	}
+	if err := b.usable(services); err != nil {
+		b.log.Warn("a worker has connected, but " + err.Error())
+	}
+	if b.o.Scheduler == nil { // a store may appear with a reload, but this never does
+		return
+	}
+	ns, appID, instances := b.o.Namespace, b.o.AppID, host.Settings{Concurrent: true}
+	b.o.Actors.HostInternal(ctx,
+		actor.InternalType{Name: engine.WorkflowType(ns, appID), Settings: instances, Handler: b.engine},
+		actor.InternalType{Name: engine.RetentionType(ns, appID), Settings: instances, Handler: b.engine},
+		actor.InternalType{Name: activity.Type(ns, appID), Settings: activity.Settings(), Handler: b.activities},
+	)
+}
+
+// Leave waits up to drain until the running activities have ended and their results are recorded, and begins no
+// others. Then it hands the instances to other sidecars, and ends the workers' streams and the calls that wait. The
+// workers need the API in that time. Call it once.
+func (b *Block) Leave(ctx context.Context, drain time.Duration) {
+	b.leaving.Store(true)
+	draining, cancel := context.WithTimeout(ctx, drain)
+	defer cancel()
+	for b.activities.Busy() && resiliency.Sleep(draining, drainPoll) {
+		continue
+	}
+	b.stop()
+	b.connected(ctx, false)
+	b.pool.Close()
+}
+
+// Close ends the work in the background. Call it after Leave, and before the state store is closed.
+func (b *Block) Close() {
+	b.activities.Close()
+	b.engine.Close()
+}
+
+// activityWorkers are the workers as package activity sees them: with spans and metrics, and absent while the app
+// or the sidecar is being stopped.
+type activityWorkers struct {
+	*workers.Pool
+	block *Block
+}
+
+// RunActivity implements activity.Workers.
+func (w activityWorkers) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+	if w.block.leaving.Load() {
+		return nil, workers.ErrNoWorker
+	}
+	leave, err := w.block.o.Gate.Enter()
+	if err != nil {
+		return nil, workers.ErrNoWorker
+	}
+	defer leave()
+	within, end := w.block.observer.Activity(ctx, req)
+	req.ParentTraceContext = within
+	res, err := w.Pool.RunActivity(ctx, req)
+	if !errors.Is(err, workers.ErrNoWorker) { // that was no attempt
+		end(res, err)
+	}
+	return res, err
+}

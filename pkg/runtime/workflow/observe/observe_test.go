@@ -1,0 +1,41 @@
+package observe_test
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
+)
+
+func TestLatencyCountsFromTheStartTimeAndNamesAreLimited(t *testing.T) {
+	registry, created := prometheus.NewRegistry(), time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
+	o := observe.New(observe.Options{Metrics: registry})
+	begin := func(name string) {
+		o.Began(&protos.HistoryEvent{Timestamp: timestamppb.New(created), EventType: &protos.HistoryEvent_ExecutionStarted{
+			ExecutionStarted: &protos.ExecutionStartedEvent{Name: name, ScheduledStartTimestamp: timestamppb.New(created.Add(time.Hour))},
+		}}, created.Add(time.Hour+7*time.Millisecond))
+	}
+	begin("while off")
+	o.SetMetrics(true, nil)
+	begin("with other buckets")
+	o.SetMetrics(true, []float64{10})
+	for i := range 1002 {
+		begin(strconv.Itoa(i))
+	}
+
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	require.Len(t, families, 1)
+	series := families[0].GetMetric()
+	require.Len(t, series, 1001)
+	assert.Equal(t, "(other)", series[0].GetLabel()[1].GetValue())
+	assert.InDelta(t, 14, series[0].GetHistogram().GetSampleSum(), 0.001)
+	assert.Len(t, series[0].GetHistogram().GetBucket(), 1)
+}

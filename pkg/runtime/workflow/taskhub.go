@@ -1,0 +1,171 @@
+package workflow
+
+import (
+	"context"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+)
+
+// Services returns the service that the workflow SDKs call.
+func (b *Block) Services() []grpcapi.Service {
+	return []grpcapi.Service{{
+		Desc: &protos.TaskHubSidecarService_ServiceDesc, Server: taskHub{block: b}, Group: group,
+		// Each call of a worker would begin a trace of its own.
+		Untraced: []string{"Hello", "GetWorkItems", "CompleteActivityTask", "CompleteWorkflowTask", "CompleteOrchestratorTask"},
+	}}
+}
+
+// taskHub implements TaskHubSidecarService.
+type taskHub struct {
+	protos.UnimplementedTaskHubSidecarServiceServer
+	block *Block
+}
+
+// Hello implements protos.TaskHubSidecarServiceServer.
+func (taskHub) Hello(context.Context, *emptypb.Empty) (*emptypb.Empty, error) {
+	return new(emptypb.Empty), nil
+}
+
+// GetWorkItems implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) GetWorkItems(req *protos.GetWorkItemsRequest, stream protos.TaskHubSidecarService_GetWorkItemsServer) error {
+	return h.block.pool.Serve(req, stream)
+}
+
+// CompleteActivityTask implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) CompleteActivityTask(ctx context.Context, res *protos.ActivityResponse) (*protos.CompleteTaskResponse, error) {
+	if err := h.block.mayComplete(); err != nil {
+		return nil, err
+	}
+	return new(protos.CompleteTaskResponse), h.block.activities.CompleteActivity(ctx, res)
+}
+
+// CompleteWorkflowTask implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) CompleteWorkflowTask(ctx context.Context, res *protos.WorkflowResponse) (*protos.CompleteTaskResponse, error) {
+	if err := h.block.mayComplete(); err != nil {
+		return nil, err
+	}
+	return new(protos.CompleteTaskResponse), h.block.activities.CompleteWorkflow(ctx, res)
+}
+
+// mayComplete keeps an answer from being offered to other replicas, which only placement knows.
+func (b *Block) mayComplete() error {
+	if b.o.Actors.Placement() == nil {
+		return b.usable(services)
+	}
+	return nil
+}
+
+// CompleteOrchestratorTask is the name under which all SDKs but that for Go call CompleteWorkflowTask.
+func (h taskHub) CompleteOrchestratorTask(ctx context.Context, res *protos.WorkflowResponse) (*protos.CompleteTaskResponse, error) {
+	return h.CompleteWorkflowTask(ctx, res)
+}
+
+// StartInstance implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) StartInstance(ctx context.Context, req *protos.CreateInstanceRequest) (*protos.CreateInstanceResponse, error) {
+	err := h.block.create(ctx, req)
+	return &protos.CreateInstanceResponse{InstanceId: req.GetInstanceId()}, err
+}
+
+// GetInstance implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) GetInstance(ctx context.Context, req *protos.GetInstanceRequest) (*protos.GetInstanceResponse, error) {
+	s, err := h.block.get(ctx, req.GetInstanceId())
+	return instanceResponse(req, s, err)
+}
+
+// WaitForInstanceStart implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) WaitForInstanceStart(ctx context.Context, req *protos.GetInstanceRequest) (*protos.GetInstanceResponse, error) {
+	return h.wait(ctx, req, h.block.engine.WaitStarted)
+}
+
+// WaitForInstanceCompletion implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) WaitForInstanceCompletion(ctx context.Context, req *protos.GetInstanceRequest) (*protos.GetInstanceResponse, error) {
+	return h.wait(ctx, req, h.block.engine.WaitEnded)
+}
+
+func (h taskHub) wait(ctx context.Context, req *protos.GetInstanceRequest, until func(context.Context, string) (*protos.WorkflowState, error)) (*protos.GetInstanceResponse, error) {
+	var s *protos.WorkflowState
+	err := h.block.on(ctx, req.GetInstanceId(), "", services, func(ctx context.Context) (err error) {
+		s, err = until(ctx, req.GetInstanceId())
+		return err
+	})
+	return instanceResponse(req, s, err)
+}
+
+func instanceResponse(req *protos.GetInstanceRequest, s *protos.WorkflowState, err error) (*protos.GetInstanceResponse, error) {
+	switch {
+	case isNotFound(err):
+		return new(protos.GetInstanceResponse), nil
+	case err != nil:
+		return nil, err
+	case !req.GetGetInputsAndOutputs():
+		s.Input, s.Output, s.CustomStatus, s.FailureDetails = nil, nil, nil, nil
+	}
+	return &protos.GetInstanceResponse{Exists: true, WorkflowState: s}, nil
+}
+
+// RaiseEvent implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) RaiseEvent(ctx context.Context, req *protos.RaiseEventRequest) (*protos.RaiseEventResponse, error) {
+	return new(protos.RaiseEventResponse), h.block.raise(ctx, req)
+}
+
+// SuspendInstance implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) SuspendInstance(ctx context.Context, req *protos.SuspendRequest) (*protos.SuspendResponse, error) {
+	return new(protos.SuspendResponse), h.block.suspend(ctx, req)
+}
+
+// ResumeInstance implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) ResumeInstance(ctx context.Context, req *protos.ResumeRequest) (*protos.ResumeResponse, error) {
+	return new(protos.ResumeResponse), h.block.resume(ctx, req)
+}
+
+// TerminateInstance implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) TerminateInstance(ctx context.Context, req *protos.TerminateRequest) (*protos.TerminateResponse, error) {
+	return new(protos.TerminateResponse), h.block.terminate(ctx, req)
+}
+
+// PurgeInstances implements protos.TaskHubSidecarServiceServer. The SDKs take a count of 0 for an unknown instance.
+func (h taskHub) PurgeInstances(ctx context.Context, req *protos.PurgeInstancesRequest) (*protos.PurgeInstancesResponse, error) {
+	if req.GetPurgeInstanceFilter() != nil {
+		return nil, status.Error(codes.Unimplemented, "a purge takes one instance ID, and no filter: use `dapr workflow purge` with its filters, or a retention policy")
+	}
+	count, err := h.block.purge(ctx, req.GetInstanceId(), engine.PurgeOptions{Recursive: req.GetRecursive(), Force: req.GetForce()})
+	if err != nil && !isNotFound(err) {
+		return nil, err
+	}
+	return &protos.PurgeInstancesResponse{DeletedInstanceCount: int32(count), IsComplete: wrapperspb.Bool(true)}, nil
+}
+
+// RerunWorkflowFromEvent implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) RerunWorkflowFromEvent(ctx context.Context, req *protos.RerunWorkflowFromEventRequest) (*protos.RerunWorkflowFromEventResponse, error) {
+	id, err := h.block.rerun(ctx, req)
+	return &protos.RerunWorkflowFromEventResponse{NewInstanceID: id}, err
+}
+
+// ListInstanceIDs implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) ListInstanceIDs(ctx context.Context, req *protos.ListInstanceIDsRequest) (*protos.ListInstanceIDsResponse, error) {
+	res := new(protos.ListInstanceIDsResponse)
+	err := h.block.do(ctx, "", storeOnly, func(ctx context.Context) error {
+		ids, next, err := h.block.records.IDs(ctx, int(req.GetPageSize()), req.GetContinuationToken())
+		if res.InstanceIds = ids; next != "" {
+			res.ContinuationToken = &next
+		}
+		return err
+	})
+	return res, err
+}
+
+// GetInstanceHistory implements protos.TaskHubSidecarServiceServer.
+func (h taskHub) GetInstanceHistory(ctx context.Context, req *protos.GetInstanceHistoryRequest) (*protos.GetInstanceHistoryResponse, error) {
+	instance, err := h.block.load(ctx, req.GetInstanceId())
+	if err != nil {
+		return nil, err
+	}
+	return &protos.GetInstanceHistoryResponse{Events: instance.History}, nil
+}

@@ -1,0 +1,144 @@
+// Package workflow is the building block for workflows: functions of the app whose progress is stored, so that they
+// go on after any crash.
+//
+// Block has the three APIs: the gRPC service of the SDKs, the management API, and the routes for operators. It
+// joins the packages below it. Package engine runs the instances that this sidecar owns, record stores them, workers
+// talks to the app, and activity spreads activities over the replicas.
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/dapr/durabletask-go/api/protos"
+	"k8s.io/utils/clock"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// group names the operations in the API lists, and errorCategory their errors in the metrics.
+const group, errorCategory = "workflows", "workflow"
+
+// Options configures a Block. AppID, Store, Actors, Gate, Log and Metrics are required.
+type Options struct {
+	// AppID and Namespace are those of this sidecar. An empty Namespace means "default".
+	AppID, Namespace string
+	Store            record.Backend
+	// Actors places the instances and the activities.
+	Actors *actor.Block
+	// Scheduler keeps the timers. Without it, or without placement, instances can only be read.
+	Scheduler *schedulerclient.Client
+	// WhyNoPlacement and WhyNoScheduler say how the sidecar gets what it lacks.
+	WhyNoPlacement, WhyNoScheduler string
+	// Gate is passed by each activity, so that whoever stops the app can wait for it.
+	Gate *app.Gate
+	// MaxBodySize limits a message to or from a worker, in bytes. 0 means 4 MiB.
+	MaxBodySize int
+	// Clock gives the times of workflows. Nil means the real one.
+	Clock   clock.WithTickerAndDelayedExecution
+	Tracer  *tracing.Tracer
+	Log     *slog.Logger
+	Metrics *telemetry.Metrics
+}
+
+// Block runs and manages the app's workflows. Until a worker connects or its API is used, it has no goroutine and no
+// connection. It is safe for concurrent use.
+type Block struct {
+	o          Options
+	log        *slog.Logger
+	config     atomic.Pointer[resource.Configuration]
+	observer   *observe.Observer
+	records    *record.Store
+	pool       *workers.Pool
+	activities *activity.Runner
+	engine     *engine.Engine
+
+	// serving ends in Leave, and with it the calls that may wait for a worker.
+	serving context.Context //nolint:containedctx // of no single call
+	stop    context.CancelFunc
+	// leaving is set when the workers get no more activities.
+	leaving atomic.Bool
+	hosting sync.Mutex // orders the changes of the hosted types
+}
+
+var (
+	_ block.HTTP         = (*Block)(nil)
+	_ block.GRPC         = (*Block)(nil)
+	_ block.GRPCServices = (*Block)(nil)
+	_ block.Describer    = (*Block)(nil)
+	_ block.Applier      = (*Block)(nil)
+)
+
+// New returns a Block. End it with Leave and Close.
+func New(o Options) *Block {
+	o.MaxBodySize = cmp.Or(o.MaxBodySize, 4<<20)
+	if o.Clock == nil {
+		o.Clock = clock.RealClock{}
+	}
+	// In the metrics, Dapr leaves an unset namespace empty.
+	observer := observe.New(observe.Options{Namespace: o.Namespace, MaxPayload: o.MaxBodySize, Metrics: o.Metrics, Tracer: o.Tracer})
+	o.Namespace = cmp.Or(o.Namespace, "default")
+	b := &Block{o: o, log: telemetry.Scope(o.Log, "dapr.runtime.wfengine"), observer: observer}
+	b.serving, b.stop = context.WithCancel(context.Background())
+	b.config.Store(resource.NewConfiguration())
+	b.records = record.New(o.Store, engine.WorkflowType(o.Namespace, o.AppID), record.Options{})
+	b.pool = workers.New(workers.Options{
+		MaxBodySize: o.MaxBodySize, Connected: b.connected, Limits: func() resource.Workflow { return b.config.Load().Spec.Workflow },
+		Scheduler: o.Scheduler, Sized: observer.WorkflowPayload, Log: b.log,
+	})
+	b.activities = activity.New(activity.Options{
+		AppID: o.AppID, Namespace: o.Namespace, Workers: activityWorkers{b.pool, b}, Placement: o.Actors.Placement(), Peers: o.Actors.Host(),
+		Deliver: func(ctx context.Context, appID, instanceID, executionID string, result *protos.HistoryEvent) error {
+			return b.engine.Deliver(ctx, appID, instanceID, executionID, result)
+		},
+		Balanced: func() bool { return b.config.Load().FeatureEnabled("WorkflowsClusteredDeployment") },
+		Clock:    o.Clock, Log: b.log,
+	})
+	b.engine = engine.New(engine.Options{
+		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: b.pool, Activities: b.activities, Scheduler: o.Scheduler,
+		Actors: o.Actors.Host(), Placement: o.Actors.Placement(),
+		Retention: b.retention, Observer: observer, Clock: o.Clock, Log: b.log,
+	})
+	return b
+}
+
+// Apply implements block.Applier. New limits apply to later work items, and a new retention to the instances that
+// end later.
+func (b *Block) Apply(_ context.Context, s *resource.Settings) error {
+	b.config.Store(s.Configuration)
+	b.observer.SetMetrics(s.Configuration.MetricsEnabled(), s.Configuration.Metrics().WorkflowBuckets())
+	return nil
+}
+
+// retention returns how long an instance is kept after its end, or false for ever.
+func (b *Block) retention(status protos.OrchestrationStatus) (time.Duration, bool) {
+	p := b.config.Load().Spec.Workflow.StateRetentionPolicy
+	own := map[string]*resource.Duration{"COMPLETED": p.Completed, "FAILED": p.Failed, "TERMINATED": p.Terminated}[statusName(status)]
+	if keep := cmp.Or(own, p.AnyTerminal); keep != nil {
+		return time.Duration(*keep), true
+	}
+	return 0, false
+}
+
+// Describe implements block.Describer.
+func (b *Block) Describe(res *runtimev1.GetMetadataResponse) {
+	if n := b.pool.Count(); n > 0 {
+		res.Workflows = &runtimev1.MetadataWorkflows{ConnectedWorkers: int32(n)}
+	}
+}

@@ -1,0 +1,112 @@
+package workflows
+
+import (
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/task"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/rig"
+)
+
+// zipkinSpan has what the test reads of a span.
+type zipkinSpan struct {
+	TraceID, ID, ParentID, Name string
+	LocalEndpoint               struct{ ServiceName string }
+}
+
+// spanSink is a collector with Zipkin's API.
+type spanSink struct {
+	mu    sync.Mutex
+	spans []zipkinSpan
+}
+
+// ServeHTTP implements http.Handler.
+func (s *spanSink) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var body io.Reader = r.Body
+	var batch []zipkinSpan
+	var err error
+	if r.Header.Get("Content-Encoding") == "gzip" {
+		body, err = gzip.NewReader(body)
+	}
+	if err != nil || json.NewDecoder(body).Decode(&batch) != nil {
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.spans = append(s.spans, batch...)
+	w.WriteHeader(http.StatusAccepted)
+}
+
+// below returns the spans under a parent, each with the path of names that leads to it.
+func (s *spanSink) below(trace, parent, path string) (paths []string) {
+	for _, span := range s.spans {
+		if span.TraceID == trace && span.ParentID == parent {
+			own := path + " > " + span.LocalEndpoint.ServiceName + " " + span.Name
+			paths = append(append(paths, own), s.below(trace, span.ID, own)...)
+		}
+	}
+	return paths
+}
+
+func TestAWorkflowIsOneTraceAcrossRestartsChildrenAndApps(t *testing.T) {
+	t.Parallel()
+	const trace, caller = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
+	m, sink := rig.NewMachine(t), new(spanSink)
+	g := rig.Given{Config: configuration(fmt.Sprintf(
+		`{tracing: {samplingRate: "1", zipkin: {endpointAddress: "http://127.0.0.1:%d/api/v2/spans"}}}`, rig.ServeApp(t, sink)))}
+	bank := startApp(m, "bank", g)
+	bank.work(code{activities: map[string]task.Activity{"pay": func(ctx task.ActivityContext) (any, error) {
+		_, err := bank.Try(http.MethodGet, "/v1.0/state/statestore/account", "", "traceparent: "+ctx.GetTraceContext().GetTraceParent())
+		return nil, err
+	}}})
+	orders := code{
+		workflows: map[string]task.Workflow{
+			"order": func(ctx *task.WorkflowContext) (any, error) {
+				return nil, errors.Join(ctx.CallActivity("reserve").Await(nil), ctx.WaitForSingleEvent("go", time.Hour).Await(nil), ctx.CallChildWorkflow("payment").Await(nil))
+			},
+			"payment": func(ctx *task.WorkflowContext) (any, error) {
+				return nil, ctx.CallActivity("pay", task.WithActivityAppID("bank")).Await(nil)
+			},
+		},
+		activities: map[string]task.Activity{"reserve": func(task.ActivityContext) (any, error) { return "reserved", nil }},
+	}
+	shop := startApp(m, "shop", g)
+	shop.work(orders)
+	shop.Call(http.MethodPost, "/v1.0/workflows/dapr/order/start?instanceID=1", "", "traceparent: 00-"+trace+"-"+caller+"-01").Is(t, http.StatusAccepted, `{"instanceID":"1"}`)
+	shop.Await("the activity is recorded", func() bool {
+		return len(shop.history("1")) > 4
+	})
+	shop.Stop()
+	shop = startApp(m, "shop", g)
+	shop.work(orders)
+	require.NoError(t, shop.client.RaiseEvent(shop.ctx(), "1", "go"))
+	require.Equal(t, "COMPLETED", shop.result("1"))
+
+	const (
+		start   = " > shop /v1.0/workflows/dapr/order/start"
+		create  = start + " > shop create_orchestration||order"
+		order   = create + " > shop orchestration||order"
+		payment = order + " > shop orchestration||payment"
+		pay     = payment + " > bank activity||pay"
+	)
+	want := []string{start, create, order, order + " > shop activity||reserve", payment, pay, pay + " > bank /v1.0/state/statestore/account"}
+	shop.Stop() // it sends its last spans
+	bank.Stop()
+	sink.mu.Lock()
+	defer sink.mu.Unlock()
+	assert.ElementsMatch(t, want, sink.below(trace, caller, ""))
+	assert.False(t, slices.ContainsFunc(sink.spans, func(s zipkinSpan) bool { return s.Name == "/TaskHubSidecarService/CompleteActivityTask" }),
+		"the answers of workers begin no traces")
+}
