@@ -15,3 +15,14 @@ func TestGoSDKWithActorsAndJobs(t *testing.T) {
 	p.addSDKs(t)
 	p.run(t, readPage(t, path))
 }
+
+func TestGoSDKWithWorkflows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	t.Parallel()
+	const path = "testdata/gosdk-workflows.md"
+	p := newPage(t, path)
+	p.addSDKs(t)
+	p.run(t, readPage(t, path))
+}

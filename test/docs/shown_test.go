@@ -319,7 +319,7 @@ func TestStatusLinesAreInCode(t *testing.T) {
 }
 
 // The headings of docs/troubleshooting.md quote messages. A command in the pages must print
-// each of them, except those about the stand-in for Redis and a missing scheduler, which their code or tests must have.
+// each of them, except those about the stand-in for Redis and a missing scheduler or worker, which their code or tests must have.
 func TestMessagesInTroubleshootingArePrinted(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "docs", "troubleshooting.md"))
 	require.NoError(t, err)
@@ -333,7 +333,7 @@ func TestMessagesInTroubleshootingArePrinted(t *testing.T) {
 			}
 		}
 	}
-	for _, file := range []string{"pkg/controlplane/local/standin/limits.go", "test/e2e/testdata/local-redis-real.txtar", "test/actors/jobs_test.go"} {
+	for _, file := range []string{"pkg/controlplane/local/standin/limits.go", "test/e2e/testdata/local-redis-real.txtar", "test/actors/jobs_test.go", "pkg/runtime/workflow/errors.go"} {
 		source, err := os.ReadFile(filepath.Join(root, file))
 		require.NoError(t, err)
 		printed.WriteString(strings.ReplaceAll(string(source), "'$REDIS',", "6379 "))
