@@ -18,6 +18,12 @@ type Scanner interface {
 	Scan(ctx context.Context, prefix, suffix string, visit func(middle string, value []byte)) error
 }
 
+// Indexer is a Scanner that is faster with an index. It keeps the index up to date.
+type Indexer interface {
+	// Index creates the index for Scan with these arguments, unless the database has it.
+	Index(ctx context.Context, prefix, suffix string) error
+}
+
 // PrefixLister is a driver whose KeysLike knows "%" only at the end of a pattern.
 type PrefixLister interface{ ListsByPrefix() }
 
@@ -142,6 +148,20 @@ func (b *Block) ListActors(ctx context.Context, actorType, key string, limit int
 	return page, nil
 }
 
+// IndexActors prepares the store for ScanActors with these arguments, which does that too. It takes as long as a scan
+// without an index the first time, and does nothing in stores that need no index.
+func (b *Block) IndexActors(ctx context.Context, actorType, key string) error {
+	open, err := b.openForActors()
+	if err != nil {
+		return err
+	}
+	defer open.Release()
+	if indexer, ok := open.Component.driver.(Indexer); ok {
+		return indexer.Index(ctx, b.appID+separator+actorType+separator, separator+key)
+	}
+	return nil
+}
+
 // ScanActors calls visit for each actor of a type that has a value for the key, one call at a time. The order is any,
 // and an actor may come twice. visit must not block, nor keep the value. It fails if the store cannot list keys.
 func (b *Block) ScanActors(ctx context.Context, actorType, key string, visit func(id string, value []byte)) error {
@@ -151,6 +171,7 @@ func (b *Block) ScanActors(ctx context.Context, actorType, key string, visit fun
 	}
 	defer open.Release()
 	if scanner, ok := open.Component.driver.(Scanner); ok {
+		_ = b.IndexActors(ctx, actorType, key) // the scan is only slower without it
 		return open.Component.scan(ctx, scanner, b.appID+separator+actorType+separator, separator+key, visit)
 	}
 	for token := ""; ; {

@@ -22,6 +22,10 @@ import (
 // that wraps ErrInvalid, the change can never be written. After any other error it may have been written, or may be
 // later: Load the instance again. Of that change and the next one from the same state, at most one takes effect.
 func (s *Store) Commit(ctx context.Context, in *Instance, c Change) error {
+	if !s.indexed.Load() && !s.indexed.Swap(true) {
+		// It is cheapest while there are few instances. If it fails, a list tries again, and works without it.
+		_ = s.backend.IndexActors(ctx, s.actorType, metadataKey)
+	}
 	w, err := s.writer(in)
 	if err == nil {
 		err = w.commit(ctx, &c)

@@ -21,7 +21,8 @@ const (
 	loadAttempts = 20
 )
 
-// Load reads an instance as it was after one commit. Anybody may call it, also while the owner writes.
+// Load reads an instance as it was after one commit. Anybody may call it, also while the owner writes: then
+// the custom status and the propagated history may be those of a later commit.
 //
 // Two errors come with an Instance that can be committed and purged. With ErrNotFound it is empty. With a
 // *DamagedError it has the rows that could be read; it stays damaged until a commit with Reset, unless the damage

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -54,6 +55,7 @@ type Backend interface {
 	GetActorKeys(ctx context.Context, actorType, id string, keys []string) ([]state.Item, error)
 	TransactActorKeys(ctx context.Context, actorType, id string, operations []state.Operation) error
 	ListActors(ctx context.Context, actorType, key string, limit int, token string) (state.ActorsPage, error)
+	IndexActors(ctx context.Context, actorType, key string) error
 	ScanActors(ctx context.Context, actorType, key string, visit func(id string, value []byte)) error
 }
 
@@ -72,6 +74,7 @@ type Store struct {
 	actorType string
 	keepRaw   bool
 	fromDapr  summaries
+	indexed   atomic.Bool // a commit has asked for the index of the list
 }
 
 // New returns a Store. actorType is "dapr.internal.NAMESPACE.APP.workflow".
