@@ -124,10 +124,11 @@ func (f *Facts) ofInstance() (waits []wait) {
 		waits = append(waits, f.ofStall(stalled, timeOf(last)))
 	}
 	if suspension != nil {
-		waits = append(waits, wait{
-			Kind: "suspended", What: "being resumed" + suffix(": it was suspended because of ", suspension.GetExecutionSuspended().GetInput().GetValue()),
-			Since: timeOf(suspension), Remedy: command("resume", f.ID),
-		})
+		w := wait{Kind: "suspended", What: "being resumed", Since: timeOf(suspension), Remedy: command("resume", f.ID)}
+		if reason := suspension.GetExecutionSuspended().GetInput().GetValue(); reason != "" {
+			w.What += suffix(" (", reason) + ")"
+		}
+		waits = append(waits, w)
 	}
 	if len(f.Inbox) > 0 && stalled == nil {
 		waits = append(waits, f.ofInbox())

@@ -1,0 +1,107 @@
+package explain_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
+)
+
+func TestWaits(t *testing.T) {
+	const start, task, end = `executionStarted{}`, `eventId:0 taskScheduled{name:"pay" taskExecutionId:"x"}`, `executionCompleted{}`
+	const waitsForTask = "activity since 00:01: the activity pay -> its result; if that takes too long, look at the log of the app"
+	const terminate = ", or end the instance: dapr workflow terminate a"
+	for name, c := range map[string]struct {
+		history, inbox []string
+		facts          explain.Facts
+		want           []string
+	}{
+		"ended":       {history: []string{start, task, end}, facts: explain.Facts{NoWorker: true, FromDapr: true}},
+		"an activity": {history: []string{start, task}, want: []string{waitsForTask}},
+		"no worker": {history: []string{start, task}, facts: explain.Facts{NoWorker: true}, want: []string{
+			"worker since 00:00: a worker: no replica of the app has one connected -> start the app with its workflow worker",
+			"activity since 00:01: the activity pay, which no worker has -> start the app with its workflow worker",
+		}},
+		"troubles come first": {
+			history: []string{start, task, `eventId:1 taskScheduled{name:"ship"} router{targetAppID:"depot"}`},
+			facts:   explain.Facts{Troubles: []explain.Trouble{{EventID: new(int32(1)), Error: "no host", Since: stepstest.Minute(3)}, {Error: "store is down", Since: stepstest.Minute(4)}}},
+			want: []string{
+				"error since 00:04: store is down -> the sidecar tries again by itself: remove the cause",
+				"activity since 00:02: the activity ship in the app depot, held up since 1970-01-01T00:03:00Z: no host -> " +
+					"the sidecar tries again by itself: remove the cause, and check that the app depot has a worker with ship",
+				waitsForTask,
+			},
+		},
+		"a result in the inbox": {history: []string{start, task}, inbox: []string{`taskCompleted{taskScheduledId:0}`}, want: []string{
+			"worker since 00:00: a turn that handles 1 new event -> a worker's answer; check that the workflow's code does not block",
+		}},
+		"a start time": {inbox: []string{`executionStarted{scheduledStartTimestamp{seconds:3600}}`}, want: []string{
+			"start since 00:00 until 01:00: its start time -> it starts by itself",
+		}},
+		"an event without a time-out": {history: []string{start, `eventId:0 timerCreated{fireAt{seconds:253402300799} externalEvent{name:"it's ok"}}`}, want: []string{
+			`event since 00:01: the event it's ok -> dapr workflow raise-event 'a/it'\''s ok'`,
+		}},
+		"a timer of Node's SDK": {history: []string{start, `eventId:0 timerCreated{fireAt{seconds:3600}}`}, want: []string{
+			"timer since 00:01 until 01:00: a timer -> it fires by itself",
+			"event since 00:01: perhaps an event whose name the SDK does not record -> look up the name in the workflow's code, then: dapr workflow raise-event a/NAME",
+		}},
+		"a late timer": {history: []string{start, `eventId:0 timerCreated{fireAt{seconds:120} createTimer{}}`}, want: []string{
+			"timer since 00:01 until 00:02: a timer, whose time is over -> check that a worker is connected and the scheduler runs, then: dapr workflow recover a",
+		}},
+		"a retry": {
+			history: []string{start, task, `taskFailed{failureDetails{errorMessage:"declined"}}`, `eventId:1 timerCreated{fireAt{seconds:3600} activityRetry{taskExecutionId:"x"}}`},
+			want:    []string{"timer since 00:03 until 01:00: the next attempt of an activity: pay has failed with declined -> it fires by itself"},
+		},
+		"a child": {history: []string{start, `eventId:0 childWorkflowInstanceCreated{name:"pack" instanceId:"a:0000"} router{targetAppID:"depot"}`}, want: []string{
+			"child since 00:01: the child workflow pack in the app depot -> see what the child waits for: dapr workflow explain a:0000 --app-id depot",
+		}},
+		"suspended": {history: []string{start, task, `executionSuspended{}`, `executionResumed{}`, `executionSuspended{input{value:"audit"}}`}, want: []string{
+			"suspended since 00:04: being resumed (audit) -> dapr workflow resume a", waitsForTask,
+		}},
+		"another version": {history: []string{`workflowStarted{version{name:"v1"}}`, start, `executionStalled{reason:VERSION_NOT_AVAILABLE}`}, inbox: []string{`eventRaised{}`}, want: []string{
+			"stalled since 00:02: a worker with the version v1 of the workflow -> start a worker that registers that version" + terminate,
+		}},
+		"a large payload": {history: []string{`executionStalled{reason:PAYLOAD_SIZE_EXCEEDED description:"5 MiB"}`}, want: []string{
+			"stalled since 00:00: a larger limit for payloads: 5 MiB -> restart the sidecar with a larger --max-body-size" + terminate,
+		}},
+		"left by Dapr": {history: []string{start, task}, facts: explain.Facts{FromDapr: true}, want: []string{
+			"recovery since 00:01: its recovery: Dapr has left it, and its timers and activities were in Dapr's scheduler -> dapr workflow recover a", waitsForTask,
+		}},
+		"damaged": {history: []string{start, task}, facts: explain.Facts{Damage: errors.New("a row is missing")}, want: []string{
+			"error since 00:00: a row is missing -> restore the row from a backup, or delete the instance: dapr workflow purge a --force",
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := c.facts
+			f.AppID, f.ID, f.Now, f.History, f.Inbox = "shop", "a", stepstest.Minute(10), stepstest.History(t, c.history...), stepstest.History(t, c.inbox...)
+			waits, more := explain.Waits(f)
+			require.NotNil(t, waits)
+			var got []string
+			for _, w := range waits {
+				until := ""
+				if !w.Until.IsZero() {
+					until = w.Until.Format(" until 15:04")
+				}
+				got = append(got, fmt.Sprintf("%s since %s%s: %s -> %s", w.Kind, w.Since.Format("15:04"), until, w.What, w.Remedy))
+			}
+			assert.Equal(t, c.want, got)
+			assert.Zero(t, more)
+		})
+	}
+}
+
+func TestFanOutIsCutShort(t *testing.T) {
+	lines := make([]string, explain.MaxWaits+5)
+	for i := range lines {
+		lines[i] = fmt.Sprintf("eventId:%d taskScheduled{}", i)
+	}
+	waits, more := explain.Waits(explain.Facts{History: stepstest.History(t, lines...), Troubles: []explain.Trouble{{EventID: new(int32(explain.MaxWaits + 1))}}})
+	require.Len(t, waits, explain.MaxWaits)
+	assert.Equal(t, 5, more)
+	assert.EqualValues(t, explain.MaxWaits+1, *waits[0].EventID)
+}
