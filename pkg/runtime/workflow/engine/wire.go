@@ -162,7 +162,12 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 			return nil, e.rerun(ctx, c.ID, req)
 		})
 	case method == methodRecover:
-		return nil, e.submit(ctx, c.ID, &request{do: func(in *instance) error { return in.recover(true) }})
+		return nil, e.submit(ctx, c.ID, &request{do: func(in *instance) error {
+			if !in.exists() {
+				return errNotFound(in.id)
+			}
+			return in.recover(true)
+		}})
 	case method == methodTroubles:
 		return e.troubles(c.ID)
 	}
