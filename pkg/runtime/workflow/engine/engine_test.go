@@ -1,0 +1,327 @@
+package engine_test
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/task"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
+)
+
+func text(s string) *wrapperspb.StringValue { return wrapperspb.String(s) }
+
+func await(c *task.WorkflowContext) (any, error) { return sum(c.WaitForSingleEvent("go", -1)) }
+
+func chain(c *task.WorkflowContext) (any, error) {
+	for i := range 10 {
+		if err := echo(c, i).Await(nil); err != nil {
+			return nil, err
+		}
+	}
+	return "done", nil
+}
+
+var simple = map[string]task.Workflow{
+	"await": await, "chain": chain,
+	"parent": func(c *task.WorkflowContext) (any, error) {
+		return fmt.Sprint(c.CallChildWorkflow("await", task.WithChildWorkflowInstanceID("kid")).Await(nil)), nil
+	},
+}
+
+func TestAChainTakesATransactionForEachTurnAndOneReminder(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("chain", "a"))
+		assert.Equal(t, `"done"`, w.output("a"))
+		assert.Empty(t, w.reminders())
+		assert.Equal(t, 11, w.transactions)
+		assert.Equal(t, 1, w.creation)
+	})
+}
+
+func TestAFanOutTakesFewTurns(t *testing.T) {
+	inWorld(t, map[string]task.Workflow{"fan": func(c *task.WorkflowContext) (any, error) {
+		var all []task.Task
+		for i := range 1500 {
+			all = append(all, echo(c, i))
+		}
+		return sum(all...)
+	}}, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("fan", "a"))
+		assert.Equal(t, strconv.Itoa(1499*1500/2), w.output("a"))
+		assert.Less(t, w.turns.Load(), int64(10))
+	})
+}
+
+func TestAWaitingInstanceNeedsNoMemoryAndOnlyItsTimer(t *testing.T) {
+	inWorld(t, map[string]task.Workflow{"await": await, "twice": func(c *task.WorkflowContext) (any, error) {
+		_, _ = sum(echo(c, 1))
+		_, _ = sum(c.WaitForSingleEvent("go", time.Hour))
+		return fmt.Sprint(c.WaitForSingleEvent("go", 2*time.Hour).Await(nil)), nil
+	}}, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("await", "a"))
+		require.NoError(t, w.create("twice", "b"))
+		time.Sleep(time.Minute)
+		assert.Equal(t, []string{"b timer"}, w.reminders())
+		assert.Zero(t, w.engine().Count(workflowType))
+
+		require.NoError(t, w.raise("b", "Go", 1))
+		assert.Equal(t, []string{"b timer"}, w.reminders())
+		assert.Equal(t, "RUNNING", w.status("b", 119*time.Minute))
+		assert.Equal(t, "COMPLETED", w.status("b", 2*time.Minute))
+	})
+}
+
+func TestEventsKeepTheirOrderThroughManyGenerations(t *testing.T) {
+	inWorld(t, map[string]task.Workflow{"collect": func(c *task.WorkflowContext) (any, error) {
+		var got []int
+		if err := c.GetInput(&got); err != nil || len(got) == 50 {
+			return got, err
+		}
+		n, err := sum(c.WaitForSingleEvent("n", time.Hour))
+		c.ContinueAsNew(append(got, n), task.WithKeepUnprocessedEvents())
+		return nil, err
+	}}, func(t *testing.T, w *world) {
+		start := timestamppb.New(time.Now().Add(time.Hour))
+		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "collect", InstanceId: "a", ScheduledStartTimestamp: start}))
+		var want []string
+		for i := range 50 {
+			require.NoError(t, w.raise("a", "n", i/2))
+			want = append(want, strconv.Itoa(i/2))
+		}
+		assert.Equal(t, []string{"a start"}, w.reminders())
+		assert.Equal(t, "PENDING", w.status("a", 59*time.Minute))
+		assert.Equal(t, "COMPLETED", w.status("a", 2*time.Minute))
+		assert.Equal(t, "["+strings.Join(want, ",")+"]", w.output("a"))
+		rec, err := w.engine().Load(t.Context(), "a")
+		require.NoError(t, err)
+		assert.Equal(t, uint64(51), rec.Generation)
+	})
+}
+
+func TestAnIDIsFreeOnceItsInstanceHasEnded(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		var created atomic.Int32
+		var all sync.WaitGroup
+		for range 5 {
+			all.Go(func() {
+				if err := w.create("await", "kid"); err == nil {
+					created.Add(1)
+				} else {
+					assert.Equal(t, status.Error(codes.AlreadyExists, "an active workflow with ID 'kid' already exists"), err)
+				}
+			})
+		}
+		all.Wait()
+		assert.Equal(t, int32(1), created.Load())
+
+		require.NoError(t, w.create("parent", "p"))
+		assert.Contains(t, w.output("p"), "an active workflow with ID 'kid' already exists")
+		n, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true, Force: true})
+		require.NoError(t, err)
+		assert.Equal(t, 1, n, "an instance with the id of a child is no child")
+
+		require.NoError(t, w.raise("kid", "go", 1))
+		require.NoError(t, w.raise("kid", "go", 2))
+		require.NoError(t, w.create("await", "kid"))
+		require.NoError(t, w.raise("kid", "go", 3))
+		assert.Equal(t, "3", w.output("kid"))
+	})
+}
+
+func TestBadRequestsAreRefused(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		assert.Equal(t, codes.InvalidArgument, status.Code(w.create("", "a")))
+		assert.Equal(t, codes.InvalidArgument, status.Code(w.create("await", "a||b")))
+		assert.Equal(t, codes.InvalidArgument, status.Code(w.engine().Deliver(t.Context(), "", "a", "", &protos.HistoryEvent{})))
+		assert.Equal(t, codes.NotFound, status.Code(w.raise("a", "go", 1)))
+		_, err := w.engine().WaitEnded(t.Context(), "a")
+		assert.Equal(t, codes.NotFound, status.Code(err))
+		assert.Empty(t, w.rows)
+	})
+}
+
+func TestASuspendedInstanceKeepsItsEvents(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("await", "a"))
+		require.NoError(t, w.engine().Suspend(t.Context(), &protos.SuspendRequest{InstanceId: "a"}))
+		require.NoError(t, w.raise("a", "go", 5))
+		assert.Equal(t, "SUSPENDED", w.status("a", time.Hour))
+		require.NoError(t, w.engine().Resume(t.Context(), &protos.ResumeRequest{InstanceId: "a"}))
+		assert.Equal(t, "5", w.get("a").GetOutput().GetValue())
+	})
+}
+
+func TestAWorkerThatHangsHoldsUpNeitherEventsNorTermination(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		var hangs atomic.Bool
+		w.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
+			if hangs.Load() {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		}
+		require.NoError(t, w.create("parent", "p"))
+		assert.Equal(t, "RUNNING", w.status("kid", time.Second))
+		hangs.Store(true)
+		require.NoError(t, w.raise("p", "other", 1))
+		_, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{})
+		assert.Equal(t, codes.FailedPrecondition, status.Code(err))
+
+		require.NoError(t, w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "p", Recursive: true, Output: text("why")}))
+		assert.Equal(t, "TERMINATED", w.status("p", 0))
+		assert.Equal(t, "why", w.output("p"))
+		assert.Equal(t, "TERMINATED", w.status("kid", time.Second))
+		assert.Empty(t, w.reminders())
+	})
+}
+
+func TestAParentHearsThatItsChildWasTerminated(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("parent", "p"))
+		_, err := w.engine().WaitStarted(t.Context(), "kid")
+		require.NoError(t, err)
+		require.NoError(t, w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "kid"}))
+		assert.Contains(t, w.output("p"), "the child workflow kid was terminated")
+	})
+}
+
+func TestATurnIsRepeatedAfterItsWorkerHasGone(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		w.answer = func(context.Context, *protos.WorkflowResponse) error {
+			if w.turns.Load()%3 != 0 {
+				return workers.ErrWorkerGone
+			}
+			return nil
+		}
+		require.NoError(t, w.create("chain", "a"))
+		assert.Equal(t, `"done"`, w.output("a"))
+	})
+}
+
+func TestOnlyForcePurgesWithoutAWorker(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("parent", "p"))
+		time.Sleep(time.Minute)
+		w.noWorker.Store(true)
+		_, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true})
+		require.ErrorIs(t, err, engine.ErrNoWorker)
+		n, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true, Force: true})
+		require.NoError(t, err)
+		assert.Equal(t, 2, n)
+		assert.Empty(t, w.rows)
+	})
+}
+
+func TestRetentionSparesTheNextInstanceWithTheID(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		w.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return time.Hour, true }
+		require.NoError(t, w.create("chain", "a"))
+		assert.Equal(t, "COMPLETED", w.status("a", 59*time.Minute))
+		require.NoError(t, w.create("await", "a"))
+		assert.Equal(t, "RUNNING", w.status("a", time.Hour))
+		require.NoError(t, w.raise("a", "go", 1))
+		time.Sleep(61 * time.Minute)
+		assert.Empty(t, w.reminders())
+		assert.Empty(t, w.rows)
+	})
+}
+
+func TestARerunRepeatsOnlyTheLaterSteps(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("chain", "a"))
+		w.output("a")
+		req := &protos.RerunWorkflowFromEventRequest{SourceInstanceID: "a", EventID: 8, NewInstanceID: new("b")}
+		id, err := w.engine().Rerun(t.Context(), req)
+		require.NoError(t, err)
+		assert.Equal(t, `"done"`, w.output(id))
+		assert.Equal(t, []int{1, 2, 2}, []int{w.ran["7"], w.ran["8"], w.ran["9"]})
+		_, err = w.engine().Rerun(t.Context(), req)
+		assert.Equal(t, codes.AlreadyExists, status.Code(err))
+	})
+}
+
+func TestAStalledInstanceGoesOnWithTheRightCode(t *testing.T) {
+	patched := func(c *task.WorkflowContext) (any, error) {
+		c.IsPatched("first")
+		return await(c)
+	}
+	for why, code := range map[string][2]map[string]task.Workflow{
+		"Patch mismatch. History patches: [first], current patches: []. ": {{"w": patched}, {"w": await}},
+		"Version not available: v1":                                       {{"w@v1": await}, {"w@v2": await}},
+	} {
+		inWorld(t, code[0], func(t *testing.T, w *world) {
+			require.NoError(t, w.create("w", "a"))
+			w.deploy(code[1])
+			require.NoError(t, w.raise("a", "go", 1))
+			w.restart()
+			assert.Equal(t, "STALLED", w.status("a", time.Hour))
+			history := w.history("a")
+			assert.Equal(t, why, history[len(history)-1].GetExecutionStalled().GetDescription())
+			assert.Nil(t, history[len(history)-2].GetExecutionStalled())
+			require.ErrorContains(t, w.raise("a", "go", 2), "stalled")
+
+			w.deploy(code[0])
+			assert.Equal(t, "COMPLETED", w.status("a", time.Minute))
+			assert.Equal(t, "1", w.output("a"))
+			assert.Empty(t, w.reminders())
+		})
+	}
+}
+
+func TestALargePayloadStalls(t *testing.T) {
+	for size, why := range map[int]string{maxPayload: "the activity echo has a payload", maxPayload * 2 / 3: "the history has a payload"} {
+		inWorld(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+			return nil, c.CallActivity("echo", task.WithActivityInput(strings.Repeat("x", size))).Await(nil)
+		}}, func(t *testing.T, w *world) {
+			require.NoError(t, w.create("w", "a"))
+			assert.Equal(t, "STALLED", w.status("a", 10*time.Second))
+			var stalls []string
+			for _, e := range w.history("a") {
+				if s := e.GetExecutionStalled(); s != nil {
+					stalls = append(stalls, s.GetDescription())
+				}
+			}
+			require.Len(t, stalls, 1)
+			assert.Contains(t, stalls[0], why)
+		})
+	}
+}
+
+func TestAnAnswerThatDoesNotFitFailsTheInstance(t *testing.T) {
+	timer := func(at *timestamppb.Timestamp) *protos.WorkflowAction_CreateTimer {
+		return &protos.WorkflowAction_CreateTimer{CreateTimer: &protos.CreateTimerAction{FireAt: at}}
+	}
+	for why, action := range map[string]*protos.WorkflowAction{
+		"the number 0 for two different steps": {Id: 0, WorkflowActionType: timer(timestamppb.Now())},
+		"the timer 5 has no time":              {Id: 5, WorkflowActionType: timer(nil)},
+		"is not supported":                     {Id: 5},
+		"use one that is final":                {Id: 5, WorkflowActionType: &protos.WorkflowAction_CompleteWorkflow{CompleteWorkflow: &protos.CompleteWorkflowAction{}}},
+	} {
+		inWorld(t, simple, func(t *testing.T, w *world) {
+			w.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+				if w.turns.Load() == 2 {
+					res.Actions = append(res.Actions, action)
+				}
+				return nil
+			}
+			require.NoError(t, w.create("chain", "a"))
+			assert.Equal(t, "FAILED", w.status("a", time.Minute))
+			assert.Contains(t, w.get("a").GetFailureDetails().GetErrorMessage(), why)
+		})
+	}
+}

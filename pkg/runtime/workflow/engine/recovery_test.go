@@ -1,0 +1,231 @@
+package engine_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+	"github.com/dapr/durabletask-go/task"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+)
+
+func echo(c *task.WorkflowContext, n int) task.Task {
+	return c.CallActivity("echo", task.WithActivityInput(n))
+}
+
+// sum awaits tasks that give numbers.
+func sum(tasks ...task.Task) (total int, err error) {
+	for _, t := range tasks {
+		var n int
+		if err := t.Await(&n); err != nil {
+			return 0, err
+		}
+		total += n
+	}
+	return total, nil
+}
+
+// everything has a workflow that uses each kind of step, and gives 11111.
+var everything = map[string]task.Workflow{
+	"all": func(c *task.WorkflowContext) (any, error) {
+		var carried int
+		if err := c.GetInput(&carried); err != nil {
+			return nil, err
+		}
+		if carried == 0 {
+			n, err := sum(echo(c, 1), c.CreateTimer(time.Minute))
+			c.ContinueAsNew(n, task.WithKeepUnprocessedEvents())
+			return nil, err
+		}
+		n, err := sum(echo(c, 10), echo(c, 100), c.CallChildWorkflow("child"), c.WaitForSingleEvent("go", time.Hour))
+		return carried + n, err
+	},
+	"child": func(c *task.WorkflowContext) (any, error) { return sum(echo(c, 1000), c.CreateTimer(time.Second)) },
+}
+
+// insist repeats a call as a client would whose sidecar fails.
+func insist(t *testing.T, call func() error) {
+	t.Helper()
+	for range 1000 {
+		if err := call(); err == nil || status.Code(err) == codes.AlreadyExists {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	t.Fatal("the call keeps failing")
+}
+
+// runEverything runs instances of "all" under the world's faults, and checks them afterwards.
+func runEverything(t *testing.T, w *world, instances int) {
+	t.Helper()
+	for i := range instances {
+		insist(t, func() error { return w.create("all", strconv.Itoa(i)) })
+	}
+	for i := range instances {
+		insist(t, func() error { return w.raise(strconv.Itoa(i), "GO", 10000) })
+	}
+	time.Sleep(30 * time.Minute) // no call touches the instances, so only their reminders can move them
+	w.mu.Lock()
+	w.faults = nil
+	w.mu.Unlock()
+	time.Sleep(2 * time.Hour)
+	for i := range instances {
+		id := strconv.Itoa(i)
+		require.Equal(t, "11111", w.get(id).GetOutput().GetValue(), id)
+		for _, id := range []string{id, id + ":0002"} {
+			results := make(map[int32]int)
+			for _, e := range w.history(id) {
+				if _, step, ok := dedup.Of(e); ok {
+					results[step]++
+					require.Equal(t, 1, results[step], "the results of step %d of %s", step, id)
+				}
+			}
+		}
+	}
+	assert.Empty(t, w.reminders())
+	assert.Zero(t, w.engine().Count(workflowType))
+}
+
+func TestAnInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
+	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
+		for at, reached := 1, true; reached; at++ {
+			t.Run(fmt.Sprint(f, "at", at), func(t *testing.T) {
+				reached = false
+				inWorld(t, everything, func(t *testing.T, w *world) {
+					w.faults = func(write int) fault {
+						if write != at {
+							return none
+						}
+						reached = true
+						return f
+					}
+					runEverything(t, w, 1)
+				})
+			})
+		}
+	}
+}
+
+func TestInstancesSurviveRandomFaults(t *testing.T) {
+	for seed := range uint64(20) {
+		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
+			inWorld(t, everything, func(t *testing.T, w *world) {
+				random := rand.New(rand.NewPCG(seed, 0))
+				w.faults = func(int) fault {
+					if n := random.IntN(25); n <= int(killedAfter) {
+						return fault(n)
+					}
+					return none
+				}
+				runEverything(t, w, 4)
+			})
+		})
+	}
+}
+
+func TestAParentGetsItsResultBeforeRetentionPurgesTheChild(t *testing.T) {
+	workflows := map[string]task.Workflow{
+		"parent": func(c *task.WorkflowContext) (any, error) {
+			if err := c.CallChildWorkflow("child").Await(nil); err != nil {
+				return nil, err
+			}
+			return nil, errInjected // which has no retention
+		},
+		"child": everything["child"],
+	}
+	for at, reached := 1, true; reached; at++ {
+		reached = false
+		inWorld(t, workflows, func(t *testing.T, w *world) {
+			w.retention = func(s protos.OrchestrationStatus) (time.Duration, bool) {
+				return 0, s == protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED
+			}
+			w.faults = func(write int) fault {
+				if write != at {
+					return none
+				}
+				reached = true
+				return killedAfter
+			}
+			insist(t, func() error { return w.create("parent", "p") })
+			require.Equal(t, "FAILED", w.status("p", time.Hour), "killed at write %d", at)
+			_, err := w.engine().Get(t.Context(), "p:0000")
+			require.Equal(t, codes.NotFound, status.Code(err), "killed at write %d", at)
+			require.Empty(t, w.reminders())
+		})
+	}
+}
+
+func TestRecoverMovesOnWhatDaprHasLeft(t *testing.T) {
+	inWorld(t, everything, func(t *testing.T, w *world) {
+		now := timestamppb.Now()
+		rows := map[string]proto.Message{"metadata": &protos.BackendWorkflowStateMetadata{HistoryLength: 4, Generation: 1}}
+		for i, e := range []*protos.HistoryEvent{
+			{EventId: -1, EventType: &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}},
+			{EventId: -1, EventType: &protos.HistoryEvent_ExecutionStarted{ExecutionStarted: &protos.ExecutionStartedEvent{Name: "child"}}},
+			{EventId: 0, EventType: &protos.HistoryEvent_TaskScheduled{TaskScheduled: &protos.TaskScheduledEvent{Name: "echo", Input: text("7")}}},
+			{EventId: 1, EventType: &protos.HistoryEvent_TimerCreated{TimerCreated: &protos.TimerCreatedEvent{FireAt: timestamppb.New(time.Now().Add(time.Hour))}}},
+		} {
+			e.Timestamp, rows[fmt.Sprintf("history-%06d", i)] = now, e
+		}
+		for key, m := range rows {
+			data, err := proto.Marshal(m)
+			require.NoError(t, err)
+			w.rows["old||"+key] = state.Item{Data: data, ETag: "dapr"}
+		}
+		require.NoError(t, w.engine().Recover(t.Context(), "old"))
+		require.NoError(t, w.engine().Recover(t.Context(), "old"))
+		assert.Equal(t, "RUNNING", w.status("old", 59*time.Minute))
+		assert.Equal(t, "COMPLETED", w.status("old", 2*time.Minute))
+		assert.Equal(t, map[string]int{"7": 1}, w.ran)
+		assert.Equal(t, codes.NotFound, status.Code(w.engine().Recover(t.Context(), "unknown")))
+	})
+}
+
+func TestALostHistoryFailsTheInstanceAndTellsItsParent(t *testing.T) {
+	inWorld(t, map[string]task.Workflow{
+		"parent": func(c *task.WorkflowContext) (any, error) {
+			return fmt.Sprint(c.CallChildWorkflow("sleep").Await(nil)), nil
+		},
+		"sleep": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(time.Hour)) },
+	}, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("parent", "p"))
+		time.Sleep(time.Minute)
+		w.mu.Lock()
+		delete(w.rows, "p:0000||history-000002")
+		w.mu.Unlock()
+		assert.Contains(t, w.output("p"), "its row history-000002 in the state store is missing")
+		assert.Equal(t, engine.FailureHistoryLost, w.get("p:0000").GetFailureDetails().GetErrorType())
+		n, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true})
+		require.NoError(t, err)
+		assert.Equal(t, 2, n)
+		assert.Empty(t, w.rows)
+	})
+}
+
+func TestWhatKeepsFailingIsNamed(t *testing.T) {
+	inWorld(t, map[string]task.Workflow{"far": func(c *task.WorkflowContext) (any, error) {
+		return sum(c.CallChildWorkflow("child", task.WithChildWorkflowAppID("absent")))
+	}}, func(t *testing.T, w *world) {
+		require.NoError(t, w.create("far", "a"))
+		time.Sleep(time.Hour)
+		troubles, err := w.engine().Troubles(t.Context(), "a")
+		require.NoError(t, err)
+		require.Len(t, troubles, 1)
+		assert.Equal(t, int32(0), *troubles[0].EventID)
+		assert.WithinDuration(t, time.Now().Add(-time.Hour), troubles[0].Since, time.Second)
+		assert.True(t, strings.HasPrefix(troubles[0].Error, "no workflow worker is connected to a sidecar of the app absent"), troubles[0].Error)
+	})
+}
