@@ -66,7 +66,7 @@ func TestChaos(t *testing.T) {
 
 // startCallers starts goroutines that each call one actor through all hosts, and register reminders for it.
 func (c *chaosCluster) startCallers() (stop func()) {
-	ctx, cancel := context.WithCancel(c.t.Context())
+	ctx, cancel := context.WithCancel(c.T.Context())
 	var callers sync.WaitGroup
 	for i := range chaosActors {
 		callers.Go(func() {
@@ -80,7 +80,7 @@ func (c *chaosCluster) startCallers() (stop func()) {
 					path, body = "/reminders/"+p.cause, fmt.Sprintf(`{"dueTime":"%dms","failurePolicy":{"constant":{"interval":"1s"}}}`, random.IntN(1000))
 				}
 				call, cancel := context.WithTimeout(ctx, 2*time.Second)
-				if chaosCall(call, c.client, http.MethodPut, c.hosts[random.IntN(3)].url+"/v1.0/actors/Counter/"+actor+path, body, &p.count) == nil {
+				if chaosCall(call, c.Client, http.MethodPut, c.hosts[random.IntN(3)].URL+"/v1.0/actors/Counter/"+actor+path, body, &p.count) == nil {
 					c.history.promise(p)
 				}
 				cancel()
@@ -92,74 +92,74 @@ func (c *chaosCluster) startCallers() (stop func()) {
 		cancel()
 		callers.Wait()
 	}
-	c.t.Cleanup(stop)
+	c.T.Cleanup(stop)
 	return stop
 }
 
 // strike brings a fault on a host or a leader, ends it, and waits until everything works.
 func (c *chaosCluster) strike(victim, fault string, host int) {
-	n, strike := c.hosts[host], c.strikeHost
+	n, strike := &c.hosts[host].Node, func(_ *rig.Node, fault string) { c.strikeHost(c.hosts[host], fault) }
 	switch victim {
 	case "placement":
-		n, strike = c.leader(c.placements, "dapr_placement_leader_status"), c.strikeLeader
+		n, strike = c.PlacementLeader(), c.strikeLeader
 	case "scheduler":
-		n, strike = c.leader(c.schedulers, "dapr_scheduler_leader"), c.strikeLeader
+		n, strike = c.SchedulerLeader(), c.strikeLeader
 	}
 	began := time.Now()
-	c.t.Logf("%s: %s %s", began.UTC().Format("15:04:05.000"), fault, n.name)
+	c.T.Logf("%s: %s %s", began.UTC().Format("15:04:05.000"), fault, n.Name)
 	strike(n, fault)
-	c.t.Logf("the fault has ended after %s", time.Since(began).Round(time.Millisecond))
+	c.T.Logf("the fault has ended after %s", time.Since(began).Round(time.Millisecond))
 	c.awaitProgress()
 }
 
-func (c *chaosCluster) strikeLeader(n *chaosNode, fault string) {
+func (c *chaosCluster) strikeLeader(n *rig.Node, fault string) {
 	switch fault {
 	case "kill":
-		n.process.Kill()
+		n.Process.Kill()
 		c.awaitProgress()
-		n.start()
+		n.Start()
 	case "pause":
-		n.process.Signal(syscall.SIGSTOP)
+		n.Process.Signal(syscall.SIGSTOP)
 		c.awaitProgress()
-		n.process.Signal(syscall.SIGCONT)
+		n.Process.Signal(syscall.SIGCONT)
 	case "cut": // it still reaches its peers, so nobody takes its place
-		n.cut.Store(true)
+		n.Cut.Store(true)
 		time.Sleep(chaosOutage)
-		n.cut.Store(false)
+		n.Cut.Store(false)
 	}
 }
 
 // strikeHost arranges that writes of the host arrive after other hosts have taken over its actors.
-func (c *chaosCluster) strikeHost(n *chaosNode, fault string) {
+func (c *chaosCluster) strikeHost(n *chaosHost, fault string) {
 	defer n.app.stalled.Store(false)
 	switch fault {
 	case "kill":
-		n.process.Kill()
+		n.Process.Kill()
 		c.awaitProgress()
-		n.start()
+		n.Start()
 	case "pause": // the writes wait in the sidecar's sockets
 		n.app.stalled.Store(true)
 		time.Sleep(2 * chaosLongestPause)
-		n.process.Signal(syscall.SIGSTOP)
+		n.Process.Signal(syscall.SIGSTOP)
 		n.app.stalled.Store(false)
 		c.awaitTakeover()
-		n.process.Signal(syscall.SIGCONT)
+		n.Process.Signal(syscall.SIGCONT)
 	case "cut": // the writes wait in the link to the store, where only the store can refuse them
-		n.cut.Store(true)
+		n.Cut.Store(true)
 		c.awaitTakeover()
-		n.cut.Store(false)
+		n.Cut.Store(false)
 	}
 }
 
 // awaitTakeover is awaitProgress while a host may hold a lock in the store.
 func (c *chaosCluster) awaitTakeover() {
 	progress, began := c.progress(), time.Now()
-	c.await("the other hosts take over", func() bool { return progress() || c.store.locks && time.Since(began) > 4*chaosOutage })
+	c.Await("the other hosts take over", func() bool { return progress() || c.store.locks && time.Since(began) > 4*chaosOutage })
 }
 
 func (c *chaosCluster) awaitProgress() {
-	c.t.Helper()
-	c.await("all actors and a new reminder work", c.progress())
+	c.T.Helper()
+	c.Await("all actors and a new reminder work", c.progress())
 }
 
 // progress returns a condition: every actor has been written again, and a new reminder has fired.
@@ -191,11 +191,11 @@ func (c *chaosCluster) check() {
 		}
 		writes, _ := c.history.snapshot()
 		if problems = chaosCheck(writes, promises, last); len(problems) == 0 && slices.Equal(before, writes) {
-			c.t.Logf("%d increments and reminders were acknowledged, and %d writes attempted", len(promises), len(writes))
+			c.T.Logf("%d increments and reminders were acknowledged, and %d writes attempted", len(promises), len(writes))
 			return
 		}
 	}
-	require.Fail(c.t, "guarantees are broken, or the writes do not end", "%q", problems)
+	require.Fail(c.T, "guarantees are broken, or the writes do not end", "%q", problems)
 }
 
 // stored reads the values from the store, without the actors.
@@ -204,7 +204,7 @@ func (c *chaosCluster) stored() (map[string]chaosValue, error) {
 	for i := range chaosActors {
 		var answer struct{ State []struct{ Value chaosValue } }
 		actor := "a" + strconv.Itoa(i)
-		if err := chaosCall(c.t.Context(), c.client, http.MethodGet, c.hosts[0].url+"/v1.0-alpha1/actors/Counter/"+actor+"/state?key=value", "", &answer); err != nil {
+		if err := chaosCall(c.T.Context(), c.Client, http.MethodGet, c.hosts[0].URL+"/v1.0-alpha1/actors/Counter/"+actor+"/state?key=value", "", &answer); err != nil {
 			return nil, err
 		}
 		for _, entry := range answer.State {

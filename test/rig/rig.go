@@ -42,9 +42,12 @@ var buildPrograms = sync.OnceValues(func() (string, error) {
 // buildAllDrivers takes long, so only the tests that need it wait for it.
 var buildAllDrivers = sync.OnceValues(func() (string, error) { return programs.Build("../..", "./cmd/daprd-all") })
 
-// Program returns the path of daprd, daprd-all or controlplane.
+// Program returns the path of daprd, daprd-all or controlplane. An absolute path stands for itself.
 func Program(t *testing.T, name string) string {
 	t.Helper()
+	if filepath.IsAbs(name) {
+		return name
+	}
 	build := buildPrograms
 	if name == "daprd-all" {
 		build = buildAllDrivers
@@ -73,7 +76,7 @@ type Process struct {
 	Exited  chan struct{}
 }
 
-// Spawn starts daprd or controlplane without the environment of the test.
+// Spawn starts a Program without the environment of the test.
 func Spawn(t *testing.T, home, name string, args, env []string) *Process {
 	t.Helper()
 	p := &Process{T: t, Cmd: exec.Command(Program(t, name), args...), logFile: filepath.Join(t.TempDir(), "log"), Exited: make(chan struct{})}
