@@ -44,9 +44,10 @@ func actorApp(w http.ResponseWriter, r *http.Request) {
 
 func (b *bench) controlplane() string { return filepath.Join(filepath.Dir(b.daprd), "controlplane") }
 
-// localService starts placement and the scheduler. It returns the variable with which sidecars find them.
-func (b *bench) localService(ctx context.Context) (p *process, env string, err error) {
-	folder := filepath.Join(b.home, "local")
+// localService starts placement and the scheduler in a folder with the name. It returns the variable with which
+// sidecars find them.
+func (b *bench) localService(ctx context.Context, name string) (p *process, env string, err error) {
+	folder := filepath.Join(b.home, name)
 	cmd := command(ctx, b.controlplane(), "local", "--folder", folder)
 	cmd.Env = append(os.Environ(), "HOME="+b.home)
 	if p, err = b.keep(start(cmd, "")); err != nil {
@@ -66,7 +67,7 @@ func (b *bench) measureActors(ctx context.Context, r *report, others []group) er
 	if !slices.ContainsFunc([]string{actorCallTitle, reminderTitle, activeTitle}, b.only.MatchString) {
 		return nil
 	}
-	service, env, err := b.localService(ctx)
+	service, env, err := b.localService(ctx, "actors")
 	if err != nil {
 		return err
 	}

@@ -56,6 +56,11 @@ func TestSendEvery(t *testing.T) {
 	require.LessOrEqual(t, calls, 6)
 }
 
+func TestSplit(t *testing.T) {
+	l := load{latencies: []time.Duration{20, 40}, elapsed: time.Second}.split(2)
+	require.Equal(t, load{latencies: []time.Duration{10, 10, 20, 20}, elapsed: time.Second}, l)
+}
+
 func TestReverseProxy(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(app))
 	defer server.Close()

@@ -64,6 +64,17 @@ type load struct {
 
 func (l load) perSecond() float64 { return float64(len(l.latencies)) / l.elapsed.Seconds() }
 
+// split counts each call as n requests that took equal parts of its time.
+func (l load) split(n int) load {
+	parts := load{elapsed: l.elapsed}
+	for _, d := range l.latencies {
+		for range n {
+			parts.latencies = append(parts.latencies, d/time.Duration(n))
+		}
+	}
+	return parts
+}
+
 // percentile returns the latency that p percent of the requests did not exceed.
 func (l load) percentile(p int) time.Duration {
 	if len(l.latencies) == 0 {

@@ -50,6 +50,7 @@ type options struct {
 	soak        time.Duration // 0: measure
 	connections []int
 	reminders   int // 0: measure
+	waiting     int // workflows
 	// withoutActors is the sidecar to compare the start of an app without actors with; "" is daprd.
 	withoutActors string
 }
@@ -67,8 +68,9 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags.DurationVar(&o.turn, "turn", 50*time.Millisecond, "with -against: how long one sidecar is measured before the other")
 	flags.DurationVar(&o.soak, "soak", 0, "call the sidecars for this time, and compare their memory")
 	flags.IntVar(&o.reminders, "reminders", 0, "kill a scheduler that has so many reminders, and measure its next start")
-	flags.StringVar(&role, "role", "", "what a child process is: app, actors, bare or proxy")
-	flags.StringVar(&target, "target", "", "where the proxy sends requests")
+	flags.IntVar(&o.waiting, "waiting", 100_000, "the number of waiting workflows")
+	flags.StringVar(&role, "role", "", "what a child process is: app, actors, bare, proxy or worker")
+	flags.StringVar(&target, "target", "", "where the proxy sends requests, or the sidecar of the worker")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -50,6 +50,8 @@ type subject struct {
 	baseline string     // title of the subject to compare with, in the same group
 	goal     float64    // multiple of the baseline's CPU; 0: none
 	loneGoal float64    // the same for one connection
+	loneTime bool       // with one connection, the median times are compared in place of the CPU
+	steps    int        // if not 0, a call counts as this many requests
 }
 
 // calleeID is the ID of the called app. Sidecars announce their app on the network, so tests that run at the
@@ -69,6 +71,7 @@ type row struct {
 	load         load
 	cpu          time.Duration // per request; 0: not measured
 	ratio, goal  float64       // of CPU to the baseline's; 0: none
+	ofTime       bool          // they are of the median time instead
 }
 
 // report is what one run measured.
@@ -77,8 +80,9 @@ type report struct {
 	ready           []time.Duration // sorted
 	idle            memory
 	afterLoad       []namedMemory
-	unused          *overhead // of actors; nil: not measured
-	active          memory    // what active actors add; 0: not measured
+	unused          *overhead  // of actors; nil: not measured
+	active          memory     // what active actors add; 0: not measured
+	workflows       [][]string // rows of the last table
 	daprd, duration string
 }
 
@@ -140,6 +144,9 @@ func (b *bench) measure(ctx context.Context) (_ *report, err error) {
 		r.rows = append(r.rows, rows...)
 	}
 	if err := b.measureActors(ctx, r, groups); err != nil {
+		return nil, err
+	}
+	if err := b.measureWorkflows(ctx, r, groups); err != nil {
 		return nil, err
 	}
 	for _, s := range sidecars {
@@ -376,7 +383,7 @@ func (b *bench) emptyFolder() string {
 func (b *bench) measureGroup(ctx context.Context, g group) ([]row, error) {
 	var rows []row
 	for _, connections := range b.connections {
-		perRequest := make(map[string]time.Duration)
+		measured := make(map[string]row)
 		for _, s := range g.subjects {
 			fmt.Fprintf(b.progress, "%s: %s, %d connections\n", g.title, s.title, connections)
 			var r row
@@ -388,15 +395,18 @@ func (b *bench) measureGroup(ctx context.Context, g group) ([]row, error) {
 				return nil, fmt.Errorf("%s: %s, %s connections: %w", g.title, s.title, strconv.Itoa(connections), err)
 			}
 			r.group = g.title
-			perRequest[s.title] = r.cpu
-			if base := perRequest[s.baseline]; base > 0 {
-				r.ratio = float64(r.cpu) / float64(base)
+			measured[s.title] = r
+			r.ofTime = s.loneTime && connections == 1
+			if base := measured[s.baseline]; r.ofTime {
+				r.ratio = float64(r.load.percentile(50)) / float64(base.load.percentile(50))
+			} else if base.cpu > 0 {
+				r.ratio = float64(r.cpu) / float64(base.cpu)
 			}
 			switch connections {
-			case slices.Max(b.connections):
-				r.goal = s.goal
 			case 1:
 				r.goal = s.loneGoal
+			case slices.Max(b.connections):
+				r.goal = s.goal
 			}
 			rows = append(rows, r)
 		}
@@ -416,6 +426,9 @@ func measureSubject(ctx context.Context, s subject, connections int, d time.Dura
 	after, err := totalCPU(s.measured)
 	if err != nil {
 		return row{}, err
+	}
+	if s.steps > 0 {
+		l = l.split(s.steps)
 	}
 	r := row{title: s.title, connections: connections, load: l}
 	if n := len(l.latencies); n > 0 {

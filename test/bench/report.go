@@ -28,6 +28,9 @@ func (r *report) write(w io.Writer) error {
 		if m.ratio > 0 {
 			line[7] = fmt.Sprintf("%.2f", m.ratio)
 		}
+		if m.ofTime {
+			line[7] += " (p50)"
+		}
 		if m.goal > 0 {
 			line[8] = fmt.Sprintf("≤ %.3g: %s", m.goal, met(m.ratio <= m.goal))
 		}
@@ -51,7 +54,7 @@ func (r *report) write(w io.Writer) error {
 	for _, m := range r.afterLoad {
 		rows = append(rows, []string{"private memory after load, " + m.name, m.String(), ""})
 	}
-	table(&b, rows)
+	table(&b, append(rows, r.workflows...))
 	_, err := io.WriteString(w, b.String())
 	return err
 }

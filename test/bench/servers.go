@@ -10,6 +10,8 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"time"
+
+	"github.com/hyperdapr/dapr/test/flows"
 )
 
 const (
@@ -31,6 +33,11 @@ func serve(ctx context.Context, role, target string, out io.Writer) error {
 		handler = http.HandlerFunc(actorApp)
 	case "bare":
 		handler = http.HandlerFunc(bare)
+	case "worker":
+		if _, err := fmt.Fprintln(out); err != nil { // it has no address
+			return err
+		}
+		return flows.Work(ctx, target, io.Discard)
 	case "proxy":
 		u, err := url.Parse(target)
 		if err != nil {
@@ -38,7 +45,7 @@ func serve(ctx context.Context, role, target string, out io.Writer) error {
 		}
 		handler = reverseProxy(u)
 	default:
-		return fmt.Errorf("-role: %q is not app, actors, bare or proxy", role)
+		return fmt.Errorf("-role: %q is not app, actors, bare, proxy or worker", role)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,0 +1,259 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/test/flows"
+)
+
+// The goals for workflows. Those for a step are multiples of a save to Redis: of its CPU time, and with one
+// connection of its median time.
+const (
+	stepGoal          = 4
+	loneStepGoal      = 6
+	waitingMemoryGoal = memory(50_000_000)
+	firstPageGoal     = time.Second
+)
+
+const stepTitle, historyTitle, waitingTitle = "workflow step", "workflow history", "waiting workflows"
+
+// shortChain and longChain are numbers of activities in a row.
+const shortChain, longChain = 10, 1000
+
+// workflowHost is a sidecar with a worker and a Redis server of its own.
+type workflowHost struct {
+	sidecar, redis *process
+	hub            protos.TaskHubSidecarServiceClient
+	started        atomic.Int64
+}
+
+// measureWorkflows adds the rows about workflows to the report. Their baseline is among the other groups.
+func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group) error {
+	if !b.only.MatchString(stepTitle) && !b.only.MatchString(historyTitle) && !b.only.MatchString(waitingTitle) {
+		return nil
+	}
+	service, env, err := b.localService(ctx, "workflows")
+	if err != nil {
+		return err
+	}
+	for i, part := range []struct {
+		title   string
+		measure func(*workflowHost) error
+	}{
+		{stepTitle, func(h *workflowHost) error {
+			save := borrow(others, "save state", "sidecar, Redis", "a save to Redis")
+			rows, err := b.measureGroup(ctx, group{stepTitle, []subject{save, {
+				title: "sidecar, Redis", connect: h.chain(shortChain), steps: shortChain, measured: []*process{h.sidecar, service},
+				baseline: save.title, goal: stepGoal, loneGoal: loneStepGoal, loneTime: true,
+			}}})
+			r.rows = append(r.rows, rows...)
+			return err
+		}},
+		{historyTitle, func(h *workflowHost) error { return b.measureHistory(ctx, r, h) }},
+		{waitingTitle, func(h *workflowHost) error { return b.measureWaiting(ctx, r, h) }},
+	} {
+		if !b.only.MatchString(part.title) {
+			continue
+		}
+		h, err := b.workflowHost(ctx, env, "bench-workflows-"+strconv.Itoa(i))
+		if err != nil {
+			return err
+		}
+		if err := part.measure(h); err != nil {
+			return h.sidecar.failed(part.title, err)
+		}
+	}
+	return nil
+}
+
+func (b *bench) workflowHost(ctx context.Context, env, appID string) (h *workflowHost, err error) {
+	h = new(workflowHost)
+	if h.redis, err = b.keep(startRedis(ctx, b.home)); err != nil {
+		return nil, err
+	}
+	store, err := b.component("statestore", "state.redis", map[string]string{"redisHost": h.redis.addr, "actorStateStore": "true"})
+	if err != nil {
+		return nil, err
+	}
+	h.sidecar, _, err = b.sidecarOf(ctx, b.daprd, env, appID, "--resources-path", store)
+	if _, err = b.keep(h.sidecar, err); err != nil {
+		return nil, err
+	}
+	if _, err := b.keep(startRole(ctx, "worker", "-target", h.sidecar.grpc)); err != nil {
+		return nil, err
+	}
+	conn, err := flows.Dial(h.sidecar.grpc)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	h.hub = protos.NewTaskHubSidecarServiceClient(conn)
+	if err := h.sidecar.wait(ctx, func(ctx context.Context) bool {
+		_, err := send(ctx, h.chain(1), 1, 0)
+		return err == nil
+	}); err != nil {
+		return nil, h.sidecar.failed("wait for the first workflow", err)
+	}
+	return h, nil
+}
+
+// start returns after the first turn of a new instance.
+func (h *workflowHost) start(ctx context.Context, plan flows.Plan) (id string, err error) {
+	input, err := json.Marshal(plan)
+	if err != nil {
+		return "", err
+	}
+	id = "order-" + strconv.FormatInt(h.started.Add(1), 10)
+	_, err = h.hub.StartInstance(ctx, &protos.CreateInstanceRequest{InstanceId: id, Name: flows.Name, Input: wrapperspb.String(string(input))})
+	return id, err
+}
+
+// chain starts a workflow of activities in a row, and waits for its end.
+func (h *workflowHost) chain(steps int) connector {
+	return func(ctx context.Context, _ int) (func() error, error) {
+		return func() error {
+			id, err := h.start(ctx, flows.Plan{{Chain: steps}})
+			if err != nil {
+				return err
+			}
+			res, err := h.hub.WaitForInstanceCompletion(ctx, &protos.GetInstanceRequest{InstanceId: id})
+			if s := res.GetWorkflowState(); err == nil && s.GetWorkflowStatus() != protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED {
+				return fmt.Errorf("the workflow has ended as %v", s)
+			}
+			return err
+		}, nil
+	}
+}
+
+// measureHistory compares the same number of steps in short workflows and in a long one.
+func (b *bench) measureHistory(ctx context.Context, r *report, h *workflowHost) error {
+	client := redis.NewClient(&redis.Options{Addr: h.redis.addr})
+	defer client.Close()
+	for _, steps := range []int{shortChain, longChain} {
+		fmt.Fprintf(b.progress, "%s: %d steps\n", historyTitle, steps)
+		call, err := h.chain(steps)(ctx, 0)
+		if err != nil {
+			return err
+		}
+		before, err := h.spent(ctx, client)
+		if err != nil {
+			return err
+		}
+		for range longChain / steps {
+			if err := call(); err != nil {
+				return err
+			}
+		}
+		after, err := h.spent(ctx, client)
+		if err != nil {
+			return err
+		}
+		r.workflows = append(r.workflows, []string{fmt.Sprintf("a step in a workflow of %d", steps), fmt.Sprintf("Redis: %d bytes, %s of CPU; sidecar: %s of CPU",
+			(after.bytes-before.bytes)/longChain, micros((after.redis-before.redis)/longChain), micros((after.sidecar-before.sidecar)/longChain)), ""})
+	}
+	return nil
+}
+
+// spending is the CPU times of two processes, and the bytes between them.
+type spending struct {
+	sidecar, redis time.Duration
+	bytes          int
+}
+
+func (h *workflowHost) spent(ctx context.Context, client *redis.Client) (s spending, err error) {
+	info, err := client.InfoMap(ctx, "stats").Result()
+	if err != nil {
+		return s, err
+	}
+	for _, name := range []string{"total_net_input_bytes", "total_net_output_bytes"} {
+		n, err := strconv.Atoi(strings.TrimSpace(info["Stats"][name]))
+		if err != nil {
+			return s, fmt.Errorf("%s of Redis: %w", name, err)
+		}
+		s.bytes += n
+	}
+	if s.redis, err = cpuTime(h.redis.pid()); err != nil {
+		return s, err
+	}
+	s.sidecar, err = cpuTime(h.sidecar.pid())
+	return s, err
+}
+
+// measureWaiting starts instances that wait for an event with a time limit, and then lists them.
+func (b *bench) measureWaiting(ctx context.Context, r *report, h *workflowHost) error {
+	fmt.Fprintf(b.progress, "%s: %d instances\n", waitingTitle, b.waiting)
+	before, err := memoryOf(h.sidecar.pid())
+	if err != nil {
+		return err
+	}
+	starts, startCtx := errgroup.WithContext(ctx)
+	starts.SetLimit(32)
+	for range b.waiting {
+		starts.Go(func() error {
+			_, err := h.start(startCtx, flows.Plan{{Event: "approval"}})
+			return err
+		})
+	}
+	if err := starts.Wait(); err != nil {
+		return err
+	}
+	time.Sleep(2 * time.Second) // as for the idle memory
+	after, err := memoryOf(h.sidecar.pid())
+	if err != nil {
+		return err
+	}
+	add := func(what, figure, goal string) {
+		r.workflows = append(r.workflows, []string{fmt.Sprintf("%d waiting workflows: %s", b.waiting, what), figure, goal})
+	}
+	add("private memory", fmt.Sprintf("%+.1f MB", float64(after-before)/1e6), fmt.Sprintf("≤ %d MB: %s", waitingMemoryGoal/1e6, met(after-before <= waitingMemoryGoal)))
+	for _, status := range []string{"RUNNING", "FAILED"} { // all instances, and none
+		began := time.Now()
+		page, err := h.list(ctx, workflowapi.Query{Statuses: []string{status}})
+		if err != nil {
+			return err
+		}
+		took := time.Since(began)
+		add("first page of "+status, fmt.Sprintf("%.0f ms, %d instances", millis(took), len(page.Instances)), fmt.Sprintf("≤ %s: %s", firstPageGoal, met(took <= firstPageGoal)))
+	}
+	began := time.Now()
+	for q := (workflowapi.Query{Statuses: []string{"FAILED"}}); ; {
+		page, err := h.list(ctx, q)
+		if err != nil {
+			return err
+		}
+		if q.Token = page.Token; q.Token == "" {
+			add("all pages of FAILED", fmt.Sprintf("%.0f ms", millis(time.Since(began))), "")
+			return nil
+		}
+	}
+}
+
+func (h *workflowHost) list(ctx context.Context, q workflowapi.Query) (page workflowapi.Page, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.sidecar.addr+workflowapi.Path+"?"+q.Values().Encode(), nil)
+	if err != nil {
+		return page, err
+	}
+	res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		return page, err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return page, fmt.Errorf("list the instances: %s", res.Status)
+	}
+	err = json.NewDecoder(res.Body).Decode(&page)
+	return page, err
+}
