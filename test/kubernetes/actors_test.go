@@ -15,8 +15,8 @@ import (
 const scheduler = "dapr-scheduler-server"
 
 // TestActors adds the scheduler to a control plane that has none, and then replaces hosts,
-// schedulers and the control plane under counters and a reminder. It leaves the cluster as
-// it was.
+// schedulers and the control plane under counters, a reminder and workflows. It leaves the
+// cluster as it was.
 func TestActors(t *testing.T) {
 	c := startedCluster(t)
 	images(t, c)
@@ -34,7 +34,7 @@ func TestActors(t *testing.T) {
 	l.clock(t, "start")
 	c.runSteps(t, []step{
 		{name: "the commands reach actors and reminders", do: actorCommands},
-		{name: "a rolling update of the hosts", do: l.reminded(rollingUpdate)},
+		{name: "a rolling update of the hosts, under workflows", do: l.reminded(underWorkflows(rollingUpdate))},
 		{name: "one scheduler becomes three", do: l.reminded(threeSchedulers)},
 		{name: "the leader of the schedulers is deleted", do: l.reminded(leaderDeleted)},
 		{name: "the deleted scheduler comes back", do: l.reminded(memberReturns)},
@@ -82,6 +82,16 @@ func (l load) waitForReminders(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// underWorkflows returns a step before which workflows start, and after which they must end with
+// the right results and whole histories.
+func underWorkflows(do func(*testing.T, cluster)) func(*testing.T, cluster) {
+	return func(t *testing.T, c cluster) {
+		ids := c.kubectl(t, "exec", "deployment/counters", "-c", "probe", "--", "/probe", "start")
+		do(t, c)
+		c.kubectl(t, "exec", "deployment/counters", "-c", "probe", "--", "/probe", "finish", ids)
+	}
 }
 
 func withoutStorage(t *testing.T, c cluster) {

@@ -4,9 +4,11 @@
 //	probe wait                         waits for a signal
 //	probe load URL                     calls URL twenty times a second, after its sidecar is ready
 //	probe once URL                     calls URL until it succeeds, and ends
-//	probe counters ADDRESS             hosts actors that count
+//	probe counters ADDRESS             hosts actors that count, and works for the workflow of package flows
 //	probe count                        adds to these counters twenty times a second, and checks them
 //	probe counter ID METHOD            calls a counter, and prints its count
+//	probe start                        starts workflows that cannot end without an event, and prints their ids
+//	probe finish IDS                   raises that event, and checks the results and the histories
 //	probe registry ADDRESS             serves a container registry, and prints the requests
 //	probe certificate ID NAMESPACE TOKEN-FILE
 //	                                   requests an app's certificate from sentry
@@ -46,7 +48,9 @@ func run(ctx context.Context, args []string, env func(string) string, out io.Wri
 		"load":     {1, func(ctx context.Context, args []string) error { return load(ctx, args[0], env("DAPR_HTTP_PORT"), out) }},
 		"once":     {1, func(ctx context.Context, args []string) error { return once(ctx, args[0]) }},
 		"registry": {1, func(ctx context.Context, args []string) error { return serveRegistry(ctx, args[0], out) }},
-		"counters": {1, func(ctx context.Context, args []string) error { return hostCounters(ctx, args[0]) }},
+		"counters": {1, func(ctx context.Context, args []string) error { return host(ctx, args[0], out) }},
+		"start":    {0, func(ctx context.Context, _ []string) error { return startWorkflows(ctx, out) }},
+		"finish":   {1, func(ctx context.Context, args []string) error { return finishWorkflows(ctx, args[0]) }},
 		"count":    {0, func(ctx context.Context, _ []string) error { return count(ctx, out) }},
 		"counter": {2, func(ctx context.Context, args []string) error {
 			n, err := callCounter(ctx, args[0], args[1])

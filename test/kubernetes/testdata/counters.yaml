@@ -1,4 +1,4 @@
-# Two hosts of actors, which keep their state in the sample's Redis.
+# Two hosts of actors and workflows, which keep their state in the sample's Redis.
 apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata: {name: actors}
