@@ -19,8 +19,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
-// callTimeout limits each request. A paused sidecar never answers.
-const callTimeout = 10 * time.Second
+// callTimeout limits each request.
+const callTimeout = time.Minute
 
 var errNotFound = errors.New("there is no such instance")
 
