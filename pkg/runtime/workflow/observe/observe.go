@@ -171,7 +171,11 @@ func attributes(kind, name, id string, more ...attribute.KeyValue) []attribute.K
 }
 
 func linkOf(c *protos.TraceContext) tracing.Link {
-	return tracing.Link{Parent: c.GetTraceParent(), State: c.GetTraceState().GetValue()}
+	parent := c.GetTraceParent()
+	if span := c.GetSpanID(); span != "" && !strings.Contains(parent, "-") { //nolint:staticcheck // the SDK for Go sends the two IDs apart
+		parent = "00-" + parent + "-" + span + "-01"
+	}
+	return tracing.Link{Parent: parent, State: c.GetTraceState().GetValue()}
 }
 
 func contextOf(l tracing.Link) *protos.TraceContext {

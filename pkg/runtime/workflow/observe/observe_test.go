@@ -39,3 +39,10 @@ func TestLatencyCountsFromTheStartTimeAndNamesAreLimited(t *testing.T) {
 	assert.InDelta(t, 14, series[0].GetHistogram().GetSampleSum(), 0.001)
 	assert.Len(t, series[0].GetHistogram().GetBucket(), 1)
 }
+
+func TestTheTraceOfTheGoSDKGoesOnWhileTracingIsOff(t *testing.T) {
+	const trace, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
+	req := &protos.CreateInstanceRequest{ParentTraceContext: &protos.TraceContext{TraceParent: trace, SpanID: span}} //nolint:staticcheck // it sends that
+	observe.New(observe.Options{}).Creating(t.Context(), req)(nil)
+	assert.Equal(t, "00-"+trace+"-"+span+"-01", req.GetParentTraceContext().GetTraceParent())
+}
