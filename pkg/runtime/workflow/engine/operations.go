@@ -15,6 +15,7 @@ func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) 
 		Name: req.GetName(), Version: req.GetVersion(), Input: req.GetInput(), Tags: req.GetTags(), WorkflowInstance: execution(id),
 		ScheduledStartTimestamp: req.GetScheduledStartTimestamp(), ParentTraceContext: req.GetParentTraceContext(),
 	})
+	start.Router = &protos.TaskRouter{SourceAppID: e.o.AppID}
 	var state protos.WorkflowState
 	err := e.call(ctx, address{id: id}, methodCreate, &protos.CreateWorkflowInstanceRequest{StartEvent: start}, &state)
 	if err == nil && state.GetWorkflowStatus() == pending && req.GetScheduledStartTimestamp() == nil {
