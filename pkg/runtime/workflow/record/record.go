@@ -140,6 +140,8 @@ type Summary struct {
 
 	// Start is the event ExecutionStarted, and End the event ExecutionCompleted. Each may be nil.
 	Start, End *protos.HistoryEvent
+	// FirstTurn is the event WorkflowStarted just before Start in the history, or nil.
+	FirstTurn *protos.HistoryEvent
 	// CustomStatus is nil if it is empty.
 	CustomStatus *wrapperspb.StringValue
 	// Damage is not nil if a row was found to be damaged. Not all rows are read.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -37,6 +38,9 @@ func (s *Store) details(ctx context.Context, id string, m *metadata) (Summary, e
 	if m.last > 0 {
 		keys = append(keys, rowKey(history, start+m.last-1))
 	}
+	if m.first > 1 {
+		keys = append(keys, rowKey(history, start+m.first-2))
+	}
 	items, err := s.readRows(ctx, id, m.tagged, nil, keys...)
 	if err != nil {
 		return Summary{}, fmt.Errorf("load workflow instance %s: %w", id, err)
@@ -49,10 +53,28 @@ func (s *Store) details(ctx context.Context, id string, m *metadata) (Summary, e
 		summary.End = decodeEvent(items[2].Data)
 		whole = whole && summary.End.GetExecutionCompleted() != nil
 	}
+	if m.first > 1 {
+		summary.FirstTurn = asTurn(decodeEvent(items[len(items)-1].Data))
+	}
 	if !whole { // it is damaged, or was written in the meantime
 		return s.summarize(ctx, id)
 	}
 	return summary, nil
+}
+
+func asTurn(e *protos.HistoryEvent) *protos.HistoryEvent {
+	if e.GetWorkflowStarted() == nil {
+		return nil
+	}
+	return e
+}
+
+// FirstTurn returns what Summary.FirstTurn would be.
+func (in *Instance) FirstTurn() *protos.HistoryEvent {
+	if i := slices.Index(in.History, in.progress.start); i > 0 {
+		return asTurn(in.History[i-1])
+	}
+	return nil
 }
 
 // decodeEvent returns nil for a damaged row.
@@ -73,7 +95,7 @@ func (s *Store) summarize(ctx context.Context, id string) (Summary, error) {
 	}
 	summary := in.Summary()
 	summary.Start, summary.End = in.progress.startEvent(in.Inbox), in.progress.end
-	summary.CustomStatus, summary.Damage = in.CustomStatus, damage
+	summary.FirstTurn, summary.CustomStatus, summary.Damage = in.FirstTurn(), in.CustomStatus, damage
 	return summary, nil
 }
 
