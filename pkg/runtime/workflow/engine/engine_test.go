@@ -107,6 +107,7 @@ func TestEventsKeepTheirOrderThroughManyGenerations(t *testing.T) {
 		assert.Equal(t, "PENDING", w.status("a", 59*time.Minute))
 		assert.Equal(t, "COMPLETED", w.status("a", 2*time.Minute))
 		assert.Equal(t, "["+strings.Join(want, ",")+"]", w.output("a"))
+		assert.WithinRange(t, w.get("a").GetStartedAt().AsTime(), start.AsTime(), start.AsTime().Add(time.Second))
 		rec, err := w.engine().Load(t.Context(), "a")
 		require.NoError(t, err)
 		assert.Equal(t, uint64(51), rec.Generation)
@@ -266,6 +267,7 @@ func TestAStalledInstanceGoesOnWithTheRightCode(t *testing.T) {
 	} {
 		inWorld(t, code[0], func(t *testing.T, w *world) {
 			require.NoError(t, w.create("w", "a"))
+			assert.Equal(t, strings.Contains(why, "v1"), w.get("a").GetVersion().GetValue() == "v1")
 			w.deploy(code[1])
 			require.NoError(t, w.raise("a", "go", 1))
 			w.restart()

@@ -58,6 +58,10 @@ func stateOf(s record.Summary) *protos.WorkflowState {
 		CreatedTimestamp: timestamppb.New(s.Created), LastUpdatedTimestamp: timestamppb.New(s.Updated), CompletedTimestamp: s.End.GetTimestamp(),
 		Input: start.GetInput(), Output: end.GetResult(), CustomStatus: s.CustomStatus, FailureDetails: end.GetFailureDetails(),
 	}
+	state.StartedAt = s.FirstTurn.GetTimestamp()
+	if version := s.FirstTurn.GetWorkflowStarted().GetVersion().GetName(); version != "" {
+		state.Version = wrapperspb.String(version)
+	}
 	if parent := start.GetParentInstance(); parent != nil {
 		state.ParentInstanceId = wrapperspb.String(parent.GetWorkflowInstance().GetInstanceId())
 		if parent.AppID != nil {
@@ -130,7 +134,7 @@ func (e *Engine) await(ctx context.Context, id, condition string) (proto.Message
 			return errParked
 		}
 		s := in.rec.Summary()
-		s.Start, s.End, s.CustomStatus = in.start, in.book.ended, in.rec.CustomStatus
+		s.Start, s.End, s.FirstTurn, s.CustomStatus = in.start, in.book.ended, in.rec.FirstTurn(), in.rec.CustomStatus
 		state = stateOf(s)
 		return nil
 	}})
