@@ -156,7 +156,7 @@ func stall(reason protos.StalledReason, format string, a ...any) *protos.Executi
 }
 
 func tooLarge(why error) *protos.ExecutionStalledEvent {
-	return stall(protos.StalledReason_PAYLOAD_SIZE_EXCEEDED, "%v", why)
+	return stall(protos.StalledReason_PAYLOAD_SIZE_EXCEEDED, "Workflow payload size: %v", why)
 }
 
 func execution(id string) *protos.WorkflowInstance {

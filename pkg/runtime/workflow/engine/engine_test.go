@@ -110,7 +110,7 @@ func TestEventsKeepTheirOrderThroughManyGenerations(t *testing.T) {
 		assert.WithinRange(t, w.get("a").GetStartedAt().AsTime(), start.AsTime(), start.AsTime().Add(time.Second))
 		rec, err := w.engine().Load(t.Context(), "a")
 		require.NoError(t, err)
-		assert.Equal(t, uint64(51), rec.Generation)
+		assert.Equal(t, uint64(4), rec.Generation, "one for each commit")
 	})
 }
 

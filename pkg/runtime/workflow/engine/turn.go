@@ -156,8 +156,8 @@ func (in *instance) restart(t *turn, events []*event) error {
 }
 
 func (in *instance) commitTurn(t *turn, c record.Change, received *protos.PropagatedHistory) error {
-	if n := uint64(len(t.continued)); n > 0 {
-		c.Reset, c.Generation, c.Propagated = true, max(in.rec.Generation, 1)+n, received
+	if len(t.continued) > 0 {
+		c.Reset, c.Generation, c.Propagated = true, max(in.rec.Generation, 1)+1, received
 	}
 	err := in.commit(change{Change: c, taken: t.taken})
 	if errors.Is(err, record.ErrInvalid) {
