@@ -242,6 +242,18 @@ func TestRetentionSparesTheNextInstanceWithTheID(t *testing.T) {
 	})
 }
 
+func TestTheCallerOfAShortWorkflowGetsItsOutputWithoutRetention(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		w.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return 0, true }
+		require.NoError(t, w.create("chain", "a"))
+		time.Sleep(500 * time.Millisecond)
+		assert.Equal(t, `"done"`, w.output("a"))
+		time.Sleep(time.Second)
+		assert.Empty(t, w.reminders())
+		assert.Empty(t, w.rows)
+	})
+}
+
 func TestARerunRepeatsOnlyTheLaterSteps(t *testing.T) {
 	inWorld(t, simple, func(t *testing.T, w *world) {
 		require.NoError(t, w.create("chain", "a"))

@@ -39,6 +39,8 @@ const (
 	slowAfter                      = 20
 	// refireAfter is the pause after a firing that has failed.
 	refireAfter = time.Second
+	// minRetention lets a caller that has started a short workflow begin to wait for its output.
+	minRetention = time.Second
 	// maxScheduling limits the calls that one instance makes of the scheduler at once.
 	maxScheduling = 32
 	// never is the year of the timer that SDKs give to a wait without a time-out.
@@ -89,7 +91,7 @@ func startReminder(started *event) reminder {
 // appendRetention appends the reminder that purges an instance, if there is a policy for its end.
 func (in *instance) appendRetention(all []reminder, ended *event) []reminder {
 	if keep, ok := in.e.retention(ended); ok {
-		return append(all, reminder{name: retentionName, due: ended.GetTimestamp().AsTime().Add(keep), retention: true})
+		return append(all, reminder{name: retentionName, due: ended.GetTimestamp().AsTime().Add(max(keep, minRetention)), retention: true})
 	}
 	return all
 }
