@@ -219,6 +219,10 @@ func (e *Engine) remind(ctx context.Context, c *host.Call) error {
 			in.due = true
 			return in.resend()
 		}
+		if !in.exists() {
+			e.o.Log.Warn("a reminder belongs to a workflow instance that is not in the state store: its start has failed, it was purged, or the store has lost it",
+				"instance", in.id, "reminder", name)
+		}
 		isRecovery := strings.HasPrefix(name, recoveryPrefix)
 		if err := in.recover(!isRecovery); err != nil {
 			return err
