@@ -85,9 +85,10 @@ type job struct {
 
 type sidecar struct {
 	*engine.Engine
-	w      *world
-	runner *activity.Runner
-	dead   atomic.Bool
+	record.Backend // for the methods that only lists use
+	w              *world
+	runner         *activity.Runner
+	dead           atomic.Bool
 }
 
 // inWorld runs a test with workflows, and with the activity "echo".
@@ -241,13 +242,7 @@ func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations 
 	})
 }
 
-func (s *sidecar) ListActors(context.Context, string, string, int, string) (state.ActorsPage, error) {
-	return state.ActorsPage{}, errors.ErrUnsupported
-}
-
-func (s *sidecar) ScanActors(context.Context, string, string, func(string, []byte)) error {
-	return errors.ErrUnsupported
-}
+func (s *sidecar) IndexActors(context.Context, string, string) error { return nil }
 
 func (s *sidecar) MaxPayload() int { return maxPayload }
 
