@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -247,6 +249,9 @@ func TestErrorsSayWhatTheSidecarLacks(t *testing.T) {
 		a.Call(http.MethodPost, "/v1.0/workflows/dapr/greet/start", "").IsError(t, http.StatusInternalServerError, "ERR_START_WORKFLOW", message)
 		_, err := a.client.ScheduleNewWorkflow(a.ctx(), "greet")
 		require.ErrorContains(t, err, message)
+		if g.Resources != "" {
+			a.Call(http.MethodPost, "/v1.0/workflows/dapr/nobody/purge", "").IsError(t, http.StatusNotFound, workflowapi.CodeNotFound, "nobody")
+		}
 		a.Stop()
 	}
 }
@@ -301,4 +306,25 @@ func TestShutdownFinishesActivitiesAndEndsWaits(t *testing.T) {
 	a.work(slow)
 	assert.Equal(t, `COMPLETED "once"`, a.result(id))
 	assert.Empty(t, running, "the activity has run again")
+}
+
+func TestAChangedConfigurationAppliesWhileTheWorkerStays(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(configuration("{}")), 0o600))
+	a := startApp(rig.NewMachine(t), "shop", rig.Given{Args: []string{"--config", file}})
+	a.work(apiCode)
+	kept := a.run("broken")
+	a.result(kept)
+
+	require.NoError(t, os.WriteFile(file, []byte(configuration(`{features: [{name: Changed, enabled: true}],
+  workflow: {stateRetentionPolicy: {anyTerminal: 24h, failed: 0s}},
+  metrics: {workflow: {latencyDistributionBuckets: [7], latencyDistributionUnits: h}}}`)), 0o600))
+	a.Await("the sidecar has the new Configuration", func() bool { return strings.Contains(a.Call(http.MethodGet, "/v1.0/metadata", "").Body, `"Changed"`) })
+	a.Call(http.MethodPost, "/v1.0/workflows/dapr/broken/start?instanceID=gone", "").Is(t, http.StatusAccepted, `{"instanceID":"gone"}`)
+	a.Await("the instance is purged", func() bool {
+		return a.Call(http.MethodGet, "/v1.0/workflows/dapr/gone", "").Status == http.StatusNotFound
+	})
+	a.WaitMetric(`workflow_name="broken",le="2.52e+07"} 1`)
+	a.waitStatus(kept, "FAILED")
 }

@@ -97,6 +97,7 @@ var errStopping = status.Error(codes.Unavailable, "the sidecar is shutting down"
 
 const (
 	codeBadRequest = "ERR_BAD_REQUEST"
+	codeNotSetUp   = "ERR_ACTOR_RUNTIME_NOT_FOUND"
 	// noCode is what apierror.From gives to the errors of the engine.
 	noCode = "ERROR"
 )
@@ -110,7 +111,7 @@ func errNotFound(id string) error {
 }
 
 func errNotSetUp(format string, args ...any) error {
-	return apierror.New("ERR_ACTOR_RUNTIME_NOT_FOUND", http.StatusInternalServerError, codes.Internal, format, args...)
+	return apierror.New(codeNotSetUp, http.StatusInternalServerError, codes.Internal, format, args...)
 }
 
 func errNoStore(err error) error {

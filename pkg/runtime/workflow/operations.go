@@ -9,11 +9,13 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
 // The operations in this file are those that all three APIs share.
@@ -65,7 +67,13 @@ func (b *Block) on(ctx context.Context, id, metric string, n need, f func(contex
 	if id == "" {
 		return errInvalid("ERR_INSTANCE_ID_PROVIDED_MISSING", "no instance ID was provided")
 	}
-	return b.do(ctx, metric, n, f)
+	err := b.do(ctx, metric, n, f)
+	if e, ok := errors.AsType[*apierror.Error](err); ok && (e.Code == codeNotSetUp || e.Code == workflowapi.CodeNoWorker) {
+		if _, unknown := b.engine.Get(ctx, id); isNotFound(unknown) { // a worker would not help
+			return unknown
+		}
+	}
+	return err
 }
 
 // create starts an instance. It changes the request, and gives it an id if it has none.
