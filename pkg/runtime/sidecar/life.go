@@ -135,7 +135,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 	err = firstOf(err, stopReceiving())
 	s.leaveWorkflows(ctx)
 	s.leaveActors(ctx)
-	s.workflows.Close()
+	s.workflows.Stop()
 	return errors.Join(firstOf(err, stopServing(), stopActors(), stopOpening()), s.closeParts(ctx))
 }
 

@@ -61,8 +61,8 @@ func (b *Block) Leave(ctx context.Context, drain time.Duration) {
 	b.pool.Close()
 }
 
-// Close ends the work in the background. Call it after Leave, and before the state store is closed.
-func (b *Block) Close() {
+// Stop ends the work in the background. Call it after Leave, and before the state store is closed.
+func (b *Block) Stop() {
 	b.activities.Close()
 	b.engine.Close()
 }

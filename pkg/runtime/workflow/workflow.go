@@ -85,7 +85,7 @@ var (
 	_ block.Applier      = (*Block)(nil)
 )
 
-// New returns a Block. End it with Leave and Close.
+// New returns a Block. End it with Leave and Stop.
 func New(o Options) *Block {
 	o.MaxBodySize = cmp.Or(o.MaxBodySize, 4<<20)
 	if o.Clock == nil {
