@@ -107,6 +107,9 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 func (s *Server) callUnary(ctx context.Context, req any, method string, handler grpc.UnaryHandler) (resp any, err error) {
 	defer s.catch(method, &err)
 	if err := s.limit.checkReceived(req); err != nil {
+		if tell := s.methods[method].tooLarge; tell != nil {
+			tell(req)
+		}
 		return nil, err
 	}
 	if resp, err = handler(ctx, req); err == nil {

@@ -47,6 +47,7 @@ type method struct {
 	operation     apifilter.Operation
 	errorCategory string
 	untraced      bool
+	tooLarge      func(request any)
 }
 
 // register registers one Dapr service that passes each method to its building

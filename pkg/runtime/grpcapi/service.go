@@ -21,6 +21,8 @@ type Service struct {
 	Version string
 	// Untraced names the methods whose calls get no span, such as "Hello".
 	Untraced []string
+	// TooLarge gets each unary request that is refused for its size; see Options.ExplainLimit. It may be nil.
+	TooLarge func(request any)
 }
 
 // Operation returns what the allow and deny lists know about each method of the service.
@@ -31,7 +33,7 @@ func (s Service) Operation() apifilter.Operation {
 // register registers the service, and adds its methods to methods by their full names.
 func (s Service) register(server *grpc.Server, methods map[string]method) {
 	server.RegisterService(s.Desc, s.Server)
-	prefix, each := "/"+s.Desc.ServiceName+"/", method{operation: s.Operation(), errorCategory: s.Group}
+	prefix, each := "/"+s.Desc.ServiceName+"/", method{operation: s.Operation(), errorCategory: s.Group, tooLarge: s.TooLarge}
 	for _, m := range s.Desc.Methods {
 		methods[prefix+m.MethodName] = each
 	}

@@ -16,7 +16,8 @@ import (
 // Services returns the service that the workflow SDKs call.
 func (b *Block) Services() []grpcapi.Service {
 	return []grpcapi.Service{{
-		Desc: &protos.TaskHubSidecarService_ServiceDesc, Server: taskHub{block: b}, Group: group,
+		TooLarge: b.pool.Refused,
+		Desc:     &protos.TaskHubSidecarService_ServiceDesc, Server: taskHub{block: b}, Group: group,
 		// Each call of a worker would begin a trace of its own.
 		Untraced: []string{"Hello", "GetWorkItems", "CompleteActivityTask", "CompleteWorkflowTask", "CompleteOrchestratorTask"},
 	}}
