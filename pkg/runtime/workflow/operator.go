@@ -171,6 +171,11 @@ func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) 
 		if id, err = b.rerun(ctx, req); err == nil {
 			return httpapi.WriteJSON(w, http.StatusCreated, workflowapi.Started{ID: id})
 		}
+		if isNotFound(err) { // the instance or the event
+			if _, gone := b.records.Get(ctx, req.GetSourceInstanceID()); gone == nil {
+				err = errInvalid(codeBadRequest, "the instance %.200q has no activity, timer or child with the event id %d: \"dapr workflow history\" shows the ids", req.GetSourceInstanceID(), in.EventID)
+			}
+		}
 	default:
 		err = errInvalid(codeBadRequest, "there is no action %.100q: use suspend, resume, terminate, raise-event, purge, recover or rerun", action)
 	}
