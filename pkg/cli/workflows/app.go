@@ -54,8 +54,14 @@ func (a *App) Get(ctx context.Context, id string) (i workflowapi.Instance, err e
 	return i, err
 }
 
-// Explain returns what an instance waits for.
+// Explain returns what an instance waits for, with its input and output if they can be read.
 func (a *App) Explain(ctx context.Context, id string) (e workflowapi.Explanation, err error) {
 	err = a.client.Workflows(ctx, http.MethodGet, workflowapi.InstancePath(id, workflowapi.ExplainPart), nil, &e)
-	return e, err
+	if err != nil {
+		return e, err
+	}
+	if i, err := a.Get(ctx, id); err == nil && i.Status == e.Status {
+		e.Input, e.Output = i.Input, i.Output
+	}
+	return e, nil
 }

@@ -85,7 +85,7 @@ func (h *workflowHost) serve(t *testing.T) string {
 	handle("GET /{id}", func(_ *http.Request, i workflowapi.Instance) any { return i })
 	handle("GET /{id}/explain", func(_ *http.Request, i workflowapi.Instance) any {
 		return workflowapi.Explanation{Instance: i, More: 2, Waits: []workflowapi.Wait{
-			{Kind: "event", What: "the event a\x1b[2J", Remedy: "raise it", Since: morning, Until: morning.Add(72 * time.Hour)},
+			{Kind: "event", What: "the event a\x1b[2J", Remedy: "dapr workflow raise-event a2/a", Since: morning, Until: morning.Add(72 * time.Hour)},
 		}}
 	})
 	handle("GET /{id}/history", func(r *http.Request, _ workflowapi.Instance) any {
@@ -152,7 +152,7 @@ list -n two -a old
 history a1
 history a1 -o wide
 history a3
-explain a2
+explain a2 -a shop
 run order -i a3 -x hat -s 2d
 run order -x {item:hat}
 raise-event a2/x/y -x {"a":1}

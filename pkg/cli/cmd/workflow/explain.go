@@ -33,7 +33,7 @@ ended, show its output or why it has failed. --output json has long values in fu
 				if cmdutil.IsData(output) {
 					return cmdutil.WriteData(opts.IOStreams.Out, output, e)
 				}
-				_, err = fmt.Fprint(opts.IOStreams.Out, opts.explanation(e))
+				_, err = fmt.Fprint(opts.IOStreams.Out, opts.explanation(e, sameApp(cmd)))
 				return err
 			})
 		},
@@ -42,7 +42,23 @@ ended, show its output or why it has failed. --output json has long values in fu
 	return cmd
 }
 
-func (opts *options) explanation(e workflowapi.Explanation) string {
+// sameApp returns the flags with which cmd has chosen its app, each with a space after it.
+func sameApp(cmd *cobra.Command) string {
+	var b strings.Builder
+	for _, name := range []string{"kubernetes", "kubeconfig", "context", "namespace", "app-id"} {
+		switch f := cmd.Flag(name); {
+		case !f.Changed || f.Value.String() == "":
+		case f.Value.String() == f.NoOptDefVal:
+			b.WriteString("--" + name + " ")
+		default:
+			b.WriteString("--" + name + "=" + f.Value.String() + " ")
+		}
+	}
+	return b.String()
+}
+
+// explanation adds appFlags to the commands that the sidecar suggests, so that they reach the same app.
+func (opts *options) explanation(e workflowapi.Explanation, appFlags string) string {
 	var b strings.Builder
 	field := func(name, value string) {
 		if value != "" {
@@ -68,7 +84,7 @@ func (opts *options) explanation(e workflowapi.Explanation) string {
 		field("Waits for", w.What)
 		field("  since", opts.moment(w.Since))
 		field("  until", opts.moment(w.Until))
-		field("  to go on", w.Remedy)
+		field("  to go on", strings.Replace(w.Remedy, "dapr workflow ", "dapr workflow "+appFlags, 1))
 	}
 	if e.More > 0 {
 		fmt.Fprintf(&b, "\nIt waits for %d more; \"dapr workflow history\" shows all tasks.\n", e.More)
