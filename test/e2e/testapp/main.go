@@ -88,6 +88,8 @@ func main() {
 			work()
 		case "actors": // before "serve"
 			hostCounters()
+		case "workflows":
+			runWorkflows()
 		case "serve":
 			serve()
 		default:

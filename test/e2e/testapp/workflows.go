@@ -1,0 +1,49 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/dapr/durabletask-go/workflow"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+)
+
+// runWorkflows connects a worker with three workflows. "greet" passes its input to an activity, which fails for
+// "nobody". "wait" makes its input the custom status, and returns the data of the event "go". "parent" runs "wait" as
+// the child ID-child.
+func runWorkflows() {
+	r := workflow.NewRegistry()
+	check(r.AddActivityN("hello", func(ctx workflow.ActivityContext) (any, error) {
+		var name string
+		if err := ctx.GetInput(&name); err != nil || name == "nobody" {
+			return nil, errors.Join(err, errors.New("nobody is \x1b[2Jthere"))
+		}
+		return "hello " + name, nil
+	}))
+	check(r.AddWorkflowN("greet", func(ctx *workflow.WorkflowContext) (out any, err error) {
+		var name string
+		if err = ctx.GetInput(&name); err == nil {
+			err = ctx.CallActivity("hello", workflow.WithActivityInput(name)).Await(&out)
+		}
+		return out, err
+	}))
+	check(r.AddWorkflowN("wait", func(ctx *workflow.WorkflowContext) (out any, err error) {
+		var status string
+		if err = ctx.GetInput(&status); err == nil {
+			ctx.SetCustomStatus(status)
+			err = ctx.WaitForExternalEvent("go", -1).Await(&out)
+		}
+		return out, err
+	}))
+	check(r.AddWorkflowN("parent", func(ctx *workflow.WorkflowContext) (any, error) {
+		return nil, ctx.CallChildWorkflow("wait", workflow.WithChildWorkflowInstanceID(ctx.ID()+"-child")).Await(nil)
+	}))
+	conn, err := grpc.NewClient("127.0.0.1:"+os.Getenv("DAPR_GRPC_PORT"),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
+	check(err)
+	check(workflow.NewClient(conn).StartWorker(context.Background(), r))
+	fmt.Println("working")
+}
