@@ -62,7 +62,7 @@ func (w *terminal) close(end func() error) {
 }
 
 // repeatable matches commands that the test repeats until the output is right.
-var repeatable = regexp.MustCompile(`^(dapr (list|logs|status|actor (list|state)|scheduler list) |dapr (list|status)$|dapr invoke .*GET|curl -s(i|S|iS)? [^-]\S*$)`)
+var repeatable = regexp.MustCompile(`^(dapr (list|logs|status|actor (list|state)|scheduler list|workflow (list|explain|history)) |dapr (list|status|workflow list)$|dapr invoke .*GET|curl -s(i|S|iS)? [^-]\S*$)`)
 
 // run runs a command and checks its output and exit code.
 func (w *terminal) run(t *testing.T, c command, exit string) {
