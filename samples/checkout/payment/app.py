@@ -1,4 +1,4 @@
-"""Receives the orders of the shop, asks for their prices, and saves a receipt for each."""
+"""Charges the orders of the shop, and saves a receipt for each order that the shop announces."""
 
 import json
 import os
@@ -9,24 +9,6 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 SIDECAR = f"http://localhost:{os.environ['DAPR_HTTP_PORT']}"
 
 
-def call(path: str, data: object = None) -> object:
-    """Calls the sidecar: with POST if there is data, else with GET."""
-    body = None if data is None else json.dumps(data).encode()
-    request = urllib.request.Request(SIDECAR + path, body, {"Content-Type": "application/json"})
-    with urllib.request.urlopen(request, timeout=10) as answer:
-        text = answer.read()
-    return json.loads(text) if text else None
-
-
-def pay(order: dict) -> None:
-    """Saves the receipt of an order. If the order arrives again, the receipt stays the same."""
-    item = urllib.parse.quote(order["item"])
-    price = call(f"/v1.0/invoke/prices/method/price/{item}")["price"]
-    receipt = {"item": order["item"], "count": order["count"], "total": price * order["count"]}
-    call("/v1.0/state/statestore", [{"key": order["id"], "value": receipt}])
-    print(f"Order {order['id']} costs {receipt['total']}")
-
-
 class Handler(BaseHTTPRequestHandler):
     """Answers the sidecar, which is the only caller."""
 
@@ -34,21 +16,49 @@ class Handler(BaseHTTPRequestHandler):
         if self.path == "/dapr/subscribe":
             self.answer(200, [{"pubsubname": "pubsub", "topic": "orders", "route": "/orders"}])
         elif self.path.startswith("/receipts/"):
-            receipt = call("/v1.0/state/statestore/" + self.path.removeprefix("/receipts/"))
+            receipt = self.call("/v1.0/state/statestore/" + self.path.removeprefix("/receipts/"))
             self.answer(200 if receipt else 404, receipt)
         else:
             self.answer(404, None)
 
     def do_POST(self) -> None:
-        event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        order, status = event["data"], 200
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         try:
-            pay(order)
+            if self.path == "/charges":
+                self.answer(*self.charge(body))
+            else:
+                self.save_receipt(body["data"])
+                self.answer(200, None)
         except OSError as err:
-            print(f"Order {order['id']} is not paid: {err}")
-            if getattr(err, "code", 0) != 404:  # there is such an item
-                status = 500  # the sidecar sends the order again
-        self.answer(status, None)
+            print(f"{self.path} has failed: {err}")
+            self.answer(500, str(err))  # the workflow or the sidecar tries again
+
+    def charge(self, order: dict) -> tuple[int, object]:
+        """Returns the status 200 and the total, or 402 and why the payment is declined."""
+        if order.get("card") == "expired":
+            return 402, "the card has expired"
+        try:
+            price = self.call("/v1.0/invoke/prices/method/price/" + urllib.parse.quote(order["item"], safe=""))["price"]
+        except OSError as err:
+            if getattr(err, "code", 0) == 404:
+                return 402, "there is no such item"
+            raise
+        # A real app would call its bank here, with the order's id as the idempotency key.
+        return 200, {"total": price * order["count"]}
+
+    def save_receipt(self, order: dict) -> None:
+        """If the order arrives again, its receipt stays the same."""
+        receipt = {"item": order["item"], "count": order["count"], "total": order["total"]}
+        self.call("/v1.0/state/statestore", [{"key": order["id"], "value": receipt}])
+        print(f"Order {order['id']} costs {order['total']}")
+
+    def call(self, path: str, data: object = None) -> object:
+        """Calls the sidecar within the trace of this request: with POST if there is data, else with GET."""
+        body = None if data is None else json.dumps(data).encode()
+        headers = {"Content-Type": "application/json", "traceparent": self.headers.get("traceparent", "")}
+        with urllib.request.urlopen(urllib.request.Request(SIDECAR + path, body, headers), timeout=10) as answer:
+            text = answer.read()
+        return json.loads(text) if text else None
 
     def answer(self, status: int, data: object) -> None:
         body = json.dumps(data).encode()
