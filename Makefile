@@ -127,7 +127,7 @@ lint: ## run golangci-lint and shellcheck, and check the code for other platform
 	cd test/cluster/testapp && $(SETTINGS) go vet ./...
 
 # The demo needs no daprd-all. A dapr without a payload installs the programs beside it.
-demo: ## run two apps in two languages with their sidecars
+demo: ## run two apps with their sidecars, and kill a third in the middle of a workflow
 	@.ci/deps demo
 	$(GOBUILD) -o .cache/demo/ ./cmd/dapr ./cmd/daprd ./cmd/controlplane
 	test/demo/demo.sh .cache/demo

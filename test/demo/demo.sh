@@ -2,7 +2,8 @@
 # The whole story in one go, in a home folder of its own: init, two apps in two
 # languages that share state and call each other through their sidecars, stop,
 # and nothing left. Then again with the apps' legacy routes, and with the state
-# in a real Redis. Needs no network. The exit code is not 0 when a step failed.
+# in a real Redis. Last, an app is killed in the middle of a workflow, which still
+# finishes. Needs no network. The exit code is not 0 when a step failed.
 # The argument is the folder of the programs (default: bin).
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -150,6 +151,49 @@ nothing_left() { # PORTS
 	ok "no registry entry is left"
 }
 
+shows() { # TEXT COMMAND...
+	"${@:2}" 2>&1 | grep -F "$1" >/dev/null
+}
+
+killed_workflow() {
+	say "An app is killed in the middle of a workflow, and the workflow finishes"
+	local run app sidecar steps
+	mkdir "$home/delivery"
+	cp "$root/test/demo/delivery.mjs" "$home/delivery"
+	ln -s "$root/test/docs/node_modules" "$home/delivery"
+
+	echo "$ HANG_IN=pack dapr run --app-id delivery -- node delivery.mjs"
+	(cd "$home/delivery" && HANG_IN=pack exec dapr run --app-id delivery -- node delivery.mjs) >"$home/killed.log" 2>&1 </dev/null &
+	run=$!
+	until_ok 60 grep -qs "Waiting for work items" "$home/killed.log" || fail "the worker does not connect"
+	echo "$ dapr workflow run delivery --instance-id d1"
+	dapr workflow run delivery --instance-id d1 || fail "dapr workflow run failed"
+	until_ok 60 grep -q "step pack" "$home/killed.log" || fail "the workflow does not reach its third step"
+	grep -o "step .* runs in process .*" "$home/killed.log"
+	echo "$ dapr workflow explain d1"
+	dapr workflow explain d1 || fail "dapr workflow explain failed"
+
+	app=$(sed -n 's/.*step pack runs in process //p' "$home/killed.log")
+	sidecar=$(dapr list -o json | sed -n 's/.*"daprdPid": *\([0-9]*\).*/\1/p')
+	echo "$ kill -9 $sidecar $app  # the sidecar and the app"
+	kill -9 "$sidecar" "$app"
+	wait $run || true
+
+	echo "$ dapr run --app-id delivery -- node delivery.mjs"
+	(cd "$home/delivery" && exec dapr run --app-id delivery -- node delivery.mjs) >"$home/again.log" 2>&1 </dev/null &
+	run=$!
+	until_ok 120 shows COMPLETED dapr workflow explain d1 || fail "the workflow does not finish: $(dapr workflow explain d1)"
+	echo "$ dapr workflow history d1"
+	dapr workflow history d1 || fail "dapr workflow history failed"
+	dapr stop delivery || fail "dapr stop failed"
+	wait $run || true
+	grep -o "step .* runs in process .*" "$home/again.log"
+	steps=$(sed -n 's/.*step \(.*\) runs in process.*/\1/p' "$home/again.log" | xargs)
+	[ "$steps" = "pack ship" ] || fail "the new process ran the steps: $steps"
+	ok "the new process repeated only the step that was cut off, and finished the workflow"
+	nothing_left ""
+}
+
 say "Install, in an empty home folder"
 echo "$ dapr init"
 dapr init || fail "dapr init failed"
@@ -174,6 +218,8 @@ echo "$value"
 ok "the order is in Redis"
 kill "$redis"
 wait "$redis" || true
+
+killed_workflow
 
 echo "$ dapr uninstall --all"
 dapr uninstall --all || fail "dapr uninstall failed"
