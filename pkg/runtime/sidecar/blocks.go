@@ -59,7 +59,8 @@ func (s *Sidecar) newBlocks() []block.Block {
 	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics})
 	cryptography := crypto.New(crypto.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.actors = s.newActors(states, rules)
-	s.workflows = s.newWorkflows(states)
+	policies, signer, workflows := s.newWorkflows(states)
+	s.workflows = workflows
 	return []block.Block{
 		rules,
 		s.tracer,
@@ -78,6 +79,8 @@ func (s *Sidecar) newBlocks() []block.Block {
 		conversation.New(conversation.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		lock.New(lock.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		s.actors,
+		policies,
+		signer,
 		s.workflows,
 		jobs.New(jobs.Options{
 			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app,

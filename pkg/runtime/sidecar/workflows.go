@@ -5,13 +5,24 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
-func (s *Sidecar) newWorkflows(states *state.Block) *workflow.Block {
-	return workflow.New(workflow.Options{
+// newWorkflows returns the block for workflows, and before it those that it asks whom to trust.
+func (s *Sidecar) newWorkflows(states *state.Block) (*access.Policies, *signing.Signer, *workflow.Block) {
+	log := telemetry.Scope(s.base, "dapr.runtime.wfengine")
+	var own signing.Identity
+	if s.identity != nil && s.identity.mtls {
+		own = s.identity.provider
+	}
+	policies := access.New(access.Options{AppID: s.o.AppID, MTLS: own != nil, Log: log, Metrics: s.metrics})
+	signer := signing.New(signing.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Identity: own, Log: log, Metrics: s.metrics})
+	return policies, signer, workflow.New(workflow.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, Store: states, Actors: s.actors, Scheduler: s.scheduler, Gate: &s.pause.gate,
 		WhyNoPlacement: s.o.whyNoPlacement(), WhyNoScheduler: s.o.whyNoScheduler(), MaxBodySize: s.o.messageLimit(),
-		Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
+		Access: policies, Signer: signer, Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
 	})
 }
 

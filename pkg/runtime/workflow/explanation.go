@@ -36,6 +36,9 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 		facts.History, facts.Inbox, facts.FromDapr = instance.History, instance.Inbox, summary.FromDapr
+		if err := b.engine.Verify(instance, nil); err != nil {
+			facts.Troubles = append(facts.Troubles, explain.Trouble{Error: err.Error()})
+		}
 		return nil
 	})
 	if err != nil {

@@ -24,10 +24,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -50,6 +52,9 @@ type Options struct {
 	Gate *app.Gate
 	// MaxBodySize limits a message to or from a worker, in bytes. 0 means 4 MiB.
 	MaxBodySize int
+	// Access decides what other apps may do, and Signer signs histories. They are blocks of their own, and may be nil.
+	Access *access.Policies
+	Signer *signing.Signer
 	// Clock gives the times of workflows. Nil means the real one.
 	Clock   clock.WithTickerAndDelayedExecution
 	Tracer  *tracing.Tracer
@@ -97,7 +102,7 @@ func New(o Options) *Block {
 	b := &Block{o: o, log: telemetry.Scope(o.Log, "dapr.runtime.wfengine"), observer: observer}
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.config.Store(resource.NewConfiguration())
-	b.records = record.New(o.Store, engine.WorkflowType(o.Namespace, o.AppID), record.Options{})
+	b.records = record.New(o.Store, engine.WorkflowType(o.Namespace, o.AppID), record.Options{KeepRaw: o.Signer.Able()})
 	b.pool = workers.New(workers.Options{
 		MaxBodySize: o.MaxBodySize, Connected: b.connected, Limits: func() resource.Workflow { return b.config.Load().Spec.Workflow },
 		Scheduler: o.Scheduler, Sized: observer.WorkflowPayload, Log: b.log,
@@ -108,12 +113,12 @@ func New(o Options) *Block {
 			return b.engine.Deliver(ctx, appID, instanceID, executionID, result)
 		},
 		Balanced: func() bool { return b.config.Load().FeatureEnabled("WorkflowsClusteredDeployment") },
-		Clock:    o.Clock, Log: b.log,
+		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Log: b.log,
 	})
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: b.pool, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: o.Actors.Host(), Placement: o.Actors.Placement(),
-		Retention: b.retention, Observer: observer, Clock: o.Clock, Log: b.log,
+		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, Log: b.log,
 	})
 	return b
 }

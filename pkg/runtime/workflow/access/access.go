@@ -126,8 +126,7 @@ func (p *Policies) rulesFor(caller string) *rules {
 }
 
 // Workflow returns ErrDenied unless the app caller may do an operation, such as resource.WorkflowPurge,
-// with the workflow of that name. The name is "" for an instance that does not exist, which only the
-// pattern "*" matches. No rule allows an unknown operation.
+// with the workflow of that name.
 func (p *Policies) Workflow(caller, operation, name string) error {
 	return p.decide(caller, "workflow", operation, name, func(rule resource.WorkflowAccessRule) bool {
 		return slices.ContainsFunc(rule.Workflows, func(g resource.WorkflowGrant) bool {

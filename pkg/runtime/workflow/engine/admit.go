@@ -43,7 +43,7 @@ func (e *Engine) addEvent(ctx context.Context, id string, expected expectation, 
 	if added.GetTimestamp() == nil {
 		added.Timestamp = timestamppb.New(e.stamp())
 	}
-	r := new(request)
+	r := &request{caller: expected.caller}
 	_, isSignal := signalOf(added)
 	switch kind, _, isResult := dedup.Of(added); {
 	case isResult && kind != dedup.KindTimer:
@@ -63,7 +63,13 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 		execution = executionOf(in.start)
 	}
 	r.execution = execution
-	if in.book.ended != nil || execution != executionOf(in.book.started) || !in.book.awaits(kind, id) {
+	awaited := execution == executionOf(in.book.started) && in.book.awaits(kind, id)
+	if awaited && in.book.ended == nil {
+		if err := in.trustResult(r, result); err != nil {
+			return err
+		}
+	}
+	if !awaited || in.book.ended != nil {
 		delete(in.activities, effectKey{execution, id, performing})
 		return nil
 	}
@@ -81,9 +87,13 @@ func (in *instance) noteSaved(r *request) {
 // admitSignal queues an event that is raised, or one that suspends, resumes or terminates.
 func (in *instance) admitSignal(r *request, expected expectation, e *event) error {
 	s, _ := signalOf(e)
-	switch {
-	case !in.exists() || !expected.metBy(in.start):
+	if !in.exists() || !expected.metBy(in.start) {
 		return errNotFound(in.id)
+	}
+	if err := in.e.allow(r.caller, operationOf(e), in.start); err != nil {
+		return err
+	}
+	switch {
 	case in.book.ended != nil || in.book.outside[s]:
 		return nil
 	case in.book.stalled == nil || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
@@ -103,7 +113,10 @@ func (in *instance) errStalled() error {
 }
 
 // create returns when an instance is committed. The answer has its status.
-func (e *Engine) create(ctx context.Context, id string, req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
+func (e *Engine) create(ctx context.Context, id, caller string, req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
+	if err := e.trustStart(caller, req); err != nil {
+		return nil, err
+	}
 	start := req.GetStartEvent()
 	started := start.GetExecutionStarted()
 	if started.GetName() == "" {
@@ -118,7 +131,7 @@ func (e *Engine) create(ctx context.Context, id string, req *protos.CreateWorkfl
 	if started.GetWorkflowInstance().GetInstanceId() != id || executionOf(start) == "" {
 		started.WorkflowInstance = execution(id)
 	}
-	r := new(request)
+	r := &request{caller: caller}
 	r.do = func(in *instance) error { return in.admitStart(r, start, req.GetPropagatedHistory()) }
 	if err := e.submit(ctx, id, r); err != nil {
 		return nil, err
@@ -142,6 +155,9 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 	case in.book.ended == nil:
 		return refuse(codes.AlreadyExists, "an active workflow with ID '%s' already exists", in.id)
 	default:
+		if err := in.allowReuse(r.caller, start); err != nil {
+			return err
+		}
 		if err := in.settled(); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // commitTimeout limits a write. A move of the instance does not end it, because its outcome would be unknown.
@@ -27,7 +28,7 @@ type doubt struct {
 
 // Load reads an instance from the store. It needs no owner. With a *record.DamagedError, it returns what is left.
 func (e *Engine) Load(ctx context.Context, id string) (*record.Instance, error) {
-	rec, err := e.read(ctx, id)
+	rec, err := e.readVerified(ctx, id)
 	if errors.Is(err, record.ErrNotFound) {
 		return nil, errNotFound(id)
 	}
@@ -57,6 +58,7 @@ func (in *instance) load() error {
 		return err
 	}
 	in.rec, in.book, in.reviewed = rec, newLedger(rec.History), false
+	in.unverified = in.e.Verify(rec, err)
 	in.survey()
 	d := in.doubt
 	in.doubt = nil
@@ -71,6 +73,11 @@ func (in *instance) load() error {
 	}
 	switch {
 	case !rec.Exists():
+	case in.book.ended == nil && errors.Is(in.unverified, signing.ErrTampered):
+		failure := signing.Failure(in.unverified)
+		in.unverified = nil
+		return in.fail(failure)
+	case in.unverified != nil:
 	case in.book.ended == nil && (err != nil || in.start == nil):
 		if err == nil {
 			err = fmt.Errorf("the record of workflow instance %s is damaged: it has no event ExecutionStarted; purge the instance", in.id)
@@ -144,6 +151,9 @@ func (in *instance) commit(c change) error {
 		acknowledged, rest = in.unsaved, nil
 	}
 
+	if err := in.sign(&c.Change, acknowledged); err != nil {
+		return err
+	}
 	started := in.start
 	if c.Reset {
 		started = firstStart(c.History, c.Inbox)

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // maxSending limits the calls that one instance makes of others at once.
@@ -114,7 +115,7 @@ func (in *instance) stopEffect(key effectKey) *effect {
 // resend sends all that the history shows as unfinished, except timers.
 func (in *instance) resend() error {
 	open := in.book.open()
-	if in.book.terminated == nil {
+	if in.book.terminated == nil && !in.condemned() {
 		arrived := make(map[int32]bool)
 		for _, e := range in.waiting() {
 			if _, id, ok := dedup.Of(e); ok {
@@ -146,7 +147,11 @@ func (in *instance) send(index int, again bool) {
 		if !propagation.Wanted(step) {
 			return nil, nil
 		}
-		return propagation.For(e.o.AppID, in.id, history, received)
+		h, err := propagation.For(e.o.AppID, in.id, history, received)
+		if err != nil {
+			return nil, err
+		}
+		return h, e.o.Signer.SignPropagated(h)
 	}
 	switch t := step.GetEventType().(type) {
 	case *protos.HistoryEvent_TaskScheduled:
@@ -155,7 +160,11 @@ func (in *instance) send(index int, again bool) {
 			return
 		}
 		in.activities[key] = struct{}{}
-		propagated, _ := passed() // the events have been marshaled before
+		propagated, err := passed()
+		if err != nil { // ownFiring finds that it does not run
+			in.e.o.Log.Warn("an activity cannot be sent, and is tried again", "instance", in.id, "error", err)
+			return
+		}
 		e.o.Activities.Start(activity.Task{
 			InstanceID: in.id, ExecutionID: key.execution, Generation: in.rec.Generation, Event: step, PropagatedHistory: propagated, Recovered: again,
 		})
@@ -205,12 +214,15 @@ func (e *Engine) startChild(ctx context.Context, id string, parent, step *event,
 	result.EventType = &protos.HistoryEvent_ChildWorkflowInstanceFailed{ChildWorkflowInstanceFailed: &protos.ChildWorkflowInstanceFailedEvent{
 		TaskScheduledId: step.GetEventId(), FailureDetails: &protos.TaskFailureDetails{ErrorType: FailureNotStarted, ErrorMessage: status.Convert(err).Message()},
 	}}
+	if err := e.o.Signer.AttestChild(id, child.GetInput(), result); err != nil {
+		return err
+	}
 	return e.submitResult(ctx, id, executionOf(parent), result)
 }
 
 // submitResult gives an instance of this sidecar a result that the engine itself has made.
 func (e *Engine) submitResult(ctx context.Context, id, execution string, result *event) error {
-	r := new(request)
+	r := &request{caller: e.o.AppID}
 	r.do = func(in *instance) error { return in.admitResult(r, execution, result) }
 	return e.submit(ctx, id, r)
 }
@@ -258,7 +270,11 @@ func (in *instance) report() {
 		return
 	}
 	e, result, to := in.e, resultForParent(in.e.o.AppID, in.id, parent, in.book.ended), parent.GetWorkflowInstance()
+	input := signing.FirstInput(in.start.GetExecutionStarted())
 	in.launch(effectKey{executionOf(in.start), -1, reporting}, nil, func(ctx context.Context) error {
+		if err := e.o.Signer.AttestChild(to.GetInstanceId(), input, result); err != nil {
+			return err
+		}
 		return e.Deliver(ctx, parent.GetAppID(), to.GetInstanceId(), to.GetExecutionId().GetValue(), result)
 	})
 }

@@ -16,14 +16,17 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/dapr/durabletask-go/api/protos"
+	"golang.org/x/time/rate"
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // Workers run turns. *workers.Pool implements it, and has the contracts.
@@ -74,6 +77,10 @@ type Options struct {
 	// Retention returns how long an instance is kept after it has ended with a status. If it is nil or returns false,
 	// the instance stays until it is purged.
 	Retention func(protos.OrchestrationStatus) (time.Duration, bool)
+	// Access decides what other apps may do, and Signer signs and verifies. Both may be nil. With a Signer that can be on,
+	// Records must keep the raw history.
+	Access *access.Policies
+	Signer *signing.Signer
 	// Observer may be nil.
 	Observer *observe.Observer
 	// Clock gives the times of events. It must be the scheduler's. Nil means the real one.
@@ -92,6 +99,7 @@ type Engine struct {
 	o                           Options
 	workflowType, retentionType string
 	lastStamp                   atomic.Int64
+	warnUntrusted               rate.Sometimes
 
 	life    context.Context //nolint:containedctx // of all instances; ends with Close
 	stop    context.CancelFunc
@@ -116,6 +124,7 @@ func New(o Options) *Engine {
 	e := &Engine{
 		o: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
 	}
+	e.warnUntrusted.Interval = warnEvery
 	e.life, e.stop = context.WithCancel(context.Background())
 	return e
 }

@@ -40,6 +40,11 @@ type request struct {
 	event *event
 	// saveBy is when the event goes to the inbox, unless a turn has committed it.
 	saveBy time.Time
+	// caller is the app that sends a result, and attester the certificate chain of its attestation.
+	caller   string
+	attester []byte
+	// purges lets do run on a record that cannot be verified.
+	purges bool
 	// execution is the one that a result belongs to, and status the instance's after the commit of the event.
 	execution string
 	status    protos.OrchestrationStatus
@@ -83,6 +88,8 @@ type instance struct {
 	// rec and book are nil until the record is loaded, and after a write whose outcome is unknown.
 	rec  *record.Instance
 	book *ledger
+	// unverified is why the record has failed its verification, or nil.
+	unverified error
 	// start is the ExecutionStarted, which may wait for the first turn, or for its commit.
 	start *event
 	// commits counts the writes, so that parked requests run again.
@@ -258,7 +265,7 @@ func (in *instance) pass() {
 		in.setBack(err)
 		return
 	}
-	if in.turn == nil && !in.busy() {
+	if in.rec != nil && in.turn == nil && !in.busy() {
 		in.disarm()
 	}
 }
@@ -268,6 +275,10 @@ func (in *instance) advance() error {
 		if err := in.load(); err != nil {
 			return err
 		}
+	}
+	if why := in.distrust(); why != nil {
+		in.turnAway(why)
+		return nil
 	}
 	if err := in.conclude(); err != nil {
 		return err

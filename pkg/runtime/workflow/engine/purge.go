@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -47,7 +48,7 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 	children := 0
 	if o.Recursive {
 		var history []*event
-		err := e.submit(ctx, id, &request{do: func(in *instance) error {
+		err := e.submit(ctx, id, &request{purges: true, do: func(in *instance) error {
 			history = in.rec.History
 			return in.mayPurge(expected, o.Force)
 		}})
@@ -58,7 +59,7 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 			return children, err
 		}
 	}
-	r := new(request)
+	r := &request{purges: true}
 	r.do = func(in *instance) error {
 		if r.tries > 0 && !in.exists() { // the write that has failed was executed
 			return in.erase()
@@ -83,6 +84,11 @@ func (in *instance) mayPurge(expected expectation, force bool) error {
 		return errNotFound(in.id)
 	case !expected.metBy(in.start):
 		return errNotFound(in.id)
+	}
+	if err := in.e.allow(expected.caller, resource.WorkflowPurge, in.start); err != nil {
+		return err
+	}
+	switch {
 	case force:
 		return nil
 	case in.book.ended != nil:

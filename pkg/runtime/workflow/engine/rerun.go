@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/rerun"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // Rerun creates an instance that goes on from an event of one that has ended, and returns its id.
@@ -23,13 +24,16 @@ func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRe
 
 // rerun answers methodRerun. The owner of the new instance reads the source itself, which may be too large for a call.
 func (e *Engine) rerun(ctx context.Context, id string, req *protos.RerunWorkflowFromEventRequest) error {
-	source, err := e.read(ctx, req.GetSourceInstanceID())
+	source, err := e.readVerified(ctx, req.GetSourceInstanceID())
 	if errors.Is(err, record.ErrNotFound) {
 		return refusal{status.Convert(rerun.NoSource(req.GetSourceInstanceID()))}
 	} else if _, damaged := errors.AsType[*record.DamagedError](err); damaged {
 		return refuse(codes.FailedPrecondition, "%v", err)
 	} else if err != nil {
 		return err
+	}
+	if signing.Condemned(source.History) {
+		return errUntrusted(source.ID, signing.ErrTampered)
 	}
 	history, err := rerun.History(source.History, req, id, e.o.Clock.Now())
 	if err != nil {

@@ -145,6 +145,12 @@ func (in *instance) restart(t *turn, events []*event) error {
 		if received, err = propagation.Carry(in.e.o.AppID, in.id, slices.Concat(req.GetPastEvents(), req.GetNewEvents()), received); err != nil {
 			return err
 		}
+		if err := in.e.o.Signer.SignPropagated(received); err != nil {
+			return err
+		}
+	}
+	if err := in.e.o.Signer.KeepFirstInput(t.started.GetExecutionStarted(), events[0].GetExecutionStarted()); err != nil {
+		return err
 	}
 	t.continued, t.started, t.past = append(t.continued, t.started), events[0], newLedger(nil)
 	if len(t.continued) < maxRestarts {

@@ -40,7 +40,7 @@ func (e *Engine) Get(ctx context.Context, id string) (*protos.WorkflowState, err
 	if !e.canExist(id) {
 		return nil, errNotFound(id)
 	}
-	s, err := e.o.Records.Get(ctx, id)
+	s, err := e.summary(ctx, id)
 	if errors.Is(err, record.ErrNotFound) {
 		return nil, errNotFound(id)
 	}
@@ -91,7 +91,7 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 			state := new(protos.WorkflowState)
 			if err := e.call(ctx, address{id: id}, methodWait, wrapperspb.String(condition), state); err == nil {
 				return state, nil
-			} else if isFinal(err) {
+			} else if isFinal(err) || status.Code(err) == codes.FailedPrecondition {
 				return nil, err
 			}
 		}
@@ -103,7 +103,8 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 			return stored, nil
 		case err == nil:
 			giveUp = time.Time{}
-		case errors.Is(err, state.ErrNoActorStore), status.Code(err) == codes.NotFound && time.Now().After(giveUp):
+		case errors.Is(err, state.ErrNoActorStore), status.Code(err) == codes.FailedPrecondition,
+			status.Code(err) == codes.NotFound && time.Now().After(giveUp):
 			return nil, err
 		}
 		resiliency.Sleep(ctx, pollEvery)

@@ -55,7 +55,11 @@ type address struct {
 }
 
 // expectation has the id of the execution and that of the parent, or is empty where any will do.
-type expectation struct{ execution, parent string }
+type expectation struct {
+	execution, parent string
+	// caller is the app that expects it. Only the owner sets it.
+	caller string
+}
 
 // metBy reports whether an ExecutionStarted, which may be nil, is that of the expected instance.
 func (x expectation) metBy(started *event) bool {
@@ -119,6 +123,9 @@ func errNotFound(id string) error { return refuse(codes.NotFound, "no such insta
 // Turn implements host.Handler for WorkflowType and RetentionType, which must be concurrent types.
 func (e *Engine) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
 	if c.Reminder != nil {
+		if id := c.Caller.ID; id != nil && id.AppID != e.o.AppID { // without a certificate, a firing names no app
+			return nil, fmt.Errorf("%w: only replicas of %s may pass on the reminders of its workflows", host.ErrDenied, e.o.AppID)
+		}
 		return nil, e.remind(ctx, c)
 	}
 	out, err := e.serve(ctx, c)
@@ -138,13 +145,14 @@ func (*Engine) Deactivate(context.Context, host.Actor, host.Reason) error { retu
 // serve runs a method of an instance that this sidecar owns.
 func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error) {
 	expected, method := expectationOf(c.Request.Header), c.Request.Path
+	expected.caller = c.Caller.AppID
 	switch {
 	case c.Type != e.workflowType:
 	case method == methodAddEvent:
 		return decoding(c, func(added *event) (proto.Message, error) { return nil, e.addEvent(ctx, c.ID, expected, added) })
 	case method == methodCreate:
 		return decoding(c, func(req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
-			return e.create(ctx, c.ID, req)
+			return e.create(ctx, c.ID, c.Caller.AppID, req)
 		})
 	case method == methodPurge:
 		return decoding(c, func(req *protos.PurgeInstancesRequest) (proto.Message, error) {

@@ -102,6 +102,9 @@ func (s *Signer) Apply(_ context.Context, set *resource.Settings) error {
 	return nil
 }
 
+// Able reports whether the Signer can ever be on.
+func (s *Signer) Able() bool { return s != nil && s.o.Identity != nil }
+
 // On reports whether the Signer signs and verifies.
 func (s *Signer) On() bool { return s != nil && s.on.Load() }
 

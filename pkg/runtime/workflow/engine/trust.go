@@ -1,0 +1,225 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+)
+
+// This file has what the engine asks of the packages signing and access.
+
+// Verify checks a record that the store has returned together with damage, which may be nil. The error is
+// signing.ErrTampered or signing.ErrSetup.
+func (e *Engine) Verify(rec *record.Instance, damage error) error {
+	s := e.o.Signer
+	switch {
+	case !rec.Exists() || signing.Condemned(rec.History):
+		return nil
+	case !s.On():
+		return s.Fits(len(rec.History), len(rec.Signatures))
+	case damage != nil:
+		return fmt.Errorf("%w: %w", signing.ErrTampered, damage)
+	}
+	if err := s.Verify(rec.RawHistory, chainOf(rec)); err != nil {
+		return err
+	}
+	if _, err := s.VerifyPropagated(rec.Propagated); err != nil {
+		return err
+	}
+	var book *ledger
+	for _, waiting := range rec.Inbox {
+		if kind, id, ok := dedup.Of(waiting); ok && kind != dedup.KindTimer {
+			if book == nil {
+				book = newLedger(rec.History)
+			}
+			if _, err := s.Admit(rec.ID, beginning(book, rec.History, id), proto.CloneOf(waiting), rec.ExternalCertificates); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func chainOf(rec *record.Instance) signing.Chain {
+	return signing.Chain{Signatures: rec.Signatures, Certificates: rec.Certificates}
+}
+
+// beginning returns the event that has begun a step, or nil.
+func beginning(book *ledger, history []*event, id int32) *event {
+	if s, ok := book.steps[id]; ok && s.at >= 0 {
+		return history[s.at]
+	}
+	return nil
+}
+
+func errUntrusted(id string, why error) error {
+	return refuse(codes.FailedPrecondition, "workflow instance %s: %v", id, why)
+}
+
+// readVerified is read for those who only look at an instance. While signing is off, they may also see a signed one.
+func (e *Engine) readVerified(ctx context.Context, id string) (*record.Instance, error) {
+	rec, err := e.read(ctx, id)
+	if rec != nil && e.o.Signer.On() {
+		if why := e.Verify(rec, err); why != nil {
+			return nil, errUntrusted(id, why)
+		}
+	}
+	return rec, err
+}
+
+// summary is record.Store.Get. With signing it reads all rows, because the store's summary is not signed.
+func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error) {
+	if !e.o.Signer.On() {
+		return e.o.Records.Get(ctx, id)
+	}
+	rec, err := e.readVerified(ctx, id)
+	if rec == nil || !rec.Exists() {
+		return record.Summary{}, err
+	}
+	s, book := rec.Summary(), newLedger(rec.History)
+	s.Start, s.End, s.CustomStatus, s.Status = firstStart(rec.History, rec.Inbox), book.ended, rec.CustomStatus, book.status()
+	return s, nil
+}
+
+// condemned reports whether the instance has failed because its history was changed.
+func (in *instance) condemned() bool {
+	return in.book.ended != nil && signing.Condemned(in.rec.History)
+}
+
+// distrust returns why the instance must be left as it is, or nil. Signing may have been turned on or off since the
+// record was loaded.
+func (in *instance) distrust() error {
+	if in.unverified != nil || in.condemned() {
+		return in.unverified
+	}
+	return in.e.o.Signer.Fits(len(in.rec.History), len(in.rec.Signatures))
+}
+
+// turnAway refuses all requests but purges, and forgets the record, so that the next request verifies it again. The
+// reminders stay, and bring the instance back.
+func (in *instance) turnAway(why error) {
+	in.dropTurn()
+	all := slices.Concat(in.unsaved, in.backlog)
+	in.unsaved, in.backlog, in.reviewed = nil, nil, true // nothing may be sent for this history
+	for _, r := range all {
+		err := errParked
+		if r.purges {
+			err = r.do(in)
+		}
+		if errors.Is(err, errParked) {
+			err = errUntrusted(in.id, why)
+			in.e.warnUntrusted.Do(func() { in.e.o.Log.Warn("a workflow instance is refused", "instance", in.id, "error", why) })
+		}
+		r.answered <- err
+	}
+	in.rec, in.book, in.start = nil, nil, nil
+}
+
+// sign adds the signature of its events to a change, and the certificates of the results and the history that come with it.
+func (in *instance) sign(c *record.Change, acknowledged []*request) error {
+	var chain signing.Chain
+	var stored int
+	var known, foreign [][]byte
+	if !c.Reset {
+		chain, stored, known = chainOf(in.rec), len(in.rec.History), in.rec.ExternalCertificates
+	}
+	if signing.Condemned(c.History) || !c.Reset && in.condemned() { // a signature would vouch for what is before it
+		return nil
+	}
+	added, encoded, err := in.e.o.Signer.Sign(chain, stored, c.History)
+	c.RawHistory, c.Signatures, c.Certificates = encoded, added.Signatures, added.Certificates
+	if err != nil || !in.e.o.Signer.On() {
+		return err
+	}
+	for _, chunk := range c.Propagated.GetChunks() {
+		foreign = append(foreign, chunk.GetSigningCertChains()...)
+	}
+	for _, r := range acknowledged {
+		if !c.Reset {
+			foreign = append(foreign, r.attester)
+		}
+	}
+	c.ExternalCertificates, err = signing.Foreign(known, foreign...)
+	return err
+}
+
+// trustResult checks a result for an open step. It ends the instance if the attestation is wrong.
+func (in *instance) trustResult(r *request, result *event) (err error) {
+	o := &in.e.o
+	_, id, _ := dedup.Of(result)
+	step := beginning(in.book, in.rec.History, id)
+	if caller := r.caller; caller != o.AppID && caller != step.GetRouter().GetTargetAppID() && (o.Signer.On() || o.Access.Restricts(caller)) {
+		return refuse(codes.PermissionDenied, "the workflow instance %s has not called the app %.100q, and takes no result from it", in.id, caller)
+	}
+	if r.attester != nil { // from an earlier try, which has taken it out of the event
+		return nil
+	}
+	r.attester, err = o.Signer.Admit(in.id, step, result, nil)
+	if failure := signing.Failure(err); failure != nil {
+		return in.fail(failure)
+	}
+	if err != nil {
+		return errUntrusted(in.id, err)
+	}
+	return nil
+}
+
+// trustStart checks who creates an instance, and the history that comes with it.
+func (e *Engine) trustStart(caller string, req *protos.CreateWorkflowInstanceRequest) error {
+	started := req.GetStartEvent().GetExecutionStarted()
+	if err := e.allow(caller, resource.WorkflowSchedule, req.GetStartEvent()); err != nil {
+		return err
+	}
+	// The result would reach the parent in the name of this app.
+	if parent := started.GetParentInstance(); parent != nil && caller != e.o.AppID && caller != parent.GetAppID() && (e.o.Signer.On() || e.o.Access.Restricts(caller)) {
+		return refuse(codes.PermissionDenied, "the app %.100q can start children only for its own workflows", caller)
+	}
+	_, err := e.o.Signer.VerifyPropagated(req.GetPropagatedHistory())
+	switch {
+	case errors.Is(err, signing.ErrTampered):
+		return refuse(codes.PermissionDenied, "%v", err)
+	case err != nil:
+		return refuse(codes.FailedPrecondition, "%v", err)
+	}
+	return nil
+}
+
+// allow returns a refusal unless an app may do an operation with the instance of a start event.
+func (e *Engine) allow(caller, operation string, start *event) error {
+	if err := e.o.Access.Workflow(caller, operation, start.GetExecutionStarted().GetName()); err != nil {
+		return refusal{status.Convert(err)}
+	}
+	return nil
+}
+
+// allowReuse keeps an app from deleting an instance of another workflow by starting one with its id.
+func (in *instance) allowReuse(caller string, start *event) error {
+	if in.start.GetExecutionStarted().GetName() == start.GetExecutionStarted().GetName() {
+		return nil
+	}
+	return in.e.allow(caller, resource.WorkflowPurge, in.start)
+}
+
+// operationOf returns the name that a WorkflowAccessPolicy has for sending an event.
+func operationOf(e *event) string {
+	switch e.GetEventType().(type) {
+	case *protos.HistoryEvent_ExecutionTerminated:
+		return resource.WorkflowTerminate
+	case *protos.HistoryEvent_ExecutionSuspended:
+		return resource.WorkflowPause
+	case *protos.HistoryEvent_ExecutionResumed:
+		return resource.WorkflowResume
+	}
+	return resource.WorkflowRaise
+}
