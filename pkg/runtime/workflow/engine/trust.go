@@ -89,6 +89,7 @@ func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error)
 	}
 	s, book := rec.Summary(), newLedger(rec.History)
 	s.Start, s.End, s.CustomStatus, s.Status = firstStart(rec.History, rec.Inbox), book.ended, rec.CustomStatus, book.status()
+	s.FirstTurn = rec.FirstTurn()
 	return s, nil
 }
 
