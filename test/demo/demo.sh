@@ -167,7 +167,7 @@ killed_workflow() {
 	run=$!
 	until_ok 60 grep -qs "Waiting for work items" "$home/killed.log" || fail "the worker does not connect"
 	echo "$ dapr workflow run delivery --instance-id d1"
-	dapr workflow run delivery --instance-id d1 || fail "dapr workflow run failed"
+	until_ok 60 dapr workflow run delivery --instance-id d1 || fail "dapr workflow run failed"
 	until_ok 60 grep -q "step pack" "$home/killed.log" || fail "the workflow does not reach its third step"
 	grep -o "step .* runs in process .*" "$home/killed.log"
 	echo "$ dapr workflow explain d1"
