@@ -36,7 +36,7 @@ func errInternal(code, what string, err error) *apierror.Error {
 
 func errReserved(actorType string) error {
 	return apierror.New("ERR_ACTOR_TYPE_RESERVED", http.StatusForbidden, codes.PermissionDenied,
-		"actor type %.100q is reserved for the sidecar's own actors: use a type that does not begin with %q", actorType, reservedPrefix)
+		"actor type %.100q is reserved for the Dapr workflow runtime: use a type that does not begin with %q", actorType, reservedPrefix)
 }
 
 func (b *Block) errDisabled() *apierror.Error {
