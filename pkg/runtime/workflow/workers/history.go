@@ -1,7 +1,9 @@
 package workers
 
 import (
+	"encoding/binary"
 	"slices"
+	"weak"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -56,6 +58,8 @@ type keptHistory struct {
 	// execution and lastTime tell them from those of another history with the same instance ID.
 	execution string
 	lastTime  int64
+	// encoded is these events as fields of a request. The next collection frees it, so only quick turns find it.
+	encoded weak.Pointer[[]byte]
 }
 
 func timeOf(e *protos.HistoryEvent) int64 { return e.GetTimestamp().AsTime().UnixNano() }
@@ -96,6 +100,28 @@ func withPast(req *protos.WorkflowRequest, past []*protos.HistoryEvent) *protos.
 		InstanceId: req.GetInstanceId(), ExecutionId: req.GetExecutionId(), PastEvents: past, NewEvents: req.GetNewEvents(),
 		Router: req.GetRouter(), PropagatedHistory: req.GetPropagatedHistory(),
 	}
+}
+
+// encodeWhole returns the work item for a request, and the part of it that has the past events. It copies the events
+// that the last turn has encoded.
+func encodeWhole(req *protos.WorkflowRequest, old keptHistory, size int) (item, past []byte, err error) {
+	added := req.GetPastEvents()
+	const begin = 1 + binary.MaxVarintLen64 // room for the request's tag and length
+	item = make([]byte, begin, size+envelopeSize)
+	if known := old.encoded.Value(); known != nil {
+		item, added = append(item, *known...), added[old.count:]
+	}
+	if item, err = (proto.MarshalOptions{}).MarshalAppend(item, &protos.WorkflowRequest{PastEvents: added}); err != nil {
+		return nil, nil, err
+	}
+	past = slices.Clip(item[begin:])
+	if item, err = (proto.MarshalOptions{}).MarshalAppend(item, withPast(req, nil)); err != nil {
+		return nil, nil, err
+	}
+	head := protowire.AppendVarint(protowire.AppendTag(nil, requestField, protowire.BytesType), uint64(len(item)-begin))
+	item = item[begin-len(head):]
+	copy(item, head)
+	return item, past, nil
 }
 
 // delta returns a request for a worker that has the first events.

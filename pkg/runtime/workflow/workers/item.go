@@ -11,8 +11,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// tokenField is WorkItem.completionToken.
-const tokenField = 10
+const (
+	requestField = 1  // WorkItem.workflowRequest
+	tokenField   = 10 // WorkItem.completionToken
+	// envelopeSize is room for what a work item has beside its request.
+	envelopeSize = 64
+)
 
 // address is what an answer without a token says of its item.
 type address struct {
@@ -74,6 +78,11 @@ func (p *Pool) assign(it *item, w *worker) {
 // post sends an assigned item, or fails it. It encodes without the lock, because a history can be long.
 func (p *Pool) post(it *item, message *protos.WorkItem) {
 	encoded, err := proto.Marshal(message)
+	p.postEncoded(it, encoded, err)
+}
+
+// postEncoded is post for the result of encoding the message.
+func (p *Pool) postEncoded(it *item, encoded []byte, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	w := it.worker

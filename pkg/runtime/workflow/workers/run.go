@@ -3,6 +3,7 @@ package workers
 import (
 	"context"
 	"fmt"
+	"weak"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/proto"
@@ -58,9 +59,12 @@ func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*p
 		return nil, p.drop(it, err)
 	}
 	if it.worker == old.worker {
-		req = delta(req, old.count)
+		p.post(it, &protos.WorkItem{Request: &protos.WorkItem_WorkflowRequest{WorkflowRequest: delta(req, old.count)}})
+	} else {
+		encoded, past, err := encodeWhole(req, old, size)
+		now.encoded = weak.Make(&past)
+		p.postEncoded(it, encoded, err)
 	}
-	p.post(it, &protos.WorkItem{Request: &protos.WorkItem_WorkflowRequest{WorkflowRequest: req}})
 
 	defer p.o.Clock.AfterFunc(warnAfter, func() {
 		p.o.Log.Warn("a worker has not answered the turn of a workflow for a minute: it is paused, or the workflow's code blocks; "+

@@ -2,6 +2,7 @@ package workers_test
 
 import (
 	"context"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -260,6 +261,25 @@ func TestWorkerThatKeepsHistoriesGetsOnlyNewEvents(t *testing.T) {
 			} else {
 				check(history("two", 12), 12, "")
 			}
+		}
+	})
+}
+
+func TestOtherWorkersGetTheWholeHistoryInEachTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := workers.New(workers.Options{})
+		w := connect(t, p, "", "")
+		for i, past := range [][]*protos.HistoryEvent{
+			nil, history("one", 3), history("one", 6), history("one", 6), history("one", 2000), history("one", 2003), history("two", 2006), history("two", 2),
+		} {
+			if i == 5 {
+				runtime.GC() // frees what the last turn has encoded
+			}
+			done := turn(t.Context(), p, "i", past)
+			want := &protos.WorkflowRequest{InstanceId: "i", PastEvents: past, NewEvents: []*protos.HistoryEvent{{EventId: -1}}}
+			assert.True(t, proto.Equal(want, (<-w.items).GetWorkflowRequest()), "turn %d", i)
+			require.NoError(t, p.CompleteWorkflow(answer("i", "", "")))
+			require.NoError(t, (<-done).err)
 		}
 	})
 }
