@@ -14,11 +14,11 @@ import (
 // compare measures the sidecars of b and those of other in turns, so that a change in the load of the
 // machine meets both. It prints the medians of the turns.
 func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error {
-	ours, _, err := b.groups(ctx)
+	ours, err := b.pairedGroups(ctx)
 	if err != nil {
 		return err
 	}
-	theirs, _, err := other.groups(ctx)
+	theirs, err := other.pairedGroups(ctx)
 	if err != nil {
 		return err
 	}
@@ -43,6 +43,16 @@ func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error 
 	table(&text, rows)
 	_, err = io.WriteString(out, text.String())
 	return err
+}
+
+// pairedGroups starts the groups that compare measures.
+func (b *bench) pairedGroups(ctx context.Context) ([]group, error) {
+	groups, _, err := b.groups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	steps, err := b.stepGroups(ctx, groups)
+	return append(groups, steps...), err
 }
 
 // inTurns returns the CPU time of a request in µs, and the requests in a second, of both subjects.

@@ -33,54 +33,67 @@ const stepTitle, historyTitle, waitingTitle = "workflow step", "workflow history
 // shortChain and longChain are numbers of activities in a row.
 const shortChain, longChain = 10, 1000
 
-// workflowHost is a sidecar with a worker and a Redis server of its own.
+// workflowHost is a sidecar with a worker, a local service and a Redis server of its own.
 type workflowHost struct {
-	sidecar, redis *process
-	hub            protos.TaskHubSidecarServiceClient
-	started        atomic.Int64
+	sidecar, service, redis *process
+	hub                     protos.TaskHubSidecarServiceClient
+	started                 atomic.Int64
 }
 
 // measureWorkflows adds the rows about workflows to the report. Their baseline is among the other groups.
 func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group) error {
-	if !b.only.MatchString(stepTitle) && !b.only.MatchString(historyTitle) && !b.only.MatchString(waitingTitle) {
-		return nil
-	}
-	service, env, err := b.localService(ctx, "workflows")
+	groups, err := b.stepGroups(ctx, others)
 	if err != nil {
 		return err
 	}
-	for i, part := range []struct {
-		title   string
-		measure func(*workflowHost) error
-	}{
-		{stepTitle, func(h *workflowHost) error {
-			save := borrow(others, "save state", "sidecar, Redis", "a save to Redis")
-			rows, err := b.measureGroup(ctx, group{stepTitle, []subject{save, {
-				title: "sidecar, Redis", connect: h.chain(shortChain), steps: shortChain, measured: []*process{h.sidecar, service},
-				baseline: save.title, goal: stepGoal, loneGoal: loneStepGoal, loneTime: true,
-			}}})
-			r.rows = append(r.rows, rows...)
-			return err
-		}},
-		{historyTitle, func(h *workflowHost) error { return b.measureHistory(ctx, r, h) }},
-		{waitingTitle, func(h *workflowHost) error { return b.measureWaiting(ctx, r, h) }},
-	} {
-		if !b.only.MatchString(part.title) {
-			continue
-		}
-		h, err := b.workflowHost(ctx, env, "bench-workflows-"+strconv.Itoa(i))
+	for _, g := range groups {
+		rows, err := b.measureGroup(ctx, g)
 		if err != nil {
 			return err
 		}
-		if err := part.measure(h); err != nil {
+		r.rows = append(r.rows, rows...)
+	}
+	for _, part := range []struct {
+		title   string
+		measure func(context.Context, *report, *workflowHost) error
+	}{{historyTitle, b.measureHistory}, {waitingTitle, b.measureWaiting}} {
+		if !b.only.MatchString(part.title) {
+			continue
+		}
+		h, err := b.workflowHost(ctx, part.title)
+		if err != nil {
+			return err
+		}
+		if err := part.measure(ctx, r, h); err != nil {
 			return h.sidecar.failed(part.title, err)
 		}
 	}
 	return nil
 }
 
-func (b *bench) workflowHost(ctx context.Context, env, appID string) (h *workflowHost, err error) {
+// stepGroups returns the group for a step, if it is to be measured.
+func (b *bench) stepGroups(ctx context.Context, others []group) ([]group, error) {
+	if !b.only.MatchString(stepTitle) {
+		return nil, nil
+	}
+	h, err := b.workflowHost(ctx, stepTitle)
+	if err != nil {
+		return nil, err
+	}
+	save := borrow(others, "save state", "sidecar, Redis", "a save to Redis")
+	return []group{{stepTitle, []subject{save, {
+		title: "sidecar, Redis", connect: h.chain(shortChain), steps: shortChain, measured: []*process{h.sidecar, h.service},
+		baseline: save.title, goal: stepGoal, loneGoal: loneStepGoal, loneTime: true,
+	}}}}, nil
+}
+
+func (b *bench) workflowHost(ctx context.Context, title string) (h *workflowHost, err error) {
 	h = new(workflowHost)
+	appID := "bench-" + strings.ReplaceAll(title, " ", "-")
+	var env string
+	if h.service, env, err = b.localService(ctx, appID); err != nil {
+		return nil, err
+	}
 	if h.redis, err = b.keep(startRedis(ctx, b.home)); err != nil {
 		return nil, err
 	}
@@ -228,17 +241,7 @@ func (b *bench) measureWaiting(ctx context.Context, r *report, h *workflowHost) 
 		took := time.Since(began)
 		add("first page of "+status, fmt.Sprintf("%.0f ms, %d instances", millis(took), len(page.Instances)), fmt.Sprintf("≤ %s: %s", firstPageGoal, met(took <= firstPageGoal)))
 	}
-	began := time.Now()
-	for q := (workflowapi.Query{Statuses: []string{"FAILED"}}); ; {
-		page, err := h.list(ctx, q)
-		if err != nil {
-			return err
-		}
-		if q.Token = page.Token; q.Token == "" {
-			add("all pages of FAILED", fmt.Sprintf("%.0f ms", millis(time.Since(began))), "")
-			return nil
-		}
-	}
+	return nil
 }
 
 func (h *workflowHost) list(ctx context.Context, q workflowapi.Query) (page workflowapi.Page, err error) {
