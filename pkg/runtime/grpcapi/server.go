@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -90,6 +89,12 @@ type current struct {
 // again for their next call.
 const idleTimeout = 5 * time.Minute
 
+// streamWorkers is more than the number of cores, because a stream or a waiting call keeps its goroutine.
+const streamWorkers = 64
+
+// The windows of flow control are fixed, in bytes. To adjust them, grpc-go would send a ping for almost every message.
+const streamWindow, connWindow = 1 << 20, 16 << 20
+
 // Server is a gRPC server. Register services before Serve.
 type Server struct {
 	grpc    *grpc.Server
@@ -115,7 +120,8 @@ func New(o Options) *Server {
 		grpc.StreamInterceptor(s.stream),
 		// Reusing goroutines saves the time to grow their stacks. If all are
 		// busy, a call gets a new one.
-		grpc.NumStreamWorkers(uint32(runtime.GOMAXPROCS(0))),
+		grpc.NumStreamWorkers(streamWorkers),
+		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout}),
 		// Apps and SDKs send pings often, even without a running call.
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
