@@ -31,7 +31,7 @@ type WorkflowAccessPolicy struct {
 	Header
 	// Spec is the spec as the document has it.
 	Spec map[string]any `json:"spec"`
-	// Access is the same spec, checked.
+	// Access is the same spec, without the rules that have mistakes. Those are among the Warnings.
 	Access WorkflowAccessPolicySpec `json:"-"`
 }
 
@@ -78,15 +78,40 @@ func (p *WorkflowAccessPolicy) validate(d *decoder) {
 	if p.Spec == nil {
 		return
 	}
+	earlier := len(d.errs)
 	for _, field := range pairs(followAlias(d.document)) {
 		if strings.EqualFold(field.key.Value, "spec") {
 			d.value(field.value, reflect.ValueOf(&p.Access).Elem(), "spec")
 		}
 	}
 	for i, rule := range p.Access.Rules {
-		rule.validate(d, fmt.Sprintf("spec.rules[%d]", i))
+		rule.validate(d, ruleField(i))
+	}
+	// Rules only allow, so a policy is safe to use without some of them.
+	mistakes, _ := separate(d.errs[earlier:])
+	var sound []WorkflowAccessRule
+	for i, rule := range p.Access.Rules {
+		inRule := func(e *Error) bool { return strings.HasPrefix(e.Field, ruleField(i)) }
+		if len(d.errs) <= maxMistakes && !slices.ContainsFunc(mistakes, inRule) {
+			sound = append(sound, rule)
+		}
+	}
+	p.Access.Rules = sound
+	for _, e := range mistakes {
+		e.Harmless = true
+		switch {
+		case strings.HasSuffix(e.Message, allowsNothing):
+		case strings.HasPrefix(e.Field, "spec.rules["):
+			e.Message += " (so the rule allows nothing)"
+		case len(sound) == 0:
+			e.Message += " (so the policy allows nothing)"
+		}
 	}
 }
+
+const allowsNothing = "the rule allows nothing; add workflows or activities"
+
+func ruleField(i int) string { return fmt.Sprintf("spec.rules[%d]", i) }
 
 func (r WorkflowAccessRule) validate(d *decoder, field string) {
 	d.require(field+".callers", len(r.Callers) > 0)
@@ -115,7 +140,7 @@ func (r WorkflowAccessRule) validate(d *decoder, field string) {
 		validatePattern(d, fmt.Sprintf("%s.activities[%d].name", field, i), grant.Name)
 	}
 	if len(r.Workflows)+len(r.Activities) == 0 && !d.misspelled {
-		d.problem(field, "the rule allows nothing; add workflows or activities")
+		d.problem(field, allowsNothing)
 	}
 }
 

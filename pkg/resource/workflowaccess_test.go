@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,12 +18,11 @@ func TestWorkflowAccessPolicyMistakes(t *testing.T) {
 		"spec: {}":          "",
 		"spec: {rules: []}": "",
 		rule(callers + `workflows: [{name: "o-*", operations: [get], action: allow}]`): "",
-		"":                                 "f.yaml:1: spec: missing",
-		"spec: {rule: []}":                 "f.yaml:4: spec.rule: unknown field; did you mean rules?",
-		"spec: {rules: {}}":                "f.yaml:4: spec.rules: must be a list, not a mapping",
-		rule("activities: [{name: b}]"):    "f.yaml:6: spec.rules[0].callers: missing",
-		rule("callers: [{appID: a}]"):      "f.yaml:6: spec.rules[0]: the rule allows nothing; add workflows or activities",
-		rule(callers + "activities: [{}]"): "f.yaml:6: spec.rules[0].activities[0].name: missing",
+		"spec: {rule: []}":                                                        "f.yaml:4: spec.rule: unknown field; did you mean rules?",
+		"spec: {rules: {}}":                                                       "f.yaml:4: spec.rules: must be a list, not a mapping",
+		rule("activities: [{name: b}]"):                                           "f.yaml:6: spec.rules[0].callers: missing",
+		rule("callers: [{appID: a}]"):                                             "f.yaml:6: spec.rules[0]: the rule allows nothing; add workflows or activities",
+		rule(callers + "activities: [{}]"):                                        "f.yaml:6: spec.rules[0].activities[0].name: missing",
 		rule(`callers: [{appID: "*"}], activities: [{name: b}]`):                  `f.yaml:6: spec.rules[0].callers[0].appID: "*" is a pattern; list the ID of each app`,
 		rule(callers + `activities: [{name: "a["}]`):                              `f.yaml:6: spec.rules[0].activities[0].name: "a[" is no valid pattern`,
 		rule(callers + "workflows: [{name: w}]"):                                  "f.yaml:6: spec.rules[0].workflows[0].operations: missing",
@@ -31,14 +31,29 @@ func TestWorkflowAccessPolicyMistakes(t *testing.T) {
 		rule(callers + "activities: [{name: b, requires: [{name: c}]}]"):          "spec.rules[0].activities[0].requires: unknown field in a section that restricts access",
 	} {
 		all, err := Parse("f.yaml", []byte(head+spec))
-		if want == "" {
-			require.NoError(t, err, spec)
-			require.Len(t, all, 1, spec)
+		require.NoError(t, err, spec)
+		require.Len(t, all, 1, spec)
+		if policy := Select[*WorkflowAccessPolicy](all)[0]; want == "" {
+			require.Empty(t, policy.Warnings, spec)
 		} else {
-			require.ErrorContains(t, err, want, spec)
-			require.Empty(t, all, spec)
+			require.ErrorContains(t, join(policy.Warnings), want, spec)
+			require.ErrorContains(t, join(policy.Warnings), "allows nothing", spec)
+			require.Empty(t, policy.Access.Rules, spec)
 		}
 	}
+	_, err := Parse("f.yaml", []byte(head))
+	require.ErrorContains(t, err, "f.yaml:1: spec: missing")
+}
+
+func TestOnlyTheRulesWithMistakesAreDropped(t *testing.T) {
+	const sound, doubtful = "{callers: [{appID: a}], activities: [{name: b}]}, ", "{callers: [{appID: c}], activities: [{name: d, if: e}]}, "
+	rulesOf := func(rules string) []WorkflowAccessRule {
+		all, err := Parse("f.yaml", []byte("apiVersion: dapr.io/v1alpha1\nkind: WorkflowAccessPolicy\nmetadata: {name: p}\nspec: {rules: ["+rules+"]}"))
+		require.NoError(t, err)
+		return Select[*WorkflowAccessPolicy](all)[0].Access.Rules
+	}
+	require.Equal(t, []WorkflowAccessRule{{Callers: []WorkflowCaller{{"a"}}, Activities: []ActivityGrant{{"b"}}}}, rulesOf("3, "+doubtful+sound+doubtful))
+	require.Empty(t, rulesOf(sound+strings.Repeat(doubtful, 2*maxMistakes)), "not all rules were checked")
 }
 
 func TestOperatorSendsWorkflowAccessPolicies(t *testing.T) {

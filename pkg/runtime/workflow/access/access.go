@@ -64,23 +64,28 @@ func New(o Options) *Policies {
 	return &Policies{o: o, allowed: counter("allowed"), denied: counter("denied")}
 }
 
-// Apply implements block.Applier. A policy with a mistake counts as one without rules, because its
+// Apply implements block.Applier. A policy that could not be loaded counts as one without rules, because its
 // author has meant to restrict access.
 func (p *Policies) Apply(_ context.Context, set *resource.Settings) error {
 	next := &rules{byCaller: make(map[string][]resource.WorkflowAccessRule)}
+	var warnings []string
+	failed := func(name string) {
+		warnings = append(warnings, fmt.Sprintf("WorkflowAccessPolicy %q failed validation; other apps may do only what rules without a mistake allow", name))
+	}
 	for _, policy := range resource.Select[*resource.WorkflowAccessPolicy](set.Resources) {
 		next.names = append(next.names, policy.Name())
+		if len(policy.Warnings) > 0 {
+			failed(policy.Name())
+		}
 		for _, rule := range policy.Access.Rules {
 			for _, caller := range rule.Callers {
 				next.byCaller[caller.AppID] = append(next.byCaller[caller.AppID], rule)
 			}
 		}
 	}
-	var warnings []string
 	for _, mistake := range set.Mistakes {
 		if mistake.Kind == resource.KindWorkflowAccessPolicy && !slices.Contains(next.names, mistake.Name) {
-			warnings = append(warnings, fmt.Sprintf(
-				"WorkflowAccessPolicy %q failed validation; until it is corrected, other apps may do only what other policies allow", mistake.Name))
+			failed(mistake.Name)
 		}
 	}
 	switch {
