@@ -63,8 +63,8 @@ func (f Filter) Allows(op Operation) bool {
 }
 
 // Validate returns an error for a rule with a mistake, and for a deny rule that
-// would deny nothing. operations are those of the API. later are groups that it
-// does not have yet.
+// would deny nothing. operations are those of the API. later are groups that may
+// have such a rule: those that it does not have yet, and those for Widen.
 func (f Filter) Validate(operations []Operation, later []string) error {
 	groups := slices.Clone(later)
 	for _, op := range operations {
@@ -88,6 +88,20 @@ func (f Filter) Validate(operations []Operation, later []string) error {
 		}
 	}
 	return nil
+}
+
+// Widen returns the filter in which each deny rule about one of the groups that would deny nothing denies its whole
+// group for its protocol, and a warning for each such rule.
+func (f Filter) Widen(operations []Operation, groups []string) (widened Filter, warnings []string) {
+	f.Denied = slices.Clone(f.Denied)
+	for i, r := range f.Denied {
+		if slices.Contains(groups, r.group()) && !slices.ContainsFunc(operations, r.names) {
+			f.Denied[i] = Rule{Name: r.group(), Protocol: r.Protocol}
+			warnings = append(warnings, fmt.Sprintf(
+				"spec.api.denied[%d] matches no operation by its name, version and protocol, so it denies all of %q; correct or remove it", i, r.group()))
+		}
+	}
+	return f, warnings
 }
 
 func (r Rule) concerns(protocol string) bool {

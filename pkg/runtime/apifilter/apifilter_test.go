@@ -92,3 +92,17 @@ func TestValidate(t *testing.T) {
 	}
 	require.NoError(t, apifilter.Filter{Allowed: []apifilter.Rule{{Name: "publish", Version: "v1alpha1"}}}.Validate(api, nil))
 }
+
+func TestWiden(t *testing.T) {
+	overHTTP := apifilter.Operation{Protocol: apifilter.HTTP, Group: "jobs", Version: "v1", Path: "/v1.0/jobs/{name}"}
+	overGRPC := apifilter.Operation{Protocol: apifilter.GRPC, Group: "jobs", Version: "v1"}
+	given := apifilter.Filter{Denied: []apifilter.Rule{{Name: "jobs", Version: "v1beta1", Protocol: "http"}}}
+	f, warnings := given.Widen([]apifilter.Operation{overHTTP, overGRPC}, []string{"jobs"})
+	require.Len(t, warnings, 1)
+	require.False(t, f.Allows(overHTTP))
+	require.True(t, f.Allows(overGRPC))
+	require.True(t, given.Allows(overHTTP))
+
+	_, warnings = f.Widen([]apifilter.Operation{overHTTP}, []string{"jobs"})
+	require.Empty(t, warnings)
+}

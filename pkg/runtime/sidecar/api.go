@@ -89,9 +89,13 @@ func (s *Sidecar) newServers() (*servers, error) {
 	return v, nil
 }
 
+// widenedGroups are those about which a deny rule that matches no operation is no error. Sidecars that did not have
+// these groups have accepted any rule about them, and offered none of their operations.
+var widenedGroups = []string{"actors", "jobs", "workflows"}
+
 // checkAPI checks the sections of the Configuration that concern the API.
 func (s *Sidecar) checkAPI(c *resource.Configuration) error {
-	err := errors.Join(apiFilter(c).Validate(operations(s.blocks), nil), httpMetrics(c).Validate())
+	err := errors.Join(apiFilter(c).Validate(operations(s.blocks), widenedGroups), httpMetrics(c).Validate())
 	if err != nil {
 		return fmt.Errorf("Configuration %s: %w", c.Name(), err)
 	}
@@ -100,7 +104,11 @@ func (s *Sidecar) checkAPI(c *resource.Configuration) error {
 
 // apply replaces the settings of the servers.
 func (v *servers) apply(s *Sidecar, c *resource.Configuration) error {
-	api, rpc := httpapi.Settings{Filter: apiFilter(c), Tracer: s.tracer}, grpcapi.Settings{Filter: apiFilter(c), Tracer: s.tracer}
+	filter, warnings := apiFilter(c).Widen(operations(s.blocks), widenedGroups)
+	for _, text := range warnings {
+		s.warnOnce("Configuration: " + text)
+	}
+	api, rpc := httpapi.Settings{Filter: filter, Tracer: s.tracer}, grpcapi.Settings{Filter: filter, Tracer: s.tracer}
 	if spec := c.Metrics(); *spec.Enabled {
 		labelled, err := v.httpMetrics.With(httpMetrics(c))
 		if err != nil {
