@@ -29,6 +29,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -65,6 +66,9 @@ type world struct {
 	retention func(protos.OrchestrationStatus) (time.Duration, bool)
 	// answer may change the answer of the worker, or delay it.
 	answer func(context.Context, *protos.WorkflowResponse) error
+
+	// policies apply to the sidecars that start later.
+	policies *access.Policies
 
 	current  atomic.Pointer[sidecar]
 	noWorker atomic.Bool
@@ -126,6 +130,7 @@ func (w *world) start() {
 	})
 	s.Engine = engine.New(engine.Options{
 		AppID: "shop", Records: record.New(s, workflowType, record.Options{}), Workers: s, Activities: s.runner, Actors: s, Placement: placement{s}, Scheduler: scheduler{s},
+		Access: w.policies,
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {
 			if w.retention == nil {
 				return 0, false
