@@ -244,3 +244,27 @@ spec: {rules: [{callers: [{appID: shop}], activities: [{name: "ch*"}], workflows
 	require.NoError(t, os.Remove(file))
 	bank.Await("the policy is gone", func() bool { return shop.call("call-child", "bank quick") == `COMPLETED "done"` })
 }
+
+func TestDoubtfulSettingsRefuseWorkflowsAndNothingElse(t *testing.T) {
+	t.Parallel()
+	m, config := rig.NewMachine(t), filepath.Join(t.TempDir(), "config.yaml")
+	const signing, reason = "{features: [{name: WorkflowHistorySigning, enabled: true}]}", "mTLS is not configured"
+	replaceFile(t, config, configuration(signing))
+	shop := startApp(m, "shop", rig.Given{Args: []string{"--config", config}})
+	shop.WaitLog(reason)
+	shop.work(trustCode())
+	_, err := shop.client.ScheduleNewWorkflow(shop.ctx(), "quick")
+	require.ErrorContains(t, err, reason)
+	require.Contains(t, shop.Call(http.MethodGet, "/v1.0-alpha1/workflow-instances", "").Body, reason)
+	require.NotContains(t, shop.Call(http.MethodGet, "/v1.0/metadata", "").Body, "dapr.internal")
+	shop.Call(http.MethodGet, "/v1.0/state/statestore/cart", "").Is(t, http.StatusNoContent, "")
+
+	replaceFile(t, config, configuration("{api: {denied: [{name: workflows, version: v1alpha2, protocol: http}]}}"))
+	shop.WaitLog("matches no operation")
+	shop.Await("the worker runs workflows", func() bool {
+		_, err := shop.client.ScheduleNewWorkflow(shop.ctx(), "quick", api.WithInstanceID("1"))
+		return err == nil
+	})
+	require.Equal(t, `COMPLETED "done"`, shop.result("1"))
+	require.NotEqual(t, http.StatusOK, shop.Call(http.MethodGet, "/v1.0/workflows/dapr/1", "").Status)
+}

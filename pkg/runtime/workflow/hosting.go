@@ -22,18 +22,41 @@ const (
 	drainPoll = 10 * time.Millisecond
 )
 
-// connected makes the sidecar own instances and run activities while it has a worker.
+// connected is told whether the sidecar has a worker.
 func (b *Block) connected(ctx context.Context, connected bool) {
 	b.hosting.Lock()
 	defer b.hosting.Unlock()
-	if !connected || b.leaving.Load() {
+	if b.hasWorker = connected; connected {
+		if err := b.usable(services); err != nil {
+			b.log.Warn("a worker has connected, but " + err.Error())
+		}
+	}
+	b.host(ctx)
+}
+
+// followSigner makes the instances leave while they cannot be signed as the Configuration asks, and return afterwards.
+func (b *Block) followSigner(ctx context.Context) {
+	b.hosting.Lock()
+	defer b.hosting.Unlock()
+	err := b.o.Signer.Err()
+	if b.cannotSign == (err != nil) {
+		return
+	}
+	if b.cannotSign = err != nil; b.cannotSign {
+		b.log.Warn("workflows are refused, because " + err.Error())
+	}
+	if b.hasWorker {
+		b.host(ctx)
+	}
+}
+
+// host makes the sidecar own instances and run activities while it has a worker. The caller holds b.hosting.
+func (b *Block) host(ctx context.Context) {
+	if !b.hasWorker || b.cannotSign || b.leaving.Load() {
 		ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 		defer cancel()
 		b.o.Actors.HostInternal(ctx)
 		return
-	}
-	if err := b.usable(services); err != nil {
-		b.log.Warn("a worker has connected, but " + err.Error())
 	}
 	if b.o.Scheduler == nil { // a store may appear with a reload, but this never does
 		return

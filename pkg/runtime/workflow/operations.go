@@ -31,6 +31,9 @@ const (
 
 // usable returns an error if the sidecar lacks something that an operation needs.
 func (b *Block) usable(n need) error {
+	if err := b.o.Signer.Err(); err != nil {
+		return errNotSetUp("workflows are refused, because %w", err)
+	}
 	if _, err := b.o.Store.ActorStore(); errors.Is(err, state.ErrNoActorStore) {
 		return errNoStore(err)
 	}

@@ -52,7 +52,8 @@ type Options struct {
 	Gate *app.Gate
 	// MaxBodySize limits a message to or from a worker, in bytes. 0 means 4 MiB.
 	MaxBodySize int
-	// Access decides what other apps may do, and Signer signs histories. They are blocks of their own, and may be nil.
+	// Access decides what other apps may do, and Signer signs histories. They may be nil. They are blocks of their
+	// own, which must get the settings before this one.
 	Access *access.Policies
 	Signer *signing.Signer
 	// Clock gives the times of workflows. Nil means the real one.
@@ -79,7 +80,9 @@ type Block struct {
 	stop    context.CancelFunc
 	// leaving is set when the workers get no more activities.
 	leaving atomic.Bool
-	hosting sync.Mutex // orders the changes of the hosted types
+
+	hosting               sync.Mutex // orders the changes of the hosted types, and guards what they depend on
+	hasWorker, cannotSign bool
 }
 
 var (
@@ -125,9 +128,10 @@ func New(o Options) *Block {
 
 // Apply implements block.Applier. New limits apply to later work items, and a new retention to the instances that
 // end later.
-func (b *Block) Apply(_ context.Context, s *resource.Settings) error {
+func (b *Block) Apply(ctx context.Context, s *resource.Settings) error {
 	b.config.Store(s.Configuration)
 	b.observer.SetMetrics(s.Configuration.MetricsEnabled(), s.Configuration.Metrics().WorkflowBuckets())
+	b.followSigner(ctx)
 	return nil
 }
 

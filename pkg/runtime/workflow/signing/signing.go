@@ -62,7 +62,7 @@ type Options struct {
 type Signer struct {
 	o         Options
 	namespace string
-	on        atomic.Bool
+	wanted    atomic.Bool
 	verifier  *signer.Signer
 	trusted   *lru.Cache // of trustedChain, by the bytes of the chain
 	metrics   metrics
@@ -70,10 +70,7 @@ type Signer struct {
 	warnSent, warnReceived sync.Once
 }
 
-var (
-	_ block.Checker = (*Signer)(nil)
-	_ block.Applier = (*Signer)(nil)
-)
+var _ block.Applier = (*Signer)(nil)
 
 // New returns a Signer that is off until Apply finds the Feature.
 func New(o Options) *Signer {
@@ -87,26 +84,27 @@ func New(o Options) *Signer {
 	return s
 }
 
-// Check implements block.Checker.
-func (s *Signer) Check(set *resource.Settings) error {
-	if set.Configuration.FeatureEnabled(Feature) && s.o.Identity == nil {
-		return errors.New("the " + Feature + " feature flag is enabled but mTLS is not configured: histories are signed with the " +
-			"sidecar's certificate, so turn mTLS on, or remove the feature from the Configuration")
-	}
+// Apply implements block.Applier.
+func (s *Signer) Apply(_ context.Context, set *resource.Settings) error {
+	s.wanted.Store(set.Configuration.FeatureEnabled(Feature))
 	return nil
 }
 
-// Apply implements block.Applier.
-func (s *Signer) Apply(_ context.Context, set *resource.Settings) error {
-	s.on.Store(set.Configuration.FeatureEnabled(Feature) && s.o.Identity != nil)
-	return nil
+// Err returns why the Signer is off although the Configuration has the Feature, or nil. No workflow may run then,
+// because its history would not be signed.
+func (s *Signer) Err() error {
+	if s == nil || s.Able() || !s.wanted.Load() {
+		return nil
+	}
+	return errors.New("the " + Feature + " feature flag is enabled but mTLS is not configured: histories are signed with the " +
+		"sidecar's certificate, so turn mTLS on, or remove the feature from the Configuration")
 }
 
 // Able reports whether the Signer can ever be on.
 func (s *Signer) Able() bool { return s != nil && s.o.Identity != nil }
 
 // On reports whether the Signer signs and verifies.
-func (s *Signer) On() bool { return s != nil && s.on.Load() }
+func (s *Signer) On() bool { return s.Able() && s.wanted.Load() }
 
 // roots gives the library the one method of its interface that a verification calls.
 type roots struct {

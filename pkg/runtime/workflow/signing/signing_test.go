@@ -99,8 +99,10 @@ func raised(at time.Time) *protos.HistoryEvent {
 
 func TestTheFeatureNeedsMTLS(t *testing.T) {
 	s := signing.New(signing.Options{AppID: "shop"})
-	require.NoError(t, s.Check(withFeature(false)))
-	require.ErrorContains(t, s.Check(withFeature(true)), "mTLS is not configured")
+	require.NoError(t, s.Err())
+	require.NoError(t, s.Apply(t.Context(), withFeature(true)))
+	require.ErrorContains(t, s.Err(), "mTLS is not configured")
+	require.False(t, s.On())
 }
 
 func TestEveryChangeOfAHistoryIsFound(t *testing.T) {
