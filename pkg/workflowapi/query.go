@@ -10,7 +10,10 @@ import (
 )
 
 // The default and the largest Query.Limit.
-const DefaultLimit, MaxLimit = 100, 10_000
+const (
+	DefaultLimit = 100
+	MaxLimit     = 10_000
+)
 
 // Statuses returns the values of Instance.Status.
 func Statuses() []string {

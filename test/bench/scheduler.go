@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -151,8 +152,7 @@ func (p *process) peakUntil(ctx context.Context, work func(context.Context) erro
 			return peak, cmp.Or(err, ctx.Err())
 		case <-p.ended:
 			cancel()
-			<-done
-			return 0, errEnded
+			return 0, errors.Join(errEnded, <-done)
 		case <-time.After(20 * time.Millisecond):
 			m, _ := memoryOf(p.pid()) // it fails only for a process that has ended
 			peak = max(peak, m)

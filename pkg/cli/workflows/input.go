@@ -34,7 +34,7 @@ func ParseAge(text string, now time.Time) (time.Time, error) { return parseTime(
 // ParseDelay is like ParseAge, but a duration leads into the future.
 func ParseDelay(text string, now time.Time) (time.Time, error) { return parseTime(text, now, 1) }
 
-func parseTime(text string, now time.Time, direction time.Duration) (time.Time, error) {
+func parseTime(text string, now time.Time, direction int64) (time.Time, error) {
 	d, err := time.ParseDuration(text)
 	if number, ok := strings.CutSuffix(text, "d"); ok {
 		var days uint64
@@ -42,7 +42,7 @@ func parseTime(text string, now time.Time, direction time.Duration) (time.Time, 
 		d = time.Duration(days) * 24 * time.Hour
 	}
 	if err == nil && d >= 0 {
-		return now.Add(direction * d), nil
+		return now.Add(time.Duration(direction) * d), nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateOnly} {
 		// The zero time would select every instance.

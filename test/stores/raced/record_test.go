@@ -140,7 +140,7 @@ func writeAsDapr(t *testing.T, b *state.Block, actorType, id string, old bool, h
 		fmt.Sprintf(`{"InboxLength":0,"HistoryLength":%d,"Generation":3}`, len(history)))
 }
 
-func testRowsOfDapr(t *testing.T, b *state.Block) {
+func testRowsOfDapr(t *testing.T, b *state.Block) { //nolint:thelper // it is the body of a test
 	const actorType = "dapr.internal.default.old.workflow"
 	ctx, records := t.Context(), record.New(b, actorType, record.Options{})
 	writeAsDapr(t, b, actorType, "json", true, started("order", 1), raised("a"))
@@ -175,7 +175,7 @@ func testRowsOfDapr(t *testing.T, b *state.Block) {
 	require.Equal(t, []string{"proto order RUNNING ", "json order RUNNING "}, list(record.Query{Name: "order"}))
 }
 
-func testListOfRecords(t *testing.T, b *state.Block) {
+func testListOfRecords(t *testing.T, b *state.Block) { //nolint:thelper // it is the body of a test
 	const actorType = "dapr.internal.default.a_b.workflow"
 	ctx, records := t.Context(), record.New(b, actorType, record.Options{})
 	create := func(records *record.Store, id string, history ...*protos.HistoryEvent) {
@@ -224,7 +224,7 @@ func testListOfRecords(t *testing.T, b *state.Block) {
 	require.ElementsMatch(t, all, slices.Collect(maps.Keys(seen)))
 }
 
-func testRacingOwners(t *testing.T, b *state.Block) {
+func testRacingOwners(t *testing.T, b *state.Block) { //nolint:thelper // it is the body of a test
 	ctx, records := t.Context(), record.New(b, workflowType, record.Options{})
 	var (
 		owners  sync.WaitGroup
@@ -481,7 +481,7 @@ func (r *trial) step(owned **record.Instance) {
 	}
 }
 
-func testRandomCommits(t *testing.T, b *state.Block, seed uint64, counts map[string]int) {
+func testRandomCommits(t *testing.T, b *state.Block, seed uint64, counts map[string]int) { //nolint:thelper // it is the body of a test
 	r := &trial{t: t, block: b, random: rand.New(rand.NewPCG(seed, 29)), id: fmt.Sprint("random-", seed), counts: counts, rows: map[string]bool{}}
 	r.past = []string{view{}.tables()}
 	var owners [2]*record.Instance

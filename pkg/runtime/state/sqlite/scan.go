@@ -25,7 +25,7 @@ func (s *Store) Index(ctx context.Context, _, suffix string) error {
 
 // Scan implements the building block's Scanner. The prefix must end with an ASCII character.
 func (s *Store) Scan(ctx context.Context, prefix, suffix string, visit func(string, []byte)) error {
-	//nolint:gosec // Init has checked the name of the table, and endsWith quotes the suffix
+	// Init has checked the name of the table, and endsWith quotes the suffix.
 	query := `SELECT key, value, is_binary FROM ` + s.table + ` WHERE key >= ? AND key < ? AND ` + endsWith(suffix) + `
 		AND (expiration_time IS NULL OR expiration_time > CURRENT_TIMESTAMP)`
 	last := len(prefix) - 1

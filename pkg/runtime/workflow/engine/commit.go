@@ -88,7 +88,7 @@ func (in *instance) load() error {
 	case d != nil:
 		return in.resend()
 	}
-	return nil
+	return nil //nolint:nilerr // an instance that has ended, or is refused, stays as it is
 }
 
 // survey looks through the events that wait for a turn.

@@ -1,3 +1,4 @@
+//nolint:thelper // the function literals are the bodies of tests
 package engine_test
 
 import (

@@ -116,7 +116,7 @@ func (in *instance) conclude() error {
 		in.dropTurn()
 		in.turnAfter = time.Now().Add(in.pauses.Next())
 		in.troubled(ownWork, t.err)
-		return nil
+		return nil //nolint:nilerr // the turn is tried again
 	} else {
 		v = decide(question{
 			appID: o.AppID, namespace: o.Namespace, id: in.id, past: t.past, events: t.request.GetNewEvents(), started: t.started,
