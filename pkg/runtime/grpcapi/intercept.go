@@ -28,6 +28,10 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	defer s.running.Add(-1)
 	defer s.catch(info.FullMethod, &err)
 	start, set := time.Now(), s.current.Load()
+	var received int
+	if set.Metrics != nil {
+		received = size(req) // the handler may pass the request on to a goroutine that changes it
+	}
 	admitted, end, err := s.admit(ctx, set, info.FullMethod)
 	if err == nil {
 		resp, err = s.callUnary(admitted, req, info.FullMethod, handler)
@@ -35,7 +39,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	err = s.status(ctx, set, info.FullMethod, err)
 	end(err)
 	if set.Metrics != nil {
-		set.Metrics.observe(s.label(info.FullMethod), err, start, size(req), size(resp))
+		set.Metrics.observe(s.label(info.FullMethod), err, start, received, size(resp))
 	}
 	logCall(ctx, set.APILog, info.FullMethod, err, start)
 	return resp, err
