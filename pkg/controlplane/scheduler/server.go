@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"errors"
+	"strings"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc/codes"
@@ -89,8 +90,13 @@ func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobReq
 	if err := s.guardOne(ctx, e, key); err != nil {
 		return nil, err
 	}
-	if _, err := e.deleteKeys(ctx, key.String()); err != nil {
+	// Sidecars delete the reminders of workflows in the background, one or more for each instance.
+	w := &write{key: key.String(), unhurried: strings.HasPrefix(key.ActorType, internalTypes)}
+	if err := e.commit(ctx, w); err != nil {
 		return nil, err
+	}
+	if w.err != nil {
+		return nil, w.err
 	}
 	s.metrics.of(key.ActorType).deleted.Inc()
 	return &schedulerv1.DeleteJobResponse{}, nil

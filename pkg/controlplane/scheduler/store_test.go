@@ -57,6 +57,31 @@ func TestWaitingWritesAreStoredTogether(t *testing.T) {
 	})
 }
 
+func TestDeletingAWorkflowsReminderSharesTheNextWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore()
+		w := start(t, store, scheduler.Options{})
+		const workflows = "dapr.internal.default.shop.workflow"
+		first, second := reminder(workflows, "a", "recover"), reminder(workflows, "b", "recover")
+		w.schedule(first, in("1h"))
+		var sizes []int
+		store.intercept(func(changes []scheduler.Change) error {
+			sizes = append(sizes, len(changes))
+			return nil
+		})
+		deleted := make(chan error, 1)
+		go func() { deleted <- w.delete(first) }()
+		synctest.Wait()
+		assert.Empty(t, deleted, "the answer comes only when the deletion is stored")
+		w.schedule(second, in("1h"))
+		require.NoError(t, <-deleted)
+		require.NoError(t, w.delete(second), "it needs no other write")
+		assert.Equal(t, []int{2, 1}, sizes)
+		assert.Empty(t, w.keys())
+		require.NoError(t, w.stop())
+	})
+}
+
 func TestFullStoreLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()

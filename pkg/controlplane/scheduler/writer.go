@@ -27,6 +27,8 @@ type write struct {
 	key       string
 	job       *entry // nil deletes
 	overwrite bool
+	// unhurried lets the write wait as progress does, so that it can share the sync of another.
+	unhurried bool
 
 	existed bool
 	err     error // errExists, or one with a status
@@ -65,7 +67,11 @@ func (e *engine) commit(ctx context.Context, writes ...*write) error {
 	}
 	e.writes, e.writesSize = append(e.writes, writes...), e.writesSize+size
 	e.mu.Unlock()
-	e.hasWrites.send()
+	if writes[0].unhurried {
+		e.hasProgress.send()
+	} else {
+		e.hasWrites.send()
+	}
 	select {
 	case <-r.done:
 		return nil
@@ -146,6 +152,9 @@ func (e *engine) keepWriting(ctx context.Context) error {
 		case <-delay:
 			delay, paused = nil, false
 		case <-e.hasWrites:
+		}
+		if !paused {
+			delay = nil // this batch takes what the delay was for
 		}
 		turn++
 		b := e.nextBatch(!paused, turn%2 == 0)
