@@ -31,6 +31,8 @@ type Query struct {
 	Limit int
 	// Token is that of the last Page of the same query.
 	Token string
+	// Reindex first looks through the whole store for instances that another program has written. Redis needs that.
+	Reindex bool
 }
 
 // Values returns the query of the URL.
@@ -46,6 +48,7 @@ func (q Query) Values() url.Values {
 	set("createdBefore", q.CreatedBefore.Format(time.RFC3339Nano), !q.CreatedBefore.IsZero())
 	set("limit", strconv.Itoa(q.Limit), q.Limit != 0)
 	set("token", q.Token, q.Token != "")
+	set("reindex", "true", q.Reindex)
 	return v
 }
 
@@ -61,6 +64,11 @@ func ParseQuery(v url.Values) (q Query, err error) {
 	if text := v.Get("limit"); text != "" {
 		if q.Limit, err = strconv.Atoi(text); err != nil || q.Limit < 1 || q.Limit > MaxLimit {
 			return q, fmt.Errorf("limit is %.100q: use a number from 1 to %d", text, MaxLimit)
+		}
+	}
+	if text := v.Get("reindex"); text != "" {
+		if q.Reindex, err = strconv.ParseBool(text); err != nil {
+			return q, fmt.Errorf("reindex is %.100q: use true or false", text)
 		}
 	}
 	if q.CreatedAfter, err = parseTime(v, "createdAfter"); err != nil {

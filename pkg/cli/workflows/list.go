@@ -31,7 +31,7 @@ func (a *App) List(ctx context.Context, q workflowapi.Query) (found []workflowap
 				found = append(found, i)
 			}
 		}
-		if q.Token = page.Token; q.Token == "" || limit > 0 && len(found) >= limit {
+		if q.Token, q.Reindex = page.Token, false; q.Token == "" || limit > 0 && len(found) >= limit {
 			break
 		}
 	}

@@ -18,10 +18,19 @@ type Scanner interface {
 	Scan(ctx context.Context, prefix, suffix string, visit func(middle string, value []byte)) error
 }
 
-// Indexer is a Scanner that is faster with an index. It keeps the index up to date.
+// Indexer is a Scanner that is faster with an index. It keeps the index up to date, unless it is an IndexKeeper.
 type Indexer interface {
 	// Index creates the index for Scan with these arguments, unless the database has it.
 	Index(ctx context.Context, prefix, suffix string) error
+}
+
+// IndexKeeper is an Indexer whose database does not see by itself which writes concern the index.
+type IndexKeeper interface {
+	// Indexed returns the metadata that an operation of a transaction needs if it creates or deletes a key for Scan.
+	// It is nil if there is no index.
+	Indexed() map[string]string
+	// Outdate makes the next Scan with these arguments look for keys that were written without that metadata.
+	Outdate(ctx context.Context, prefix, suffix string) error
 }
 
 // PrefixLister is a driver whose KeysLike knows "%" only at the end of a pattern.
@@ -158,6 +167,22 @@ func (b *Block) IndexActors(ctx context.Context, actorType, key string) error {
 	defer open.Release()
 	if indexer, ok := open.Component.driver.(Indexer); ok {
 		return indexer.Index(ctx, b.appID+separator+actorType+separator, separator+key)
+	}
+	return nil
+}
+
+// ReindexActors makes the next ScanActors with these arguments find the actors that other programs have written too.
+// Only the store of an IndexKeeper can miss them.
+func (b *Block) ReindexActors(ctx context.Context, actorType, key string) error {
+	open, err := b.openForActors()
+	if err != nil {
+		return err
+	}
+	defer open.Release()
+	if keeper, ok := open.Component.driver.(IndexKeeper); ok {
+		if err := keeper.Outdate(ctx, b.appID+separator+actorType+separator, separator+key); err != nil {
+			return errKeys(open.Component.name, err)
+		}
 	}
 	return nil
 }

@@ -44,6 +44,8 @@ type ActorStore struct {
 	MaxOperations int
 	// Unique is nil if a key that was deleted may get an earlier ETag again.
 	Unique UniqueETagger
+	// Index is nil if writes need not care about the index of ScanActors.
+	Index IndexKeeper
 	// Expires says that the component has a ttlInSeconds for the values that have none of their own.
 	Expires bool
 
@@ -84,7 +86,8 @@ func (b *Block) ActorStore() (ActorStore, error) {
 	unique, _ := s.driver.(UniqueETagger)
 	slots, _ := s.driver.(SlotFinder)
 	etags, _ := s.driver.(ETagPredictor)
-	return ActorStore{Name: s.name, MaxOperations: s.maxOperations, Unique: unique, Expires: s.expires, appID: b.appID, slots: slots, etags: etags}, nil
+	index, _ := s.driver.(IndexKeeper)
+	return ActorStore{Name: s.name, MaxOperations: s.maxOperations, Unique: unique, Index: index, Expires: s.expires, appID: b.appID, slots: slots, etags: etags}, nil
 }
 
 // GetActorKey reads a key of an actor, with strong consistency.

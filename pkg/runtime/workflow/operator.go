@@ -50,7 +50,10 @@ func (b *Block) serveList(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return errInvalid(codeBadRequest, "%w", err)
 	}
-	q := record.Query{Name: asked.Name, CreatedAfter: asked.CreatedAfter, CreatedBefore: asked.CreatedBefore, Limit: asked.Limit, Token: asked.Token, Details: true}
+	q := record.Query{
+		Name: asked.Name, CreatedAfter: asked.CreatedAfter, CreatedBefore: asked.CreatedBefore,
+		Limit: asked.Limit, Token: asked.Token, Reindex: asked.Reindex, Details: true,
+	}
 	for _, name := range asked.Statuses {
 		q.Statuses = append(q.Statuses, protos.OrchestrationStatus(protos.OrchestrationStatus_value[statusPrefix+name]))
 	}

@@ -28,7 +28,7 @@ func BenchmarkWorkflowList(b *testing.B) {
 		benchmarkList(b, spec("state.redis", "v1", map[string]string{"redisHost": address}), func() error {
 			client := redis.NewClient(&redis.Options{Addr: address, ReadTimeout: -1})
 			defer client.Close()
-			return client.Eval(b.Context(), `for _, key in ipairs(redis.call("KEYS", "*")) do for i = 1, ARGV[1] do
+			return client.Eval(b.Context(), `for _, key in ipairs(redis.call("KEYS", "*TEMPLATE*")) do for i = 1, ARGV[1] do
 				redis.call("COPY", key, (string.gsub(key, "TEMPLATE", string.sub(redis.sha1hex(i), 5)))) end end return 0`, nil, copies).Err()
 		})
 	})
@@ -72,6 +72,8 @@ func benchmarkList(b *testing.B, s component.Spec, multiply func() error) {
 	create("TEMPLATE", started("order", 1), raised("a"), raised("b"))
 	require.NoError(b, multiply())
 	create("rare", started("order", 0), failed())
+	_, err := records.List(ctx, record.Query{Reindex: true})
+	require.NoError(b, err)
 
 	for name, c := range map[string]struct {
 		status protos.OrchestrationStatus

@@ -223,6 +223,11 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 		if err != nil {
 			return err
 		}
+		if o.GetMetadata()[indexed] != "" {
+			if change, ok := indexWrite(writes[i]); ok {
+				writes = append(writes, change)
+			}
+		}
 	}
 	return s.write(ctx, writes...)
 }

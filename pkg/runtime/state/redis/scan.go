@@ -43,25 +43,26 @@ func (s *Store) Scan(ctx context.Context, prefix, suffix string, visit func(stri
 	if s.client.Settings.RedisType == library.ClusterType {
 		return errCluster
 	}
-	glob := globEscaper.Replace(prefix) + "*" + globEscaper.Replace(suffix)
+	ready, err := s.hasIndex(ctx, prefix, suffix)
+	if err != nil {
+		return fmt.Errorf("redis: %w", err)
+	}
+	scan := s.scanDatabase
+	if ready {
+		scan = s.scanIndex
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	found := make(chan []string, 2) // so that the server looks for more keys while values are decoded
 	group.Go(func() error {
 		defer close(found)
-		for cursor := uint64(0); ; {
-			keys, next, err := s.client.Scan(ctx, cursor, glob, scanStep).Result()
-			if err != nil {
-				return err
-			}
+		return scan(ctx, prefix, suffix, func(keys []string) error {
 			select {
 			case found <- keys:
+				return nil
 			case <-ctx.Done():
 				return ctx.Err()
 			}
-			if cursor = next; cursor == 0 {
-				return nil
-			}
-		}
+		})
 	})
 	group.Go(func() error {
 		for keys := range found {

@@ -1,7 +1,9 @@
 -- Executes all write operations or none.
 --
 -- KEYS has the key of each operation. ARGV has four values for each operation:
---   1  "set", "delete", or "setjson" to save the value as a JSON document
+--   1  "set", "delete", or "setjson" to save the value as a JSON document. "add" and
+--      "remove" change a set with the value as the member. They may fail, because a user
+--      who has no right to sets cannot have built an index
 --   2  the version that the key must have, "" for any version, or "-" if the key must
 --      not exist. After "-", a "set" may have the first version of the key in place of 1
 --   3  the value
@@ -52,6 +54,10 @@ for i, key in ipairs(KEYS) do
   local what, value, ttl = ARGV[4 * i - 3], ARGV[4 * i - 1], tonumber(ARGV[4 * i])
   if what == "delete" then
     redis.call("DEL", key)
+  elseif what == "add" then
+    redis.pcall("SADD", key, value)
+  elseif what == "remove" then
+    redis.pcall("SREM", key, value)
   else
     if what == "set" then
       if kind(key) ~= "hash" then

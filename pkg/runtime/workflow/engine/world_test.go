@@ -249,6 +249,8 @@ func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations 
 
 func (s *sidecar) IndexActors(context.Context, string, string) error { return nil }
 
+func (s *sidecar) ReindexActors(context.Context, string, string) error { return nil }
+
 func (s *sidecar) MaxPayload() int { return maxPayload }
 
 func (s *sidecar) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {

@@ -40,6 +40,8 @@ type Query struct {
 	FromDapr bool
 	// Details fills all fields of the summaries, at the cost of a read for each.
 	Details bool
+	// Reindex looks for instances that the store's index lacks, because another program has written them.
+	Reindex bool
 	// Limit is the size of the page. Below 1 means DefaultLimit.
 	Limit int
 	// Token is that of the page before. It stays valid when instances are created and purged.
@@ -66,6 +68,11 @@ func (s *Store) List(ctx context.Context, q Query) (Page, error) {
 			return Page{}, err
 		}
 		sel.after = &after
+	}
+	if q.Reindex {
+		if err := s.backend.ReindexActors(ctx, s.actorType, metadataKey); err != nil {
+			return Page{}, fmt.Errorf("list workflow instances: %w", err)
+		}
 	}
 	if err := s.scan(ctx, sel.offer); err != nil {
 		return Page{}, fmt.Errorf("list workflow instances: %w", err)

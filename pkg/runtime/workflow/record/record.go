@@ -56,6 +56,7 @@ type Backend interface {
 	TransactActorKeys(ctx context.Context, actorType, id string, operations []state.Operation) error
 	ListActors(ctx context.Context, actorType, key string, limit int, token string) (state.ActorsPage, error)
 	IndexActors(ctx context.Context, actorType, key string) error
+	ReindexActors(ctx context.Context, actorType, key string) error
 	ScanActors(ctx context.Context, actorType, key string, visit func(id string, value []byte)) error
 }
 

@@ -109,10 +109,11 @@ func (w *writer) transact(ctx context.Context, next *metadata, operations []stat
 	if in.row == nil {
 		fence.Concurrency = contrib.FirstWrite
 		if w.store.Unique != nil {
-			fence.Metadata = make(map[string]string)
-			maps.Copy(fence.Metadata, w.forever)
-			maps.Copy(fence.Metadata, w.store.Unique.UniqueETags())
+			fence.Metadata = merged(fence.Metadata, w.store.Unique.UniqueETags())
 		}
+	}
+	if w.store.Index != nil && (in.row == nil || in.meta.fromDapr || in.damaged || next == nil) {
+		fence.Metadata = merged(fence.Metadata, w.store.Index.Indexed())
 	}
 	// It comes first, so that databases with locks on rows order the transactions of an instance by it.
 	all := append(append(make([]state.Operation, 0, 1+len(operations)), fence), operations...)
@@ -126,6 +127,13 @@ func (w *writer) transact(ctx context.Context, next *metadata, operations []stat
 		in.meta.fromDapr = false
 	}
 	return nil
+}
+
+func merged(a, b map[string]string) map[string]string {
+	both := make(map[string]string, len(a)+len(b))
+	maps.Copy(both, a)
+	maps.Copy(both, b)
+	return both
 }
 
 // learnETag reads the ETag of the last write, if the driver could not tell it.
