@@ -1,9 +1,7 @@
 package workers
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -33,6 +31,8 @@ type item struct {
 	token   string
 	worker  *worker
 	release func() // frees its share of the limits
+	// abandoned says that nobody waits for its answer any more.
+	abandoned bool
 
 	// done is closed when answer or err is set.
 	done   chan struct{}
@@ -42,7 +42,7 @@ type item struct {
 	vacated chan struct{}
 }
 
-// hold returns a new item, which Waiting lists until it is posted or dropped.
+// hold returns a new item, which is among the held ones until it is assigned or dropped.
 func (p *Pool) hold(a address) (*item, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -162,6 +162,9 @@ func (p *Pool) complete(a address, token string, answer proto.Message, err error
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	it := p.sent[a]
+	if it == nil && a.turn && token == "" {
+		p.noteStray()
+	}
 	if it == nil || token != "" && token != it.token {
 		return false
 	}
@@ -171,36 +174,4 @@ func (p *Pool) complete(a address, token string, answer proto.Message, err error
 	}
 	p.settle(it, answer, err)
 	return true
-}
-
-// Item describes a turn or an activity without an answer.
-type Item struct {
-	// Turn is false for an activity, which has the TaskID.
-	Turn   bool
-	TaskID int32
-	// Sent says that a worker has the item. Otherwise it waits for a concurrency limit, for a worker with room, or
-	// for the answer to an earlier turn.
-	Sent bool
-	// Since is when it was sent, or began to wait.
-	Since time.Time
-}
-
-// Waiting returns the items of an instance, the oldest first. It looks at the items of all instances.
-func (p *Pool) Waiting(instanceID string) []Item {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var all []Item
-	add := func(it *item) {
-		if it.instance == instanceID && it.err == nil {
-			all = append(all, Item{Turn: it.turn, TaskID: it.taskID, Sent: it.worker != nil, Since: it.since})
-		}
-	}
-	for it := range p.held {
-		add(it)
-	}
-	for _, it := range p.sent {
-		add(it)
-	}
-	slices.SortFunc(all, func(a, b Item) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.TaskID, b.TaskID)) })
-	return all
 }

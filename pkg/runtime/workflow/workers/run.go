@@ -52,6 +52,10 @@ func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*p
 	if err != nil {
 		return nil, err
 	}
+	defer p.warnOf(it, started.GetName(), warnAfter).Stop()
+	if past := req.GetPastEvents(); len(past) > 0 {
+		p.awaitCalm(ctx, past[len(past)-1].GetTimestamp().AsTime())
+	}
 	if err := p.admit(ctx, it, started.GetName()); err != nil {
 		return nil, p.drop(it, err)
 	}
@@ -66,14 +70,13 @@ func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*p
 		p.postEncoded(it, encoded, err)
 	}
 
-	defer p.o.Clock.AfterFunc(warnAfter, func() {
-		p.o.Log.Warn("a worker has not answered the turn of a workflow for a minute: it is paused, or the workflow's code blocks; "+
-			"the turn is repeated when the worker disconnects", "instance", id, "workflow", started.GetName())
-	}).Stop()
 	select {
 	case <-it.done:
 	case <-ctx.Done():
 		p.kept.Remove(id)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		it.abandoned = true
 		return nil, ctx.Err()
 	}
 	res, _ := it.answer.(*protos.WorkflowResponse)
@@ -128,6 +131,7 @@ func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*p
 		req.TaskId = it.task
 	}
 	p.post(it, &protos.WorkItem{Request: &protos.WorkItem_ActivityRequest{ActivityRequest: req}})
+	defer p.warnOf(it, req.GetName(), warnOfActivityAfter).Stop()
 	<-it.done
 	if it.err != nil {
 		return nil, it.err

@@ -16,9 +16,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -38,10 +40,6 @@ const (
 	closedPause = 100 * time.Millisecond
 	// A worker that has a turn and has answered nothing for stuckAfter gets work only if all others are like it.
 	stuckAfter = 5 * time.Second
-	// warnAfter is when the log names a turn without an answer.
-	warnAfter = time.Minute
-	// lateAnswers is how long the answer to a turn is still expected after its stream has ended.
-	lateAnswers = time.Second
 )
 
 var (
@@ -78,6 +76,8 @@ type Pool struct {
 	kept        *lru.Cache // of *keptHistory, by instance
 	slots       semaphores.Set
 	uncounted   sync.Once
+	changes     atomic.Uint64
+	warnings    *rate.Limiter
 
 	announcing sync.Mutex
 	announced  bool
@@ -93,6 +93,8 @@ type Pool struct {
 	sent      map[address]*item
 	held      map[*item]struct{} // not sent yet
 	crowded   []chan struct{}    // of the items that wait, because all workers are full
+	// connected is when the first of the workers came. Answers to turns from before that are expected until calm.
+	connected, calm time.Time
 }
 
 // Stream is the sidecar's side of GetWorkItems.
@@ -120,7 +122,7 @@ func New(o Options) *Pool {
 	}
 	p := &Pool{
 		o: o, tokenPrefix: rand.Text()[:10], kept: lru.New(maxKept), closed: make(chan struct{}),
-		sent: make(map[address]*item), held: make(map[*item]struct{}),
+		sent: make(map[address]*item), held: make(map[*item]struct{}), warnings: rate.NewLimiter(1, maxWarnings),
 	}
 	p.close = sync.OnceFunc(func() { close(p.closed) })
 	return p
@@ -135,6 +137,9 @@ func (p *Pool) Count() int {
 	defer p.mu.Unlock()
 	return len(p.workers)
 }
+
+// Changes returns a number that grows whenever a worker connects or disconnects.
+func (p *Pool) Changes() uint64 { return p.changes.Load() }
 
 // Serve implements GetWorkItems. It returns when the worker disconnects, or after Close. Its error has a gRPC status.
 // After Close there is none, because the JavaScript SDK does not connect again after an error.
@@ -180,7 +185,12 @@ func (p *Pool) add(w *worker) error {
 	if len(p.workers) >= maxWorkers {
 		return status.Errorf(codes.ResourceExhausted, "the sidecar has %d workflow workers, which is its limit: start one worker for all workflows of a process", maxWorkers)
 	}
+	if len(p.workers) == 0 {
+		p.connected = p.o.Clock.Now()
+		p.calm = p.connected.Add(lateAnswers)
+	}
 	p.workers = append(p.workers, w)
+	p.changes.Add(1)
 	p.wake(len(p.crowded))
 	return nil
 }
@@ -190,6 +200,7 @@ func (p *Pool) remove(w *worker) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.workers = slices.DeleteFunc(p.workers, func(other *worker) bool { return other == w })
+	p.changes.Add(1)
 	unanswered := len(w.items)
 	for it := range w.items {
 		it.finish(nil, ErrWorkerGone)

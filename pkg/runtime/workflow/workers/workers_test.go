@@ -2,6 +2,7 @@ package workers_test
 
 import (
 	"context"
+	"log/slog"
 	"runtime"
 	"strings"
 	"testing"
@@ -160,6 +161,66 @@ func TestLateAnswerIsNotTakenForTheNextTurn(t *testing.T) {
 	}
 }
 
+func TestAnswersForTheFormerProcessAreNotTakenForNewTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := workers.New(workers.Options{})
+		w := connect(t, p, "", "")
+		turn(t.Context(), p, "new", nil)
+		assert.Equal(t, "new", (<-w.items).GetWorkflowRequest().GetInstanceId())
+
+		connected, recovered := time.Now(), turn(t.Context(), p, "i", history("one", 3))
+		for _, instance := range []string{"other", "i"} {
+			time.Sleep(900 * time.Millisecond)
+			require.ErrorIs(t, p.CompleteWorkflow(answer(instance, "", "late")), workers.ErrUnknown)
+		}
+		for w.has() == 0 { // answers for other replicas never stop
+			time.Sleep(100 * time.Millisecond)
+			require.ErrorIs(t, p.CompleteWorkflow(answer("other", "", "")), workers.ErrUnknown)
+		}
+		assert.Equal(t, 5*time.Second, time.Since(connected))
+		require.NoError(t, p.CompleteWorkflow(answer("i", "", "own")))
+		assert.Equal(t, outcome{text: "own"}, <-recovered)
+	})
+}
+
+// lines is a log that another goroutine can read.
+type lines chan string
+
+func (l lines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
+}
+
+func TestItemsWithoutAnAnswerAreNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := make(lines, 10)
+		p := workers.New(workers.Options{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+		connect(t, p, "", "")
+		began := time.Now()
+		ctx, cancel := context.WithCancel(t.Context())
+		first := turn(ctx, p, "i", nil)
+		activity(t.Context(), p, "pay", 0)
+		_, delayed := p.Delayed("i")
+		assert.False(t, delayed)
+
+		assert.Regexp(t, "not answered a turn.*--max-body-size.*restart the worker.*instance=i", <-log)
+		d, _ := p.Delayed("i")
+		assert.Contains(t, d.Why, "not answered a turn")
+		assert.Equal(t, began, d.Since)
+
+		cancel()
+		require.ErrorIs(t, (<-first).err, context.Canceled)
+		_, delayed = p.Delayed("i")
+		assert.False(t, delayed)
+		turn(t.Context(), p, "i", nil)
+		assert.Regexp(t, "the answer to an earlier turn.*instance=i", <-log)
+		d, _ = p.Delayed("i")
+		assert.Contains(t, d.Why, "the answer to an earlier turn")
+
+		assert.Regexp(t, "not answered an activity.*--max-body-size.*instance=i name=pay", <-log)
+	})
+}
+
 func TestTokensTellTurnsApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := workers.New(workers.Options{})
@@ -200,7 +261,6 @@ func TestPausedWorkerIsPassedOver(t *testing.T) {
 			activity(t.Context(), p, "a", id)
 		}
 		assert.Equal(t, []int{1, 5}, []int{paused.has(), healthy.has()})
-		assert.Equal(t, workers.Item{Turn: true, Sent: true, Since: time.Now().Add(-time.Minute)}, p.Waiting("i")[0])
 
 		paused.disconnect()
 		require.ErrorIs(t, (<-waiting).err, workers.ErrWorkerGone)
@@ -324,6 +384,7 @@ func TestLimitsOfTwoReplicas(t *testing.T) {
 		}}
 		left, right := workers.New(o), workers.New(o)
 		l, r := connect(t, left, "", ""), connect(t, right, "", "")
+		time.Sleep(time.Minute)
 		counts := func() []int { return []int{l.has(), r.has()} }
 
 		activity(t.Context(), left, "rare", 0)

@@ -1,0 +1,99 @@
+package workers
+
+import (
+	"context"
+	"time"
+
+	"k8s.io/utils/clock"
+)
+
+const (
+	// lateAnswers is how long the answer to a turn is still expected after its stream has ended, after its worker has
+	// connected again, and after another late one. maxLateAnswers limits the last two together.
+	lateAnswers, maxLateAnswers = time.Second, 5 * time.Second
+	// The log names a turn without an answer after warnAfter, and an activity after warnOfActivityAfter.
+	warnAfter, warnOfActivityAfter = time.Minute, 10 * time.Minute
+	// maxWarnings is how many of those it takes at once. After them, it takes one a second.
+	maxWarnings = 100
+)
+
+// awaitCalm holds back the turn of an instance whose last commit is older than the workers' connection. A worker may
+// still have a turn from the sidecar's former process, and an answer without a token would pass for this one's.
+func (p *Pool) awaitCalm(ctx context.Context, committed time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for committed.Before(p.connected) && ctx.Err() == nil {
+		rest := p.calm.Sub(p.o.Clock.Now())
+		if rest <= 0 {
+			return
+		}
+		over := make(chan struct{})
+		timer := p.o.Clock.AfterFunc(rest, func() { close(over) })
+		p.sleep(ctx, over)
+		timer.Stop()
+	}
+}
+
+// noteStray records the answer to a turn that this sidecar has not sent. More may follow. The caller holds mu.
+func (p *Pool) noteStray() {
+	if now := p.o.Clock.Now(); now.Before(p.calm) {
+		p.calm = p.connected.Add(min(now.Sub(p.connected)+lateAnswers, maxLateAnswers))
+	}
+}
+
+// Delay says why an item has no answer.
+type Delay struct {
+	Why, Remedy string
+	// Since is when it was sent, or began to wait.
+	Since time.Time
+}
+
+// delay describes an item without an answer. The caller holds mu.
+func (it *item) delay() Delay {
+	const oversized = "its answer was over four times --max-body-size and was refused unread"
+	switch {
+	case it.worker == nil:
+		return Delay{
+			Why:    "a turn waits for a concurrency limit, for a worker with room, or for the answer to an earlier turn",
+			Remedy: "raise the limit, add a worker, or restart one that hangs", Since: it.since,
+		}
+	case it.turn:
+		return Delay{
+			Why:    "a worker has not answered a turn: it is paused, the workflow's code blocks, or " + oversized,
+			Remedy: "look at the worker's log; restart the worker to have the turn sent again", Since: it.since,
+		}
+	}
+	return Delay{
+		Why:    "a worker has not answered an activity: that is slow, the worker is paused, or " + oversized,
+		Remedy: "look at the worker's log; restart the worker to have the activity run again", Since: it.since,
+	}
+}
+
+// warnOf names an item in the log, unless the timer is stopped before.
+func (p *Pool) warnOf(it *item, name string, after time.Duration) clock.Timer {
+	return p.o.Clock.AfterFunc(after, func() {
+		p.mu.Lock()
+		d := it.delay()
+		p.mu.Unlock()
+		if p.warnings.Allow() {
+			p.o.Log.Warn(d.Why+"; "+d.Remedy, "instance", it.instance, "name", name, "since", d.Since)
+		}
+	})
+}
+
+// Delayed describes the turn of an instance, if that has had no answer for 5 seconds.
+func (p *Pool) Delayed(instanceID string) (Delay, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a := address{instance: instanceID, turn: true}
+	turn := p.sent[a]
+	for it := range p.held {
+		if it.address == a {
+			turn = it
+		}
+	}
+	if turn == nil || turn.abandoned || turn.err != nil || p.o.Clock.Since(turn.since) < stuckAfter {
+		return Delay{}, false
+	}
+	return turn.delay(), true
+}
