@@ -129,6 +129,11 @@ func (b *Block) resume(ctx context.Context, req *protos.ResumeRequest) error {
 	return b.on(ctx, req.GetInstanceId(), observe.AddEvent, services, func(ctx context.Context) error { return b.engine.Resume(ctx, req) })
 }
 
+// terminateByForce also ends a stalled instance, which Dapr's APIs refuse to do.
+func (b *Block) terminateByForce(ctx context.Context, req *protos.TerminateRequest) error {
+	return b.on(ctx, req.GetInstanceId(), observe.AddEvent, services, func(ctx context.Context) error { return b.engine.TerminateByForce(ctx, req) })
+}
+
 func (b *Block) terminate(ctx context.Context, req *protos.TerminateRequest) error {
 	return b.on(ctx, req.GetInstanceId(), observe.AddEvent, services, func(ctx context.Context) error { return b.engine.Terminate(ctx, req) })
 }

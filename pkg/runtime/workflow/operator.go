@@ -159,7 +159,7 @@ func (b *Block) serveAction(w http.ResponseWriter, r *http.Request) (err error) 
 	case workflowapi.Resume:
 		err = b.resume(ctx, &protos.ResumeRequest{InstanceId: id, Reason: reason})
 	case workflowapi.Terminate:
-		err = b.terminate(ctx, &protos.TerminateRequest{InstanceId: id, Output: wrap(in.Data), Recursive: !in.KeepChildren})
+		err = b.terminateByForce(ctx, &protos.TerminateRequest{InstanceId: id, Output: wrap(in.Data), Recursive: !in.KeepChildren})
 	case workflowapi.Raise:
 		err = b.raise(ctx, &protos.RaiseEventRequest{InstanceId: id, Name: in.Event, Input: wrap(in.Data)})
 	case workflowapi.Purge:

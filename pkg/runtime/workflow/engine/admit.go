@@ -2,6 +2,8 @@ package engine
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -69,11 +71,28 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 			return err
 		}
 	}
+	if _, known := in.book.steps[id]; r.tries == 0 && (!known || execution != executionOf(in.book.started)) {
+		if err := in.checkCurrent(); err != nil {
+			return err
+		}
+	}
 	if !awaited || in.book.ended != nil {
 		delete(in.activities, effectKey{execution, id, performing})
 		return nil
 	}
 	return in.queue(r, result, resultPatience)
+}
+
+// checkCurrent returns an error if a former owner has committed a turn since the record was loaded.
+func (in *instance) checkCurrent() error {
+	stored, err := in.e.o.Records.Get(in.ctx, in.id)
+	switch {
+	case errors.Is(err, record.ErrNotFound):
+		return nil
+	case err == nil && !stored.Updated.Equal(in.rec.Summary().Updated):
+		return record.ErrConflict
+	}
+	return err
 }
 
 // noteSaved gives a request whose event is committed the new status, and forgets its activity.
@@ -87,6 +106,9 @@ func (in *instance) noteSaved(r *request) {
 // admitSignal queues an event that is raised, or one that suspends, resumes or terminates.
 func (in *instance) admitSignal(r *request, expected expectation, e *event) error {
 	s, _ := signalOf(e)
+	repeats := func(other *event) bool {
+		return other.GetTimestamp().GetNanos() == e.GetTimestamp().GetNanos() && proto.Equal(other, e)
+	}
 	if !in.exists() || !expected.metBy(in.start) {
 		return errNotFound(in.id)
 	}
@@ -94,9 +116,9 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 		return err
 	}
 	switch {
-	case in.book.ended != nil || in.book.outside[s]:
+	case in.book.ended != nil || in.book.outside[s] || slices.ContainsFunc(in.rec.Inbox, repeats):
 		return nil
-	case in.book.stalled == nil || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
+	case in.book.stalled == nil || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
 	case in.retryStalled:
 		return errParked
 	default:
@@ -109,7 +131,7 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 }
 
 func (in *instance) errStalled() error {
-	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or purge the instance %s by force: %s", in.id, in.book.stalled.GetDescription())
+	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or end it with `dapr workflow terminate %s`: %s", in.id, in.book.stalled.GetDescription())
 }
 
 // create returns when an instance is committed. The answer has its status.

@@ -11,6 +11,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
@@ -73,6 +74,7 @@ func (in *instance) load() error {
 	}
 	switch {
 	case !rec.Exists():
+		in.armed = "" // a purge or another owner may have dropped it
 	case in.book.ended == nil && errors.Is(in.unverified, signing.ErrTampered):
 		failure := signing.Failure(in.unverified)
 		in.unverified = nil
@@ -154,6 +156,7 @@ func (in *instance) commit(c change) error {
 	if err := in.sign(&c.Change, acknowledged); err != nil {
 		return err
 	}
+	began, first := time.Now(), !in.rec.Exists() || c.Reset && in.book.ended != nil
 	started := in.start
 	if c.Reset {
 		started = firstStart(c.History, c.Inbox)
@@ -186,6 +189,11 @@ func (in *instance) commit(c change) error {
 	}
 	in.survey()
 	in.afterCommit(from, cancelled)
+	if first && time.Since(began) > recoverEvery {
+		// Another owner may have got the reminders in the meantime. It has found no instance, and so dropped them.
+		in.armed = ""
+		in.handOver()
+	}
 	for _, r := range acknowledged {
 		r.answered <- nil
 	}
@@ -281,7 +289,12 @@ func (in *instance) handOver() {
 	e.working.Go(func() {
 		ctx, cancel := context.WithTimeout(e.life, commitTimeout)
 		defer cancel()
-		_ = e.Recover(ctx, id) // the recovery reminder is there too
+		for pauses := (backoff.Doubling{First: firstPause, Longest: longestPause}); ctx.Err() == nil; {
+			if err := e.Recover(ctx, id); err == nil || isFinal(err) {
+				return
+			}
+			_ = pauses.Wait(ctx) // the loop checks ctx
+		}
 	})
 }
 

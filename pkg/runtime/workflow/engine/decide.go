@@ -24,6 +24,8 @@ const (
 	FailureNotStarted = "ChildWorkflowNotStarted"
 	// FailureTerminated is the result of a child that was terminated.
 	FailureTerminated = "ChildWorkflowTerminated"
+	// FailurePurged is the result of a child that was purged by force.
+	FailurePurged = "ChildWorkflowPurged"
 )
 
 // question is a turn that a worker has answered.

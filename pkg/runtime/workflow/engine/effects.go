@@ -43,6 +43,8 @@ type effectKey struct {
 
 var ownWork = effectKey{}
 
+func reportKey(started *event) effectKey { return effectKey{executionOf(started), -1, reporting} }
+
 // effect is a call of another instance, which is repeated until it is answered.
 type effect struct {
 	cancel context.CancelFunc
@@ -271,7 +273,7 @@ func (in *instance) report() {
 	}
 	e, result, to := in.e, resultForParent(in.e.o.AppID, in.id, parent, in.book.ended), parent.GetWorkflowInstance()
 	input := signing.FirstInput(in.start.GetExecutionStarted())
-	in.launch(effectKey{executionOf(in.start), -1, reporting}, nil, func(ctx context.Context) error {
+	in.launch(reportKey(in.start), nil, func(ctx context.Context) error {
 		if err := e.o.Signer.AttestChild(to.GetInstanceId(), input, result); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,12 +28,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
 // Workers run turns. *workers.Pool implements it, and has the contracts.
 type Workers interface {
 	RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
 	MaxPayload() int
+	Changes() uint64
+	Delayed(instanceID string) (workers.Delay, bool)
 }
 
 // Activities runs activities, and passes their results to Engine.Deliver. *activity.Runner implements it, and has the
@@ -99,7 +103,7 @@ type Engine struct {
 	o                           Options
 	workflowType, retentionType string
 	lastStamp                   atomic.Int64
-	warnUntrusted               rate.Sometimes
+	warnUntrusted, warnPurged   rate.Sometimes
 
 	life    context.Context //nolint:containedctx // of all instances; ends with Close
 	stop    context.CancelFunc
@@ -107,6 +111,7 @@ type Engine struct {
 
 	mu        sync.Mutex // also protects the desk of each instance
 	instances map[string]*instance
+	resting   map[string]resting
 	idle      int
 }
 
@@ -123,8 +128,9 @@ func New(o Options) *Engine {
 	}
 	e := &Engine{
 		o: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
+		resting: make(map[string]resting),
 	}
-	e.warnUntrusted.Interval = warnEvery
+	e.warnUntrusted.Interval, e.warnPurged.Interval = warnEvery, warnEvery
 	e.life, e.stop = context.WithCancel(context.Background())
 	return e
 }
@@ -145,6 +151,7 @@ func (e *Engine) Release(ctx context.Context, actorType string, gone func(id str
 	}
 	var leaving []*instance
 	e.mu.Lock()
+	maps.DeleteFunc(e.resting, func(id string, _ resting) bool { return gone(id) })
 	for id, in := range e.instances {
 		if gone(id) {
 			leaving = append(leaving, in)
@@ -184,6 +191,7 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 			return host.ErrMoved
 		}
 		in = newInstance(e, id)
+		in.rouse()
 		e.instances[in.id] = in
 	}
 	in.mail = append(in.mail, r)

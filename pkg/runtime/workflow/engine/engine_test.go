@@ -298,6 +298,45 @@ func TestAStalledInstanceGoesOnWithTheRightCode(t *testing.T) {
 	}
 }
 
+// stallOne leaves the instance "a" stalled, for lack of its version.
+func stallOne(t *testing.T, w *world) {
+	t.Helper()
+	w.deploy(map[string]task.Workflow{"w@v1": await})
+	require.NoError(t, w.create("w", "a"))
+	w.deploy(map[string]task.Workflow{"w@v2": await})
+	require.NoError(t, w.raise("a", "go", 1))
+	require.Equal(t, "STALLED", w.status("a", 2*time.Minute))
+}
+
+func TestAStalledInstanceRestsUntilTheWorkersChange(t *testing.T) {
+	inWorld(t, nil, func(t *testing.T, w *world) {
+		stallOne(t, w)
+		turns, reads := w.turns.Load(), w.reads.Load()
+		time.Sleep(5 * time.Minute)
+		assert.Zero(t, w.engine().Count(workflowType))
+		assert.Equal(t, []int64{turns, reads}, []int64{w.turns.Load(), w.reads.Load()})
+		time.Sleep(time.Hour)
+		assert.InDelta(t, turns+6, w.turns.Load(), 1, "a worker may register a version later")
+		assert.Equal(t, []string{"a recover"}, w.reminders())
+
+		w.deploy(map[string]task.Workflow{"w@v1": await})
+		assert.Equal(t, "COMPLETED", w.status("a", 31*time.Second))
+		assert.Empty(t, w.reminders())
+	})
+}
+
+func TestOnlyForceTerminatesAStalledInstance(t *testing.T) {
+	inWorld(t, nil, func(t *testing.T, w *world) {
+		stallOne(t, w)
+		req := &protos.TerminateRequest{InstanceId: "a", Output: text("why")}
+		require.ErrorContains(t, w.engine().Terminate(t.Context(), req), "workflow is stalled: remove the cause, or end it with `dapr workflow terminate a`")
+		require.NoError(t, w.engine().TerminateByForce(t.Context(), req))
+		assert.Equal(t, "TERMINATED", w.status("a", 0))
+		assert.Equal(t, "why", w.output("a"))
+		assert.Empty(t, w.reminders())
+	})
+}
+
 func TestALargePayloadStalls(t *testing.T) {
 	for size, why := range map[int]string{maxPayload: "the activity echo has a payload", maxPayload * 2 / 3: "the history has a payload"} {
 		inWorld(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {

@@ -103,6 +103,7 @@ type instance struct {
 	terminating, due bool
 	// retryStalled lets a stalled instance try a turn.
 	retryStalled bool
+	tried        attempt
 	turn         *turn
 
 	recovery
@@ -232,6 +233,8 @@ func (in *instance) leaveDesk() {
 		at = in.saveBy
 	case in.turn == nil && in.rec != nil && in.runnable():
 		at = in.turnAfter
+	case in.canRest():
+		in.rest()
 	case len(in.backlog) > 0 || in.turn != nil || in.busy():
 	case in.rec == nil || !in.rec.Exists() || in.e.idle >= maxIdle || !in.idleUntil.IsZero() && !now.Before(in.idleUntil):
 		in.e.remove(in)

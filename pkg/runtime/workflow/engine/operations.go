@@ -63,11 +63,20 @@ func unlessEmpty(s *wrapperspb.StringValue) *wrapperspb.StringValue {
 
 // Terminate returns once an instance has ended. Its children follow in the background.
 func (e *Engine) Terminate(ctx context.Context, req *protos.TerminateRequest) error {
+	return e.terminate(ctx, req, false)
+}
+
+// TerminateByForce is Terminate, but also ends a stalled instance.
+func (e *Engine) TerminateByForce(ctx context.Context, req *protos.TerminateRequest) error {
+	return e.terminate(ctx, req, true)
+}
+
+func (e *Engine) terminate(ctx context.Context, req *protos.TerminateRequest, force bool) error {
 	stop := eventAt(e.stamp())
 	stop.EventType = &protos.HistoryEvent_ExecutionTerminated{
 		ExecutionTerminated: &protos.ExecutionTerminatedEvent{Input: req.GetOutput(), Recurse: req.GetRecursive()},
 	}
-	return e.call(ctx, address{id: req.GetInstanceId()}, methodAddEvent, stop, nil)
+	return e.call(ctx, address{id: req.GetInstanceId(), expectation: expectation{force: force}}, methodAddEvent, stop, nil)
 }
 
 // Recover sends again what the history of an instance shows as unfinished: timers, activities and children. For one

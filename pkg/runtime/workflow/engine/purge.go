@@ -67,6 +67,12 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 		if err := in.mayPurge(expected, o.Force); err != nil {
 			return err
 		}
+		unreported := in.book.ended == nil || in.effects[reportKey(in.start)] != nil
+		if unreported && expected.parent == "" && in.distrust() == nil { // a parent that purges its child goes too
+			if err := e.announcePurge(in.ctx, id, in.start); err != nil {
+				return err
+			}
+		}
 		return in.erase()
 	}
 	if err := e.submit(ctx, id, r); err != nil {
@@ -143,12 +149,19 @@ func (e *Engine) purgeOwnerless(ctx context.Context, to address, o PurgeOptions)
 	if errors.Is(err, record.ErrNotFound) {
 		return 0, cmp.Or(e.o.Records.Purge(ctx, rec), errNotFound(to.id))
 	}
-	if !to.metBy(firstStart(rec.History, rec.Inbox)) {
+	start := firstStart(rec.History, rec.Inbox)
+	if !to.metBy(start) {
 		return 0, errNotFound(to.id)
 	}
+	announce := to.parent == "" && !hasEnded(rec.Summary().Status) && e.Verify(rec, err) == nil
 	children := 0
 	if o.Recursive {
 		if children, err = e.purgeChildren(ctx, to.id, rec.History, o); err != nil {
+			return children, err
+		}
+	}
+	if announce {
+		if err := e.announcePurge(ctx, to.id, start); err != nil {
 			return children, err
 		}
 	}

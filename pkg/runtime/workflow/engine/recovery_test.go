@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -101,22 +102,39 @@ func runEverything(t *testing.T, w *world, instances int) {
 }
 
 func TestAnInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
-	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
+	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore} {
 		for at, reached := 1, true; reached; at++ {
 			t.Run(fmt.Sprint(f, "at", at), func(t *testing.T) {
-				reached = false
 				inWorld(t, everything, func(t *testing.T, w *world) {
-					w.faults = func(write int) fault {
-						if write != at {
-							return none
-						}
-						reached = true
-						return f
-					}
+					w.faultAt(at, f, &reached)
 					runEverything(t, w, 1)
 				})
 			})
 		}
+	}
+}
+
+// A caller that waits keeps the instance in the memory of the next owner, while the former one goes on writing.
+func TestAWaitOutlastsAPausedOwner(t *testing.T) {
+	workflows := map[string]task.Workflow{
+		"child": func(*task.WorkflowContext) (any, error) { return 1, nil },
+		"slow":  everything["child"],
+		"parent": func(c *task.WorkflowContext) (any, error) {
+			_, _ = await(c)
+			_, _ = sum(c.CallChildWorkflow("child"))
+			return sum(c.CallChildWorkflow("slow"))
+		},
+	}
+	for at, reached := 1, true; reached; at++ {
+		inWorld(t, workflows, func(t *testing.T, w *world) {
+			require.NoError(t, w.create("parent", "p"))
+			w.faultAt(w.nextWrite()+at-1, pausedBefore, &reached)
+			var raising sync.WaitGroup
+			defer raising.Wait()
+			raising.Go(func() { insist(t, func() error { return w.raise("p", "go", 1) }) })
+			time.Sleep(30 * time.Second)
+			assert.Equal(t, "1000", w.output("p"), "paused at write %d", at)
+		})
 	}
 }
 
@@ -137,6 +155,47 @@ func TestInstancesSurviveRandomFaults(t *testing.T) {
 	}
 }
 
+func TestAnEventIsRecordedOnceIfTheAnswerOfTheStoreIsLost(t *testing.T) {
+	inWorld(t, simple, func(t *testing.T, w *world) {
+		start := timestamppb.New(time.Now().Add(time.Hour))
+		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
+		at, reached := w.nextWrite()+1, false // the reminder of the start comes first
+		w.faults = func(write int) fault {
+			if write == at || write < 0 && w.writes == at && !reached { // so is that of the read which checks the write
+				reached = write < 0
+				return answerLost
+			}
+			return none
+		}
+		require.NoError(t, w.raise("a", "go", 1))
+		require.True(t, reached)
+		rec, err := w.engine().Load(t.Context(), "a")
+		require.NoError(t, err)
+		assert.Len(t, rec.Inbox, 2, "the start and the event")
+	})
+}
+
+func TestAParentHearsThatItsChildWasPurgedByForce(t *testing.T) {
+	for _, noWorker := range []bool{false, true} {
+		for at, reached := 1, true; reached; at++ {
+			inWorld(t, simple, func(t *testing.T, w *world) {
+				require.NoError(t, w.create("parent", "p"))
+				time.Sleep(time.Minute)
+				w.noWorker.Store(noWorker)
+				w.faultAt(w.nextWrite()+at-1, killedAfter, &reached)
+				_, _ = w.engine().Purge(t.Context(), "kid", engine.PurgeOptions{Force: true}) // its sidecar may be killed
+				time.Sleep(time.Minute)
+				w.noWorker.Store(false)
+				time.Sleep(time.Minute)
+				assert.Contains(t, w.get("p").GetOutput().GetValue(), "the child workflow kid was purged by force", "killed at write %d", at)
+				_, err := w.engine().Get(t.Context(), "kid")
+				assert.Equal(t, codes.NotFound, status.Code(err))
+				assert.Empty(t, w.reminders())
+			})
+		}
+	}
+}
+
 func TestAParentGetsItsResultBeforeRetentionPurgesTheChild(t *testing.T) {
 	workflows := map[string]task.Workflow{
 		"parent": func(c *task.WorkflowContext) (any, error) {
@@ -148,18 +207,11 @@ func TestAParentGetsItsResultBeforeRetentionPurgesTheChild(t *testing.T) {
 		"child": everything["child"],
 	}
 	for at, reached := 1, true; reached; at++ {
-		reached = false
 		inWorld(t, workflows, func(t *testing.T, w *world) {
 			w.retention = func(s protos.OrchestrationStatus) (time.Duration, bool) {
 				return 0, s == protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED
 			}
-			w.faults = func(write int) fault {
-				if write != at {
-					return none
-				}
-				reached = true
-				return killedAfter
-			}
+			w.faultAt(at, killedAfter, &reached)
 			insist(t, func() error { return w.create("parent", "p") })
 			require.Equal(t, "FAILED", w.status("p", time.Hour), "killed at write %d", at)
 			_, err := w.engine().Get(t.Context(), "p:0000")
@@ -228,5 +280,9 @@ func TestWhatKeepsFailingIsNamed(t *testing.T) {
 		assert.Equal(t, int32(0), *troubles[0].EventID)
 		assert.WithinDuration(t, time.Now().Add(-time.Hour), troubles[0].Since, time.Second)
 		assert.True(t, strings.HasPrefix(troubles[0].Error, "no workflow worker is connected to a sidecar of the app absent"), troubles[0].Error)
+
+		troubles, err = w.engine().Troubles(t.Context(), "hung")
+		require.NoError(t, err)
+		assert.Equal(t, []engine.Trouble{{Error: "no answer", Remedy: "restart"}}, troubles)
 	})
 }

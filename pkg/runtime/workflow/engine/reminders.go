@@ -116,21 +116,21 @@ func (in *instance) schedule(started *event, reminders []reminder) error {
 			actorType = in.e.retentionType
 			job.Data, _ = anypb.New(wrapperspb.String(executionOf(started))) // it came from a message
 		}
-		group.Go(func() error { return in.createReminder(ctx, actorType, r.name, job) })
+		group.Go(func() error { return in.e.createReminder(ctx, actorType, in.id, r.name, job) })
 	}
 	return group.Wait()
 }
 
-func (in *instance) createReminder(ctx context.Context, actorType, name string, job *schedulerv1.Job) error {
-	s := in.e.o.Scheduler
+func (e *Engine) createReminder(ctx context.Context, actorType, id, name string, job *schedulerv1.Job) error {
+	s := e.o.Scheduler
 	job.FailurePolicy = &commonv1.JobFailurePolicy{Policy: &commonv1.JobFailurePolicy_Constant{
 		Constant: &commonv1.JobFailurePolicyConstant{Interval: durationpb.New(refireAfter)},
 	}}
 	if job.Schedule != nil {
 		job.FailurePolicy.Policy = &commonv1.JobFailurePolicy_Drop{Drop: &commonv1.JobFailurePolicyDrop{}}
 	}
-	if err := s.Schedule(ctx, &schedulerv1.ScheduleJobRequest{Name: name, Metadata: s.ReminderMetadata(actorType, in.id), Job: job, Overwrite: true}); err != nil {
-		return fmt.Errorf("create the reminder %s of workflow instance %s: %s", name, in.id, status.Convert(err).Message())
+	if err := s.Schedule(ctx, &schedulerv1.ScheduleJobRequest{Name: name, Metadata: s.ReminderMetadata(actorType, id), Job: job, Overwrite: true}); err != nil {
+		return fmt.Errorf("create the reminder %s of workflow instance %s: %s", name, id, status.Convert(err).Message())
 	}
 	return nil
 }
@@ -177,7 +177,7 @@ func (in *instance) arm() error {
 }
 
 func (in *instance) repeat(name string, every time.Duration) error {
-	return in.createReminder(in.ctx, in.e.workflowType, name, &schedulerv1.Job{Schedule: new("@every " + every.String())})
+	return in.e.createReminder(in.ctx, in.e.workflowType, in.id, name, &schedulerv1.Job{Schedule: new("@every " + every.String())})
 }
 
 // disarm deletes the recovery reminder of an instance that only waits.
@@ -191,6 +191,9 @@ func (in *instance) disarm() {
 // remind handles the firing of a reminder.
 func (e *Engine) remind(ctx context.Context, c *host.Call) error {
 	name := c.Reminder.GetName()
+	if c.Type == e.retentionType && name == purgedName {
+		return e.reportPurge(ctx, c.Reminder.GetData())
+	}
 	if c.Type == e.retentionType {
 		var execution wrapperspb.StringValue
 		_ = c.Reminder.GetData().UnmarshalTo(&execution) // Dapr's have none
@@ -199,6 +202,9 @@ func (e *Engine) remind(ctx context.Context, c *host.Call) error {
 			return nil
 		}
 		return err
+	}
+	if e.staysResting(c.ID, name) {
+		return nil
 	}
 	r := new(request)
 	r.do = func(in *instance) error {
@@ -248,7 +254,7 @@ func (in *instance) timerOf(name string) (timer *event, over bool) {
 
 // ownFiring handles a firing of the recovery reminder that finds the sidecar alive.
 func (in *instance) ownFiring() {
-	in.retryStalled = true
+	in.retryStalled = in.retryStalled || in.e.worthRepeating(in.tried)
 	if in.firings++; in.firings < slowAfter {
 		return
 	}

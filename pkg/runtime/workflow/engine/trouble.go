@@ -26,6 +26,8 @@ type Trouble struct {
 	// Error is that of the last attempt, and Since the time of the first.
 	Error string    `json:"error"`
 	Since time.Time `json:"since"`
+	// Remedy is empty if the sidecar tries again by itself.
+	Remedy string `json:"remedy,omitempty"`
 }
 
 type trouble struct {
@@ -82,6 +84,9 @@ func (e *Engine) troublesOf(id string) []Trouble {
 // troubles answers methodTroubles. It does not wait for the instance, which may be stuck.
 func (e *Engine) troubles(id string) (proto.Message, error) {
 	all := e.troublesOf(id)
+	if d, ok := e.o.Workers.Delayed(id); ok {
+		all = append(all, Trouble{Error: d.Why, Since: d.Since, Remedy: d.Remedy})
+	}
 	for _, s := range e.o.Activities.Unfinished(id) {
 		if s.Err != nil && s.Replica == "" {
 			all = append(all, Trouble{EventID: &s.TaskID, Error: s.Err.Error(), Since: s.Since})

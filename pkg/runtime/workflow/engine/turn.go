@@ -69,7 +69,7 @@ func (in *instance) proceed() error {
 		}
 		t := &turn{began: now, taken: len(waiting), past: in.book, started: in.start}
 		t.ctx, t.cancel = context.WithCancel(in.ctx)
-		in.turn, in.turnAfter = t, time.Time{}
+		in.turn, in.turnAfter, in.tried = t, time.Time{}, attempt{in.e.o.Workers.Changes(), now}
 		in.pose(t, in.rec.History, news, in.rec.Propagated)
 	}
 	if len(in.unsaved) > 0 && (in.turn == nil || !now.Before(in.saveBy)) {

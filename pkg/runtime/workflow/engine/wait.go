@@ -23,6 +23,8 @@ const (
 	appearWithin = 10 * time.Second
 	// pollEvery is how often a wait reads the store while the instance has no owner.
 	pollEvery = 250 * time.Millisecond
+	// recheckEvery is how often it does so otherwise. The owner does not notice the commits of a former one.
+	recheckEvery = 30 * time.Second
 	// lookupTimeout limits the wait for placement where the store can answer too.
 	lookupTimeout = time.Second
 )
@@ -88,8 +90,7 @@ func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowStat
 func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
 	for giveUp := time.Now().Add(appearWithin); ; {
 		if e.hasOwner(ctx, id) {
-			state := new(protos.WorkflowState)
-			if err := e.call(ctx, address{id: id}, methodWait, wrapperspb.String(condition), state); err == nil {
+			if state, err := e.waitAtOwner(ctx, id, condition); err == nil {
 				return state, nil
 			} else if isFinal(err) || status.Code(err) == codes.FailedPrecondition {
 				return nil, err
@@ -109,6 +110,16 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 		}
 		resiliency.Sleep(ctx, pollEvery)
 	}
+}
+
+func (e *Engine) waitAtOwner(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
+	if condition != untilSteered { // the store cannot answer that one
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, recheckEvery)
+		defer cancel()
+	}
+	state := new(protos.WorkflowState)
+	return state, e.call(ctx, address{id: id}, methodWait, wrapperspb.String(condition), state)
 }
 
 func reached(condition string, s protos.OrchestrationStatus) bool {

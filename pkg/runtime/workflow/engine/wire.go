@@ -34,6 +34,9 @@ const (
 	parentHeader    = "Dapr-Workflow-Parent"
 )
 
+// forceHeader makes a stalled instance take a termination.
+const forceHeader = "Dapr-Workflow-Force"
+
 // ErrNoWorker means that no replica of an app has a connected worker, so that its instances have no owner.
 var ErrNoWorker = errors.New("no workflow worker is connected")
 
@@ -57,6 +60,8 @@ type address struct {
 // expectation has the id of the execution and that of the parent, or is empty where any will do.
 type expectation struct {
 	execution, parent string
+	// force says that the instance may be stalled.
+	force bool
 	// caller is the app that expects it. Only the owner sets it.
 	caller string
 }
@@ -68,7 +73,7 @@ func (x expectation) metBy(started *event) bool {
 }
 
 func expectationOf(h http.Header) expectation {
-	return expectation{execution: h.Get(executionHeader), parent: h.Get(parentHeader)}
+	return expectation{execution: h.Get(executionHeader), parent: h.Get(parentHeader), force: h.Get(forceHeader) != ""}
 }
 
 // call calls the owner of an instance. in and out may be nil. A refusal of the owner comes back as a gRPC status.
@@ -92,6 +97,9 @@ func (e *Engine) call(ctx context.Context, to address, method string, in, out pr
 	}
 	if to.parent != "" {
 		req.Header[parentHeader] = []string{to.parent}
+	}
+	if to.force {
+		req.Header[forceHeader] = []string{"true"}
 	}
 	resp, err := e.o.Actors.Call(ctx, host.Call{Actor: actor, Request: req})
 	switch {

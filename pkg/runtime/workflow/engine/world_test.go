@@ -54,6 +54,8 @@ const (
 	answerLost
 	killedBefore
 	killedAfter
+	// pausedBefore holds up the write for a minute, in which another sidecar takes over.
+	pausedBefore
 )
 
 // world has a store, a scheduler, and one sidecar after the other, with the Go SDK as their worker. Its time is that
@@ -73,6 +75,8 @@ type world struct {
 	current  atomic.Pointer[sidecar]
 	noWorker atomic.Bool
 	turns    atomic.Int64
+	reads    atomic.Int64
+	deployed atomic.Uint64
 
 	mu                             sync.Mutex
 	rows                           map[string]state.Item
@@ -93,6 +97,9 @@ type sidecar struct {
 	w              *world
 	runner         *activity.Runner
 	dead           atomic.Bool
+	// pausedUntil needs world.mu. replaced is set once the sidecar has noticed that it owns nothing.
+	pausedUntil time.Time
+	replaced    atomic.Bool
 }
 
 // inWorld runs a test with workflows, and with the activity "echo".
@@ -117,6 +124,7 @@ func (w *world) deploy(workflows map[string]task.Workflow) {
 		}
 	}
 	w.registry.Store(r)
+	w.deployed.Add(1)
 }
 
 // start begins a sidecar. The caller holds mu, or is alone.
@@ -149,6 +157,16 @@ func (s *sidecar) kill() {
 	s.w.start()
 }
 
+// pause lets the next sidecar take over. This one notices that a second after it has woken. The caller holds mu.
+func (s *sidecar) pause() {
+	s.pausedUntil = time.Now().Add(time.Minute)
+	s.w.start()
+	time.AfterFunc(time.Minute+time.Second, func() {
+		s.replaced.Store(true)
+		s.Release(context.WithoutCancel(s.w.t.Context()), workflowType, func(string) bool { return true })
+	})
+}
+
 func (s *sidecar) close() {
 	s.Close()
 	s.runner.Close()
@@ -177,6 +195,28 @@ func (w *world) close() {
 	time.Sleep(time.Minute)
 }
 
+// faultAt gives one write a fault. reached says whether there was such a write.
+func (w *world) faultAt(at int, f fault, reached *bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	*reached = false
+	w.faults = func(write int) fault {
+		if write != at {
+			return none
+		}
+		*reached = true
+		return f
+	}
+}
+
+// nextWrite returns the number of the next write, once all is at rest.
+func (w *world) nextWrite() int {
+	synctest.Wait()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.writes + 1
+}
+
 // write runs a change of the store or the scheduler, with its fault.
 func (s *sidecar) write(change func() error) error {
 	w := s.w
@@ -188,6 +228,15 @@ func (s *sidecar) write(change func() error) error {
 	f := none
 	if w.writes++; w.faults != nil {
 		f = w.faults(w.writes)
+	}
+	if f == pausedBefore {
+		s.pause()
+		f = none
+	}
+	if rest := time.Until(s.pausedUntil); rest > 0 {
+		w.mu.Unlock()
+		time.Sleep(rest)
+		w.mu.Lock()
 	}
 	var err error
 	if f != refused && f != killedBefore {
@@ -214,6 +263,7 @@ func (s *sidecar) GetActorKey(ctx context.Context, actorType, id, key string) (s
 func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) ([]state.Item, error) {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
+	s.w.reads.Add(1)
 	items := make([]state.Item, len(keys))
 	if s.dead.Load() {
 		return items, errDead
@@ -253,6 +303,12 @@ func (s *sidecar) ReindexActors(context.Context, string, string) error { return 
 
 func (s *sidecar) MaxPayload() int { return maxPayload }
 
+func (s *sidecar) Delayed(id string) (workers.Delay, bool) {
+	return workers.Delay{Why: "no answer", Remedy: "restart"}, id == "hung"
+}
+
+func (s *sidecar) Changes() uint64 { return s.w.deployed.Load() }
+
 func (s *sidecar) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
 	if size := proto.Size(req); size > maxPayload {
 		return nil, &workers.TooLargeError{What: "the history", Size: size, Limit: maxPayload}
@@ -281,7 +337,7 @@ func (s *sidecar) CompleteActivity(*protos.ActivityResponse) error { return erro
 
 func (s *sidecar) CompleteWorkflow(*protos.WorkflowResponse) error { return errors.ErrUnsupported }
 
-func (s *sidecar) Owns(host.Actor) bool { return !s.dead.Load() }
+func (s *sidecar) Owns(host.Actor) bool { return !s.dead.Load() && !s.replaced.Load() }
 
 func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) {
 	switch {
@@ -289,6 +345,8 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 		return nil, errDead
 	case s.w.noWorker.Load() || !strings.Contains(c.Type, ".shop."):
 		return nil, placementclient.ErrNoHost
+	case s.replaced.Load():
+		return s.w.current.Load().Call(ctx, c)
 	}
 	c.Caller.AppID = "shop"
 	return s.Turn(ctx, &c)

@@ -23,8 +23,10 @@ type (
 // MaxWaits limits the waits of an explanation.
 const MaxWaits = 100
 
-// overdueAfter is how late a timer or a start may be before it is worth a remark.
+// overdueAfter is how late a timer may be, or how long an activity may take, before it is worth a remark.
 const overdueAfter = time.Minute
+
+const triesAgain = "the sidecar tries again by itself: remove the cause"
 
 // Facts is what is known of an instance.
 type Facts struct {
@@ -48,6 +50,8 @@ type Trouble struct {
 	EventID *int32
 	Error   string
 	Since   time.Time
+	// Remedy is empty if the sidecar tries again by itself.
+	Remedy string
 }
 
 // Waits returns what holds up the whole instance, then the steps in trouble, then the others, oldest first. more is
@@ -65,7 +69,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 			troubles[*t.EventID] = t
 			continue
 		}
-		waits = append(waits, wait{Kind: "error", What: t.Error, Since: t.Since, Remedy: "the sidecar tries again by itself: remove the cause"})
+		waits = append(waits, wait{Kind: "error", What: t.Error, Since: t.Since, Remedy: cmp.Or(t.Remedy, triesAgain)})
 	}
 	if slices.ContainsFunc(f.History, func(e *event) bool { return e.GetExecutionCompleted() != nil }) {
 		return waits, 0
@@ -78,7 +82,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 		w := f.ofStep(e)
 		if t, ok := troubles[e.GetEventId()]; ok {
 			w.What += fmt.Sprintf(", held up since %s: %s", t.Since.UTC().Format(time.RFC3339), t.Error)
-			w.Remedy = "the sidecar tries again by itself: remove the cause"
+			w.Remedy = triesAgain
 			if e.GetTimerCreated() == nil {
 				w.Remedy += ", and check that " + app(w.AppID) + " has a worker with " + w.Name
 			}
@@ -200,6 +204,8 @@ func (f *Facts) ofStep(e *event) wait {
 	w.What, w.Remedy = "the activity "+w.Name+suffix(" in the app ", w.AppID), "its result; if that takes too long, look at the log of "+app(w.AppID)
 	if f.NoWorker && w.AppID == "" {
 		w.What, w.Remedy = w.What+", which no worker has", "start the app with its workflow worker"
+	} else if f.Now.Sub(w.Since) > overdueAfter {
+		w.Remedy += ". If its worker hangs, or has sent a result of over four times --max-body-size, restart the worker"
 	}
 	return w
 }

@@ -14,7 +14,8 @@ import (
 
 func TestWaits(t *testing.T) {
 	const start, task, end = `executionStarted{}`, `eventId:0 taskScheduled{name:"pay" taskExecutionId:"x"}`, `executionCompleted{}`
-	const waitsForTask = "activity since 00:01: the activity pay -> its result; if that takes too long, look at the log of the app"
+	const waitsForTask = "activity since 00:01: the activity pay -> its result; if that takes too long, look at the log of the app. " +
+		"If its worker hangs, or has sent a result of over four times --max-body-size, restart the worker"
 	const terminate = ", or end the instance: dapr workflow terminate a"
 	for name, c := range map[string]struct {
 		history, inbox []string
