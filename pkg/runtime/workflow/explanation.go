@@ -57,12 +57,18 @@ func (b *Block) askOwner(ctx context.Context, facts *explain.Facts, ended bool) 
 	err := b.do(ctx, "", services, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 		defer cancel()
-		// A call would wait some seconds for a worker.
-		_, err := b.o.Actors.Placement().Lookup(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), facts.ID)
-		if facts.NoWorker = errors.Is(err, placementclient.ErrNoHost); facts.NoWorker {
+		noWorker := func() bool {
+			_, err := b.o.Actors.Placement().Lookup(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), facts.ID)
+			facts.NoWorker = errors.Is(err, placementclient.ErrNoHost)
+			return facts.NoWorker
+		}
+		if noWorker() { // a call would wait some seconds for one
 			return nil
 		}
 		troubles, err := b.engine.Troubles(ctx, facts.ID)
+		if err != nil && noWorker() { // the last one has just gone
+			return nil
+		}
 		for _, t := range troubles {
 			facts.Troubles = append(facts.Troubles, explain.Trouble(t))
 		}
