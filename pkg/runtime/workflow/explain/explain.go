@@ -116,12 +116,15 @@ func (f *Facts) ofInstance() (waits []wait) {
 		})
 	}
 	var last, suspension *event
-	for _, last = range f.History {
-		if last.GetExecutionSuspended() != nil && suspension == nil {
-			suspension = last
-		} else if last.GetExecutionResumed() != nil {
+	for _, e := range slices.Concat(f.History, f.Inbox) { // before its start time, an instance has only an inbox
+		if e.GetExecutionSuspended() != nil && suspension == nil {
+			suspension = e
+		} else if e.GetExecutionResumed() != nil {
 			suspension = nil
 		}
+	}
+	if len(f.History) > 0 {
+		last = f.History[len(f.History)-1]
 	}
 	stalled := last.GetExecutionStalled()
 	if stalled != nil {
@@ -159,7 +162,7 @@ func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) 
 		w.What, w.Remedy = "the end of a stall, "+stalled.GetReason().String(), "restart the worker"
 	}
 	w.What += suffix(": ", stalled.GetDescription())
-	w.Remedy += ", or end the instance: " + command("terminate", f.ID)
+	w.Remedy += ", or delete the instance: " + command("purge", f.ID) + " --force" // it refuses a termination
 	return w
 }
 
