@@ -4,9 +4,11 @@ package workflows
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -43,20 +45,31 @@ func (a *App) Close() { a.close() }
 
 // Start starts a workflow, and returns the id of the instance.
 func (a *App) Start(ctx context.Context, req workflowapi.StartRequest) (string, error) {
+	if !utf8.ValidString(req.ID + " " + req.Name) { // JSON would replace those bytes
+		return "", errors.New("the id and the name of a workflow must be UTF-8")
+	}
 	var started workflowapi.Started
 	err := a.client.Workflows(ctx, http.MethodPost, workflowapi.Path, req, &started)
 	return started.ID, err
 }
 
+// call calls the route for a part of an instance.
+func (a *App) call(ctx context.Context, method, id, part string, request, answer any) error {
+	if id == "." || id == ".." { // the path would be that of another route, or of another instance
+		return fmt.Errorf("no workflow instance can have the id %q", id)
+	}
+	return a.client.Workflows(ctx, method, workflowapi.InstancePath(id, part), request, answer)
+}
+
 // Get returns an instance with its input and output.
 func (a *App) Get(ctx context.Context, id string) (i workflowapi.Instance, err error) {
-	err = a.client.Workflows(ctx, http.MethodGet, workflowapi.InstancePath(id, ""), nil, &i)
+	err = a.call(ctx, http.MethodGet, id, "", nil, &i)
 	return i, err
 }
 
 // Explain returns what an instance waits for, with its input and output if they can be read.
 func (a *App) Explain(ctx context.Context, id string) (e workflowapi.Explanation, err error) {
-	err = a.client.Workflows(ctx, http.MethodGet, workflowapi.InstancePath(id, workflowapi.ExplainPart), nil, &e)
+	err = a.call(ctx, http.MethodGet, id, workflowapi.ExplainPart, nil, &e)
 	if err != nil {
 		return e, err
 	}

@@ -98,7 +98,7 @@ func (a *App) Apply(ctx context.Context, c Change, id string) Result {
 
 func (a *App) send(ctx context.Context, c Change, id string) Result {
 	var started workflowapi.Started
-	err := a.client.Workflows(ctx, http.MethodPost, workflowapi.InstancePath(id, c.Action), c.ActionRequest, &started)
+	err := a.call(ctx, http.MethodPost, id, c.Action, c.ActionRequest, &started)
 	return Result{ID: id, NewID: started.ID, Err: err}
 }
 

@@ -52,8 +52,7 @@ func (a *App) History(ctx context.Context, id string) ([]Event, error) {
 	t := timeline{status: "PENDING", tasks: map[int32]Event{}}
 	for from := 0; ; {
 		var page workflowapi.History
-		path := workflowapi.InstancePath(id, workflowapi.HistoryPart) + "?from=" + strconv.Itoa(from)
-		if err := a.client.Workflows(ctx, http.MethodGet, path, nil, &page); err != nil {
+		if err := a.call(ctx, http.MethodGet, id, workflowapi.HistoryPart+"?from="+strconv.Itoa(from), nil, &page); err != nil {
 			return nil, err
 		}
 		for _, text := range page.Events {
