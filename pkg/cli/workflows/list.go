@@ -13,7 +13,7 @@ import (
 const pageSize = 1000
 
 // List returns the instances that match a query, the oldest first. With a Limit, it returns at most that many of
-// those that the store has next, and the Token for the rest, or "" at the end. Without one, it returns all.
+// the newest ones, and the Token for the rest, or "" at the end. Without one, it returns all.
 func (a *App) List(ctx context.Context, q workflowapi.Query) (found []workflowapi.Instance, token string, err error) {
 	limit, seen := q.Limit, map[string]bool{}
 	for {

@@ -42,8 +42,7 @@ func newCmdList(opts *options) *cobra.Command {
 		Long: `List the workflow instances of an app, the oldest first. The sidecar applies the filters.
 
 A table has at most 1000 rows, and the other formats have all instances. If a limit cuts
-the list, it has the instances that the store returns first, and the command names the
---page that continues it.`,
+the list, it has the newest instances, and the command names the --page that continues it.`,
 		Example: `  dapr workflow list
   dapr workflow list --filter-status FAILED,STALLED --filter-max-age 1d --output wide
   dapr workflow list --kubernetes --app-id shop --filter-name order --output json`,
