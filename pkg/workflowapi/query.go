@@ -89,11 +89,3 @@ func parseTime(v url.Values, name string) (time.Time, error) {
 	}
 	return t, nil
 }
-
-// Matches reports whether the query selects an instance.
-func (q Query) Matches(i Instance) bool {
-	return (len(q.Statuses) == 0 || slices.ContainsFunc(q.Statuses, func(s string) bool { return strings.EqualFold(s, i.Status) })) &&
-		(q.Name == "" || q.Name == i.Name) &&
-		(q.CreatedAfter.IsZero() || i.Created.After(q.CreatedAfter)) &&
-		(q.CreatedBefore.IsZero() || i.Created.Before(q.CreatedBefore))
-}

@@ -73,8 +73,10 @@ func (h *workflowHost) serve(t *testing.T) string {
 		var page workflowapi.Page
 		at, _ := strconv.Atoi(q.Token)
 		for end := min(at+700, len(h.instances)); at < end && len(page.Instances) < q.Limit; at++ {
-			if q.Matches(h.instances[at]) {
-				page.Instances = append(page.Instances, h.instances[at])
+			i := h.instances[at]
+			if (len(q.Statuses) == 0 || slices.Contains(q.Statuses, i.Status)) && (q.Name == "" || q.Name == i.Name) &&
+				(q.CreatedAfter.IsZero() || i.Created.After(q.CreatedAfter)) && (q.CreatedBefore.IsZero() || i.Created.Before(q.CreatedBefore)) {
+				page.Instances = append(page.Instances, i)
 			}
 		}
 		if at < len(h.instances) {
