@@ -16,6 +16,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/rig"
 )
 
@@ -161,6 +162,7 @@ func TestSignedHistory(t *testing.T) {
 	replaceFile(t, config, signing(false))
 	bank.waitMetadata("WorkflowHistorySigning", false)
 	require.ErrorContains(t, bank.client.RaiseEvent(bank.ctx(), whole, "go"), "signing cannot be disabled")
+	require.Contains(t, bank.Call(http.MethodGet, workflowapi.InstancePath(string(whole), workflowapi.ExplainPart), "").Body, "signing cannot be disabled")
 	require.Contains(t, shop.call("call-activity", "bank charge"), "FAILED signature verification failed for the result of the activity 0: it has no attestation")
 	require.Contains(t, bank.call("call-child", "shop quick"), "signature verification failed for the propagated history")
 	unsigned := bank.run("wait")
@@ -255,7 +257,7 @@ func TestDoubtfulSettingsRefuseWorkflowsAndNothingElse(t *testing.T) {
 	shop.work(trustCode())
 	_, err := shop.client.ScheduleNewWorkflow(shop.ctx(), "quick")
 	require.ErrorContains(t, err, reason)
-	require.Contains(t, shop.Call(http.MethodGet, "/v1.0-alpha1/workflow-instances", "").Body, reason)
+	require.Contains(t, shop.Call(http.MethodGet, workflowapi.Path, "").Body, reason)
 	require.NotContains(t, shop.Call(http.MethodGet, "/v1.0/metadata", "").Body, "dapr.internal")
 	shop.Call(http.MethodGet, "/v1.0/state/statestore/cart", "").Is(t, http.StatusNoContent, "")
 
