@@ -162,7 +162,7 @@ func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) 
 		w.What, w.Remedy = "the end of a stall, "+stalled.GetReason().String(), "restart the worker"
 	}
 	w.What += suffix(": ", stalled.GetDescription())
-	w.Remedy += ", or delete the instance: " + command("purge", f.ID) + " --force" // it refuses a termination
+	w.Remedy += ", or end the instance: " + command("terminate", f.ID)
 	return w
 }
 

@@ -16,7 +16,7 @@ func TestWaits(t *testing.T) {
 	const start, task, end = `executionStarted{}`, `eventId:0 taskScheduled{name:"pay" taskExecutionId:"x"}`, `executionCompleted{}`
 	const waitsForTask = "activity since 00:01: the activity pay -> its result; if that takes too long, look at the log of the app. " +
 		"If its worker hangs, or has sent a result of over four times --max-body-size, restart the worker"
-	const purge = ", or delete the instance: dapr workflow purge a --force"
+	const terminate = ", or end the instance: dapr workflow terminate a"
 	for name, c := range map[string]struct {
 		history, inbox []string
 		facts          explain.Facts
@@ -68,10 +68,10 @@ func TestWaits(t *testing.T) {
 			"suspended since 00:04: being resumed (audit) -> dapr workflow resume a", waitsForTask,
 		}},
 		"another version": {history: []string{`workflowStarted{version{name:"v1"}}`, start, `executionStalled{reason:VERSION_NOT_AVAILABLE}`}, inbox: []string{`eventRaised{}`}, want: []string{
-			"stalled since 00:02: a worker with the version v1 of the workflow -> start a worker that registers that version" + purge,
+			"stalled since 00:02: a worker with the version v1 of the workflow -> start a worker that registers that version" + terminate,
 		}},
 		"a large payload": {history: []string{`executionStalled{reason:PAYLOAD_SIZE_EXCEEDED description:"5 MiB"}`}, want: []string{
-			"stalled since 00:00: a larger limit for payloads: 5 MiB -> restart the sidecar with a larger --max-body-size" + purge,
+			"stalled since 00:00: a larger limit for payloads: 5 MiB -> restart the sidecar with a larger --max-body-size" + terminate,
 		}},
 		"left by Dapr": {history: []string{start, task}, facts: explain.Facts{FromDapr: true}, want: []string{
 			"recovery since 00:01: its recovery: Dapr has left it, and its timers and activities were in Dapr's scheduler -> dapr workflow recover a", waitsForTask,
