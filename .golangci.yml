@@ -184,6 +184,9 @@ linters:
       # The first version of the conversation API has to work as long as apps use it.
       - linters: [staticcheck]
         text: Conversation(Input|Request|Response|Result) is deprecated
+      # Their function literals are the bodies of tests.
+      - path: workflow/(engine|activity)/[^/]+_test\.go$
+        linters: [thelper]
       # These packages contain tests that other packages call.
       - path: test(/kubernetes)?/[^/]+\.go$
         linters: [thelper]

@@ -1,4 +1,3 @@
-//nolint:thelper // the function literals are the bodies of tests
 package activity_test
 
 import (
