@@ -58,7 +58,7 @@ func (in *instance) load() error {
 	if rec == nil {
 		return err
 	}
-	in.rec, in.book, in.reviewed = rec, newLedger(rec.History), false
+	in.rec, in.book, in.reviewed, in.unsure = rec, newLedger(rec.History), false, in.armed != ""
 	in.unverified = in.e.Verify(rec, err)
 	in.survey()
 	d := in.doubt
@@ -74,7 +74,6 @@ func (in *instance) load() error {
 	}
 	switch {
 	case !rec.Exists():
-		in.armed = "" // a purge or another owner may have dropped it
 	case in.book.ended == nil && errors.Is(in.unverified, signing.ErrTampered):
 		failure := signing.Failure(in.unverified)
 		in.unverified = nil
@@ -156,7 +155,9 @@ func (in *instance) commit(c change) error {
 	if err := in.sign(&c.Change, acknowledged); err != nil {
 		return err
 	}
-	began, first := time.Now(), !in.rec.Exists() || c.Reset && in.book.ended != nil
+	if !in.rec.Exists() || c.Reset && in.book.ended != nil {
+		defer in.checkFirstCommit(time.Now())
+	}
 	started := in.start
 	if c.Reset {
 		started = firstStart(c.History, c.Inbox)
@@ -189,15 +190,19 @@ func (in *instance) commit(c change) error {
 	}
 	in.survey()
 	in.afterCommit(from, cancelled)
-	if first && time.Since(began) > recoverEvery {
-		// Another owner may have got the reminders in the meantime. It has found no instance, and so dropped them.
-		in.armed = ""
-		in.handOver()
-	}
 	for _, r := range acknowledged {
 		r.answered <- nil
 	}
 	return nil
+}
+
+// checkFirstCommit follows the commit that begins an instance, whatever its outcome. If that was slow, another owner
+// may have got its reminders in the meantime. That one has found no instance, and so has dropped them.
+func (in *instance) checkFirstCommit(began time.Time) {
+	if time.Since(began) > recoverEvery {
+		in.armed = ""
+		in.handOver()
+	}
 }
 
 // survives reports whether a waiting event goes on waiting when its execution continues as new, or ends.
@@ -245,7 +250,7 @@ func (in *instance) prepare(started *event, events []*event, hasInbox bool) erro
 		needsRecovery = true
 	}
 	if needsRecovery {
-		if err := in.arm(); err != nil {
+		if err := in.armForCommit(); err != nil {
 			return err
 		}
 	}

@@ -137,6 +137,33 @@ func TestAWaitOutlastsAPausedOwner(t *testing.T) {
 	}
 }
 
+// The next owner deletes the recovery reminder of the former one, which then reads the record again and commits.
+func TestAPausedOwnerThatWakesAndDiesLeavesAReminder(t *testing.T) {
+	workflows := map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+		_, _ = await(c)
+		return sum(echo(c, 7))
+	}}
+	for fatal := 1; fatal <= 4; fatal++ {
+		inWorld(t, workflows, func(t *testing.T, w *world) {
+			require.NoError(t, w.create("w", "a"))
+			commit, wakes, awake := w.nextWrite()+1, time.Now().Add(time.Minute), 0
+			w.faults = func(write int) fault {
+				if write == commit {
+					return pausedBefore
+				}
+				if write > 0 && time.Now().After(wakes) {
+					if awake++; awake == fatal {
+						return killedAfter
+					}
+				}
+				return none
+			}
+			insist(t, func() error { return w.raise("a", "go", 1) })
+			assert.Equal(t, "COMPLETED", w.status("a", time.Hour), "killed at write %d after the pause", fatal)
+		})
+	}
+}
+
 func TestInstancesSurviveRandomFaults(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {

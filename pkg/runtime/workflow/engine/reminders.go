@@ -53,6 +53,8 @@ type recovery struct {
 	armed   string
 	slow    bool
 	firings int
+	// unsure says that the reminder is older than the loaded record, so that another owner may have deleted it.
+	unsure bool
 	// reviewed says that all that the history asks for has been sent from here.
 	reviewed bool
 }
@@ -173,6 +175,24 @@ func (in *instance) arm() error {
 		return err
 	}
 	in.armed, in.slow, in.firings = name, false, 0
+	return nil
+}
+
+// armForCommit is arm, but replaces a reminder that may be gone. Another owner deletes one only after a write of its
+// own, so a commit cannot succeed without a reminder that is younger than the loaded record.
+func (in *instance) armForCommit() error {
+	old := in.armed
+	if !in.unsure || old == "" {
+		in.unsure = false
+		return in.arm()
+	}
+	in.armed = ""
+	if err := in.arm(); err != nil {
+		in.armed = old
+		return err
+	}
+	in.unsure = false
+	in.e.drop(in.id, old)
 	return nil
 }
 

@@ -154,7 +154,9 @@ func (w *world) start() {
 func (s *sidecar) kill() {
 	s.dead.Store(true)
 	go s.close()
-	s.w.start()
+	if s == s.w.current.Load() {
+		s.w.start()
+	}
 }
 
 // pause lets the next sidecar take over. This one notices that a second after it has woken. The caller holds mu.
@@ -230,7 +232,9 @@ func (s *sidecar) write(change func() error) error {
 		f = w.faults(w.writes)
 	}
 	if f == pausedBefore {
-		s.pause()
+		if s == w.current.Load() {
+			s.pause()
+		}
 		f = none
 	}
 	if rest := time.Until(s.pausedUntil); rest > 0 {
