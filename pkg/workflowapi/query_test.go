@@ -13,6 +13,8 @@ import (
 func FuzzParseQuery(f *testing.F) {
 	f.Add("status=running&name=a&limit=7&token=x&createdAfter=2026-01-02T11:00:00.5Z")
 	f.Add("limit=0")
+	f.Add("reindex=1")
+	f.Add("reindex=please")
 	f.Add("createdBefore=yesterday")
 	f.Fuzz(func(t *testing.T, text string) {
 		v, _ := url.ParseQuery(text)

@@ -70,6 +70,11 @@ func (h *workflowHost) serve(t *testing.T) string {
 	handle("GET ", func(r *http.Request, _ workflowapi.Instance) any {
 		q, err := workflowapi.ParseQuery(r.URL.Query())
 		assert.NoError(t, err)
+		if q.Reindex {
+			h.mu.Lock()
+			h.actions = append(h.actions, "GET with reindex\n")
+			h.mu.Unlock()
+		}
 		var page workflowapi.Page
 		at, _ := strconv.Atoi(q.Token)
 		for end := min(at+700, len(h.instances)); at < end && len(page.Instances) < q.Limit; at++ {
