@@ -41,7 +41,9 @@ func New(log logger.Logger) state.Store {
 func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	table, _ := md.GetProperty("tableName")
 	s.table = cmp.Or(table, "state")
-	err := s.SQLiteStore.Init(ctx, md)
+	// If the context ends during its migration, the driver cannot roll back, and keeps the file locked. It has
+	// time limits of its own.
+	err := s.SQLiteStore.Init(context.WithoutCancel(ctx), md)
 	if err == nil {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/state"
+	"github.com/dapr/kit/logger"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -45,4 +46,25 @@ func TestCanceledWhileWaitingForOtherWrites(t *testing.T) {
 	require.ErrorIs(t, s.Multi(ctx, &state.TransactionalStateRequest{}), context.Canceled)
 	<-s.writer
 	require.NoError(t, s.Set(t.Context(), &state.SetRequest{Key: "k", Value: 1}))
+}
+
+// cancelling ends a context when the driver logs a step of its migration.
+type cancelling struct {
+	logger.Logger
+	cancel func()
+}
+
+func (l cancelling) Infof(string, ...any) { l.cancel() }
+
+func TestATimeOutDuringTheMigrationLeavesNoLock(t *testing.T) {
+	file, log := properties(filepath.Join(t.TempDir(), "state.db")), telemetry.ForDriver(telemetry.Discard())
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	first, second := New(cancelling{log, cancel}), New(log)
+	_ = first.Init(ctx, file)
+	defer first.Close()
+	require.Error(t, ctx.Err())
+	require.NoError(t, second.Init(t.Context(), file))
+	defer second.Close()
+	require.NoError(t, second.Set(t.Context(), &state.SetRequest{Key: "k", Value: 1}))
 }
