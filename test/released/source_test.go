@@ -52,7 +52,8 @@ func fields(m *machine) (all []string) {
 			}
 			if strings.HasPrefix(line, "| `") {
 				for _, name := range quoted.FindAllStringSubmatch(strings.Split(line, "|")[1], -1) {
-					all = append(all, section+": "+name[1])
+					parent, _, _ := strings.Cut(name[1], ".") // a field that has got fields has no row of its own
+					all = append(all, section+": "+name[1], section+": "+parent)
 				}
 			}
 		}
