@@ -93,6 +93,7 @@ func up(ts *testscript.TestScript, neg bool, args []string) {
 		return ok && i.CLIPID > 0 && (alone || i.AppPID > 0) &&
 			(text == nil || text.MatchString(dapr(ts, "logs", "-a", args[0])))
 	}) {
+		logService(ts)
 		ts.Fatalf("%v is not up; list: %s; logs: %s", args, dapr(ts, "list"), dapr(ts, "logs", "-a", args[0]))
 	}
 }

@@ -60,6 +60,16 @@ func broker(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
+// logService ends the local service, and logs its output with the stacks of its goroutines.
+func logService(ts *testscript.TestScript) {
+	folder := localservice.Folder(ts.Getenv("HOME") + "/.dapr/data")
+	if s, err := localservice.Read(folder); err == nil && localservice.Running(folder) && syscall.Kill(s.PID, syscall.SIGQUIT) == nil {
+		eventuallyTrue(patience, func() bool { return !localservice.Running(folder) })
+		text, _ := os.ReadFile(localservice.Log(folder))
+		ts.Logf("the local service:\n%s", text)
+	}
+}
+
 // isLocalService reports whether a process is the service that all apps of a user share.
 // It outlives them.
 func isLocalService(pid int) bool {
