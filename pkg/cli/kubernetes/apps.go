@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,6 +27,13 @@ type App struct {
 	Created time.Time
 
 	ended, running bool
+	metricsPort    string
+}
+
+// MetricsPort returns the port of the sidecar's metrics, or 0 if it serves none.
+func (a App) MetricsPort() int {
+	port, _ := strconv.Atoi(a.metricsPort) // 0 without the flag
+	return port
 }
 
 // Running reports whether the pod has started and has not ended.
@@ -78,7 +86,7 @@ func fromPod(pod *corev1.Pod) (App, bool) {
 	return App{
 		Namespace: pod.Namespace, Pod: pod.Name, Created: pod.CreationTimestamp.Time,
 		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: ended(pod),
-		running: pod.Status.Phase == corev1.PodRunning,
+		running: pod.Status.Phase == corev1.PodRunning, metricsPort: argument(args, "--metrics-port"),
 	}, true
 }
 

@@ -21,6 +21,11 @@ func (c *Client) ForwardSidecar(ctx context.Context, app App) (address string, s
 	return c.forward(ctx, "sidecar", app.Namespace, app.Pod, sidecarPort)
 }
 
+// ForwardMetrics is like ForwardSidecar, but for the port of the sidecar's metrics.
+func (c *Client) ForwardMetrics(ctx context.Context, app App) (address string, stop func(), err error) {
+	return c.forward(ctx, "sidecar", app.Namespace, app.Pod, app.MetricsPort())
+}
+
 // forward forwards a free port of this machine to the port of a program in a pod.
 func (c *Client) forward(ctx context.Context, program, namespace, pod string, port int) (address string, stop func(), err error) {
 	failed := func(err error) (string, func(), error) {
