@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/annotate"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/buildinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/completion"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/dashboard"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/doctor"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/image"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/initcmd"
@@ -105,6 +106,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		run.NewCmdRun(f),
 		lint.NewCmdLint(f),
 		list.NewCmdList(f),
+		dashboard.NewCmdDashboard(f),
 		logs.NewCmdLogs(f),
 		invoke.NewCmdInvoke(f),
 		publish.NewCmdPublish(f),

@@ -1,0 +1,156 @@
+// Package dashboard implements "dapr dashboard".
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"os/exec"
+	"runtime"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/version"
+)
+
+type options struct {
+	*cmdutil.Factory
+
+	address, namespace, schedulerNamespace string
+	port                                   int
+	portGiven                              bool
+
+	kubernetes, allowChanges, readOnly, noBrowser, version bool
+}
+
+// NewCmdDashboard returns the command "dapr dashboard".
+func NewCmdDashboard(f *cmdutil.Factory) *cobra.Command {
+	opts := &options{Factory: f}
+	cmd := &cobra.Command{
+		Use:   "dashboard",
+		Short: "See and steer apps, traces, events, state, actors and workflows in a browser",
+		Long: `Serve a page that shows the apps on this machine, with their traffic, logs, traces,
+events, state, actors, jobs and workflows. It runs until Ctrl-C is pressed. In a terminal,
+the command opens the page in a browser. The printed address has a token, without which
+nobody can use the page.
+
+With --kubernetes, show a cluster with the rights of your kubeconfig. Nothing is installed
+there. That page is read-only, unless --allow-changes is given.
+
+Calls of the sidecars carry the API token in DAPR_API_TOKEN.`,
+		Example: `  dapr dashboard
+  dapr dashboard --port 9999
+
+  # Show a namespace of the current Kubernetes cluster
+  dapr dashboard --kubernetes --namespace shop`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if opts.version {
+				_, err := fmt.Fprintln(f.IOStreams.Out, version.Version())
+				return err
+			}
+			opts.portGiven = cmd.Flags().Changed("port")
+			if err := opts.validate(); err != nil {
+				return err
+			}
+			return dashboardRun(cmd.Context(), opts)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&opts.address, "address", "a", "localhost", "Address to listen on: localhost or an IP address")
+	flags.IntVarP(&opts.port, "port", "p", 8080, "Port to listen on; 0 is a free one, which is also taken if the default is in use")
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Show the current Kubernetes cluster")
+	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps that the page shows first")
+	flags.StringVar(&opts.schedulerNamespace, "scheduler-namespace", "dapr-system", "With -k: namespace of the scheduler")
+	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "With -k: allow the page's actions")
+	flags.BoolVar(&opts.readOnly, "read-only", false, "Refuse the page's actions")
+	flags.BoolVar(&opts.noBrowser, "no-browser", false, "Only print the address")
+	flags.BoolVarP(&opts.version, "version", "v", false, "Print the version of the dashboard")
+	for _, name := range []string{"address", "port", "allow-changes"} { // a variable for something else must not open the page to others
+		cmdutil.CommandLineOnly(flags, name)
+	}
+	cmdutil.ClusterFlags(cmd, f)
+	return cmd
+}
+
+func (opts *options) validate() error {
+	_, err := netip.ParseAddr(opts.address)
+	switch {
+	case err != nil && opts.address != "localhost":
+		return cmdutil.FlagErrorf("--address %q: use localhost or an IP address", opts.address)
+	case opts.port < 0 || opts.port > 65535:
+		return cmdutil.FlagErrorf("--port %d: use a number from 0 to 65535", opts.port)
+	case opts.namespace == "":
+		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
+	case opts.readOnly && opts.allowChanges:
+		return cmdutil.FlagErrorf("give --read-only or --allow-changes, not both")
+	}
+	return nil
+}
+
+func dashboardRun(ctx context.Context, opts *options) error {
+	src, err := opts.source(ctx)
+	if err != nil {
+		return err
+	}
+	listener, err := opts.listen()
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	readOnly := opts.readOnly || opts.kubernetes && !opts.allowChanges
+	server := dashboard.New(src, dashboard.Options{ReadOnly: readOnly})
+
+	// The name localhost may lead a browser to ::1, where another program can have the same port.
+	host := listener.Addr().(*net.TCPAddr).IP
+	if !host.IsLoopback() {
+		opts.Status.Warning("Other machines can reach the dashboard at %s, and its traffic is not encrypted. A tunnel such as \"ssh -L\" is safer.", opts.address)
+	}
+	if host.IsUnspecified() {
+		host = net.IPv4(127, 0, 0, 1)
+	}
+	origin := "http://" + net.JoinHostPort(host.String(), strconv.Itoa(freeport.Port(listener)))
+	opts.Status.Success("The dashboard is at %s", origin+server.Path())
+	if opts.kubernetes && !opts.allowChanges {
+		opts.Status.Info("It shows %s, and is read-only without --allow-changes.", src.Cluster)
+	}
+	opts.Status.Info("Press Ctrl-C to stop it.")
+	if !opts.noBrowser && opts.IOStreams.IsStdoutTTY() {
+		opts.openBrowser(origin + server.PathForOneUse())
+	}
+	return server.Serve(ctx, listener)
+}
+
+func (opts *options) listen() (net.Listener, error) {
+	host := opts.address
+	if host == "localhost" {
+		host = "127.0.0.1"
+	}
+	listener, err := freeport.Listen(host, opts.port, "--port")
+	if err != nil && !opts.portGiven { // many apps use the default port
+		return freeport.Listen(host, 0, "--port")
+	}
+	return listener, err
+}
+
+// openBrowser does nothing on a machine without a desktop. The address is printed anyway.
+func (opts *options) openBrowser(url string) {
+	var cmd *exec.Cmd
+	switch {
+	case runtime.GOOS == "darwin":
+		cmd = exec.Command("open", url)
+	case runtime.GOOS == "windows":
+		cmd = exec.Command("rundll32", "url.dll,FileProtocolHandler", url)
+	case opts.Env.Get("DISPLAY") != "" || opts.Env.Get("WAYLAND_DISPLAY") != "":
+		cmd = exec.Command("setsid", "xdg-open", url) // Ctrl-C must not end a browser that this has started
+	default:
+		return
+	}
+	cmd.Env = opts.Env
+	go func() { _ = cmd.Run() }()
+}

@@ -1,0 +1,80 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+
+	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
+	"github.com/hyperdapr/dapr/pkg/cli/doctor"
+	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
+	"github.com/hyperdapr/dapr/pkg/version"
+)
+
+// source returns the cluster or the machine that the flags choose.
+func (opts *options) source(ctx context.Context) (source.Source, error) {
+	s := source.Source{Namespace: opts.namespace, Token: opts.Env.Get("DAPR_API_TOKEN")}
+	if opts.kubernetes {
+		return opts.cluster(ctx, s)
+	}
+	return opts.machine(s)
+}
+
+func (opts *options) cluster(ctx context.Context, s source.Source) (source.Source, error) {
+	client, err := kube.Connect(opts.Factory)
+	if err != nil {
+		return s, err
+	}
+	if _, err := client.ServerVersion(ctx); err != nil { // a login may need the terminal
+		return s, err
+	}
+	if opts.Kubeconfig != "" {
+		s.Flags = append(s.Flags, "--kubeconfig", opts.Kubeconfig)
+	}
+	if opts.KubeContext != "" {
+		s.Flags = append(s.Flags, "--context", opts.KubeContext)
+	}
+	s.Cluster = client
+	s.Examine = func(ctx context.Context) []doctor.Finding {
+		return (&doctor.Cluster{Client: client, ControlPlane: installer.New(client), Version: version.Version(), Now: opts.Now}).Examine(ctx)
+	}
+	s.Scheduler = func(ctx context.Context) (*grpc.ClientConn, func(), error) {
+		return client.Scheduler(ctx, opts.schedulerNamespace)
+	}
+	return s, nil
+}
+
+func (opts *options) machine(s source.Source) (source.Source, error) {
+	l, err := opts.Layout()
+	if err != nil {
+		return s, err
+	}
+	programs, err := opts.Source()
+	if err != nil {
+		return s, err
+	}
+	if opts.RuntimePath != "" {
+		s.Flags = []string{"--runtime-path", filepath.Dir(l.Root)}
+	}
+	s.Layout, s.Env = l, opts.Env
+	s.Examine = func(ctx context.Context) []doctor.Finding {
+		return doctor.ThisMachine(l, programs, opts.Env, opts.Env.Get, opts.Now).Examine(ctx)
+	}
+	s.Scheduler = func(ctx context.Context) (*grpc.ClientConn, func(), error) {
+		if !install.Initialised(l) {
+			return nil, nil, errors.New(`the runtime is not installed on this machine: run "dapr init"`)
+		}
+		daprd, err := install.FindDaprd(ctx, l, programs)
+		if err != nil {
+			return nil, nil, err
+		}
+		return local.Scheduler(ctx, l, filepath.Join(filepath.Dir(daprd), layout.ExecutableName(layout.ControlPlane)), opts.Env)
+	}
+	return s, nil
+}

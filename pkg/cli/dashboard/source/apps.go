@@ -1,0 +1,157 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+// maxMetrics is the limit for the metrics of one sidecar, in bytes.
+const maxMetrics = 16 << 20
+
+// Replica is one sidecar with its app. It has no secret, so all of it may be shown.
+type Replica struct {
+	AppID string
+	// Name is the pod or, on this machine, the process id of the sidecar.
+	Name    string
+	Started time.Time
+	// The ports are 0 if there are none, or if they are not known.
+	AppPort, HTTPPort, GRPCPort, MetricsPort int
+	// Down says why the app does not run, or is "".
+	Down string
+	// Closed names the components that the sidecar cannot open. Only this machine knows them.
+	Closed []string
+
+	connect func(context.Context) (c sidecarapi.Client, stop func(), err error)
+	// metrics returns the addresses at which the metrics may be.
+	metrics func(context.Context) (addresses []string, stop func(), err error)
+}
+
+// Replicas returns the sidecars of the namespace, sorted by app. It asks none of them.
+func (s Source) Replicas(ctx context.Context) ([]Replica, error) {
+	var all []Replica
+	if s.InCluster() {
+		pods, err := s.Cluster.Apps(ctx, s.Namespace)
+		for _, pod := range pods {
+			all = append(all, s.ofPod(pod))
+		}
+		return all, err
+	}
+	running, err := instances.List(s.Layout.Instances())
+	for _, i := range running {
+		if cmp.Or(i.Namespace, "default") == s.Namespace {
+			all = append(all, s.ofInstance(i))
+		}
+	}
+	return all, err
+}
+
+// AppIDs returns the apps that have a sidecar, sorted.
+func (s Source) AppIDs(ctx context.Context) ([]string, error) {
+	replicas, err := s.Replicas(ctx)
+	ids := make([]string, len(replicas))
+	for i, r := range replicas {
+		ids[i] = r.AppID
+	}
+	return slices.Compact(ids), err
+}
+
+func (s Source) ofInstance(i instances.Instance) Replica {
+	r := Replica{AppID: i.AppID, Name: strconv.Itoa(i.PID), Started: i.Started, AppPort: i.AppPort, HTTPPort: i.HTTPPort, GRPCPort: i.GRPCPort}
+	if i.MetricsEnabled {
+		r.MetricsPort = i.MetricsPort
+	}
+	if code, exited := i.AppExitCode(); exited {
+		r.Down = "Exited with code " + strconv.Itoa(code)
+	}
+	for _, c := range i.Components {
+		if !c.Open {
+			r.Closed = append(r.Closed, c.Name)
+		}
+	}
+	r.connect = func(context.Context) (sidecarapi.Client, func(), error) {
+		c := sidecarapi.Of(i)
+		c.Token = s.Token
+		return c, func() {}, nil
+	}
+	r.metrics = func(context.Context) ([]string, func(), error) {
+		// A sidecar that listens on one address for other sidecars has its metrics there.
+		host, _, _ := net.SplitHostPort(i.Address)
+		port := strconv.Itoa(i.MetricsPort)
+		return slices.Compact([]string{net.JoinHostPort("127.0.0.1", port), net.JoinHostPort(host, port)}), func() {}, nil
+	}
+	return r
+}
+
+func (s Source) ofPod(pod kubernetes.App) Replica {
+	r := Replica{AppID: pod.ID, Name: pod.Pod, Started: pod.Created, MetricsPort: pod.MetricsPort()}
+	r.AppPort, _ = strconv.Atoi(pod.Port) // 0 without a port
+	if !pod.Running() {
+		r.Down = "Pod not running"
+	}
+	r.connect = func(ctx context.Context) (sidecarapi.Client, func(), error) {
+		address, stop, err := s.Cluster.ForwardSidecar(ctx, pod)
+		c := sidecarapi.At(address)
+		c.Token = s.Token
+		return c, stop, err
+	}
+	r.metrics = func(ctx context.Context) ([]string, func(), error) {
+		address, stop, err := s.Cluster.ForwardMetrics(ctx, pod)
+		return []string{address}, stop, err
+	}
+	return r
+}
+
+// Connect returns a client of the sidecar, which works until stop is called.
+func (r Replica) Connect(ctx context.Context) (c sidecarapi.Client, stop func(), err error) {
+	return r.connect(ctx)
+}
+
+// Metrics returns the sidecar's metrics in the text format of Prometheus, or ErrNoMetrics.
+func (r Replica) Metrics(ctx context.Context) (text []byte, err error) {
+	if r.MetricsPort == 0 {
+		return nil, ErrNoMetrics
+	}
+	addresses, stop, err := r.metrics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	for _, address := range addresses {
+		if text, err = scrape(ctx, address); err == nil {
+			break
+		}
+	}
+	return text, err
+}
+
+func scrape(ctx context.Context, address string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/metrics", nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Accept-Encoding", "identity") // to compress would cost the sidecar more than to send
+	res, err := sidecarapi.HTTPClient("tcp", address).Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("read the metrics: status %s", res.Status)
+	}
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxMetrics+1))
+	if len(text) > maxMetrics {
+		return nil, fmt.Errorf("the metrics are larger than %d MiB: set spec.metrics.http.increasedCardinality to false", maxMetrics>>20)
+	}
+	return text, err
+}
