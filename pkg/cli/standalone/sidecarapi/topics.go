@@ -1,0 +1,74 @@
+package sidecarapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+// Topics returns the subscriptions of the app or, with the name of a component, all that its broker knows. A topic
+// that is not "" selects those that have it as their topic or their dead-letter topic.
+func (c Client) Topics(ctx context.Context, pubsub, topic string) (l topicapi.Listing, err error) {
+	path := ""
+	if pubsub != "" {
+		path = segments(pubsub)
+	}
+	err = c.readTopics(ctx, path, url.Values{"topic": {topic}}, &l)
+	return l, err
+}
+
+// TopicEvents returns a page of one of the sets of topicapi. The consumer counts only for topicapi.Waiting.
+func (c Client) TopicEvents(ctx context.Context, pubsub, topic, set, consumer, after string, limit int) (p topicapi.Page, err error) {
+	query := url.Values{"topic": {topic}, "of": {set}, "consumer": {consumer}, "after": {after}, "limit": {strconv.Itoa(limit)}}
+	err = c.readTopics(ctx, segments(pubsub, "events"), query, &p)
+	return p, err
+}
+
+// ReplayTopic sends some dead letters to the app, and waits as long as ctx allows.
+func (c Client) ReplayTopic(ctx context.Context, pubsub string, req topicapi.Replay) (r topicapi.Replayed, err error) {
+	err = c.changeTopics(ctx, segments(pubsub, "replay"), req, &r)
+	return r, err
+}
+
+// PurgeTopic removes the waiting events of the app, and waits as long as ctx allows.
+func (c Client) PurgeTopic(ctx context.Context, pubsub string, req topicapi.Purge) (p topicapi.Purged, err error) {
+	err = c.changeTopics(ctx, segments(pubsub, "purge"), req, &p)
+	return p, err
+}
+
+func (c Client) readTopics(ctx context.Context, path string, query url.Values, answer any) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, AnswerTimeout, fmt.Errorf("the sidecar has not answered within %s", AnswerTimeout))
+	defer cancel()
+	return c.topicRequest(ctx, http.MethodGet, path+"?"+query.Encode(), nil, answer)
+}
+
+func (c Client) changeTopics(ctx context.Context, path string, req, answer any) error {
+	body, err := json.Marshal(req)
+	if err != nil {
+		return err
+	}
+	return c.topicRequest(ctx, http.MethodPost, path, body, answer)
+}
+
+func (c Client) topicRequest(ctx context.Context, method, path string, data []byte, answer any) error {
+	body, err := c.actorRequest(ctx, method, topicapi.Path+path, data)
+	refusal := (*actorError)(nil)
+	switch {
+	case errors.As(err, &refusal) && !strings.HasPrefix(refusal.ErrorCode, "ERR_PUBSUB_") &&
+		(refusal.status == http.StatusNotFound || refusal.status == http.StatusNotImplemented):
+		return errors.New("the sidecar does not have this route: it is of an older version, or its API lists deny version v1alpha1 of the group subscribe")
+	case err != nil:
+		return err
+	}
+	if err := json.Unmarshal(body, answer); err != nil {
+		return fmt.Errorf("read the sidecar's answer: %w", err)
+	}
+	return nil
+}

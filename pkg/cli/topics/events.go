@@ -1,0 +1,214 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+// Query selects a page of events.
+type Query struct {
+	Selection
+	// Of is topicapi.Waiting, DeadLetters or Stored. "" means the first of these that the topic has: waiting
+	// events if it has a subscriber, and dead letters if it is the dead-letter topic of one subscription.
+	Of string
+	// After is Next of the page before.
+	After string
+	// Limit is at most topicapi.MaxLimit. 0 means topicapi.DefaultLimit.
+	Limit int
+}
+
+// Page is the answer of Peek.
+type Page struct {
+	// Of is the set that the events are of.
+	Of string `json:"of"`
+	// AppID is the subscriber, or "" for topicapi.Stored.
+	AppID string `json:"appId,omitempty"`
+	topicapi.Page
+}
+
+// Peek reads events without consuming them.
+func Peek(ctx context.Context, sidecars actors.Sidecars, q Query) (Page, error) {
+	s := look(ctx, sidecars, q.Selection)
+	p := Page{Of: cmp.Or(q.Of, s.usualSet())}
+	var sub Subscriber
+	var err error
+	switch p.Of {
+	case topicapi.Stored:
+		sub, err = s.reader()
+	case topicapi.DeadLetters:
+		sub, err = s.withDeadLetters()
+	default:
+		sub, err = s.one(s.ofTopic())
+	}
+	if err != nil {
+		return p, err
+	}
+	p.AppID = sub.AppID
+	for _, via := range sub.via { // the scopes of some may forbid the topic
+		p.Page, err = ask(ctx, via, func(c sidecarapi.Client) (topicapi.Page, error) {
+			return c.TopicEvents(ctx, sub.PubSub, sub.Topic, p.Of, sub.Consumer, q.After, cmp.Or(q.Limit, topicapi.DefaultLimit))
+		})
+		if err == nil {
+			break
+		}
+	}
+	return p, err
+}
+
+// Find returns the one subscriber of the selected topic, or with deadLetters the one whose dead letters are
+// selected. If there are several, the error names them.
+func Find(ctx context.Context, sidecars actors.Sidecars, sel Selection, deadLetters bool) (Subscriber, error) {
+	s := look(ctx, sidecars, sel)
+	if s.err != nil && sel.AppID == "" { // the user may mean an app that has not answered
+		return Subscriber{}, errors.Join(errors.New("not all sidecars have answered, so choose the subscriber with --app-id"), s.err)
+	}
+	if deadLetters {
+		return s.withDeadLetters()
+	}
+	sub, err := s.one(s.ofTopic())
+	if err != nil || sub.Instances > 0 {
+		return sub, err
+	}
+	// Only an app's own sidecar changes its events, but it need not be subscribed.
+	sub.via = nil
+	for _, a := range s.brokers[sub.PubSub] {
+		if a.via.AppID == sub.AppID {
+			sub.via = append(sub.via, a.via)
+		}
+	}
+	if sub.via == nil {
+		return sub, fmt.Errorf(`only the sidecar of %s can remove its events, and none runs: start the app, or its sidecar alone with "dapr run --app-id %[1]s" and the app's resources`, sub.AppID)
+	}
+	return sub, nil
+}
+
+// Replay sends dead letters to the app of a subscriber that Find has returned, the oldest first: those with
+// the ids or positions, or all if there are none. It returns what became of each, also with an error. It is an
+// error if the app has failed one, which then stays a dead letter.
+func (sub Subscriber) Replay(ctx context.Context, ids []string) ([]topicapi.Result, error) {
+	return sub.settle(ctx, topicapi.Replay{Topic: sub.Topic, IDs: ids})
+}
+
+// Discard is Replay without sending the dead letters: they only cease to be listed.
+func (sub Subscriber) Discard(ctx context.Context, ids []string) ([]topicapi.Result, error) {
+	return sub.settle(ctx, topicapi.Replay{Topic: sub.Topic, IDs: ids, Discard: true})
+}
+
+func (sub Subscriber) settle(ctx context.Context, req topicapi.Replay) ([]topicapi.Result, error) {
+	results, err := ask(ctx, sub.via[0], func(c sidecarapi.Client) ([]topicapi.Result, error) {
+		results := []topicapi.Result{}
+		for {
+			r, err := c.ReplayTopic(ctx, sub.PubSub, req)
+			if results = append(results, r.Results...); r.Stopped != "" {
+				err = errors.New(r.Stopped)
+			}
+			if req.After = r.Next; err != nil || r.Next == "" {
+				return results, err
+			}
+		}
+	})
+	if err != nil {
+		return results, err
+	}
+	for _, id := range req.IDs {
+		if !slices.ContainsFunc(results, func(r topicapi.Result) bool { return r.ID == id || r.Position == id }) {
+			err = errors.Join(err, fmt.Errorf(`%s has no dead letter %q of the topic %s; "dapr topics peek --dead-letters" lists them`, sub.AppID, id, sub.Topic))
+		}
+	}
+	if failed := slices.DeleteFunc(slices.Clone(results), func(r topicapi.Result) bool { return r.Error == "" }); len(failed) > 0 {
+		err = errors.Join(err, fmt.Errorf("%s has failed %d of %d again, which stay dead letters; the first: %s", sub.AppID, len(failed), len(results), failed[0].Error))
+	}
+	return results, err
+}
+
+// Purge removes the waiting events of a subscriber that Find has returned. Other subscribers keep theirs.
+func (sub Subscriber) Purge(ctx context.Context) (topicapi.Purged, error) {
+	purge := func(via actors.Single, onlyHeld bool) (topicapi.Purged, error) {
+		return ask(ctx, via, func(c sidecarapi.Client) (topicapi.Purged, error) {
+			return c.PurgeTopic(ctx, sub.PubSub, topicapi.Purge{Topic: sub.Topic, OnlyHeld: onlyHeld})
+		})
+	}
+	purged, err := purge(sub.via[0], false)
+	if err != nil {
+		return purged, err
+	}
+	for _, via := range sub.via[1:] {
+		_, failed := purge(via, true)
+		err = errors.Join(err, failed)
+	}
+	return purged, err
+}
+
+func (s *survey) usualSet() string {
+	switch {
+	case len(s.ofTopic()) > 0:
+		return topicapi.Waiting
+	case len(s.subscribers) == 1:
+		return topicapi.DeadLetters
+	}
+	return topicapi.Stored
+}
+
+// ofTopic leaves out the subscribers that have the selected topic only for their dead letters.
+func (s *survey) ofTopic() []Subscriber {
+	return slices.DeleteFunc(slices.Clone(s.subscribers), func(sub Subscriber) bool { return sub.Topic != s.Topic })
+}
+
+func (s *survey) withDeadLetters() (Subscriber, error) {
+	// A subscriber that does not run may have the same dead-letter topic as one that does.
+	possible := slices.DeleteFunc(slices.Clone(s.subscribers), func(sub Subscriber) bool { return sub.Instances > 0 && sub.DeadLetterTopic == "" })
+	if len(possible) == 0 && len(s.subscribers) > 0 {
+		return Subscriber{}, fmt.Errorf("no subscription to the topic %s has a deadLetterTopic, so failed events wait and are sent again", s.Topic)
+	}
+	sub, err := s.one(possible)
+	if err == nil && sub.Instances == 0 {
+		err = fmt.Errorf("%s is not subscribed to the topic %s at the moment: start the app", sub.AppID, sub.Topic)
+	}
+	return sub, err
+}
+
+func (s *survey) one(subscribers []Subscriber) (Subscriber, error) {
+	switch len(subscribers) {
+	case 0:
+		return Subscriber{}, errors.Join(fmt.Errorf(`the topic %q has no such subscriber; "dapr topics" lists all`, s.Topic), s.err)
+	case 1:
+		return subscribers[0], nil
+	}
+	var choices []string
+	for _, sub := range subscribers {
+		choices = append(choices, fmt.Sprintf("%s --app-id %s --pubsub %s", sub.Topic, sub.AppID, sub.PubSub))
+	}
+	return Subscriber{}, fmt.Errorf("there are several subscribers; choose one of: %s", strings.Join(choices, ", "))
+}
+
+// reader returns the sidecars that have the component of the topic.
+func (s *survey) reader() (Subscriber, error) {
+	names := slices.Sorted(maps.Keys(s.brokers))
+	if len(s.subscribers) > 0 && s.subscribers[0].PubSub == s.subscribers[len(s.subscribers)-1].PubSub {
+		names = []string{s.subscribers[0].PubSub}
+	}
+	if len(names) > 1 {
+		return Subscriber{}, fmt.Errorf("there are several brokers; choose one with --pubsub: %s", strings.Join(names, ", "))
+	}
+	sub := Subscriber{Subscription: topicapi.Subscription{Topic: s.Topic}}
+	for _, name := range names {
+		for _, a := range s.brokers[name] {
+			if s.AppID == "" || a.via.AppID == s.AppID {
+				sub.PubSub, sub.via = name, append(sub.via, a.via)
+			}
+		}
+	}
+	if sub.via == nil {
+		return sub, errors.Join(errors.New("no running sidecar has such a pub/sub component: check --pubsub and --app-id, and the scopes of the component"), s.err)
+	}
+	return sub, nil
+}

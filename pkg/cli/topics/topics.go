@@ -1,0 +1,142 @@
+// Package topics shows what waits in the topics of this machine or of a cluster, replays dead letters, and purges
+// waiting events. Give its functions the sidecars of all apps: any of them can show a subscriber that does not run.
+package topics
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+// atOnce is how many sidecars are asked at the same time.
+const atOnce = 16
+
+// Subscriber is an app's subscription to a topic. The JSON names are a contract with the tools that read them.
+type Subscriber struct {
+	// AppID is the Consumer if no instance is subscribed.
+	AppID string `json:"appId"`
+	// Instances counts the sidecars that are subscribed. With 0, only the broker knows the subscriber.
+	Instances int `json:"instances"`
+	topicapi.Subscription
+
+	// via has the subscribed sidecars, or else one that sees the subscriber.
+	via []actors.Single
+}
+
+// Selection chooses subscribers. An empty field chooses all.
+type Selection struct {
+	PubSub string
+	// Topic is the topic of a subscription, or its dead-letter topic.
+	Topic string
+	AppID string
+}
+
+// List returns the selected subscribers, sorted by component, topic and app. If some sidecars fail, it returns what
+// the others have, and an error.
+func List(ctx context.Context, sidecars actors.Sidecars, sel Selection) ([]Subscriber, error) {
+	s := look(ctx, sidecars, sel)
+	return s.subscribers, s.err
+}
+
+// survey is what the sidecars have said about a selection.
+type survey struct {
+	Selection
+	subscribers []Subscriber
+	// brokers has, for each selected component, the sidecars that have it.
+	brokers map[string][]access
+	err     error
+}
+
+// access is a component of one sidecar.
+type access struct {
+	topicapi.Broker
+	via actors.Single
+}
+
+func look(ctx context.Context, sidecars actors.Sidecars, sel Selection) *survey {
+	all := sidecars.Singles()
+	listings, errs := make([]topicapi.Listing, len(all)), make([]error, len(all))
+	var group errgroup.Group
+	group.SetLimit(atOnce)
+	for i, one := range all {
+		group.Go(func() error {
+			listings[i], errs[i] = ask(ctx, one, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.Topics(ctx, "", sel.Topic) })
+			return nil
+		})
+	}
+	_ = group.Wait() // the errors are in errs
+	s := &survey{Selection: sel, subscribers: []Subscriber{}, brokers: make(map[string][]access), err: errors.Join(errs...)}
+	for i, l := range listings {
+		for _, sub := range l.Subscriptions {
+			s.addRunning(all[i], sub)
+		}
+		for _, b := range l.Brokers {
+			if sel.PubSub == "" || b.Name == sel.PubSub {
+				s.brokers[b.Name] = append(s.brokers[b.Name], access{b, all[i]})
+			}
+		}
+	}
+	for _, accesses := range s.brokers {
+		s.addStopped(ctx, accesses)
+	}
+	s.subscribers = slices.DeleteFunc(s.subscribers, func(sub Subscriber) bool {
+		return sub.Internal || sel.PubSub != "" && sub.PubSub != sel.PubSub || sel.AppID != "" && sub.AppID != sel.AppID
+	})
+	slices.SortFunc(s.subscribers, func(a, b Subscriber) int {
+		return cmp.Or(cmp.Compare(a.PubSub, b.PubSub), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.AppID, b.AppID), cmp.Compare(a.Consumer, b.Consumer))
+	})
+	return s
+}
+
+func (sub *Subscriber) is(other *topicapi.Subscription) bool {
+	return sub.PubSub == other.PubSub && sub.Topic == other.Topic && sub.Consumer == other.Consumer
+}
+
+func (s *survey) addRunning(via actors.Single, sub topicapi.Subscription) {
+	i := slices.IndexFunc(s.subscribers, func(known Subscriber) bool { return known.AppID == via.AppID && known.is(&sub) })
+	if i < 0 {
+		i, s.subscribers = len(s.subscribers), append(s.subscribers, Subscriber{AppID: via.AppID, Subscription: sub})
+	}
+	s.subscribers[i].Instances++
+	s.subscribers[i].via = append(s.subscribers[i].via, via)
+}
+
+// addStopped adds the subscribers that only the broker knows. One sidecar that sees all topics is enough for that.
+func (s *survey) addStopped(ctx context.Context, accesses []access) {
+	if i := slices.IndexFunc(accesses, func(a access) bool { return a.Inspectable && !a.Scoped }); i >= 0 {
+		accesses = accesses[i : i+1]
+	}
+	for _, a := range accesses {
+		if !a.Inspectable {
+			continue
+		}
+		l, err := ask(ctx, a.via, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.Topics(ctx, a.Name, s.Topic) })
+		s.err = errors.Join(s.err, err)
+		for _, sub := range l.Subscriptions {
+			if !slices.ContainsFunc(s.subscribers, func(known Subscriber) bool { return known.is(&sub) }) {
+				s.subscribers = append(s.subscribers, Subscriber{AppID: sub.Consumer, Subscription: sub, via: []actors.Single{a.via}})
+			}
+		}
+	}
+}
+
+// ask calls one sidecar. The error names it.
+func ask[T any](ctx context.Context, one actors.Single, call func(sidecarapi.Client) (T, error)) (answer T, err error) {
+	c, stop, err := one.Connect(ctx)
+	if err == nil {
+		defer stop()
+		answer, err = call(c)
+	}
+	if err != nil {
+		err = fmt.Errorf("app %s (%s): %w", one.AppID, one.Name, err)
+	}
+	return answer, err
+}

@@ -1,0 +1,152 @@
+// Package topicapi has the JSON of the sidecar's routes for "dapr topics". The names are a contract with the tools
+// that read them.
+package topicapi
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// Path begins the routes:
+//
+//	GET  Path?topic=                                        a Listing of the app's own subscriptions
+//	GET  Path/PUBSUB?topic=                                 a Listing of all subscribers that the broker knows
+//	GET  Path/PUBSUB/events?topic=&of=&consumer=&after=&limit=  a Page
+//	POST Path/PUBSUB/replay                                 takes a Replay and returns Replayed
+//	POST Path/PUBSUB/purge                                  takes a Purge and returns Purged
+const Path = "/v1.0-alpha1/topics"
+
+// The sizes of a page, in events.
+const (
+	DefaultLimit = 20
+	MaxLimit     = 1000
+)
+
+// The sets of events that a Page can be of.
+const (
+	// Waiting are the events that a subscriber has not acknowledged.
+	Waiting = "waiting"
+	// DeadLetters are those that a subscription has failed, and that were neither replayed nor discarded.
+	DeadLetters = "dead-letters"
+	// Stored are all events that the broker still has in a topic.
+	Stored = "stored"
+)
+
+// Listing has subscriptions, and the components through which the sidecar can see more.
+type Listing struct {
+	Subscriptions []Subscription `json:"subscriptions"`
+	Brokers       []Broker       `json:"brokers,omitempty"`
+}
+
+// Broker is a component of a sidecar.
+type Broker struct {
+	Name string `json:"name"`
+	// Inspectable says that it can show what it stores.
+	Inspectable bool `json:"inspectable"`
+	// Scoped says that the app may not subscribe to all topics.
+	Scoped bool `json:"scoped"`
+}
+
+// Subscription is what one subscriber has of one topic.
+type Subscription struct {
+	PubSub string `json:"pubsub"`
+	Topic  string `json:"topic"`
+	// Consumer is the subscriber's name at the broker: its consumerID, by default the app id.
+	Consumer string `json:"consumer"`
+	// Waiting and DeadLetters are nil if they are not known.
+	Waiting         *Count `json:"waiting,omitempty"`
+	DeadLetterTopic string `json:"deadLetterTopic,omitempty"`
+	DeadLetters     *Count `json:"deadLetters,omitempty"`
+	// Problem says why a count is not known.
+	Problem string `json:"problem,omitempty"`
+	// Internal says that the topic is the sidecar's own, such as that of an outbox.
+	Internal bool `json:"internal,omitempty"`
+}
+
+// Count is a number of events.
+type Count struct {
+	Events int64 `json:"events"`
+	// AtLeast says that counting has stopped at a limit.
+	AtLeast bool `json:"atLeast,omitempty"`
+	// Oldest is when the broker got the first of them. It is zero if there are none.
+	Oldest time.Time `json:"oldest,omitzero"`
+}
+
+// Page has events, the oldest first.
+type Page struct {
+	Events []Event `json:"events"`
+	// Next is the position after which the next page begins, or "" at the end.
+	Next string `json:"next,omitempty"`
+}
+
+// Event is a stored event.
+type Event struct {
+	// Position identifies the event in the broker.
+	Position string `json:"position"`
+	// ID is that of the CloudEvent, as the app gets it.
+	ID string `json:"id"`
+	// Time is when the broker got the event, or the dead letter.
+	Time        time.Time `json:"time"`
+	Topic       string    `json:"topic"`
+	Source      string    `json:"source,omitempty"`
+	Type        string    `json:"type,omitempty"`
+	TraceID     string    `json:"traceId,omitempty"`
+	ContentType string    `json:"contentType,omitempty"`
+	// Data is a JSON value. An event has Binary instead if its data is not text.
+	Data   json.RawMessage `json:"data,omitempty"`
+	Binary []byte          `json:"dataBase64,omitempty"`
+	// MaybeDone says that the broker cannot tell whether the subscriber has acknowledged this event.
+	MaybeDone bool `json:"maybeDone,omitempty"`
+	// Origin is nil unless the event is known to be a dead letter.
+	Origin *Origin `json:"origin,omitempty"`
+}
+
+// Origin says where a dead letter comes from. What is not known is empty.
+type Origin struct {
+	AppID  string `json:"appId,omitempty"`
+	Topic  string `json:"topic,omitempty"`
+	Reason string `json:"reason,omitempty"`
+}
+
+// Replay asks the sidecar to send some dead letters of a subscription to its app.
+type Replay struct {
+	// Topic is that of the subscription.
+	Topic string `json:"topic"`
+	// IDs has ids or positions of events. None means all.
+	IDs []string `json:"ids,omitempty"`
+	// After is Replayed.Next of the request before.
+	After string `json:"after,omitempty"`
+	// Discard marks the dead letters as done without sending them.
+	Discard bool `json:"discard,omitempty"`
+}
+
+// Replayed is the answer to a Replay.
+type Replayed struct {
+	Results []Result `json:"results"`
+	// Next is "" if there are no more dead letters.
+	Next string `json:"next,omitempty"`
+	// Stopped says why it is of no use to go on, or is "".
+	Stopped string `json:"stopped,omitempty"`
+}
+
+// Result is what became of one dead letter.
+type Result struct {
+	Position string `json:"position"`
+	ID       string `json:"id"`
+	// Error is "" if the app has processed the event. Otherwise it is still a dead letter.
+	Error string `json:"error,omitempty"`
+}
+
+// Purge asks the sidecar to remove the waiting events of its app.
+type Purge struct {
+	Topic string `json:"topic"`
+	// OnlyHeld says that another instance has purged the broker, so that this one only lets go of the events in its memory.
+	OnlyHeld bool `json:"onlyHeld,omitempty"`
+}
+
+// Purged is the answer to a Purge.
+type Purged struct {
+	Removed int64 `json:"removed"`
+	// AtLeast is that of Count.
+	AtLeast bool `json:"atLeast,omitempty"`
+}
