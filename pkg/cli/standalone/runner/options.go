@@ -94,6 +94,8 @@ type RunOptions struct {
 	// LogFolder is the folder of the logs of the app and of the sidecar; empty means that of
 	// Layout. The log with the lines of both is always in Layout.
 	LogFolder string
+	// LogRoot replaces the runtime folder for all logs, so that the run does not count as the app's last one.
+	LogRoot string
 	// AppLog and SidecarLog are where the output goes; empty means ToBoth.
 	AppLog, SidecarLog Destination
 

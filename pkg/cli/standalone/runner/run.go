@@ -116,6 +116,9 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 		Info: func(text string) { r.say(r.Report.Info, "%s", text) }, Warn: r.warn,
 	}
 	files := logs.Options{Layout: o.Layout, AppID: o.AppID, Folder: o.LogFolder, NoApp: o.AppLog == ToConsole, NoSidecar: o.SidecarLog == ToConsole}
+	if o.LogRoot != "" {
+		files.Layout.Root = o.LogRoot
+	}
 	var err error
 	if r.logs, err = logs.Create(files, time.Now()); err != nil {
 		return nil, errors.Join(err, p.close())
