@@ -1,21 +1,137 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
 func (s *Server) addApp() {
+	s.view(view{path: "app", template: "app", title: "App", parts: []part{
+		{name: "app-traffic", every: refreshEvery, load: s.loadTraffic},
+		{name: "app-facts", every: refreshEvery, load: s.loadFacts},
+		{name: "app-logs", follow: followLog},
+	}})
+	s.action("app-invoke", planInvoke)
 	s.action("app-stop", planStop)
+}
+
+type appTraffic struct {
+	appRow
+	Rate, Errors, P95 chart
+}
+
+func (s *Server) loadTraffic(ctx context.Context, r *request) (any, error) {
+	id := r.Get("id")
+	if id == "" {
+		return nil, &notice{Icon: "app", Title: "The address names no app", Link: "./", Label: "Choose one in the overview"}
+	}
+	found, err := s.monitor.Read(ctx, r.Source, id)
+	if err != nil {
+		return nil, err
+	}
+	if len(found) == 0 {
+		n := r.noApps()
+		n.Title = id + " is not running"
+		if !r.Source.InCluster() {
+			n.Text, n.Command = "If it belongs to a run file, start it in that file's folder:", r.PlainCommand("run", "-f", ".", id)
+		}
+		return nil, n
+	}
+	points := found[0].Points()
+	t := appTraffic{
+		appRow: newAppRow(found[0], time.Now()),
+		Rate:   plot(points, "/s", func(p traffic.Point) float64 { return p.PerSecond }),
+		Errors: plot(points, "/s", func(p traffic.Point) float64 { return p.FailedPerSecond }),
+		P95:    plot(points, " ms", func(p traffic.Point) float64 { return p.P95.Seconds() * 1000 }),
+	}
+	return t, nil
+}
+
+// loadFacts returns nil for an app that does not run: loadTraffic says so.
+func (s *Server) loadFacts(ctx context.Context, r *request) (any, error) {
+	found, err := s.monitor.Read(ctx, r.Source, r.Get("id"))
+	if err != nil || len(found) == 0 || r.Get("id") == "" {
+		return nil, err
+	}
+	sidecars := found[0].Sidecars
+	answered := max(slices.IndexFunc(sidecars, func(s traffic.Sidecar) bool { return s.Metadata.Version != "" }), 0)
+	return struct {
+		traffic.Sidecar
+		All []traffic.Sidecar
+	}{sidecars[answered], sidecars}, nil
+}
+
+func planInvoke(r *request) (plan, error) {
+	call := sidecarapi.Call{AppID: r.Get("id"), Method: r.Get("method"), Verb: cmp.Or(r.Get("verb"), http.MethodPost), Data: []byte(r.Get("data")), Token: r.Source.Token}
+	if call.Method == "" {
+		return plan{}, errors.New("give the method: a path of the app, such as orders")
+	}
+	args := []string{"invoke", "--app-id", call.AppID, "--method", call.Method, "--verb", call.Verb}
+	if len(call.Data) > 0 {
+		args = append(args, "--data", string(call.Data))
+	}
+	p := plan{Title: call.Verb + " /" + strings.TrimPrefix(call.Method, "/"), Command: r.PlainCommand(args...)}
+	if r.Source.InCluster() {
+		p.Command = r.Command(args...)
+	}
+	if call.Verb == http.MethodDelete {
+		p.Warning = "The app may delete data."
+	}
+	p.run = func(ctx context.Context) (outcome, error) {
+		sidecars, err := r.Source.Sidecars(ctx, call.AppID)
+		if err != nil {
+			return outcome{}, err
+		}
+		client, stop, err := sidecars.Connect(ctx)
+		if err != nil {
+			return outcome{}, err
+		}
+		defer stop()
+		if client.Network == "tcp" {
+			call.Address = client.Address
+		}
+		start := time.Now()
+		answer, err := sidecarapi.Invoke(ctx, r.Source.Layout, call)
+		if err != nil {
+			return outcome{}, err
+		}
+		defer answer.Close()
+		body, err := io.ReadAll(io.LimitReader(answer, maxShown))
+		o := outcome{Message: fmt.Sprintf("%s has answered in %s.", call.AppID, duration(time.Since(start))), Output: body}
+		if len(body) == maxShown {
+			o.Message += " This is the beginning of the answer; the command prints all of it."
+		}
+		return o, err
+	}
+	return p, nil
+}
+
+// checkOwnApp refuses what the commands cannot do with the processes of an app.
+func checkOwnApp(r *request) error {
+	if r.Source.InCluster() {
+		return errors.New("in a cluster, Kubernetes starts and stops apps: use kubectl")
+	}
+	return nil
 }
 
 func planStop(r *request) (plan, error) {
 	id := r.Get("id")
 	return plan{
-		Title: "Stop " + id, Warning: "The app and its sidecar end.", Command: r.PlainCommand("stop", id),
+		Title: "Stop " + id, Warning: "The app finishes its running work, and ends with its sidecar. Calls of it fail until you start it again.",
+		Command: r.PlainCommand("stop", id),
 		run: func(ctx context.Context) (outcome, error) {
-			return outcome{Message: "The app has stopped."}, apps.Stop(ctx, r.Source.Layout, id)
+			return outcome{Message: id + " has stopped."}, apps.Stop(ctx, r.Source.Layout, id)
 		},
-	}, nil
+	}, checkOwnApp(r)
 }

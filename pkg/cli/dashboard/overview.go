@@ -2,21 +2,155 @@ package dashboard
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/doctor"
+)
+
+const (
+	// refreshEvery is the pause between two looks at the apps.
+	refreshEvery = 2 * time.Second
+	// examineEvery is how long the findings of doctor count as current.
+	examineEvery = time.Minute
 )
 
 func (s *Server) addOverview() {
+	examination := &examination{}
 	s.view(view{path: "", template: "overview", title: "Overview", icon: "overview", parts: []part{
-		{name: "overview-apps", every: 2 * time.Second, load: loadApps},
+		{name: "overview-apps", every: refreshEvery, load: s.loadOverview},
+		{name: "overview-doctor", every: examineEvery, load: examination.load},
 	}})
 }
 
-func loadApps(ctx context.Context, r *request) (any, error) {
-	ids, err := r.apps(ctx)
-	var list struct {
-		IDs  []string
-		Next string
+// health is the state of an app or a sidecar. Why is "" if there is nothing to explain.
+type health struct{ Tone, Label, Why string }
+
+func healthOf(s traffic.Sidecar) health {
+	switch {
+	case s.Down != "":
+		return health{"bad", s.Down, ""}
+	case !s.Asked:
+		return health{"", "Checking", ""}
+	case s.Silent != "":
+		return health{"bad", "No answer", s.Silent}
+	case len(s.Closed) > 0:
+		return health{"warn", "Degraded", "Not open: " + strings.Join(s.Closed, ", ") + `. "dapr components" says why.`}
+	case s.Unready != "":
+		return health{"warn", "Not ready", s.Unready}
 	}
-	list.IDs, list.Next = pageOf(r, ids)
-	return list, err
+	return health{"ok", "Healthy", ""}
+}
+
+// appRow is an app at one moment.
+type appRow struct {
+	traffic.App
+	Now    traffic.Point
+	Health health
+}
+
+// newAppRow gives the app the health of its worst replica.
+func newAppRow(a traffic.App, now time.Time) appRow {
+	row := appRow{a, a.At(now), healthOf(a.Sidecars[0])}
+	tones := []string{"ok", "", "warn", "bad"}
+	for _, s := range a.Sidecars {
+		if h := healthOf(s); slices.Index(tones, h.Tone) > slices.Index(tones, row.Health.Tone) {
+			row.Health = h
+		}
+	}
+	return row
+}
+
+type overview struct {
+	IDs          []string
+	Rows         []appRow
+	Next         string
+	Healthy      int
+	Sum          traffic.Rate
+	Slowest      appRow
+	Map          picture
+	WithoutRates []string
+}
+
+func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
+	apps, err := s.monitor.Read(ctx, r.Source, "")
+	if err != nil {
+		return nil, err
+	}
+	if len(apps) == 0 {
+		return nil, r.noApps()
+	}
+	var o overview
+	now, edges := time.Now(), make(map[traffic.Edge]traffic.Rate)
+	for _, a := range apps {
+		row := newAppRow(a, now)
+		o.IDs, o.Rows = append(o.IDs, a.ID), append(o.Rows, row)
+		maps.Copy(edges, a.Edges(now))
+		o.Sum.Known = o.Sum.Known || row.Now.Known
+		o.Sum.PerSecond += row.Now.PerSecond
+		o.Sum.Total += row.Now.Total
+		o.Sum.Failed += row.Now.Failed
+		if row.Health.Tone == "ok" {
+			o.Healthy++
+		}
+		if row.Now.P95 > o.Slowest.Now.P95 {
+			o.Slowest = row
+		}
+		if a.Sidecars[0].Missing != "" {
+			o.WithoutRates = append(o.WithoutRates, a.ID)
+		}
+	}
+	o.Map = draw(o.Rows, edges, r.Get("focus"))
+	o.Rows, o.Next = pageOf(r, o.Rows)
+	return o, nil
+}
+
+// examination shares the findings of doctor, which can take seconds, among all pages.
+type examination struct {
+	mu   sync.Mutex
+	last *findings
+}
+
+type findings struct {
+	Problems []doctor.Finding
+	Passed   []doctor.Finding
+
+	began time.Time
+	done  chan struct{}
+}
+
+func (e *examination) load(ctx context.Context, r *request) (any, error) {
+	e.mu.Lock()
+	f := e.last
+	if f == nil || time.Since(f.began) >= examineEvery {
+		f = &findings{began: time.Now(), done: make(chan struct{})}
+		e.last = f
+		go func() {
+			defer close(f.done)
+			// The request for the page ends early, and its events then want the result.
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
+			defer cancel()
+			for _, found := range r.Source.Examine(ctx) {
+				if found.Level == doctor.Warning || found.Level == doctor.Error {
+					f.Problems = append(f.Problems, found)
+				} else {
+					f.Passed = append(f.Passed, found)
+				}
+			}
+			if ctx.Err() != nil {
+				f.Problems = append(f.Problems, doctor.Finding{Check: "doctor", Level: doctor.Warning, Found: "not all checks have ended in time", Fix: r.PlainCommand("doctor")})
+			}
+		}()
+	}
+	e.mu.Unlock()
+	select {
+	case <-f.done:
+		return f, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }

@@ -167,7 +167,8 @@ func (r *request) noApps() *notice {
 	}
 	return &notice{
 		Icon: "app", Title: "No app is running",
-		Text: "Start one with its sidecar, and it appears here.", Command: r.PlainCommand("run", "--app-id", "myapp", "--app-port", "3000", "--", "node", "app.js"),
+		Text:    `Start one with its sidecar, and it appears here. "dapr dashboard --kept" opens the data of apps that have ended.`,
+		Command: r.PlainCommand("run", "--app-id", "myapp", "--app-port", "3000", "--", "node", "app.js"),
 	}
 }
 

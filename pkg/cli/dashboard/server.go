@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
 )
 
 // headerTimeout is the time in which a browser must send the headers of a request.
@@ -43,6 +44,7 @@ type Server struct {
 	mux       *http.ServeMux
 	templates *template.Template
 	menu      []view
+	monitor   traffic.Monitor
 
 	// token and ticket are exchanged for a cookie with the value session. The ticket works once.
 	token, ticket, session string

@@ -64,13 +64,19 @@ func (s *Server) repeat(ctx context.Context, r *request, p part, send func(chang
 }
 
 func (s *Server) follow(ctx context.Context, r *request, p part, send func(change)) {
-	begun := false
-	err := p.follow(ctx, r, func(data any) {
-		send(change{Part: p.name, HTML: s.render(p.name, loaded{r, data}), Append: begun})
-		begun = true
-	})
-	if err != nil && ctx.Err() == nil {
+	for {
+		begun := false
+		err := p.follow(ctx, r, func(data any) {
+			send(change{Part: p.name, HTML: s.render(p.name, loaded{r, data}), Append: begun})
+			begun = true
+		})
+		if err == nil || ctx.Err() != nil {
+			return
+		}
 		send(change{Part: p.name, HTML: s.failure(r, err), Append: begun})
+		if !pause(ctx, refreshEvery) {
+			return
+		}
 	}
 }
 

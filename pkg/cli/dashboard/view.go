@@ -39,6 +39,7 @@ type part struct {
 	// every is the pause between two loads while the page is visible. With 0, the part loads once.
 	every time.Duration
 	// follow replaces load. It runs while the page is visible, and what it sends is appended to the part.
+	// After an error, it begins again.
 	follow func(ctx context.Context, r *request, send func(data any)) error
 }
 

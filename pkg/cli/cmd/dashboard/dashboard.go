@@ -25,7 +25,7 @@ type options struct {
 	port                                   int
 	portGiven                              bool
 
-	kubernetes, allowChanges, readOnly, noBrowser, version bool
+	kubernetes, allowChanges, readOnly, noBrowser, kept, version bool
 }
 
 // NewCmdDashboard returns the command "dapr dashboard".
@@ -47,7 +47,10 @@ Calls of the sidecars carry the API token in DAPR_API_TOKEN.`,
   dapr dashboard --port 9999
 
   # Show a namespace of the current Kubernetes cluster
-  dapr dashboard --kubernetes --namespace shop`,
+  dapr dashboard --kubernetes --namespace shop
+
+  # Show what the apps of another runtime folder have left
+  dapr dashboard --kept --runtime-path /tmp/run`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if opts.version {
@@ -69,6 +72,7 @@ Calls of the sidecars carry the API token in DAPR_API_TOKEN.`,
 	flags.StringVar(&opts.schedulerNamespace, "scheduler-namespace", "dapr-system", "With -k: namespace of the scheduler")
 	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "With -k: allow the page's actions")
 	flags.BoolVar(&opts.readOnly, "read-only", false, "Refuse the page's actions")
+	flags.BoolVar(&opts.kept, "kept", false, "Also open the data of apps that have ended, through a sidecar for each")
 	flags.BoolVar(&opts.noBrowser, "no-browser", false, "Only print the address")
 	flags.BoolVarP(&opts.version, "version", "v", false, "Print the version of the dashboard")
 	for _, name := range []string{"address", "port", "allow-changes"} { // a variable for something else must not open the page to others
@@ -87,6 +91,8 @@ func (opts *options) validate() error {
 		return cmdutil.FlagErrorf("--port %d: use a number from 0 to 65535", opts.port)
 	case opts.namespace == "":
 		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
+	case opts.kept && opts.kubernetes:
+		return cmdutil.FlagErrorf("--kept opens a runtime folder; leave out --kubernetes")
 	case opts.readOnly && opts.allowChanges:
 		return cmdutil.FlagErrorf("give --read-only or --allow-changes, not both")
 	}
@@ -103,6 +109,13 @@ func dashboardRun(ctx context.Context, opts *options) error {
 		return err
 	}
 	defer listener.Close()
+	if opts.kept {
+		stop, err := opts.startKept(ctx, src)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
 	readOnly := opts.readOnly || opts.kubernetes && !opts.allowChanges
 	server := dashboard.New(src, dashboard.Options{ReadOnly: readOnly})
 

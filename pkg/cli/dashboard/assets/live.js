@@ -45,6 +45,7 @@ function apply(change) {
     morph(part, parse(change.html));
   }
   if (atEnd) view.scrollTop = view.scrollHeight;
+  document.dispatchEvent(new Event("part"));
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import "./actions.js";
 import "./controls.js";
+import "./map.js";
 import { connect } from "./live.js";
 
 connect("[data-live], [aria-busy]");

@@ -1,0 +1,155 @@
+package traffic
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+)
+
+// The kinds of nodes.
+const (
+	KindApp       = "app"
+	KindTopic     = "topic"
+	KindStore     = "store"
+	KindComponent = "component"
+)
+
+// Node is something that sends or receives.
+type Node struct {
+	Kind, Name string
+	// Pubsub is the component of a topic.
+	Pubsub string
+}
+
+// Edge is the way of calls or events.
+type Edge struct{ From, To Node }
+
+// count includes the failures in all.
+type count struct{ all, failed float64 }
+
+func (c count) plus(n float64, failed bool) count {
+	c.all += n
+	if failed {
+		c.failed += n
+	}
+	return c
+}
+
+// counters are what a sidecar has counted since its start.
+type counters struct {
+	edges map[Edge]count
+	// handled are the calls and events that the app has got.
+	handled count
+	// latency has, for each upper bound in milliseconds, how many of them were at most that slow.
+	latency map[float64]float64
+}
+
+var (
+	// wanted matches the lines that parse needs. To parse the others would take most of its time.
+	wanted = regexp.MustCompile(`^(# TYPE )?dapr_(component_[a-z_]+_count|component_(pubsub_ingress|input_binding)_latencies|` +
+		`http_client_roundtrip_latency|runtime_service_invocation_res_(recv|sent)_total)`)
+	componentCalls = regexp.MustCompile(`^dapr_component_(state|output_binding|lock|secret|configuration|crypto|conversation)_count$`)
+)
+
+// parse reads the metrics of a sidecar of an app.
+func parse(appID string, text []byte) (counters, error) {
+	var kept bytes.Buffer
+	for line := range bytes.Lines(text) {
+		if wanted.Match(line[:min(len(line), 72)]) {
+			kept.Write(line)
+		}
+	}
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(&kept)
+	if err != nil {
+		return counters{}, fmt.Errorf("read the metrics: %w", err)
+	}
+	c := counters{edges: make(map[Edge]count), latency: make(map[float64]float64)}
+	for name, family := range families {
+		for _, m := range family.GetMetric() {
+			if m.GetCounter() != nil {
+				c.add(Node{Kind: KindApp, Name: appID}, name, m)
+			}
+		}
+	}
+
+	// Only calls of an HTTP app are measured as such. They include those of actors, but not what an app with the
+	// status 200 says of an event.
+	var calls count
+	for _, m := range families["dapr_http_client_roundtrip_latency"].GetMetric() {
+		if path := label(m, "path"); path != "/healthz" && !strings.HasPrefix(path, "/dapr/") {
+			calls = calls.plus(float64(m.GetHistogram().GetSampleCount()), failedStatus(label(m, "status")))
+			c.addLatency(m)
+		}
+	}
+	if calls.all == 0 {
+		for _, m := range slices.Concat(families["dapr_component_pubsub_ingress_latencies"].GetMetric(), families["dapr_component_input_binding_latencies"].GetMetric()) {
+			c.addLatency(m)
+		}
+	}
+	c.handled = count{max(c.handled.all, calls.all), max(c.handled.failed, calls.failed)}
+	return c, nil
+}
+
+func (c *counters) add(app Node, name string, m *dto.Metric) {
+	n, failed := m.GetCounter().GetValue(), label(m, "success") == "false"
+	topic := Node{KindTopic, label(m, "topic"), label(m, "component")}
+	component := Node{Kind: KindComponent, Name: label(m, "component")}
+	var e Edge
+	switch name {
+	case "dapr_runtime_service_invocation_res_recv_total":
+		e, failed = Edge{app, Node{Kind: KindApp, Name: label(m, "src_app_id")}}, failedStatus(label(m, "status"))
+	case "dapr_runtime_service_invocation_res_sent_total":
+		c.handled = c.handled.plus(n, failedStatus(label(m, "status")))
+	case "dapr_component_pubsub_egress_count", "dapr_component_pubsub_egress_bulk_event_count":
+		e = Edge{app, topic}
+	case "dapr_component_pubsub_ingress_count":
+		e, failed = Edge{topic, app}, label(m, "process_status") != "success"
+	case "dapr_component_input_binding_count":
+		e = Edge{component, app}
+	case "dapr_component_state_count":
+		e = Edge{app, Node{Kind: KindStore, Name: component.Name}}
+	default:
+		if componentCalls.MatchString(name) {
+			e = Edge{app, component}
+		}
+	}
+	if e.From == e.To { // no edge, or "dapr invoke", which goes through the app's own sidecar
+		return
+	}
+	c.edges[e] = c.edges[e].plus(n, failed)
+	if e.To == app {
+		c.handled = c.handled.plus(n, failed)
+	}
+}
+
+func (c *counters) addLatency(m *dto.Metric) {
+	for _, b := range m.GetHistogram().GetBucket() {
+		if bound := b.GetUpperBound(); !math.IsNaN(bound) {
+			c.latency[bound] += float64(b.GetCumulativeCount())
+		}
+	}
+}
+
+func label(m *dto.Metric, name string) string {
+	for _, l := range m.GetLabel() {
+		if l.GetName() == name {
+			return l.GetValue()
+		}
+	}
+	return ""
+}
+
+// failedStatus takes a status of HTTP or a code of gRPC.
+func failedStatus(status string) bool {
+	n, _ := strconv.Atoi(status) // 0 is success
+	return n >= 400 || n > 0 && n < 100
+}

@@ -1,0 +1,63 @@
+package traffic
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func metrics(good, failed int) []byte {
+	return fmt.Appendf(nil, `# TYPE dapr_component_pubsub_ingress_count counter
+dapr_component_pubsub_ingress_count{component="bus",process_status="success",topic="orders"} %d
+dapr_component_pubsub_ingress_count{component="bus",process_status="retry",topic="orders"} %d
+# TYPE dapr_runtime_service_invocation_res_recv_total counter
+dapr_runtime_service_invocation_res_recv_total{src_app_id="prices",status="14"} 1
+dapr_runtime_service_invocation_res_recv_total{src_app_id="prices",status="0"} 1
+dapr_runtime_service_invocation_res_recv_total{src_app_id="payment",status="200"} 1
+# TYPE dapr_component_pubsub_ingress_latencies histogram
+dapr_component_pubsub_ingress_latencies_bucket{le="10"} 0
+dapr_component_pubsub_ingress_latencies_bucket{le="20"} %[1]d
+dapr_component_pubsub_ingress_latencies_bucket{le="+Inf"} %[1]d
+dapr_component_pubsub_ingress_latencies_count %[1]d
+`, good, failed)
+}
+
+func TestRates(t *testing.T) {
+	start := time.Now()
+	var s Sidecar
+	add := func(after time.Duration, good, failed int) {
+		c, err := parse("payment", metrics(good, failed))
+		require.NoError(t, err)
+		s.samples = extend(s.samples, []sample{{start.Add(after), c}})
+	}
+	payment, orders := Node{Kind: KindApp, Name: "payment"}, Node{KindTopic, "orders", "bus"}
+	add(0, 10, 1)
+	assert.Equal(t, map[Edge]Rate{
+		{orders, payment}: {Total: 11, Failed: 1, Failing: true},
+		{payment, Node{Kind: KindApp, Name: "prices"}}: {Total: 2, Failed: 1, Failing: true},
+	}, App{"payment", []Sidecar{s}}.Edges(start))
+
+	add(2*time.Second, 28, 3)
+	at := start.Add(2 * time.Second)
+	assert.Equal(t, []Point{{at, Rate{62, 6, true, 20, 2, true}, 15 * time.Millisecond, 19500 * time.Microsecond}},
+		App{"payment", []Sidecar{s, s}}.Points(), "two replicas")
+
+	add(2*time.Minute, 99, 3)
+	assert.Equal(t, Rate{Total: 102, Failed: 3}, App{"payment", []Sidecar{s}}.At(start.Add(2*time.Minute)).Rate, "no rate across a gap")
+
+	add(3*time.Minute, 1, 0)
+	assert.Len(t, s.samples, 1, "the counters have begun again")
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(metrics(1, 2))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		c, _ := parse("payment", text)
+		for e := range c.edges {
+			assert.NotEqual(t, e.From, e.To)
+		}
+	})
+}
