@@ -37,8 +37,8 @@ PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 # The packages whose tests run without the race detector. They link all drivers or Helm, and to compile
 # these a second time would take several minutes. With the detector, pkg/system/socket does nothing, and
 # the library's driver for Kafka fails. The slowest packages start first.
-WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs test/brokers cmd/daprd-all docs/gen docs/man \
-	embed/packchart pkg/cli/doctor pkg/cli/helm pkg/cli/installer $(addprefix pkg/cli/cmd/,doctor initcmd root uninstall upgrade) \
+WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs test/dashboard test/brokers cmd/daprd-all docs/gen docs/man \
+	embed/packchart pkg/cli/doctor pkg/cli/helm pkg/cli/installer pkg/cli/dashboard pkg/cli/dashboard/traffic $(addprefix pkg/cli/cmd/,doctor initcmd root uninstall upgrade) \
 	pkg/runtime/components/all pkg/system/socket)
 # "go test" also compiles the packages that have no tests, so leave them out. The slowest packages start first.
 WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./test/e2e ./test/install ./test/brokers/raced ./...))
@@ -54,7 +54,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test test-with-race test-without-race fuzz test-kubernetes lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows site test-site
+.PHONY: help deps build payload image check test test-with-race test-without-race fuzz test-kubernetes lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -118,10 +118,12 @@ test-windows: payload-windows_amd64 ## test the programs for Windows with wine, 
 	GOOS=windows GOARCH=amd64 $(GOBUILD) -tags payload,$(TAG) -o dist/windows_amd64/ ./cmd/dapr
 	test/windows/run.sh
 
-lint: ## run golangci-lint and shellcheck, and check the code for other platforms
+lint: ## run golangci-lint, shellcheck, ESLint and tsc, and check the code for other platforms
 	@.ci/deps lint
 	$(SETTINGS) $(LINT) run ./...
 	git ls-files -z -- .ci '*.sh' | xargs -0 shellcheck
+	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js pkg/cli/dashboard/assets test/dashboard
+	test/dashboard/node_modules/.bin/tsc --checkJs --project test/dashboard
 	$(RUN) ./test/platforms $(subst _,/,$(filter-out linux_amd64,$(PLATFORMS)))
 	cd test/cluster/kubeone && $(SETTINGS) go vet ./knode
 	cd test/cluster/testapp && $(SETTINGS) go vet ./...
@@ -146,6 +148,11 @@ cross-%:
 
 docs: ## write the generated pages in docs/
 	$(RUN) ./docs/gen
+
+screenshot: ## take docs/dashboard.png, and pictures of all views in .cache/screenshots
+	@.ci/deps screenshot
+	SHOTS=$(CURDIR)/.cache/screenshots $(SETTINGS) $(TEST) ./test/dashboard
+	pngquant --force --strip --nofs --output docs/dashboard.png 128 .cache/screenshots/readme.png
 
 site: ## build the website from docs/, into site/
 	@.ci/deps site

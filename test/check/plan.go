@@ -16,8 +16,9 @@ const (
 
 // moreReads lists what tests read by paths that they compute.
 var moreReads = map[string][]string{
-	"docs/gen":  {"docs/*.md"},
-	"test/docs": {"README.md", "docs/*.md", "docs/*.svg", "docs/session.txt", "samples"},
+	"docs/gen":       {"docs/*.md"},
+	"test/dashboard": {"samples/checkout", "test/dashboard/stories"},
+	"test/docs":      {"README.md", "docs/*.md", "docs/*.svg", "docs/session.txt", "samples"},
 }
 
 // plan says what to check. The lists are sorted.

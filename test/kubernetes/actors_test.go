@@ -34,6 +34,7 @@ func TestActors(t *testing.T) {
 	l.clock(t, "start")
 	c.runSteps(t, []step{
 		{name: "the commands reach actors and reminders", do: actorCommands},
+		{name: "the dashboard shows the cluster", do: dashboard},
 		{name: "a rolling update of the hosts, under workflows", do: l.reminded(underWorkflows(rollingUpdate))},
 		{name: "one scheduler becomes three", do: l.reminded(threeSchedulers)},
 		{name: "the leader of the schedulers is deleted", do: l.reminded(leaderDeleted)},

@@ -1,0 +1,23 @@
+// An order fails, and the map shows where.
+
+import assert from "node:assert/strict";
+
+export default async ({ page, open, check, dapr }) => {
+  const order = (id, item) => dapr("invoke", "-a", "shop", "-m", "orders", "-d", JSON.stringify({ id, item }));
+  await open("");
+  await page.locator(".node.topic").waitFor(); // a subscription is on the map before its first event
+  await order("m1", "hat");
+  await order("m2", "unicorn");
+
+  // The page has not been loaded again.
+  const failed = page.locator(".tag.failed", { hasText: "payment to prices" });
+  await failed.getByText(/^\d+ failed$/).waitFor();
+  await page.locator(".tag", { hasText: "payment to statestore" }).waitFor();
+  await page.locator(".tag", { hasText: "shop to orders" }).waitFor();
+  assert.equal(await failed.getAttribute("href"), "traces?app=payment&errors=1");
+  await check("overview");
+
+  await page.locator(".node", { hasText: "payment" }).focus();
+  await page.keyboard.press("Enter");
+  await page.getByRole("heading", { name: "payment", level: 1 }).waitFor();
+};

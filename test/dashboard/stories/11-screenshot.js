@@ -1,0 +1,23 @@
+// With SHOTS, this takes the picture for the README, under steady traffic.
+
+import { setTimeout as sleep } from "node:timers/promises";
+
+export default async ({ page, open, check, dapr }) => {
+  if (!process.env.SHOTS) return;
+  const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "shop");
+  await open("");
+  let ordering = true;
+  const orders = (async () => {
+    for (let i = 1; ordering; i++) {
+      const body = JSON.stringify({ id: `s${i}`, item: i % 40 ? "hat" : "unicorn" });
+      await (await fetch(`http://127.0.0.1:${httpPort}/v1.0/invoke/shop/method/orders`, { method: "POST", body })).text();
+      await sleep(90 + 70 * Math.sin(i / 12));
+    }
+  })();
+  await sleep(20_000);
+  await page.screenshot({ path: `${process.env.SHOTS}/readme.png` });
+  await open("app?id=prices");
+  await check("app-busy");
+  ordering = false;
+  await orders;
+};

@@ -1,0 +1,59 @@
+// The view of an app: its facts, a call, its log, hostile text, and the end.
+
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+
+export default async ({ page, home, open, check, dapr, start, hostile, hostileShown }) => {
+  const dialog = page.getByRole("dialog");
+  await open("app?id=payment&from=sidecar");
+  await page.getByRole("row", { name: "orders pubsub /orders" }).waitFor();
+  await page.getByRole("row", { name: /statestore state\./ }).waitFor();
+  await page.locator(".log").getByText(/^[\d:.]+ INFO app id: payment$/).waitFor();
+  await check("app");
+
+  await open("app?id=shop");
+  await page.getByLabel("Method").fill("orders");
+  await page.getByLabel("Body").fill(JSON.stringify({ id: hostile, item: "hat" }));
+  await page.getByRole("button", { name: "Call" }).click();
+  await dialog.getByText("Thank you!").waitFor();
+  assert.match(await dialog.locator(".command").innerText(), /^dapr invoke --app-id shop --method orders --verb POST --data \$'/);
+  await check("app-called");
+  await page.keyboard.press("Escape");
+  const withoutColour = hostileShown.replace("\\x1b[31m", ""); // log files have no colours
+  await page.locator(".log").getByText(`Order ${withoutColour}: 1 x hat`).waitFor();
+
+  // This app subscribes to a topic with a hostile name, and prints thousands of lines.
+  const noisy = { appID: "noisy", appDirPath: ".", appPort: 0, command: ["node", "noisy.mjs", hostile] };
+  writeFileSync(`${home}/testdata/dapr.yaml`, JSON.stringify({ version: 1, apps: [noisy] }));
+  await start(/up and running!/, "run", "-f", `${home}/testdata`);
+  await open("");
+  await page.locator(".node.topic", { hasText: hostileShown }).waitFor();
+  await check("overview-hostile");
+  await open("app?id=" + encodeURIComponent(hostile));
+  await page.getByRole("heading", { name: hostileShown }).waitFor();
+  await open("app?id=noisy");
+  await page.getByRole("link", { name: hostileShown }).waitFor();
+  await dapr("invoke", "-a", "noisy", "-m", "print");
+  await page.locator(".log").getByText("line 5000 of the noise").waitFor();
+  assert.ok((await page.locator(".log p").count()) < 3100, "the page keeps only the last lines");
+  assert.ok(!(await page.content()).includes("swordfish"), "the settings of a subscription stay in the sidecar");
+
+  await page.keyboard.press("/");
+  await page.keyboard.type("LINE 17 of");
+  await page.keyboard.press("Enter");
+  await page.locator(".log mark").waitFor();
+  assert.deepEqual(await page.locator(".log p > span").allInnerTexts(), ["line 17 of the noise"]);
+  await check("app-hostile");
+
+  await page.getByRole("button", { name: "Stop" }).click();
+  await dialog.getByText("dapr stop noisy").waitFor();
+  await check("app-confirm");
+  await page.keyboard.press("Enter"); // the focus is on Cancel
+  await dialog.waitFor({ state: "hidden" });
+  assert.match(await dapr("list"), /noisy/);
+  await page.getByRole("button", { name: "Stop" }).click();
+  await dialog.getByRole("button", { name: "Confirm" }).click();
+  await dialog.getByText("noisy has stopped").waitFor();
+  await dialog.getByRole("link", { name: "Close" }).click();
+  await page.getByText("noisy is not running").waitFor();
+};
