@@ -183,6 +183,7 @@ homebrew_casks:
       - man/man1/dapr-completion.1
       - man/man1/dapr-components.1
       - man/man1/dapr-configurations.1
+      - man/man1/dapr-dashboard.1
       - man/man1/dapr-doctor.1
       - man/man1/dapr-image-push.1
       - man/man1/dapr-image-save.1
