@@ -26,6 +26,8 @@ const (
 	KeyRunName    = "runTemplateName"
 	// KeyAppExitCode replaces KeyAppPID while an app that has exited waits for its next start.
 	KeyAppExitCode = "appExitCode"
+	// KeyRestart is the number of the last request of "dapr restart" after which the app has come up or exited.
+	KeyRestart = "appRestart"
 )
 
 // AppExitCode returns the exit code of an app that has exited and waits for its next start.

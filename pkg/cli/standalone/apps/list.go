@@ -1,4 +1,4 @@
-// Package apps lists and stops the apps that run on this machine.
+// Package apps lists, restarts and stops the apps that run on this machine.
 package apps
 
 import (

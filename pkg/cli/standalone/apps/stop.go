@@ -1,7 +1,6 @@
 package apps
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,13 +49,34 @@ func StopFile(ctx context.Context, l layout.Layout, path string, appIDs []string
 	if len(found) == 0 {
 		return nil, fmt.Errorf("no app of %s is running", path)
 	}
+	return stopWhole(ctx, l, found)
+}
+
+// StopAll ends all apps and sidecars of the runtime folder and waits until their processes have ended. It returns the
+// ids of the apps, sorted.
+func StopAll(ctx context.Context, l layout.Layout) ([]string, error) {
+	running, err := instances.List(l.Instances())
+	if err != nil || len(running) == 0 {
+		return nil, err
+	}
+	stopped, err := stopWhole(ctx, l, running)
+	return slices.Compact(stopped), err
+}
+
+// stopWhole ends runs together with the CLIs that have started them, and returns the ids of their apps.
+func stopWhole(ctx context.Context, l layout.Layout, found []instances.Instance) ([]string, error) {
 	var stopped []string
 	for _, i := range found {
 		stopped = append(stopped, i.AppID)
 	}
 	// The apps finish their running work together, and end one after the other.
 	limit := pauseTime + stopTimeout + time.Duration(len(found)-1)*endTime
-	return stopped, stop(ctx, l, found, limit, func(i Instance) int { return cmp.Or(i.CLIPID, i.DaprdPID) })
+	return stopped, stop(ctx, l, found, limit, func(i Instance) int {
+		if i.CLIPID > 0 && !i.abandoned() {
+			return i.CLIPID
+		}
+		return i.DaprdPID
+	})
 }
 
 // stop ends runs. target returns the process that is asked to end a run.

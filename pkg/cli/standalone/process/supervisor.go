@@ -165,10 +165,11 @@ func (s *Supervisor) killAll() error {
 	return err
 }
 
-// sweep removes the stop file, and the sockets and the registry entry of a sidecar that was killed.
+// sweep removes the stop file, the restart file, and the sockets and the registry entry of a sidecar that was killed.
 func (f Footprint) sweep() error {
 	_ = os.Remove(StopFile(f.Registry, f.Sidecar)) // only the apps of a run file have one
-	_, err := instances.List(f.Registry)           // removes the entries of sidecars that have ended
+	_ = os.Remove(RestartFile(f.Registry, f.Sidecar))
+	_, err := instances.List(f.Registry) // removes the entries of sidecars that have ended
 	errs := []error{err}
 	for _, path := range f.Sockets {
 		if stale, err := unixsocket.Stale(path); err == nil && stale { // else it belongs to another run

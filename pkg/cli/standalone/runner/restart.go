@@ -19,6 +19,12 @@ const (
 	longestPause = 30 * time.Second
 )
 
+// The causes of a restart, for a message.
+const (
+	hasChanged   = " has changed"
+	restartAsked = "A restart was requested"
+)
+
 // wait waits until the app ends for good, or the sidecar ends, or asked does. err tells why the app
 // could not start again.
 func (r *run) wait(asked context.Context) (err error) {
@@ -27,11 +33,11 @@ func (r *run) wait(asked context.Context) (err error) {
 	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
 	for err == nil {
 		begun := time.Now()
-		file := r.waitOnce(asked, r.changes)
+		cause := r.waitOnce(asked, r.changes)
 		if time.Since(begun) > longestPause {
 			pauses.Reset()
 		}
-		if !r.startsAgain(asked, file, r.changes, pauses.Next()) {
+		if !r.startsAgain(asked, cause, r.changes, pauses.Next()) {
 			return nil
 		}
 		if err = r.restartApp(asked); err != nil && len(r.Watch) > 0 {
@@ -42,13 +48,13 @@ func (r *run) wait(asked context.Context) (err error) {
 	return err
 }
 
-// startsAgain reports whether the app must start again, after a pause if it has ended. file is the
-// one that has changed while the app was running, or "".
-func (r *run) startsAgain(asked context.Context, file string, changes <-chan string, pause time.Duration) bool {
+// startsAgain reports whether the app must start again, after a pause if it has ended. cause is the
+// result of waitOnce.
+func (r *run) startsAgain(asked context.Context, cause string, changes <-chan string, pause time.Duration) bool {
 	if r.app == nil || r.sidecar.Ended() || asked.Err() != nil {
 		return false
 	}
-	if file == "" {
+	if cause == "" {
 		code := process.ExitCode(r.app.State)
 		var over <-chan time.Time // stays nil if only a change starts the app
 		when := "when a file changes"
@@ -63,14 +69,17 @@ func (r *run) startsAgain(asked context.Context, file string, changes <-chan str
 		select {
 		case <-over:
 			return true
-		case file = <-changes:
+		case file := <-changes:
+			cause = file + hasChanged
+		case r.restart = <-r.restarts:
+			cause = restartAsked
 		case <-r.sidecar.Done:
 			return false
 		case <-asked.Done():
 			return false
 		}
 	}
-	r.say(r.Report.Info, "%s%s has changed, and the app starts again", r.label, file)
+	r.say(r.Report.Info, "%s%s, and the app starts again", r.label, cause)
 	return true
 }
 
@@ -81,7 +90,16 @@ func (r *run) noteExit(code int, when string) {
 	delete(r.record, instances.KeyAppPID)
 	r.record[instances.KeyAppExitCode] = strconv.Itoa(code)
 	r.register(instances.KeyAppLog, r.logs.App)
+	r.answerRestart()
 	r.warn("the " + text)
+}
+
+// answerRestart ends the wait of "dapr restart", if there is one.
+func (r *run) answerRestart() {
+	if r.restart > 0 {
+		r.record[instances.KeyRestart], r.restart = strconv.FormatInt(r.restart, 10), 0
+		r.register(instances.KeyAppLog, r.logs.App)
+	}
 }
 
 // restartApp ends what is left of the app and starts it again. The sidecar keeps running.

@@ -97,6 +97,13 @@ type run struct {
 	// changes has the names of changed files, and stopWatching ends them. Both are nil without Watch.
 	changes      chan string
 	stopWatching func()
+	// restarts delivers the requests of "dapr restart" until stopRestarts is called. Both are nil without an app.
+	restarts     <-chan int64
+	stopRestarts func()
+	// restart is the request that waits for the app to come up or exit, or 0.
+	restart int64
+	// typed is the pipe from which each start of the app reads the terminal, or nil.
+	typed *os.File
 	// appPort is nil if the app has no port, or listens on it.
 	appPort *appPort
 	// survived fires when an app without a port has run long enough in the background to count as started.
@@ -135,6 +142,12 @@ func (r *run) close() error {
 	if r.stopWatching != nil {
 		r.stopWatching()
 	}
+	if r.stopRestarts != nil {
+		r.stopRestarts()
+	}
+	if r.typed != nil {
+		_ = r.typed.Close() // nothing was written to it
+	}
 	if r.stopHosting != nil {
 		r.stopHosting()
 	}
@@ -160,6 +173,9 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 	}
 	if err := r.startSidecar(); err != nil {
 		return false, err
+	}
+	if len(r.Command) > 0 {
+		r.restarts, r.stopRestarts = process.WatchRestartFile(process.RestartFile(r.Layout.Instances(), r.sidecar.PID))
 	}
 	if ready, err = r.awaitSidecar(ctx); err != nil {
 		return false, err
@@ -195,6 +211,8 @@ func (r *run) openApp(ctx context.Context) error {
 	case r.appPort != nil:
 	case r.Background != nil: // nobody would see that it fails right after its start
 		r.survived = time.After(r.Background.survival)
+	case r.restart > 0:
+		r.survived = time.After(survivalTime)
 	default:
 		r.markUp()
 	}
@@ -205,6 +223,7 @@ func (r *run) openApp(ctx context.Context) error {
 func (r *run) markUp() {
 	r.wasUp.Store(true)
 	r.onUp()
+	r.answerRestart()
 }
 
 // checkPort prints once that the app listens on its port, or why it cannot be called.
@@ -256,12 +275,10 @@ func (r *run) startApp() error {
 	cmd := exec.Command(r.Command[0], r.Command[1:]...)
 	cmd.Env = r.appEnv(r.ports)
 	cmd.Dir = r.Dir
-	started, err := r.connectInput(cmd)
-	if err != nil {
+	if err := r.connectInput(cmd); err != nil {
 		return err
 	}
 	app, err := process.Launch(r.supervisor, process.AppPart, cmd, r.appOutput(r.Out), r.appOutput(r.Err))
-	started()
 	if err != nil {
 		return fmt.Errorf("start the app: %w", err)
 	}
@@ -269,30 +286,30 @@ func (r *run) startApp() error {
 	return nil
 }
 
-// connectInput connects the standard input of the app. Call the returned function when the
-// app has started.
+// connectInput connects the standard input of the app.
 //
 // The app cannot read from the terminal itself: it is in a background process group, and
 // the system stops such processes when they read from a terminal.
-func (r *run) connectInput(cmd *exec.Cmd) (started func(), err error) {
+func (r *run) connectInput(cmd *exec.Cmd) error {
 	if r.In == nil || !r.InTerminal {
 		if r.In != nil {
 			cmd.Stdin = r.In
 		}
-		return func() {}, nil
+		return nil
 	}
-	pr, pw, err := os.Pipe()
-	if err != nil {
-		return nil, fmt.Errorf("make a pipe: %w", err)
-	}
-	cmd.Stdin = pr
-	return func() {
-		_ = pr.Close() // the app has its own copy
+	if r.typed == nil { // a second reader of the terminal would take lines from the first
+		pr, pw, err := os.Pipe()
+		if err != nil {
+			return fmt.Errorf("make a pipe: %w", err)
+		}
+		r.typed = pr
 		go func() {
 			process.ForwardTerminal(pw, r.In)
 			_ = pw.Close()
 		}()
-	}, nil
+	}
+	cmd.Stdin = r.typed
+	return nil
 }
 
 func (r *run) appOutput(screen io.Writer) *logs.Output {
@@ -365,9 +382,9 @@ func (r *run) register(logKey string, log *logs.File) {
 	}
 }
 
-// waitOnce waits until the app or the sidecar ends, or asked does, or a file has changed, which it
+// waitOnce waits until the app or the sidecar ends, or asked does, or there is a cause for a restart, which it
 // returns.
-func (r *run) waitOnce(asked context.Context, changes <-chan string) (file string) {
+func (r *run) waitOnce(asked context.Context, changes <-chan string) (cause string) {
 	var appDone <-chan struct{} // stays nil without an app
 	if r.app != nil {
 		appDone = r.app.Done
@@ -386,8 +403,10 @@ func (r *run) waitOnce(asked context.Context, changes <-chan string) (file strin
 			return ""
 		case <-asked.Done():
 			return ""
-		case file = <-changes:
-			return file
+		case file := <-changes:
+			return file + hasChanged
+		case r.restart = <-r.restarts:
+			return restartAsked
 		case <-r.survived:
 			if !r.app.Ended() {
 				r.markUp()

@@ -1,0 +1,91 @@
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+// RestartTimeout is how long Restart waits for one run of an app, unless its context has a deadline.
+const RestartTimeout = 2 * time.Minute
+
+// Restart ends an app after its running work, starts it again, and waits until it can be called. Its sidecar keeps
+// running. Several runs of the app restart one after the other. The error wraps sidecarapi.ErrAppNotFound if the app
+// does not run.
+func Restart(ctx context.Context, l layout.Layout, appID string) error {
+	running, err := instances.List(l.Instances())
+	if err != nil {
+		return err
+	}
+	found := slices.DeleteFunc(slices.Clone(running), func(i instances.Instance) bool { return i.AppID != appID })
+	if len(found) == 0 {
+		return sidecarapi.AppNotFound(appID, running)
+	}
+	for _, entry := range found {
+		if err := describe(entry).restart(ctx, l); err != nil {
+			return fmt.Errorf("restart the app %s: %w", appID, err)
+		}
+	}
+	return nil
+}
+
+func (i Instance) restart(ctx context.Context, l layout.Layout) error {
+	if i.abandoned() {
+		return fmt.Errorf(`its "dapr run" has ended: use "dapr stop %s", and run it again`, i.AppID)
+	}
+	request, err := process.AskForRestart(process.RestartFile(l.Instances(), i.DaprdPID))
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && i.Command == "":
+		return errors.New(`"dapr run" has not started it, only its sidecar runs here: restart it where you started it`)
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf(`its "dapr run" is ending, or of an older version: use "dapr stop %s", and run it again`, i.AppID)
+	case err != nil:
+		return err
+	}
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		deadline = time.Now().Add(RestartTimeout)
+	}
+	up := false
+	err = process.Poll(ctx, deadline, func() (done bool, err error) {
+		up, err = i.restarted(l, request)
+		return up, err
+	})
+	switch {
+	case up || err != nil:
+		return err
+	case errors.Is(ctx.Err(), context.Canceled):
+		return errors.New("the wait was interrupted; the restart goes on")
+	case i.AppPort > 0:
+		return fmt.Errorf(`it does not listen on port %d in time; nothing was stopped, see "dapr logs %s"`, i.AppPort, i.AppID)
+	}
+	return fmt.Errorf(`it has not started in time; nothing was stopped, see "dapr logs %s"`, i.AppID)
+}
+
+// restarted reports whether the app can be called after a request. It returns an error if that will not happen.
+func (i Instance) restarted(l layout.Layout, request int64) (bool, error) {
+	running, err := instances.Find(l.Instances(), i.AppID)
+	if err != nil {
+		return false, err
+	}
+	at := slices.IndexFunc(running, func(other instances.Instance) bool { return other.PID == i.DaprdPID })
+	if at < 0 || Abandoned(running[at]) {
+		return false, fmt.Errorf(`its run has ended; see "dapr logs %s"`, i.AppID)
+	}
+	if served, _ := strconv.ParseInt(running[at].Extended[instances.KeyRestart], 10, 64); served < request { // 0 before the first
+		return false, nil
+	}
+	if code, exited := running[at].AppExitCode(); exited {
+		return false, fmt.Errorf(`it exited with code %d; see "dapr logs %s"`, code, i.AppID)
+	}
+	return true, nil
+}
