@@ -27,6 +27,8 @@ type broker struct {
 	events   *outbound.Target // for the app
 	features []contrib.Feature
 	scopes   scopes
+	// consumerID is the app's name at the broker.
+	consumerID string
 	// prefix is put before the names of topics.
 	prefix string
 	// internal has an *internalTopic for the name of each topic that other blocks use.
@@ -48,7 +50,7 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 	br := &broker{
 		PubSub: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
 		events:   outbound.FromComponent(b.o.Rules, spec, nil),
-		features: driver.Features(), scopes: newScopes(spec, b.o.AppID),
+		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 	}
 	if d, ok := driver.(Declarer); ok {
 		br.Behaviour = d.Behaviour()

@@ -44,6 +44,12 @@ type consumer struct {
 	// stuck counts the events that the sidecar has had for longer than blockedAfter.
 	stuck atomic.Int64
 
+	// endSession ends the current subscription at the broker.
+	endSession atomic.Pointer[context.CancelCauseFunc]
+	// replaying is held during a replay of dead letters, and tally is their last count.
+	replaying *semaphore.Weighted
+	tally     atomic.Pointer[tally]
+
 	// These keep a flood of failures out of the log.
 	warnings   *rate.Limiter
 	blockedLog rate.Sometimes
@@ -54,7 +60,7 @@ func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer 
 	c := &consumer{
 		block: b, broker: br, topic: s.Topic, send: send, places: newPlaces(least, most),
 		room: semaphore.NewWeighted(maxHeldBytes), leastSize: maxHeldBytes / max(maxHeld, most),
-		warnings: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute},
+		warnings: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute}, replaying: semaphore.NewWeighted(1),
 	}
 	c.current.Store(s)
 	return c
@@ -65,8 +71,10 @@ func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer 
 // It returns when the context has ended and the running events are processed.
 func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 	defer c.block.watchers.subscribe(topicName{c.broker.name, c.topic})()
+	defer c.block.running.add(c)()
 	for ctx.Err() == nil {
 		session, cancel := context.WithCancelCause(ctx)
+		c.endSession.Store(&cancel)
 		var events iter.Seq2[*Delivery, error]
 		var end func()
 		err := outbound.Do(session, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
@@ -83,7 +91,7 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 		}
 		cancel(nil)
 		switch {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, errors.Is(context.Cause(session), errPurged):
 		case errors.Is(context.Cause(session), errAbsent):
 			c.block.log.Warn("the app is away, so its events wait at the broker", "component", c.broker.name, "topic", c.topic)
 			_ = c.block.o.App.WaitListening(ctx) // fails only at the end

@@ -26,6 +26,8 @@ type event struct {
 	free func(failed bool)
 	// endSession hands all events of the subscription back to the broker.
 	endSession context.CancelCauseFunc
+	// attempted is the traceparent of the last attempt, if that had a span.
+	attempted string
 }
 
 // The results of an event in the metrics.
@@ -120,7 +122,7 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 			return statusDrop
 		case deadLetter:
 			e.freePlace(true)
-			return e.bury(ctx, s)
+			return e.bury(ctx, s, err)
 		case waitForApp:
 			e.waitForApp(wanted, &away, err)
 			continue
@@ -231,14 +233,14 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 		var span trace.Span
 		running, link, span = t.Start(running, trace.SpanKindConsumer, "pubsub/"+c.topic, tracing.Link(e.trace),
 			attribute.String("messaging.system", "pubsub"), attribute.String("messaging.destination.name", e.topic))
-		sent.trace = Trace(link)
+		sent.trace, e.attempted = Trace(link), link.Parent
 		defer func() { tracing.End(span, err) }()
 	}
 	return outbound.Do(running, c.broker.attempts(s), 0, func(ctx context.Context) error { return c.send(ctx, s, path, &sent) })
 }
 
 // bury publishes the message to the dead-letter topic. It tries again until that works, or until ctx ends.
-func (e *event) bury(ctx context.Context, s *subscription) (status string) {
+func (e *event) bury(ctx context.Context, s *subscription, reason error) (status string) {
 	c, m := e.consumer, e.message
 	data := m.Data
 	if id := e.id(); c.broker.IgnoresKnownIDs && !s.raw && id != "" && e.text(contrib.SpecVersionField) != "" {
@@ -248,7 +250,7 @@ func (e *event) bury(ctx context.Context, s *subscription) (status string) {
 	}
 	err := outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(ctx context.Context) error {
 		err := c.block.send(ctx, c.broker, &contrib.PublishRequest{
-			Data: data, Topic: s.DeadLetterTopic, Metadata: m.Metadata, ContentType: m.ContentType,
+			Data: data, Topic: s.DeadLetterTopic, Metadata: e.withOrigin(reason), ContentType: m.ContentType,
 		})
 		if err != nil {
 			c.block.log.Error("cannot publish to the dead-letter topic; trying again", "component", c.broker.name, "topic", s.DeadLetterTopic, "error", err)

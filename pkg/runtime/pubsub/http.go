@@ -28,7 +28,7 @@ func (b *Block) Routes() []httpapi.Route {
 			Name: name, Handler: h,
 		}
 	}
-	return []httpapi.Route{
+	return append([]httpapi.Route{
 		route("/v1.0/publish/{pubsub}/{topic...}", "v1", "PublishEvent", b.publish),
 		route("/v1.0/publish/bulk/{pubsub}/{topic...}", "v1", "BulkPublishEvent", b.publishBulk),
 		route("/v1.0-alpha1/publish/bulk/{pubsub}/{topic...}", "v1alpha1", "BulkPublishEvent", b.publishBulk),
@@ -36,7 +36,7 @@ func (b *Block) Routes() []httpapi.Route {
 			Methods: []string{http.MethodGet}, Path: "/v1.0-alpha1/watch/{pubsub}/{topic...}", Group: subscribeGroup, Version: "v1alpha1",
 			ErrorCategory: errorCategory, Name: "WatchTopic", Handler: b.watch,
 		},
-	}
+	}, b.operatorRoutes()...)
 }
 
 func (b *Block) publish(w http.ResponseWriter, r *http.Request) error {

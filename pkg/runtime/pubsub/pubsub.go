@@ -64,6 +64,7 @@ type Block struct {
 	brokers       *component.Set[*broker]
 	subscriptions subscriptions
 	watchers      watchers
+	running       running
 	warned        warnings
 	// onBulkTopicEvent remembers which name a gRPC app has for it.
 	onBulkTopicEvent *app.Renamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse]

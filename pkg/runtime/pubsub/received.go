@@ -37,7 +37,7 @@ type received struct {
 func receive(d *Delivery, pubsub, topic string, raw bool) (*received, error) {
 	m := d.NewMessage
 	e := &received{message: m, body: m.Data, topic: strings.ToValidUTF8(topic, "\uFFFD")}
-	isObject := !raw && bytes.HasPrefix(bytes.TrimSpace(m.Data), []byte("{")) && json.Valid(m.Data)
+	isObject := !raw && objectOf(m.Data) != nil
 	if !isObject || e.isBinaryMode() {
 		var err error
 		if e.body, err = wrap(d, pubsub, topic, raw); err != nil {

@@ -14,6 +14,7 @@ var (
 	onlyHTTP = []string{
 		"DeactivateActor", "Healthz", "HealthzOutbound", "ListActors", "ListStateKeys", "ShowActorState", "WatchTopic",
 		"ChangeWorkflowInstance", "ExplainWorkflowInstance", "GetWorkflowHistory", "GetWorkflowInstance", "ListWorkflowInstances", "StartWorkflowInstance",
+		"ListTopics", "ListTopicSubscribers", "PeekTopic", "PurgeTopic", "ReplayDeadLetters",
 	}
 	onlyGRPC = []string{"DeleteBulkState", "SubscribeActorEvents", "SubscribeTopicEvents", "UnregisterActorRemindersByType"}
 )

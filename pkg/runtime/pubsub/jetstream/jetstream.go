@@ -38,6 +38,8 @@ type driver struct {
 	app  string
 	conn *nats.Conn
 	js   jetstream.JetStream
+	// sessions has each running *session as a key.
+	sessions sync.Map
 
 	mu sync.Mutex
 	// connection ends when the current connection breaks.
@@ -132,7 +134,11 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	var options []jetstream.PublishOpt
 	if json.Unmarshal(req.Data, &event) == nil && event.ID != "" && event.SpecVersion != "" {
 		// The topics of a stream share their IDs, and a header cannot have all characters.
-		options = append(options, jetstream.WithMsgID(hash(req.Topic, event.Source, event.ID)))
+		parts := []string{req.Topic, event.Source, event.ID}
+		if by := pubsub.FailedBy(req.Metadata); by != "" {
+			parts = append(parts, by)
+		}
+		options = append(options, jetstream.WithMsgID(hash(parts...)))
 	}
 	m := nats.NewMsg(req.Topic)
 	m.Data = req.Data
@@ -141,9 +147,16 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 			m.Header.Set(name, value)
 		}
 	}
+	if origin := req.Metadata[pubsub.OriginKey]; origin != "" && len(origin) <= 2*maxHeader {
+		m.Header.Set(pubsub.OriginKey, origin)
+	}
 	ctx, cancel := d.whileConnected(ctx)
 	defer cancel()
 	ack, err := d.js.PublishMsg(ctx, m, options...)
+	if errors.Is(err, nats.ErrMaxPayload) && m.Header.Get(pubsub.OriginKey) != "" { // the dead letter matters more
+		m.Header.Del(pubsub.OriginKey)
+		ack, err = d.js.PublishMsg(ctx, m, options...)
+	}
 	if errors.Is(err, context.Canceled) {
 		return context.Cause(ctx)
 	}

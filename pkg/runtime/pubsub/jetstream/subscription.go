@@ -13,6 +13,7 @@ import (
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
@@ -45,6 +46,8 @@ type session struct {
 	mu sync.Mutex
 	// held has the events that are not settled, by their number in the stream.
 	held map[uint64]jetstream.Msg
+	// postponed has, for events that wait at the server, the subject for an answer.
+	postponed map[uint64]string
 }
 
 // begin creates the consumer, unless it exists.
@@ -61,7 +64,8 @@ func (d *driver) begin(ctx context.Context, topic string) (s *session, err error
 		}
 	}
 	config := d.settings.consumer(topic)
-	if config.Durable, err = d.findConsumer(ctx, stream, topic); err != nil {
+	config.Description = d.app
+	if config.Durable, err = d.findConsumer(ctx, stream, d.app, topic); err != nil {
 		return nil, err
 	}
 	if d.settings.AckWait == 0 && config.Durable == firstConsumerName(d.app, topic) {
@@ -71,7 +75,8 @@ func (d *driver) begin(ctx context.Context, topic string) (s *session, err error
 	if err != nil {
 		return nil, err
 	}
-	s = &session{driver: d, topic: topic, consumer: consumer, info: consumer.CachedInfo(), held: make(map[uint64]jetstream.Msg)}
+	s = &session{driver: d, topic: topic, consumer: consumer, info: consumer.CachedInfo(), held: make(map[uint64]jetstream.Msg), postponed: make(map[uint64]string)}
+	d.sessions.Store(s, true)
 	// The app can have events for longer than ctx lasts.
 	alive, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stop = stop
@@ -101,9 +106,9 @@ func (s *settings) consumer(topic string) jetstream.ConsumerConfig {
 
 // findConsumer returns the name of the app's consumer. One that the first release has made stays in use, because
 // it has the app's position.
-func (d *driver) findConsumer(ctx context.Context, stream, topic string) (string, error) {
-	current := consumerName(d.app, topic)
-	for _, name := range []string{current, firstConsumerName(d.app, topic)} {
+func (d *driver) findConsumer(ctx context.Context, stream, app, topic string) (string, error) {
+	current := consumerName(app, topic)
+	for _, name := range []string{current, firstConsumerName(app, topic)} {
 		if name == "" {
 			continue
 		}
@@ -220,27 +225,43 @@ func (s *session) take(m jetstream.Msg) *held {
 		return nil
 	}
 	s.held[number] = m
+	delete(s.postponed, number)
 	settle := func(answer func() error) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.held, number)
 		return answer()
 	}
-	message := &contrib.NewMessage{Topic: m.Subject(), Data: m.Data(), Metadata: map[string]string{"Topic": m.Subject()}}
-	for _, name := range pubsub.ContextHeaders {
-		if value := m.Headers().Get(name); value != "" {
-			message.Metadata[name] = value
-		}
-	}
 	event := &held{number: number, Delivery: pubsub.Delivery{
-		NewMessage: message, ID: strconv.FormatUint(number, 10) + " " + strconv.FormatInt(about.Timestamp.UnixNano(), 10),
+		NewMessage: newMessage(m.Subject(), m.Data(), m.Headers()), ID: deliveryID(number, about.Timestamp),
 		Acknowledge: func() error { return settle(m.Ack) },
-		Postpone:    func(pause time.Duration) error { return settle(func() error { return m.NakWithDelay(pause) }) },
+		Postpone: func(pause time.Duration) error {
+			return settle(func() error {
+				if len(s.postponed) < maxRemembered {
+					s.postponed[number] = m.Reply()
+				}
+				return m.NakWithDelay(pause)
+			})
+		},
 	}}
 	if s.settings.counts() {
 		event.Failures = int(about.NumDelivered) - 1
 	}
 	return event
+}
+
+func newMessage(subject string, data []byte, header nats.Header) *contrib.NewMessage {
+	message := &contrib.NewMessage{Topic: subject, Data: data, Metadata: map[string]string{"Topic": subject}}
+	for _, name := range pubsub.ContextHeaders {
+		if value := header.Get(name); value != "" {
+			message.Metadata[name] = value
+		}
+	}
+	return message
+}
+
+func deliveryID(number uint64, stored time.Time) string {
+	return strconv.FormatUint(number, 10) + " " + strconv.FormatInt(stored.UnixNano(), 10)
 }
 
 // renew tells the server again and again not to send the held events to anybody else.
@@ -273,6 +294,7 @@ func (s *session) watch(ctx context.Context) {
 
 // end hands the events back that the app has not processed.
 func (s *session) end() {
+	s.sessions.Delete(s)
 	s.stop()
 	s.running.Wait()
 	for _, number := range slices.Sorted(maps.Keys(s.held)) {

@@ -29,6 +29,8 @@ type driver struct {
 	// timeout and interval are processingTimeout and redeliverInterval.
 	timeout, interval time.Duration
 
+	inspection inspection
+
 	mu sync.Mutex
 	// left has, by topic, the consumers of sessions that could not hand their events back.
 	left map[string][]string

@@ -178,21 +178,27 @@ func (s *session) readPostponed(ctx context.Context) ([]*pubsub.Delivery, error)
 	return []*pubsub.Delivery{s.hold(ctx, messages[0], e)}, nil
 }
 
-// hold converts what the library's driver has published.
+// message converts what the library's driver has published.
+func message(topic string, m redis.XMessage) *contrib.NewMessage {
+	data, _ := m.Values["data"].(string)
+	converted := &contrib.NewMessage{Topic: topic, Data: []byte(data)}
+	if text, ok := m.Values["metadata"].(string); ok {
+		_ = json.Unmarshal([]byte(text), &converted.Metadata) // as in the library's driver, an event needs no metadata
+	}
+	return converted
+}
+
 func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.Delivery {
 	id, failures := e.id, e.failures
 	s.held.Store(id, true)
-	data, _ := m.Values["data"].(string)
-	message := &contrib.NewMessage{Topic: s.topic, Data: []byte(data)}
-	if text, ok := m.Values["metadata"].(string); ok {
-		_ = json.Unmarshal([]byte(text), &message.Metadata) // as in the library's driver, an event needs no metadata
-	}
+	converted := message(s.topic, m)
+	delete(converted.Metadata, pubsub.OriginKey) // it is not for the subscribers of a dead-letter topic
 	postpone := func(pause time.Duration) {
 		s.held.Delete(id)
 		s.postponed.Add(entry{id, failures + 1, e.since}, pause)
 	}
 	return &pubsub.Delivery{
-		NewMessage: message, ID: id, Failures: failures,
+		NewMessage: converted, ID: id, Failures: failures,
 		Acknowledge: func() error {
 			err := s.conn.XAck(context.WithoutCancel(ctx), s.topic, s.group, id).Err()
 			if err != nil {

@@ -1,0 +1,209 @@
+package pubsub
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+const (
+	// maxScanned is how many events of a topic one request reads.
+	maxScanned = 10_000
+	// maxReplayed is how many dead letters one request replays.
+	maxReplayed = 100
+	// recountAfter is when a count of dead letters begins again, because the broker may have removed old ones.
+	recountAfter = time.Minute
+	// placeTimeout is how long a replay waits while the app is busy with other events.
+	placeTimeout = time.Minute
+)
+
+// deadLetters are those of a running subscription, for one request.
+type deadLetters struct {
+	*consumer
+	inspector Inspector
+	s         *subscription
+	settled   *settled
+}
+
+// letter is a dead letter as the event that the app has failed.
+type letter struct {
+	*received
+	stored *Stored
+	origin topicapi.Origin
+	// traceParent is that of the failure.
+	traceParent string
+}
+
+// tally is a count of dead letters that the next request continues.
+type tally struct {
+	topicapi.Count
+	of      string // the dead-letter topic and the record of settled ones
+	begun   time.Time
+	scanned Position
+}
+
+func (c *consumer) deadLetters(ctx context.Context, in Inspector) (*deadLetters, error) {
+	d := &deadLetters{consumer: c, inspector: in, s: c.current.Load()}
+	if !c.broker.mayRead(d.s.DeadLetterTopic) {
+		return nil, errForbidden(c.broker.name, d.s.DeadLetterTopic, c.block.o.AppID)
+	}
+	note, err := in.Note(ctx, d.deadTopic(), d.noteName())
+	if err == nil {
+		d.settled, err = parseSettled(note)
+	}
+	return d, err
+}
+
+func (d *deadLetters) deadTopic() string { return d.broker.prefix + d.s.DeadLetterTopic }
+func (d *deadLetters) noteName() string  { return d.broker.consumerID + "||" + d.topic }
+
+// scan calls visit with the dead letters after a position until it returns false. It returns the position that it
+// has reached, and whether more can follow.
+func (d *deadLetters) scan(ctx context.Context, after Position, visit func(*letter) bool) (reached Position, more bool, err error) {
+	for scanned, again := 0, true; again; {
+		again = false
+		for stored, err := range d.inspector.Stored(ctx, d.deadTopic(), after) {
+			if err != nil {
+				return after, false, err
+			}
+			if after, again = d.settled.end(stored.Position); again {
+				break
+			}
+			l, err := d.letter(stored)
+			if err != nil {
+				return after, false, err
+			}
+			if scanned++; l != nil && !visit(l) || scanned == maxScanned {
+				return after, true, nil
+			}
+		}
+	}
+	return after, false, nil
+}
+
+// letter returns nil for an event that is known to come from elsewhere.
+func (d *deadLetters) letter(stored *Stored) (*letter, error) {
+	br, o := d.broker, originOf(stored.Metadata)
+	if o == nil {
+		o = &origin{Consumer: br.consumerID, Subscribed: d.topic, Topic: (&received{body: objectOf(stored.Data)}).text(contrib.TopicField)}
+		if o.Topic != "" && o.Topic != d.topic && (br.Matches == nil || !br.Matches(d.topic, o.Topic)) {
+			return nil, nil
+		}
+	}
+	topic := cmp.Or(o.Topic, d.topic)
+	if o.Consumer != br.consumerID || o.Subscribed != d.topic || !br.scopes.mayReceive(topic, br.Matches) {
+		return nil, nil
+	}
+	m := *stored.NewMessage
+	m.Topic, m.Metadata = br.prefix+topic, maps.Clone(m.Metadata)
+	delete(m.Metadata, OriginKey)
+	if br.IgnoresKnownIDs && !d.s.raw { // bury has changed the ID
+		if id, ok := strings.CutSuffix((&received{body: objectOf(m.Data)}).id(), "-"+d.s.DeadLetterTopic); ok {
+			if restored, err := completeEnvelope(m.Data, nil, map[string]string{contrib.IDField: id}); err == nil {
+				m.Data = restored
+			}
+		}
+	}
+	r, err := receive(&Delivery{NewMessage: &m, ID: cmp.Or(o.Delivery, stored.ID)}, br.name, topic, d.s.raw)
+	return &letter{r, stored, topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason}, o.TraceParent}, err
+}
+
+func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {
+	t := tally{of: d.s.DeadLetterTopic + " " + d.settled.note(), begun: time.Now()}
+	if old := d.tally.Load(); old != nil && old.of == t.of && time.Since(old.begun) < recountAfter {
+		t = *old
+	}
+	var err error
+	t.scanned, t.AtLeast, err = d.scan(ctx, t.scanned, func(l *letter) bool {
+		if t.Events++; t.Events == 1 {
+			t.Oldest = l.stored.Time
+		}
+		return true
+	})
+	if err == nil {
+		d.tally.Store(&t)
+	}
+	return t.Count, err
+}
+
+func (d *deadLetters) peek(ctx context.Context, after Position, p *pager) error {
+	reached, more, err := d.scan(ctx, after, func(l *letter) bool {
+		e := l.describe(l.stored, l.traceParent)
+		e.Origin = &l.origin
+		return p.add(e)
+	})
+	if more && p.Next == "" {
+		p.Next = reached.String()
+	}
+	return err
+}
+
+// replay sends dead letters to the app. Each is recorded only after the app has processed it, so that an
+// interruption can repeat one, but not lose it.
+func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Position) (topicapi.Replayed, error) {
+	answer := topicapi.Replayed{Results: []topicapi.Result{}}
+	left := after // the last dead letter that stays one
+	reached, more, err := d.scan(ctx, after, func(l *letter) bool {
+		at := l.stored.Position
+		result := topicapi.Result{Position: at.String(), ID: l.id()}
+		if len(req.IDs) > 0 && !slices.Contains(req.IDs, result.ID) && !slices.Contains(req.IDs, result.Position) {
+			left = at
+			return true
+		}
+		var failure error
+		if !req.Discard {
+			failure = d.resend(ctx, l)
+		}
+		if absent(failure) {
+			answer.Stopped = failure.Error()
+			return false
+		}
+		if failure != nil {
+			left, result.Error = at, failure.Error()
+		} else if err := d.settle(ctx, left, at); err != nil {
+			answer.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, err)
+			return false
+		}
+		answer.Results = append(answer.Results, result)
+		return len(answer.Results) < maxReplayed && ctx.Err() == nil
+	})
+	if more {
+		answer.Next = reached.String()
+	}
+	if err != nil && len(answer.Results) > 0 {
+		answer.Stopped, err = err.Error(), nil
+	}
+	return answer, err
+}
+
+// resend makes one attempt, through the routes and within the limits of the subscription.
+func (d *deadLetters) resend(ctx context.Context, l *letter) error {
+	e := &event{received: l.received, consumer: d.consumer}
+	e.trace.Parent = cmp.Or(l.traceParent, e.trace.Parent)
+	waiting, cancel := context.WithTimeout(ctx, placeTimeout)
+	defer cancel()
+	defer e.freePlace(false)
+	if !e.takePlace(waiting) {
+		return fmt.Errorf("%w: it has not finished its other events within %s", errAbsent, placeTimeout)
+	}
+	s := *d.s
+	s.BulkSubscribe.MaxAwaitDurationMs = 1 // the next dead letter comes only after the answer
+	return e.attempt(ctx, &s)
+}
+
+func (d *deadLetters) settle(ctx context.Context, after, last Position) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inspectTimeout)
+	defer cancel()
+	if err := d.settled.add(after, last); err != nil {
+		return err
+	}
+	return d.inspector.SetNote(ctx, d.deadTopic(), d.noteName(), d.settled.note())
+}

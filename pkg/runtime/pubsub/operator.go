@@ -1,0 +1,274 @@
+package pubsub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+// inspectTimeout is how long the broker has for a request that only reads.
+const inspectTimeout = 50 * time.Second
+
+const cannotInspect = "this broker cannot show, replay or purge its events; the local broker, NATS JetStream and Redis can"
+
+// operatorRoutes returns the routes of package topicapi.
+func (b *Block) operatorRoutes() []httpapi.Route {
+	route := func(name, method, tail string, h func(*http.Request) (any, error)) httpapi.Route {
+		return httpapi.Route{
+			Methods: []string{method}, Path: topicapi.Path + tail, Group: subscribeGroup, Version: "v1alpha1", ErrorCategory: errorCategory,
+			Name: name, YieldsToApp: true, Untraced: true,
+			Handler: func(w http.ResponseWriter, r *http.Request) error {
+				ctx, cancel := context.WithCancel(r.Context())
+				defer cancel()
+				defer context.AfterFunc(b.ending, cancel)()
+				if method == http.MethodGet {
+					defer time.AfterFunc(inspectTimeout, cancel).Stop()
+				}
+				answer, err := h(r.WithContext(ctx))
+				if err != nil {
+					return err
+				}
+				return httpapi.WriteJSON(w, http.StatusOK, answer)
+			},
+		}
+	}
+	return []httpapi.Route{
+		route("ListTopics", http.MethodGet, "", b.listOwn),
+		route("ListTopicSubscribers", http.MethodGet, "/{pubsub}", b.inspecting(b.listAll)),
+		route("PeekTopic", http.MethodGet, "/{pubsub}/events", b.inspecting(b.peek)),
+		route("ReplayDeadLetters", http.MethodPost, "/{pubsub}/replay", b.inspecting(b.replay)),
+		route("PurgeTopic", http.MethodPost, "/{pubsub}/purge", b.inspecting(b.purge)),
+	}
+}
+
+func errOperator(status int, format string, args ...any) *apierror.Error {
+	return apierror.New("ERR_PUBSUB_INSPECT", status, codes.FailedPrecondition, format, args...)
+}
+
+// inspecting opens the broker of a request.
+func (b *Block) inspecting(h func(*http.Request, *broker, Inspector) (any, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		name := httpapi.Param(r, "pubsub")
+		open, err := b.open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer open.Release()
+		in, ok := open.Component.PubSub.(Inspector)
+		if !ok {
+			return nil, errOperator(http.StatusNotImplemented, "pubsub %s: %s", name, cannotInspect)
+		}
+		answer, err := h(r, open.Component, in)
+		if known := (*apierror.Error)(nil); err != nil && !errors.As(err, &known) {
+			err = errOperator(http.StatusInternalServerError, "pubsub %s: %w", name, err)
+		}
+		return answer, err
+	}
+}
+
+// mayRead reports whether the scopes let the app see the events of a topic.
+func (br *broker) mayRead(topic string) bool {
+	return br.scopes.maySubscribe(topic) && br.scopes.mayReceive(topic, br.Matches)
+}
+
+func (b *Block) checkRead(br *broker, topic string) error {
+	switch rule := br.checkTopic(topic, true); {
+	case topic == "":
+		return errNoTopic(br.name)
+	case rule != nil:
+		return errTopic(br.name, topic, rule)
+	case !br.mayRead(topic):
+		return errForbidden(br.name, topic, b.o.AppID)
+	}
+	return nil
+}
+
+func (b *Block) listOwn(r *http.Request) (any, error) {
+	l, wanted := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}, httpapi.Query(r, "topic")
+	for _, name := range b.brokers.Names() {
+		open, err := b.brokers.Get(name)
+		if err != nil {
+			continue // it has no running subscriptions
+		}
+		br := open.Component
+		_, inspectable := br.PubSub.(Inspector)
+		scoped := br.scopes.subscribe.restricted || len(br.scopes.allowed)+len(br.scopes.protected) > 0
+		l.Brokers = append(l.Brokers, topicapi.Broker{Name: name, Inspectable: inspectable, Scoped: scoped})
+		for topic, consumers := range b.running.of(br) {
+			if c := consumers[0]; wanted == "" || wanted == topic || wanted == c.current.Load().DeadLetterTopic {
+				l.Subscriptions = append(l.Subscriptions, c.status(r.Context()))
+			}
+		}
+		open.Release()
+	}
+	return l, nil
+}
+
+func (c *consumer) status(ctx context.Context) topicapi.Subscription {
+	s := c.current.Load()
+	status := topicapi.Subscription{PubSub: c.broker.name, Topic: c.topic, Consumer: c.broker.consumerID, DeadLetterTopic: s.DeadLetterTopic, Internal: s.internal}
+	in, ok := c.broker.PubSub.(Inspector)
+	if !ok {
+		status.Problem = cannotInspect
+		return status
+	}
+	c.broker.countWaiting(ctx, in, &status)
+	if s.DeadLetterTopic == "" {
+		return status
+	}
+	var count topicapi.Count
+	d, err := c.deadLetters(ctx, in)
+	if err == nil {
+		count, err = d.count(ctx)
+	}
+	if err == nil {
+		status.DeadLetters = &count
+	} else if status.Problem == "" {
+		status.Problem = "cannot count the dead letters: " + err.Error()
+	}
+	return status
+}
+
+func (br *broker) countWaiting(ctx context.Context, in Inspector, s *topicapi.Subscription) {
+	if count, err := in.Backlog(ctx, Subscriber{br.prefix + s.Topic, s.Consumer}); err == nil {
+		s.Waiting = &count
+	} else {
+		s.Problem = "cannot count the waiting events: " + err.Error()
+	}
+}
+
+func (b *Block) listAll(r *http.Request, br *broker, in Inspector) (any, error) {
+	l, wanted := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}, httpapi.Query(r, "topic")
+	if wanted != "" {
+		if b.checkRead(br, wanted) != nil {
+			return l, nil //nolint:nilerr // it is a filter
+		}
+		wanted = br.prefix + wanted
+	}
+	all, err := in.Subscribers(r.Context(), wanted)
+	for _, s := range all {
+		if topic, ok := strings.CutPrefix(s.Topic, br.prefix); ok && br.mayRead(topic) {
+			status := topicapi.Subscription{PubSub: br.name, Topic: topic, Consumer: s.Consumer}
+			br.countWaiting(r.Context(), in, &status)
+			l.Subscriptions = append(l.Subscriptions, status)
+		}
+	}
+	return l, err
+}
+
+func parsePosition(text string) (p Position, err error) {
+	if err := p.UnmarshalText([]byte(text)); err != nil {
+		return p, errOperator(http.StatusBadRequest, "after: %w", err)
+	}
+	return p, nil
+}
+
+func (b *Block) peek(r *http.Request, br *broker, in Inspector) (any, error) {
+	ctx, topic := r.Context(), httpapi.Query(r, "topic")
+	if err := b.checkRead(br, topic); err != nil {
+		return nil, err
+	}
+	after, err := parsePosition(httpapi.Query(r, "after"))
+	if err != nil {
+		return nil, err
+	}
+	p := &pager{Page: topicapi.Page{Events: []topicapi.Event{}}}
+	p.limit, err = strconv.Atoi(cmp.Or(httpapi.Query(r, "limit"), strconv.Itoa(topicapi.DefaultLimit)))
+	if err != nil || p.limit < 1 || p.limit > topicapi.MaxLimit {
+		return nil, errOperator(http.StatusBadRequest, "limit must be a number from 1 to %d", topicapi.MaxLimit)
+	}
+	switch of := httpapi.Query(r, "of"); of {
+	case "", topicapi.Waiting:
+		err = br.peek(topic, in.Waiting(ctx, Subscriber{br.prefix + topic, cmp.Or(httpapi.Query(r, "consumer"), br.consumerID)}, after), p)
+	case topicapi.Stored:
+		err = br.peek(topic, in.Stored(ctx, br.prefix+topic, after), p)
+	case topicapi.DeadLetters:
+		var c *consumer
+		var d *deadLetters
+		if c, err = b.burier(br, topic); err == nil {
+			d, err = c.deadLetters(ctx, in)
+		}
+		if err == nil {
+			err = d.peek(ctx, after, p)
+		}
+	default:
+		err = errOperator(http.StatusBadRequest, "of is %.50q: use %s, %s or %s", of, topicapi.Waiting, topicapi.DeadLetters, topicapi.Stored)
+	}
+	return p.Page, err
+}
+
+// burier returns the consumer of a topic that has a dead-letter topic.
+func (b *Block) burier(br *broker, topic string) (*consumer, error) {
+	consumers := b.running.of(br)[topic]
+	if len(consumers) == 0 || consumers[0].current.Load().DeadLetterTopic == "" {
+		return nil, errOperator(http.StatusConflict, "the app has no running subscription with a deadLetterTopic to the topic %s of pubsub %s", topic, br.name)
+	}
+	return consumers[0], nil
+}
+
+func (b *Block) replay(r *http.Request, br *broker, in Inspector) (any, error) {
+	var req topicapi.Replay
+	if err := httpapi.DecodeJSON(r, &req); err != nil {
+		return nil, err
+	}
+	if err := b.checkRead(br, req.Topic); err != nil {
+		return nil, err
+	}
+	after, err := parsePosition(req.After)
+	if err != nil {
+		return nil, err
+	}
+	c, err := b.burier(br, req.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.replaying.Acquire(r.Context(), 1); err != nil {
+		return nil, fmt.Errorf("wait for another replay: %w", err)
+	}
+	defer c.replaying.Release(1)
+	d, err := c.deadLetters(r.Context(), in)
+	if err != nil {
+		return nil, err
+	}
+	return d.replay(r.Context(), &req, after)
+}
+
+func (b *Block) purge(r *http.Request, br *broker, in Inspector) (any, error) {
+	var req topicapi.Purge
+	if err := httpapi.DecodeJSON(r, &req); err != nil {
+		return nil, err
+	}
+	if err := b.checkRead(br, req.Topic); err != nil {
+		return nil, err
+	}
+	if _, internal := br.internal.Load(req.Topic); internal {
+		return nil, errOperator(http.StatusConflict, "the topic %s belongs to the sidecar itself, and cannot be purged", req.Topic)
+	}
+	defer func() {
+		for _, c := range b.running.of(br)[req.Topic] {
+			c.letGo()
+		}
+	}()
+	if req.OnlyHeld {
+		return topicapi.Purged{}, nil
+	}
+	count, err := in.Backlog(r.Context(), Subscriber{br.prefix + req.Topic, br.consumerID})
+	if err == nil {
+		err = in.Purge(r.Context(), br.prefix+req.Topic)
+	}
+	if err == nil {
+		b.log.Warn("the waiting events were purged", "component", br.name, "topic", req.Topic, "events", count.Events)
+	}
+	return topicapi.Purged{Removed: count.Events, AtLeast: count.AtLeast}, err
+}

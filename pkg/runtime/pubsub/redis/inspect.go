@@ -1,0 +1,295 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+const (
+	// peekBatch is how many events one command reads for a look at them.
+	peekBatch = 100
+	// maxCounted is how many new events are counted if Redis does not know their number.
+	maxCounted = 10_000
+)
+
+var _ pubsub.Inspector = (*driver)(nil)
+
+// inspection is the client for pubsub.Inspector. It connects when it is first needed.
+type inspection struct {
+	mu     sync.Mutex
+	client *redisclient.Client
+}
+
+func (d *driver) inspector(ctx context.Context) (c *redisclient.Client, err error) {
+	d.inspection.mu.Lock()
+	defer d.inspection.mu.Unlock()
+	if d.inspection.client == nil {
+		if c, err = redisclient.ForStore(ctx, pubsub.WithDefaults(d.metadata.Properties, map[string]string{"readTimeout": "30s"})); err != nil {
+			return nil, err
+		}
+		d.inspection.client = c
+	}
+	return d.inspection.client, nil
+}
+
+// Close closes the connections.
+func (d *driver) Close() (err error) {
+	d.inspection.mu.Lock()
+	defer d.inspection.mu.Unlock()
+	if c := d.inspection.client; c != nil {
+		d.inspection.client, err = nil, c.Close()
+	}
+	return errors.Join(err, d.PubSub.Close())
+}
+
+// Subscribers implements pubsub.Inspector.
+func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Subscriber, err error) {
+	c, err := d.inspector(ctx)
+	if err != nil {
+		return nil, err
+	}
+	topics := map[string]bool{topic: true}
+	if topic == "" {
+		if topics, err = streams(ctx, c); err != nil {
+			return nil, fmt.Errorf("list the streams, which needs Redis 6: %w", err)
+		}
+	}
+	for topic := range topics {
+		groups, err := groupsOf(ctx, c, topic)
+		if err != nil {
+			return nil, err
+		}
+		for _, g := range groups {
+			all = append(all, pubsub.Subscriber{Topic: topic, Consumer: g.Name})
+		}
+	}
+	return all, nil
+}
+
+func streams(ctx context.Context, c *redisclient.Client) (map[string]bool, error) {
+	var mu sync.Mutex
+	all := make(map[string]bool)
+	scan := func(ctx context.Context, server redis.Cmdable) error {
+		keys := server.ScanType(ctx, 0, "", 10*page, "stream").Iterator()
+		for keys.Next(ctx) {
+			mu.Lock()
+			all[keys.Val()] = true
+			mu.Unlock()
+		}
+		return keys.Err()
+	}
+	if cluster, ok := c.UniversalClient.(*redis.ClusterClient); ok {
+		return all, cluster.ForEachMaster(ctx, func(ctx context.Context, server *redis.Client) error { return scan(ctx, server) })
+	}
+	return all, scan(ctx, c)
+}
+
+func groupsOf(ctx context.Context, c *redisclient.Client, topic string) ([]redis.XInfoGroup, error) {
+	server, err := c.Primary(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	groups, err := server.XInfoGroups(ctx, topic).Result()
+	if err != nil && strings.Contains(strings.ToLower(err.Error()), "no such key") { // Redis has no code for it
+		return nil, nil
+	}
+	return groups, err
+}
+
+func (d *driver) group(ctx context.Context, s pubsub.Subscriber) (*redisclient.Client, *redis.XInfoGroup, error) {
+	c, err := d.inspector(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	groups, err := groupsOf(ctx, c, s.Topic)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, g := range groups {
+		if g.Name == s.Consumer {
+			return c, &g, nil
+		}
+	}
+	return nil, nil, fmt.Errorf("%s has not subscribed to the topic %s yet", s.Consumer, s.Topic)
+}
+
+// Backlog implements pubsub.Inspector.
+func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Count, error) {
+	c, g, err := d.group(ctx, s)
+	if err != nil {
+		return topicapi.Count{}, err
+	}
+	count, delivered := topicapi.Count{Events: g.Pending + max(g.Lag, 0)}, position(g.LastDeliveredID)
+	if g.Lag <= 0 { // before version 7, and after some deletions, Redis does not know it
+		for _, err := range d.Stored(ctx, s.Topic, delivered) {
+			if err != nil {
+				return count, err
+			}
+			if count.AtLeast = count.Events == g.Pending+maxCounted; count.AtLeast {
+				break
+			}
+			count.Events++
+		}
+	}
+	if count.Events == 0 {
+		return count, nil
+	}
+	pending, err := pendingAfter(ctx, c, s, pubsub.Position{}, "+", 1)
+	if len(pending) > 0 || err != nil {
+		for _, id := range pending {
+			count.Oldest = timeOf(position(id))
+		}
+		return count, err
+	}
+	first, err := c.XRangeN(ctx, s.Topic, following(delivered), "+", 1).Result()
+	for _, m := range first {
+		count.Oldest = timeOf(position(m.ID))
+	}
+	return count, err
+}
+
+func pendingAfter(ctx context.Context, c *redisclient.Client, s pubsub.Subscriber, after pubsub.Position, last string, n int64) (ids []string, err error) {
+	pending, err := c.XPendingExt(ctx, &redis.XPendingExtArgs{Stream: s.Topic, Group: s.Consumer, Start: following(after), End: last, Count: n}).Result()
+	if errors.Is(err, redis.Nil) {
+		return nil, nil
+	}
+	for _, p := range pending {
+		ids = append(ids, p.ID)
+	}
+	return ids, err
+}
+
+// Waiting implements pubsub.Inspector.
+func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
+	return func(yield func(*pubsub.Stored, error) bool) {
+		c, g, err := d.group(ctx, s)
+		for more := true; more && err == nil; {
+			var ids []string
+			ids, err = pendingAfter(ctx, c, s, after, g.LastDeliveredID, peekBatch)
+			more = len(ids) == peekBatch
+			for _, id := range ids {
+				var found []redis.XMessage // none if the stream was trimmed
+				if found, err = c.XRange(ctx, s.Topic, id, id).Result(); err != nil {
+					break
+				}
+				if after = position(id); len(found) > 0 && !yield(stored(s.Topic, found[0]), nil) {
+					return
+				}
+			}
+		}
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		if delivered := position(g.LastDeliveredID); delivered.Compare(after) > 0 {
+			after = delivered
+		}
+		d.Stored(ctx, s.Topic, after)(yield)
+	}
+}
+
+// Stored implements pubsub.Inspector.
+func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
+	return func(yield func(*pubsub.Stored, error) bool) {
+		c, err := d.inspector(ctx)
+		// Events can be large, and the caller may want only a few.
+		for n := int64(2); err == nil; n = min(2*n, peekBatch) {
+			var messages []redis.XMessage
+			messages, err = c.XRangeN(ctx, topic, following(after), "+", n).Result()
+			for _, m := range messages {
+				if after = position(m.ID); !yield(stored(topic, m), nil) {
+					return
+				}
+			}
+			if err == nil && int64(len(messages)) < n {
+				return
+			}
+		}
+		yield(nil, err)
+	}
+}
+
+// Purge implements pubsub.Inspector.
+func (d *driver) Purge(ctx context.Context, topic string) error {
+	c, err := d.inspector(ctx)
+	if err != nil {
+		return err
+	}
+	server, err := c.Primary(ctx, topic)
+	if err != nil {
+		return err
+	}
+	s := pubsub.Subscriber{Topic: topic, Consumer: c.Settings.ConsumerID}
+	var last *redis.XMessageSliceCmd
+	if _, err := server.TxPipelined(ctx, func(p redis.Pipeliner) error {
+		last = p.XRevRangeN(ctx, topic, "+", "-", 1)
+		p.XGroupSetID(ctx, topic, s.Consumer, "$")
+		return nil
+	}); err != nil {
+		return err
+	}
+	end := "+"
+	for _, m := range last.Val() {
+		end = m.ID // later events are not purged
+	}
+	for {
+		ids, err := pendingAfter(ctx, c, s, pubsub.Position{}, end, page)
+		if err != nil || len(ids) == 0 {
+			return err
+		}
+		if err := c.XAck(ctx, topic, s.Consumer, ids...).Err(); err != nil {
+			return err
+		}
+	}
+}
+
+// noteKey can be neither a topic nor the key of an app, whose id comes before the first ||.
+func noteKey(topic, name string) string { return "||replayed||" + topic + "||" + name }
+
+// Note implements pubsub.Inspector.
+func (d *driver) Note(ctx context.Context, topic, name string) (string, error) {
+	c, err := d.inspector(ctx)
+	if err != nil {
+		return "", err
+	}
+	text, err := c.Get(ctx, noteKey(topic, name)).Result()
+	if errors.Is(err, redis.Nil) {
+		return "", nil
+	}
+	return text, err
+}
+
+// SetNote implements pubsub.Inspector.
+func (d *driver) SetNote(ctx context.Context, topic, name, text string) error {
+	c, err := d.inspector(ctx)
+	if err != nil {
+		return err
+	}
+	return c.Set(ctx, noteKey(topic, name), text, 0).Err()
+}
+
+func stored(topic string, m redis.XMessage) *pubsub.Stored {
+	at := position(m.ID)
+	return &pubsub.Stored{Delivery: pubsub.Delivery{NewMessage: message(topic, m), ID: m.ID}, Position: at, Time: timeOf(at)}
+}
+
+func position(id string) pubsub.Position {
+	at, number := splitID(id)
+	return pubsub.Position{Major: at, Minor: number}
+}
+
+// following returns the least ID after a position.
+func following(p pubsub.Position) string { return fmt.Sprintf("%d-%d", p.Major, p.Minor+1) }
+
+func timeOf(p pubsub.Position) time.Time { return time.UnixMilli(int64(p.Major)).UTC() }

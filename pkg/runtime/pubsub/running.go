@@ -1,0 +1,50 @@
+package pubsub
+
+import (
+	"errors"
+	"slices"
+	"sync"
+)
+
+// running are the consumers that are subscribed, or try to be.
+type running struct {
+	mu  sync.Mutex
+	all []*consumer
+}
+
+func (r *running) add(c *consumer) (remove func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.all = append(r.all, c)
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.all = slices.DeleteFunc(r.all, func(other *consumer) bool { return other == c })
+	}
+}
+
+// of returns the consumers of a broker by topic. Of several for one topic, those with a dead-letter topic are first.
+func (r *running) of(br *broker) map[string][]*consumer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	byTopic := make(map[string][]*consumer)
+	for _, c := range r.all {
+		switch {
+		case c.broker != br:
+		case c.current.Load().DeadLetterTopic != "":
+			byTopic[c.topic] = slices.Insert(byTopic[c.topic], 0, c)
+		default:
+			byTopic[c.topic] = append(byTopic[c.topic], c)
+		}
+	}
+	return byTopic
+}
+
+var errPurged = errors.New("the waiting events were purged")
+
+// letGo subscribes again, and so drops the events in memory that the broker does not deliver again.
+func (c *consumer) letGo() {
+	if end := c.endSession.Load(); end != nil {
+		(*end)(errPurged)
+	}
+}

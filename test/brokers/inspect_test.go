@@ -1,0 +1,29 @@
+package brokers
+
+import (
+	"testing"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+func TestInspectRedis(t *testing.T) {
+	t.Parallel()
+	pubsubtest.Inspect(t, broker("pubsub.redis", map[string]string{"redisHost": servers.Redis(t)}).Component)
+}
+
+func TestInspectRedisCluster(t *testing.T) {
+	t.Parallel()
+	pubsubtest.Inspect(t, broker("pubsub.redis", map[string]string{"redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}).Component)
+}
+
+func TestInspectJetStream(t *testing.T) {
+	t.Parallel()
+	// With the policy new, the server cannot reset a consumer, as older ones never can.
+	for _, policy := range []string{"all", "new"} {
+		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
+			pubsubtest.Inspect(t, broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + servers.JetStream(t, "look.>"), "deliverPolicy": policy}).Component)
+		})
+	}
+}
