@@ -210,6 +210,10 @@ homebrew_casks:
       - man/man1/dapr-status.1
       - man/man1/dapr-stop.1
       - man/man1/dapr-subscribe.1
+      - man/man1/dapr-topics-peek.1
+      - man/man1/dapr-topics-purge.1
+      - man/man1/dapr-topics-replay.1
+      - man/man1/dapr-topics.1
       - man/man1/dapr-trace.1
       - man/man1/dapr-uninstall.1
       - man/man1/dapr-upgrade.1

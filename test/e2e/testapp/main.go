@@ -164,17 +164,25 @@ func answer(res *http.Response) {
 }
 
 // serve answers on the app's port: /echo with what it was sent, /fail with an
-// error. It prints what is sent to /event.
+// error. It prints what is sent to /event, and to /picky, which fails until the file APP_ID.fixed exists.
 func serve() {
 	http.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		check(err)
 		fmt.Fprintf(w, "%s %s", r.Method, body)
 	})
-	http.HandleFunc("/event", func(_ http.ResponseWriter, r *http.Request) {
+	show := func(_ http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		check(err)
 		fmt.Printf("event %s\n", body)
+	}
+	http.HandleFunc("/event", show)
+	http.HandleFunc("/picky", func(w http.ResponseWriter, r *http.Request) {
+		if _, err := os.Stat(os.Getenv("APP_ID") + ".fixed"); err != nil {
+			http.Error(w, "not fixed", http.StatusInternalServerError)
+			return
+		}
+		show(w, r)
 	})
 	http.HandleFunc("/fail", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "no such order", http.StatusConflict)

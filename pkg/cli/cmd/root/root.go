@@ -33,6 +33,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/status"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/stop"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/subscribe"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/trace"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/uninstall"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/upgrade"
@@ -111,6 +112,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		invoke.NewCmdInvoke(f),
 		publish.NewCmdPublish(f),
 		subscribe.NewCmdSubscribe(f),
+		topics.NewCmdTopics(f),
 		actor.NewCmdActor(f),
 		workflow.NewCmdWorkflow(f),
 		scheduler.NewCmdScheduler(f),

@@ -1,0 +1,153 @@
+package topics
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/topics"
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+func newCmdReplay(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "replay TOPIC [ID...]",
+		Short: "Send dead letters to the app that failed them",
+		Long: `Send dead letters to the app that failed them, the oldest first: all, or those with the ids
+or positions. TOPIC is the topic of the subscription, or its dead-letter topic. Other
+subscribers get nothing.
+
+An event stays a dead letter until the app has processed it. So nothing is lost if the app
+fails again or you end the command, but the app can get the last event twice.`,
+		Example: `  dapr topics replay orders
+  dapr topics replay orders 5f0c6d1e-8a42-4b7e-9d3a-2c1f7e6b9a10 --app-id shop`,
+		Args: cmdutil.ArgsAsInUse(1, -1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			sub, err := opts.find(cmd.Context(), args[0], true)
+			if err != nil {
+				return err
+			}
+			results, err := sub.Replay(cmd.Context(), args[1:])
+			return errors.Join(opts.showResults(sub, "Replayed", results, err), err)
+		},
+	}
+}
+
+func newCmdPurge(opts *options) *cobra.Command {
+	var yes, dead bool
+	cmd := &cobra.Command{
+		Use:   "purge TOPIC [ID...]",
+		Short: "Remove the waiting events of one subscriber",
+		Long: `Remove all events that wait for one subscriber, also those that it keeps failing. Other
+subscribers keep theirs. With --dead-letters, give up its dead letters instead: all, or those
+with the ids or positions. The command asks first.`,
+		Example: `  dapr topics purge orders --app-id shop
+  dapr topics purge orders --dead-letters --yes`,
+		Args: cmdutil.ArgsAsInUse(1, -1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ids := args[1:]
+			if len(ids) > 0 && !dead {
+				return cmdutil.FlagErrorf("only dead letters can be chosen by id: add --dead-letters, or leave out the ids to remove all waiting events")
+			}
+			sub, err := opts.find(cmd.Context(), args[0], dead)
+			if err != nil {
+				return err
+			}
+			count, noun := sub.Waiting, "waiting event"
+			if dead {
+				count, noun = sub.DeadLetters, "dead letter"
+			}
+			if len(ids) > 0 {
+				count = &topicapi.Count{Events: int64(len(ids))}
+			}
+			if !yes && count != nil {
+				err = opts.confirm(amount(count, noun) + of(sub))
+			} else if !yes {
+				err = errors.New(sub.Problem)
+			}
+			if err != nil {
+				return err
+			}
+			if dead {
+				results, err := sub.Discard(cmd.Context(), ids)
+				return errors.Join(opts.showResults(sub, "Removed", results, err), err)
+			}
+			return opts.purge(cmd.Context(), sub)
+		},
+	}
+	cmd.Flags().BoolVar(&dead, "dead-letters", false, "Remove dead letters, so that they cannot be replayed")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask")
+	return cmd
+}
+
+func (opts *options) find(ctx context.Context, topic string, deadLetters bool) (topics.Subscriber, error) {
+	sidecars, err := opts.choose(ctx, topic)
+	if err != nil {
+		return topics.Subscriber{}, err
+	}
+	return topics.Find(ctx, sidecars, opts.selection, deadLetters)
+}
+
+func of(sub topics.Subscriber) string {
+	return printable.Line(fmt.Sprintf(" of %s in the topic %s", sub.AppID, sub.Topic))
+}
+
+func (opts *options) confirm(what string) error {
+	if !opts.IOStreams.IsStdinTTY() {
+		return fmt.Errorf("nothing was removed: confirm the removal of %s with --yes", what)
+	}
+	fmt.Fprintf(opts.IOStreams.ErrOut, "Remove %s? [y/N] ", what)
+	answer, err := bufio.NewReader(opts.IOStreams.In).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("read the answer: %w", err)
+	}
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return errors.New("nothing was removed")
+	}
+	return nil
+}
+
+func (opts *options) purge(ctx context.Context, sub topics.Subscriber) error {
+	purged, err := sub.Purge(ctx)
+	if err != nil {
+		return err
+	}
+	if cmdutil.IsData(opts.output) {
+		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, purged)
+	}
+	opts.Status.Success("Removed %s%s", amount(&topicapi.Count{Events: purged.Removed, AtLeast: purged.AtLeast}, "waiting event"), of(sub))
+	return nil
+}
+
+// showResults prints what became of dead letters. The caller reports the failure.
+func (opts *options) showResults(sub topics.Subscriber, verb string, results []topicapi.Result, failure error) error {
+	switch {
+	case len(results) == 0 && failure != nil:
+		return nil
+	case cmdutil.IsData(opts.output):
+		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, results)
+	case len(results) == 0:
+		opts.Status.Info("There are no dead letters%s.", of(sub))
+		return nil
+	}
+	failed := cmdutil.Table{Headers: []string{"POSITION", "ID", "ERROR"}}
+	for _, r := range results {
+		if r.Error != "" {
+			failed.Rows = append(failed.Rows, []string{r.Position, r.ID, r.Error})
+		}
+	}
+	if done := len(results) - len(failed.Rows); done > 0 {
+		opts.Status.Success("%s %s%s", verb, amount(&topicapi.Count{Events: int64(done)}, "dead letter"), of(sub))
+	}
+	if len(failed.Rows) == 0 {
+		return nil
+	}
+	return failed.Write(opts.IOStreams.Out)
+}

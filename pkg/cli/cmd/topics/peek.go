@@ -1,0 +1,100 @@
+package topics
+
+import (
+	"encoding/base64"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/topics"
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+// shownData is how many characters of an event's data a table has.
+const shownData = 80
+
+func newCmdPeek(opts *options) *cobra.Command {
+	var q topics.Query
+	var dead, all bool
+	cmd := &cobra.Command{
+		Use:   "peek TOPIC",
+		Short: "Read waiting events or dead letters without consuming them",
+		Long: `Read the events that wait for a subscriber, or its dead letters, the oldest first. Nothing
+is consumed. A topic without a subscriber shows its dead letters if it is the dead-letter
+topic of one subscription, and otherwise all events that the broker has.
+
+The table shortens the data; --output json is exact.`,
+		Example: `  dapr topics peek orders --app-id shop
+  dapr topics peek orders --dead-letters --output json
+  dapr topics peek orders --all --limit 100 --after 4711`,
+		Args: cmdutil.ArgsAsInUse(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case q.Limit < 1 || q.Limit > topicapi.MaxLimit:
+				return cmdutil.FlagErrorf("--limit is %d, but must be from 1 to %d", q.Limit, topicapi.MaxLimit)
+			case dead && all:
+				return cmdutil.FlagErrorf("give either --dead-letters or --all")
+			case dead:
+				q.Of = topicapi.DeadLetters
+			case all:
+				q.Of = topicapi.Stored
+			}
+			sidecars, err := opts.choose(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			q.Selection = opts.selection
+			page, err := topics.Peek(cmd.Context(), sidecars, q)
+			if err != nil {
+				return err
+			}
+			if cmdutil.IsData(opts.output) {
+				return cmdutil.WriteData(opts.IOStreams.Out, opts.output, page)
+			}
+			return opts.showPage(page)
+		},
+	}
+	cmd.Flags().BoolVar(&dead, "dead-letters", false, "Read the dead letters of the subscriber")
+	cmd.Flags().BoolVar(&all, "all", false, "Read all events that the broker has, also processed ones")
+	cmd.Flags().IntVar(&q.Limit, "limit", topicapi.DefaultLimit, "Most events to read")
+	cmd.Flags().StringVar(&q.After, "after", "", "Begin after the event at this position")
+	return cmd
+}
+
+func (opts *options) showPage(page topics.Page) error {
+	if page.Next != "" {
+		defer opts.note("For the next page, add --after " + page.Next)
+	}
+	if len(page.Events) == 0 {
+		what := map[string]string{topicapi.Waiting: "waiting events", topicapi.DeadLetters: "dead letters", topicapi.Stored: "events"}[page.Of]
+		opts.Status.Info("No %s found in the topic %s.", what, printable.Line(opts.selection.Topic))
+		return nil
+	}
+	t := cmdutil.Table{Headers: []string{"POSITION", "ID", "TIME", "TRACE ID", "FROM TOPIC", "FAILED BY", "REASON", "NOTE", "DATA"}}
+	for _, e := range page.Events {
+		var origin topicapi.Origin
+		if e.Origin != nil {
+			origin = *e.Origin
+		}
+		note := ""
+		if e.MaybeDone {
+			note = "maybe done"
+		}
+		t.Rows = append(t.Rows, []string{e.Position, e.ID, e.Time.Local().Format(time.DateTime), e.TraceID, origin.Topic, origin.AppID, origin.Reason, note, shortData(e)})
+	}
+	return t.Write(opts.IOStreams.Out)
+}
+
+func shortData(e topicapi.Event) string {
+	data := string(e.Data)
+	if e.Binary != nil {
+		data = "base64:" + base64.StdEncoding.EncodeToString(e.Binary)
+	}
+	if runes := []rune(strings.TrimSpace(data)); len(runes) > shownData {
+		return string(runes[:shownData-1]) + "…"
+	}
+	return data
+}
