@@ -63,7 +63,7 @@ func (w *terminal) close(end func() error) {
 
 // repeatable matches commands that the test repeats until the output is right. The start of a workflow is among
 // them, because it fails while the app's worker still connects.
-var repeatable = regexp.MustCompile(`^(dapr (list|logs|status|trace|actor (list|state)|scheduler list|workflow (list|explain|history|run)|invoke -a shop -m orders) |dapr (list|status|workflow list)$|dapr invoke .*GET|curl -s(i|S|iS)? [^-]\S*$)`)
+var repeatable = regexp.MustCompile(`^(dapr (list|logs|status|trace|actor (list|state)|scheduler list|topics peek|workflow (list|explain|history|run)|invoke -a shop -m orders) |dapr (list|status|workflow list)$|dapr invoke .*GET|curl -s(i|S|iS)? [^-]\S*$)`)
 
 // run runs a command and checks its output and exit code.
 func (w *terminal) run(t *testing.T, c command, exit string) {
