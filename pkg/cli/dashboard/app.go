@@ -23,6 +23,7 @@ func (s *Server) addApp() {
 		{name: "app-logs", follow: followLog},
 	}})
 	s.action("app-invoke", planInvoke)
+	s.action("app-restart", planRestart)
 	s.action("app-stop", planStop)
 }
 
@@ -117,15 +118,25 @@ func planInvoke(r *request) (plan, error) {
 	return p, nil
 }
 
-// checkOwnApp refuses what the commands cannot do with the processes of an app.
-func checkOwnApp(r *request) error {
-	if r.Source.InCluster() {
-		return errors.New("in a cluster, Kubernetes starts and stops apps: use kubectl")
+func planRestart(r *request) (plan, error) {
+	id, done := r.Get("id"), outcome{Message: r.Get("id") + " has started again."}
+	p := plan{
+		Title: "Restart " + id, Warning: "The app ends and starts again, and loses what it has in memory.", Command: r.PlainCommand("restart", id),
+		run: func(ctx context.Context) (outcome, error) { return done, apps.Restart(ctx, r.Source.Layout, id) },
 	}
-	return nil
+	if r.Source.InCluster() {
+		p.Warning, p.Command = "Kubernetes replaces all pods of the app.", r.Command("restart", id)
+		p.run = func(ctx context.Context) (outcome, error) {
+			return done, r.Source.Cluster.RestartApp(ctx, r.Source.Namespace, id, time.Now())
+		}
+	}
+	return p, nil
 }
 
 func planStop(r *request) (plan, error) {
+	if r.Source.InCluster() {
+		return plan{}, errors.New("in a cluster, Kubernetes stops apps: use kubectl")
+	}
 	id := r.Get("id")
 	return plan{
 		Title: "Stop " + id, Warning: "The app finishes its running work, and ends with its sidecar. Calls of it fail until you start it again.",
@@ -133,5 +144,5 @@ func planStop(r *request) (plan, error) {
 		run: func(ctx context.Context) (outcome, error) {
 			return outcome{Message: id + " has stopped."}, apps.Stop(ctx, r.Source.Layout, id)
 		},
-	}, checkOwnApp(r)
+	}, nil
 }
