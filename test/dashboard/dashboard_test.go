@@ -32,6 +32,9 @@ func TestStories(t *testing.T) {
 	home := t.TempDir()
 	require.NoError(t, os.CopyFS(filepath.Join(home, "checkout"), os.DirFS(root+"/samples/checkout")))
 	require.NoError(t, os.CopyFS(filepath.Join(home, "testdata"), os.DirFS("testdata")))
+	sdk, err := filepath.Abs(root + "/test/docs/node_modules")
+	require.NoError(t, err)
+	require.NoError(t, os.Symlink(sdk, filepath.Join(home, "node_modules")))
 	for _, folder := range []string{".", "stories"} { // so that the go command notices changes of the scripts
 		_, err := os.ReadDir(folder)
 		require.NoError(t, err)

@@ -8,19 +8,19 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   await open("app?id=payment&from=sidecar");
   await page.getByRole("row", { name: "orders pubsub /orders" }).waitFor();
   await page.getByRole("row", { name: /statestore state\./ }).waitFor();
-  await page.locator(".log").getByText(/^[\d:.]+ INFO app id: payment$/).waitFor();
+  await page.locator(".log").getByText(/^[\d:.]+ INFO app id: payment$/).first().waitFor();
   await check("app");
 
   await open("app?id=shop");
   await page.getByLabel("Method").fill("orders");
-  await page.getByLabel("Body").fill(JSON.stringify({ id: hostile, item: "hat" }));
+  await page.getByLabel("Body").fill(JSON.stringify({ id: "h1", item: hostile }));
   await page.getByRole("button", { name: "Call" }).click();
   await dialog.getByText("Thank you!").waitFor();
   assert.match(await dialog.locator(".command").innerText(), /^dapr invoke --app-id shop --method orders --verb POST --data \$'/);
   await check("app-called");
   await page.keyboard.press("Escape");
   const withoutColour = hostileShown.replace("\\x1b[31m", ""); // log files have no colours
-  await page.locator(".log").getByText(`Order ${withoutColour}: 1 x hat`).waitFor();
+  await page.locator(".log").getByText(`Order h1: reserved 1 x ${withoutColour}`).first().waitFor();
 
   // This app subscribes to a topic with a hostile name, and prints thousands of lines.
   const noisy = { appID: "noisy", appDirPath: ".", appPort: 0, command: ["node", "noisy.mjs", hostile] };
@@ -44,6 +44,14 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   await page.locator(".log mark").waitFor();
   assert.deepEqual(await page.locator(".log p > span").allInnerTexts(), ["line 17 of the noise"]);
   await check("app-hostile");
+
+  const pid = async () => JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "noisy").appPid;
+  const before = await pid();
+  await page.getByRole("button", { name: "Restart" }).click();
+  await dialog.getByRole("button", { name: "Confirm" }).click();
+  await dialog.getByText("noisy has started again").waitFor();
+  await page.keyboard.press("Escape");
+  assert.notEqual(await pid(), before);
 
   await page.getByRole("button", { name: "Stop" }).click();
   await dialog.getByText("dapr stop noisy").waitFor();

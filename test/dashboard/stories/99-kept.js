@@ -9,7 +9,7 @@ export default async ({ page, open, dapr, start, until }) => {
   const { match: url, stop } = await start(/http:\S+(?=\n)/, "dashboard", "--port", "0", "--kept", "--read-only");
   await page.goto(url);
   await open(new URL("app?id=payment", url).href);
-  await page.locator(".log").getByText("Order kept costs 20").waitFor();
+  await page.locator(".log").getByText("Order kept costs 20").first().waitFor();
   await page.getByRole("row", { name: /statestore state\..* Open/ }).waitFor();
   assert.ok(await page.getByRole("button", { name: "Call" }).isDisabled());
   const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "payment");
