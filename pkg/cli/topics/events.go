@@ -150,7 +150,7 @@ func (sub Subscriber) Purge(ctx context.Context) (topicapi.Purged, error) {
 
 func (s *survey) usualSet() string {
 	switch {
-	case len(s.ofTopic()) > 0:
+	case len(s.ofTopic()) > 0, s.AppID != "" && len(s.subscribers) == 0:
 		return topicapi.Waiting
 	case len(s.subscribers) == 1:
 		return topicapi.DeadLetters
@@ -179,7 +179,7 @@ func (s *survey) withDeadLetters() (Subscriber, error) {
 func (s *survey) one(subscribers []Subscriber) (Subscriber, error) {
 	switch len(subscribers) {
 	case 0:
-		return Subscriber{}, errors.Join(fmt.Errorf(`the topic %q has no such subscriber; "dapr topics" lists all`, s.Topic), s.err)
+		return Subscriber{}, cmp.Or(s.err, fmt.Errorf(`the topic %q has no such subscriber; "dapr topics" lists all`, s.Topic))
 	case 1:
 		return subscribers[0], nil
 	}
@@ -208,7 +208,7 @@ func (s *survey) reader() (Subscriber, error) {
 		}
 	}
 	if sub.via == nil {
-		return sub, errors.Join(errors.New("no running sidecar has such a pub/sub component: check --pubsub and --app-id, and the scopes of the component"), s.err)
+		return sub, cmp.Or(s.err, errors.New("no running sidecar has such a pub/sub component: check --pubsub and --app-id, and the scopes of the component"))
 	}
 	return sub, nil
 }
