@@ -34,6 +34,8 @@ func (b *Block) Routes() []httpapi.Route {
 	query.Version = "v1alpha1"
 	keys := route(get, "/v1.0-alpha1/state/{store}/keys", "ListStateKeys", b.keys)
 	keys.Version = "v1alpha1"
+	saveBytes := route([]string{http.MethodPut}, "/v1.0-alpha1/state/{store}/bytes", "SaveStateBytes", named(b.saveBytes))
+	saveBytes.Version, saveBytes.Extends = "v1alpha1", "v1"
 	return []httpapi.Route{
 		route(get, "/v1.0/state/{store}/{key}", "GetState", named(b.get)),
 		route(write, "/v1.0/state/{store}", "SaveState", named(b.save)),
@@ -44,6 +46,7 @@ func (b *Block) Routes() []httpapi.Route {
 		route(write, "/v1.0/state/{store}/transaction", "ExecuteStateTransaction", named(b.transact)),
 		query,
 		keys,
+		saveBytes,
 
 		route(get, "/v1.0/state/{key}", "GetState", b.byDefault(b.get)),
 		route(write, "/v1.0/state", "SaveState", b.byDefault(b.save)),
@@ -209,16 +212,31 @@ func (b *Block) save(w http.ResponseWriter, r *http.Request, store string) error
 	return httpapi.Empty(w)
 }
 
+// saveBytes stores the body as it is, as gRPC's SaveState does. The protocol does not have this operation.
+func (b *Block) saveBytes(w http.ResponseWriter, r *http.Request, store string) error {
+	value, err := httpapi.ReadBody(r)
+	if err != nil {
+		return err
+	}
+	request := SaveRequest{Key: httpapi.Query(r, "key"), Value: value, Condition: conditionOf(r)}
+	if err := b.Save(r.Context(), store, []SaveRequest{request}); err != nil {
+		return err
+	}
+	return httpapi.Empty(w)
+}
+
+// conditionOf returns the options of a write whose body has none.
+func conditionOf(r *http.Request) Condition {
+	return Condition{
+		ETag:        r.Header.Get("If-Match"),
+		Concurrency: httpapi.Query(r, "concurrency"),
+		Consistency: httpapi.Query(r, "consistency"),
+		Metadata:    httpapi.Metadata(r),
+	}
+}
+
 func (b *Block) delete(w http.ResponseWriter, r *http.Request, store string) error {
-	err := b.Delete(r.Context(), store, DeleteRequest{
-		Key: httpapi.Param(r, "key"),
-		Condition: Condition{
-			ETag:        r.Header.Get("If-Match"),
-			Concurrency: httpapi.Query(r, "concurrency"),
-			Consistency: httpapi.Query(r, "consistency"),
-			Metadata:    httpapi.Metadata(r),
-		},
-	})
+	err := b.Delete(r.Context(), store, DeleteRequest{Key: httpapi.Param(r, "key"), Condition: conditionOf(r)})
 	if err != nil {
 		return err
 	}
