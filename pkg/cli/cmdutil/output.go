@@ -6,6 +6,7 @@ import (
 	"io"
 	"regexp"
 	"time"
+	"unicode/utf8"
 
 	"sigs.k8s.io/yaml"
 )
@@ -27,6 +28,20 @@ func WriteData(w io.Writer, format string, v any) error {
 	}
 	_, err = w.Write(data)
 	return err
+}
+
+// WriteAnswer is WriteData for the answer of an app. It is the field "data" if it is JSON, else the field "dataBase64".
+func WriteAnswer(w io.Writer, format string, answer []byte) error {
+	var shown struct {
+		Data   json.RawMessage `json:"data,omitempty"`
+		Binary []byte          `json:"dataBase64,omitempty"`
+	}
+	if json.Valid(answer) && utf8.Valid(answer) {
+		shown.Data = answer
+	} else {
+		shown.Binary = answer
+	}
+	return WriteData(w, format, shown)
 }
 
 var controls = regexp.MustCompile(`[\x7f-\x{9f}]`)

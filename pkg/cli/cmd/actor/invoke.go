@@ -1,10 +1,8 @@
 package actor
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -46,16 +44,7 @@ func newCmdInvoke(opts *options) *cobra.Command {
 
 func (opts *options) showAnswer(answer []byte) error {
 	if cmdutil.IsData(opts.output) {
-		var shown struct {
-			Data   json.RawMessage `json:"data,omitempty"`
-			Binary []byte          `json:"dataBase64,omitempty"`
-		}
-		if json.Valid(answer) && utf8.Valid(answer) {
-			shown.Data = answer
-		} else {
-			shown.Binary = answer
-		}
-		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, shown)
+		return cmdutil.WriteAnswer(opts.IOStreams.Out, opts.output, answer)
 	}
 	if len(answer) > 0 {
 		fmt.Fprintln(opts.IOStreams.Out, printable.Text(strings.TrimSuffix(string(answer), "\n")))

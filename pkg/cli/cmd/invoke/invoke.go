@@ -2,6 +2,7 @@
 package invoke
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -23,6 +24,7 @@ type invokeOptions struct {
 	call     sidecarapi.Call
 	data     string
 	dataFile string
+	output   string
 }
 
 // NewCmdInvoke returns the command "dapr invoke".
@@ -34,6 +36,10 @@ func NewCmdInvoke(f *cmdutil.Factory) *cobra.Command {
 		Long: `Call a method of an app that runs on this machine, through the app's sidecar. The
 request body is sent as JSON. The body of the response is printed.
 
+With --output raw, exactly the bytes of the body are printed, without a status line or a
+line break, for pipes. With --output json or yaml, the body is the field "data" if it is
+JSON, else the field "dataBase64".
+
 With --kubernetes, call an app in a cluster. The call reaches the sidecar through the
 API server, so the app needs no public address.`,
 		Example: `  # POST to /neworder of the app nodeapp
@@ -41,6 +47,9 @@ API server, so the app needs no public address.`,
 
   # GET with a query string
   dapr invoke --app-id nodeapp --method 'order?id=42' --verb GET
+
+  # Pass the answer to another program
+  dapr invoke --app-id nodeapp --method order --verb GET --output raw | jq .orderId
 
   # Call an app in the current Kubernetes cluster
   dapr invoke --kubernetes --app-id nodeapp --method order --verb GET
@@ -66,6 +75,8 @@ API server, so the app needs no public address.`,
 	flags.StringVarP(&opts.call.SocketDir, "unix-domain-socket", "u", "", "Folder of the sidecar's unix domain sockets")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Call an app in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the app; needs --kubernetes")
+	cmdutil.OutputFlag(cmd, &opts.output, "", "raw", "json", "yaml")
+	cmdutil.CommandLineOnly(flags, "output") // scripts set DAPR_OUTPUT for other commands, and read this one's text
 	cmdutil.ClusterFlags(cmd, f)
 	for _, required := range []string{"app-id", "method"} {
 		_ = cmd.MarkFlagRequired(required) // fails only for an undefined flag
@@ -93,11 +104,20 @@ func invokeRun(ctx context.Context, opts *invokeOptions) error {
 		return err
 	}
 	defer answer.Close()
-	n, err := io.Copy(opts.IOStreams.Out, answer)
-	if err != nil {
-		return fmt.Errorf("error invoking app %s: read the answer: %w", opts.call.AppID, err)
+	var body bytes.Buffer
+	out := opts.IOStreams.Out
+	if cmdutil.IsData(opts.output) {
+		out = &body
 	}
-	if n > 0 {
+	n, err := io.Copy(out, answer)
+	switch {
+	case err != nil:
+		return fmt.Errorf("error invoking app %s: read the answer: %w", opts.call.AppID, err)
+	case cmdutil.IsData(opts.output):
+		return cmdutil.WriteAnswer(opts.IOStreams.Out, opts.output, body.Bytes())
+	case opts.output == "raw":
+		return nil
+	case n > 0:
 		fmt.Fprintln(opts.IOStreams.Out)
 	}
 	opts.Status.Success("App invoked successfully")
