@@ -2,6 +2,7 @@
 package logs
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ type logsOptions struct {
 	*cmdutil.Factory
 
 	logs       logs.ShowOptions
+	runFile    string
 	kubernetes bool
 	namespace  string
 	pod        string
@@ -23,10 +25,15 @@ type logsOptions struct {
 func NewCmdLogs(f *cmdutil.Factory) *cobra.Command {
 	opts := &logsOptions{Factory: f}
 	cmd := &cobra.Command{
-		Use:   "logs [flags] [APP-ID]",
+		Use:   "logs [flags] [APP-ID | RUN-FILE]",
 		Short: "Show the logs of an app and its sidecar",
 		Long: `Show the output of an app and its sidecar from the app's current or last run, in the
 order in which the lines were printed.
+
+With a run file, show the logs of all its apps: first the past lines, app by app, and
+with --follow the new ones as they appear, until no app runs. An argument with a dot or
+a slash is a run file or its folder, as in "dapr logs -f .", where -f means --follow.
+Without an argument, the run file in the current folder is used.
 
 The logs of all runs are files in ~/.dapr/logs: APP-ID_app_TIME.log has the output
 of the app, APP-ID_daprd_TIME.log that of the sidecar, and APP-ID_run_TIME.log both.
@@ -43,6 +50,9 @@ place of an app, you can name a service that "dapr status -k" lists.`,
   # Show the last 10 lines, then new lines as they appear
   dapr logs nodeapp --tail 10 --follow
 
+  # Follow all apps of the file dapr.yaml in this folder
+  dapr logs --follow .
+
   # Show the log of a sidecar in the current Kubernetes cluster
   dapr logs --kubernetes nodeapp --namespace shop
 
@@ -53,8 +63,17 @@ place of an app, you can name a service that "dapr status -k" lists.`,
 			if opts.logs.AppID != "" {
 				args = append(args, opts.logs.AppID)
 			}
+			if opts.runFile != "" && len(args) > 0 {
+				return cmdutil.FlagErrorf("--run-file shows all apps in the file: leave out %s", args[0])
+			}
+			if opts.runFile = cmp.Or(opts.runFile, opts.runFileIn(args)); opts.runFile != "" {
+				if opts.pod != "" {
+					return cmdutil.FlagErrorf("--pod-name needs the id of one app")
+				}
+				return fileRun(cmd.Context(), opts)
+			}
 			if len(args) != 1 {
-				return cmdutil.FlagErrorf("give the id of one app, such as \"dapr logs nodeapp\"; got %d", len(args))
+				return cmdutil.FlagErrorf("give the id of one app, such as \"dapr logs nodeapp\", or a run file; got %d", len(args))
 			}
 			opts.logs.AppID = args[0]
 			return logsRun(cmd.Context(), opts)
@@ -64,6 +83,8 @@ place of an app, you can name a service that "dapr status -k" lists.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.logs.AppID, "app-id", "a", "", "Id of the app")
 	flags.BoolVarP(&opts.logs.Follow, "follow", "f", false, "Show new lines until the app or pod ends, or Ctrl-C is pressed")
+	flags.StringVar(&opts.runFile, "run-file", "", "Show all apps of this run file: a file, a folder that has a dapr.yaml, or - for standard input")
+	cmdutil.CommandLineOnly(flags, "run-file")
 	flags.IntVar(&opts.logs.Tail, "tail", -1, "Number of lines to show from the end of the log; -1 shows all")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Show the log of a sidecar in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "With -k: namespace of the app")

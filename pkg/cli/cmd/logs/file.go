@@ -1,0 +1,101 @@
+package logs
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+)
+
+// runFileIn returns the run file that the arguments name, or "". No app id has a dot or a slash, so an argument that
+// has one and exists is a path. Without arguments, it is the run file of the current folder.
+func (opts *logsOptions) runFileIn(args []string) string {
+	given := "."
+	if len(args) > 0 {
+		given = args[0]
+	}
+	if len(args) > 1 || !strings.ContainsAny(given, `./\`) {
+		return ""
+	}
+	path, err := opts.RunFile(given).AbsolutePath()
+	if err != nil {
+		return ""
+	}
+	if len(args) > 0 {
+		path = given // reading it says what a folder lacks
+	}
+	if _, err := os.Stat(path); err != nil {
+		return ""
+	}
+	return given
+}
+
+// fileRun shows the logs of all apps of a run file.
+func fileRun(ctx context.Context, opts *logsOptions) error {
+	file, err := opts.RunFile(opts.runFile).Read(nil)
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for _, app := range file.Apps {
+		ids = append(ids, app.AppID)
+	}
+	if opts.kubernetes {
+		return clusterFileRun(ctx, opts, ids)
+	}
+	l, err := opts.Layout()
+	if err != nil {
+		return err
+	}
+	return logs.ShowSeveral(ctx, l, opts.IOStreams.Out, ids, opts.logs)
+}
+
+func clusterFileRun(ctx context.Context, opts *logsOptions, ids []string) error {
+	cluster, err := kube.Connect(opts.Factory)
+	if err != nil {
+		return err
+	}
+	var pods []kubernetes.App
+	for _, id := range ids {
+		pod, err := cluster.FindApp(ctx, opts.namespace, id, "")
+		if err != nil {
+			return err
+		}
+		pods = append(pods, pod)
+	}
+	if !opts.logs.Follow {
+		for _, pod := range pods {
+			fmt.Fprintf(opts.IOStreams.Out, "==> %s <==\n", pod.Pod)
+			if err := cluster.SidecarLogs(ctx, pod, opts.IOStreams.Out, kubernetes.LogOptions{Tail: opts.logs.Tail}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	out := &lockedWriter{w: opts.IOStreams.Out}
+	group, ctx := errgroup.WithContext(ctx)
+	for _, id := range ids {
+		group.Go(func() error { return cluster.FollowSidecars(ctx, opts.namespace, id, out, opts.logs.Tail) })
+	}
+	return group.Wait()
+}
+
+type lockedWriter struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+// Write implements io.Writer.
+func (l *lockedWriter) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(p)
+}

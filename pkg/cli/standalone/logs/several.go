@@ -1,0 +1,128 @@
+package logs
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/instances"
+)
+
+// ShowSeveral is like Show for several apps, and ignores o.AppID. Each line names its app. The past lines come app by
+// app, and o.Tail counts them for each. With o.Follow, it goes on with later runs of the apps until none of them runs.
+// It is an error if no app has a log.
+func ShowSeveral(ctx context.Context, l layout.Layout, w io.Writer, appIDs []string, o ShowOptions) error {
+	const (
+		pause = 100 * time.Millisecond
+		// linger covers the moment that a run takes to appear in the registry.
+		linger = time.Second
+		// searchEvery is the number of rounds between two looks for later runs.
+		searchEvery = 5
+	)
+	all := make([]*appLog, len(appIDs))
+	for i, id := range appIDs {
+		all[i] = &appLog{id: id, out: w}
+		defer all[i].close()
+		if err := all[i].openLatest(l, o.Tail); err != nil {
+			return err
+		}
+	}
+	if !slices.ContainsFunc(all, func(a *appLog) bool { return a.reader != nil }) {
+		return fmt.Errorf(`none of the apps %s has logs: start them with "dapr run -f"`, strings.Join(appIDs, ", "))
+	}
+	for round, seen := 1, time.Now(); ; round++ {
+		running, err := instances.List(l.Instances())
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(running, func(i instances.Instance) bool { return slices.Contains(appIDs, i.AppID) }) {
+			seen = time.Now()
+		}
+		over := !o.Follow || time.Since(seen) > linger
+		for _, a := range all {
+			if o.Follow && (over || round%searchEvery == 0) {
+				if err := a.openLatest(l, -1); err != nil {
+					return err
+				}
+			}
+			if err := a.copyNew(); err != nil {
+				return err
+			}
+		}
+		if over {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(pause):
+		}
+	}
+}
+
+// appLog copies whole lines of the log of one app, so that they can be mixed with those of others.
+type appLog struct {
+	id  string
+	out io.Writer
+	// reader is nil while the app has no log.
+	reader  *logReader
+	partial []byte
+}
+
+// openLatest goes on with the app's last run, if that is another one. tail is as in ShowOptions.
+func (a *appLog) openLatest(l layout.Layout, tail int) error {
+	path, _ := latestLog(l.Logs(), a.id) // an app may not have started yet
+	if path == "" || a.reader != nil && a.reader.path == path {
+		return nil
+	}
+	if err := a.copyNew(); err != nil {
+		return err
+	}
+	a.close()
+	var err error
+	if a.reader, err = openLogReader(path); err == nil && tail >= 0 {
+		err = a.reader.seekTail(tail)
+	}
+	if err != nil {
+		return fmt.Errorf("read log %s: %w", path, err)
+	}
+	return nil
+}
+
+func (a *appLog) copyNew() (err error) {
+	if a.reader != nil {
+		_, err = a.reader.copyTo(a)
+	}
+	return err
+}
+
+func (a *appLog) close() {
+	if a.reader != nil {
+		_ = a.reader.close() // it has only read
+	}
+	a.reader, a.partial = nil, nil
+}
+
+// Write implements io.Writer. It adds the id of the app to the prefixes of a single run, which lack it.
+func (a *appLog) Write(p []byte) (int, error) {
+	a.partial = append(a.partial, p...)
+	end := bytes.LastIndexByte(a.partial, '\n') + 1
+	var lines []byte
+	for line := range bytes.Lines(a.partial[:end]) {
+		for _, origin := range []string{"== APP", "== DAPR"} {
+			if rest, single := bytes.CutPrefix(line, []byte(origin+" == ")); single {
+				lines, line = append(lines, origin+" - "+a.id+" == "...), rest
+				break
+			}
+		}
+		lines = append(lines, line...)
+	}
+	a.partial = a.partial[end:]
+	_, err := a.out.Write(lines)
+	return len(p), err
+}
