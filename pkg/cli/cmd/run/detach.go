@@ -44,5 +44,8 @@ func arguments(cmd *cobra.Command, args []string) []string {
 			all = append(all, "--"+f.Name+"="+value)
 		}
 	})
+	if cmd.Flag("run-file").Value.String() != "" {
+		return append(all, args...) // ids of apps
+	}
 	return append(append(all, "--"), args...)
 }

@@ -4,13 +4,17 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
-// readRunFile reads the run file and prints its warnings, which may also explain a mistake.
+// readRunFile reads the run file and prints its warnings, which may also explain a mistake. The result has only the
+// apps that run.
 func (opts *runOptions) readRunFile(check func(*runfile.App) error) (*runfile.File, error) {
 	file, err := opts.RunFile(opts.runFile).Read(check)
 	if file != nil {
@@ -18,7 +22,29 @@ func (opts *runOptions) readRunFile(check func(*runfile.App) error) (*runfile.Fi
 			opts.Status.Warning("%s", w)
 		}
 	}
-	return file, err
+	if err != nil || len(opts.only) == 0 {
+		return file, err
+	}
+	var ids []string
+	for _, app := range file.Apps {
+		ids = append(ids, app.AppID)
+	}
+	for _, id := range opts.only {
+		if slices.Contains(ids, id) {
+			continue
+		}
+		if near := nearest.Name(id, ids); near != "" {
+			return nil, cmdutil.FlagErrorf("the run file has no app %q; did you mean %s?", id, near)
+		}
+		return nil, cmdutil.FlagErrorf("the run file has no app %q; it has %s", id, strings.Join(ids, ", "))
+	}
+	file.Apps = slices.DeleteFunc(file.Apps, func(app runfile.App) bool { return !opts.runs(app.AppID) })
+	return file, nil
+}
+
+// runs reports whether an app of the run file is among those that run.
+func (opts *runOptions) runs(appID string) bool {
+	return len(opts.only) == 0 || slices.Contains(opts.only, appID)
 }
 
 // fileRun runs the apps of a run file on this machine.
@@ -28,6 +54,9 @@ func fileRun(ctx context.Context, opts *runOptions) error {
 		return err
 	}
 	file, err := opts.readRunFile(func(app *runfile.App) error {
+		if !opts.runs(app.AppID) {
+			return nil // its program may be missing
+		}
 		app.Layout = l
 		return app.Complete()
 	})
@@ -37,7 +66,7 @@ func fileRun(ctx context.Context, opts *runOptions) error {
 	if err := opts.prepare(ctx); err != nil {
 		return err
 	}
-	f := runner.RunFile{Path: file.Path, Name: file.Name}
+	f := runner.RunFile{Path: file.Path, Name: file.Name, Partial: len(opts.only) > 0}
 	for _, app := range file.Apps {
 		o := app.RunOptions
 		o.Watchdog, o.Daprd, o.LogAsJSON = opts.run.Watchdog, opts.run.Daprd, opts.LogAsJSON

@@ -27,6 +27,8 @@ type runOptions struct {
 	componentsPath string
 	runFile        string
 	kubernetes     bool
+	// only has the apps of the run file that run. Empty means all.
+	only []string
 	// detach starts a "dapr run" in the background, which gets inBackground and the arguments.
 	detach, inBackground bool
 	arguments            []string
@@ -73,6 +75,9 @@ order of the file and are stopped in reverse order. If one cannot start, the oth
 stopped. If one ends later, the others continue. The exit code is 1 if one has failed.
 The page "Run files" in the documentation has all fields of the file.
 
+With --run-file and the ids of apps, run only these, for example one that has ended while
+the others run on. The apps that they depend on are neither started nor awaited.
+
 With --detach, the apps run in the background, also after you close the terminal. The
 command returns when they can be called. If one fails before that, all are stopped, and
 you see its last lines. If one is not ready a minute after its start, the command
@@ -96,6 +101,9 @@ everything that was created is deleted.`,
 
   # Run all apps of the file dapr.yaml in this folder
   dapr run --run-file .
+
+  # Run only one of them
+  dapr run --run-file . nodeapp
 
   # Run them in the background
   dapr run --run-file . --detach
@@ -122,10 +130,13 @@ everything that was created is deleted.`,
 				opts.deprecated(cmd)
 				opts.run.NoPlacement = cmd.Flags().Changed("placement-host-address") && strings.TrimSpace(opts.run.PlacementHostAddress) == ""
 				opts.run.NoScheduler = cmd.Flags().Changed("scheduler-host-address") && strings.TrimSpace(opts.run.SchedulerHostAddress) == ""
-			case len(args) > 0:
-				return cmdutil.FlagErrorf("the run file has the commands of the apps: leave out %q", strings.Join(args, " "))
+			case cmd.ArgsLenAtDash() >= 0 && cmd.ArgsLenAtDash() < len(args):
+				return cmdutil.FlagErrorf("the run file has the commands of the apps: leave out %q", strings.Join(args[cmd.ArgsLenAtDash():], " "))
 			case !opts.kubernetes:
 				opts.ignored(cmd)
+			}
+			if opts.runFile != "" {
+				opts.only, opts.run.Command = args, nil
 			}
 			return run(cmd.Context(), opts)
 		},

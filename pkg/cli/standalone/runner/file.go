@@ -3,7 +3,9 @@ package runner
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
@@ -17,6 +19,8 @@ type RunFile struct {
 	// Name is the name that the file gives itself, or "".
 	Name string
 	Apps []RunOptions
+	// Partial tells that the file has more apps than Apps, which may run already.
+	Partial bool
 }
 
 // appStyles are the colours of the apps of a run file. Red is for errors.
@@ -34,7 +38,7 @@ func RunTogether(ctx context.Context, f RunFile, s Streams) (code int, err error
 			return 1, fmt.Errorf("app %s: %w", f.Apps[i].AppID, err)
 		}
 	}
-	if err := f.checkNotRunning(); err != nil {
+	if err := f.checkNotRunning(s.Report); err != nil {
 		return 1, err
 	}
 	c := &logs.Console{Color: s.Color}
@@ -45,18 +49,40 @@ func RunTogether(ctx context.Context, f RunFile, s Streams) (code int, err error
 	return 0, nil
 }
 
-// checkNotRunning returns an error if the apps of the file run already.
-func (f *RunFile) checkNotRunning() error {
+// checkNotRunning returns an error if the apps of the file run already. It warns of apps that they need and that
+// will not run.
+func (f *RunFile) checkNotRunning(report Reporter) error {
 	running, err := instances.List(f.Apps[0].Layout.Instances())
-	if err != nil || f.Path == apps.StandardInput {
+	if err != nil {
 		return err
 	}
+	ids := f.appIDs()
 	for _, i := range running {
-		if i.Extended[instances.KeyRunFile] == f.Path && !apps.Abandoned(i) {
+		switch {
+		case f.Path == apps.StandardInput, i.Extended[instances.KeyRunFile] != f.Path, apps.Abandoned(i):
+		case !f.Partial:
 			return fmt.Errorf("the apps of %s are already running: stop them with \"dapr stop -f %s\"", f.Path, f.Path)
+		case slices.Contains(ids, i.AppID):
+			return fmt.Errorf("the app %s is already running: use \"dapr restart %s\", or \"dapr stop %s\" first", i.AppID, i.AppID, i.AppID)
+		}
+	}
+	for _, app := range f.Apps {
+		for _, id := range slices.Sorted(maps.Keys(app.DependsOn)) {
+			runs := slices.Contains(ids, id) || slices.ContainsFunc(running, func(i instances.Instance) bool { return i.AppID == id })
+			if !runs && app.DependsOn[id] != Completed {
+				report.Warning("%s: it depends on the app %s, which does not run", app.AppID, id)
+			}
 		}
 	}
 	return nil
+}
+
+func (f *RunFile) appIDs() []string {
+	var ids []string
+	for _, app := range f.Apps {
+		ids = append(ids, app.AppID)
+	}
+	return ids
 }
 
 // fileVoice has the messages of a run file, which name the app.
@@ -87,8 +113,14 @@ func (fileVoice) sidecarStarted(r *run, _ bool) {
 }
 
 func (v fileVoice) up(r *run, last bool) {
+	ids := strings.Join(v.appIDs(), " ")
 	switch {
 	case !last:
+	case v.Background != nil && v.Partial:
+		r.say(r.Report.Success, "You're up and running in the background! To stop: dapr stop %s", ids)
+		v.Background.leave(allUp)
+	case v.Partial:
+		r.say(r.Report.Success, "You're up and running! Press Ctrl-C to stop %s.", ids)
 	case v.Background != nil:
 		r.say(r.Report.Success, "You're up and running in the background! To stop all apps: dapr stop -f %s", v.Path)
 		v.Background.leave(allUp)

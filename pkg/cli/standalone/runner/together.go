@@ -167,7 +167,11 @@ func (t *together) live(i int, finish func()) {
 		if first {
 			close(m.up)
 		}
-		t.voice.up(r, first && t.notUp.Add(-1) == 0)
+		last := first && t.notUp.Add(-1) == 0
+		if last {
+			r.say(r.Report.Info, "To see apps, traces, events and state in a browser: dapr dashboard")
+		}
+		t.voice.up(r, last)
 	}
 	m.run = r
 	startErr := t.start(m.asked, r, i)
