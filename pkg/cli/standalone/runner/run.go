@@ -174,11 +174,11 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 	if err := r.startSidecar(); err != nil {
 		return false, err
 	}
-	if len(r.Command) > 0 {
-		r.restarts, r.stopRestarts = process.WatchRestartFile(process.RestartFile(r.Layout.Instances(), r.sidecar.PID))
-	}
 	if ready, err = r.awaitSidecar(ctx); err != nil {
 		return false, err
+	}
+	if len(r.Command) > 0 { // only here, because the sidecar creates the folder
+		r.restarts, r.stopRestarts = process.WatchRestartFile(process.RestartFile(r.Layout.Instances(), r.sidecar.PID))
 	}
 	r.record[instances.KeyCLIPID] = strconv.Itoa(os.Getpid())
 	r.register(instances.KeySidecarLog, r.logs.Sidecar)
