@@ -199,6 +199,7 @@ homebrew_casks:
       - man/man1/dapr-mtls-renew-certificate.1
       - man/man1/dapr-mtls.1
       - man/man1/dapr-publish.1
+      - man/man1/dapr-restart.1
       - man/man1/dapr-run.1
       - man/man1/dapr-scheduler-delete-all.1
       - man/man1/dapr-scheduler-delete.1
@@ -207,6 +208,11 @@ homebrew_casks:
       - man/man1/dapr-scheduler-import.1
       - man/man1/dapr-scheduler-list.1
       - man/man1/dapr-scheduler.1
+      - man/man1/dapr-state-delete.1
+      - man/man1/dapr-state-get.1
+      - man/man1/dapr-state-list.1
+      - man/man1/dapr-state-set.1
+      - man/man1/dapr-state.1
       - man/man1/dapr-status.1
       - man/man1/dapr-stop.1
       - man/man1/dapr-subscribe.1

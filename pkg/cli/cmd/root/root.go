@@ -28,8 +28,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/mtls"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/publish"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/resources"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/restart"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/run"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/scheduler"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/state"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/status"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/stop"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/subscribe"
@@ -113,10 +115,12 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		publish.NewCmdPublish(f),
 		subscribe.NewCmdSubscribe(f),
 		topics.NewCmdTopics(f),
+		state.NewCmdState(f),
 		actor.NewCmdActor(f),
 		workflow.NewCmdWorkflow(f),
 		scheduler.NewCmdScheduler(f),
 		trace.NewCmdTrace(f),
+		restart.NewCmdRestart(f),
 		stop.NewCmdStop(f),
 		annotate.NewCmdAnnotate(f),
 		inject.NewCmdInject(f),

@@ -35,16 +35,16 @@ func clusterRun(ctx context.Context, opts *stopOptions) error {
 	for _, app := range file.Apps {
 		deleted, err := stopApp(ctx, cluster, app)
 		for _, name := range deleted {
-			opts.Status.Info("%s: deleted the %s", app.AppID, name)
+			opts.info("%s: deleted the %s", app.AppID, name)
 		}
 		if err != nil {
 			opts.Status.Failure("failed to stop app id %s: %v", app.AppID, err)
 			continue
 		}
 		if len(deleted) == 0 {
-			opts.Status.Info("%s: not found in %s", app.AppID, cluster)
+			opts.info("%s: not found in %s", app.AppID, cluster)
 		}
-		opts.Status.Success("app stopped successfully: %s", app.AppID)
+		opts.noteStopped(app.AppID)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package stop
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -18,7 +19,11 @@ type stopOptions struct {
 
 	appIDs     []string
 	runFile    string
+	all        bool
 	kubernetes bool
+	output     string
+	// stopped has the apps that --output prints.
+	stopped []string
 }
 
 // NewCmdStop returns the command "dapr stop".
@@ -37,10 +42,14 @@ Then it is asked to end, and killed if it still runs after another 5 seconds.
 
 With --run-file, stop all apps that "dapr run --run-file" started from this file.
 
+With --all, stop all apps and sidecars that "dapr list" shows. If one cannot be stopped,
+the exit code is 1.
+
 With --kubernetes, stop the apps of a run file in a cluster. This deletes the objects
 in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each app.`,
 		Example: `  dapr stop --app-id nodeapp
   dapr stop nodeapp pythonapp
+  dapr stop --all
 
   # Stop the apps of the run file dapr.yaml in the current folder
   dapr stop --run-file .
@@ -56,7 +65,10 @@ in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each
 			if err := opts.check(); err != nil {
 				return err
 			}
-			return stopRun(cmd.Context(), opts)
+			if err := stopRun(cmd.Context(), opts); err != nil || !cmdutil.IsData(opts.output) {
+				return err
+			}
+			return cmdutil.WriteData(f.IOStreams.Out, opts.output, map[string][]string{"stopped": append([]string{}, opts.stopped...)})
 		},
 		ValidArgsFunction: cmdutil.CompleteAppIDs(f),
 	}
@@ -64,6 +76,11 @@ in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each
 	flags.StringVarP(&appID, "app-id", "a", "", "Id of the app")
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Stop the apps of this run file: a file, a folder that has a dapr.yaml, or - for standard input")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Stop the apps of a run file in a Kubernetes cluster")
+	flags.BoolVar(&opts.all, "all", false, "Stop all apps on this machine")
+	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
+	// Users set DAPR_ALL and DAPR_OUTPUT for other commands.
+	cmdutil.CommandLineOnly(flags, "all")
+	cmdutil.CommandLineOnly(flags, "output")
 	cmdutil.ClusterFlags(cmd, f)
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	return cmd
@@ -72,6 +89,11 @@ in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each
 // check returns an error if the flags do not name exactly what to stop.
 func (opts *stopOptions) check() error {
 	switch {
+	case opts.all && opts.kubernetes:
+		return cmdutil.FlagErrorf("--all works only on this machine; in a cluster, name the apps with --run-file")
+	case opts.all && (opts.runFile != "" || len(opts.appIDs) > 0):
+		return cmdutil.FlagErrorf("--all stops all apps: leave out --run-file and the ids of apps")
+	case opts.all:
 	case opts.runFile != "" && len(opts.appIDs) > 0:
 		return cmdutil.FlagErrorf("--run-file stops all apps in the file: leave out %s", strings.Join(opts.appIDs, ", "))
 	case opts.kubernetes && opts.runFile == "":
@@ -90,6 +112,9 @@ func stopRun(ctx context.Context, opts *stopOptions) error {
 	if err != nil {
 		return err
 	}
+	if opts.all {
+		return stopAll(ctx, opts, l)
+	}
 	if opts.runFile != "" {
 		return stopFile(ctx, opts, l)
 	}
@@ -98,8 +123,38 @@ func stopRun(ctx context.Context, opts *stopOptions) error {
 			opts.Status.Failure("failed to stop app id %s: %v", id, err)
 			continue
 		}
+		opts.noteStopped(id)
+	}
+	return nil
+}
+
+// noteStopped prints that apps have stopped, or keeps them for --output.
+func (opts *stopOptions) noteStopped(ids ...string) {
+	if cmdutil.IsData(opts.output) {
+		opts.stopped = append(opts.stopped, ids...)
+		return
+	}
+	for _, id := range ids {
 		opts.Status.Success("app stopped successfully: %s", id)
 	}
+}
+
+// info prints a status line, unless the output is for programs.
+func (opts *stopOptions) info(format string, args ...any) {
+	if !cmdutil.IsData(opts.output) {
+		opts.Status.Info(format, args...)
+	}
+}
+
+func stopAll(ctx context.Context, opts *stopOptions, l layout.Layout) error {
+	stopped, err := apps.StopAll(ctx, l)
+	if err != nil {
+		return fmt.Errorf("stop all apps: %w", err)
+	}
+	if len(stopped) == 0 {
+		opts.info("No app runs on this machine")
+	}
+	opts.noteStopped(stopped...)
 	return nil
 }
 
@@ -126,8 +181,6 @@ func stopFile(ctx context.Context, opts *stopOptions, l layout.Layout) error {
 		opts.Status.Failure("failed to stop the apps of %s: %v", opts.runFile, err)
 		return nil
 	}
-	for _, id := range stopped {
-		opts.Status.Success("app stopped successfully: %s", id)
-	}
+	opts.noteStopped(stopped...)
 	return nil
 }
