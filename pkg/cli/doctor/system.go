@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -175,8 +176,11 @@ func checkLogs(_ context.Context, m *Machine) ([]Finding, error) {
 		if err != nil || !info.Mode().IsRegular() {
 			continue // removed since, or not a log
 		}
-		files++
 		total += uint64(info.Size())
+		if filepath.Ext(e.Name()) == ".times-v1" {
+			continue // it belongs to a log
+		}
+		files++
 		if m.Now().Sub(info.ModTime()) > month {
 			old++
 		}

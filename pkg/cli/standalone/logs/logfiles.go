@@ -69,6 +69,7 @@ func Create(o Options, now time.Time) (*Files, error) {
 		}
 		*want.file = f
 	}
+	l.Both.timed = true
 	return l, nil
 }
 

@@ -20,7 +20,7 @@ const (
 )
 
 // logName matches the names of all logs of runs. Its groups are the app id and the time of the run.
-var logName = regexp.MustCompile(`^(.+)_(?:run|app|daprd)_(\d{14})\.log(?:\.1)?$`)
+var logName = regexp.MustCompile(`^(.+)_(?:run|app|daprd)_(\d{14})\.log(?:\.1)?(?:\.times-v1)?$`)
 
 // runLogs are the files of one run in a folder.
 type runLogs struct {

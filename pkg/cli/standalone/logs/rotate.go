@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 )
 
 const (
@@ -21,11 +22,14 @@ const (
 type File struct {
 	path  string
 	limit int64
+	// timed keeps the marks of times.go.
+	timed bool
 
 	mu sync.Mutex
 	// file is nil if it could not be opened again.
 	file   *os.File
 	closed bool
+	marked time.Time
 }
 
 // Path returns the path of the newest file.
@@ -60,20 +64,26 @@ func (l *File) Write(p []byte) (int, error) {
 			return 0, err
 		}
 	}
+	if l.timed {
+		l.mark(time.Now())
+	}
 	return l.file.Write(p)
 }
 
 // rotate closes the full file and moves it away.
 func (l *File) rotate(full fs.FileInfo) {
 	_ = l.file.Close() // Windows does not rename open files
-	l.file = nil
+	l.file, l.marked = nil, time.Time{}
 	if current, err := os.Stat(l.path); err != nil || !os.SameFile(current, full) {
 		return // a replica has rotated it
 	}
 	_ = os.Remove(l.path + olderSuffix) // Windows does not replace a file that somebody reads
 	if os.Rename(l.path, l.path+olderSuffix) != nil {
 		_ = os.Truncate(l.path, 0) // the limit also holds while another program keeps it open
+		_ = os.Remove(l.path + timesSuffix)
 	}
+	_ = os.Remove(l.path + olderSuffix + timesSuffix)
+	_ = os.Rename(l.path+timesSuffix, l.path+olderSuffix+timesSuffix) // most logs have none
 }
 
 // Close implements io.Closer.
