@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
@@ -20,10 +19,12 @@ const (
 )
 
 func (s *Server) addOverview() {
-	examination := &examination{}
+	var examined shared[*findings]
 	s.view(view{path: "", template: "overview", title: "Overview", icon: "overview", parts: []part{
 		{name: "overview-apps", every: refreshEvery, load: s.loadOverview},
-		{name: "overview-doctor", every: examineEvery, load: examination.load},
+		{name: "overview-doctor", every: examineEvery, load: func(ctx context.Context, r *request) (any, error) {
+			return examined.get(ctx, examineEvery, func(ctx context.Context) *findings { return examine(ctx, r) })
+		}},
 	}})
 }
 
@@ -109,48 +110,19 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 	return o, nil
 }
 
-// examination shares the findings of doctor, which can take seconds, among all pages.
-type examination struct {
-	mu   sync.Mutex
-	last *findings
-}
+type findings struct{ Problems, Passed []doctor.Finding }
 
-type findings struct {
-	Problems []doctor.Finding
-	Passed   []doctor.Finding
-
-	began time.Time
-	done  chan struct{}
-}
-
-func (e *examination) load(ctx context.Context, r *request) (any, error) {
-	e.mu.Lock()
-	f := e.last
-	if f == nil || time.Since(f.began) >= examineEvery {
-		f = &findings{began: time.Now(), done: make(chan struct{})}
-		e.last = f
-		go func() {
-			defer close(f.done)
-			// The request for the page ends early, and its events then want the result.
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
-			defer cancel()
-			for _, found := range r.Source.Examine(ctx) {
-				if found.Level == doctor.Warning || found.Level == doctor.Error {
-					f.Problems = append(f.Problems, found)
-				} else {
-					f.Passed = append(f.Passed, found)
-				}
-			}
-			if ctx.Err() != nil {
-				f.Problems = append(f.Problems, doctor.Finding{Check: "doctor", Level: doctor.Warning, Found: "not all checks have ended in time", Fix: r.PlainCommand("doctor")})
-			}
-		}()
+func examine(ctx context.Context, r *request) *findings {
+	f := &findings{}
+	for _, found := range r.Source.Examine(ctx) {
+		if found.Level == doctor.Warning || found.Level == doctor.Error {
+			f.Problems = append(f.Problems, found)
+		} else {
+			f.Passed = append(f.Passed, found)
+		}
 	}
-	e.mu.Unlock()
-	select {
-	case <-f.done:
-		return f, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if ctx.Err() != nil {
+		f.Problems = append(f.Problems, doctor.Finding{Check: "doctor", Level: doctor.Warning, Found: "not all checks have ended in time", Fix: r.PlainCommand("doctor")})
 	}
+	return f
 }

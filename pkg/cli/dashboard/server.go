@@ -25,8 +25,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
 )
 
-// headerTimeout is the time in which a browser must send the headers of a request.
-const headerTimeout = 10 * time.Second
+const (
+	// headerTimeout is the time in which a browser must send the headers of a request.
+	headerTimeout = 10 * time.Second
+	// idleTimeout ends a connection that has no request, or whose browser does not read an event.
+	idleTimeout = 2 * time.Minute
+)
 
 //go:embed assets templates
 var files embed.FS
@@ -39,12 +43,13 @@ type Options struct {
 
 // Server is the dashboard of one source.
 type Server struct {
-	source    source.Source
-	options   Options
-	mux       *http.ServeMux
-	templates *template.Template
-	menu      []view
-	monitor   traffic.Monitor
+	source     source.Source
+	options    Options
+	mux        *http.ServeMux
+	templates  *template.Template
+	menu       []view
+	monitor    traffic.Monitor
+	namespaces shared[[]string]
 
 	// token and ticket are exchanged for a cookie with the value session. The ticket works once.
 	token, ticket, session string
@@ -74,7 +79,7 @@ func (s *Server) PathForOneUse() string { return "/?token=" + s.ticket }
 
 // Serve answers requests until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	server := &http.Server{Handler: s, ReadHeaderTimeout: headerTimeout, BaseContext: func(net.Listener) context.Context { return ctx }}
+	server := &http.Server{Handler: s, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, BaseContext: func(net.Listener) context.Context { return ctx }}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err

@@ -27,6 +27,7 @@ func (s *Server) stream(ctx context.Context, w http.ResponseWriter, r *request, 
 	send := func(c change) {
 		mu.Lock()
 		defer mu.Unlock()
+		_ = control.SetWriteDeadline(time.Now().Add(idleTimeout)) // a failed write ends ctx
 		fmt.Fprint(w, "data: ")
 		e := json.NewEncoder(w)
 		e.SetEscapeHTML(false)

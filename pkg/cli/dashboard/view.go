@@ -3,6 +3,7 @@ package dashboard
 import (
 	"context"
 	"errors"
+	"fmt"
 	"html/template"
 	"net/http"
 	"slices"
@@ -71,10 +72,24 @@ func partly(err error) error {
 
 // frameParts are in every view.
 func frameParts() []part {
-	return []part{{name: "namespaces", load: func(ctx context.Context, r *request) (any, error) {
-		names, _ := r.Source.Namespaces(ctx) // a user who may not list them can type one
-		return names, nil
-	}}}
+	return []part{{name: "namespaces", load: loadNamespaces}}
+}
+
+func loadNamespaces(ctx context.Context, r *request) (any, error) {
+	var maxAge time.Duration
+	if r.Source.InCluster() {
+		maxAge = examineEvery // it lists the pods of the whole cluster
+	}
+	names, err := r.server.namespaces.get(ctx, maxAge, func(ctx context.Context) []string {
+		names, _ := r.server.source.Namespaces(ctx) // a user who may not list them can type one
+		return names
+	})
+	if len(names) == 1 && r.Source.InCluster() {
+		names = nil // the field for typing stays after another one was typed
+	}
+	names = slices.Concat(names, []string{r.Source.Namespace})
+	slices.Sort(names)
+	return slices.Compact(names), err
 }
 
 // view adds a view.
@@ -167,7 +182,12 @@ func (s *Server) newPage(r *http.Request, req *request, v view) *page {
 func (p *page) Part(name string) template.HTML { return p.server.render("part", p.parts[name]) }
 
 // load returns the content of a part.
-func (s *Server) load(ctx context.Context, r *request, p part) template.HTML {
+func (s *Server) load(ctx context.Context, r *request, p part) (html template.HTML) {
+	defer func() { // net/http recovers only the goroutine of the request
+		if cause := recover(); cause != nil {
+			html = s.failure(r, fmt.Errorf("this is a bug of the dashboard: %v", cause))
+		}
+	}()
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
 	data, err := p.load(ctx, r)
