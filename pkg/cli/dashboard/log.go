@@ -20,6 +20,9 @@ const (
 	maxLine = 4 << 10
 	// maxSearched is the number of past lines of a pod that a search reads.
 	maxSearched = 20000
+	// linesBefore and linesAfter are shown of the log at a time.
+	linesBefore = 5
+	linesAfter  = 500
 )
 
 type logLine struct {
@@ -33,6 +36,9 @@ type logBatch struct {
 	Lines []logLine
 	// Skipped counts the matching lines before them that did not fit.
 	Skipped int
+	// At is the time that the page asks for, and Earlier the lines before it.
+	At      time.Time
+	Earlier []logLine
 }
 
 // logFilter is an io.Writer that keeps the last lines that match, until take is called.
@@ -40,11 +46,15 @@ type logFilter struct {
 	search    *regexp.Regexp
 	origin    string
 	inCluster bool
+	// since, unless it is zero, keeps only the first lines from then on. It needs the times in a sidecar's lines.
+	since time.Time
 
 	mu      sync.Mutex
 	partial []byte
-	lines   []string
+	lines   []logLine
 	skipped int
+	// accepted counts the lines from since on.
+	accepted int
 }
 
 // Write implements io.Writer.
@@ -61,14 +71,39 @@ func (f *logFilter) Write(p []byte) (int, error) {
 			line += "…"
 		}
 		f.partial = f.partial[:0]
-		if origin, text := f.split(line); f.origin != "" && origin != f.origin || f.search != nil && !f.search.MatchString(text) {
-			continue
-		}
-		if f.lines = append(f.lines, line); len(f.lines) > maxBatch {
-			f.lines, f.skipped = f.lines[1:], f.skipped+1
-		}
+		f.add(line)
 	}
 	return len(p), nil
+}
+
+func (f *logFilter) add(line string) {
+	if !f.since.IsZero() {
+		if f.accepted == linesAfter || f.accepted == 0 && timeOf(line).Before(f.since) {
+			return
+		}
+		f.accepted++
+	}
+	origin, text := f.split(line)
+	found := func() bool { return f.search == nil || f.search.MatchString(text) }
+	if f.origin != "" && origin != f.origin || !found() {
+		return
+	}
+	if origin != "app" {
+		if text = mask(text); !found() { // else a search could spell out what is masked
+			return
+		}
+	}
+	if f.lines = append(f.lines, logLine{Origin: origin, Before: text}); len(f.lines) > maxBatch {
+		f.lines, f.skipped = f.lines[1:], f.skipped+1
+	}
+}
+
+// timeOf returns the time of a sidecar's line, which is text or JSON, or zero.
+func timeOf(line string) (at time.Time) {
+	if m := lineTime.FindStringSubmatch(line); m != nil {
+		at, _ = time.Parse(time.RFC3339Nano, m[1])
+	}
+	return at
 }
 
 // split removes the prefix that "dapr logs" prints.
@@ -88,6 +123,7 @@ func (f *logFilter) split(line string) (origin, text string) {
 
 var (
 	sidecarLine = regexp.MustCompile(`^time="(\S+)" level=(\w+) msg=(?:"((?:[^"\\]|\\.)*)"|(\S*))(.*)`)
+	lineTime    = regexp.MustCompile(`\btime"?[=:]"([^"]+)"`)
 	sameFields  = regexp.MustCompile(` (?:app_id|instance|scope|type|ver)=\S+`)
 	logLevel    = regexp.MustCompile(`level"?[=:]"?(?:(error|fatal)|warn)|\b(?:(ERROR|FATAL)|WARN(?:ING)?)\b`)
 )
@@ -111,9 +147,7 @@ func (f *logFilter) take() logBatch {
 	lines, batch := f.lines, logBatch{Skipped: f.skipped}
 	f.lines, f.skipped = nil, 0
 	f.mu.Unlock()
-	for _, line := range lines {
-		var l logLine
-		l.Origin, l.Before = f.split(line)
+	for _, l := range lines {
 		if m := logLevel.FindStringSubmatch(l.Before[:min(len(l.Before), 100)]); m != nil {
 			if l.Tone = "warn"; m[1]+m[2] != "" {
 				l.Tone = "bad"
@@ -131,12 +165,24 @@ func (f *logFilter) take() logBatch {
 // followLog sends the end of an app's log and then its new lines, also those of later runs.
 func followLog(ctx context.Context, r *request, send func(any)) error {
 	filter := &logFilter{origin: r.Get("from"), inCluster: r.Source.InCluster()}
+	if r.Get("at") != "" {
+		at, err := time.Parse(time.RFC3339Nano, r.Get("at"))
+		if err != nil {
+			return &notice{Icon: "logs", Title: "The address has no valid time", Text: "Give one such as 2026-01-31T12:00:00Z."}
+		}
+		if !filter.inCluster {
+			return sendMoment(r, at, send)
+		}
+		filter.since = at
+	}
 	if text := r.Get("q"); text != "" {
 		text = strings.ToValidUTF8(text[:min(len(text), maxLine)], "\uFFFD")
 		filter.search = regexp.MustCompile("(?i)" + regexp.QuoteMeta(text))
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- copyLog(ctx, r, filter, filter.search != nil || filter.origin != "") }()
+	go func() {
+		ended <- copyLog(ctx, r, filter, filter.search != nil || filter.origin != "" || !filter.since.IsZero())
+	}()
 	tick := time.NewTicker(batchEvery)
 	defer tick.Stop()
 	for first := true; ; first = false {
@@ -152,6 +198,21 @@ func followLog(ctx context.Context, r *request, send func(any)) error {
 			send(batch)
 		}
 	}
+}
+
+// sendMoment sends the lines around a time.
+func sendMoment(r *request, at time.Time, send func(any)) error {
+	moment, err := logs.At(r.Source.Layout, r.Get("id"), at, linesBefore, linesAfter, maxLine)
+	if err != nil {
+		return &notice{Icon: "logs", Title: "There is no log of this time", Text: `Only apps of "dapr run" have one, and old logs are removed (` + err.Error() + ")."}
+	}
+	shown := func(lines []string) []logLine {
+		var f logFilter
+		_, _ = io.WriteString(&f, strings.Join(append(lines, ""), "\n")) // it never fails
+		return f.take().Lines
+	}
+	send(logBatch{At: at, Earlier: shown(moment.Before), Lines: shown(moment.After)})
+	return nil
 }
 
 // copyLog returns only with an error, or when ctx has ended.

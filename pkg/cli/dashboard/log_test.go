@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -22,4 +23,13 @@ func TestLogFilter(t *testing.T) {
 	require.Len(t, batch.Lines, maxBatch)
 	assert.Equal(t, 2, batch.Skipped)
 	assert.Equal(t, strings.Repeat("s", maxLine-len("== APP == hat"))+"…", batch.Lines[maxBatch-1].After)
+}
+
+func TestLogOfPodsAtATime(t *testing.T) {
+	f := &logFilter{inCluster: true, since: time.Date(2026, 1, 1, 0, 0, 2, 0, time.UTC)}
+	io.WriteString(f, `a: time="2026-01-01T00:00:01Z" level=info msg=early`+"\n"+`a: {"time":"2026-01-01T00:00:02Z"}`+"\n")
+	io.WriteString(f, strings.Repeat("a: later\n", linesAfter))
+	lines := f.take().Lines
+	require.Len(t, lines, linesAfter)
+	assert.Contains(t, lines[0].Before, "00:00:02Z")
 }

@@ -31,7 +31,7 @@ func assets() fs.FS {
 func (s *Server) parseTemplates() {
 	s.templates = template.Must(template.New("").Funcs(template.FuncMap{
 		"link": link, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
-		"icon": icon, "json": formatted, "rate": perSecond, "health": healthOf,
+		"icon": icon, "mask": mask, "json": formatted, "rate": perSecond, "health": healthOf,
 		"list":    func(items ...string) []string { return items },
 		"command": func(line string) template.HTML { return s.render("command", line) },
 		"badge": func(tone, label string) template.HTML {
