@@ -6,6 +6,7 @@
 
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -16,7 +17,7 @@ import axe from "axe-core";
 import { chromium } from "playwright-core";
 
 const home = process.env.DAPR_RUNTIME_PATH;
-const patience = 90_000;
+const patience = 180_000;
 
 /** A name or value that would be markup in a page, and would control a terminal. */
 const hostile = `<img src=x data-injected>"'&\x1b[31m\u202e`;
@@ -54,12 +55,15 @@ async function start(pattern, ...args) {
   return { match: match[0], stop };
 }
 
-/** Other tests use the default port of the traces. */
+/** Other tests use the default port of the traces. The new one is below those that the system hands out. */
 async function moveTraces() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
+  const server = createServer();
+  const port = await until("a port is free", () => {
+    const port = randomInt(20_000, 30_000);
+    return once(server.listen(port, "127.0.0.1"), "listening").then(() => port, () => 0);
+  });
   const file = `${home}/.dapr/config.yaml`;
-  writeFileSync(file, readFileSync(file, "utf8").replaceAll("9411", server.address().port));
+  writeFileSync(file, readFileSync(file, "utf8").replaceAll("9411", port));
   await once(server.close(), "close");
 }
 

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 export default async ({ page, open, check, dapr }) => {
   const order = (id, item) => dapr("invoke", "-a", "shop", "-m", "orders", "-d", JSON.stringify({ id, item }));
   await open("");
-  await page.locator(".node.topic").waitFor(); // a subscription is on the map before its first event
+  await page.locator(".node.topic", { hasText: "web-orders" }).waitFor(); // a subscription is on the map before its first event
   await order("m1", "hat");
   await order("m2", "unicorn");
 

@@ -33,6 +33,7 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   await page.getByRole("heading", { name: hostileShown }).waitFor();
   await open("app?id=noisy");
   await page.getByRole("link", { name: hostileShown }).waitFor();
+  const beforeNoise = new Date().toISOString();
   await dapr("invoke", "-a", "noisy", "-m", "print");
   await page.locator(".log").getByText("line 5000 of the noise").waitFor();
   assert.ok((await page.locator(".log p").count()) < 3100, "the page keeps only the last lines");
@@ -44,6 +45,11 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   await page.locator(".log mark").waitFor();
   assert.deepEqual(await page.locator(".log p > span").allInnerTexts(), ["line 17 of the noise"]);
   await check("app-hostile");
+
+  await open(`app?id=noisy&at=${beforeNoise}#logs`);
+  await page.locator(".log .moment ~ p", { hasText: "line 1 of the noise" }).waitFor();
+  assert.equal(await page.locator(".log").getByText("line 5000 of the noise").count(), 0);
+  await check("app-moment");
 
   const pid = async () => JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "noisy").appPid;
   const before = await pid();
