@@ -153,12 +153,14 @@ func (s Service) Call(ctx context.Context, method, path string, result any) erro
 	if result == nil {
 		return nil
 	}
-	return json.NewDecoder(io.LimitReader(answer, maxAnswer)).Decode(result)
+	return json.NewDecoder(io.LimitReader(answer, maxResult)).Decode(result)
 }
 
 const (
 	callTimeout = 10 * time.Second
 	maxAnswer   = 1 << 20
+	// maxResult is the limit for the JSON of Call, which can be a thousand traces.
+	maxResult = 64 << 20
 )
 
 func (s Service) request(ctx context.Context, method, path string) (answer io.ReadCloser, err error) {
