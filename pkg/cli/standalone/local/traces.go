@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,13 +57,15 @@ type TraceQuery struct {
 	Longer time.Duration
 	Since  time.Time
 	Limit  int
+	// Until leaves out the steps that began later.
+	Until time.Time
 }
 
 // ErrNoTraces means that no app on this machine has sent traces.
 var ErrNoTraces = errors.New("there are no traces on this machine")
 
-// Traces returns the spans of the newest traces, the newest trace first.
-func Traces(ctx context.Context, l layout.Layout, env []string, q TraceQuery) (traces [][]zipkin.Span, err error) {
+// Values returns the query for the route "traces" of Zipkin's API.
+func (q TraceQuery) Values() url.Values {
 	values := url.Values{"limit": {strconv.Itoa(q.Limit)}}
 	if q.AppID != "" {
 		values.Set("serviceName", q.AppID)
@@ -73,13 +76,26 @@ func Traces(ctx context.Context, l layout.Layout, env []string, q TraceQuery) (t
 	if q.Longer > 0 {
 		values.Set("minDuration", strconv.FormatInt(q.Longer.Microseconds(), 10))
 	}
-	if !q.Since.IsZero() {
-		end := time.Now().Add(time.Minute)
+	end := cmp.Or(q.Until, time.Now().Add(time.Minute))
+	if !q.Since.IsZero() || !q.Until.IsZero() {
 		values.Set("endTs", strconv.FormatInt(end.UnixMilli(), 10))
+	}
+	if !q.Since.IsZero() {
 		values.Set("lookback", strconv.FormatInt(end.Sub(q.Since).Milliseconds(), 10))
 	}
-	err = readTraces(ctx, l, env, "traces?"+values.Encode(), &traces)
+	return values
+}
+
+// Traces returns the spans of the newest traces, the newest trace first.
+func Traces(ctx context.Context, l layout.Layout, env []string, q TraceQuery) (traces [][]zipkin.Span, err error) {
+	err = readTraces(ctx, l, env, "traces?"+q.Values().Encode(), &traces)
 	return traces, err
+}
+
+// TracedApps returns the apps that have spans, sorted.
+func TracedApps(ctx context.Context, l layout.Layout, env []string) (ids []string, err error) {
+	err = readTraces(ctx, l, env, "services", &ids)
+	return ids, err
 }
 
 // Trace returns the spans of one trace. The beginning of its ID is enough.
