@@ -50,22 +50,32 @@ type Event struct {
 func (a *App) History(ctx context.Context, id string) ([]Event, error) {
 	events := []Event{}
 	t := timeline{status: "PENDING", tasks: map[int32]Event{}}
+	err := a.eachEvent(ctx, id, func(stored *protos.HistoryEvent) {
+		e := t.next(stored)
+		e.Namespace, e.AppID = a.Namespace, a.ID
+		events = append(events, e)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return events, nil
+}
+
+func (a *App) eachEvent(ctx context.Context, id string, use func(*protos.HistoryEvent)) error {
 	for from := 0; ; {
 		var page workflowapi.History
 		if err := a.call(ctx, http.MethodGet, id, workflowapi.HistoryPart+"?from="+strconv.Itoa(from), nil, &page); err != nil {
-			return nil, err
+			return err
 		}
-		for _, text := range page.Events {
+		for i, text := range page.Events {
 			var stored protos.HistoryEvent
 			if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, &stored); err != nil {
-				return nil, fmt.Errorf("read event %d of the history: %w", len(events), err)
+				return fmt.Errorf("read event %d of the history: %w", from+i, err)
 			}
-			e := t.next(&stored)
-			e.Namespace, e.AppID = a.Namespace, a.ID
-			events = append(events, e)
+			use(&stored)
 		}
 		if page.Next <= from {
-			return events, nil
+			return nil
 		}
 		from = page.Next
 	}

@@ -21,8 +21,8 @@ func (a *App) List(ctx context.Context, q workflowapi.Query) (found []workflowap
 		if limit > 0 {
 			q.Limit = min(pageSize, limit-len(found))
 		}
-		var page workflowapi.Page
-		if err := a.client.Workflows(ctx, http.MethodGet, workflowapi.Path+"?"+q.Values().Encode(), nil, &page); err != nil {
+		page, err := a.Page(ctx, q)
+		if err != nil {
 			return nil, "", err
 		}
 		for _, i := range page.Instances {
@@ -39,4 +39,10 @@ func (a *App) List(ctx context.Context, q workflowapi.Query) (found []workflowap
 		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID))
 	})
 	return found, q.Token, nil
+}
+
+// Page returns one page of the instances that match a query, the newest first.
+func (a *App) Page(ctx context.Context, q workflowapi.Query) (page workflowapi.Page, err error) {
+	err = a.client.Workflows(ctx, http.MethodGet, workflowapi.Path+"?"+q.Values().Encode(), nil, &page)
+	return page, err
 }
