@@ -28,6 +28,15 @@ type Listing struct {
 	Total int
 	// Types has the hosted types that were asked for, sorted.
 	Types []string
+	// Hosted has each of these types once for each of its hosts, sorted by type.
+	Hosted []Hosted
+}
+
+// Hosted is an actor type on one sidecar.
+type Hosted struct {
+	Host
+	Type   string
+	Active int
 }
 
 // List returns at most limit active actors of one type, or of all if actorType is "". If some sidecars fail, it
@@ -41,8 +50,10 @@ func (s Sidecars) List(ctx context.Context, actorType string, limit int) (Listin
 		}
 		for _, t := range answer.Types {
 			l.Total += t.Count
+			l.Hosted = append(l.Hosted, Hosted{s.all[i].Host, t.Type, t.Count})
 		}
 	}
+	slices.SortStableFunc(l.Hosted, func(a, b Hosted) int { return cmp.Compare(a.Type, b.Type) })
 	slices.SortStableFunc(l.Actors, func(a, b Actor) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.ID, b.ID)) })
 	l.Actors = l.Actors[:min(limit, len(l.Actors))]
 	if actorType != "" && len(l.Types) == 0 && err == nil {
