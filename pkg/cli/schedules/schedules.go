@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -110,6 +111,29 @@ func (s Scheduler) List(ctx context.Context, namespace, kind string) ([]Job, err
 	}
 	slices.SortFunc(jobs, func(a, b Job) int { return cmp.Or(a.Begin.Compare(b.Begin), cmp.Compare(a.Name, b.Name)) })
 	return jobs, nil
+}
+
+// Page returns at most limit jobs with the given Prefixes, in their order and that of the keys. next is "" at the
+// end, or else the token for the following page.
+func (s Scheduler) Page(ctx context.Context, prefixes []string, token string, limit int) (jobs []Job, next string, err error) {
+	number, after, _ := strings.Cut(token, ":")
+	first, _ := strconv.Atoi(number) // 0 without a token
+	for i := max(first, 0); i < len(prefixes); i, after = i+1, "" {
+		if len(jobs) == limit {
+			return jobs, strconv.Itoa(i) + ":", nil
+		}
+		page, err := s.admin.List(ctx, schedulerapi.ListRequest{Prefix: prefixes[i], After: after, Limit: limit - len(jobs)})
+		if err != nil {
+			return nil, "", explain(err)
+		}
+		for _, r := range page.Records {
+			jobs = append(jobs, jobOf(r))
+		}
+		if page.Next != "" {
+			return jobs, strconv.Itoa(i) + ":" + page.Next, nil
+		}
+	}
+	return jobs, "", nil
 }
 
 // ErrNotFound is wrapped by the error about a job that does not exist.
