@@ -68,6 +68,12 @@ func New(src source.Source, o Options) *Server {
 	// The menu has this order.
 	s.addOverview()
 	s.addApp()
+	s.addTraces()
+	s.addEvents()
+	s.addState()
+	s.addActors()
+	s.addJobs()
+	s.addWorkflows()
 	return s
 }
 

@@ -1,0 +1,79 @@
+package dashboard
+
+import (
+	"context"
+	"html/template"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// listEvery is the pause between two loads of a list, which costs a store more than the figures of the overview.
+	listEvery = 3 * time.Second
+	// probeTimeout is how long chooseApp waits for the apps, and probesAtOnce how many it asks at the same time.
+	probeTimeout, probesAtOnce = 3 * time.Second, 16
+)
+
+// appChoice is the app whose data a view shows.
+type appChoice struct {
+	App  string
+	Apps []string
+	// Problem stands in place of the data, so that another app can still be chosen.
+	Problem template.HTML
+}
+
+// chooseApp returns the app that the query names, or else the first one that has something to show.
+func (r *request) chooseApp(ctx context.Context, hasData func(ctx context.Context, app string) bool) (appChoice, error) {
+	ids, err := r.apps(ctx)
+	if err != nil {
+		return appChoice{}, err
+	}
+	c := appChoice{App: r.Get("app"), Apps: withChosen(ids, r.Get("app"))}
+	if c.App != "" {
+		return c, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	has := make([]bool, len(ids))
+	var group errgroup.Group
+	group.SetLimit(probesAtOnce)
+	for i, id := range ids {
+		group.Go(func() error {
+			has[i] = hasData(ctx, id)
+			return nil
+		})
+	}
+	_ = group.Wait() // none fails
+	c.App = ids[max(slices.Index(has, true), 0)]
+	return c, nil
+}
+
+// withChosen adds the value from the query to the options of a filter, if they lack it.
+func withChosen(options []string, chosen string) []string {
+	if chosen == "" || slices.Contains(options, chosen) {
+		return options
+	}
+	return append(slices.Clone(options), chosen)
+}
+
+// arguments returns those of a command: its words, the operands, and the flags that have a value. The flags are
+// pairs of name and value.
+func arguments(words string, operands []string, flags ...string) []string {
+	var given []string
+	for pair := range slices.Chunk(flags, 2) {
+		if pair[1] != "" {
+			given = append(given, pair...)
+		}
+	}
+	if slices.ContainsFunc(operands, func(o string) bool { return strings.HasPrefix(o, "-") }) {
+		return slices.Concat(strings.Fields(words), given, []string{"--"}, operands)
+	}
+	return slices.Concat(strings.Fields(words), operands, given)
+}
+
+func nonEmpty(values ...string) []string {
+	return slices.DeleteFunc(values, func(v string) bool { return v == "" })
+}

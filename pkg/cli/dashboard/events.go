@@ -1,0 +1,192 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"html/template"
+	"slices"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/cli/topics"
+	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+)
+
+func (s *Server) addEvents() {
+	s.view(view{path: "events", template: "events", title: "Events", icon: "events", parts: []part{
+		{name: "events-topics", every: listEvery, load: loadTopics},
+		{name: "events-publish", load: func(ctx context.Context, r *request) (any, error) {
+			ids, _ := r.Source.AppIDs(ctx) // the other part shows the error
+			return ids, nil
+		}},
+	}})
+	s.action("events-publish", planPublish)
+	s.action("events-replay", planReplay)
+	s.action("events-purge", planPurge)
+}
+
+type topicList struct {
+	Subscribers   []topics.Subscriber
+	Next, Command string
+	// Events is nil unless the query names a topic.
+	Events *eventList
+}
+
+type eventList struct {
+	// Subscriber has only the component and the topic if nobody is subscribed.
+	topics.Subscriber
+	topicapi.Page
+	Of, Command string
+	Failure     template.HTML
+}
+
+func (r *request) selection() topics.Selection {
+	return topics.Selection{PubSub: r.Get("pubsub"), Topic: r.Get("topic"), AppID: r.Get("app")}
+}
+
+func (r *request) topicsCommand(name string, sel topics.Selection, ids ...string) string {
+	return r.Command(arguments("topics "+name, append([]string{sel.Topic}, ids...), "--app-id", sel.AppID, "--pubsub", sel.PubSub)...)
+}
+
+func hasDeadLetters(s topics.Subscriber) bool {
+	return s.DeadLetters != nil && s.DeadLetters.Events > 0
+}
+
+func loadTopics(ctx context.Context, r *request) (any, error) {
+	if _, err := r.apps(ctx); err != nil {
+		return nil, err
+	}
+	sidecars, err := r.Source.Sidecars(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	sel := topics.Selection{PubSub: r.Get("pubsub"), Topic: r.Get("topic")}
+	all, failed := topics.List(ctx, sidecars, sel)
+	l := topicList{Subscribers: all, Command: r.Command(arguments("topics", nil, "--pubsub", sel.PubSub)...)}
+	if sel.Topic == "" {
+		if len(all) == 0 {
+			return nil, cmp.Or[error](failed, &notice{
+				Icon: "events", Title: "No app subscribes to a topic", Text: "An app subscribes in its answer to /dapr/subscribe, or with a Subscription resource.",
+			})
+		}
+		l.Subscribers, l.Next = pageOf(r, all)
+		return l, partly(failed)
+	}
+
+	e := &eventList{Of: topicapi.Stored}
+	e.PubSub, e.Topic = sel.PubSub, sel.Topic
+	if len(all) > 0 {
+		chosen := slices.IndexFunc(all, func(s topics.Subscriber) bool { return s.AppID == r.Get("app") })
+		if chosen < 0 {
+			chosen = max(slices.IndexFunc(all, hasDeadLetters), 0)
+		}
+		if e.Subscriber, e.Of = all[chosen], topicapi.Waiting; hasDeadLetters(e.Subscriber) || e.Topic != sel.Topic {
+			e.Of = topicapi.DeadLetters
+		}
+	}
+	e.Of = cmp.Or(r.Get("of"), e.Of)
+	if sel.PubSub = e.PubSub; e.Of != topicapi.Stored {
+		sel.Topic, sel.AppID = e.Topic, e.AppID
+	}
+	page, err := topics.Peek(ctx, sidecars, topics.Query{Selection: sel, Of: e.Of, After: r.Get("page"), Limit: topicapi.DefaultLimit})
+	if err != nil {
+		e.Failure = r.server.failure(r, err)
+	}
+	flag := map[string]string{topicapi.DeadLetters: " --dead-letters", topicapi.Stored: " --all"}[e.Of]
+	e.Page, e.Command, l.Events = page.Page, r.topicsCommand("peek"+flag, sel), e
+	return l, partly(failed)
+}
+
+func planPublish(r *request) (plan, error) {
+	call := sidecarapi.Call{AppID: r.Get("app"), Data: []byte(r.Get("data")), Token: r.Source.Token}
+	event := sidecarapi.Event{Pubsub: r.Get("pubsub"), Topic: r.Get("topic")}
+	if call.AppID == "" || event.Pubsub == "" || event.Topic == "" {
+		return plan{}, errors.New("give the app that publishes, the pub/sub component and the topic")
+	}
+	if !json.Valid(call.Data) {
+		return plan{}, errors.New("the data is not JSON: put plain text in double quotes")
+	}
+	args := arguments("publish", nil, "--publish-app-id", call.AppID, "--pubsub", event.Pubsub, "--topic", event.Topic, "--data", r.Get("data"))
+	p := plan{Title: "Publish to " + event.Topic}
+	if !r.Source.InCluster() { // the command knows no cluster
+		p.Command = r.PlainCommand(args...)
+	}
+	p.run = func(ctx context.Context) (outcome, error) {
+		sidecars, err := r.Source.Sidecars(ctx, call.AppID)
+		if err != nil {
+			return outcome{}, err
+		}
+		client, stop, err := sidecars.Connect(ctx)
+		if err != nil {
+			return outcome{}, err
+		}
+		defer stop()
+		if client.Network == "tcp" {
+			call.Address = client.Address
+		}
+		return outcome{Message: "The broker has the event."}, sidecarapi.Publish(ctx, r.Source.Layout, call, event)
+	}
+	return p, nil
+}
+
+// onSubscriber returns the run of a plan. change returns the message.
+func (r *request) onSubscriber(deadLetters bool, change func(context.Context, topics.Subscriber) (string, error)) func(context.Context) (outcome, error) {
+	return func(ctx context.Context) (o outcome, err error) {
+		if r.Get("topic") == "" {
+			return o, errors.New("give the topic")
+		}
+		sidecars, err := r.Source.Sidecars(ctx, "")
+		if err != nil {
+			return o, err
+		}
+		sub, err := topics.Find(ctx, sidecars, r.selection(), deadLetters)
+		if err != nil {
+			return o, err
+		}
+		o.Message, err = change(ctx, sub)
+		return o, err
+	}
+}
+
+func planReplay(r *request) (plan, error) {
+	positions := nonEmpty(r.Get("position"))
+	p := plan{Title: "Replay the dead letter", Command: r.topicsCommand("replay", r.selection(), positions...)}
+	if len(positions) == 0 {
+		p.Title, p.Warning = "Replay all dead letters", r.Get("app")+" gets each of them again, the oldest first."
+	}
+	p.run = r.onSubscriber(true, func(ctx context.Context, sub topics.Subscriber) (string, error) {
+		results, err := sub.Replay(ctx, positions)
+		return fmt.Sprintf("%s has processed %s.", sub.AppID, quantity.Count(len(results), "dead letter")), err
+	})
+	return p, nil
+}
+
+func planPurge(r *request) (plan, error) {
+	if r.Get("of") != topicapi.DeadLetters {
+		return plan{
+			Title: "Purge the waiting events", Warning: r.Get("app") + " will never get them. Other subscribers keep theirs.",
+			Command: r.topicsCommand("purge", r.selection()),
+			run: r.onSubscriber(false, func(ctx context.Context, sub topics.Subscriber) (string, error) {
+				purged, err := sub.Purge(ctx)
+				count := quantity.Count(int(purged.Removed), "waiting event")
+				if purged.AtLeast {
+					count = "at least " + count
+				}
+				return "Removed " + count + ".", err
+			}),
+		}, nil
+	}
+	positions := nonEmpty(r.Get("position"))
+	p := plan{Title: "Discard the dead letter", Warning: "What you discard cannot be replayed.", Command: r.topicsCommand("purge --dead-letters", r.selection(), positions...)}
+	if len(positions) == 0 {
+		p.Title = "Discard all dead letters"
+	}
+	p.run = r.onSubscriber(true, func(ctx context.Context, sub topics.Subscriber) (string, error) {
+		results, err := sub.Discard(ctx, positions)
+		return "Discarded " + quantity.Count(len(results), "dead letter") + ".", err
+	})
+	return p, nil
+}

@@ -1,0 +1,111 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+func (s *Server) addJobs() {
+	s.view(view{path: "jobs", template: "jobs", title: "Jobs and reminders", under: "actors", parts: []part{
+		{name: "jobs-list", every: listEvery, load: loadJobs},
+	}})
+	s.action("job-delete", planDeleteJob)
+}
+
+type jobList struct {
+	Jobs          []job
+	Next, Command string
+}
+
+type job struct {
+	schedules.Job
+	// Owner is the app, actor or workflow instance, and Short the name within it.
+	Icon, Owner, Link, Short string
+}
+
+func newJob(j schedules.Job) job {
+	key, _ := schedules.ParseName(j.Namespace, j.Name) // else the row has only the name
+	row := job{Job: j, Short: cmp.Or(key.Name, j.Name)}
+	switch parts := strings.SplitN(j.Name, "/", 3); parts[0] {
+	case schedules.App:
+		row.Icon, row.Owner, row.Link = "app", key.AppID, link("app", "id", key.AppID)
+	case schedules.Actor:
+		row.Icon, row.Owner, row.Link = "actors", key.ActorType+" / "+key.ActorID, link("actor", "type", key.ActorType, "id", key.ActorID)
+	default:
+		id, _, _ := strings.Cut(key.ActorID, "::") // an activity adds its number to the instance
+		row.Icon, row.Owner, row.Link = "workflows", parts[1]+" / "+id, link("workflow", "app", parts[1], "id", id)
+	}
+	return row
+}
+
+func loadJobs(ctx context.Context, r *request) (any, error) {
+	prefixes, err := schedules.Prefixes(r.Source.Namespace, cmp.Or(r.Get("filter"), schedules.All))
+	if err != nil {
+		return nil, &notice{Icon: "search", Title: "This filter cannot be read", Text: err.Error()}
+	}
+	slices.Reverse(prefixes) // the few jobs of apps come before the many reminders
+	l, err := r.jobs(ctx, prefixes, r.Get("page"))
+	if err == nil && len(l.Jobs) == 0 {
+		if r.Get("filter") != "" {
+			return nil, &notice{Icon: "search", Title: "No job or reminder matches", Link: "jobs", Label: "Show all"}
+		}
+		return nil, &notice{
+			Icon: "clock", Title: "Nothing is scheduled",
+			Text: "An app schedules a job with POST /v1.0-alpha1/jobs/NAME. The reminders of actors and the timers of workflows appear here, too.",
+		}
+	}
+	kind, _, _ := strings.Cut(r.Get("filter"), "/")
+	l.Command = r.Command(arguments("scheduler list", nil, "--filter", kind)...)
+	return l, err
+}
+
+// loadReminders has no pages, because those of the actor's view belong to its state.
+func loadReminders(ctx context.Context, r *request) (any, error) {
+	l, err := r.jobs(ctx, []string{schedulerapi.Prefix(schedulerapi.Reminder, r.Source.Namespace, r.Get("type"), r.Get("id"))}, "")
+	if err == nil && len(l.Jobs) == 0 {
+		return nil, &notice{Icon: "clock", Title: "This actor has no reminders", Text: "Those that it registers appear here, with their next firing."}
+	}
+	l.Next, l.Command = "", r.actorCommand("reminders", nil)
+	return l, err
+}
+
+func (r *request) jobs(ctx context.Context, prefixes []string, token string) (l jobList, err error) {
+	conn, stop, err := r.Source.Scheduler(ctx)
+	if err != nil {
+		return l, err
+	}
+	defer stop()
+	found, next, err := schedules.New(conn).Page(ctx, prefixes, token, pageSize)
+	for _, j := range found {
+		l.Jobs = append(l.Jobs, newJob(j))
+	}
+	l.Next = next
+	return l, err
+}
+
+func planDeleteJob(r *request) (plan, error) {
+	name := r.Get("name")
+	key, err := schedules.ParseName(r.Source.Namespace, name)
+	p := plan{Title: "Delete " + key.Name, Warning: "It will not fire again.", Command: r.Command("scheduler", "delete", name)}
+	if strings.HasPrefix(name, schedules.Workflow+"/") || strings.HasPrefix(name, schedules.Activity+"/") {
+		p.Warning += ` Its workflow then waits until "dapr workflow recover" sets it again.`
+	}
+	p.run = func(ctx context.Context) (outcome, error) {
+		conn, stop, err := r.Source.Scheduler(ctx)
+		if err != nil {
+			return outcome{}, err
+		}
+		defer stop()
+		existed, err := schedules.New(conn).Delete(ctx, key)
+		if !existed {
+			return outcome{Message: "It was gone already."}, err
+		}
+		return outcome{Message: name + " is deleted."}, nil
+	}
+	return p, err
+}

@@ -1,0 +1,80 @@
+package dashboard
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// lanesPerPage is the number of rows on one page of a waterfall or a timeline.
+const lanesPerPage = 200
+
+// axis is the time that a waterfall or a timeline shows.
+type axis struct{ Begin, End time.Time }
+
+// cover widens the axis to include t.
+func (a *axis) cover(t time.Time) {
+	if t.IsZero() {
+		return
+	}
+	if a.Begin.IsZero() || t.Before(a.Begin) {
+		a.Begin = t
+	}
+	if t.After(a.End) {
+		a.End = t
+	}
+}
+
+// Length is never 0.
+func (a axis) Length() time.Duration { return max(a.End.Sub(a.Begin), time.Microsecond) }
+
+// Ticks returns the labels of the lines that divide the axis into quarters.
+func (a axis) Ticks() []string {
+	ticks := []string{"0"}
+	for i := range time.Duration(4) {
+		ticks = append(ticks, duration(a.Length()/4*(i+1)))
+	}
+	return ticks
+}
+
+// stretch is a bar on an axis. From and To are percentages.
+type stretch struct {
+	From, To float64
+	Class    string
+}
+
+func (a axis) stretch(begin, end time.Time, class string) stretch {
+	const least = 0.5 // so that it can be seen
+	share := func(t time.Time) float64 { return 100 * float64(t.Sub(a.Begin)) / float64(a.Length()) }
+	from := min(share(begin), 100-least)
+	return stretch{from, min(max(share(end), from+least), 100), class}
+}
+
+// X returns the attribute of SVG.
+func (s stretch) X() string { return fmt.Sprintf("%.2f%%", s.From) }
+
+// Width returns the attribute of SVG.
+func (s stretch) Width() string { return fmt.Sprintf("%.2f%%", s.To-s.From) }
+
+// lanesOf is like pageOf. Unless the request names a page, it returns the one with the row at the index chosen.
+func lanesOf[T any](r *request, all []T, chosen int) (rows []T, pages lanePages) {
+	from, err := strconv.Atoi(r.Get("page"))
+	if err != nil {
+		from = chosen / lanesPerPage * lanesPerPage
+	}
+	from = min(max(from, 0), len(all))
+	pages = lanePages{From: from + 1, To: min(from+lanesPerPage, len(all)), Total: len(all)}
+	if from > 0 {
+		pages.Previous = r.With("page", strconv.Itoa(max(from-lanesPerPage, 0)))
+	}
+	if pages.To < len(all) {
+		pages.Next = r.With("page", strconv.Itoa(pages.To))
+	}
+	return all[from:pages.To], pages
+}
+
+// lanePages is what the template "lane-pages" gets.
+type lanePages struct {
+	From, To, Total int
+	Previous, Next  string
+}

@@ -1,0 +1,305 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
+	"github.com/hyperdapr/dapr/pkg/zipkin"
+)
+
+const (
+	// hues is the number of colours for apps in style.css.
+	hues = 5
+	// maxIndent is the deepest level of a waterfall that is indented further.
+	maxIndent = 12
+)
+
+// The tags with which the sidecar marks the spans of workflows.
+const instanceTag, taskTag = "durabletask.task.instance_id", "durabletask.task.task_id"
+
+func (s *Server) addTraces() {
+	s.view(view{path: "traces", template: "traces", title: "Traces", icon: "traces", parts: []part{
+		{name: "traces-filters", load: func(ctx context.Context, r *request) (any, error) {
+			ids, _ := r.Source.TracedApps(ctx) // the list shows the error
+			return withChosen(ids, r.Get("app")), nil
+		}},
+		{name: "traces-list", every: listEvery, load: loadTraces},
+	}})
+	s.view(view{path: "trace", template: "trace", title: "Trace", under: "traces", parts: []part{
+		{name: "trace-spans", every: listEvery, load: loadTrace}, // spans arrive in batches, and a workflow adds more
+	}})
+}
+
+// trace is the spans of one trace, in the order of its waterfall.
+type trace struct {
+	axis
+	ID    string
+	Spans []*span
+	Apps  []tracedApp
+	// Cause is the failed span that ended first, or nil. A failure goes from there to the callers.
+	Cause  *span
+	Errors int
+}
+
+type tracedApp struct {
+	ID, Hue string
+	Spans   int
+}
+
+type span struct {
+	zipkin.Span
+	Begin, End time.Time
+	Depth      int
+	Hue        string
+	Failed     bool
+	Chosen     bool
+	Bar        stretch
+}
+
+// newTrace needs at least one span.
+func newTrace(spans []zipkin.Span) *trace {
+	t := &trace{ID: spans[0].TraceID}
+	all := make([]*span, len(spans))
+	counts := map[string]int{}
+	for i, z := range spans {
+		s := &span{Span: z, Begin: time.UnixMicro(z.Timestamp), End: time.UnixMicro(z.Timestamp + z.Duration)}
+		if _, s.Failed = z.Tags[zipkin.ErrorTag]; s.Failed {
+			t.Errors++
+			if t.Cause == nil || s.End.Before(t.Cause.End) {
+				t.Cause = s
+			}
+		}
+		t.cover(s.Begin)
+		t.cover(s.End)
+		counts[s.Service()]++
+		all[i] = s
+	}
+	t.Spans = inTreeOrder(all)
+	hue := huesOf(slices.Sorted(maps.Keys(counts)))
+	for _, s := range t.Spans {
+		s.Hue, s.Bar = hue[s.Service()], t.stretch(s.Begin, s.End, "")
+		if n := counts[s.Service()]; n > 0 {
+			t.Apps = append(t.Apps, tracedApp{s.Service(), s.Hue, n})
+			delete(counts, s.Service())
+		}
+	}
+	return t
+}
+
+// inTreeOrder puts each span below the one that caused it, and sets the depths.
+func inTreeOrder(all []*span) (ordered []*span) {
+	slices.SortStableFunc(all, func(a, b *span) int { return a.Begin.Compare(b.Begin) })
+	children, known := map[string][]*span{}, map[string]bool{}
+	for _, s := range all {
+		children[s.ParentID], known[s.ID] = append(children[s.ParentID], s), true
+	}
+	placed := map[*span]bool{}
+	var place func(s *span, depth int)
+	place = func(s *span, depth int) {
+		if placed[s] {
+			return
+		}
+		placed[s], s.Depth, ordered = true, depth, append(ordered, s)
+		for _, child := range children[s.ID] {
+			place(child, depth+1)
+		}
+	}
+	for _, s := range all {
+		if !known[s.ParentID] {
+			place(s, 0)
+		}
+	}
+	for _, s := range all { // a wrong client can make a circle
+		place(s, 0)
+	}
+	return ordered
+}
+
+// huesOf gives each app the colour of its name, unless another app has that already.
+func huesOf(apps []string) map[string]string {
+	of := map[string]string{}
+	var taken [hues]bool
+	for _, app := range apps {
+		n := crc32.ChecksumIEEE([]byte(app)) % hues
+		for range hues {
+			if taken[n] {
+				n = (n + 1) % hues
+			}
+		}
+		taken[n], of[app] = true, fmt.Sprint("hue", n)
+	}
+	return of
+}
+
+// Indent has one element for each level.
+func (s *span) Indent() []struct{} { return make([]struct{}, min(s.Depth, maxIndent)) }
+
+// Took returns the duration.
+func (s *span) Took() time.Duration { return s.End.Sub(s.Begin) }
+
+// Message says why the span has failed.
+func (s *span) Message() string { return cmp.Or(s.Tags[zipkin.ErrorTag], "failed") }
+
+// Notes returns the annotations by their time since the span began.
+func (s *span) Notes() (notes []struct{ After, Text string }) {
+	for _, a := range s.Annotations {
+		notes = append(notes, struct{ After, Text string }{duration(time.UnixMicro(a.Timestamp).Sub(s.Begin)), a.Value})
+	}
+	return notes
+}
+
+type related struct{ Icon, Label, Link string }
+
+// Related returns the links to what the span has touched.
+func (s *span) Related() []related {
+	app := s.Service()
+	links := []related{{"logs", "Log at this time", link("app", "id", app, "at", s.Begin.Format(time.RFC3339Nano)) + "#logs"}}
+	if id := s.Tags[instanceTag]; id != "" {
+		links = append(links, related{"workflows", "Workflow", link("workflow", "app", app, "id", id)})
+	}
+	if topic, ok := strings.CutPrefix(s.Name, "pubsub/"); ok {
+		links = append(links, related{"events", "Topic", link("events", "topic", topic)})
+	}
+	// The span of a call of the HTTP API has the path as its name: /v1.0/API/COMPONENT/REST.
+	path := strings.SplitN(s.Name, "/", 5)
+	if len(path) < 4 || !strings.HasPrefix(s.Name, "/v1.0") {
+		return links
+	}
+	rest, _ := url.PathUnescape(strings.Join(path[4:], "")) // "" leads to the list
+	switch path[2] {
+	case "state":
+		if rest != "" && rest != "bulk" && rest != "transaction" && rest != "query" {
+			return append(links, related{"state", "Key", link("key", "app", app, "store", path[3], "id", rest)})
+		}
+		return append(links, related{"state", "State store", link("state", "app", app, "store", path[3])})
+	case "publish":
+		return append(links, related{"events", "Topic", link("events", "pubsub", path[3], "topic", rest)})
+	case "actors":
+		id, _, _ := strings.Cut(rest, "/")
+		return append(links, related{"actors", "Actor", link("actor", "type", path[3], "id", id)})
+	}
+	return links
+}
+
+// Share returns the trace's length as a part of another.
+func (t *trace) Share(of time.Duration) float64 { return float64(t.Length()) / float64(of) }
+
+type traceList struct {
+	Traces        []*trace
+	Longest       time.Duration
+	Next, Command string
+}
+
+func loadTraces(ctx context.Context, r *request) (any, error) {
+	q := local.TraceQuery{AppID: r.Get("app"), Failed: r.Get("errors") != "", Limit: pageSize + 1}
+	if slow := r.Get("slow"); slow != "" {
+		var err error
+		if q.Longer, err = time.ParseDuration(slow); err != nil {
+			return nil, fmt.Errorf("%q is not a duration such as 200ms", slow)
+		}
+	}
+	if until, err := strconv.ParseInt(r.Get("page"), 10, 64); err == nil {
+		q.Until = time.UnixMilli(until)
+	}
+	found, err := r.Source.Traces(ctx, q)
+	found = slices.DeleteFunc(found, func(spans []zipkin.Span) bool { return len(spans) == 0 })
+	if err != nil || len(found) == 0 {
+		return nil, r.noTraces(err, q)
+	}
+	var list traceList
+	if len(found) > pageSize {
+		list.Next = strconv.FormatInt(firstMatch(found[pageSize], q)/1000+1, 10)
+		found = found[:pageSize]
+	}
+	for _, spans := range found {
+		t := newTrace(spans)
+		list.Traces, list.Longest = append(list.Traces, t), max(list.Longest, t.Length())
+	}
+	args := arguments("trace", nil, "--app", q.AppID, "--slow", r.Get("slow"))
+	if q.Failed {
+		args = append(args, "--errors")
+	}
+	if !r.Source.InCluster() {
+		list.Command = r.PlainCommand(args...)
+	}
+	return list, nil
+}
+
+// firstMatch returns the time by which the store orders a trace, in microseconds.
+func firstMatch(spans []zipkin.Span, q local.TraceQuery) int64 {
+	i := slices.IndexFunc(spans, func(s zipkin.Span) bool {
+		_, failed := s.Tags[zipkin.ErrorTag]
+		return (q.AppID == "" || strings.EqualFold(q.AppID, s.Service())) && (failed || !q.Failed) && s.Duration >= q.Longer.Microseconds()
+	})
+	return spans[max(i, 0)].Timestamp
+}
+
+// noTraces explains an error, or an empty list if err is nil.
+func (r *request) noTraces(err error, q local.TraceQuery) error {
+	switch {
+	case errors.Is(err, source.ErrNoZipkin):
+		return &notice{
+			Icon: "traces", Title: "No Zipkin of this cluster gets the traces of this namespace",
+			Text: "Run Zipkin behind a Service. In the Configuration of the apps, set spec.tracing.samplingRate, and spec.tracing.zipkin.endpointAddress " +
+				"to an address such as http://zipkin.default:9411/api/v2/spans. This command lists the Configurations:",
+			Command: r.Command("configurations"),
+		}
+	case err != nil && !errors.Is(err, local.ErrNoTraces):
+		return err
+	case q.AppID != "" || q.Failed || q.Longer > 0 || !q.Until.IsZero():
+		return &notice{Icon: "search", Title: "No trace matches", Text: "New ones appear here a few seconds after their request.", Link: "traces", Label: "Show all traces"}
+	}
+	return &notice{
+		Icon: "traces", Title: "There are no traces yet", Text: "Apps make them when they call each other, use state or publish events. Call one:",
+		Command: r.PlainCommand("invoke", "--app-id", "myapp", "--method", "orders"),
+	}
+}
+
+var traceID = regexp.MustCompile(`^[0-9a-f]{1,32}$`)
+
+// loadTrace opens the span that the query names by "span", or by "instance" and "task", or else the cause of a failure.
+func loadTrace(ctx context.Context, r *request) (any, error) {
+	id := strings.ToLower(strings.TrimSpace(r.Get("id")))
+	missing := &notice{Icon: "traces", Title: "This is not the ID of a trace", Text: "An ID has up to 32 hexadecimal digits.", Link: "traces", Label: "Show all traces"}
+	if !traceID.MatchString(id) {
+		return nil, missing
+	}
+	spans, err := r.Source.Trace(ctx, id)
+	if errors.Is(err, source.ErrNoZipkin) {
+		return nil, r.noTraces(err, local.TraceQuery{})
+	} else if len(spans) == 0 {
+		missing.Title, missing.Text = "This trace is not here", "Spans arrive a few seconds after their request, if they are sampled. This machine keeps them for a day."
+		if err != nil {
+			missing.Text = fmt.Sprintf("%s The answer was: %v", missing.Text, err)
+		}
+		return nil, missing
+	}
+	t := newTrace(spans)
+	chosen := slices.IndexFunc(t.Spans, func(s *span) bool {
+		return s.ID == r.Get("span") || r.Get("task") != "" && s.Tags[taskTag] == r.Get("task") && s.Tags[instanceTag] == r.Get("instance")
+	})
+	if chosen < 0 {
+		chosen = slices.Index(t.Spans, t.Cause)
+	}
+	if chosen >= 0 {
+		t.Spans[chosen].Chosen = true
+	}
+	rows, pages := lanesOf(r, t.Spans, chosen)
+	return struct {
+		*trace
+		Rows  []*span
+		Pages lanePages
+	}{t, rows, pages}, nil
+}

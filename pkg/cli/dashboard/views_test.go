@@ -1,0 +1,54 @@
+package dashboard
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/zipkin"
+)
+
+func TestWaterfallHasEachSpanOnce(t *testing.T) {
+	failed := map[string]string{zipkin.ErrorTag: ""}
+	trace := newTrace([]zipkin.Span{
+		{ID: "late", ParentID: "root", Timestamp: 60, Duration: 40},
+		{ID: "root", ParentID: "missing", Timestamp: 10, Duration: 90, Tags: failed},
+		{ID: "cause", ParentID: "early", Timestamp: 70, Duration: 5, Tags: failed},
+		{ID: "early", ParentID: "root", Timestamp: 20, Duration: 60},
+		{ID: "hen", ParentID: "egg", Timestamp: 30},
+		{ID: "egg", ParentID: "hen", Timestamp: 110},
+	})
+	var ids []string
+	var depths []int
+	for _, s := range trace.Spans {
+		ids, depths = append(ids, s.ID), append(depths, s.Depth)
+	}
+	require.Equal(t, []string{"root", "early", "cause", "late", "hen", "egg"}, ids)
+	require.Equal(t, []int{0, 1, 2, 1, 0, 1}, depths)
+	require.Equal(t, "cause", trace.Cause.ID)
+	require.Equal(t, stretch{From: 50, To: 90}, trace.Spans[3].Bar)
+	require.Equal(t, stretch{From: 99.5, To: 100}, trace.Spans[5].Bar)
+}
+
+func TestOperandsCannotBecomeFlags(t *testing.T) {
+	require.Equal(t, []string{"state", "get", "k", "--store", "s"}, arguments("state get", []string{"k"}, "--app-id", "", "--store", "s"))
+	require.Equal(t, []string{"state", "set", "--store", "s", "--", "k", "-1"}, arguments("state set", []string{"k", "-1"}, "--store", "s"))
+}
+
+func FuzzEditable(f *testing.F) {
+	for _, seed := range []string{"{\"a\u202e\x7f\": [\"\U000e0001\\u001b\"]}", "plain\ttext", "a\r\nb", "\xff", "\nx"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		text, ok := editable(data)
+		if !ok {
+			return
+		}
+		require.Equal(t, text, printable.Text(text), "the page would show other text")
+		if text != string(data) && json.Unmarshal(data, new(any)) == nil {
+			require.JSONEq(t, string(data), text)
+		}
+	})
+}

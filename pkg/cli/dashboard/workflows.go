@@ -1,0 +1,305 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+func (s *Server) addWorkflows() {
+	s.view(view{path: "workflows", template: "workflows", title: "Workflows", icon: "workflows", parts: []part{
+		{name: "workflows-list", every: listEvery, load: loadWorkflows},
+	}})
+	s.view(view{path: "workflow", template: "workflow", title: "Workflow", under: "workflows", parts: []part{
+		{name: "workflow-course", every: refreshEvery, load: loadWorkflow},
+	}})
+	s.action("workflow-start", planStart)
+	for _, action := range []string{workflowapi.Raise, workflowapi.Suspend, workflowapi.Resume, workflowapi.Terminate, workflowapi.Rerun, workflowapi.Purge} {
+		s.action("workflow-"+action, func(r *request) (plan, error) { return planChange(r, action) })
+	}
+}
+
+// withWorkflows calls use while it is connected to a sidecar of the app.
+func withWorkflows[T any](ctx context.Context, r *request, id string, use func(*workflows.App) (T, error)) (none T, err error) {
+	sidecars, err := r.Source.Sidecars(ctx, id)
+	if err != nil {
+		return none, err
+	}
+	app, err := workflows.Open(ctx, sidecars, r.Source.Namespace)
+	if err != nil {
+		return none, err
+	}
+	defer app.Close()
+	return use(app)
+}
+
+type instance struct{ workflowapi.Instance }
+
+// Tone is that of the status.
+func (i instance) Tone() string {
+	return map[string]string{"RUNNING": "info", "PENDING": "info", "COMPLETED": "ok", "FAILED": "bad", "SUSPENDED": "warn", "STALLED": "warn"}[i.Status]
+}
+
+// Label returns the status as a word.
+func (i instance) Label() string {
+	first := min(1, len(i.Status))
+	return i.Status[:first] + strings.ToLower(strings.ReplaceAll(i.Status[first:], "_", " "))
+}
+
+// Ended reports whether nothing more will happen.
+func (i instance) Ended() bool { return i.Tone() != "info" && i.Tone() != "warn" }
+
+// Note returns the custom status, without the quotes of a JSON string.
+func (i instance) Note() string {
+	note := i.CustomStatus
+	_ = json.Unmarshal([]byte(note), &note) // any other value stays as it is
+	return note
+}
+
+// InputText returns "" if there is no input.
+func (i instance) InputText() string { return *cmp.Or(i.Input, new(string)) }
+
+// OutputText returns "" if there is no output.
+func (i instance) OutputText() string { return *cmp.Or(i.Output, new(string)) }
+
+// Took returns how long the instance has run.
+func (i instance) Took() time.Duration {
+	if i.Ended() {
+		return max(i.Updated.Sub(i.Created), 0)
+	}
+	return max(time.Since(i.Created).Round(time.Second), time.Second)
+}
+
+type workflowList struct {
+	appChoice
+	Statuses      []instance
+	Instances     []instance
+	Names         []string
+	Total         int
+	Next, Command string
+}
+
+func loadWorkflows(ctx context.Context, r *request) (any, error) {
+	list := func(ctx context.Context, id string, q workflowapi.Query) (workflowapi.Page, error) {
+		return withWorkflows(ctx, r, id, func(app *workflows.App) (workflowapi.Page, error) { return app.Page(ctx, q) })
+	}
+	choice, err := r.chooseApp(ctx, func(ctx context.Context, id string) bool {
+		page, _ := list(ctx, id, workflowapi.Query{Limit: 1}) // then it has nothing to show
+		return page.Total > 0
+	})
+	if err != nil {
+		return nil, err
+	}
+	l := workflowList{appChoice: choice, Command: r.Command(arguments("workflow list", nil,
+		"--app-id", choice.App, "--filter-name", r.Get("name"), "--filter-status", r.Get("status"), "--filter-max-age", r.Get("age"))...)}
+	for _, status := range workflowapi.Statuses() {
+		l.Statuses = append(l.Statuses, instance{workflowapi.Instance{Status: status}})
+	}
+	q := workflowapi.Query{Name: r.Get("name"), Statuses: strings.Fields(r.Get("status")), Limit: pageSize, Token: r.Get("page")}
+	if age := r.Get("age"); age != "" {
+		if q.CreatedAfter, err = workflows.ParseAge(age, time.Now()); err != nil {
+			return nil, fmt.Errorf("the age %q: %w", age, err)
+		}
+	}
+	page, err := list(ctx, l.App, q)
+	if err != nil {
+		l.Problem = r.server.failure(r, err)
+	}
+	l.Total, l.Next = page.Total, page.Token
+	for _, i := range page.Instances {
+		l.Instances, l.Names = append(l.Instances, instance{i}), append(l.Names, i.Name)
+	}
+	slices.Sort(l.Names)
+	l.Names = slices.Compact(l.Names)
+	return l, nil
+}
+
+type workflowCourse struct {
+	instance
+	Axis         axis
+	App, TraceID string
+	Waits        []workflowapi.Wait
+	MoreWaits    int
+	// Event is the name of an event that the instance waits for, if the SDK has recorded it.
+	Event   string
+	Command string
+	Steps   []step
+	Pages   lanePages
+}
+
+// step is a row of the timeline.
+type step struct {
+	*workflows.Step
+	Icon, Tone, Label string
+	Took              time.Duration
+	// Bars has the attempts, above a line through all of them. A moment has none.
+	Bars  []stretch
+	Whole stretch
+}
+
+func loadWorkflow(ctx context.Context, r *request) (any, error) {
+	return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (any, error) {
+		e, err := app.Explain(ctx, r.Get("id"))
+		if r.Get("id") == "" || sidecarapi.ErrorCode(err) == workflowapi.CodeNotFound {
+			return nil, &notice{
+				Icon: "workflows", Title: app.ID + " has no instance with this ID", Text: "It may have been purged, or belong to another app.",
+				Link: link("workflows", "app", app.ID), Label: "Show all instances",
+			}
+		} else if err != nil {
+			return nil, err
+		}
+		course, err := app.Course(ctx, e.ID)
+		w := workflowCourse{instance: instance{e.Instance}, App: app.ID, TraceID: course.TraceID, Waits: e.Waits, MoreWaits: e.More}
+		for i, wait := range w.Waits {
+			w.Waits[i].Remedy = strings.Replace(wait.Remedy, "dapr workflow ", r.Command("workflow", "--app-id", app.ID)+" ", 1)
+			if wait.Kind == "event" {
+				w.Event = cmp.Or(w.Event, wait.Name)
+			}
+		}
+		w.Axis.cover(w.Created)
+		w.Axis.cover(w.Created.Add(w.Took()))
+		for _, s := range course.Steps {
+			w.Axis.cover(s.Attempts[0].Begin)
+			w.Axis.cover(cmp.Or(s.Last().End, s.Last().Begin))
+		}
+		w.Command = r.Command(arguments("workflow history", []string{w.ID}, "--app-id", w.App)...)
+		var steps []*workflows.Step
+		steps, w.Pages = lanesOf(r, course.Steps, 0)
+		for _, s := range steps {
+			w.Steps = append(w.Steps, w.row(s))
+		}
+		return w, partly(err)
+	})
+}
+
+func (w workflowCourse) row(s *workflows.Step) step {
+	begin, end := s.Attempts[0].Begin, cmp.Or(s.Last().End, w.Axis.End)
+	row := step{Step: s, Took: max(end.Sub(begin), 0), Whole: w.Axis.stretch(begin, end, "")}
+	switch s.Kind {
+	case workflows.EventStep:
+		row.Icon, row.Tone, row.Label = "events", "hue1", "Received"
+		return row
+	case workflows.ControlStep:
+		row.Icon, row.Tone = "pause", "warn"
+		return row
+	}
+	row.Icon = map[string]string{workflows.ActivityStep: "play", workflows.ChildStep: "workflows", workflows.TimerStep: "clock"}[s.Kind]
+	for _, a := range s.Attempts {
+		row.Tone, row.Label = w.outcomeOf(s, a)
+		class := row.Tone
+		if a.End.IsZero() {
+			class += " unfinished"
+		}
+		row.Bars = append(row.Bars, w.Axis.stretch(a.Begin, cmp.Or(a.End, w.Axis.End), class))
+	}
+	return row
+}
+
+func (w workflowCourse) outcomeOf(s *workflows.Step, a *workflows.Attempt) (tone, label string) {
+	switch timer := s.Kind == workflows.TimerStep; {
+	case a.Failed:
+		return "bad", "Failed"
+	case a.End.IsZero() && w.Ended():
+		return "idle", "Not awaited"
+	case a.End.IsZero() && timer:
+		return "warn", "Set"
+	case a.End.IsZero():
+		return "info", "Running"
+	case timer:
+		return "warn", "Fired"
+	}
+	return "ok", "Completed"
+}
+
+// IsTask reports whether a rerun can start from the step.
+func (s step) IsTask() bool { return len(s.Bars) > 0 }
+
+// workflowData returns nil for an empty field.
+func workflowData(r *request) (*string, error) {
+	if r.Get("data") == "" {
+		return nil, nil
+	}
+	data, err := workflows.ParseData(r.Get("data"))
+	if err != nil {
+		return nil, fmt.Errorf("the data: %w", err)
+	}
+	return &data, nil
+}
+
+func planStart(r *request) (plan, error) {
+	req := workflowapi.StartRequest{Name: r.Get("name"), ID: r.Get("id")}
+	if req.Name == "" {
+		return plan{}, errors.New("give the name of the workflow")
+	}
+	p := plan{Title: "Start " + req.Name, Command: r.Command(arguments("workflow run", []string{req.Name},
+		"--app-id", r.Get("app"), "--instance-id", req.ID, "--input", r.Get("data"))...)}
+	if req.ID != "" {
+		p.Warning = "If an instance with this ID has ended, the new one replaces it and its history."
+	}
+	p.run = func(ctx context.Context) (outcome, error) {
+		return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (outcome, error) {
+			id, err := app.Start(ctx, req)
+			return outcome{Message: "The instance " + id + " has started.", Next: link("workflow", "app", app.ID, "id", id)}, err
+		})
+	}
+	var err error
+	req.Input, err = workflowData(r)
+	return p, err
+}
+
+func planChange(r *request, action string) (p plan, err error) {
+	id, c := r.Get("id"), workflows.Change{Action: action}
+	if c.Data, err = workflowData(r); err != nil {
+		return p, err
+	}
+	operand, flags := id, []string{"--app-id", r.Get("app")}
+	var done outcome
+	switch action {
+	case workflowapi.Raise:
+		if c.Event = r.Get("event"); c.Event == "" {
+			return p, errors.New("give the name of the event")
+		}
+		p.Title, done.Message = "Raise "+c.Event, "The instance "+id+" has the event."
+		operand, flags = id+"/"+c.Event, append(flags, "--input", r.Get("data"))
+	case workflowapi.Suspend:
+		p.Title, done.Message = "Suspend "+id, "Running activities go on. Their results, events and timers wait until you resume it."
+	case workflowapi.Resume:
+		p.Title, done.Message = "Resume "+id, "The instance goes on."
+	case workflowapi.Terminate:
+		p.Title, done.Message = "Terminate "+id, "The instance has ended."
+		p.Warning = "The instance and its children end at once. No more of their code runs, so they undo nothing."
+	case workflowapi.Purge:
+		p.Title, done = "Purge "+id, outcome{Message: "The instance is deleted.", Next: link("workflows", "app", r.Get("app"))}
+		p.Warning = "This deletes the instance with its history and its children, and cannot be undone."
+	case workflowapi.Rerun:
+		from, err := strconv.ParseUint(cmp.Or(r.Get("from"), "0"), 10, 32)
+		if err != nil {
+			return p, fmt.Errorf("%q is not the event id of a task", r.Get("from"))
+		}
+		c.EventID, flags = uint32(from), append(flags, "--event-id", r.Get("from"), "--input", r.Get("data"))
+		p.Title, p.Warning = "Rerun "+id, fmt.Sprintf("A new instance runs task %d and all after it again, with their effects.", from)
+	}
+	p.Command = r.Command(arguments("workflow "+action, []string{operand}, flags...)...)
+	p.run = func(ctx context.Context) (outcome, error) {
+		return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (outcome, error) {
+			result := app.Apply(ctx, c, id)
+			if result.Skipped != "" {
+				return outcome{Message: "There was nothing to do: " + result.Skipped + "."}, nil
+			} else if result.NewID != "" {
+				return outcome{Message: "The instance " + result.NewID + " has started.", Next: link("workflow", "app", app.ID, "id", result.NewID)}, nil
+			}
+			return done, result.Err
+		})
+	}
+	return p, nil
+}
