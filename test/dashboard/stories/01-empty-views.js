@@ -1,0 +1,17 @@
+// Each view says what to do on a machine on which nothing has run.
+
+export default async ({ page, open, check }) => {
+  for (const [view, text] of [
+    ["traces", "There are no traces yet"],
+    ["trace?id=xyz", "This is not the ID of a trace"],
+    ["trace?id=abc", "This trace is not here"],
+    ["events", "No app is running"],
+    ["state", "No app is running"],
+    ["actors", "No app is running"],
+    ["workflows", "No app is running"],
+  ]) {
+    await open(view);
+    await page.getByText(text).waitFor();
+    if (view === "traces" || (process.env.SHOTS && !view.includes("?"))) await check(`${view}-empty`);
+  }
+};

@@ -1,0 +1,95 @@
+// Find a failed order on the map, open its trace, fix the state, replay the dead letter, approve the workflow.
+
+import assert from "node:assert/strict";
+
+export default async ({ page, open, check, dapr, until }) => {
+  const dialog = page.getByRole("dialog");
+  const close = () => dialog.getByRole("link", { name: "Close" }).click();
+  const menu = (name) => page.getByRole("navigation", { name: "Views" }).getByRole("link", { name }).click();
+  const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "shop");
+  const setStock = (value) => fetch(`http://127.0.0.1:${httpPort}/v1.0/state/statestore`, { method: "POST", body: JSON.stringify([{ key: "stock-hat", value }]) });
+
+  await setStock(4);
+  await open("events?pubsub=pubsub&topic=web-orders");
+  await page.getByText("No event is waiting").waitFor();
+  await page.getByLabel("Data").fill('{"id": "w1", "item": "hat", "count": 50}');
+  await page.getByRole("button", { name: "Publish" }).click();
+  await dialog.getByText("The broker has the event").waitFor();
+  await close();
+
+  await menu("Overview");
+  await page.locator(".tag.failed", { hasText: "web-orders to shop" }).click();
+  const request = page.locator("tr.failed", { hasText: "web-orders" }).getByRole("link");
+  await request.waitFor();
+  await check("traces");
+  await request.click();
+  await page.getByText("The first failure is in shop").waitFor();
+  await page.locator(".lane.failed[open]", { hasText: "pubsub/web-orders" }).waitFor();
+  const trace = new URL(page.url()).searchParams.get("id");
+  const read = page.locator(".lane", { hasText: "statestore/stock-hat" });
+  await page.locator(".lane", { hasText: "/publish/" }).waitFor(); // from another sidecar; a span that comes later moves the rows
+  await read.locator("summary").press("Enter");
+  await check("trace-failed");
+
+  // Somebody else changes the value while it is being edited.
+  await read.getByRole("link", { name: "Key" }).click();
+  await page.getByLabel("New value").fill("100");
+  await setStock(5);
+  await page.getByRole("button", { name: "Save" }).click();
+  await dialog.getByText("read it again").waitFor();
+  await page.reload();
+  await page.locator(".value", { hasText: "5" }).waitFor();
+  await page.getByLabel("New value").fill("100");
+  await page.getByRole("button", { name: "Save" }).click();
+  await dialog.getByText("The key has the new value").waitFor();
+  assert.match(await dialog.locator(".command").innerText(), /^dapr state set stock-hat 100 --app-id shop --store statestore --etag \S/);
+  await close();
+  await page.locator(".value", { hasText: "100" }).waitFor();
+
+  await menu("Events");
+  await page.getByRole("link", { name: "1 failed" }).waitFor();
+  await check("events");
+  await page.getByRole("link", { name: "1 failed" }).click();
+  const letter = page.locator(".event", { hasText: '"w1"' });
+  assert.equal(await letter.getByRole("link", { name: "Trace" }).getAttribute("href"), `trace?id=${trace}`);
+  await letter.getByRole("button", { name: "Replay" }).click();
+  await dialog.getByText("shop has processed 1 dead letter").waitFor();
+  await close();
+  await page.getByText("There are no dead letters").waitFor();
+
+  await open("workflows?app=shop");
+  await page.getByRole("row", { name: /Running w1 order needs the event approval/ }).waitFor();
+  await check("workflows");
+  await page.getByRole("link", { name: "w1", exact: true }).click();
+  await page.locator(".waits").getByText("event").first().waitFor();
+  if (process.env.SHOTS) await check("workflow-waiting");
+  await page.getByLabel("Event", { exact: true }).fill("approval");
+  await page.getByLabel("Data").fill("true");
+  await page.getByRole("button", { name: "Raise" }).click();
+  await dialog.getByText("dapr workflow raise-event w1/approval --app-id shop --input true").waitFor();
+  await close();
+  await page.locator(".summary").getByText("Completed").waitFor();
+  const charge = page.locator("details.lane", { hasText: "charge" });
+  await charge.locator("summary").click();
+  await charge.getByText('"total": 750').waitFor();
+  await check("workflow");
+
+  // An activity leads to its span, and a span to the log.
+  const span = await charge.getByRole("link", { name: "Span" }).getAttribute("href");
+  await until("the span of the activity has arrived", async () => {
+    await open(span);
+    await page.reload(); // a link with the same fragment would not load the page again
+    await page.waitForFunction(() => !document.querySelector("[aria-busy]"));
+    return page.locator(".lane[open]", { hasText: "activity||charge" }).count();
+  });
+  await page.locator(".lane", { hasText: "orchestration||order" }).last().waitFor();
+  if (process.env.SHOTS) await check("trace");
+  await page.getByRole("link", { name: "Log at this time" }).click();
+  await page.getByRole("heading", { name: "shop", level: 1 }).waitFor();
+
+  await open("state?app=shop&prefix=stock");
+  await page.getByRole("row", { name: "stock-hat 100" }).getByRole("button", { name: "Delete" }).click();
+  await dialog.getByRole("button", { name: "Confirm" }).click();
+  await close();
+  await page.getByText("No key begins with this").waitFor();
+};

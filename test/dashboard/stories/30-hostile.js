@@ -1,0 +1,96 @@
+// Markup and terminal escapes in every name and value, and the actions that the story of the order leaves out.
+
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+
+export default async ({ page, home, open, check, dapr, start, until, hostile, hostileShown }) => {
+  const dialog = page.getByRole("dialog");
+  const query = (view, values) => open(`${view}?${new URLSearchParams(values)}`);
+  const link = () => page.getByRole("link", { name: hostileShown }).first();
+  const act = async (button, message, { asks = false } = {}) => {
+    await page.getByRole("button", { name: button, exact: true }).first().click();
+    if (asks) await dialog.getByRole("button", { name: "Confirm" }).click();
+    await dialog.getByText(message).first().waitFor();
+    const leaves = (await dialog.locator("[data-done]:not([data-done=''])").count()) && page.waitForEvent("load");
+    await dialog.getByRole("link", { name: "Close" }).click();
+    await leaves;
+  };
+  const status = (text) => page.locator(".summary .badge", { hasText: text }).waitFor();
+  const value = JSON.stringify({ [hostile]: hostile });
+  const topic = `<i/data-injected>"'&\u202e`; // the broker refuses spaces and the escape character
+  const app = { appID: "odd", appDirPath: ".", appPort: 0, command: ["node", "odd.mjs", hostile, topic] };
+  writeFileSync(`${home}/testdata/odd.yaml`, JSON.stringify({ version: 1, apps: [app] }));
+  const { stop } = await start(/up and running!/, "run", "-f", `${home}/testdata/odd.yaml`);
+
+  await open("state?app=odd");
+  await page.getByLabel("New key").fill(hostile);
+  await page.getByLabel("Value (JSON)").fill(value);
+  await act("Add", "The key has the new value");
+  await page.getByRole("heading", { name: hostileShown }).waitFor();
+  await check("key");
+  await act("Save", "The key has the new value");
+  const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "odd");
+  const stored = await fetch(`http://127.0.0.1:${httpPort}/v1.0/state/statestore/${encodeURIComponent(hostile)}`);
+  assert.deepEqual(await stored.json(), JSON.parse(value), "the editor changes nothing by itself");
+  await open("state?app=odd");
+  await link().waitFor();
+  await check("state");
+
+  await query("events", { pubsub: "pubsub", topic, of: "dead-letters" });
+  await page.getByText("There are no dead letters").waitFor();
+  await page.getByLabel("Data").fill(JSON.stringify({ specversion: "1.0", id: hostile, source: hostile, type: hostile, data: hostile }));
+  await act("Publish", "The broker has the event");
+  await page.locator(".event", { hasText: hostileShown }).waitFor();
+  await check("topic");
+  await act("Replay all", "has failed 1 of 1 again", { asks: true });
+  await act("Discard", "Discarded 1 dead letter", { asks: true });
+  await page.getByText("There are no dead letters").waitFor();
+
+  await until("the actor type is hosted", () => dapr("actor", "list", hostile).then(() => true, () => false));
+  await query("actor", { type: hostile, id: hostile });
+  await page.getByLabel("Method").fill("remember");
+  await act("Call", "The actor has answered");
+  await page.locator(".label", { hasText: hostileShown }).waitFor();
+  await page.getByRole("row", { name: /in 5\d min/ }).waitFor();
+  await check("actor");
+  await open("actors");
+  await page.getByRole("heading", { name: "1 active actor" }).waitFor();
+  await check("actors");
+  await act("Deactivate", "has deactivated the actor", { asks: true });
+  await page.getByText("No actor is active").waitFor();
+  await page.getByRole("link", { name: "Reminders", exact: true }).click();
+  await link().waitFor();
+  await check("jobs");
+  await act("Delete", "is deleted", { asks: true });
+  await page.getByText("No job or reminder matches").waitFor();
+
+  await until("the worker is connected", () => dapr("workflow", "run", hostile, "--app-id", "odd", "--instance-id", "first", "--input", value).then(() => true, () => false));
+  await open("workflow?app=odd&id=first");
+  const activity = page.locator("details.lane", { hasText: "2 attempts" }).filter({ hasText: "Completed" });
+  await activity.locator("summary").click();
+  await activity.getByText(/Task \d failed/).waitFor();
+  await act("Suspend", "wait until you resume it");
+  await status("Suspended");
+  await act("Resume", "The instance goes on");
+  await status("Running");
+  await page.getByLabel("Event", { exact: true }).fill(hostile);
+  await act("Raise", "has the event");
+  await page.locator(".lane", { hasText: "Received" }).waitFor();
+  await check("workflow-hostile");
+  await act("Terminate", "The instance has ended", { asks: true });
+  await status("Terminated");
+  await activity.getByRole("link", { name: "Span" }).click();
+  await page.locator(".lane.failed", { hasText: hostileShown }).waitFor();
+  await check("trace-hostile");
+
+  await open("workflow?app=odd&id=first");
+  await act("Rerun", "has started", { asks: true });
+  await status("Running");
+  await open("workflow?app=odd&id=first");
+  await act("Purge", "The instance is deleted", { asks: true });
+  await page.getByLabel("Name", { exact: true }).fill(hostile);
+  await check("workflows-hostile");
+  await act("Start", "has started");
+  await page.locator(".summary").getByRole("link", { name: hostileShown }).waitFor();
+  await stop();
+};
