@@ -133,8 +133,10 @@ type workflowCourse struct {
 	// Event is the name of an event that the instance waits for, if the SDK has recorded it.
 	Event   string
 	Command string
-	Steps   []step
-	Pages   lanePages
+	// FirstTask is the event id from which everything runs again, or "". The SDKs begin with 0 or 1.
+	FirstTask string
+	Steps     []step
+	Pages     lanePages
 }
 
 // step is a row of the timeline.
@@ -169,6 +171,9 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 		w.Axis.cover(w.Created)
 		w.Axis.cover(w.Created.Add(w.Took()))
 		for _, s := range course.Steps {
+			if w.FirstTask == "" && s.Kind != workflows.EventStep && s.Kind != workflows.ControlStep {
+				w.FirstTask = fmt.Sprint(s.Attempts[0].EventID)
+			}
 			w.Axis.cover(s.Attempts[0].Begin)
 			w.Axis.cover(cmp.Or(s.Last().End, s.Last().Begin))
 		}
@@ -282,11 +287,11 @@ func planChange(r *request, action string) (p plan, err error) {
 		p.Title, done = "Purge "+id, outcome{Message: "The instance is deleted.", Next: link("workflows", "app", r.Get("app"))}
 		p.Warning = "This deletes the instance with its history and its children, and cannot be undone."
 	case workflowapi.Rerun:
-		from, err := strconv.ParseUint(cmp.Or(r.Get("from"), "0"), 10, 32)
+		from, err := strconv.ParseUint(r.Get("from"), 10, 32)
 		if err != nil {
 			return p, fmt.Errorf("%q is not the event id of a task", r.Get("from"))
 		}
-		c.EventID, flags = uint32(from), append(flags, "--event-id", r.Get("from"), "--input", r.Get("data"))
+		c.EventID, flags = uint32(from), append(flags, "--event-id", r.Get("from"))
 		p.Title, p.Warning = "Rerun "+id, fmt.Sprintf("A new instance runs task %d and all after it again, with their effects.", from)
 	}
 	p.Command = r.Command(arguments("workflow "+action, []string{operand}, flags...)...)
