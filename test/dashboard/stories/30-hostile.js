@@ -6,7 +6,6 @@ import { writeFileSync } from "node:fs";
 export default async ({ page, home, open, check, dapr, start, until, hostile, hostileShown }) => {
   const dialog = page.getByRole("dialog");
   const query = (view, values) => open(`${view}?${new URLSearchParams(values)}`);
-  const link = () => page.getByRole("link", { name: hostileShown }).first();
   const act = async (button, message, { asks = false } = {}) => {
     await page.getByRole("button", { name: button, exact: true }).first().click();
     if (asks) await dialog.getByRole("button", { name: "Confirm" }).click();
@@ -17,8 +16,9 @@ export default async ({ page, home, open, check, dapr, start, until, hostile, ho
   };
   const status = (text) => page.locator(".summary .badge", { hasText: text }).waitFor();
   const value = JSON.stringify({ [hostile]: hostile });
-  const topic = `<i/data-injected>"'&\u202e`; // the broker refuses spaces and the escape character
-  const app = { appID: "odd", appDirPath: ".", appPort: 0, command: ["node", "odd.mjs", hostile, topic] };
+  const topic = `<i/data-injected/"'&\u202e`; // the broker refuses spaces, ">" and the escape character
+  const plain = hostile.replace("\x1b", ""); // the names of actors and reminders have no control characters
+  const app = { appID: "odd", appDirPath: ".", appPort: 0, command: ["node", "odd.mjs", hostile, topic, plain] };
   writeFileSync(`${home}/testdata/odd.yaml`, JSON.stringify({ version: 1, apps: [app] }));
   const { stop } = await start(/up and running!/, "run", "-f", `${home}/testdata/odd.yaml`);
 
@@ -33,11 +33,12 @@ export default async ({ page, home, open, check, dapr, start, until, hostile, ho
   const stored = await fetch(`http://127.0.0.1:${httpPort}/v1.0/state/statestore/${encodeURIComponent(hostile)}`);
   assert.deepEqual(await stored.json(), JSON.parse(value), "the editor changes nothing by itself");
   await open("state?app=odd");
-  await link().waitFor();
+  await page.getByRole("link", { name: hostileShown }).waitFor();
   await check("state");
 
+  await query("events", { pubsub: "pubsub", topic });
+  await page.getByText("No event is waiting").waitFor();
   await query("events", { pubsub: "pubsub", topic, of: "dead-letters" });
-  await page.getByText("There are no dead letters").waitFor();
   await page.getByLabel("Data").fill(JSON.stringify({ specversion: "1.0", id: hostile, source: hostile, type: hostile, data: hostile }));
   await act("Publish", "The broker has the event");
   await page.locator(".event", { hasText: hostileShown }).waitFor();
@@ -46,8 +47,8 @@ export default async ({ page, home, open, check, dapr, start, until, hostile, ho
   await act("Discard", "Discarded 1 dead letter", { asks: true });
   await page.getByText("There are no dead letters").waitFor();
 
-  await until("the actor type is hosted", () => dapr("actor", "list", hostile).then(() => true, () => false));
-  await query("actor", { type: hostile, id: hostile });
+  await until("the actor type is hosted", () => dapr("actor", "list", plain).then(() => true, () => false));
+  await query("actor", { type: plain, id: plain });
   await page.getByLabel("Method").fill("remember");
   await act("Call", "The actor has answered");
   await page.locator(".label", { hasText: hostileShown }).waitFor();
@@ -59,7 +60,7 @@ export default async ({ page, home, open, check, dapr, start, until, hostile, ho
   await act("Deactivate", "has deactivated the actor", { asks: true });
   await page.getByText("No actor is active").waitFor();
   await page.getByRole("link", { name: "Reminders", exact: true }).click();
-  await link().waitFor();
+  await page.getByRole("link", { name: "data-injected" }).waitFor();
   await check("jobs");
   await act("Delete", "is deleted", { asks: true });
   await page.getByText("No job or reminder matches").waitFor();

@@ -1,9 +1,9 @@
-// An app whose actor type, workflow, activity and errors have the name in its first argument. The second is its topic.
+// An app with the given names. Its workflow, activity, keys, values and errors have the first one.
 
 import { createServer } from "node:http";
 import { WorkflowRuntime } from "@dapr/dapr";
 
-const [name, topic] = process.argv.slice(2);
+const [name, topic, type] = process.argv.slice(2);
 const sidecar = `http://127.0.0.1:${process.env.DAPR_HTTP_PORT}/v1.0`;
 
 let attempts = 0;
@@ -24,7 +24,7 @@ worker.registerWorkflowWithName(name, async function* (ctx, input) {
 await worker.start();
 
 createServer(async (req, res) => {
-  if (req.url === "/dapr/config") return res.end(JSON.stringify({ entities: [name] }));
+  if (req.url === "/dapr/config") return res.end(JSON.stringify({ entities: [type] }));
   if (req.url === "/dapr/subscribe") {
     return res.end(JSON.stringify([{ pubsubname: "pubsub", topic, route: "/event", deadLetterTopic: `dead-${topic}` }]));
   }
@@ -33,7 +33,7 @@ createServer(async (req, res) => {
     const actor = sidecar + req.url.replace("/method/remember", "");
     const post = (path, body) => fetch(actor + path, { method: "POST", body: JSON.stringify(body) });
     await post("/state", [{ operation: "upsert", request: { key: name, value: name } }]);
-    await post(`/reminders/${encodeURIComponent(name)}`, { dueTime: "1h", period: "1h" });
+    await post(`/reminders/${encodeURIComponent(type)}`, { dueTime: "1h", period: "1h" });
   }
   res.end(JSON.stringify(name));
 }).listen(process.env.APP_PORT, "127.0.0.1");
