@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
 const (
@@ -190,7 +192,7 @@ func (s *Server) load(ctx context.Context, r *request, p part) (html template.HT
 	}()
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	data, err := p.load(ctx, r)
+	data, err := p.load(sidecarapi.Untraced(ctx), r) // else an open page would fill the list of traces
 	switch {
 	case err == nil:
 		return s.render(p.name, loaded{r, data})

@@ -87,6 +87,11 @@ export default async ({ page, open, check, dapr, until }) => {
   await page.getByRole("link", { name: "Log at this time" }).click();
   await page.getByRole("heading", { name: "shop", level: 1 }).waitFor();
 
+  await open("traces");
+  await page.getByRole("link", { name: "/publish/pubsub/web-orders" }).waitFor();
+  assert.doesNotMatch(await page.locator("tbody").innerText(), /alpha1/, "what the page reads makes no traces");
+  if (process.env.SHOTS) await check("traces-all");
+
   await open("state?app=shop&prefix=stock");
   await page.getByRole("row", { name: "stock-hat 100" }).getByRole("button", { name: "Delete" }).click();
   await dialog.getByRole("button", { name: "Confirm" }).click();

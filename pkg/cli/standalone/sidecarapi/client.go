@@ -43,10 +43,20 @@ func Of(i instances.Instance) Client {
 
 func at(address string) Client { return Client{Network: "tcp", Address: address, host: address} }
 
+type untracedKey struct{}
+
+// Untraced returns a context for calls of which a sidecar records no span, because they only look at an app.
+func Untraced(ctx context.Context) context.Context {
+	return context.WithValue(ctx, untracedKey{}, true)
+}
+
 func (c Client) do(ctx context.Context, method, path string, header http.Header, body []byte) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+cmp.Or(c.host, "localhost")+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
+	}
+	if ctx.Value(untracedKey{}) != nil {
+		req.Header.Set("Traceparent", notSampled)
 	}
 	maps.Copy(req.Header, header)
 	if c.Token != "" {
