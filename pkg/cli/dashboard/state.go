@@ -111,7 +111,7 @@ func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err er
 			v, err := store.Get(ctx, key)
 			l.Keys[i] = keyRow{Key: key, Preview: fmt.Sprintf("%.*s", previewLength, v.Data), ETag: v.ETag, Size: len(v.Data)}
 			if err != nil {
-				l.Keys[i].Problem = err.Error()
+				l.Keys[i].Problem = mask(err.Error())
 			}
 			return nil
 		})

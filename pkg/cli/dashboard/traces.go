@@ -150,7 +150,7 @@ func (s *span) Indent() []struct{} { return make([]struct{}, min(s.Depth, maxInd
 func (s *span) Took() time.Duration { return s.End.Sub(s.Begin) }
 
 // Message says why the span has failed.
-func (s *span) Message() string { return cmp.Or(s.Tags[zipkin.ErrorTag], "failed") }
+func (s *span) Message() string { return mask(cmp.Or(s.Tags[zipkin.ErrorTag], "failed")) }
 
 // Notes returns the annotations by their time since the span began.
 func (s *span) Notes() (notes []struct{ After, Text string }) {
@@ -282,7 +282,7 @@ func loadTrace(ctx context.Context, r *request) (any, error) {
 	} else if len(spans) == 0 {
 		missing.Title, missing.Text = "This trace is not here", "Spans arrive a few seconds after their request, if they are sampled. This machine keeps them for a day."
 		if err != nil {
-			missing.Text = fmt.Sprintf("%s The answer was: %v", missing.Text, err)
+			missing.Text = fmt.Sprintf("%s The answer was: %s", missing.Text, mask(err.Error()))
 		}
 		return nil, missing
 	}

@@ -195,7 +195,7 @@ func (w workflowCourse) row(s *workflows.Step) step {
 		row.Icon, row.Tone, row.Label = "events", "hue1", "Received"
 		return row
 	case workflows.ControlStep:
-		row.Icon, row.Tone = "pause", "warn"
+		row.Icon, row.Tone = "info", "warn"
 		return row
 	}
 	row.Icon = map[string]string{workflows.ActivityStep: "play", workflows.ChildStep: "workflows", workflows.TimerStep: "clock"}[s.Kind]
