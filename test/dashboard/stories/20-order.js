@@ -89,7 +89,7 @@ export default async ({ page, open, check, dapr, until }) => {
 
   await open("traces");
   await page.getByRole("link", { name: "/publish/pubsub/web-orders" }).waitFor();
-  assert.doesNotMatch(await page.locator("tbody").innerText(), /alpha1/, "what the page reads makes no traces");
+  assert.doesNotMatch(await page.locator("tbody").innerText(), /\/(explain|history|events)$/m, "what the page reads makes no traces");
   if (process.env.SHOTS) await check("traces-all");
 
   await open("state?app=shop&prefix=stock");
