@@ -118,7 +118,11 @@ func describeEdge(e mapEdge, points []graph.Point) mapEdge {
 		e.Path += fmt.Sprintf("%s%d %dC%d %[3]d %[4]d %d %d %[5]d", command, a.X, a.Y, (a.X+b.X)/2, b.Y, b.X)
 		command = "L"
 	}
-	e.Label = graph.Point{X: (points[0].X + points[1].X) / 2, Y: (points[0].Y + points[1].Y) / 2}
+	from, to := points[0], points[1]
+	if len(points) > 2 { // its lane through the next column has more room than the gap, where all edges of a node begin
+		from, to = points[1], points[2]
+	}
+	e.Label = graph.Point{X: (from.X + to.X) / 2, Y: (from.Y + to.Y) / 2}
 	if points[0].X > points[1].X {
 		e.Label.Y += 14 // below the label of an edge in the other direction
 	}
