@@ -86,6 +86,7 @@ export default async ({ page, open, check, dapr, until }) => {
   if (process.env.SHOTS) await check("trace");
   await page.getByRole("link", { name: "Log at this time" }).click();
   await page.getByRole("heading", { name: "shop", level: 1 }).waitFor();
+  await page.locator(".log .moment").waitFor();
 
   await open("traces");
   await page.getByRole("link", { name: "/publish/pubsub/web-orders" }).waitFor();
