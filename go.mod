@@ -2,6 +2,9 @@ module github.com/hyperdapr/dapr
 
 go 1.26.6
 
+// Some packages of npm have Go files.
+ignore node_modules
+
 require (
 	github.com/alicebob/miniredis/v2 v2.41.0
 	github.com/briandowns/spinner v1.23.2
