@@ -31,8 +31,8 @@ func (a axis) Length() time.Duration { return max(a.End.Sub(a.Begin), time.Micro
 // Ticks returns the labels of the lines that divide the axis into quarters.
 func (a axis) Ticks() []string {
 	ticks := []string{"0"}
-	for i := range time.Duration(4) {
-		ticks = append(ticks, duration(a.Length()/4*(i+1)))
+	for i := range 4 {
+		ticks = append(ticks, duration(a.Length()/4*time.Duration(i+1)))
 	}
 	return ticks
 }

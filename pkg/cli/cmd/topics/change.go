@@ -130,7 +130,7 @@ func (opts *options) purge(ctx context.Context, sub topics.Subscriber) error {
 func (opts *options) showResults(sub topics.Subscriber, verb string, results []topicapi.Result, failure error) error {
 	switch {
 	case len(results) == 0 && failure != nil:
-		return nil
+		return nil //nolint:nilerr // the caller reports it
 	case cmdutil.IsData(opts.output):
 		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, results)
 	case len(results) == 0:

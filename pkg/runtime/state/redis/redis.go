@@ -210,6 +210,7 @@ func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, o state
 // Multi implements state.TransactionalStore. In a cluster, all keys must be in one hash slot.
 func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) error {
 	writes := make([]write, len(r.Operations))
+	var indexes []write
 	for i, o := range r.Operations {
 		var err error
 		switch o := o.(type) {
@@ -225,9 +226,12 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 		}
 		if o.GetMetadata()[indexed] != "" {
 			if change, ok := indexWrite(writes[i]); ok {
-				writes = append(writes, change)
+				indexes = append(indexes, change)
 			}
 		}
+	}
+	if len(indexes) > 0 {
+		writes = slices.Concat(writes, indexes)
 	}
 	return s.write(ctx, writes...)
 }
