@@ -34,8 +34,11 @@ func TestActors(t *testing.T) {
 	l.clock(t, "start")
 	c.runSteps(t, []step{
 		{name: "the commands reach actors and reminders", do: actorCommands},
-		{name: "the dashboard shows the cluster", do: dashboard},
+		{name: "the commands read and change state", do: stateCommands, optional: true},
+		{name: "the commands replay a dead letter", do: topicCommands, optional: true},
 		{name: "a rolling update of the hosts, under workflows", do: l.reminded(underWorkflows(rollingUpdate))},
+		{name: "the commands show the workflows", do: workflowCommands, optional: true},
+		{name: "the dashboard shows the cluster", do: dashboard, optional: true},
 		{name: "one scheduler becomes three", do: l.reminded(threeSchedulers)},
 		{name: "the leader of the schedulers is deleted", do: l.reminded(leaderDeleted)},
 		{name: "the deleted scheduler comes back", do: l.reminded(memberReturns)},
@@ -121,8 +124,11 @@ func schedulerAdded(t *testing.T, c cluster) {
 }
 
 func rollingUpdate(t *testing.T, c cluster) {
-	c.kubectl(t, "rollout", "restart", "deployment/counters")
-	c.kubectl(t, "rollout", "status", "deployment/counters", "--timeout=120s")
+	old := c.pods(t, "app=counters")
+	require.Contains(t, c.dapr(t, "restart", "-k", "counters", "--timeout", "120"), "app restarted successfully: counters")
+	for _, p := range c.pods(t, "app=counters") {
+		require.NotContains(t, []string{old[0].Metadata.UID, old[1].Metadata.UID}, p.Metadata.UID)
+	}
 	eventually(t, time.Minute, func() error {
 		if pods := strings.Fields(c.kubectl(t, "get", "pods", "-l", "app=counters", "-o", "name")); len(pods) != 2 {
 			return fmt.Errorf("an old host still runs: %s", pods)

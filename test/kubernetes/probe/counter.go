@@ -42,6 +42,7 @@ func hostCounters(ctx context.Context, address string) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /dapr/config", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"entities":["counter"]}`) })
 	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("POST /orders", takeOrder)
 	mux.HandleFunc("DELETE /actors/counter/{id}", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("/actors/counter/{id}/method/{method...}", func(w http.ResponseWriter, r *http.Request) {
 		n, err := turn(r.Context(), counters+r.PathValue("id"), r.PathValue("method"))

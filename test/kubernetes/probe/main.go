@@ -7,6 +7,7 @@
 //	probe counters ADDRESS             hosts actors that count, and works for the workflow of package flows
 //	probe count                        adds to these counters twenty times a second, and checks them
 //	probe counter ID METHOD            calls a counter, and prints its count
+//	probe publish DATA                 publishes an event, which the hosts of the counters get
 //	probe start                        starts workflows that cannot end without an event, and prints their ids
 //	probe finish IDS                   raises that event, and checks the results and the histories
 //	probe registry ADDRESS             serves a container registry, and prints the requests
@@ -51,6 +52,7 @@ func run(ctx context.Context, args []string, env func(string) string, out io.Wri
 		"counters": {1, func(ctx context.Context, args []string) error { return host(ctx, args[0], out) }},
 		"start":    {0, func(ctx context.Context, _ []string) error { return startWorkflows(ctx, out) }},
 		"finish":   {1, func(ctx context.Context, args []string) error { return finishWorkflows(ctx, args[0]) }},
+		"publish":  {1, func(ctx context.Context, args []string) error { return publishOrder(ctx, args[0]) }},
 		"count":    {0, func(ctx context.Context, _ []string) error { return count(ctx, out) }},
 		"counter": {2, func(ctx context.Context, args []string) error {
 			n, err := callCounter(ctx, args[0], args[1])

@@ -1,4 +1,4 @@
-# Two hosts of actors and workflows, which keep their state in the sample's Redis.
+# Two hosts of actors and workflows, which keep their state and their events in the sample's Redis.
 apiVersion: dapr.io/v1alpha1
 kind: Component
 metadata: {name: actors}
@@ -10,6 +10,24 @@ spec:
     - name: redisPassword
       secretKeyRef: {name: redis, key: redis-password}
     - {name: actorStateStore, value: "true"}
+---
+apiVersion: dapr.io/v1alpha1
+kind: Component
+metadata: {name: events}
+spec:
+  type: pubsub.redis
+  version: v1
+  metadata:
+    - {name: redisHost, value: "redis-master:6379"}
+    - name: redisPassword
+      secretKeyRef: {name: redis, key: redis-password}
+scopes: [counters]
+---
+apiVersion: dapr.io/v2alpha1
+kind: Subscription
+metadata: {name: orders}
+spec: {pubsubname: events, topic: orders, routes: {default: /orders}, deadLetterTopic: failed}
+scopes: [counters]
 ---
 apiVersion: apps/v1
 kind: Deployment
