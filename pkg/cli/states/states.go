@@ -138,7 +138,7 @@ func (s Store) List(ctx context.Context, q Query) (Page, error) {
 			return page, nil
 		}
 		switch {
-		case len(keys) < size/2: // the store looks at size keys and returns those that match, which are rare
+		case 2*len(keys) < size: // the store looks at size keys and returns those that match, which are rare
 			size = min(2*size, maxPage)
 		case q.Limit > 0:
 			size = min(q.Limit-len(page.Keys), maxPage)
