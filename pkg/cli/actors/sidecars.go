@@ -81,7 +81,9 @@ func InCluster(ctx context.Context, cluster *kubernetes.Client, scope Scope) (Si
 	if err != nil {
 		return s, err
 	}
-	for _, app := range apps {
+	// After a restart, calls must go to a new pod. The old ones can still have actors and events.
+	ending := slices.DeleteFunc(slices.Clone(apps), func(app kubernetes.App) bool { return !app.Ending() })
+	for _, app := range append(slices.DeleteFunc(apps, kubernetes.App.Ending), ending...) {
 		if app.Running() && (scope.AppID == "" || app.ID == scope.AppID) {
 			s.all = append(s.all, sidecar{Host{app.ID, app.Pod}, func(ctx context.Context) (sidecarapi.Client, func(), error) {
 				address, stop, err := cluster.ForwardSidecar(ctx, app)

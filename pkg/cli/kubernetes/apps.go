@@ -26,8 +26,8 @@ type App struct {
 	Port    string
 	Created time.Time
 
-	ended, running bool
-	metricsPort    string
+	ended, running, ending bool
+	metricsPort            string
 }
 
 // MetricsPort returns the port of the sidecar's metrics, or 0 if it serves none.
@@ -38,6 +38,9 @@ func (a App) MetricsPort() int {
 
 // Running reports whether the pod has started and has not ended.
 func (a App) Running() bool { return a.running }
+
+// Ending reports whether the pod was deleted, and is about to end.
+func (a App) Ending() bool { return a.ending }
 
 // Apps lists the pods that have a sidecar, sorted by namespace in descending order,
 // then by app id and pod. Scripts depend on that order. An empty namespace means all
@@ -86,7 +89,7 @@ func fromPod(pod *corev1.Pod) (App, bool) {
 	return App{
 		Namespace: pod.Namespace, Pod: pod.Name, Created: pod.CreationTimestamp.Time,
 		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: ended(pod),
-		running: pod.Status.Phase == corev1.PodRunning, metricsPort: argument(args, "--metrics-port"),
+		running: pod.Status.Phase == corev1.PodRunning, ending: pod.DeletionTimestamp != nil, metricsPort: argument(args, "--metrics-port"),
 	}, true
 }
 

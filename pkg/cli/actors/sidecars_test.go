@@ -1,0 +1,30 @@
+package actors
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+)
+
+func TestPodsThatAreEndingComeLast(t *testing.T) {
+	pod := func(name string, deleted *metav1.Time) *corev1.Pod {
+		return &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, DeletionTimestamp: deleted},
+			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "daprd", Args: []string{"--app-id", "shop"}}}},
+			Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+		}
+	}
+	cluster := &kubernetes.Client{Clientset: fake.NewClientset(pod("a", new(metav1.Now())), pod("b", nil), pod("c", nil))}
+	sidecars, err := InCluster(t.Context(), cluster, Scope{Namespace: "default"})
+	require.NoError(t, err)
+	var names []string
+	for _, one := range sidecars.Singles() {
+		names = append(names, one.Name)
+	}
+	require.Equal(t, []string{"b", "c", "a"}, names)
+}
