@@ -172,6 +172,36 @@ func TestNamesOfConsumers(t *testing.T) {
 	}
 }
 
+func TestWildcardCharactersInNames(t *testing.T) {
+	t.Parallel()
+	d := jetstream.New(logger.NewLogger(t.Name()))
+	settings := map[string]string{"natsURL": servers.JetStream(t, "t.>"), "consumerID": "app"}
+	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}}))
+	defer d.Close()
+	check := d.(pubsub.Declarer).Behaviour().CheckTopic
+	for topic, works := range map[string]bool{"t.a*b": true, "t.*a": true, "t.a>": true, "t.a>b": false, "t.>a": false, "t.a>.b": false, "t.a>>": false} {
+		require.NoError(t, check(topic, false), topic)
+		require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: topic, Data: []byte("x")}), topic)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		events, end, err := d.(pubsub.Receiver).Receive(ctx, contrib.SubscribeRequest{Topic: topic}, false)
+		if works {
+			require.NoError(t, check(topic, true), topic)
+			require.NoError(t, err, topic)
+			next, stop := iter.Pull2(events)
+			event, err, ok := next()
+			require.True(t, ok, topic)
+			require.NoError(t, err, topic)
+			require.Equal(t, topic, event.Topic)
+			stop()
+			end()
+		} else {
+			require.ErrorContains(t, check(topic, true), "only at the end", topic)
+			require.ErrorIs(t, err, natsjetstream.ErrInvalidSubject, topic)
+		}
+		cancel()
+	}
+}
+
 // The server drops only a CloudEvent that the topic already had.
 func TestEventsWithTheSameID(t *testing.T) {
 	t.Parallel()

@@ -37,6 +37,10 @@ func (s *settings) checkTopic(topic string, subscribe bool) error {
 			return errors.New("the wildcard > must be the last part of a topic in NATS")
 		}
 	}
+	// The client creates no such consumer. Publishers may have the topic, because a wildcard can include it.
+	if subscribe && s.isForPull() && strings.Contains(strings.TrimSuffix(topic, ">"), ">") {
+		return errors.New("a subscription in NATS can have > only at the end of its topic: rename the topic, or use the wildcard * for that part")
+	}
 	return nil
 }
 
