@@ -30,6 +30,7 @@ func Inspect(t *testing.T, spec component.Spec) {
 		"failing events are shown and purged":    failAndPurge,
 		"dead letters go to the app that failed": replay,
 		"dead letters without an origin":         replayOld,
+		"gRPC, bulk and raw subscriptions":       replayKinds,
 		"an interrupted replay loses nothing":    replayInterrupted,
 		"scopes and bad requests":                refusals,
 	} {

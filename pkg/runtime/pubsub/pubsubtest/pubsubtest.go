@@ -144,14 +144,25 @@ func to(topic string) resource.SubscriptionSpec {
 // startWith starts an app with the subscriptions. retry is its declared policy in YAML, or empty.
 func startWith(t *testing.T, appID string, spec component.Spec, retry string, subscriptions ...resource.SubscriptionSpec) *fixture {
 	t.Helper()
-	f := &fixture{seen: make(map[string]map[string]int), requests: make(map[string]request), ready: make(chan struct{}, 10)}
+	f := newFixture()
 	f.server = httptest.NewServer(f)
 	t.Cleanup(f.server.Close)
 	address, err := url.Parse(f.server.URL)
 	require.NoError(t, err)
 	port, err := strconv.Atoi(address.Port())
 	require.NoError(t, err)
-	channel, err := app.New(app.Options{Port: port})
+	f.open(t, app.Options{Port: port}, appID, spec, retry, subscriptions...)
+	return f
+}
+
+func newFixture() *fixture {
+	return &fixture{seen: make(map[string]map[string]int), requests: make(map[string]request), ready: make(chan struct{}, 10)}
+}
+
+// open makes the block for an app that listens.
+func (f *fixture) open(t *testing.T, listening app.Options, appID string, spec component.Spec, retry string, subscriptions ...resource.SubscriptionSpec) {
+	t.Helper()
+	channel, err := app.New(listening)
 	require.NoError(t, err)
 	metrics, log := telemetry.NewMetrics(appID), telemetry.NewLogger(&f.log, telemetry.LogOptions{})
 	t.Cleanup(func() {
@@ -179,7 +190,6 @@ func startWith(t *testing.T, appID string, spec component.Spec, retry string, su
 	require.NoError(t, f.Apply(t.Context(), &resource.Settings{Resources: all}))
 	require.NoError(t, f.Components().Open(t.Context(), spec))
 	t.Cleanup(func() { require.NoError(t, f.Components().Close(context.WithoutCancel(t.Context()), spec.Name)) })
-	return f
 }
 
 // receive lets the app receive events until the end of the test or until pause.
