@@ -1,12 +1,9 @@
 package topics
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -103,15 +100,10 @@ func (opts *options) confirm(what string) error {
 	if !opts.IOStreams.IsStdinTTY() {
 		return fmt.Errorf("nothing was removed: confirm the removal of %s with --yes", what)
 	}
-	fmt.Fprintf(opts.IOStreams.ErrOut, "Remove %s? [y/N] ", what)
-	answer, err := bufio.NewReader(opts.IOStreams.In).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read the answer: %w", err)
+	if yes, err := cmdutil.Confirm(opts.IOStreams.In, opts.IOStreams.ErrOut, "Remove "+what+"?"); yes || err != nil {
+		return err
 	}
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return errors.New("nothing was removed")
-	}
-	return nil
+	return errors.New("nothing was removed")
 }
 
 func (opts *options) purge(ctx context.Context, sub topics.Subscriber) error {

@@ -2,11 +2,9 @@
 package uninstall
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"strings"
 	"time"
@@ -230,15 +228,10 @@ func (opts *uninstallOptions) confirm() error {
 	case !opts.IOStreams.IsStdinTTY():
 		return errors.New("nothing was deleted: confirm the deletion of these resources with --yes, or keep them by leaving out --all")
 	}
-	fmt.Fprint(opts.IOStreams.Out, "Delete them? [y/N] ")
-	answer, err := bufio.NewReader(opts.IOStreams.In).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read the answer: %w", err)
+	if yes, err := cmdutil.Confirm(opts.IOStreams.In, opts.IOStreams.Out, "Delete them?"); yes || err != nil {
+		return err
 	}
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return errors.New("nothing was deleted")
-	}
-	return nil
+	return errors.New("nothing was deleted")
 }
 
 func showRemoval(p *cmdutil.Printer, r *installer.UninstallPlan, all bool) {
