@@ -123,6 +123,18 @@ func ago(d time.Duration) string {
 	return text + " ago"
 }
 
+// htmlEscapes has the backslash so that the text after an escaped one stays.
+var htmlEscapes = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
+
+// unescaped returns the same JSON value with <, > and &, which Go's encoder in sidecars and drivers writes as
+// escapes. Other data stays as it is.
+func unescaped(data []byte) []byte {
+	if !bytes.Contains(data, []byte(`\u00`)) || !json.Valid(data) {
+		return data
+	}
+	return []byte(htmlEscapes.Replace(string(data)))
+}
+
 var jsonToken = regexp.MustCompile(`("(?:[^"\\]|\\.)*")(:?)|[\w.+-]+`)
 
 // formatted shows a string or bytes: JSON with indentation and colours, anything else as text.
@@ -131,7 +143,7 @@ func formatted(value any) template.HTML {
 	var out strings.Builder
 	out.WriteString(`<pre class="value" tabindex="0">`)
 	var indented bytes.Buffer
-	if len(data) > maxShown || json.Indent(&indented, bytes.TrimSpace(data), "", "  ") != nil || indented.Len() > 4*maxShown {
+	if len(data) > maxShown || json.Indent(&indented, unescaped(bytes.TrimSpace(data)), "", "  ") != nil || indented.Len() > 4*maxShown {
 		out.WriteString(template.HTMLEscapeString(printable.Text(string(data[:min(len(data), maxShown)]))))
 		if len(data) > maxShown {
 			fmt.Fprintf(&out, "\n<i>… and %s more bytes. The command shows all.</i>", number(len(data)-maxShown))

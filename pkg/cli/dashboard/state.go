@@ -109,7 +109,7 @@ func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err er
 	for i, key := range page.Keys {
 		group.Go(func() error {
 			v, err := store.Get(ctx, key)
-			l.Keys[i] = keyRow{Key: key, Preview: fmt.Sprintf("%.*s", previewLength, v.Data), ETag: v.ETag, Size: len(v.Data)}
+			l.Keys[i] = keyRow{Key: key, Preview: fmt.Sprintf("%.*s", previewLength, unescaped(v.Data)), ETag: v.ETag, Size: len(v.Data)}
 			if err != nil {
 				l.Keys[i].Problem = mask(err.Error())
 			}
@@ -154,7 +154,7 @@ func editable(data []byte) (text string, ok bool) {
 		return "", false
 	}
 	var indented bytes.Buffer
-	if !states.IsJSON(data) || json.Indent(&indented, bytes.TrimSpace(data), "", "  ") != nil {
+	if !states.IsJSON(data) || json.Indent(&indented, unescaped(bytes.TrimSpace(data)), "", "  ") != nil {
 		text = string(data)
 		return text, printable.Text(text) == text && !strings.Contains(text, "\r") && !strings.HasPrefix(text, "\n")
 	}

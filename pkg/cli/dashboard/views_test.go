@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"encoding/json"
+	"html/template"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,8 +38,22 @@ func TestOperandsCannotBecomeFlags(t *testing.T) {
 	require.Equal(t, []string{"state", "set", "--store", "s", "--", "k", "-1"}, arguments("state set", []string{"k", "-1"}, "--store", "s"))
 }
 
+func TestValuesHaveNoEscapesForHTML(t *testing.T) {
+	for stored, shown := range map[string]string{
+		`"\u003cb\u003e \u0026"`: `"<b> &"`,
+		`"\\u003c \\\u003c"`:     `"\\u003c \\<"`,
+		`"\u0022\u001b"`:         `"\u0022\u001b"`,
+		`no JSON: \u003c`:        `no JSON: \u003c`,
+	} {
+		text, ok := editable([]byte(stored))
+		require.True(t, ok)
+		require.Equal(t, shown, text)
+		require.Contains(t, formatted(stored), template.HTMLEscapeString(shown))
+	}
+}
+
 func FuzzEditable(f *testing.F) {
-	for _, seed := range []string{"{\"a\u202e\x7f\": [\"\U000e0001\\u001b\"]}", "plain\ttext", "a\r\nb", "\xff", "\nx"} {
+	for _, seed := range []string{"{\"a\u202e\x7f\": [\"\U000e0001\\u001b\"]}", "plain\ttext", "a\r\nb", "\xff", "\nx", `"\\\u003c\\u003e"`} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -27,6 +27,7 @@ export default async ({ page, home, open, check, dapr, start, until, hostile, ho
   await page.getByLabel("Value (JSON)").fill(value);
   await act("Add", "The key has the new value");
   await page.getByRole("heading", { name: hostileShown }).waitFor();
+  assert.match(await page.getByLabel("New value").inputValue(), /"<img src=x data-injected>/);
   await check("key");
   await act("Save", "The key has the new value");
   const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "odd");
