@@ -51,6 +51,9 @@ func loadJobs(ctx context.Context, r *request) (any, error) {
 	slices.Reverse(prefixes) // the few jobs of apps come before the many reminders
 	l, err := r.jobs(ctx, prefixes, r.Get("page"))
 	if err == nil && len(l.Jobs) == 0 {
+		if r.Get("page") != "" {
+			return nil, r.PastTheEnd()
+		}
 		if r.Get("filter") != "" {
 			return nil, &notice{Icon: "search", Title: "No job or reminder matches", Link: "jobs", Label: "Show all"}
 		}

@@ -130,6 +130,11 @@ func (r *request) Pager(next string) template.HTML {
 	return r.server.render("pager", links)
 }
 
+// PastTheEnd is the notice of a later page that has no rows.
+func (r *request) PastTheEnd() *notice {
+	return &notice{Icon: "check", Title: "The list ends before this page", Link: r.With(), Label: "First page"}
+}
+
 // pageOf returns the page that the request asks for of a list in memory, and the argument of Pager.
 func pageOf[T any](r *request, all []T) (rows []T, next string) {
 	from, _ := strconv.Atoi(r.Get("page")) // else the first page

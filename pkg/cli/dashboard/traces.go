@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -210,20 +209,24 @@ func loadTraces(ctx context.Context, r *request) (any, error) {
 			return nil, fmt.Errorf("%q is not a duration such as 200ms", slow)
 		}
 	}
-	if until, err := strconv.ParseInt(r.Get("page"), 10, 64); err == nil {
-		q.Until = time.UnixMilli(until)
+	// Zipkin's API counts in milliseconds, so a page also names how many traces up to that time were shown before.
+	var until int64
+	var shown uint16
+	if _, err := fmt.Sscanf(r.Get("page"), "%d-%d", &until, &shown); err == nil {
+		q.Until, q.Limit = time.UnixMilli(until), q.Limit+int(shown)
 	}
 	found, err := r.Source.Traces(ctx, q)
 	found = slices.DeleteFunc(found, func(spans []zipkin.Span) bool { return len(spans) == 0 })
-	if err != nil || len(found) == 0 {
+	if err != nil || len(found) <= int(shown) {
 		return nil, r.noTraces(err, q)
 	}
 	var list traceList
-	if len(found) > pageSize {
-		list.Next = strconv.FormatInt(firstMatch(found[pageSize], q)/1000+1, 10)
-		found = found[:pageSize]
+	if last := q.Limit - 1; len(found) > last {
+		until = (firstMatch(found[last], q) + 999) / 1000
+		first := slices.IndexFunc(found, func(spans []zipkin.Span) bool { return firstMatch(spans, q) <= until*1000 })
+		list.Next, found = fmt.Sprintf("%d-%d", until, last-first), found[:last]
 	}
-	for _, spans := range found {
+	for _, spans := range found[shown:] {
 		t := newTrace(spans)
 		list.Traces, list.Longest = append(list.Traces, t), max(list.Longest, t.Length())
 	}
@@ -258,7 +261,9 @@ func (r *request) noTraces(err error, q local.TraceQuery) error {
 		}
 	case err != nil && !errors.Is(err, local.ErrNoTraces):
 		return err
-	case q.AppID != "" || q.Failed || q.Longer > 0 || !q.Until.IsZero():
+	case !q.Until.IsZero():
+		return r.PastTheEnd()
+	case q.AppID != "" || q.Failed || q.Longer > 0:
 		return &notice{Icon: "search", Title: "No trace matches", Text: "New ones appear here a few seconds after their request.", Link: "traces", Label: "Show all traces"}
 	}
 	return &notice{

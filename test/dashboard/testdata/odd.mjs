@@ -26,8 +26,12 @@ await worker.start();
 createServer(async (req, res) => {
   if (req.url === "/dapr/config") return res.end(JSON.stringify({ entities: [type] }));
   if (req.url === "/dapr/subscribe") {
-    return res.end(JSON.stringify([{ pubsubname: "pubsub", topic, route: "/event", deadLetterTopic: `dead-${topic}` }]));
+    return res.end(JSON.stringify([
+      { pubsubname: "pubsub", topic, route: "/event", deadLetterTopic: `dead-${topic}` },
+      { pubsubname: "pubsub", topic: "unanswered", route: "/unanswered" },
+    ]));
   }
+  if (req.url === "/unanswered") return; // so its events wait
   if (req.url === "/event") return res.writeHead(500).end(name);
   if (req.url.endsWith("/method/remember")) {
     const actor = sidecar + req.url.replace("/method/remember", "");
