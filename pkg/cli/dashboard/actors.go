@@ -50,10 +50,7 @@ type activeActor struct {
 }
 
 func loadActors(ctx context.Context, r *request) (any, error) {
-	if _, err := r.apps(ctx); err != nil {
-		return nil, err
-	}
-	sidecars, err := r.Source.Sidecars(ctx, r.Get("app"))
+	sidecars, err := r.sidecars(ctx, r.Get("app"))
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +99,7 @@ func loadActorState(ctx context.Context, r *request) (any, error) {
 	if r.Get("type") == "" || r.Get("id") == "" {
 		return nil, &notice{Icon: "actors", Title: "The address names no actor", Link: "actors", Label: "Choose one"}
 	}
-	sidecars, err := r.Source.Sidecars(ctx, r.Get("app"))
+	sidecars, err := r.sidecars(ctx, r.Get("app"))
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +119,7 @@ func planActorCall(r *request) (plan, error) {
 	return plan{
 		Title: "Call " + method, Command: r.actorCommand("invoke", []string{method}, "--data", r.Get("data")),
 		run: func(ctx context.Context) (outcome, error) {
-			sidecars, err := r.Source.Sidecars(ctx, r.Get("app"))
+			sidecars, err := r.sidecars(ctx, r.Get("app"))
 			if err != nil {
 				return outcome{}, err
 			}
@@ -138,7 +135,7 @@ func planDeactivate(r *request) (plan, error) {
 		Title: "Deactivate " + r.Get("id"), Command: r.actorCommand("deactivate", nil),
 		Warning: "The actor loses its timers and what it has not saved. Its state and reminders stay, and the next call activates it again.",
 		run: func(ctx context.Context) (outcome, error) {
-			sidecars, err := r.Source.Sidecars(ctx, r.Get("app"))
+			sidecars, err := r.sidecars(ctx, r.Get("app"))
 			if err != nil {
 				return outcome{}, err
 			}

@@ -42,12 +42,7 @@ func (s *Server) loadTraffic(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	if len(found) == 0 {
-		n := r.noApps()
-		n.Title = id + " is not running"
-		if !r.Source.InCluster() {
-			n.Text, n.Command = "If it belongs to a run file, start it in that file's folder:", r.PlainCommand("run", "-f", ".", id)
-		}
-		return nil, n
+		return nil, r.notRunning(id)
 	}
 	points := found[0].Points()
 	t := appTraffic{

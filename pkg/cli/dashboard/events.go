@@ -56,10 +56,7 @@ func hasDeadLetters(s topics.Subscriber) bool {
 }
 
 func loadTopics(ctx context.Context, r *request) (any, error) {
-	if _, err := r.apps(ctx); err != nil {
-		return nil, err
-	}
-	sidecars, err := r.Source.Sidecars(ctx, "")
+	sidecars, err := r.sidecars(ctx, "")
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +112,7 @@ func planPublish(r *request) (plan, error) {
 		p.Command = r.PlainCommand(args...)
 	}
 	p.run = func(ctx context.Context) (outcome, error) {
-		sidecars, err := r.Source.Sidecars(ctx, call.AppID)
+		sidecars, err := r.sidecars(ctx, call.AppID)
 		if err != nil {
 			return outcome{}, err
 		}
@@ -138,7 +135,7 @@ func (r *request) onSubscriber(deadLetters bool, change func(context.Context, to
 		if r.Get("topic") == "" {
 			return o, errors.New("give the topic")
 		}
-		sidecars, err := r.Source.Sidecars(ctx, "")
+		sidecars, err := r.sidecars(ctx, "")
 		if err != nil {
 			return o, err
 		}

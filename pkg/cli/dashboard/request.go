@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
@@ -175,6 +176,31 @@ func (r *request) noApps() *notice {
 		Text:    `Start one with its sidecar, and it appears here. "dapr dashboard --kept" opens the data of apps that have ended.`,
 		Command: r.PlainCommand("run", "--app-id", "myapp", "--app-port", "3000", "--", "node", "app.js"),
 	}
+}
+
+// notRunning is the notice of a view that needs the sidecar of one app.
+func (r *request) notRunning(id string) *notice {
+	n := r.noApps()
+	n.Title = id + " is not running"
+	if !r.Source.InCluster() {
+		n.Text, n.Command = "If it belongs to a run file, start it in that file's folder:", r.PlainCommand("run", "-f", ".", id)
+	}
+	return n
+}
+
+// sidecars returns those of an app, or of all apps if id is "". If none runs, the error is a notice.
+func (r *request) sidecars(ctx context.Context, id string) (actors.Sidecars, error) {
+	sidecars, err := r.Source.Sidecars(ctx, id)
+	if err == nil {
+		return sidecars, nil
+	}
+	switch ids, failed := r.Source.AppIDs(ctx); {
+	case failed == nil && id != "" && !slices.Contains(ids, id):
+		err = r.notRunning(id)
+	case failed == nil && len(ids) == 0:
+		err = r.noApps()
+	}
+	return sidecars, err
 }
 
 // apps returns the ids of the running apps. If there are none, the error is a notice.

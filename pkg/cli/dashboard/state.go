@@ -45,7 +45,7 @@ func (r *request) withStore(ctx context.Context, id string, use func(states.Stor
 }
 
 func (r *request) withStates(ctx context.Context, id string, use func(*states.App) error) error {
-	sidecars, err := r.Source.Sidecars(ctx, id)
+	sidecars, err := r.sidecars(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -285,9 +285,12 @@ func loadTrace(ctx context.Context, r *request) (any, error) {
 	if errors.Is(err, source.ErrNoZipkin) {
 		return nil, r.noTraces(err, local.TraceQuery{})
 	} else if len(spans) == 0 {
-		missing.Title, missing.Text = "This trace is not here", "Spans arrive a few seconds after their request, if they are sampled. This machine keeps them for a day."
-		if err != nil {
-			missing.Text = fmt.Sprintf("%s The answer was: %s", missing.Text, mask(err.Error()))
+		missing.Title, missing.Text = "This trace is not here", "Spans arrive a few seconds after their request, if they are sampled."
+		if !r.Source.InCluster() {
+			missing.Text += " This machine keeps them for a day."
+		}
+		if err != nil && !errors.Is(err, local.ErrNoTraces) {
+			missing.Text += " The answer was: " + err.Error()
 		}
 		return nil, missing
 	}

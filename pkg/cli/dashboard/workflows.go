@@ -31,7 +31,7 @@ func (s *Server) addWorkflows() {
 
 // withWorkflows calls use while it is connected to a sidecar of the app.
 func withWorkflows[T any](ctx context.Context, r *request, id string, use func(*workflows.App) (T, error)) (none T, err error) {
-	sidecars, err := r.Source.Sidecars(ctx, id)
+	sidecars, err := r.sidecars(ctx, id)
 	if err != nil {
 		return none, err
 	}

@@ -9,9 +9,13 @@ export default async ({ page, open, check }) => {
     ["state", "No app is running"],
     ["actors", "No app is running"],
     ["workflows", "No app is running"],
+    ["jobs", "Nothing is scheduled"],
+    ["key?app=shop&id=k", "shop is not running"],
+    ["actor?type=cart&id=1", "No app is running"],
+    ["workflow?app=shop&id=1", "shop is not running"],
   ]) {
     await open(view);
     await page.getByText(text).waitFor();
-    if (view === "traces" || (process.env.SHOTS && !view.includes("?"))) await check(`${view}-empty`);
+    if (view === "traces" || process.env.SHOTS) await check(`${view.split("?")[0]}-empty`);
   }
 };
