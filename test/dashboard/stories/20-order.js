@@ -27,7 +27,7 @@ export default async ({ page, open, check, dapr, until }) => {
   await page.locator(".lane.failed[open]", { hasText: "pubsub/web-orders" }).waitFor();
   const trace = new URL(page.url()).searchParams.get("id");
   const read = page.locator(".lane", { hasText: "statestore/stock-hat" });
-  await page.locator(".lane", { hasText: "/publish/" }).waitFor(); // from another sidecar; a span that comes later moves the rows
+  await page.locator(".lane", { hasText: "/publish/" }).waitFor(); // from another sidecar
   await read.locator("summary").press("Enter");
   await check("trace-failed");
 

@@ -35,9 +35,16 @@ export default async ({ page, home, open, check, dapr, start, until }) => {
   // Zipkin's API counts in milliseconds, and more than a page of these begin within one.
   const [zipkin] = readFileSync(`${home}/.dapr/config.yaml`, "utf8").match(/http:\S+\/spans/);
   const began = (Date.now() - 60_000) * 1000;
-  await post(zipkin.replace("localhost", "127.0.0.1"), names(110).map((name, i) => (
-    { traceId: `${100 + i}`.padEnd(32, "a"), id: "1".repeat(16), name, timestamp: began + 10 * i, duration: 900 + i, localEndpoint: { serviceName: "burst" } })));
+  const span = (name, i) => ({ traceId: `${100 + i}`.padEnd(32, "a"), id: "1".repeat(16), name, timestamp: began + 10 * i, duration: 900, localEndpoint: { serviceName: "burst" } });
+  await post(zipkin, names(110).map(span));
   await walk("traces?app=burst", `${rows} a`, names(110));
+
+  // A span that arrives late leaves open what the user has opened below it.
+  await open(`trace?id=${span("", 0).traceId}`);
+  await page.locator(".lane summary").click();
+  await post(zipkin, [{ ...span("late", 0), id: "2".repeat(16), timestamp: began - 100 }]);
+  await page.locator(".lane summary", { hasText: "late" }).waitFor();
+  assert.deepEqual(await page.locator(".lane").evaluateAll((all) => all.map((lane) => lane.open)), [false, true]);
 
   await post("state/statestore", names(52).map((key) => ({ key, value: 1 })));
   await walk("state?app=many", rows, names(52));

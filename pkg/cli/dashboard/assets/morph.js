@@ -18,14 +18,29 @@ export function parse(html) {
 export function morph(element, wanted) {
   const old = [...element.childNodes];
   const fresh = [...wanted.childNodes];
-  fresh.forEach((node, i) => {
-    const current = old[i];
-    if (!current) element.append(node);
-    else if (identity(current) !== identity(node)) current.replaceWith(node);
+  const coming = new Set(fresh.map(idOf));
+  for (const node of fresh) {
+    while (idOf(old[0]) && !coming.has(idOf(old[0]))) old.shift()?.remove();
+    coming.delete(idOf(node));
+    const current = old[0];
+    if (!current || idOf(current) !== idOf(node)) {
+      element.insertBefore(node, current ?? null);
+      continue;
+    }
+    old.shift();
+    if (identity(current) !== identity(node)) current.replaceWith(node);
     else if (current instanceof Element && node instanceof Element) update(current, node);
     else if (current.nodeValue !== node.nodeValue) current.nodeValue = node.nodeValue;
-  });
-  old.slice(fresh.length).forEach((node) => node.remove());
+  }
+  old.forEach((node) => node.remove());
+}
+
+/**
+ * A row with an id stays the same element, open or focused, when other rows come and go before it.
+ * @param {Node | undefined} node
+ */
+function idOf(node) {
+  return node instanceof Element ? node.getAttribute("id") : null;
 }
 
 /**
@@ -33,7 +48,7 @@ export function morph(element, wanted) {
  * @param {Node} node
  */
 function identity(node) {
-  return node instanceof Element ? [node.nodeName, node.id, node.getAttribute("action")].join(" ") : node.nodeName;
+  return node instanceof Element ? [node.nodeName, node.getAttribute("action")].join(" ") : node.nodeName;
 }
 
 /**
