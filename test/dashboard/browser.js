@@ -95,6 +95,7 @@ async function run(browser) {
   /** Checks what must be true of every view. */
   async function check(name) {
     const fullPage = !(await page.getByRole("dialog").isVisible());
+    if (process.env.SHOTS) await page.evaluate(() => window.scrollTo(0, 0)); // else what is sticky is in the middle of the picture
     const shoot = (suffix) => process.env.SHOTS && page.screenshot({ path: `${process.env.SHOTS}/${name}-${suffix}.png`, fullPage });
     for (const colorScheme of ["dark", "light"]) {
       await page.emulateMedia({ colorScheme });

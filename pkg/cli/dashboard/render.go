@@ -30,7 +30,7 @@ func assets() fs.FS {
 // parseTemplates defines the functions of the templates. templates/parts.html describes them.
 func (s *Server) parseTemplates() {
 	s.templates = template.Must(template.New("").Funcs(template.FuncMap{
-		"link": link, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
+		"link": link, "logAt": logAt, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
 		"icon": icon, "mask": mask, "json": formatted, "rate": perSecond, "health": healthOf,
 		"list":    func(items ...string) []string { return items },
 		"command": func(line string) template.HTML { return s.render("command", line) },
@@ -115,7 +115,7 @@ func ago(d time.Duration) string {
 	case size < 48*time.Hour:
 		text = fmt.Sprintf("%d h", size/time.Hour)
 	default:
-		text = duration(size)
+		text = duration(size.Round(24 * time.Hour))
 	}
 	if d < 0 {
 		return "in " + text

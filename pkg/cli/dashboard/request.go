@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
@@ -54,6 +55,11 @@ func (r *request) With(pairs ...string) string {
 
 // link returns the URL of a view or action, such as link("app", "id", "shop"). It leaves out empty values.
 func link(path string, pairs ...string) string { return withValues(path, url.Values{}, pairs) }
+
+// logAt returns the URL of an app's log at a time.
+func logAt(app string, t time.Time) string {
+	return link("app", "id", app, "at", t.Format(time.RFC3339Nano)) + "#logs"
+}
 
 func withValues(path string, values url.Values, pairs []string) string {
 	for pair := range slices.Chunk(pairs, 2) {

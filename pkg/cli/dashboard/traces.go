@@ -164,7 +164,7 @@ type related struct{ Icon, Label, Link string }
 // Related returns the links to what the span has touched.
 func (s *span) Related() []related {
 	app := s.Service()
-	links := []related{{"logs", "Log at this time", link("app", "id", app, "at", s.Begin.Format(time.RFC3339Nano)) + "#logs"}}
+	links := []related{{"logs", "Log at this time", logAt(app, s.Begin)}}
 	if id := s.Tags[instanceTag]; id != "" {
 		links = append(links, related{"workflows", "Workflow", link("workflow", "app", app, "id", id)})
 	}

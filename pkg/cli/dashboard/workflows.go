@@ -128,7 +128,7 @@ type workflowCourse struct {
 	instance
 	Axis         axis
 	App, TraceID string
-	Waits        []workflowapi.Wait
+	Waits        []wait
 	MoreWaits    int
 	// Event is the name of an event that the instance waits for, if the SDK has recorded it.
 	Event   string
@@ -137,6 +137,12 @@ type workflowCourse struct {
 	FirstTask string
 	Steps     []step
 	Pages     lanePages
+}
+
+// wait has the command with which a remedy ends apart from its text.
+type wait struct {
+	workflowapi.Wait
+	Command string
 }
 
 // step is a row of the timeline.
@@ -161,11 +167,15 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 			return nil, err
 		}
 		course, err := app.Course(ctx, e.ID)
-		w := workflowCourse{instance: instance{e.Instance}, App: app.ID, TraceID: course.TraceID, Waits: e.Waits, MoreWaits: e.More}
-		for i, wait := range w.Waits {
-			w.Waits[i].Remedy = strings.Replace(wait.Remedy, "dapr workflow ", r.Command("workflow", "--app-id", app.ID)+" ", 1)
-			if wait.Kind == "event" {
-				w.Event = cmp.Or(w.Event, wait.Name)
+		w := workflowCourse{instance: instance{e.Instance}, App: app.ID, TraceID: course.TraceID, MoreWaits: e.More}
+		for _, explained := range e.Waits {
+			one := wait{Wait: explained}
+			if text, rest, ok := strings.Cut(one.Remedy, "dapr workflow "); ok {
+				one.Remedy, one.Command = text, r.Command("workflow", "--app-id", app.ID)+" "+rest
+			}
+			w.Waits = append(w.Waits, one)
+			if one.Kind == "event" {
+				w.Event = cmp.Or(w.Event, one.Name)
 			}
 		}
 		w.Axis.cover(w.Created)
@@ -217,7 +227,7 @@ func (w workflowCourse) outcomeOf(s *workflows.Step, a *workflows.Attempt) (tone
 	case a.End.IsZero() && w.Ended():
 		return "idle", "Not awaited"
 	case a.End.IsZero() && timer:
-		return "warn", "Set"
+		return "warn", "Waiting"
 	case a.End.IsZero():
 		return "info", "Running"
 	case timer:
