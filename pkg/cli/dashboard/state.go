@@ -98,6 +98,9 @@ func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err er
 	if l.Store == "" && len(l.Stores) > 0 {
 		l.Store = l.Stores[max(slices.Index(l.Stores, "statestore"), 0)]
 	}
+	if err == nil && !slices.Contains(l.Stores, l.Store) { // the filter keeps the store when the app changes
+		return &notice{Icon: "state", Title: app.ID + " has no open store named " + l.Store, Text: "Choose another store, or check the scopes of the component.", Command: r.PlainCommand("components")}
+	}
 	store, err := app.Store(ctx, l.Store)
 	if err != nil {
 		return err

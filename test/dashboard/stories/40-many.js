@@ -48,6 +48,8 @@ export default async ({ page, home, open, check, dapr, start, until }) => {
 
   await post("state/statestore", names(52).map((key) => ({ key, value: 1 })));
   await walk("state?app=many", rows, names(52));
+  await open("state?app=many&store=other");
+  await page.getByText("many has no open store named other").waitFor();
 
   await until("the actor type is hosted", () => dapr("actor", "list", "cart").then(() => true, () => false));
   await Promise.all(names(52).map((id) => post(`actors/cart/${id}/method/wake`, 1)));
