@@ -1048,8 +1048,8 @@ var all = []Component{
 		"endpoint", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "httpclient", "logger", "metadata", "microsoftentraidauthmethods",
 		"migrations", "noawsiam", "noazuread", "priority", "properties", "queryindexname", "rawpayload", "region",
 		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery",
-		"updateversionquery", "url",
+		"spntenantid", "tablename", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"updatelastcleanupquery", "updateversionquery", "url",
 	}},
 	{Type: "state.postgresql", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1092,8 +1092,8 @@ var all = []Component{
 		"endpoint", "ensuremetadatatable", "entraidauthmethods", "getversionquery", "httpclient", "logger", "metadata", "microsoftentraidauthmethods",
 		"migrations", "noawsiam", "noazuread", "priority", "properties", "queryindexname", "rawpayload", "region",
 		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "updatelastcleanupquery",
-		"updateversionquery", "url",
+		"spntenantid", "tablename", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
+		"updatelastcleanupquery", "updateversionquery", "url",
 	}},
 	{Type: "state.redis", Version: "v1", Title: "Redis", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
@@ -1108,9 +1108,9 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
 		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
-		"concurrency", "consumerid", "contenttype", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "metadata",
-		"microsoftentraidauthmethods", "priority", "queryindexname", "queuedepth", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
-		"spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl", "useazuread",
+		"concurrency", "consumerid", "contenttype", "daprfirstversion", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff",
+		"metadata", "microsoftentraidauthmethods", "priority", "queryindexname", "queuedepth", "rawpayload", "spncertificate", "spncertificatefile",
+		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl", "useazuread",
 	}},
 	{Type: "state.sqlite", Version: "v1", Title: "SQLite", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
