@@ -26,6 +26,7 @@ func TestAirGapped(t *testing.T) {
 	probe := c.loadProbe(t)
 	registry := c.startInNode(t, probe, "registry", "127.0.0.1:5000")
 	eventually(t, 20*time.Second, func() error { return registry.says("listening on 127.0.0.1:5000") })
+	c.removeRuntimeImages(t) // of earlier tests
 	require.NotContains(t, c.images(t), "dapr", "the images are not there yet")
 
 	// The machine that pushes may be another one than the one that installs.
@@ -51,6 +52,11 @@ func TestAirGapped(t *testing.T) {
 	c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml")
 	c.dapr(t, "uninstall", "-k", "--all", "--yes")
 	c.nothingLeft(t)
+	c.removeRuntimeImages(t)
+}
+
+func (c cluster) removeRuntimeImages(t *testing.T) {
+	t.Helper()
 	for image := range strings.FieldsSeq(c.images(t)) {
 		if strings.Contains(image, "/dapr") {
 			c.ctr(t, "images", "rm", image)
