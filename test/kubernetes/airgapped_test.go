@@ -37,7 +37,7 @@ func TestAirGapped(t *testing.T) {
 
 	c.dapr(t, "init", "-k", "--wait", "--timeout", "120", "--image-registry", mirror)
 	used := c.kubectl(t, "get", "pods", "-n", "dapr-system", "-o", "jsonpath={range .items[*].spec.containers[*]}{.image}{\"\\n\"}{end}")
-	require.Len(t, strings.Split(used, "\n"), 4)
+	require.Len(t, strings.Split(used, "\n"), 5)
 	for image := range strings.SplitSeq(used, "\n") {
 		require.True(t, strings.HasPrefix(image, mirror+"/dapr:"), image)
 	}
