@@ -157,10 +157,10 @@ func Watch(ctx context.Context, r io.Reader) error {
 
 // EndAbandoned ends a run whose CLI and watchdog were killed. It finds the processes by the
 // marker in the environment of the sidecar. ended is false if the sidecar has no marker,
-// because "dapr run" did not start it.
+// because "dapr run" did not start it, or if it has ended meanwhile.
 func EndAbandoned(ctx context.Context, l layout.Layout, i instances.Instance) (ended bool, err error) {
 	env, err := environment(i.PID)
-	if err != nil {
+	if err != nil && Alive(i.PID) {
 		return false, fmt.Errorf("read the environment of process %d: %w", i.PID, err)
 	}
 	value, _ := TakeMarker(env)
