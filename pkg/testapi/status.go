@@ -1,0 +1,110 @@
+package testapi
+
+import (
+	"context"
+	"time"
+)
+
+// StatusPath takes a Probe, starts what is due, and answers with a Status.
+const StatusPath = "/status"
+
+// MaxFirings is how often jobs, reminders, timers and cron bindings may fire in one jump.
+const MaxFirings = 10_000
+
+// maxWork limits the entries of each Kind in a Status.
+const maxWork = 20
+
+// Probe asks a process what it does.
+type Probe struct {
+	// Offset is that of the clock.
+	Offset time.Duration `json:"offset"`
+	// Until asks for Status.Firings, unless it is zero.
+	Until time.Time `json:"until,omitzero"`
+	// Retry ends the pauses of the events that are Waiting.
+	Retry bool `json:"retry,omitempty"`
+	// OnlyWaiters allows a part to leave out what is costly, because only Status.Waiters is read.
+	OnlyWaiters bool `json:"onlyWaiters,omitempty"`
+}
+
+// Prober is a part of a process that has work in the background, or times at which something is due.
+type Prober interface {
+	// Probe starts what is due by the clock, and adds to the status. It is called only in test mode, concurrently,
+	// and may block until ctx ends.
+	//
+	// Work must be reported without a gap, from the moment at which it is due or its sender stops to report it, until
+	// all that it causes is reported by others. Whatever begins must raise Status.Count.
+	Probe(ctx context.Context, p Probe, s *Status)
+}
+
+// Kind says what waits for some work.
+type Kind string
+
+// All kinds of work keep the world from being quiet.
+const (
+	// Running is a call, an event or a firing. The clock does not jump until it has ended.
+	Running Kind = "running"
+	// Workflow is a turn or an activity. It is like Running, but cannot be what waits for a workflow.
+	Workflow Kind = "workflow"
+	// Waiting keeps failing or cannot go on. The clock may jump.
+	Waiting Kind = "waiting"
+)
+
+// Work is something that is not finished.
+type Work struct {
+	Kind Kind `json:"kind"`
+	// What is a sentence, such as "the call GET /orders runs".
+	What string `json:"what"`
+}
+
+// Status says what a process does. The world was idle at some moment if all processes report no work twice in a row,
+// each with the same Count.
+type Status struct {
+	Work []Work `json:"work,omitempty"`
+	// Count grows whenever work begins.
+	Count uint64 `json:"count"`
+	// Next is the earliest time at which something is due, or zero.
+	Next time.Time `json:"next,omitzero"`
+	// Firings counts what is planned up to Probe.Until. The count may stop above MaxFirings.
+	Firings int `json:"firings,omitempty"`
+	// Busiest names what has the most of them, and BusiestFirings is its part.
+	Busiest        string `json:"busiest,omitempty"`
+	BusiestFirings int    `json:"busiestFirings,omitempty"`
+	// Waiters counts the clients that wait for a workflow.
+	Waiters int `json:"waiters,omitempty"`
+}
+
+// Add adds work, unless the status has enough of its kind.
+func (s *Status) Add(kind Kind, what string) {
+	n := 0
+	for _, w := range s.Work {
+		if w.Kind == kind {
+			n++
+		}
+	}
+	if n < maxWork {
+		s.Work = append(s.Work, Work{kind, what})
+	}
+}
+
+// Due notes a time at which something is due. It ignores the zero time.
+func (s *Status) Due(t time.Time) {
+	if !t.IsZero() && (s.Next.IsZero() || t.Before(s.Next)) {
+		s.Next = t
+	}
+}
+
+// Plan notes something that is due at first, and counts its firings up to p.Until. next returns the firing after
+// another when done of them are over, or false. name is called only if it is needed.
+func (s *Status) Plan(p Probe, name func() string, first time.Time, next func(previous time.Time, done uint32) (time.Time, bool)) {
+	s.Due(first)
+	if p.Until.IsZero() || s.BusiestFirings > MaxFirings || s.Firings > 10*MaxFirings {
+		return
+	}
+	n := 0
+	for t, more := first, true; more && !t.After(p.Until) && n <= MaxFirings; t, more = next(t, uint32(n)) {
+		n++
+	}
+	if s.Firings += n; n > s.BusiestFirings {
+		s.Busiest, s.BusiestFirings = name(), n
+	}
+}

@@ -1,0 +1,192 @@
+// Package testapi joins "dapr test" and the processes of its world: the sidecars and the local service.
+//
+// The command creates a World, which is a folder, and names it in the variable Env. A process that finds this variable
+// has a Mode: a clock that can jump, and a server of its own for the internal routes, which need the world's secret.
+// Every other process has a nil *Mode and no such server.
+package testapi
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/system/filelock"
+)
+
+// Env is the variable that puts a sidecar or the local service into test mode. Its value is the folder of a World.
+const Env = "DAPR_TEST_WORLD"
+
+// The names in the folder of a World.
+const (
+	secretFile = "secret"
+	// offsetFile has a line for each jump, with the offset in nanoseconds.
+	offsetFile = "offset"
+	// processFolder has NAME.json for each process, which holds NAME.lock while it runs.
+	processFolder = "processes"
+)
+
+// maxBody limits a request and an answer of an internal route, in bytes.
+const maxBody = 256 << 20
+
+// World is the folder through which the processes of a test run are found. It is safe for concurrent use.
+type World struct {
+	folder, secret string
+	client         http.Client
+}
+
+// Create makes a World in a folder that has none. Only the user can read it.
+func Create(folder string) (*World, error) {
+	err := os.MkdirAll(filepath.Join(folder, processFolder), 0o700)
+	if err == nil {
+		err = errors.Join(
+			os.WriteFile(filepath.Join(folder, secretFile), []byte(rand.Text()), 0o600),
+			os.WriteFile(filepath.Join(folder, offsetFile), nil, 0o600),
+		)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create the folder of the test run: %w", err)
+	}
+	return open(folder)
+}
+
+func open(folder string) (*World, error) {
+	secret, err := os.ReadFile(filepath.Join(folder, secretFile))
+	if err == nil && len(secret) == 0 {
+		err = errors.New("its secret is empty")
+	}
+	if err != nil {
+		return nil, fmt.Errorf(`%s does not name the folder of a running "dapr test"; unset it: %w`, Env, err)
+	}
+	return &World{folder: folder, secret: string(secret), client: http.Client{Transport: new(http.Transport)}}, nil
+}
+
+// Env returns NAME=VALUE for the environment of the world's sidecars and of its local service.
+func (w *World) Env() string { return Env + "=" + w.folder }
+
+// Close closes the idle connections. The folder stays.
+func (w *World) Close() { w.client.CloseIdleConnections() }
+
+// Process is a process in test mode.
+type Process struct {
+	// AppID is empty for the local service.
+	AppID string `json:"appId"`
+	// Address is the host:port of the internal routes. It differs after a restart.
+	Address string `json:"address"`
+}
+
+// String names the process in messages.
+func (p Process) String() string {
+	if p.AppID == "" {
+		return "the local service"
+	}
+	return "app " + p.AppID
+}
+
+// Processes returns the processes that run, in no order.
+func (w *World) Processes() ([]Process, error) {
+	folder := filepath.Join(w.folder, processFolder)
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return nil, fmt.Errorf("list the processes of the test run: %w", err)
+	}
+	var all []Process
+	for _, e := range entries {
+		name, isLock := strings.CutSuffix(filepath.Join(folder, e.Name()), ".lock")
+		if !isLock {
+			continue
+		}
+		var p Process
+		running, err := filelock.Held(name + ".lock")
+		if running && err == nil {
+			var data []byte
+			if data, err = os.ReadFile(name + ".json"); err == nil {
+				err = json.Unmarshal(data, &p)
+			}
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist): // it has just ended
+		case err != nil:
+			return nil, fmt.Errorf("list the processes of the test run: %w", err)
+		case running:
+			all = append(all, p)
+		}
+	}
+	return all, nil
+}
+
+// register lists a process until leave is called, or the process ends.
+func (w *World) register(p Process) (leave func() error, err error) {
+	name := filepath.Join(w.folder, processFolder, rand.Text())
+	data, err := json.Marshal(p)
+	if err == nil {
+		err = os.WriteFile(name+".json", data, 0o600)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return filelock.Acquire(name + ".lock")
+}
+
+// Refusal is the error that the function of an internal route has returned.
+type Refusal string
+
+// Error implements error.
+func (r Refusal) Error() string { return string(r) }
+
+// Call sends in as JSON to an internal route of a process, and decodes the answer into out, unless that is nil. The
+// error is a Refusal if the process has answered with one.
+func (w *World) Call(ctx context.Context, p Process, path string, in, out any) error {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.Address+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Authorization", "Bearer "+w.secret)
+	res, err := w.client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	switch body, err = io.ReadAll(io.LimitReader(res.Body, maxBody)); {
+	case err != nil:
+		return err
+	case res.StatusCode != http.StatusOK:
+		return Refusal(bytes.TrimSpace(body))
+	case out == nil:
+		return nil
+	}
+	return json.Unmarshal(body, out)
+}
+
+// RecordOffset notes the offset of the clock for the processes that start later.
+func (w *World) RecordOffset(offset time.Duration) error {
+	file, err := os.OpenFile(filepath.Join(w.folder, offsetFile), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(file, int64(offset))
+	return errors.Join(err, file.Close())
+}
+
+func (w *World) recordedOffset() (offset time.Duration, err error) {
+	data, err := os.ReadFile(filepath.Join(w.folder, offsetFile))
+	for line := range strings.FieldsSeq(string(data)) {
+		n, _ := strconv.ParseInt(line, 10, 64) // a line that is being written is too small
+		offset = max(offset, time.Duration(n))
+	}
+	return offset, err
+}
