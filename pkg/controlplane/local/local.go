@@ -21,6 +21,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nkeys"
@@ -32,6 +33,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -98,11 +100,16 @@ func run(ctx context.Context, p *service.Process, folder string, idle time.Durat
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	l := &local{broker: b, traces: store, folder: folder, started: time.Now(), used: time.Now(), servers: make(map[int]portServer), ending: ctx.Done(), log: p.Log}
+	leave, err := l.joinTest(p.Env.Get(testapi.Env))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, leave()) }()
 	defer l.end()
 	p.Handle("GET /status", l.authorized(now.Secret, l.status))
 	p.Handle("GET /use", l.authorized(now.Secret, l.use))
 	p.Handle("PUT /redis/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) {
-		return startRedis(localservice.RedisData(folder, port), port, p.Log)
+		return startRedis(localservice.RedisData(folder, port), port, p.Log, l.test.Now)
 	})))
 	p.Handle("PUT /traces/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) { return startCollector(store, port) })))
 	ca := authority{ctx: ctx, p: p, folder: folder, description: now}
@@ -115,7 +122,7 @@ func run(ctx context.Context, p *service.Process, folder string, idle time.Durat
 		{name: localservice.Placement, open: func(s *grpc.Server) (func(), error) { return openPlacement(s, p.Log), nil }},
 		{
 			name: localservice.Scheduler, options: scheduler.ServerOptions(),
-			open: func(s *grpc.Server) (func(), error) { return openScheduler(ctx, s, folder, p.Log) },
+			open: func(s *grpc.Server) (func(), error) { return l.openScheduler(ctx, s) },
 		},
 	}
 	for _, h := range l.hosted {
@@ -160,6 +167,9 @@ type local struct {
 	ending  <-chan struct{}
 	log     *slog.Logger
 	hosted  []*hosted
+	test    *testapi.Mode // nil outside "dapr test"
+	// scheduler is nil until a client has needed it.
+	scheduler atomic.Pointer[scheduler.Scheduler]
 
 	mu       sync.Mutex
 	users    int       // the number of running calls of use and connect

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/standin"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -16,12 +17,12 @@ type standIn struct{ server *standin.Server }
 
 // startRedis starts the stand-in on a port of the loopback address, with the data of the
 // journal. The error wraps freeport.ErrInUse if another program has the port.
-func startRedis(file string, port int, log *slog.Logger) (*standIn, error) {
+func startRedis(file string, port int, log *slog.Logger, now func() time.Time) (*standIn, error) {
 	l, err := listen(port)
 	if err != nil {
 		return nil, err
 	}
-	server, err := standin.Start(l, file, standin.Limits{}, log)
+	server, err := standin.StartWithClock(l, file, standin.Limits{}, log, now)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package local
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -21,7 +20,8 @@ import (
 )
 
 // openScheduler starts the scheduler on the server, and returns when it has loaded the jobs.
-func openScheduler(ctx context.Context, server *grpc.Server, folder string, log *slog.Logger) (stop func(), err error) {
+func (l *local) openScheduler(ctx context.Context, server *grpc.Server) (stop func(), err error) {
+	folder, log := l.folder, l.log
 	if err := os.MkdirAll(localservice.JobsMarks(folder), 0o700); err != nil {
 		return nil, err
 	}
@@ -29,7 +29,10 @@ func openScheduler(ctx context.Context, server *grpc.Server, folder string, log 
 	if err != nil {
 		return nil, err
 	}
-	s := scheduler.New(&markingStore{Store: store, folder: folder}, scheduler.Options{Log: log})
+	if l.test != nil {
+		store.SkipSync()
+	}
+	s := scheduler.New(&markingStore{Store: store, folder: folder}, scheduler.Options{Clock: l.test.Clock(), Log: log})
 	schedulerv1.RegisterSchedulerServer(server, s)
 	schedulerapi.RegisterAdmin(server, s.Admin())
 	schedulerapi.RegisterPermits(server, s.Hold)
@@ -59,6 +62,7 @@ func openScheduler(ctx context.Context, server *grpc.Server, folder string, log 
 		stop()
 		return nil, context.Cause(loading)
 	}
+	l.scheduler.Store(s)
 	return stop, nil
 }
 

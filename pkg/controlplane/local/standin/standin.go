@@ -30,6 +30,7 @@ type Server struct {
 	// front has the clients' connections. Their commands run one after the other, as in Redis.
 	front                  *server.Server
 	log                    *slog.Logger
+	now                    func() time.Time
 	closing                chan struct{}
 	accepting, maintaining sync.WaitGroup
 
@@ -43,12 +44,17 @@ type Server struct {
 // Start loads the data of the journal file, which need not exist, and serves the clients of the
 // listener. It closes the listener if it fails.
 func Start(l net.Listener, file string, limits Limits, log *slog.Logger) (*Server, error) {
+	return StartWithClock(l, file, limits, log, time.Now)
+}
+
+// StartWithClock is Start for a server whose keys expire by another clock.
+func StartWithClock(l net.Listener, file string, limits Limits, log *slog.Logger, now func() time.Time) (*Server, error) {
 	limits = Limits{Data: cmp.Or(limits.Data, defaultData), History: cmp.Or(limits.History, defaultHistory)}
 	data, err := newDatabase(limits)
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	s := &Server{listener: l, front: server.NewServerConn(), log: log, closing: make(chan struct{}), data: data, changed: make(chan struct{})}
+	s := &Server{listener: l, front: server.NewServerConn(), log: log, now: now, closing: make(chan struct{}), data: data, changed: make(chan struct{})}
 	if err := s.load(file); err != nil {
 		data.close()
 		return nil, errors.Join(fmt.Errorf("load the data of the Redis stand-in: %w", err), l.Close())
@@ -114,7 +120,7 @@ func (s *Server) load(file string) (err error) {
 func (s *Server) execute(run func() string) (reply string, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.data.setTime(time.Now().UnixMilli())
+	s.data.setTime(s.now().UnixMilli())
 	s.data.expire()
 	s.data.diskFull = s.save() != nil
 	reply = run()

@@ -55,6 +55,9 @@ func Open(path string) (*Store, error) {
 	return s, nil
 }
 
+// SkipSync makes writes quick, for jobs that need not survive a power failure. Call it before the store is used.
+func (s *Store) SkipSync() { s.db.NoSync = true }
+
 // create lets the file appear whole, because bbolt cannot open one that a full disk has cut short.
 func create(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

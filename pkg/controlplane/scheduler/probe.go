@@ -1,0 +1,98 @@
+package scheduler
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/schedule"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+const (
+	// workflowTypes begins the actor types of workflows.
+	workflowTypes = "dapr.internal."
+	// recoveryPrefix begins the name of the reminder that a workflow instance has while it has unfinished work.
+	recoveryPrefix = "recover-"
+)
+
+// Probe implements testapi.Prober.
+func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.Status) {
+	if p.OnlyWaiters {
+		return
+	}
+	e, err := s.serving(ctx)
+	if err != nil {
+		status.Add(testapi.Running, "the scheduler starts or stops")
+		return
+	}
+	e.fireDue()
+	e.hasEarlierJob.send() // its timer does not know of a jump
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	status.Count += e.lastFiring
+	for _, r := range e.routes {
+		r.probe(status)
+	}
+	if job := e.future.first(); job != nil {
+		status.Due(job.due.time())
+	}
+	for _, job := range e.future.entries {
+		if key, ok := job.recovers(); ok {
+			status.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s has unfinished work", key.ActorID))
+		} else if !p.Until.IsZero() {
+			e.forecast(job, p, status)
+		}
+	}
+}
+
+func (r *route) probe(status *testapi.Status) {
+	for _, m := range r.members {
+		for _, f := range m.stream.unanswered {
+			if f.member == m {
+				status.Add(testapi.Running, f.job.describe()+" runs")
+			}
+		}
+	}
+	why := " waits for its turn"
+	if len(r.members) == 0 {
+		why = " is due, but no app receives it"
+	}
+	if job := r.ready.first(); job != nil { // one that a limit holds back waits for a running one
+		status.Add(testapi.Running, job.describe()+why)
+	}
+}
+
+func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status) {
+	d := job.definition()
+	s, err := e.schedule(d.schedule)
+	if err != nil || d.expired(job.planned) {
+		return
+	}
+	plan := schedule.Plan{Expiry: d.expiry.time(), Repeats: d.repeats, Schedule: s}
+	status.Plan(p, job.describe, job.due.time(), func(previous time.Time, done uint32) (time.Time, bool) {
+		return plan.Next(previous, job.count+done)
+	})
+}
+
+// recovers reports whether the job is the recovery reminder of a workflow instance.
+func (e *entry) recovers() (schedulerapi.Key, bool) {
+	if !strings.Contains(e.key, recoveryPrefix) { // much quicker than parsing
+		return schedulerapi.Key{}, false
+	}
+	key, _ := schedulerapi.ParseKey(e.key) // it was checked before the job was added
+	return key, strings.HasPrefix(key.ActorType, workflowTypes) && strings.HasPrefix(key.Name, recoveryPrefix)
+}
+
+func (e *entry) describe() string {
+	switch key, _ := schedulerapi.ParseKey(e.key); { // it was checked before the job was added
+	case key.ActorType == "":
+		return fmt.Sprintf("the job %s of app %s", key.Name, key.AppID)
+	case strings.HasPrefix(key.ActorType, workflowTypes):
+		return "a timer of the workflow instance " + key.ActorID
+	default:
+		return fmt.Sprintf("the reminder %s of the actor %s/%s", key.Name, key.ActorType, key.ActorID)
+	}
+}
