@@ -30,7 +30,10 @@ type timer struct {
 	// ended is set when the timer must not fire any more, also if a firing waits for its turn.
 	ended atomic.Bool
 
-	alarm clock.Timer // guarded by timers.mu
+	// timers.mu guards these. due is the time of the firing that waits or runs, and done counts those before it.
+	alarm clock.Timer
+	due   time.Time
+	done  uint32
 }
 
 func (t *timer) size() int {
@@ -88,6 +91,7 @@ func (ts *timers) add(t *timer) error {
 
 // arm plans the firing that follows done earlier ones. The caller holds mu.
 func (ts *timers) arm(t *timer, at time.Time, done uint32) {
+	t.due, t.done = at, done
 	// A fake clock calls the function with its own lock held, and only when it is moved.
 	start := func() { go ts.run(t, at, done) }
 	if wait := at.Sub(ts.clock.Now()); wait > 0 {

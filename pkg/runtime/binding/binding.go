@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // Driver is the driver of a binding. It also implements contrib.OutputBinding,
@@ -75,6 +76,8 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Test is nil outside "dapr test".
+	Test *testapi.Mode
 }
 
 // Block calls output bindings, and passes the events of input bindings to the app. It is
@@ -138,6 +141,10 @@ func (b *Block) openBinding(ctx context.Context, spec component.Spec) (*binding,
 		return nil, fmt.Errorf("open binding %s: %w", spec.LogName(), err)
 	}
 	if err := opened.choose(); err != nil { // a pluggable component knows its directions only now
+		component.CloseFailed(driver)
+		return nil, fmt.Errorf("binding %s: %w", spec.LogName(), err)
+	}
+	if err := b.followTestClock(opened); err != nil {
 		component.CloseFailed(driver)
 		return nil, fmt.Errorf("binding %s: %w", spec.LogName(), err)
 	}

@@ -45,6 +45,9 @@ func (b *Block) Receive(ctx context.Context) { b.bindings.Follow(ctx, b.receive)
 // ended and the app has answered the running events.
 func (b *Block) receive(ctx context.Context, name string, in *binding) {
 	if in.input == nil || !b.wanted(ctx, name, in) {
+		if c, ok := in.input.(*testCron); ok {
+			c.next.Store(new(time.Time))
+		}
 		return
 	}
 	r := &receiver{block: b, name: name, in: in, running: make(chan struct{}, maxEvents)}
@@ -97,6 +100,9 @@ func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResp
 		return nil, fmt.Errorf("the app is still processing %d other events", maxEvents)
 	}
 	defer func() { <-r.running }()
+	if test := r.block.o.Test; test != nil {
+		defer test.Begin("an event of the binding " + r.name + " runs")()
+	}
 	return outbound.Call(eventCtx, r.in.events, 0, func(ctx context.Context) ([]byte, error) {
 		return r.block.send(ctx, r.name, r.in, event)
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // broker is an open pub/sub component.
@@ -33,6 +34,8 @@ type broker struct {
 	prefix string
 	// internal has an *internalTopic for the name of each topic that other blocks use.
 	internal sync.Map
+	// test has the clock by which events expire. It may be nil.
+	test *testapi.Mode
 	Behaviour
 }
 
@@ -51,6 +54,7 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 		PubSub: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
 		events:   outbound.FromComponent(b.o.Rules, spec, nil),
 		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
+		test: b.o.Test,
 	}
 	if d, ok := driver.(Declarer); ok {
 		br.Behaviour = d.Behaviour()

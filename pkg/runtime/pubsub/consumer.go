@@ -43,12 +43,14 @@ type consumer struct {
 	leastSize int
 	// stuck counts the events that the sidecar has had for longer than blockedAfter.
 	stuck atomic.Int64
+	// tally is nil outside "dapr test".
+	tally *tally
 
 	// endSession ends the current subscription at the broker.
 	endSession atomic.Pointer[context.CancelCauseFunc]
-	// replaying is held during a replay of dead letters, and tally is their last count.
+	// replaying is held during a replay of dead letters, and counted is their last count.
 	replaying *semaphore.Weighted
-	tally     atomic.Pointer[tally]
+	counted   atomic.Pointer[deadCount]
 
 	// These keep a flood of failures out of the log.
 	warnings   *rate.Limiter
@@ -72,6 +74,7 @@ func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer 
 func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 	defer c.block.watchers.subscribe(topicName{c.broker.name, c.topic})()
 	defer c.block.running.add(c)()
+	defer c.keepTally()()
 	for ctx.Err() == nil {
 		session, cancel := context.WithCancelCause(ctx)
 		c.endSession.Store(&cancel)
@@ -86,7 +89,9 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 			return err
 		})
 		if err == nil {
+			c.tally.setSubscribed(true)
 			err = c.pass(session, cancel, events)
+			c.tally.setSubscribed(false)
 			end()
 		}
 		cancel(nil)
@@ -122,7 +127,9 @@ func (c *consumer) pass(ctx context.Context, cancel context.CancelCauseFunc, eve
 		if leave == nil {
 			break
 		}
+		c.tally.add(e)
 		process := func() {
+			defer c.tally.remove(e)
 			defer leave()
 			e.process(ctx)
 		}

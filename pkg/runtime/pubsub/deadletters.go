@@ -42,8 +42,8 @@ type letter struct {
 	traceParent string
 }
 
-// tally is a count of dead letters that the next request continues.
-type tally struct {
+// deadCount is a count of dead letters that the next request continues.
+type deadCount struct {
 	topicapi.Count
 	of      string // the dead-letter topic and the record of settled ones
 	begun   time.Time
@@ -117,8 +117,8 @@ func (d *deadLetters) letter(stored *Stored) (*letter, error) {
 }
 
 func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {
-	t := tally{of: d.s.DeadLetterTopic + " " + d.settled.note(), begun: time.Now()}
-	if old := d.tally.Load(); old != nil && old.of == t.of && time.Since(old.begun) < recountAfter {
+	t := deadCount{of: d.s.DeadLetterTopic + " " + d.settled.note(), begun: time.Now()}
+	if old := d.counted.Load(); old != nil && old.of == t.of && time.Since(old.begun) < recountAfter {
 		t = *old
 	}
 	var err error
@@ -129,7 +129,7 @@ func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {
 		return true
 	})
 	if err == nil {
-		d.tally.Store(&t)
+		d.counted.Store(&t)
 	}
 	return t.Count, err
 }

@@ -27,7 +27,7 @@ func newEnvelope(appID string, br *broker, topic string, e *Event) ([]byte, erro
 	parent := cmp.Or(e.Metadata[overridePrefix+traceParent], e.Trace.Parent, noTrace)
 	state := cmp.Or(e.Metadata[overridePrefix+traceState], e.Trace.State)
 	values := cmp.Or(e.Metadata[overridePrefix+baggage], e.Baggage)
-	now := time.Now()
+	now := br.test.Now()
 	expiration := ""
 	if ttl, ok, _ := contribmetadata.TryGetTTL(e.Metadata); ok && !br.has(contrib.FeatureMessageTTL) {
 		expiration = now.UTC().Add(ttl).Format(time.RFC3339)

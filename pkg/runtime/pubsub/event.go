@@ -130,6 +130,10 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 		count, away = count+1, absence{}
 		pause := e.pause(f, declared, time.Since(start))
 		e.freePlace(true)
+		if c.tally != nil {
+			c.tally.pause(wanted, e, count, pause, err)
+			continue
+		}
 		if next == postpone {
 			if err = e.delivery.Postpone(pause); err == nil {
 				break
@@ -214,7 +218,7 @@ func (e *event) log(level slog.Level, message string, args ...any) {
 // on after ctx has ended.
 func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 	c := e.consumer
-	if e.expired() {
+	if e.expired(c.broker.test) {
 		return errExpired
 	}
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // Drivers lists the compiled-in drivers of brokers.
@@ -53,6 +54,8 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Test is nil outside "dapr test".
+	Test *testapi.Mode
 }
 
 // Block publishes and receives events. All errors of its operations are
@@ -66,6 +69,7 @@ type Block struct {
 	watchers      watchers
 	running       running
 	warned        warnings
+	tallies       tallies
 	// onBulkTopicEvent remembers which name a gRPC app has for it.
 	onBulkTopicEvent *app.Renamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse]
 	// ending is closed when streams must end, because the sidecar ends.

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // received is a message of a broker as a CloudEvent.
@@ -123,12 +124,12 @@ func (e *received) text(name string) string { return text(e.at(name)) }
 // id returns the event's ID for logs.
 func (e *received) id() string { return e.text(contrib.IDField) }
 
-func (e *received) expired() bool {
+func (e *received) expired(test *testapi.Mode) bool {
 	if e.expiration == "" {
 		return false
 	}
 	end, err := time.Parse(time.RFC3339, e.expiration)
-	return err == nil && end.Before(time.Now())
+	return err == nil && end.Before(test.Now())
 }
 
 // decoded returns all fields as Go values.

@@ -14,12 +14,16 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // Rules are the policies that the user has declared in resources of the kind Resiliency. They
 // live as long as the sidecar, so that a circuit breaker keeps its state when other policies
 // change. A nil *Rules has no policies. It is safe for concurrent use.
 type Rules struct {
+	// Test shortens the pauses of declared retries. It is nil outside "dapr test". Set it before the rules are used.
+	Test *testapi.Mode
+
 	log     *slog.Logger
 	metrics *metrics
 	current atomic.Pointer[declared] // nil without resources
@@ -222,6 +226,9 @@ func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Polic
 		p.Recovery = &Recovery{log: r.log, target: t.operation()}
 		retry := *p.Retry
 		retry.OnRetry = p.Recovery.retry
+		if usual := retry.Wait; r.Test != nil {
+			retry.Wait = func(n int) time.Duration { return r.Test.Pause(n, usual(n)) }
+		}
 		p.Retry = &retry
 	}
 	switch t.kind {

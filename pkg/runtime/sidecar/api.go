@@ -60,8 +60,7 @@ func (s *Sidecar) newServers() (*servers, error) {
 	api.Public, api.Fallback, api.Origins, api.Token = false, s.invoke.Fallback, o.AllowedOrigins, o.APIToken
 	api.RefuseWebsites = o.SameUserOnly && o.UnixDomainSocket == "" // browsers do not use sockets
 	api.Routes = slices.Concat(api.Routes, s.pauseRoutes())
-	v.http = httpapi.New(api)
-	v.grpc = grpcapi.New(grpcapi.Options{
+	rpc := grpcapi.Options{
 		Methods: methods(s.blocks), Services: services(s.blocks), Unknown: s.invoke.ProxyFromApp, Token: o.APIToken,
 		MaxMessage: o.messageLimit(), ExplainLimit: true, MaxHeader: int(o.ReadBufferSize) + moreHeader, Grace: o.GracefulShutdown,
 		Log: telemetry.Scope(s.base, "dapr.runtime.grpc.api"),
@@ -69,7 +68,9 @@ func (s *Sidecar) newServers() (*servers, error) {
 			grpc.ForceServerCodecV2(peer.Codec()), // to pass on calls of services of apps
 			grpc.ChainStreamInterceptor(s.pause.intercept),
 		},
-	})
+	}
+	s.noteCalls(&api, &rpc)
+	v.http, v.grpc = httpapi.New(api), grpcapi.New(rpc)
 	extra := peer.ServerOptions()
 	if s.secret != "" {
 		extra = append(extra, peer.RequireSecret(s.secret)...)

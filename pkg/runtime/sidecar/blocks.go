@@ -44,6 +44,7 @@ var (
 // newBlocks lists the building blocks. A new block is one line here.
 func (s *Sidecar) newBlocks() []block.Block {
 	rules := resiliency.NewRules(s.o.Namespace, s.metrics, telemetry.Scope(s.base, "dapr.runtime.resiliency"))
+	rules.Test = s.test
 	s.tracer = tracing.New(tracing.Options{AppID: s.o.AppID, Env: s.env(nil), Log: telemetry.Scope(s.base, "dapr.runtime.trace")})
 	s.secrets = secret.New(secret.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.middleware = middleware.New(s.base)
@@ -54,7 +55,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	events := pubsub.New(pubsub.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
 		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: s.o.GracefulShutdown,
-		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics,
+		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Test: s.test,
 	})
 	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics})
 	cryptography := crypto.New(crypto.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
@@ -71,7 +72,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		states,
 		binding.New(binding.Options{
 			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: s.o.GracefulShutdown,
-			Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics,
+			Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Test: s.test,
 		}),
 		cryptography,
 		cryptography.Subtle(),

@@ -31,6 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/signals"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // scopeRuntime is the scope of log lines about the whole process.
@@ -59,6 +60,10 @@ type Sidecar struct {
 	// secret is what other sidecars must send with their calls; empty unless
 	// Options.SameUserOnly is set. Only the same user can read it in the registry.
 	secret string
+
+	// test is nil outside "dapr test". leaveTest is nil until its routes are served.
+	test      *testapi.Mode
+	leaveTest func() error
 
 	ready      *health.Readiness
 	pause      *pause
@@ -112,8 +117,14 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 	if o.SameUserOnly && o.Mode == ModeStandalone {
 		s.secret = rand.Text()
 	}
-	if err = s.join(); err == nil {
+	if s.test, err = testapi.Join(env.get(testapi.Env)); err == nil {
+		err = s.join()
+	}
+	if err == nil {
 		err = s.build(more)
+	}
+	if err == nil {
+		err = s.serveTest()
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -238,6 +249,9 @@ func (s *Sidecar) hostAddress() string {
 // Close closes the ports and removes the sidecar from the registry.
 func (s *Sidecar) Close() error {
 	err := s.listeners.close()
+	if s.leaveTest != nil {
+		err = errors.Join(err, s.leaveTest())
+	}
 	if s.operatorConn != nil {
 		err = errors.Join(err, s.operatorConn.Close())
 	}

@@ -40,6 +40,8 @@ type driver struct {
 	js   jetstream.JetStream
 	// sessions has each running *session as a key.
 	sessions sync.Map
+	// positions has a position for each topic that Unsettled was asked about.
+	positions sync.Map
 
 	mu sync.Mutex
 	// connection ends when the current connection breaks.

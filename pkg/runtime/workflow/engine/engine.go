@@ -113,6 +113,7 @@ type Engine struct {
 	instances map[string]*instance
 	resting   map[string]resting
 	idle      int
+	wakings   uint64
 }
 
 var (

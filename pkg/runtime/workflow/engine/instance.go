@@ -45,6 +45,8 @@ type request struct {
 	attester []byte
 	// purges lets do run on a record that cannot be verified.
 	purges bool
+	// waits says that a client waits for the start or the end of the instance.
+	waits bool
 	// execution is the one that a result belongs to, and status the instance's after the commit of the event.
 	execution string
 	status    protos.OrchestrationStatus
@@ -143,6 +145,7 @@ func (in *instance) attend() bool {
 		return false
 	}
 	in.setIdle(false)
+	in.e.wakings++
 	was := in.attended
 	in.woken, in.attended = true, true
 	return !was

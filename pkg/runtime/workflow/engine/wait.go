@@ -131,7 +131,7 @@ func (e *Engine) await(ctx context.Context, id, condition string) (proto.Message
 	var state *protos.WorkflowState
 	var alarm *time.Timer
 	giveUp := time.Now().Add(appearWithin)
-	err := e.submit(ctx, id, &request{do: func(in *instance) error {
+	err := e.submit(ctx, id, &request{waits: condition != untilSteered, do: func(in *instance) error {
 		if !in.rec.Exists() {
 			if !time.Now().Before(giveUp) {
 				return errNotFound(id)

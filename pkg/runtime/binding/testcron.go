@@ -1,0 +1,83 @@
+package binding
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/bindings"
+	"github.com/dapr/kit/cron"
+
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+var _ testapi.Prober = (*Block)(nil)
+
+// testCron makes the events of a cron binding under "dapr test". The library's driver does not say when it fires
+// next, or whether it is about to.
+type testCron struct {
+	contrib.InputBinding
+	test     *testapi.Mode
+	schedule cron.Schedule
+	// next is the time of the firing that waits or runs, or zero if there is none. It is nil until that is known.
+	next atomic.Pointer[time.Time]
+}
+
+// followTestClock replaces the input of a cron binding under "dapr test".
+func (b *Block) followTestClock(opened *binding) error {
+	if b.o.Test == nil || b.o.App == nil || opened.input == nil || opened.spec.Type != "bindings.cron" {
+		return nil
+	}
+	text, _ := opened.spec.Property("schedule")
+	schedule, err := cron.NewParser(cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor).Parse(text)
+	opened.input = &testCron{InputBinding: opened.input, test: b.o.Test, schedule: schedule}
+	return err
+}
+
+// Read implements contrib.InputBinding. Unlike the library's, it returns only when ctx has ended.
+func (c *testCron) Read(ctx context.Context, handler contrib.Handler) error {
+	defer c.next.Store(nil)
+	for next := c.schedule.Next(c.test.Now()); ; {
+		c.next.Store(new(next))
+		if next.IsZero() {
+			<-ctx.Done()
+		}
+		if !c.test.SleepUntil(ctx, next) {
+			return nil
+		}
+		_, _ = handler(ctx, &contrib.ReadResponse{ // the handler logs its error
+			Metadata: map[string]string{"timeZone": time.Local.String(), "readTimeUTC": c.test.Now().UTC().String()},
+		})
+		if next = c.schedule.Next(next); !next.IsZero() && next.Before(c.test.Now()) {
+			next = c.schedule.Next(c.test.Now())
+		}
+	}
+}
+
+// Probe implements testapi.Prober.
+func (b *Block) Probe(_ context.Context, p testapi.Probe, s *testapi.Status) {
+	for _, name := range b.bindings.Names() {
+		open, err := b.bindings.Get(name)
+		if err != nil {
+			continue
+		}
+		c, ok := open.Component.input.(*testCron)
+		open.Release()
+		if !ok {
+			continue
+		}
+		what := "the cron binding " + name
+		switch next := c.next.Load(); {
+		case next == nil:
+			s.Add(testapi.Running, what+" is not ready")
+		case next.IsZero():
+		case !next.After(c.test.Now()):
+			s.Add(testapi.Running, what+" fires")
+		default:
+			s.Plan(p, func() string { return what }, *next, func(previous time.Time, _ uint32) (time.Time, bool) {
+				t := c.schedule.Next(previous)
+				return t, !t.IsZero()
+			})
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package jetstream
+
+import (
+	"context"
+	"errors"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+)
+
+var _ pubsub.Unsettler = (*driver)(nil)
+
+// position names the app's consumer of a topic.
+type position struct {
+	stream   jetstream.Stream
+	consumer string
+}
+
+// Unsettled implements pubsub.Unsettler. It returns 0 for the consumers of the library.
+func (d *driver) Unsettled(ctx context.Context, topic string) (int, error) {
+	if !d.settings.isForPull() {
+		return 0, nil
+	}
+	if !d.conn.IsConnected() { // requests would wait for their time-out
+		return 0, errDisconnected
+	}
+	at, err := d.positionOf(ctx, topic)
+	if err != nil {
+		return 0, err
+	}
+	last, err := at.stream.GetLastMsgForSubject(ctx, topic)
+	if errors.Is(err, jetstream.ErrMsgNotFound) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	consumer, err := at.stream.Consumer(ctx, at.consumer)
+	if err != nil {
+		return 0, err
+	}
+	info := consumer.CachedInfo()
+	pending := int(info.NumPending)
+	if last.Sequence > info.Delivered.Stream { // the server counts a new event only after it has answered the publisher
+		pending = max(pending, 1)
+	}
+	return pending + info.NumAckPending, nil
+}
+
+func (d *driver) positionOf(ctx context.Context, topic string) (at position, err error) {
+	if known, ok := d.positions.Load(topic); ok {
+		return known.(position), nil
+	}
+	name := d.settings.StreamName
+	if name == "" {
+		if name, err = d.js.StreamNameBySubject(ctx, topic); err != nil {
+			return at, err
+		}
+	}
+	if at.stream, err = d.js.Stream(ctx, name); err != nil {
+		return at, err
+	}
+	if at.consumer, err = d.findConsumer(ctx, name, topic); err == nil {
+		d.positions.Store(topic, at)
+	}
+	return at, err
+}

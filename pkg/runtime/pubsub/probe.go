@@ -1,0 +1,167 @@
+package pubsub
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// Unsettler is implemented by drivers that know what is on its way to the app. Without it, "dapr test" waits only for
+// the events that have reached the sidecar.
+type Unsettler interface {
+	// Unsettled returns how many events of a subscribed topic the app has not acknowledged. They include each event
+	// whose Publish has returned, in any process. It may block until ctx ends.
+	Unsettled(ctx context.Context, topic string) (int, error)
+}
+
+var _ testapi.Prober = (*Block)(nil)
+
+// tallies has the tally of each running consumer under "dapr test".
+type tallies struct {
+	mu    sync.Mutex
+	all   map[*tally]struct{}
+	count uint64
+}
+
+// tally has the events of a consumer. The methods that the consumer always calls do nothing if it is nil.
+type tally struct {
+	*tallies // its lock protects the tally
+	consumer *consumer
+
+	subscribed bool
+	events     map[*event]*tallied
+}
+
+// tallied describes an event, which itself belongs to another goroutine.
+type tallied struct {
+	id string
+	// key is shared by the events that keep their order, if the subscription is ordered.
+	key     string
+	ordered bool
+	pause   *longPause // or nil
+}
+
+// longPause is the pause of an event that keeps failing.
+type longPause struct {
+	until    time.Time
+	failures int
+	err      error
+	end      context.CancelFunc
+}
+
+// keepTally gives the consumer a tally under "dapr test".
+func (c *consumer) keepTally() (end func()) {
+	if c.block.o.Test == nil {
+		return func() {}
+	}
+	ts := &c.block.tallies
+	c.tally = &tally{tallies: ts, consumer: c, events: make(map[*event]*tallied)}
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if ts.all == nil {
+		ts.all = make(map[*tally]struct{})
+	}
+	ts.all[c.tally] = struct{}{}
+	return func() { c.tally.change(func() { delete(ts.all, c.tally) }) }
+}
+
+func (t *tally) change(f func()) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.count++
+	f()
+}
+
+func (t *tally) setSubscribed(subscribed bool) { t.change(func() { t.subscribed = subscribed }) }
+func (t *tally) remove(e *event)               { t.change(func() { delete(t.events, e) }) }
+
+func (t *tally) add(e *event) {
+	t.change(func() {
+		held := &tallied{id: e.id()}
+		if by := t.consumer.current.Load().orderedBy; by != nil {
+			held.key, held.ordered = string(e.at(by...)), true
+		}
+		t.events[e] = held
+	})
+}
+
+// pause waits before the next attempt of an event. The broker does not get it back, because its pause would not
+// follow the clock.
+func (t *tally) pause(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
+	test := t.consumer.block.o.Test
+	if failures <= testapi.QuickRetries {
+		resiliency.Sleep(ctx, test.Pause(failures, usual))
+		return
+	}
+	ctx, end := context.WithCancel(ctx)
+	defer end()
+	p := &longPause{until: test.Now().Add(usual), failures: failures, err: err, end: end}
+	t.change(func() { t.events[e].pause = p })
+	test.SleepUntil(ctx, p.until)
+	t.change(func() { t.events[e].pause = nil })
+}
+
+// Probe implements testapi.Prober.
+func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
+	if p.OnlyWaiters {
+		return
+	}
+	ts := &b.tallies
+	ts.mu.Lock()
+	all := slices.Collect(maps.Keys(ts.all))
+	ts.mu.Unlock()
+	for _, t := range all {
+		t.probe(ctx, p, s)
+	}
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	s.Count += ts.count
+}
+
+func (t *tally) probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
+	c := t.consumer
+	topic := fmt.Sprintf("the topic %s of %s", c.topic, c.broker.name)
+	var unsettled int
+	var err error
+	if u, ok := c.broker.PubSub.(Unsettler); ok {
+		unsettled, err = u.Unsettled(ctx, c.broker.prefix+c.topic)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case !t.subscribed:
+		s.Add(testapi.Running, "the subscription to "+topic+" is not ready")
+	case err != nil:
+		s.Add(testapi.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
+	case unsettled > len(t.events):
+		s.Add(testapi.Running, "events of "+topic+" wait at the broker")
+	}
+	now, stuck := c.block.o.Test.Now(), make(map[string]bool)
+	for _, held := range t.events {
+		if pause := held.pause; pause != nil && (p.Retry || !pause.until.After(now)) {
+			pause.end()
+			held.pause = nil
+		} else if pause != nil && held.ordered {
+			stuck[held.key] = true
+		}
+	}
+	for _, held := range t.events {
+		switch event := "the event " + held.id + " of " + topic; {
+		case held.pause != nil:
+			s.Add(testapi.Waiting, fmt.Sprintf("%s has failed %d times: %v", event, held.pause.failures, held.pause.err))
+		case stuck[held.key]:
+			s.Add(testapi.Waiting, event+" waits for an earlier one")
+		default:
+			s.Add(testapi.Running, event+" is not acknowledged")
+		}
+	}
+}

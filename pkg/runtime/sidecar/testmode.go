@@ -1,0 +1,73 @@
+package sidecar
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// serveTest serves the internal routes of "dapr test", if the sidecar is in its world.
+func (s *Sidecar) serveTest() (err error) {
+	if s.test == nil {
+		return nil
+	}
+	parts := []testapi.Prober{readinessProber{s}}
+	each(s.blocks, func(p testapi.Prober) { parts = append(parts, p) })
+	s.leaveTest, err = s.test.Serve(s.o.AppID, parts...)
+	return err
+}
+
+// readinessProber reports a sidecar that may not know yet which events wait for it.
+type readinessProber struct{ sidecar *Sidecar }
+
+// Probe implements testapi.Prober.
+func (r readinessProber) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
+	if missing := r.sidecar.ready.Missing(); len(missing) > 0 {
+		s.Add(testapi.Running, "the sidecar is not ready: "+strings.Join(missing, ", "))
+	}
+}
+
+// noteCalls makes the calls of the API count as work under "dapr test". Left out are those that only wait or watch.
+// A call of another sidecar needs no note, because its sender has one.
+func (s *Sidecar) noteCalls(api *httpapi.Options, rpc *grpcapi.Options) {
+	if s.test == nil {
+		return
+	}
+	begin := func(call string) (end func()) { return s.test.Begin("the call " + call + " runs") }
+	noted := func(h httpapi.HandlerFunc) httpapi.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) error {
+			if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
+				defer begin(r.Method + " " + r.URL.EscapedPath())()
+			}
+			return h(w, r)
+		}
+	}
+	for i, route := range api.Routes {
+		if !route.AlwaysAllowed && route.Name != "WatchTopic" {
+			api.Routes[i].Handler = noted(route.Handler)
+		}
+	}
+	api.Fallback = noted(api.Fallback)
+
+	proxy := rpc.Unknown
+	rpc.Unknown = func(server any, stream grpc.ServerStream) error {
+		method, _ := grpc.MethodFromServerStream(stream)
+		defer begin(method)()
+		return proxy(server, stream)
+	}
+	rpc.Extra = append(rpc.Extra, grpc.ChainUnaryInterceptor(func(ctx context.Context, req any, info *grpc.UnaryServerInfo, h grpc.UnaryHandler) (any, error) {
+		switch info.FullMethod {
+		case protos.TaskHubSidecarService_WaitForInstanceStart_FullMethodName, protos.TaskHubSidecarService_WaitForInstanceCompletion_FullMethodName:
+		default:
+			defer begin(info.FullMethod)()
+		}
+		return h(ctx, req)
+	}))
+}

@@ -1,0 +1,32 @@
+package activity
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// Probe implements testapi.Prober.
+func (r *Runner) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, g := range r.instances {
+		for _, start := range g.starts {
+			what := fmt.Sprintf("the activity %s of the workflow instance %s runs", start.Event.GetTaskScheduled().GetName(), id)
+			if err := start.status.Err; err != nil && start.status.Replica == "" {
+				what += " again after: " + err.Error()
+			}
+			s.Add(testapi.Workflow, what)
+		}
+	}
+	for k, run := range r.runs {
+		select {
+		case <-run.done:
+		default:
+			if r.instances[k.instanceID] == nil { // another sidecar owns the instance, or it was terminated
+				s.Add(testapi.Workflow, fmt.Sprintf("an activity of the workflow instance %s runs", k.instanceID))
+			}
+		}
+	}
+}
