@@ -1,0 +1,127 @@
+package testclock
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+const (
+	// callTimeout limits the answer of a process.
+	callTimeout = 10 * time.Second
+	// The pauses between two rounds that find work grow from firstPause to longestPause.
+	firstPause, longestPause = 250 * time.Microsecond, 20 * time.Millisecond
+	// maxListed limits the work that an error lists.
+	maxListed = 20
+)
+
+// work is work of a process.
+type work struct {
+	testapi.Work
+	process testapi.Process
+}
+
+// round is what all processes have answered to one probe. The status has their sums, without work and counts.
+type round struct {
+	testapi.Status
+	work   []work
+	counts map[testapi.Process]uint64
+}
+
+// each calls f for all processes at once.
+func each(all []testapi.Process, f func(int, testapi.Process)) {
+	var calls sync.WaitGroup
+	for i, p := range all {
+		calls.Go(func() { f(i, p) })
+	}
+	calls.Wait()
+}
+
+func (c *Clock) ask(ctx context.Context, probe testapi.Probe) (round, error) {
+	all, err := c.world.Processes()
+	if err != nil {
+		return round{}, err
+	}
+	probe.Offset = c.Offset()
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	answers := make([]testapi.Status, len(all))
+	each(all, func(i int, p testapi.Process) {
+		if err := c.world.Call(limited, p, testapi.StatusPath, probe, &answers[i]); err != nil {
+			answers[i].Add(testapi.Workflow, "it does not answer: "+err.Error()) // it may run an activity
+		}
+	})
+	r := round{counts: make(map[testapi.Process]uint64, len(all))}
+	for i, s := range answers {
+		r.counts[all[i]] = s.Count
+		for _, w := range s.Work {
+			r.work = append(r.work, work{w, all[i]})
+		}
+		r.Due(s.Next)
+		r.Firings += s.Firings
+		r.Waiters += s.Waiters
+		if s.BusiestFirings > r.BusiestFirings {
+			r.Busiest, r.BusiestFirings = s.Busiest, s.BusiestFirings
+		}
+	}
+	return r, ctx.Err()
+}
+
+// settle waits for two rounds in a row with the same counts and without work that holds, and returns the second. It
+// fails only after a round that has found something, so a time-out of 0 asks whether the world is quiet.
+func (c *Clock) settle(ctx context.Context, timeout time.Duration, probe testapi.Probe, holds func(work) bool) (round, error) {
+	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
+	var idle map[testapi.Process]uint64 // the counts of the last round, if that has found no work
+	var found []work
+	for start := time.Now(); ; {
+		r, err := c.ask(ctx, probe)
+		if err != nil {
+			return r, err
+		}
+		held := slices.DeleteFunc(slices.Clone(r.work), func(w work) bool { return !holds(w) })
+		switch {
+		case len(held) > 0:
+			idle = nil
+			if !probe.Retry { // or else the reasons of the failures are missing
+				found = held
+			}
+		case idle == nil:
+			idle, probe.Retry = r.counts, false
+			continue
+		case maps.Equal(idle, r.counts):
+			return r, nil
+		default:
+			idle = r.counts
+		}
+		if time.Since(start) >= timeout {
+			return r, busy(timeout, found)
+		}
+		probe.Retry = len(held) > 0 && !slices.ContainsFunc(held, func(w work) bool { return w.Kind != testapi.Waiting })
+		if err := pauses.Wait(ctx); err != nil {
+			return r, err
+		}
+	}
+}
+
+func busy(timeout time.Duration, found []work) error {
+	if len(found) == 0 {
+		return fmt.Errorf("%w after %s: new calls or events keep coming", ErrBusy, timeout)
+	}
+	var lines []string
+	for _, w := range found {
+		lines = append(lines, printable.Line(fmt.Sprintf("%s: %s", w.process, w.What)))
+	}
+	slices.Sort(lines)
+	if lines = slices.Compact(lines); len(lines) > maxListed {
+		lines = append(lines[:maxListed], "and more")
+	}
+	return printable.KeepLines(fmt.Errorf("%w after %s:\n  %s", ErrBusy, timeout, strings.Join(lines, "\n  ")))
+}

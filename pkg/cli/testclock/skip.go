@@ -1,0 +1,95 @@
+package testclock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+const (
+	// lookEvery is how often SkipTime looks for a client that waits.
+	lookEvery = 10 * time.Millisecond
+	// callPatience is how long SkipTime waits for a call or an event, which may be what waits for the workflow.
+	callPatience = 2 * time.Second
+	// holdAtMost is how long SkipTime keeps Advance waiting while an activity runs.
+	holdAtMost = 50 * time.Millisecond
+)
+
+// SkipTime moves the clock from one due time to the next while a client waits for a workflow and nothing runs, until
+// ctx ends. When it has to stop for as long as these clients wait, it calls warn with the reason.
+func (c *Clock) SkipTime(ctx context.Context, warn func(error)) {
+	s := skipper{clock: c}
+	for ctx.Err() == nil {
+		r, err := c.ask(ctx, testapi.Probe{OnlyWaiters: true})
+		switch {
+		case err != nil:
+		case r.Waiters == 0 && len(r.work) == 0: // an instance at work does not count its waiters
+			s = skipper{clock: c}
+		case r.Waiters > 0 && !s.stopped:
+			if err := s.skip(ctx); err != nil && ctx.Err() == nil {
+				s.stopped = true
+				warn(fmt.Errorf("time is not skipped for the workflows that clients wait for: %w", err))
+			}
+		}
+		select {
+		case <-time.After(lookEvery):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// skipper is the state of SkipTime while clients wait without a break.
+type skipper struct {
+	clock   *Clock
+	steps   int
+	stopped bool
+	// since has the time from which each round has found some running work.
+	since map[work]time.Time
+}
+
+// skip makes steps for as long as it can.
+func (s *skipper) skip(ctx context.Context) error {
+	for {
+		if moved, err := s.step(ctx); !moved {
+			return err
+		}
+	}
+}
+
+func (s *skipper) step(ctx context.Context) (moved bool, err error) {
+	c := s.clock
+	release, err := c.Hold(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer release()
+	r, err := c.settle(ctx, holdAtMost, testapi.Probe{}, s.holds)
+	since := make(map[work]time.Time)
+	for _, w := range r.work {
+		if since[w] = s.since[w]; since[w].IsZero() {
+			since[w] = time.Now()
+		}
+	}
+	s.since = since
+	switch {
+	case errors.Is(err, ErrBusy):
+		return false, nil
+	case err != nil || r.Waiters == 0 || r.Next.IsZero():
+		return false, err
+	case s.steps == testapi.MaxFirings:
+		return false, fmt.Errorf("%w: they have not ended after %d jobs, reminders, timers and cron events", ErrTooMany, testapi.MaxFirings)
+	case time.Until(r.Next) > maxOffset:
+		return false, fmt.Errorf("%w to %s: it can be at most 100 years ahead", ErrInvalid, r.Next.UTC().Format(time.RFC3339))
+	}
+	s.steps++
+	err = c.step(ctx, r.Next, maxOffset)
+	return err == nil, err
+}
+
+func (s *skipper) holds(w work) bool {
+	since, known := s.since[w]
+	return w.Kind == testapi.Workflow || w.Kind == testapi.Running && (!known || time.Since(since) < callPatience)
+}

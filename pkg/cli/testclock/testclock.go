@@ -1,0 +1,139 @@
+// Package testclock moves the clock of all processes of "dapr test", and waits until they are quiet.
+//
+// It asks each process what it does. A sender reports its work until the receiver has it, and each process counts what
+// begins. So when two rounds in a row find no work and the same counts, there was a moment between them at which
+// nothing ran anywhere. The clock moves only after such a moment, and only up to the next time at which something is
+// due.
+package testclock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+const (
+	// DefaultTimeout is the time-out of Quiet and Advance for callers whose user has named none.
+	DefaultTimeout = 30 * time.Second
+	// maxOffset is how far the clock can be ahead. Workflows count nanoseconds in 64 bits.
+	maxOffset = 36_500 * 24 * time.Hour
+)
+
+var (
+	// ErrInvalid is in the error for a duration that cannot be used.
+	ErrInvalid = errors.New("the clock cannot advance")
+	// ErrTooMany is in the error for a jump with more than testapi.MaxFirings firings.
+	ErrTooMany = errors.New("too many firings")
+	// ErrBusy is in the error after a time-out. That error lists what is going on.
+	ErrBusy = errors.New("not quiet")
+)
+
+// Clock is the clock of a world, which must have only one. It is safe for concurrent use.
+type Clock struct {
+	world  *testapi.World
+	offset atomic.Int64
+	// moving is full while somebody may change offset.
+	moving chan struct{}
+}
+
+// New returns the clock of a new world.
+func New(w *testapi.World) *Clock { return &Clock{world: w, moving: make(chan struct{}, 1)} }
+
+// Offset returns how far the world is ahead of the real time.
+func (c *Clock) Offset() time.Duration { return time.Duration(c.offset.Load()) }
+
+// Now returns the time of the world.
+func (c *Clock) Now() time.Time { return time.Now().Round(0).Add(c.Offset()) }
+
+// Hold waits for a running jump, and keeps the clock from jumping until release is called. It fails when ctx ends.
+func (c *Clock) Hold(ctx context.Context) (release func(), err error) {
+	select {
+	case c.moving <- struct{}{}:
+		return func() { <-c.moving }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// Quiet returns when no event, call or activity runs or waits. It does not move the clock. After the time-out, the
+// error wraps ErrBusy.
+func (c *Clock) Quiet(ctx context.Context, timeout time.Duration) error {
+	_, err := c.settle(ctx, timeout, testapi.Probe{}, func(work) bool { return true })
+	return err
+}
+
+// Advance moves the clock forward. It stops at each time at which something is due, and goes on when all that this
+// has caused is done. The time-out is for each of these waits, and for one before the first step.
+//
+// After ErrInvalid, the clock has not moved. That also holds for ErrTooMany if the firings were planned at the start.
+// Otherwise the error says how far it has moved.
+func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration) error {
+	if by < 0 {
+		return fmt.Errorf("%w by %s: it only goes forward, so give a positive duration", ErrInvalid, by)
+	}
+	release, err := c.Hold(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	start := c.Offset()
+	if by > maxOffset-start {
+		return fmt.Errorf("%w by %s: it can be at most 100 years ahead", ErrInvalid, by)
+	}
+	if err = c.advance(ctx, start+by, timeout); err == nil {
+		return nil
+	}
+	if moved := c.Offset() - start; moved > 0 {
+		return fmt.Errorf("the clock has advanced by %s of %s: %w", moved.Round(time.Millisecond), by, err)
+	}
+	return fmt.Errorf("the clock has not advanced: %w", err)
+}
+
+func (c *Clock) advance(ctx context.Context, target, timeout time.Duration) error {
+	holds := func(w work) bool { return w.Kind != testapi.Waiting }
+	r, err := c.settle(ctx, timeout, testapi.Probe{Until: c.Now().Add(target - c.Offset())}, holds)
+	if err == nil && r.Firings > testapi.MaxFirings {
+		return fmt.Errorf("%w: the jump would cause more than %d, and %s has the most: advance by less, or give it a longer period",
+			ErrTooMany, testapi.MaxFirings, r.Busiest)
+	}
+	for steps := 0; err == nil && c.Offset() < target; steps++ {
+		if steps > testapi.MaxFirings {
+			return fmt.Errorf("%w: the jump has caused %d, because new timers or retries keep coming: advance by less", ErrTooMany, testapi.MaxFirings)
+		}
+		if err = c.step(ctx, r.Next, target); err == nil {
+			r, err = c.settle(ctx, timeout, testapi.Probe{}, holds)
+		}
+	}
+	return err
+}
+
+// step moves the clock to next, which may be zero, but not beyond an offset. The caller holds the clock.
+func (c *Clock) step(ctx context.Context, next time.Time, offset time.Duration) error {
+	if !next.IsZero() {
+		offset = min(offset, time.Until(next))
+	}
+	if offset <= c.Offset() { // it has come by itself
+		return nil
+	}
+	if err := c.world.RecordOffset(offset); err != nil {
+		return fmt.Errorf("record the time: %w", err)
+	}
+	all, err := c.world.Processes()
+	// The scheduler may notice the new time by itself, so it learns it last. A process that does not answer learns it
+	// from the next probe, whose failure is reported.
+	for _, service := range []bool{false, true} {
+		each(all, func(_ int, p testapi.Process) {
+			if service == (p.AppID == "") {
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+				defer cancel()
+				_ = c.world.Call(ctx, p, testapi.ClockPath, offset, nil)
+			}
+		})
+	}
+	c.offset.Store(int64(offset)) // only now, because a probe with it starts what is due
+	return err
+}
