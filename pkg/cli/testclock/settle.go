@@ -89,17 +89,14 @@ func (c *Clock) settle(ctx context.Context, timeout time.Duration, probe testapi
 		held := slices.DeleteFunc(slices.Clone(r.work), func(w work) bool { return !holds(w) })
 		switch {
 		case len(held) > 0:
-			idle = nil
-			if !probe.Retry { // or else the reasons of the failures are missing
-				found = held
-			}
+			idle, found = nil, held
 		case idle == nil:
 			idle, probe.Retry = r.counts, false
 			continue
 		case maps.Equal(idle, r.counts):
 			return r, nil
 		default:
-			idle = r.counts
+			idle, found = r.counts, nil
 		}
 		if time.Since(start) >= timeout {
 			return r, busy(timeout, found)

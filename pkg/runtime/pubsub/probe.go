@@ -44,15 +44,16 @@ type tallied struct {
 	// key is shared by the events that keep their order, if the subscription is ordered.
 	key     string
 	ordered bool
-	pause   *longPause // or nil
+	// err is that of the last attempt.
+	failures int
+	err      error
+	pause    *longPause // or nil
 }
 
 // longPause is the pause of an event that keeps failing.
 type longPause struct {
-	until    time.Time
-	failures int
-	err      error
-	end      context.CancelFunc
+	until time.Time
+	end   context.CancelFunc
 }
 
 // keepTally gives the consumer a tally under "dapr test".
@@ -98,13 +99,14 @@ func (t *tally) add(e *event) {
 // follow the clock.
 func (t *tally) pause(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
 	test := t.consumer.block.o.Test
+	t.change(func() { t.events[e].failures, t.events[e].err = failures, err })
 	if failures <= testapi.QuickRetries {
 		resiliency.Sleep(ctx, test.Pause(failures, usual))
 		return
 	}
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	p := &longPause{until: test.Now().Add(usual), failures: failures, err: err, end: end}
+	p := &longPause{until: test.Now().Add(usual), end: end}
 	t.change(func() { t.events[e].pause = p })
 	test.SleepUntil(ctx, p.until)
 	t.change(func() { t.events[e].pause = nil })
@@ -114,6 +116,9 @@ func (t *tally) pause(ctx context.Context, e *event, failures int, usual time.Du
 func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	if p.OnlyWaiters {
 		return
+	}
+	if app := b.o.App; app != nil && app.Health() != nil && !app.Health().Healthy() {
+		s.Add(testapi.Waiting, "the app gets no events, because its health checks fail")
 	}
 	ts := &b.tallies
 	ts.mu.Lock()
@@ -156,8 +161,12 @@ func (t *tally) probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	}
 	for _, held := range t.events {
 		switch event := "the event " + held.id + " of " + topic; {
-		case held.pause != nil:
-			s.Add(testapi.Waiting, fmt.Sprintf("%s has failed %d times: %v", event, held.pause.failures, held.pause.err))
+		case held.err != nil:
+			kind := testapi.Running
+			if held.pause != nil {
+				kind = testapi.Waiting
+			}
+			s.Add(kind, fmt.Sprintf("%s has failed %d times: %v", event, held.failures, held.err))
 		case stuck[held.key]:
 			s.Add(testapi.Waiting, event+" waits for an earlier one")
 		default:

@@ -16,7 +16,12 @@ func (b *Block) Receive(ctx context.Context) {
 	list := sync.OnceFunc(func() {
 		group.Go(func() { b.list(ctx, sync.OnceFunc(func() { close(listed) })) })
 	})
-	starting := b.starting()
+	subscribed := func() {}
+	if b.o.Test != nil { // after a pause of the app, the sidecar is ready without its subscriptions
+		subscribed = b.o.Test.Begin("the subscriptions are not ready")
+		defer subscribed()
+	}
+	starting := b.starting(subscribed)
 	b.brokers.Follow(ctx, func(ctx context.Context, name string, br *broker) {
 		defer starting.done(name)
 		list() // only apps with a broker are asked
@@ -189,8 +194,11 @@ type starting struct {
 	ready   func()
 }
 
-func (b *Block) starting() *starting {
-	s := &starting{brokers: make(map[string]bool), ready: sync.OnceFunc(func() { b.o.SetReady("") })}
+func (b *Block) starting(subscribed func()) *starting {
+	s := &starting{brokers: make(map[string]bool), ready: sync.OnceFunc(func() {
+		b.o.SetReady("")
+		subscribed()
+	})}
 	for _, name := range b.brokers.Names() {
 		if open, err := b.brokers.Get(name); err == nil {
 			open.Release()
