@@ -43,7 +43,7 @@ type Kind string
 const (
 	// Running is a call, an event or a firing. The clock does not jump until it has ended.
 	Running Kind = "running"
-	// Workflow is a turn or an activity. It is like Running, but cannot be what waits for a workflow.
+	// Workflow is a turn, an activity or the firing of a timer. It is like Running, but cannot be what waits for a workflow.
 	Workflow Kind = "workflow"
 	// Waiting keeps failing or cannot go on. The clock may jump.
 	Waiting Kind = "waiting"

@@ -49,10 +49,14 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 }
 
 func (r *route) probe(status *testapi.Status) {
+	kind := testapi.Running
+	if strings.HasPrefix(r.actorType, workflowTypes) {
+		kind = testapi.Workflow
+	}
 	for _, m := range r.members {
 		for _, f := range m.stream.unanswered {
 			if f.member == m {
-				status.Add(testapi.Running, f.job.describe()+" runs")
+				status.Add(kind, f.job.describe()+" runs")
 			}
 		}
 	}
@@ -61,7 +65,7 @@ func (r *route) probe(status *testapi.Status) {
 		why = " is due, but no app receives it"
 	}
 	if job := r.ready.first(); job != nil { // one that a limit holds back waits for a running one
-		status.Add(testapi.Running, job.describe()+why)
+		status.Add(kind, job.describe()+why)
 	}
 }
 

@@ -108,7 +108,7 @@ func New(o Options) *Block {
 	b.records = record.New(o.Store, engine.WorkflowType(o.Namespace, o.AppID), record.Options{KeepRaw: o.Signer.Able()})
 	b.pool = workers.New(workers.Options{
 		MaxBodySize: o.MaxBodySize, Connected: b.connected, Limits: func() resource.Workflow { return b.config.Load().Spec.Workflow },
-		Scheduler: o.Scheduler, Sized: observer.WorkflowPayload, Log: b.log,
+		Scheduler: o.Scheduler, Sized: observer.WorkflowPayload, Clock: o.Clock, Log: b.log,
 	})
 	b.activities = activity.New(activity.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Workers: activityWorkers{b.pool, b}, Placement: o.Actors.Placement(), Peers: o.Actors.Host(),
