@@ -36,6 +36,8 @@ spec:
     components: {events: {inbound: {retry: slow}}}
 `
 
+const ordered = `{"pubsubname": "events", "topic": "ordered", "route": "/ordered", "metadata": {"orderedBy": "source"}}`
+
 // apps are two apps in one world, which all cases share. Each case leaves nothing that fires.
 type apps struct {
 	*world
@@ -49,7 +51,7 @@ func TestWorld(t *testing.T) {
 	w := newWorld(t)
 	a := &apps{
 		world: w, proceed: make(chan struct{}),
-		shop: w.start(t, given{id: "shop", subscriptions: subscriptions("ping")}),
+		shop: w.start(t, given{id: "shop", subscriptions: subscriptions("ping") + "," + ordered}),
 		mail: w.start(t, given{id: "mail", subscriptions: subscriptions("pong", "saved", "failing", "expiring"), resources: retries}),
 	}
 	a.work(t)
@@ -65,6 +67,7 @@ func TestWorld(t *testing.T) {
 		{"quiet waits for an outbox", a.outbox},
 		{"retries do not sleep", a.retries},
 		{"an event that keeps failing expires", a.expiringEvent},
+		{"events behind a failing one do not hold up a jump", a.orderedEvents},
 		{"a job is retried by the clock", a.jobRetry},
 		{"the error says what runs", a.busy},
 		{"workflows follow the clock", a.workflow},
@@ -302,6 +305,18 @@ func (a *apps) expiringEvent(t *testing.T) {
 	a.advance(t, day)
 	a.quiet(t)
 	assert.Empty(t, a.take())
+}
+
+func (a *apps) orderedEvents(t *testing.T) {
+	a.handle("shop /ordered", failing(1<<30))
+	for _, id := range []string{"o1", "o2"} {
+		do(t, a.mail, "POST", "/v1.0/publish/events/ordered?metadata.cloudevent.id="+id, "1")
+	}
+	a.advance(t, time.Hour)
+	a.notQuiet(t, "app shop: the event o2 of the topic ordered of events waits for an earlier one")
+	a.handle("shop /ordered", nil)
+	a.quiet(t)
+	assert.Equal(t, []string{"shop /ordered", "shop /ordered"}, a.take())
 }
 
 func (a *apps) jobRetry(t *testing.T) {
