@@ -11,7 +11,7 @@ import (
 
 const (
 	// lookEvery is how often SkipTime looks for a client that waits.
-	lookEvery = 10 * time.Millisecond
+	lookEvery = 25 * time.Millisecond
 	// callPatience is how long SkipTime waits for a call or an event, which may be what waits for the workflow.
 	callPatience = 2 * time.Second
 	// holdAtMost is how long SkipTime keeps Advance waiting while an activity runs.
