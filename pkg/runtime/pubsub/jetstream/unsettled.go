@@ -61,7 +61,7 @@ func (d *driver) positionOf(ctx context.Context, topic string) (at position, err
 	if at.stream, err = d.js.Stream(ctx, name); err != nil {
 		return at, err
 	}
-	if at.consumer, err = d.findConsumer(ctx, name, topic); err == nil {
+	if at.consumer, err = d.findConsumer(ctx, name, d.app, topic); err == nil {
 		d.positions.Store(topic, at)
 	}
 	return at, err
