@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,10 +19,18 @@ type Mode struct {
 	clock Clock
 	world *World
 	mux   http.ServeMux
+	// self is set by Serve.
+	self Process
+
+	events    recorder[Event]
+	calls     recorder[Call]
+	resetting atomic.Bool
 
 	mu      sync.Mutex
 	begun   uint64
 	running map[uint64]string
+	// drained is closed and replaced by each drain of a reset.
+	drained chan struct{}
 }
 
 // Join returns the Mode for the value of Env, and nil if that is empty.
@@ -33,7 +42,7 @@ func Join(folder string) (*Mode, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Mode{world: w, running: make(map[uint64]string)}, nil
+	return &Mode{world: w, running: make(map[uint64]string), drained: make(chan struct{})}, nil
 }
 
 // Handle adds an internal route, which World.Call reaches. Its path begins with a slash.
@@ -61,11 +70,14 @@ func (m *Mode) Serve(appID string, parts ...Prober) (stop func() error, err erro
 		return struct{}{}, nil
 	})
 	Handle(m, StatusPath, func(ctx context.Context, p Probe) (*Status, error) { return m.status(ctx, p, parts), nil })
+	Handle(m, EventsPath, m.events.read)
+	Handle(m, CallsPath, m.calls.read)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("join the test run: %w", err)
 	}
-	leave, err := m.world.register(Process{AppID: appID, Address: l.Addr().String()})
+	m.self = Process{AppID: appID, Address: l.Addr().String()}
+	leave, err := m.world.register(m.self)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("join the test run: %w", err), l.Close())
 	}

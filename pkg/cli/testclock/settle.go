@@ -78,10 +78,15 @@ func (c *Clock) ask(ctx context.Context, probe testapi.Probe) (round, error) {
 // settle waits for two rounds in a row with the same counts and without work that holds, and returns the second. It
 // fails only after a round that has found something, so a time-out of 0 asks whether the world is quiet.
 func (c *Clock) settle(ctx context.Context, timeout time.Duration, probe testapi.Probe, holds func(work) bool) (round, error) {
+	return c.settleSince(ctx, time.Now(), timeout, probe, holds)
+}
+
+// settleSince is settle with a time-out that counts from start.
+func (c *Clock) settleSince(ctx context.Context, start time.Time, timeout time.Duration, probe testapi.Probe, holds func(work) bool) (round, error) {
 	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
 	var idle map[testapi.Process]uint64 // the counts of the last round, if that has found no work
 	var found []work
-	for start := time.Now(); ; {
+	for {
 		r, err := c.ask(ctx, probe)
 		if err != nil {
 			return r, err

@@ -66,6 +66,12 @@ func (c *Clock) Quiet(ctx context.Context, timeout time.Duration) error {
 	return err
 }
 
+// Idle is Quiet that does not wait for what keeps failing or cannot go on. The time-out counts from start.
+func (c *Clock) Idle(ctx context.Context, start time.Time, timeout time.Duration) error {
+	_, err := c.settleSince(ctx, start, timeout, testapi.Probe{}, func(w work) bool { return w.Kind != testapi.Waiting })
+	return err
+}
+
 // Advance moves the clock forward. It stops at each time at which something is due, and goes on when all that this
 // has caused is done. The time-out is for each of these waits, and for one before the first step.
 //

@@ -1,0 +1,119 @@
+package testapi
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// The routes of a sidecar that say what has happened, and what it has.
+const (
+	// EventsPath answers with a Record[Event].
+	EventsPath = "/events"
+	// CallsPath answers with a Record[Call].
+	CallsPath = "/calls"
+	// ComponentsPath answers with a map from the names of the sidecar's components to their categories, such as "state".
+	ComponentsPath = "/components"
+)
+
+const (
+	// A sidecar keeps its last maxEntries events, with at most maxRecordBytes, and as many calls.
+	maxEntries     = 10_000
+	maxRecordBytes = 16 << 20
+	// maxContent limits a recorded CloudEvent and a recorded body, in bytes.
+	maxContent = 256 << 10
+)
+
+// Event is an event that a broker has accepted.
+type Event struct {
+	// Time is that of the world.
+	Time time.Time `json:"time"`
+	// App has published the event, or has moved it to a dead-letter topic.
+	App    string `json:"app"`
+	Pubsub string `json:"pubsub"`
+	Topic  string `json:"topic"`
+	// CloudEvent is the whole event, and Data its field "data", if it has one.
+	Data       json.RawMessage `json:"data,omitempty"`
+	CloudEvent json.RawMessage `json:"cloudEvent,omitempty"`
+	// Truncated says that both are left out, because the event is too large.
+	Truncated bool `json:"truncated,omitempty"`
+}
+
+// Call is one attempt of a service invocation.
+type Call struct {
+	// Time is that of the world, at the beginning.
+	Time time.Time `json:"time"`
+	From string    `json:"from"`
+	To   string    `json:"to"`
+	// Verb is empty for a gRPC call without one.
+	Verb   string `json:"verb,omitempty"`
+	Method string `json:"method"`
+	Query  string `json:"query,omitempty"`
+	// Body is that of the request. Truncated says that some or all of it is left out.
+	Body      string `json:"body,omitempty"`
+	Truncated bool   `json:"truncated,omitempty"`
+	// Status is the HTTP status or the gRPC code of the answer. It is nil if there was none: see Error.
+	Status *int   `json:"status,omitempty"`
+	Error  string `json:"error,omitempty"`
+	// Injected says that the failure is that of a Fault.
+	Injected bool `json:"injected,omitempty"`
+}
+
+// Record has what has happened since the last reset.
+type Record[T any] struct {
+	Items []T `json:"items"`
+	// Dropped counts the older entries that were given up for a limit.
+	Dropped int `json:"dropped"`
+}
+
+// recorder keeps a Record within the limits. It is safe for concurrent use.
+type recorder[T any] struct {
+	mu     sync.Mutex
+	record Record[T]
+	sizes  []int
+	bytes  int
+}
+
+func (r *recorder[T]) add(entry T, size int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	items, sizes := append(r.record.Items, entry), append(r.sizes, size)
+	for r.bytes += size; len(items) > maxEntries || r.bytes > maxRecordBytes; r.record.Dropped++ {
+		clear(items[:1])
+		r.bytes -= sizes[0]
+		items, sizes = items[1:], sizes[1:]
+	}
+	r.record.Items, r.sizes = items, sizes
+}
+
+func (r *recorder[T]) read(context.Context, struct{}) (Record[T], error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return Record[T]{Items: slices.Clone(r.record.Items), Dropped: r.record.Dropped}, nil
+}
+
+func (r *recorder[T]) clear() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.record, r.sizes, r.bytes = Record[T]{}, nil, 0
+}
+
+// RecordEvent notes an event of this sidecar's app. It sets App and Truncated, and copies the JSON.
+func (m *Mode) RecordEvent(e Event) {
+	if e.Truncated = len(e.CloudEvent) > maxContent; e.Truncated {
+		e.Data, e.CloudEvent = nil, nil
+	}
+	e.App, e.Data, e.CloudEvent = m.self.AppID, slices.Clone(e.Data), slices.Clone(e.CloudEvent)
+	m.events.add(e, len(e.Topic)+len(e.Data)+len(e.CloudEvent))
+}
+
+// RecordCall notes a call that this sidecar's app has made. It sets From, and cuts a large Body.
+func (m *Mode) RecordCall(c Call) {
+	if c.From = m.self.AppID; len(c.Body) > maxContent {
+		c.Body, c.Truncated = strings.Clone(c.Body[:maxContent]), true
+	}
+	m.calls.add(c, len(c.To)+len(c.Verb)+len(c.Method)+len(c.Query)+len(c.Body)+len(c.Error))
+}

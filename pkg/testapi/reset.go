@@ -1,0 +1,60 @@
+package testapi
+
+import (
+	"context"
+	"errors"
+)
+
+// The steps of a reset.
+const (
+	// DrainPath begins a reset in a process, calls its Drainers, and answers with the sum of what they have found.
+	DrainPath = "/reset/drain"
+	// WipePath empties the stores and the broker of the local service.
+	WipePath = "/reset/wipe"
+	// ResumePath ends a reset in a process. It takes whether the reset has succeeded, and then clears the records.
+	ResumePath = "/reset/resume"
+)
+
+// Drainer is a part of a process that holds something of a test in memory.
+type Drainer interface {
+	// Drain gives up what the part holds. It is called several times in a reset, and may block until ctx ends, but
+	// does not wait for the app: a Prober reports what goes on. found counts what could have started new work.
+	Drain(ctx context.Context) (found int, err error)
+}
+
+// HandleReset adds the routes for a reset. Call it before Serve.
+func (m *Mode) HandleReset(parts ...Drainer) {
+	Handle(m, DrainPath, func(ctx context.Context, _ struct{}) (found int, err error) {
+		m.resetting.Store(true)
+		m.endDelays()
+		for _, part := range parts {
+			n, failure := part.Drain(ctx)
+			found, err = found+n, errors.Join(err, failure)
+		}
+		return found, err
+	})
+	Handle(m, ResumePath, func(_ context.Context, succeeded bool) (struct{}, error) {
+		if succeeded {
+			m.events.clear()
+			m.calls.clear()
+		}
+		m.resetting.Store(false)
+		return struct{}{}, nil
+	})
+}
+
+// Resetting reports whether a reset runs, in which events are dropped. A nil Mode reports false.
+func (m *Mode) Resetting() bool { return m != nil && m.resetting.Load() }
+
+func (m *Mode) nextDrain() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.drained
+}
+
+func (m *Mode) endDelays() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	close(m.drained)
+	m.drained = make(chan struct{})
+}
