@@ -212,7 +212,7 @@ func (m *Mode) Disturb(ctx context.Context, at Site) error {
 	drained := m.nextDrain()
 	switch f := m.draw(ctx, question{Site: at}); {
 	case f == nil:
-		return nil
+		return ctx.Err() // which may have kept a fault from being drawn
 	case f.Kind == Error:
 		return Injected(cmp.Or(f.Status, http.StatusInternalServerError))
 	default:

@@ -2,7 +2,10 @@ package testapi
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
+	"os"
+	"path/filepath"
 )
 
 // The steps of a reset.
@@ -57,4 +60,18 @@ func (m *Mode) endDelays() {
 	defer m.mu.Unlock()
 	close(m.drained)
 	m.drained = make(chan struct{})
+}
+
+// eraFile has a random text from the last reset.
+const eraFile = "era"
+
+// NewEra changes what Era returns in all processes.
+func (m *Mode) NewEra() error {
+	return os.WriteFile(filepath.Join(m.world.folder, eraFile), []byte(rand.Text()), 0o600)
+}
+
+// Era returns a text that differs after each reset.
+func (m *Mode) Era() string {
+	era, _ := os.ReadFile(filepath.Join(m.world.folder, eraFile)) // it is missing before the first one
+	return string(era)
 }

@@ -38,16 +38,22 @@ type broker struct {
 	server  *natsserver.Server
 	storage natsserver.JetStreamConfig
 	log     *slog.Logger
+	// own is the key of this process, which never leaves its memory.
+	own nkeys.KeyPair
 }
 
 // startBroker starts a broker on a port of the loopback address, or on any free port if it is
 // 0. Clients need the key.
 func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair, log *slog.Logger) (*broker, error) {
+	own, err := nkeys.CreateUser()
+	if err != nil {
+		return nil, err
+	}
 	// By default, the server refuses a stream that may outgrow the free disk space.
 	storage := natsserver.JetStreamConfig{StoreDir: folder, MaxStore: 2 * maxBytes}
 	server, err := natsserver.NewServer(&natsserver.Options{
 		ServerName: "dapr", Host: "127.0.0.1", Port: cmp.Or(port, natsserver.RANDOM_PORT),
-		CustomClientAuthentication: signers{key}, AlwaysEnableNonce: true,
+		CustomClientAuthentication: signers{key, own}, AlwaysEnableNonce: true,
 		MaxPayload: maxMessage, MaxControlLine: 4096,
 		// A message is written to its file before it is acknowledged, so it outlives
 		// this process. After a power failure, the messages of the last seconds may be
@@ -59,13 +65,13 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
 	server.SetLogger(natsLog{log}, false, false)
-	b := &broker{server, storage, log}
+	b := &broker{server, storage, log, own}
 	server.Start()
 	if !server.ReadyForConnections(brokerTimeout) {
 		b.close()
 		return nil, errors.New("the broker did not start: see the errors above")
 	}
-	if err := b.createStream(ctx, key); err != nil {
+	if err := b.createStream(ctx); err != nil {
 		b.close()
 		return nil, fmt.Errorf("create the stream of the broker: %w", err)
 	}
@@ -74,12 +80,15 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 
 // signers lets clients in that sign the server's nonce with the key. They never send the key,
 // because another user's program may have taken the broker's port.
-type signers struct{ key nkeys.KeyPair }
+type signers struct{ key, own nkeys.KeyPair }
 
 func (s signers) Check(client natsserver.ClientAuthentication) bool {
 	signature, err := base64.RawURLEncoding.DecodeString(client.GetOpts().Sig)
-	if err != nil || s.key.Verify(client.GetNonce(), signature) != nil {
+	if err != nil {
 		return false
+	}
+	if s.key.Verify(client.GetNonce(), signature) != nil {
+		return s.own.Verify(client.GetNonce(), signature) == nil
 	}
 	// Older sidecars take these subjects for topics, and all apps share the stream.
 	client.RegisterUser(&natsserver.User{Permissions: &natsserver.Permissions{Publish: &natsserver.SubjectPermission{
@@ -94,7 +103,7 @@ func (s signers) Check(client natsserver.ClientAuthentication) bool {
 // The server does not allow a stream on all subjects, because its own messages would be in
 // it. So the server adds a prefix to all subjects except its own, and the stream, which
 // listens on the prefix, removes it.
-func (b *broker) createStream(ctx context.Context, key nkeys.KeyPair) error {
+func (b *broker) createStream(ctx context.Context) error {
 	account := b.server.GlobalAccount()
 	for _, m := range []struct{ from, to string }{
 		{"$JS.>", "$JS.>"}, {"_INBOX.>", "_INBOX.>"}, {">", prefix + ">"},
@@ -103,11 +112,37 @@ func (b *broker) createStream(ctx context.Context, key nkeys.KeyPair) error {
 			return fmt.Errorf("map %s to %s: %w", m.from, m.to, err)
 		}
 	}
-	public, err := key.PublicKey()
+	return b.manage(ctx, func(ctx context.Context, js jetstream.JetStream) error {
+		_, err := js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{
+			Name: streamName, Subjects: []string{prefix + ">"},
+			SubjectTransform: &jetstream.SubjectTransformConfig{Source: prefix + ">", Destination: ">"},
+			MaxAge:           maxAge, MaxBytes: maxBytes, Discard: jetstream.DiscardOld,
+		})
+		return err
+	})
+}
+
+// purge removes all messages. The consumers stay.
+func (b *broker) purge(ctx context.Context) error {
+	if b.messages() == 0 {
+		return nil
+	}
+	return b.manage(ctx, func(ctx context.Context, js jetstream.JetStream) error {
+		stream, err := js.Stream(ctx, streamName)
+		if err != nil {
+			return err
+		}
+		return stream.Purge(ctx)
+	})
+}
+
+// manage calls f with a connection that may do what clients may not.
+func (b *broker) manage(ctx context.Context, f func(context.Context, jetstream.JetStream) error) error {
+	public, err := b.own.PublicKey()
 	if err != nil {
 		return err
 	}
-	conn, err := nats.Connect("", nats.InProcessServer(b.server), nats.Nkey(public, key.Sign))
+	conn, err := nats.Connect("", nats.InProcessServer(b.server), nats.Nkey(public, b.own.Sign))
 	if err != nil {
 		return err
 	}
@@ -118,12 +153,7 @@ func (b *broker) createStream(ctx context.Context, key nkeys.KeyPair) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
-	_, err = js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{
-		Name: streamName, Subjects: []string{prefix + ">"},
-		SubjectTransform: &jetstream.SubjectTransformConfig{Source: prefix + ">", Destination: ">"},
-		MaxAge:           maxAge, MaxBytes: maxBytes, Discard: jetstream.DiscardOld,
-	})
-	return err
+	return f(ctx, js)
 }
 
 func (b *broker) address() string { return b.server.Addr().String() }

@@ -2,7 +2,9 @@ package local
 
 import (
 	"context"
+	"errors"
 
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
@@ -11,6 +13,9 @@ func (l *local) joinTest(world string) (leave func() error, err error) {
 	if l.test, err = testapi.Join(world); l.test == nil {
 		return func() error { return nil }, err
 	}
+	l.test.KeepFaults()
+	l.test.HandleReset(l)
+	testapi.Handle(l.test, testapi.WipePath, func(ctx context.Context, _ struct{}) (struct{}, error) { return struct{}{}, l.wipe(ctx) })
 	return l.test.Serve("", l)
 }
 
@@ -20,4 +25,28 @@ func (l *local) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	if scheduler := l.scheduler.Load(); scheduler != nil {
 		scheduler.Probe(ctx, p, s)
 	}
+}
+
+// Drain implements testapi.Drainer. It deletes all jobs and reminders.
+func (l *local) Drain(ctx context.Context) (int, error) {
+	scheduler := l.scheduler.Load()
+	if scheduler == nil {
+		return 0, nil
+	}
+	return scheduler.Admin().Delete(ctx, schedulerapi.DeleteRequest{
+		Prefixes: []string{schedulerapi.Prefix(schedulerapi.Job), schedulerapi.Prefix(schedulerapi.Reminder)},
+	})
+}
+
+// wipe removes all keys of the stand-ins for Redis, and all messages.
+func (l *local) wipe(ctx context.Context) error {
+	err := errors.Join(l.test.NewEra(), l.broker.purge(ctx))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.servers {
+		if redis, ok := s.(*standIn); ok {
+			err = errors.Join(err, redis.server.Flush())
+		}
+	}
+	return err
 }

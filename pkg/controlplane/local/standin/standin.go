@@ -88,6 +88,14 @@ func (s *Server) accept() {
 // Clients returns the number of connected clients.
 func (s *Server) Clients() int { return s.front.ClientsLen() }
 
+// Flush removes all keys of all databases.
+func (s *Server) Flush() error {
+	if reply, _ := s.execute(func() string { return s.data.run(new(caller), []string{"FLUSHALL"}) }); reply != ok {
+		return fmt.Errorf("empty the Redis stand-in: %q", reply)
+	}
+	return nil
+}
+
 // Close closes the listener and all connections. The data stays in the journal.
 func (s *Server) Close() error {
 	err := s.listener.Close()
