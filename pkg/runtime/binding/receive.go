@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 const (
@@ -103,9 +104,12 @@ func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResp
 	if test := r.block.o.Test; test != nil {
 		defer test.Begin("an event of the binding " + r.name + " runs")()
 	}
-	return outbound.Call(eventCtx, r.in.events, 0, func(ctx context.Context) ([]byte, error) {
-		return r.block.send(ctx, r.name, r.in, event)
-	})
+	send := func(ctx context.Context) ([]byte, error) { return r.block.send(ctx, r.name, r.in, event) }
+	answer, err = outbound.Call(eventCtx, r.in.events, 0, send)
+	if err == nil && r.block.o.Test.Duplicates(eventCtx, testapi.Site{Component: r.name, Name: r.name}) {
+		return outbound.Call(eventCtx, r.in.events, 0, send)
+	}
+	return answer, err
 }
 
 // wanted reports whether the app handles the events of a binding. It asks the app, unless

@@ -190,9 +190,13 @@ func (b *Block) call(ctx context.Context, base *outbound.Target, name string, re
 		a.body = &replay{source: req.Body, limit: b.o.MaxBodySize}
 		defer a.body.finish()
 	}
-	resp, err := outbound.Call(ctx, b.target(base, name, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (*app.Response, error) {
+	resp, err := outbound.Call(ctx, b.target(base, name, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (resp *app.Response, err error) {
 		a.count++
-		resp, err := f(ctx, a)
+		if test := b.o.Rules.TestMode(); test != nil {
+			resp, err = tested(ctx, test, name, req, func() (*app.Response, error) { return f(ctx, a) })
+		} else {
+			resp, err = f(ctx, a)
+		}
 		if err == nil {
 			_, a.exhausted = resp.Header[exhaustedHeader]
 			delete(resp.Header, exhaustedHeader)

@@ -164,6 +164,9 @@ func (a *proxyAnswer) Close() error {
 // pass copies the answer to the caller.
 func (a *proxyAnswer) pass(in grpc.ServerStream) error {
 	err := a.failure
+	if a.out == nil { // it is injected
+		return err
+	}
 	if len(a.header) > 0 {
 		err = in.SendHeader(a.header)
 	}

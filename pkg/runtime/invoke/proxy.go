@@ -57,11 +57,11 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	p.stream = true
 	p.anySize = b.declaresRetries(c.appID, p.attempts)
 	if b.isSelf(c) {
-		return p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.callApp)
+		return p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.testedProxy(c.appID, b.callApp))
 	}
 	metrics := b.metrics.callee(c.appID)
 	metrics.sent(streamType)
-	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
+	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), b.testedProxy(c.appID, func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
 		err = b.reach(ctx, c, func(error) bool { return p.replayable() }, func(to peer.Target) error {
 			conn, release, err := b.peers.Conn(to)
 			if err != nil {
@@ -75,7 +75,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 			return err
 		})
 		return answer, err
-	})
+	}))
 	if _, ok := status.FromError(err); !ok {
 		err = status.Errorf(codes.Unavailable, "failed to invoke, id: %s, err: %v", ids[0], err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // Options configure a Block. Log and Metrics are required.
@@ -30,6 +31,8 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Test is nil outside "dapr test".
+	Test *testapi.Mode
 }
 
 // Block is the jobs API of one app. Its errors are of the type *apierror.Error.

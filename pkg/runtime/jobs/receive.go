@@ -27,6 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // absentPause is the least time without jobs after the app could not be reached.
@@ -81,7 +82,8 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	if b.o.App.Protocol().IsHTTP() {
 		send = b.sendHTTP
 	}
-	err := outbound.Do(ctx, &outbound.Target{}, 0, func(ctx context.Context) error { return send(ctx, name, firing.GetData(), link) })
+	target := outbound.Target{Fault: outbound.Faults(b.o.Test, testapi.Site{Name: name})}
+	err := outbound.Do(ctx, &target, 0, func(ctx context.Context) error { return send(ctx, name, firing.GetData(), link) })
 	tracing.End(span, err)
 	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || err != nil && ctx.Err() != nil {
 		b.log.Debug(fmt.Sprintf("the job %q goes back to the scheduler: %v", name, err))

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // ErrTimeout is in the error of an attempt that took too long.
@@ -41,6 +42,8 @@ type Target struct {
 	Final func(error) bool
 	// Attributes describe a component in the spans of the API calls that use it.
 	Attributes []attribute.KeyValue
+	// Fault begins each attempt, within its time limit. Its error is that of the attempt. It is nil outside "dapr test".
+	Fault func(context.Context) error
 
 	driver bool // its panic is an error, also without a time limit
 }
@@ -52,6 +55,7 @@ func ToComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, obeys
 	return &Target{
 		driver: true, Timeout: timeoutOf(spec), IgnoresContext: !obeysContext, Metrics: metrics, Attributes: attributes(spec),
 		Declared: func() *resiliency.Policies { return rules.For(target) },
+		Fault:    Faults(rules.TestMode(), testapi.Site{Component: spec.Name}),
 	}
 }
 
@@ -67,13 +71,19 @@ func attributes(spec resource.ResolvedComponent) []attribute.KeyValue {
 // FromComponent returns the target for events that a component passes to the app.
 func FromComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, metrics *telemetry.ComponentOperations) *Target {
 	target := resiliency.FromComponent(spec.Category(), spec.Name)
-	return &Target{Metrics: metrics, Declared: func() *resiliency.Policies { return rules.For(target) }}
+	return &Target{
+		Metrics: metrics, Declared: func() *resiliency.Policies { return rules.For(target) },
+		Fault: Faults(rules.TestMode(), testapi.Site{Name: spec.Name}),
+	}
 }
 
 // Call runs one operation and returns its result. operation is the index of the
 // operation in the target's metrics. With a time limit, Call returns in time even
 // if the target ignores its context; a later result is lost.
 func Call[R any](ctx context.Context, t *Target, operation int, f func(context.Context) (R, error)) (R, error) {
+	if t.Fault != nil {
+		f = behind(t.Fault, f)
+	}
 	if t.Attributes != nil {
 		tracing.Describe(ctx, "", t.Attributes...)
 	}

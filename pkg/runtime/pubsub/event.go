@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // event is a delivery on its way to the app. One goroutine uses it at a time.
@@ -102,9 +103,17 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 		c.block.watchers.received(topicName{c.broker.name, c.topic}, e.received)
 	}
 	var away absence
+	var again bool // the app has had the event, and a fault repeats it
 	for count := e.delivery.Failures; e.takePlace(wanted); {
 		s, start := c.current.Load(), time.Now()
+		if c.broker.test.Resetting() {
+			return statusDrop
+		}
 		err := e.attempt(ctx, s)
+		if err == nil && !again && e.duplicated(ctx, s) {
+			again, count = true, 0
+			continue
+		}
 		if err == nil {
 			return statusSuccess
 		}
@@ -240,7 +249,11 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 		sent.trace, e.attempted = Trace(link), link.Parent
 		defer func() { tracing.End(span, err) }()
 	}
-	return outbound.Do(running, c.broker.attempts(s), 0, func(ctx context.Context) error { return c.send(ctx, s, path, &sent) })
+	target := c.broker.attempts(s)
+	if !s.internal {
+		target.Fault = outbound.Faults(c.broker.test, testapi.Site{Name: e.topic})
+	}
+	return outbound.Do(running, target, 0, func(ctx context.Context) error { return c.send(ctx, s, path, &sent) })
 }
 
 // bury publishes the message to the dead-letter topic. It tries again until that works, or until ctx ends.

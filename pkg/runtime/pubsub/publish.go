@@ -143,7 +143,13 @@ func (b *Block) send(ctx context.Context, br *broker, req *contrib.PublishReques
 	start, topic := time.Now(), req.Topic
 	tracing.Describe(ctx, "", attribute.String("messaging.destination.name", topic))
 	req.PubsubName, req.Topic = br.name, br.prefix+topic
-	err := outbound.Do(ctx, br.target, 0, func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) })
+	attempt := func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) }
+	var err error
+	if br.test == nil {
+		err = outbound.Do(ctx, br.target, 0, attempt)
+	} else {
+		err = br.publishTested(ctx, topic, req, attempt)
+	}
 	b.metrics.publish(br.name, topic, start, err)
 	if err == nil {
 		b.watchers.published(topicName{br.name, topic}, req)

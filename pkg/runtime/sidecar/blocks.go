@@ -85,7 +85,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		s.workflows,
 		jobs.New(jobs.Options{
 			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app,
-			Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
+			Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Test: s.test,
 		}),
 		s.ready,
 		metadata.New(s.describe, &s.extended),

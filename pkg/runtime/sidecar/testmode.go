@@ -20,6 +20,16 @@ func (s *Sidecar) serveTest() (err error) {
 	}
 	parts := []testapi.Prober{readinessProber{s}}
 	each(s.blocks, func(p testapi.Prober) { parts = append(parts, p) })
+	var drainers []testapi.Drainer
+	each(s.blocks, func(d testapi.Drainer) { drainers = append(drainers, d) })
+	s.test.HandleReset(drainers...)
+	testapi.Handle(s.test, testapi.ComponentsPath, func(context.Context, struct{}) (map[string]string, error) {
+		categories := make(map[string]string)
+		for _, c := range s.opener.Components() {
+			categories[c.Spec.Name] = c.Spec.Category()
+		}
+		return categories, nil
+	})
 	s.leaveTest, err = s.test.Serve(s.o.AppID, parts...)
 	return err
 }

@@ -109,7 +109,7 @@ func (w activityWorkers) RunActivity(ctx context.Context, req *protos.ActivityRe
 	defer leave()
 	within, end := w.block.observer.Activity(ctx, req)
 	req.ParentTraceContext = within
-	res, err := w.Pool.RunActivity(ctx, req)
+	res, err := w.run(ctx, req)
 	if !errors.Is(err, workers.ErrNoWorker) { // that was no attempt
 		end(res, err)
 	}

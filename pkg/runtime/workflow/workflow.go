@@ -32,6 +32,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // group names the operations in the API lists, and errorCategory their errors in the metrics.
@@ -61,6 +62,8 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Test is nil outside "dapr test".
+	Test *testapi.Mode
 }
 
 // Block runs and manages the app's workflows. Until a worker connects or its API is used, it has no goroutine and no

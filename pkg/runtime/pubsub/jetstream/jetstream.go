@@ -140,6 +140,9 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 		if by := pubsub.FailedBy(req.Metadata); by != "" {
 			parts = append(parts, by)
 		}
+		if era := pubsub.Era(ctx); era != "" {
+			parts = append(parts, era)
+		}
 		options = append(options, jetstream.WithMsgID(hash(parts...)))
 	}
 	m := nats.NewMsg(req.Topic)

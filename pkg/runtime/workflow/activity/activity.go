@@ -257,6 +257,16 @@ func (r *Runner) Cancel(instanceID string) {
 	}
 }
 
+// CancelAll is Cancel for all instances.
+func (r *Runner) CancelAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, g := range r.instances {
+		g.cancel()
+	}
+	clear(r.instances)
+}
+
 // Unfinished describes the started activities of an instance, in the order of their numbers.
 func (r *Runner) Unfinished(instanceID string) []Status {
 	r.mu.Lock()

@@ -1,0 +1,65 @@
+package pubsub
+
+import (
+	"context"
+
+	contribmetadata "github.com/dapr/components-contrib/metadata"
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+type eraKey struct{}
+
+// Era returns a text that a driver with Behaviour.IgnoresKnownIDs adds to the ID of an event, so that a test can use
+// the IDs of an earlier one after a reset. ctx is that of Publish. The text is empty outside "dapr test".
+func Era(ctx context.Context) string {
+	era, _ := ctx.Value(eraKey{}).(string)
+	return era
+}
+
+// publishTested publishes under "dapr test": it applies the faults and records the event. topic is the name that apps
+// use, and attempt calls the driver.
+func (br *broker) publishTested(ctx context.Context, topic string, req *contrib.PublishRequest, attempt func(context.Context) error) error {
+	target, start := *br.target, br.test.Now() // an event comes before those that it causes
+	target.Fault = outbound.Faults(br.test, testapi.Site{Component: br.name, Name: topic})
+	err := outbound.Do(context.WithValue(ctx, eraKey{}, br.test.Era()), &target, 0, attempt)
+	if _, internal := br.internal.Load(topic); err != nil || internal {
+		return err
+	}
+	published := testapi.Event{Time: start, Pubsub: br.name, Topic: topic}
+	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
+	if e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, br.name, topic, raw); err == nil {
+		published.Data, published.CloudEvent = e.at(contrib.DataField), e.body
+	}
+	br.test.RecordEvent(published)
+	return nil
+}
+
+// duplicated reports whether a fault makes the app get the event again.
+func (e *event) duplicated(ctx context.Context, s *subscription) bool {
+	br := e.consumer.broker
+	return !s.internal && br.test.Duplicates(ctx, testapi.Site{Component: br.name, Name: e.topic})
+}
+
+var _ testapi.Drainer = (*Block)(nil)
+
+// Drain implements testapi.Drainer. It ends the pauses of failed events, whose next attempt drops them, and
+// forgets the counts of dead letters.
+func (b *Block) Drain(context.Context) (found int, err error) {
+	ts := &b.tallies
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for t := range ts.all {
+		found += len(t.events)
+		t.consumer.counted.Store(nil)
+		for _, held := range t.events {
+			if held.pause != nil {
+				held.pause.end()
+				held.pause = nil
+			}
+		}
+	}
+	return found, nil
+}

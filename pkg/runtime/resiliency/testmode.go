@@ -1,0 +1,30 @@
+package resiliency
+
+import (
+	"context"
+
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+var _ testapi.Drainer = (*Rules)(nil)
+
+// TestMode returns Test, or nil for nil Rules.
+func (r *Rules) TestMode() *testapi.Mode {
+	if r == nil {
+		return nil
+	}
+	return r.Test
+}
+
+// Drain implements testapi.Drainer. It replaces all circuit breakers by closed ones.
+func (r *Rules) Drain(context.Context) (int, error) {
+	r.mu.Lock()
+	clear(r.breakers)
+	r.mu.Unlock()
+	if d := r.current.Load(); d != nil { // its caches have the old ones
+		r.current.CompareAndSwap(d, &declared{
+			timeouts: d.timeouts, retries: d.retries, breakers: d.breakers, apps: d.apps, actors: d.actors, components: d.components,
+		})
+	}
+	return 0, nil
+}

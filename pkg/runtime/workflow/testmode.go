@@ -1,0 +1,39 @@
+package workflow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+var _ testapi.Drainer = (*Block)(nil)
+
+// Drain implements testapi.Drainer. It forgets all instances. They do not count as found, because they go on only
+// after a reminder or a call.
+func (b *Block) Drain(ctx context.Context) (int, error) {
+	b.engine.Release(ctx, engine.WorkflowType(cmp.Or(b.o.Namespace, "default"), b.o.AppID), func(string) bool { return true })
+	b.activities.CancelAll()
+	return 0, ctx.Err()
+}
+
+// run gives an activity to a worker, unless a fault of the app makes it fail.
+func (w activityWorkers) run(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+	if test := w.block.o.Test; test != nil {
+		err := test.Disturb(ctx, testapi.Site{Name: req.GetName()})
+		if errors.As(err, new(testapi.Injected)) {
+			return &protos.ActivityResponse{
+				InstanceId: req.GetWorkflowInstance().GetInstanceId(), TaskId: req.GetTaskId(),
+				FailureDetails: &protos.TaskFailureDetails{ErrorType: "InjectedFault", ErrorMessage: err.Error()},
+			}, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return w.Pool.RunActivity(ctx, req)
+}
