@@ -24,6 +24,8 @@ import (
 const (
 	folderProperty  = "folder"
 	privateProperty = "private"
+	// multicastProperty is false in a Configuration whose apps use only the registry.
+	multicastProperty = "multicast"
 )
 
 const (
@@ -54,6 +56,8 @@ type local struct {
 	log       *slog.Logger
 	clock     func() time.Time
 	announcer Resolver // nil if this sidecar is not announced by multicast
+	// onlyRegistry turns multicast off.
+	onlyRegistry bool
 
 	cache    sync.Map // of key to *sidecars
 	searches singleflight.Group
@@ -81,7 +85,10 @@ func (r *local) Init(ctx context.Context, md contrib.Metadata) error {
 		}
 		r.folder = folder
 	}
-	if md.Properties[privateProperty] == "" {
+	if c, ok := md.Configuration.(map[string]any); ok {
+		r.onlyRegistry = fmt.Sprint(c[multicastProperty]) == "false"
+	}
+	if md.Properties[privateProperty] == "" && !r.onlyRegistry {
 		if err := r.announce(ctx, md); err != nil {
 			r.log.Warn("sidecars of other users and machines cannot find this one, because multicast DNS does not work: " + err.Error())
 		}
@@ -137,7 +144,7 @@ func (r *local) search(k key) (*sidecars, error) {
 		found, err := r.registered(k)
 		expires := r.clock().Add(cacheTime)
 		if len(found) == 0 {
-			if byMulticast == nil {
+			if byMulticast == nil && !r.onlyRegistry {
 				byMulticast = make(chan []Sidecar, 1)
 				go func() { byMulticast <- r.browse(ctx, k.appID) }()
 			}
