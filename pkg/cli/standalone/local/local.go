@@ -115,6 +115,8 @@ type Use struct {
 	Components []*resource.Component
 	// NoLocalRedis prevents the stand-in for Redis.
 	NoLocalRedis bool
+	// NoStandIns leaves all ports alone that the components and the Configuration name.
+	NoStandIns bool
 	// Info and Warn print status lines. They are called from several goroutines, until Close returns.
 	Info, Warn func(text string)
 
@@ -134,6 +136,9 @@ func (u *Use) Close() {
 
 // needs returns the ports of this machine on which the app expects a server and nothing listens.
 func (u *Use) needs(c *resource.Configuration) []need {
+	if u.NoStandIns {
+		return nil
+	}
 	all := slices.DeleteFunc(needsRedis(u.Components), func(n need) bool { return !u.standsIn(n) })
 	for _, port := range tracePorts(c) {
 		all = append(all, need{port: port})

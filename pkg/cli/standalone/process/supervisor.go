@@ -52,6 +52,8 @@ type Footprint struct {
 	// Registry is the folder of the registry of sidecars.
 	Registry string        `json:"registry"`
 	Grace    time.Duration `json:"grace"`
+	// Temporary is a folder that the watchdog removes after it has ended all runs, or "".
+	Temporary string `json:"temporary,omitempty"`
 	// Ended tells that the run has ended and left nothing.
 	Ended bool `json:"ended,omitempty"`
 }

@@ -152,7 +152,13 @@ func Watch(ctx context.Context, r io.Reader) error {
 	for _, f := range runs {
 		group.Go(func() error { return (&Supervisor{footprint: f}).End(ctx) })
 	}
-	return group.Wait()
+	err := group.Wait()
+	for _, f := range runs {
+		if f.Temporary != "" {
+			err = errors.Join(err, os.RemoveAll(f.Temporary))
+		}
+	}
+	return err
 }
 
 // EndAbandoned ends a run whose CLI and watchdog were killed. It finds the processes by the

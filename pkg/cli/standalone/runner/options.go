@@ -109,6 +109,9 @@ type RunOptions struct {
 	// DependsOn has the ids of the apps in the same run file that this one waits for.
 	DependsOn map[string]Stage
 
+	// Isolation is set for a run in a runtime folder of its own.
+	Isolation Isolation
+
 	// components are those that the app uses.
 	components []*resource.Component
 }

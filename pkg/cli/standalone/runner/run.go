@@ -118,8 +118,8 @@ type run struct {
 func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.Console) (*run, error) {
 	r := &run{RunOptions: o, Streams: s, ports: p, console: c, record: make(map[string]string)}
 	r.services = local.Use{
-		Layout: o.Layout, Program: filepath.Join(filepath.Dir(o.Daprd), layout.ExecutableName(layout.ControlPlane)), Env: o.Env,
-		Config: o.Config, Components: o.components, NoLocalRedis: o.NoLocalRedis,
+		Layout: o.Layout, Program: filepath.Join(filepath.Dir(o.Daprd), layout.ExecutableName(layout.ControlPlane)), Env: slices.Concat(o.Env, o.Isolation.Env),
+		Config: o.Config, Components: o.components, NoLocalRedis: o.NoLocalRedis, NoStandIns: o.Isolation.Session != nil,
 		Info: func(text string) { r.say(r.Report.Info, "%s", text) }, Warn: r.warn,
 	}
 	files := logs.Options{Layout: o.Layout, AppID: o.AppID, Folder: o.LogFolder, NoApp: o.AppLog == ToConsole, NoSidecar: o.SidecarLog == ToConsole}
@@ -242,8 +242,8 @@ func (r *run) checkPort() {
 }
 
 func (r *run) startSidecar() error {
-	cmd := exec.Command(r.Daprd, append(r.sidecarArgs(r.ports), r.services.SidecarArgs...)...)
-	cmd.Env = slices.Concat(r.sidecarEnv(), r.services.SidecarEnv, r.hostingEnv)
+	cmd := exec.Command(r.Daprd, slices.Concat(r.sidecarArgs(r.ports), r.services.SidecarArgs, r.Isolation.Args)...)
+	cmd.Env = slices.Concat(r.sidecarEnv(), r.services.SidecarEnv, r.hostingEnv, r.Isolation.Env)
 	cmd.Dir = r.Dir
 	release, err := r.ports.give(cmd)
 	if err != nil {

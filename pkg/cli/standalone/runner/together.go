@@ -71,7 +71,9 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 		return err
 	}
 	t.session = session
-	defer func() { err = errors.Join(err, session.Close()) }()
+	if apps[0].Isolation.Session == nil {
+		defer func() { err = errors.Join(err, session.Close()) }()
+	}
 	defer func() { _ = closePorts(ports) }() // those of apps that have not started
 
 	ctx, cancel := context.WithCancel(ctx)
@@ -274,6 +276,9 @@ func prepare(apps []RunOptions) (*process.Session, []ports, error) {
 	ports, err := reservePorts(apps)
 	if err != nil {
 		return nil, nil, err
+	}
+	if session := apps[0].Isolation.Session; session != nil {
+		return session, ports, nil
 	}
 	session, err := process.NewSession(apps[0].Watchdog, apps[0].Env)
 	if err != nil {

@@ -1,0 +1,214 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+)
+
+// Isolation is what a caller adds to a run whose local service it has started itself.
+type Isolation struct {
+	// Session is the caller's, who closes it. With it, no stand-in starts for the run.
+	Session *process.Session
+	// Env is added to the environment of the sidecar and of the local service, but not of the app.
+	Env []string
+	// Args are added to the arguments of the sidecar.
+	Args []string
+}
+
+// Group is apps that run beside their caller, with their output only in the logs.
+type Group struct {
+	// Failed gets an error for each app that cannot start, or fails before Stop.
+	Failed <-chan error
+
+	failed   chan error
+	ids      []string
+	signals  chan os.Signal
+	allUp    chan struct{}
+	finished chan struct{}
+	err      error // valid after finished is closed
+
+	mu   sync.Mutex
+	runs map[string]*run
+	gone map[string]bool
+}
+
+// Member describes an app of a Group that has started.
+type Member struct {
+	AppID              string
+	HTTPPort, GRPCPort int
+	// Env is the environment that the app gets.
+	Env []string
+	// LastLines are the last lines of the app's output.
+	LastLines []string
+}
+
+// StartGroup starts apps as RunTogether does, and returns at once. warn prints a line. Call Stop.
+func StartGroup(ctx context.Context, apps []RunOptions, warn func(format string, args ...any)) (*Group, error) {
+	g := &Group{
+		failed: make(chan error, len(apps)), signals: make(chan os.Signal, 2), allUp: make(chan struct{}), finished: make(chan struct{}),
+		runs: make(map[string]*run), gone: make(map[string]bool),
+	}
+	g.Failed = g.failed
+	for i := range apps {
+		if err := apps[i].Complete(); err != nil {
+			return nil, fmt.Errorf("app %s: %w", apps[i].AppID, err)
+		}
+		g.ids = append(g.ids, apps[i].AppID)
+	}
+	s := Streams{Out: io.Discard, Err: io.Discard, Signals: g.signals, Report: warnings(warn)}
+	t := &together{Streams: s, console: new(logs.Console), voice: g, stopFiles: true}
+	go func() {
+		defer close(g.finished)
+		g.err = t.run(context.WithoutCancel(ctx), apps)
+	}()
+	return g, nil
+}
+
+// Await returns when all apps can be called and their sidecars are ready. An app without a command may listen later.
+func (g *Group) Await(ctx context.Context) error {
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	for up, again := g.allUp, (<-chan time.Time)(nil); ; up = nil {
+		select {
+		case <-up:
+		case <-again:
+		case err := <-g.failed:
+			return err
+		case <-g.finished:
+			select {
+			case err := <-g.failed:
+				return err
+			default:
+				return errors.Join(g.err, errors.New("the apps have ended before they were ready"))
+			}
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %s", context.Cause(ctx), g.unready(context.WithoutCancel(ctx), &client))
+		}
+		if g.unready(ctx, &client) == "" {
+			return nil
+		}
+		again = time.After(5 * time.Millisecond)
+	}
+}
+
+// unready says why the first app is not ready, or returns "".
+func (g *Group) unready(ctx context.Context, client *http.Client) string {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	for _, id := range g.ids {
+		g.mu.Lock()
+		r, gone := g.runs[id], g.gone[id]
+		g.mu.Unlock()
+		switch {
+		case gone:
+			continue
+		case r == nil, !r.wasUp.Load() && r.AppPort == 0:
+			return "the app " + id + " has not started"
+		case !r.wasUp.Load():
+			return fmt.Sprintf("the app %s does not listen on port %d, which it gets in APP_PORT", id, r.AppPort)
+		}
+		url := "http://" + r.api.Address + "/v1.0/healthz"
+		if len(r.Command) == 0 && r.AppPort > 0 {
+			url += "/outbound"
+		}
+		if err := healthAt(ctx, client, url); err != nil {
+			return fmt.Sprintf("the sidecar of %s is not ready: %v", id, err)
+		}
+	}
+	return ""
+}
+
+func healthAt(ctx context.Context, client *http.Client, url string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	res, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode < http.StatusMultipleChoices {
+		return nil
+	}
+	text, _ := io.ReadAll(io.LimitReader(res.Body, 4<<10)) // it only explains the status
+	return errors.New(strings.TrimSpace(string(text)))
+}
+
+// Members returns the apps that have started, in their order.
+func (g *Group) Members() []Member {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var all []Member
+	for _, id := range g.ids {
+		if r := g.runs[id]; r != nil {
+			r.lastLock.Lock()
+			all = append(all, Member{AppID: id, HTTPPort: r.ports.http, GRPCPort: r.ports.grpc, Env: r.appEnv(r.ports), LastLines: slices.Clone(r.lastLines)})
+			r.lastLock.Unlock()
+		}
+	}
+	return all
+}
+
+// Stop ends the apps and their sidecars: without grace from the time when ctx ends.
+func (g *Group) Stop(ctx context.Context) {
+	g.signals <- os.Interrupt
+	select {
+	case <-g.finished:
+	case <-ctx.Done():
+		g.signals <- os.Interrupt
+		<-g.finished
+	}
+}
+
+func (g *Group) introduce(r *run, _ int) {
+	r.label = r.AppID + ": "
+	r.appPrefix, r.sidecarPrefix = "== APP - "+r.AppID+" == ", "== DAPR - "+r.AppID+" == "
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.runs[r.AppID] = r
+}
+
+func (*Group) sidecarStarted(*run, bool) {}
+
+func (g *Group) up(_ *run, last bool) {
+	if last {
+		close(g.allUp)
+	}
+}
+
+func (g *Group) notStarted(appID string, err error) {
+	g.failed <- fmt.Errorf("the app %s did not start: %w", appID, err)
+}
+
+func (g *Group) ended(r *run, result result, request *stopRequest) {
+	switch {
+	case request != nil:
+	case result.err != nil:
+		g.failed <- fmt.Errorf("app %s: %w", r.AppID, result.err)
+	case result.code != 0:
+		g.failed <- fmt.Errorf("the app %s exited with code %d", r.AppID, result.code)
+	default:
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.gone[r.AppID] = true
+	}
+}
+
+// warnings is a Reporter that prints only warnings and failures.
+type warnings func(format string, args ...any)
+
+func (warnings) Info(string, ...any)                  {}
+func (warnings) Success(string, ...any)               {}
+func (w warnings) Warning(format string, args ...any) { w(format, args...) }
+func (w warnings) Failure(format string, args ...any) { w(format, args...) }
