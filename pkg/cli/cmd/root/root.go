@@ -35,6 +35,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/status"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/stop"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/subscribe"
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/testcmd"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/topics"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/trace"
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/uninstall"
@@ -107,6 +108,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	)
 	add(cmd, groupApps,
 		run.NewCmdRun(f),
+		testcmd.NewCmdTest(f),
 		lint.NewCmdLint(f),
 		list.NewCmdList(f),
 		dashboard.NewCmdDashboard(f),

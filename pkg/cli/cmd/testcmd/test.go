@@ -1,0 +1,214 @@
+// Package testcmd implements "dapr test" and its subcommands.
+package testcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/runfile"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/cli/testworld"
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/system/pathflag"
+)
+
+type options struct {
+	*cmdutil.Factory
+
+	world   testworld.Options
+	runFile string
+	// own describes the sidecar of the command, and ownFlags has the flags that were given for it.
+	own      runner.RunOptions
+	ownFlags []string
+}
+
+// NewCmdTest returns the command "dapr test".
+func NewCmdTest(f *cmdutil.Factory) *cobra.Command {
+	opts := &options{Factory: f}
+	cmd := &cobra.Command{
+		Use:   "test [flags] -- COMMAND [ARG]...",
+		Short: "Run tests against apps in a fresh world, with a clock that can jump",
+		Long: `Start apps and their sidecars with their own broker, stores, scheduler and ports, wait
+until all are ready, run COMMAND, and stop everything. The exit code is that of COMMAND.
+
+State stores, brokers, locks and configuration stores are replaced by empty local ones.
+Other components, such as bindings and secret stores, are real.
+
+COMMAND has a sidecar of its own, in DAPR_HTTP_PORT and DAPR_GRPC_PORT. The sidecar of
+an app such as shop is in DAPR_TEST_HTTP_SHOP and DAPR_TEST_GRPC_SHOP. Commands such as
+"dapr invoke" and "dapr state" see the apps of the test run.
+
+COMMAND can advance the clock, wait until nothing runs, read what has happened, reset the
+data and inject faults: with the subcommands, or over HTTP at DAPR_TEST_URL with the bearer
+token in DAPR_TEST_TOKEN. The clock of the apps themselves does not change.`,
+		Example: `  # Test the apps of the file dapr.yaml in this folder
+  dapr test -f . -- npm test
+
+  # Give tests one sidecar
+  dapr test --app-id shop -- go test ./...`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case len(args) == 0:
+				return cmdutil.FlagErrorf(`the command of the tests is missing, as in "dapr test -f . -- npm test"`)
+			case cmd.ArgsLenAtDash() != 0:
+				return cmdutil.FlagErrorf(`%q is no subcommand; write -- before the command of the tests`, args[0])
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if opts.world.StartTimeout <= 0 {
+				return cmdutil.FlagErrorf("--start-timeout %s must be more than 0", opts.world.StartTimeout)
+			}
+			opts.world.Command, opts.own.FreeAppPort = args, opts.own.AppPort == 0
+			opts.ownFlags = slices.DeleteFunc([]string{"app-port", "app-protocol", "config", "resources-path"}, func(name string) bool { return !cmd.Flags().Changed(name) })
+			return opts.run(cmd.Context())
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Start the apps of this run file: a file, or a folder that has a dapr.yaml")
+	flags.StringVarP(&opts.own.AppID, "app-id", "a", "test", "Id of the command's sidecar; with the id of an app in the run file, it shares that app's")
+	flags.IntVarP(&opts.own.AppPort, "app-port", "p", -1, "Port that the command listens on; 0 is a free one, which it gets in APP_PORT; -1 is none")
+	cmdutil.EnumVar(cmd, &opts.own.AppProtocol, "app-protocol", "P", "http", "Protocol of that port", runner.AppProtocols()...)
+	flags.StringVarP(&opts.own.Config, "config", "c", "", "File with the Configuration of the command's sidecar (default: that of the first app, or ~/.dapr/config.yaml)")
+	pathflag.Var(flags, &opts.own.ResourcesPaths, "resources-path", "Folder with the resources of the command's sidecar; repeatable (default: those of the first app, or ~/.dapr/components)")
+	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a component that is not replaced; repeatable")
+	flags.BoolVar(&opts.world.Keep, "keep", false, `Keep the data and the logs, for "dapr dashboard --kept"`)
+	flags.BoolVar(&opts.world.SkipTime, "skip-time", false, "Advance the clock while a client waits for a workflow and no activity runs")
+	flags.BoolVar(&opts.world.FixedAppPorts, "fixed-app-ports", false, "Keep each appPort of the run file, for apps that do not read APP_PORT")
+	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Time in which the apps must get ready")
+	cmdutil.CommandLineOnly(flags, "real") // a forgotten variable must not lead a test to a real database
+	cmd.AddCommand(subcommands(f)...)
+	return cmd
+}
+
+// line returns a function that prints a status line. The standard output belongs to the command.
+func (opts *options) line(kind cmdutil.Status) func(string, ...any) {
+	return func(format string, args ...any) { opts.Status.Linef(opts.IOStreams.ErrOut, kind, format, args...) }
+}
+
+func (opts *options) run(ctx context.Context) error {
+	o := &opts.world
+	if _, err := exec.LookPath(o.Command[0]); err != nil {
+		return fmt.Errorf("the command %q cannot be run: %w", o.Command[0], errors.Unwrap(err))
+	}
+	o.Info, o.Warn = opts.line(cmdutil.Info), opts.line(cmdutil.Warning)
+	var err error
+	if o.Apps, err = opts.apps(ctx); err != nil {
+		return err
+	}
+	o.AppID, o.Env, o.Signals = opts.own.AppID, opts.Env, opts.TakeSignals()
+	o.In, _ = opts.IOStreams.In.(*os.File)
+	o.InTerminal, o.Out, o.Err = opts.IOStreams.IsStdinTTY(), opts.IOStreams.Out, opts.IOStreams.ErrOut
+
+	begun := time.Now()
+	result, err := testworld.Run(context.WithoutCancel(ctx), o)
+	for _, s := range result.Report {
+		text := printable.Sprintf("%s:", s.Title)
+		for _, line := range s.Lines {
+			text += printable.Sprintf("\n  %s", line)
+		}
+		o.Info("%s", printable.Lines(text))
+	}
+	if result.Kept != "" {
+		o.Info("The data is kept. To see it: dapr dashboard --kept --runtime-path %s", result.Kept)
+	}
+	switch {
+	case err != nil, result.Interrupted:
+		return &cmdutil.ExitError{Code: max(result.Code, 1), Err: err}
+	case result.Code != 0:
+		return &cmdutil.ExitError{Code: result.Code, Err: fmt.Errorf("the command exited with code %d", result.Code)}
+	}
+	opts.line(cmdutil.Success)("Passed in %s", time.Since(begun).Round(time.Millisecond))
+	return nil
+}
+
+// apps returns the apps of the run file and that of the command, as "dapr run" would start them.
+func (opts *options) apps(ctx context.Context) ([]runner.RunOptions, error) {
+	l, err := opts.Layout()
+	if err != nil {
+		return nil, err
+	}
+	executable, err := opts.Executable()
+	if err != nil {
+		return nil, err
+	}
+	daprd, err := opts.sidecar(ctx, l) // first, because it may install the default components
+	if err != nil {
+		return nil, err
+	}
+	apps, err := opts.fileApps(l)
+	if err != nil {
+		return nil, err
+	}
+	own := opts.own
+	if !slices.ContainsFunc(apps, func(app runner.RunOptions) bool { return app.AppID == own.AppID }) {
+		if own.Layout = l; len(apps) > 0 {
+			if own.Config != "" { // the sidecar may run in the folder of the app
+				if own.Config, err = filepath.Abs(own.Config); err != nil {
+					return nil, err
+				}
+			}
+			if own.Config = cmp.Or(own.Config, apps[0].Config); len(own.ResourcesPaths) == 0 {
+				own.ResourcesPaths, own.Dir = apps[0].ResourcesPaths, apps[0].Dir // they may have relative paths
+			}
+		}
+		if err := own.Complete(); err != nil {
+			return nil, err
+		}
+		apps = append(apps, own)
+	} else if len(opts.ownFlags) > 0 {
+		return nil, cmdutil.FlagErrorf("the run file describes the app %s: leave out --%s, or choose another --app-id", own.AppID, opts.ownFlags[0])
+	}
+	for i := range apps {
+		app := &apps[i]
+		app.Watchdog, app.Daprd, app.Env = []string{executable, watchdog.Name}, daprd, slices.Concat(opts.Env, app.Env)
+	}
+	return apps, nil
+}
+
+func (opts *options) fileApps(l layout.Layout) (apps []runner.RunOptions, err error) {
+	if opts.runFile == "" {
+		return nil, nil
+	}
+	file, err := opts.RunFile(opts.runFile).Read(func(app *runfile.App) error {
+		app.Layout = l
+		return app.Complete()
+	})
+	if file != nil {
+		for _, w := range file.Warnings {
+			opts.world.Warn("%s", w)
+		}
+		for _, app := range file.Apps {
+			apps = append(apps, app.RunOptions)
+		}
+	}
+	return apps, err
+}
+
+// sidecar returns the sidecar's program. It installs the runtime first if needed.
+func (opts *options) sidecar(ctx context.Context, l layout.Layout) (string, error) {
+	source, err := opts.Source()
+	if err != nil {
+		return "", err
+	}
+	if !install.Initialised(l) {
+		if _, err := install.Init(ctx, l, source, install.InitOptions{}); err != nil {
+			return "", err
+		}
+		opts.world.Info("Installed the runtime in %s, as \"dapr init\" does", l.Root)
+	}
+	return install.FindDaprd(ctx, l, source)
+}

@@ -1,0 +1,48 @@
+package testworld
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/testops"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// handleOperations adds the routes for faults, for what has happened, and for the reset.
+func handleOperations(mux *http.ServeMux, ops *testops.Ops) {
+	handle(mux, "POST /faults", func(r *http.Request, f testapi.Fault) (any, error) { return struct{}{}, ops.Inject(r.Context(), f) })
+	handle(mux, "DELETE /faults", func(r *http.Request, _ struct{}) (any, error) { return struct{}{}, ops.ClearFaults(r.Context()) })
+	handle(mux, "POST /reset", func(r *http.Request, in Wait) (any, error) {
+		timeout, err := in.timeout()
+		if err != nil {
+			return nil, err
+		}
+		return struct{}{}, ops.Reset(r.Context(), timeout)
+	})
+	handle(mux, "GET /events", func(r *http.Request, _ struct{}) (any, error) {
+		if err := onlyParameters(r, "app", "pubsub", "topic"); err != nil {
+			return nil, err
+		}
+		q := r.URL.Query()
+		return ops.Events(r.Context(), testops.EventFilter{App: q.Get("app"), Pubsub: q.Get("pubsub"), Topic: q.Get("topic")})
+	})
+	handle(mux, "GET /calls", func(r *http.Request, _ struct{}) (any, error) {
+		if err := onlyParameters(r, "from", "to"); err != nil {
+			return nil, err
+		}
+		q := r.URL.Query()
+		return ops.Calls(r.Context(), testops.CallFilter{From: q.Get("from"), To: q.Get("to")})
+	})
+}
+
+// onlyParameters refuses other parameters, because a misspelt filter would select everything.
+func onlyParameters(r *http.Request, known ...string) error {
+	for name := range r.URL.Query() {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("%w: the parameter %q is not known: use %s", errInput, name, strings.Join(known, ", "))
+		}
+	}
+	return nil
+}
