@@ -149,6 +149,9 @@ func (b *bench) measure(ctx context.Context) (_ *report, err error) {
 	if err := b.measureWorkflows(ctx, r, groups); err != nil {
 		return nil, err
 	}
+	if err := b.measureTestRun(ctx, r); err != nil {
+		return nil, err
+	}
 	for _, s := range sidecars {
 		m, err := memoryOf(s.pid())
 		if err != nil {

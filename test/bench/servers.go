@@ -38,6 +38,8 @@ func serve(ctx context.Context, role, target string, out io.Writer) error {
 			return err
 		}
 		return flows.Work(ctx, target, io.Discard)
+	case "test":
+		return insideTestRun(ctx, out)
 	case "proxy":
 		u, err := url.Parse(target)
 		if err != nil {
@@ -45,7 +47,7 @@ func serve(ctx context.Context, role, target string, out io.Writer) error {
 		}
 		handler = reverseProxy(u)
 	default:
-		return fmt.Errorf("-role: %q is not app, actors, bare, proxy or worker", role)
+		return fmt.Errorf("-role: %q is not app, actors, bare, proxy, test or worker", role)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
