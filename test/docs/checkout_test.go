@@ -3,8 +3,13 @@
 package docs
 
 import (
+	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestAnOrderOfCheckoutIsOneTrace(t *testing.T) {
@@ -17,4 +22,37 @@ func TestAnOrderOfCheckoutIsOneTrace(t *testing.T) {
 	p.folder = filepath.Join(p.home, "dapr", "samples", "checkout")
 	p.addSDKs(t)
 	p.run(t, readPage(t, path))
+}
+
+func TestTheTestsOfCheckoutPassThreeAtATime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	t.Parallel()
+	p := newPage(t, filepath.Join(root, "samples", "checkout", "README.md"))
+	p.folder = filepath.Join(p.home, "dapr", "samples", "checkout")
+	p.addSDKs(t)
+	bin, err := programFolder()
+	require.NoError(t, err)
+	dapr := func(args ...string) (string, error) {
+		cmd := exec.Command(filepath.Join(bin, "dapr"), args...)
+		cmd.Dir, cmd.Env = p.folder, p.env
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	out, err := dapr("init")
+	require.NoError(t, err, out)
+	var runs sync.WaitGroup
+	for passed, command := range map[string][]string{
+		`pass 3\b`:      {"node", "--test", "tests/checkout.test.mjs"},
+		`(?m)^ok\s`:     {"go", "test", "-count=1", "tests/checkout_test.go"},
+		`Ran 3 tests\b`: {"python3", "tests/test_checkout.py"},
+	} {
+		runs.Go(func() {
+			out, err := dapr(append([]string{"test", "-f", ".", "--start-timeout", "10m", "--"}, command...)...)
+			assert.NoError(t, err, out)
+			assert.Regexp(t, passed, out)
+		})
+	}
+	runs.Wait()
 }
