@@ -216,6 +216,13 @@ homebrew_casks:
       - man/man1/dapr-status.1
       - man/man1/dapr-stop.1
       - man/man1/dapr-subscribe.1
+      - man/man1/dapr-test-advance.1
+      - man/man1/dapr-test-calls.1
+      - man/man1/dapr-test-events.1
+      - man/man1/dapr-test-fault.1
+      - man/man1/dapr-test-quiet.1
+      - man/man1/dapr-test-reset.1
+      - man/man1/dapr-test.1
       - man/man1/dapr-topics-peek.1
       - man/man1/dapr-topics-purge.1
       - man/man1/dapr-topics-replay.1
