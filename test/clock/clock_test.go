@@ -45,6 +45,8 @@ type apps struct {
 	workflows  *client.TaskHubGrpcClient
 	// proceed ends the activity "held".
 	proceed chan struct{}
+	// held gets a value when that activity begins, if it has room.
+	held chan struct{}
 }
 
 func TestWorld(t *testing.T) {
@@ -111,6 +113,10 @@ func (a *apps) work(t *testing.T) {
 		return true, nil
 	}))
 	require.NoError(t, r.AddActivityN("held", func(task.ActivityContext) (any, error) {
+		select {
+		case a.held <- struct{}{}:
+		default:
+		}
 		select {
 		case <-a.proceed:
 		case <-t.Context().Done():

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/dapr/durabletask-go/api"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -54,7 +56,7 @@ type tested struct {
 func TestFaultsRecordsAndReset(t *testing.T) {
 	w := newWorld(t)
 	a := tested{Ops: testops.New(w.api, w.Clock), apps: &apps{
-		world: w, proceed: make(chan struct{}),
+		world: w, proceed: make(chan struct{}), held: make(chan struct{}, 1),
 		shop: w.start(t, given{id: "shop", subscriptions: subscriptions("ping") + "," + ordered}),
 		mail: w.start(t, given{id: "mail", subscriptions: subscriptions("pong", "saved") + "," + buried, resources: policies}),
 	}}
@@ -64,7 +66,7 @@ func TestFaultsRecordsAndReset(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"declared retries repeat a failed call", a.failingCalls},
-		{"a proxied call fails", a.failingProxy},
+		{"gRPC calls fail", a.failingGRPC},
 		{"a declared time-out ends a delay", a.delays},
 		{"all sidecars share the count of a component", a.failingStore},
 		{"a failed event becomes a dead letter", a.failingEvents},
@@ -75,6 +77,8 @@ func TestFaultsRecordsAndReset(t *testing.T) {
 		{"a reset leaves nothing", a.resetAll},
 		{"a reset ends failing events and delays", a.resetTrouble},
 		{"a reset waits for the app", a.resetBusy},
+		{"a reset waits for an activity", a.resetActivity},
+		{"a new sidecar has the faults, and no event from before a reset", a.lateSidecar},
 	} {
 		w.quiet(t)
 		a.reset(t)
@@ -145,11 +149,18 @@ func (a tested) failingCalls(t *testing.T) {
 	do(t, a.mail, "POST", pay, "")
 }
 
-func (a tested) failingProxy(t *testing.T) {
+func (a tested) failingGRPC(t *testing.T) {
 	a.inject(t, testapi.Fault{App: "mail", Kind: testapi.Error, Status: 503, Count: 1})
 	err := a.shop.Conn.Invoke(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "mail"), "/mail.Mail/Send", new(emptypb.Empty), new(emptypb.Empty))
 	assert.Equal(t, codes.Unavailable, status.Code(err))
 	assert.Equal(t, []string{"shop>mail  mail.Mail/Send() 14 true"}, a.calls(t, testops.CallFilter{}))
+
+	a.inject(t, testapi.Fault{App: "mail", Name: "send", Kind: testapi.Error, Status: 404, Count: 1})
+	_, err = runtimev1.NewDaprClient(a.shop.Conn).InvokeService(t.Context(), &runtimev1.InvokeServiceRequest{
+		Id: "mail", Message: &commonv1.InvokeRequest{Method: "send", HttpExtension: &commonv1.HTTPExtension{Verb: commonv1.HTTPExtension_POST}},
+	})
+	assert.Equal(t, codes.NotFound, status.Code(err))
+	assert.Empty(t, a.take())
 }
 
 func (a tested) delays(t *testing.T) {
@@ -312,10 +323,24 @@ func (a tested) resetAll(t *testing.T) {
 		a.advance(t, day)
 		assert.Empty(t, a.take())
 	}
-	late := a.start(t, given{id: "late", subscriptions: subscriptions("pong")})
+}
+
+func (a tested) lateSidecar(t *testing.T) {
+	do(t, a.shop, "POST", "/v1.0/publish/events/old", "1")
+	a.reset(t)
+	a.inject(t, testapi.Fault{Component: "store", Kind: testapi.Error, Count: 1})
+	late := a.start(t, given{id: "late", subscriptions: subscriptions("old"), resources: component("tick", "bindings.cron", "schedule=@every 2h")})
 	defer late.Kill()
 	a.quiet(t)
-	assert.Empty(t, a.take(), "the broker has no old events")
+	assert.Empty(t, a.take())
+	assert.Equal(t, 500, late.Call("GET", "/v1.0/state/store/k", "").Status)
+
+	a.inject(t, testapi.Fault{App: "late", Name: "tick", Kind: testapi.Error, Count: 1})
+	a.inject(t, testapi.Fault{Component: "tick", Kind: testapi.Duplicate, Count: 1})
+	a.advance(t, 3*time.Hour)
+	assert.Empty(t, a.take())
+	a.advance(t, 2*time.Hour)
+	assert.Equal(t, []string{"late /tick", "late /tick"}, a.take())
 }
 
 func (a tested) resetTrouble(t *testing.T) {
@@ -368,4 +393,16 @@ func (a tested) resetBusy(t *testing.T) {
 	a.advance(t, day)
 	assert.Equal(t, []string{"shop /ping"}, a.take())
 	assert.Empty(t, do(t, a.shop, "GET", "/v1.0/state/store/late", ""))
+}
+
+func (a tested) resetActivity(t *testing.T) {
+	id := a.run(t, "holding", nil)
+	rig.Next(t, a.held)
+	err := a.Reset(t.Context(), 50*time.Millisecond)
+	require.ErrorIs(t, err, testclock.ErrBusy)
+	require.ErrorContains(t, err, "of the workflow instance "+string(id)+" runs")
+	close(a.proceed)
+	a.reset(t)
+	a.quiet(t)
+	assert.Empty(t, a.status(t, id))
 }
