@@ -173,7 +173,10 @@ func (r *testRun) start(asked context.Context) error {
 	if r.group, err = runner.StartGroup(ctx, apps, r.o.Warn); err != nil {
 		return err
 	}
-	return r.group.Await(ctx)
+	if err = r.group.Await(ctx); errors.Is(err, runner.ErrNotListening) && !r.o.FixedAppPorts {
+		return fmt.Errorf("%w; if its port is always that of the run file, use --fixed-app-ports", err)
+	}
+	return err
 }
 
 // commandEnv returns the environment of the command's own app, and the addresses of all sidecars.

@@ -16,6 +16,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 )
 
+// ErrNotListening is in the error of Group.Await if an app has not opened its port.
+var ErrNotListening = errors.New("does not listen")
+
 // Isolation is what a caller adds to a run whose local service it has started itself.
 type Isolation struct {
 	// Session is the caller's, who closes it. With it, no stand-in starts for the run.
@@ -92,17 +95,20 @@ func (g *Group) Await(ctx context.Context) error {
 				return errors.Join(g.err, errors.New("the apps have ended before they were ready"))
 			}
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %s", context.Cause(ctx), g.unready(context.WithoutCancel(ctx), &client))
+			if err := g.unready(context.WithoutCancel(ctx), &client); err != nil {
+				return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+			}
+			return context.Cause(ctx)
 		}
-		if g.unready(ctx, &client) == "" {
+		if g.unready(ctx, &client) == nil {
 			return nil
 		}
 		again = time.After(5 * time.Millisecond)
 	}
 }
 
-// unready says why the first app is not ready, or returns "".
-func (g *Group) unready(ctx context.Context, client *http.Client) string {
+// unready says why the first app is not ready, or returns nil.
+func (g *Group) unready(ctx context.Context, client *http.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for _, id := range g.ids {
@@ -113,19 +119,19 @@ func (g *Group) unready(ctx context.Context, client *http.Client) string {
 		case gone:
 			continue
 		case r == nil, !r.wasUp.Load() && r.AppPort == 0:
-			return "the app " + id + " has not started"
+			return fmt.Errorf("the app %s has not started", id)
 		case !r.wasUp.Load():
-			return fmt.Sprintf("the app %s does not listen on port %d, which it gets in APP_PORT", id, r.AppPort)
+			return fmt.Errorf("the app %s %w on port %d, which it gets in APP_PORT", id, ErrNotListening, r.AppPort)
 		}
 		url := "http://" + r.api.Address + "/v1.0/healthz"
 		if len(r.Command) == 0 && r.AppPort > 0 {
 			url += "/outbound"
 		}
 		if err := healthAt(ctx, client, url); err != nil {
-			return fmt.Sprintf("the sidecar of %s is not ready: %v", id, err)
+			return fmt.Errorf("the sidecar of %s is not ready: %w", id, err)
 		}
 	}
-	return ""
+	return nil
 }
 
 func healthAt(ctx context.Context, client *http.Client, url string) error {

@@ -337,7 +337,10 @@ func (r *run) output(prefix, style string, screen io.Writer, log *logs.File) *lo
 // awaitSidecar waits until the sidecar is ready. If components are not ready after
 // readyTimeout, the app starts without them, because it may not need them.
 func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
-	begun := time.Now()
+	begun, patience := time.Now(), readyTimeout
+	if r.Isolation.Session != nil { // a test must not depend on how busy the machine is
+		patience = sidecarapi.AnswerTimeout
+	}
 	for {
 		ready, reason, err := r.api.Outbound(ctx)
 		waited := time.Since(begun)
@@ -348,7 +351,7 @@ func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
 			return false, context.Cause(ctx)
 		case ready:
 			return true, nil
-		case err == nil && waited > readyTimeout:
+		case err == nil && waited > patience:
 			r.warn("Dapr sidecar is up, but not ready: " + reason)
 			return false, nil
 		case waited > sidecarapi.AnswerTimeout:
