@@ -19,7 +19,7 @@ const reservation = (id) => call(`${DAPR_TEST_HTTP_SHOP}/v1.0/state/statestore/r
 
 async function order(id, count) {
   await call(`http://127.0.0.1:${DAPR_HTTP_PORT}/v1.0/invoke/shop/method/orders`, { id, item: "hat", count });
-  await world("/quiet", {});
+  await world("/quiet", { timeout: "2m" });
 }
 
 beforeEach(() => world("/reset", {}));

@@ -1,6 +1,6 @@
 //go:build ignore
 
-// Run in the folder above: dapr test -f . -- go test -count=1 tests/checkout_test.go
+// Package tests tests the sample. Run in the folder above: dapr test -f . -- go test -count=1 tests/checkout_test.go
 package tests
 
 import (
@@ -51,7 +51,7 @@ func TestAnEventThatArrivesTwiceLeavesTheSameReceipt(t *testing.T) {
 func order(t *testing.T, id string, count int) {
 	t.Helper()
 	call(t, own+"/invoke/shop/method/orders", fmt.Sprintf(`{"id": %q, "item": "hat", "count": %d}`, id, count))
-	call(t, world+"/quiet", "{}")
+	call(t, world+"/quiet", `{"timeout": "2m"}`)
 }
 
 // expect checks how often an answer has a text.

@@ -23,7 +23,7 @@ def world(path: str, data: object = None) -> dict:
 
 def order(order_id: str, count: int) -> None:
     call(f"{OWN}/invoke/shop/method/orders", {"id": order_id, "item": "hat", "count": count})
-    world("/quiet", {})
+    world("/quiet", {"timeout": "2m"})
 
 
 def status(order_id: str) -> str:
