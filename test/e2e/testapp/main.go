@@ -88,8 +88,8 @@ func main() {
 			work()
 		case "actors": // before "serve"
 			hostCounters()
-		case "workflows":
-			runWorkflows()
+		case "workflows", "month":
+			map[string]func(){"workflows": runWorkflows, "month": sleepAMonth}[verb]()
 		case "serve":
 			serve()
 		default:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/dapr/durabletask-go/workflow"
 	"google.golang.org/grpc"
@@ -46,4 +47,23 @@ func runWorkflows() {
 	check(err)
 	check(workflow.NewClient(conn).StartWorker(context.Background(), r))
 	fmt.Println("working")
+}
+
+// sleepAMonth starts a workflow that sleeps for 30 days, and waits for its end.
+func sleepAMonth() {
+	r := workflow.NewRegistry()
+	check(r.AddWorkflowN("sleep", func(ctx *workflow.WorkflowContext) (any, error) {
+		return nil, ctx.CreateTimer(30 * 24 * time.Hour).Await(nil)
+	}))
+	conn, err := grpc.NewClient("127.0.0.1:"+os.Getenv("DAPR_GRPC_PORT"), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	check(err)
+	client := workflow.NewClient(conn)
+	check(client.StartWorker(context.Background(), r))
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	id, err := client.ScheduleWorkflow(ctx, "sleep")
+	check(err)
+	_, err = client.WaitForWorkflowCompletion(ctx, id)
+	check(err)
+	fmt.Println("woke up")
 }
