@@ -212,7 +212,7 @@ func parse(t *testing.T, line string, complete bool) error {
 		return nil
 	case err != nil:
 		return err
-	case cmd.HasSubCommands() && cmd.HasParent() && len(cmd.Flags().Args()) > 0:
+	case cmd.HasSubCommands() && cmd.HasParent() && len(cmd.Flags().Args()) > 0 && cmd.ArgsLenAtDash() != 0:
 		return fmt.Errorf("unknown command %q for %q", cmd.Flags().Arg(0), cmd.CommandPath())
 	case complete:
 		return cmd.ValidateArgs(cmd.Flags().Args())
