@@ -140,18 +140,19 @@ func TestEventsOfAnInstanceThatEnds(t *testing.T) {
 func TestEventsOfAnInstanceThatRuns(t *testing.T) {
 	t.Parallel()
 	server := servers.Redis(t)
-	d := open(t, server, "3s")
+	d := open(t, server, longestLease.String())
 	first, _ := subscribe(t, d, false)
 	publish(t, d, "failed", "failed too", "running")
 	require.NoError(t, first().Postpone(time.Hour))
 	require.NoError(t, first().Postpone(time.Hour))
 	require.Equal(t, "running", string(first().Data))
 
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+	ctx, cancel := context.WithCancel(t.Context()) // a deadline would reach the socket, and be its error
 	defer cancel()
-	events, end, err := open(t, server, "3s").Receive(ctx, contrib.SubscribeRequest{Topic: "t"}, false)
+	events, end, err := open(t, server, longestLease.String()).Receive(ctx, contrib.SubscribeRequest{Topic: "t"}, false)
 	require.NoError(t, err)
 	defer end()
+	defer time.AfterFunc(longestLease+time.Second, cancel).Stop()
 	for event, err := range events {
 		require.NoError(t, err)
 		t.Fatalf("the second instance has taken %q", event.Data)
