@@ -20,14 +20,14 @@ import (
 // only from localhost by default.
 const mirror = "127.0.0.1:5000/mirror"
 
-// TestAirGapped installs from a registry that only the cluster can reach.
+// TestAirGapped installs from a registry that only the cluster can reach. It must be the first
+// test, so its file has the first name: the node does not pull what it has had under another name.
 func TestAirGapped(t *testing.T) {
 	c := startedCluster(t)
 	probe := c.loadProbe(t)
 	registry := c.startInNode(t, probe, "registry", "127.0.0.1:5000")
 	eventually(t, 20*time.Second, func() error { return registry.says("listening on 127.0.0.1:5000") })
-	c.removeRuntimeImages(t) // of earlier tests
-	require.NotContains(t, c.images(t), "dapr", "the images are not there yet")
+	require.NotContains(t, c.images(t), "dapr", "no test has loaded the image yet")
 
 	// The machine that pushes may be another one than the one that installs.
 	out, err := c.run(t, filepath.Join(c.dir, "in-node"), c.cli, "image", "push", mirror)
