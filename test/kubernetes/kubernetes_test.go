@@ -155,6 +155,9 @@ func (c cluster) load(t *testing.T, archive string) {
 // loadRuntime imports Dapr's image into the node.
 func (c cluster) loadRuntime(t *testing.T) {
 	t.Helper()
+	if strings.Contains(c.images(t), "/dapr:") {
+		return // another test has loaded it
+	}
 	archive := filepath.Join(t.TempDir(), "dapr.tar")
 	c.dapr(t, "image", "save", archive)
 	c.load(t, archive)
