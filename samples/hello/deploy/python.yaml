@@ -13,7 +13,6 @@ spec:
         dapr.io/enabled: "true"
         dapr.io/app-id: "pythonapp"
     spec:
-      terminationGracePeriodSeconds: 2 # the app ignores SIGTERM
       containers:
         - name: python
           image: localhost/hello-python:1

@@ -5,6 +5,7 @@ It sends the order to its own sidecar, which finds the Node app.
 
 import json
 import os
+import signal
 import time
 import urllib.error
 import urllib.request
@@ -38,6 +39,8 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    # The first process of a container ignores SIGTERM unless it has a handler.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         main()
     except KeyboardInterrupt:

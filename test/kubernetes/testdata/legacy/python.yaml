@@ -13,7 +13,7 @@ spec:
         dapr.io/enabled: "true"
         dapr.io/id: "pythonapp"
     spec:
-      terminationGracePeriodSeconds: 2 # it does not care for signals
+      terminationGracePeriodSeconds: 2
       containers:
         - name: python
           image: localhost/hello-python:1
