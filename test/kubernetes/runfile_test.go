@@ -138,8 +138,7 @@ func anotherTerminal(t *testing.T, c cluster, file string) {
 
 func oneCannotStart(t *testing.T, c cluster) {
 	out := c.daprFails(t, "run", "-k", "-f", writeRunFile(t, "localhost/no-such-image:1"))
-	require.Contains(t, out, "start the app pythonapp: not ready in time")
-	require.Contains(t, out, "localhost/no-such-image:1")
+	require.Regexp(t, `start the app pythonapp: pod \S+: the image localhost/no-such-image:1 is not on the node`, out)
 	c.noApps(t)
 
 	file := writeRunFile(t, `""`)

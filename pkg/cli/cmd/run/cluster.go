@@ -2,6 +2,7 @@ package run
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,12 +109,21 @@ func (c *clusterApps) start(ctx context.Context, manifests [][]*unstructured.Uns
 func (c *clusterApps) await(ctx context.Context, app runfile.App) (kubernetes.App, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
+	var hopeless error
 	err := c.cluster.WaitReady(ctx, runfile.Namespace, "app="+app.AppID, kubernetes.Progress{
-		Begin:   func(w kubernetes.Workload) func(error) { return c.opts.Status.Spin("Starting " + w.Name) },
-		Problem: func(t kubernetes.Problem) { c.opts.Status.Warning("%s", t) },
+		Begin: func(w kubernetes.Workload) func(error) { return c.opts.Status.Spin("Starting " + w.Name) },
+		Problem: func(t kubernetes.Problem) {
+			// A pod of an earlier run may have another image.
+			if t.Image == app.Image && (t.Reason == "ErrImageNeverPull" || t.Reason == "InvalidImageName") {
+				hopeless = errors.New(t.String())
+				cancel()
+				return
+			}
+			c.opts.Status.Warning("%s", t)
+		},
 	})
 	if err != nil {
-		return kubernetes.App{}, err
+		return kubernetes.App{}, cmp.Or(hopeless, err)
 	}
 	pod, err := c.cluster.FindApp(ctx, runfile.Namespace, app.AppID, "")
 	if err != nil {

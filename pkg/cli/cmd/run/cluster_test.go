@@ -151,6 +151,28 @@ func TestARunInAClusterThatDoesNotStart(t *testing.T) {
 	require.Empty(t, server.Paths(), "what was made before is gone")
 }
 
+func TestARunInAClusterDoesNotWaitForAnImageThatCannotCome(t *testing.T) {
+	for reason, want := range map[string]string{
+		"ErrImageNeverPull": "the image r/node:1 is not on the node, and its pull policy is Never",
+		"InvalidImageName":  `"r/node:1" is not a valid image name`,
+	} {
+		server := kubetest.New(t)
+		server.Applied = func(_ *unstructured.Unstructured, add func(string, *unstructured.Unstructured)) {
+			for name, image := range map[string]string{"node-1": "r/node:1", "node-old": "r/node:0"} {
+				pod := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Pod", "status": map[string]any{"containerStatuses": []any{
+					map[string]any{"name": "node", "image": image, "state": map[string]any{"waiting": map[string]any{"reason": reason}}},
+				}}}}
+				pod.SetName(name)
+				pod.SetLabels(map[string]string{"app": "node"})
+				add(pods+name, pod)
+			}
+		}
+		_, _, ended := start(t, server, "-k", "-f", runFile(t))
+		require.EqualError(t, <-ended, "start the app node: pod node-1: "+want)
+		require.Equal(t, []string{pods + "node-1", pods + "node-old"}, server.Paths())
+	}
+}
+
 func TestWhatRunInAClusterNeeds(t *testing.T) {
 	server := kubetest.New(t)
 	folder := runFile(t)
