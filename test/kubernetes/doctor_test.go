@@ -190,6 +190,8 @@ func expiringCertificates(t *testing.T, c cluster) {
 	c.kubectl(t, "rollout", "restart", "deployment/doctor")
 	c.kubectl(t, "rollout", "status", "deployment/doctor", "--timeout=60s")
 	c.dapr(t, "mtls", "renew-certificate", "-k", "--valid-until", "365")
+	// The kubelet refreshes the mounted roots when a pod changes, and otherwise after 60 to 90 s.
+	c.kubectl(t, "annotate", "pods", "-n", "dapr-system", "-l", "app=dapr-sidecar-injector", "renewed=true")
 	c.waitHealthy(t)
 
 	c.kubectl(t, "scale", "deployment/dapr-sentry", "-n", "dapr-system", "--replicas=0")
