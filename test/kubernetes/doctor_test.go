@@ -59,14 +59,14 @@ func (c cluster) doctor(t *testing.T, args ...string) findings {
 }
 
 // waitForFinding waits until "dapr doctor -k" reports a finding with the given check,
-// level and text.
+// level and text. An empty level matches all.
 func (c cluster) waitForFinding(t *testing.T, check, level, text string) finding {
 	t.Helper()
 	var seen finding
 	eventually(t, 90*time.Second, func() error {
 		all := c.doctor(t)
 		for _, f := range all.of(check) {
-			if f.Level == level && strings.Contains(f.Found, text) {
+			if (level == "" || f.Level == level) && strings.Contains(f.Found, text) {
 				seen = f
 				return nil
 			}
@@ -208,7 +208,8 @@ func danglingReferences(t *testing.T, c cluster) {
 	c.waitForFinding(t, "resources", "error", `the Component default/nokey reads redisPassword from the Secret "doctor", which has no key "password", only other`)
 	c.waitForFinding(t, "resources", "error", `the Component default/nostore reads secrets from the secret store "vault", which does not exist in its namespace`)
 	c.waitForFinding(t, "resources", "error", "names the Configuration default/no-such-configuration, which does not exist")
-	f := c.waitForFinding(t, "pods", "warning", "the sidecar of the pod default/dangling is not ready")
+	// The level depends on the age of the pod.
+	f := c.waitForFinding(t, "pods", "", "the sidecar of the pod default/dangling is not ready: pod dangling: it ended with exit code 1")
 	require.Contains(t, f.Fix, "dapr logs -k -a dangling -n default -p dangling")
 	c.kubectl(t, "delete", "-f", "testdata/dangling.yaml")
 	c.waitHealthy(t)
