@@ -68,12 +68,11 @@ func failedInit(t *testing.T, c cluster) {
 			[]string{"not ready in time: ", "the image registry.invalid/team/dapr:", "cannot be pulled: failed to pull", "lookup registry.invalid"},
 		},
 		{
-			"no matching node", []string{"--set", "global.nodeSelector.disk=fast"},
-			[]string{"not ready in time: ", "no node can run it: 0/1 nodes are available: 1 node(s) didn't match Pod's node affinity/selector"},
-		},
-		{
-			"a crash", []string{"--set", "dapr_sentry.extraArgs={--nonsense}"},
-			[]string{"not ready in time: ", "it ended with exit code 2", "| sentry: unknown flag --nonsense"},
+			"a crash, and no matching node", []string{"--set", "dapr_sentry.extraArgs={--nonsense}", "--set", "dapr_placement.resources.requests.memory=1Pi"},
+			[]string{
+				"not ready in time: ", "it ended with exit code 2", "| sentry: unknown flag --nonsense",
+				"no node can run it: 0/1 nodes are available: 1 Insufficient memory",
+			},
 		},
 	} {
 		out := c.daprFails(t, append([]string{"init", "-k", "--wait", "--timeout", "15"}, tt.args...)...)
