@@ -247,13 +247,18 @@ func (c cluster) podsIn(t *testing.T, namespace, selector string) []pod {
 func (c cluster) waitForPod(t *testing.T, selector, ready string) pod {
 	t.Helper()
 	var found pod
+	defer func() {
+		if t.Failed() {
+			t.Log(c.explain(t, found))
+		}
+	}()
 	eventually(t, 90*time.Second, func() error {
 		all := c.pods(t, selector)
 		if len(all) != 1 {
 			return fmt.Errorf("%d pods with %s", len(all), selector)
 		}
 		if found = all[0]; found.ready() != ready {
-			return fmt.Errorf("%s is %s: %s", found.Metadata.Name, found.ready(), c.explain(t, found))
+			return fmt.Errorf("%s is %s", found.Metadata.Name, found.ready())
 		}
 		return nil
 	})

@@ -388,11 +388,7 @@ func uninstall(t *testing.T, c cluster) {
 // CustomResourceDefinitions and the apps' Services.
 func (c cluster) nothingLeft(t *testing.T) {
 	t.Helper()
-	for _, kind := range []string{
-		"mutatingwebhookconfigurations", "validatingwebhookconfigurations", "clusterroles", "clusterrolebindings", "priorityclasses",
-	} {
-		require.NotContains(t, c.kubectl(t, "get", kind, "-o", "name"), "dapr", kind)
-	}
+	require.NotContains(t, c.kubectl(t, "get", "mutatingwebhookconfigurations,validatingwebhookconfigurations,clusterroles,clusterrolebindings,priorityclasses", "-o", "name"), "dapr")
 	require.NotContains(t, c.kubectl(t, "get", "roles,rolebindings,secrets,configmaps,leases,deployments,statefulsets,persistentvolumeclaims", "-A", "-o", "name"), "dapr")
 	out, err := c.tryKubectl(t, "get", "namespace", "dapr-system")
 	require.Error(t, err, out)
