@@ -37,10 +37,8 @@ func TestHighAvailability(t *testing.T) {
 		{name: "the control plane is removed", do: l.step(func(t *testing.T, c cluster) { c.dapr(t, "uninstall", "-k", "--all", "--yes") })},
 	})
 	c.nothingLeft(t)
+	c.kubectl(t, "delete", "-f", "testdata/load.yaml", "-f", sample("node"), "-f", sample("redis"))
 	c.endProbe(t)
-	for _, file := range []string{"testdata/load.yaml", sample("node"), sample("redis")} {
-		c.kubectl(t, "delete", "-f", file)
-	}
 	c.kubectl(t, "wait", "--for=delete", "pods", "--all", "--timeout=60s")
 }
 

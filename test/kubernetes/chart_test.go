@@ -46,7 +46,7 @@ func (c cluster) checkInjection(t *testing.T) {
 	c.kubectl(t, "apply", "-f", "testdata/newcomer.yaml")
 	c.waitForPod(t, "app=newcomer", "2/2")
 	require.Regexp(t, `default\s+newcomer\s`, c.dapr(t, "list", "-k"))
-	c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml")
+	c.removeNewcomer(t)
 }
 
 func withHelm(t *testing.T, c cluster) {

@@ -114,8 +114,19 @@ func (c cluster) callFromNewPod(t *testing.T) {
 	c.kubectl(t, "apply", "-f", "testdata/newcomer.yaml")
 	pod := c.waitForPod(t, "app=newcomer", "2/2").Metadata.Name
 	c.kubectl(t, "exec", pod, "-c", "probe", "--", "/probe", "once", "http://localhost:3500/v1.0/invoke/nodeapp/method/order")
+	c.removeNewcomer(t)
+}
+
+// removeNewcomer deletes that app, and waits until its pod cannot be taken for the next one's.
+func (c cluster) removeNewcomer(t *testing.T) {
+	t.Helper()
 	c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml")
-	c.kubectl(t, "wait", "--for=delete", "pod", "-l", "app=newcomer", "--timeout=60s")
+	eventually(t, time.Minute, func() error {
+		if left := c.pods(t, "app=newcomer"); len(left) > 0 {
+			return fmt.Errorf("%s is not being deleted", left[0].Metadata.Name)
+		}
+		return nil
+	})
 }
 
 func deletedTrustBundle(t *testing.T, c cluster) {

@@ -49,8 +49,8 @@ func TestActors(t *testing.T) {
 		}},
 	})
 	c.kubectl(t, "delete", "-f", "testdata/counters.yaml", "-f", sample("redis"))
-	c.kubectl(t, "wait", "--for=delete", "pods", "--all", "--timeout=60s")
 	require.Contains(t, c.dapr(t, "uninstall", "-k", "--all", "--yes"), "Deleted all jobs and reminders")
+	c.kubectl(t, "wait", "--for=delete", "pods", "--all", "--timeout=60s")
 	c.nothingLeft(t)
 }
 
