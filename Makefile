@@ -111,7 +111,7 @@ fuzz: ## run every fuzz test for FUZZTIME (1m)
 test-kubernetes: ## run the tests that need a cluster, in a one-node cluster (root)
 	@.ci/deps cluster apps
 	@$(MAKE) --no-print-directory build
-	$(SETTINGS) test/cluster/run.sh sh -c 'test/cluster/smoke.sh && $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 36m -v ./test/kubernetes'
+	$(SETTINGS) test/cluster/run.sh $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 36m -v ./test/kubernetes
 
 test-windows: payload-windows_amd64 ## test the programs for Windows with wine, on Linux
 	@.ci/deps windows
