@@ -43,6 +43,7 @@ func TestAirGapped(t *testing.T) {
 	}
 	require.NoError(t, registry.says("GET /v2/mirror/dapr/blobs/"), "the node has pulled")
 
+	c.waitForInjector(t)
 	c.kubectl(t, "apply", "-f", "testdata/newcomer.yaml")
 	pod := c.waitForPod(t, "app=newcomer", "2/2")
 	sidecar := c.kubectl(t, "get", "pod", pod.Metadata.Name, "-o", `jsonpath={.spec.initContainers[?(@.name=="daprd")].image}`)

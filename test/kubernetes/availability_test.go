@@ -24,6 +24,7 @@ func TestHighAvailability(t *testing.T) {
 		"--set", "global.mtls.workloadCertTTL=40s", "--set", "dapr_operator.watchInterval=2s")
 	require.NoError(t, c.threeReady(t))
 	stateStore(t, c)
+	c.waitForInjector(t)
 	c.kubectl(t, "apply", "-f", sample("node"))
 	c.waitForPod(t, "app=node", "2/2")
 	l := c.startLoad(t)

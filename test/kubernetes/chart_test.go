@@ -43,6 +43,7 @@ func (c cluster) chart() string { return filepath.Join(c.dir, "dapr_chart.tgz") 
 func (c cluster) checkInjection(t *testing.T) {
 	t.Helper()
 	status(t, c)
+	c.waitForInjector(t)
 	c.kubectl(t, "apply", "-f", "testdata/newcomer.yaml")
 	c.waitForPod(t, "app=newcomer", "2/2")
 	require.Regexp(t, `default\s+newcomer\s`, c.dapr(t, "list", "-k"))

@@ -276,3 +276,16 @@ func (c cluster) explain(t *testing.T, p pod) string {
 	}
 	return b.String()
 }
+
+// waitForInjector waits until a new pod would get a sidecar. The API server reaches an injector
+// only some time after it is ready, when kube-proxy has noticed.
+func (c cluster) waitForInjector(t *testing.T) {
+	t.Helper()
+	eventually(t, time.Minute, func() error {
+		out, err := c.tryKubectl(t, "create", "--dry-run=server", "-f", "testdata/trial.yaml", "-o", "yaml")
+		if err != nil || !strings.Contains(out, "name: daprd\n") {
+			return fmt.Errorf("a new pod gets no sidecar: %s", out)
+		}
+		return nil
+	})
+}

@@ -111,6 +111,7 @@ func secondRenewal(t *testing.T, c cluster) {
 // callFromNewPod starts an app that calls the Node app, whose pod is older.
 func (c cluster) callFromNewPod(t *testing.T) {
 	t.Helper()
+	c.waitForInjector(t)
 	c.kubectl(t, "apply", "-f", "testdata/newcomer.yaml")
 	pod := c.waitForPod(t, "app=newcomer", "2/2").Metadata.Name
 	c.kubectl(t, "exec", pod, "-c", "probe", "--", "/probe", "once", "http://localhost:3500/v1.0/invoke/nodeapp/method/order")

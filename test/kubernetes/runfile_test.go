@@ -21,6 +21,7 @@ func TestRunFile(t *testing.T) {
 	images(t, c)
 	file := writeRunFile(t, "localhost/hello-python:1")
 	c.dapr(t, "init", "-k", "--wait", "--timeout", "120", "--dev")
+	c.waitForInjector(t)
 	c.runSteps(t, []step{
 		{name: "Ctrl-C stops them", do: func(t *testing.T, c cluster) { ctrlC(t, c, file) }},
 		{name: "dapr stop stops them", do: func(t *testing.T, c cluster) { anotherTerminal(t, c, file) }},
