@@ -50,6 +50,19 @@ func (c cluster) checkInjection(t *testing.T) {
 	c.removeNewcomer(t)
 }
 
+// waitForSentryLog waits until sentry logs JSON, or text. After an upgrade the old pod still has
+// a log, and kubectl fails if that pod ends meanwhile.
+func (c cluster) waitForSentryLog(t *testing.T, asJSON bool) {
+	t.Helper()
+	eventually(t, time.Minute, func() error {
+		log, err := c.tryKubectl(t, "logs", "-n", "dapr-system", "-l", "app=dapr-sentry", "--tail=-1")
+		if err != nil || strings.Contains(log, `"level":"info"`) != asJSON {
+			return fmt.Errorf("JSON is expected: %t, but the log is: %s", asJSON, log)
+		}
+		return nil
+	})
+}
+
 func withHelm(t *testing.T, c cluster) {
 	t.Log(c.helm(t, "install", "dapr", c.chart(), "-n", "dapr-system", "--create-namespace", "--wait", "--timeout", "2m"))
 	c.checkInjection(t)
@@ -58,15 +71,9 @@ func withHelm(t *testing.T, c cluster) {
 	// The dapr command and helm can change each other's releases.
 	version := c.services(t)["dapr-operator"].Version
 	c.dapr(t, "upgrade", "-k", "--runtime-version", version, "--timeout", "120", "--set", "global.logAsJson=true")
-	require.Contains(t, c.kubectl(t, "logs", "-n", "dapr-system", "-l", "app=dapr-sentry", "--tail=1"), `"level":"info"`)
+	c.waitForSentryLog(t, true)
 	c.helm(t, "upgrade", "dapr", c.chart(), "-n", "dapr-system", "--reuse-values", "--set", "global.logAsJson=false", "--wait", "--timeout", "2m")
-	// The old pod still writes logs while it ends.
-	eventually(t, 30*time.Second, func() error {
-		if log := c.kubectl(t, "logs", "-n", "dapr-system", "-l", "app=dapr-sentry", "--tail=1"); strings.Contains(log, `"level":"info"`) {
-			return fmt.Errorf("it still logs JSON: %s", log)
-		}
-		return nil
-	})
+	c.waitForSentryLog(t, false)
 	c.checkInjection(t)
 	var history []struct {
 		Revision int

@@ -180,7 +180,7 @@ func apps(t *testing.T, c cluster, folder, route string) {
 	c.waitForPod(t, "app=python", "2/2")
 	c.waitForOrders(t)
 
-	log := c.kubectl(t, "logs", "--selector=app=node", "-c", "node", "--tail=-1")
+	log := c.kubectl(t, "logs", node.Metadata.Name, "-c", "node", "--tail=-1")
 	require.Contains(t, log, "saving orders at "+route+"\n")
 	require.Regexp(t, `Got a new order! Order ID: \d+\nSuccessfully persisted state\.\nGot a new order! Order ID: \d+\nSuccessfully persisted state\.\n`, log)
 	require.NotContains(t, c.kubectl(t, "logs", node.Metadata.Name, "-c", "daprd", "--tail=-1"), "open sesame", "no secret in a log")
@@ -340,7 +340,7 @@ func upgrade(t *testing.T, c cluster) {
 	require.Contains(t, c.dapr(t, "upgrade", "-k", "--runtime-version", version, "--timeout", "240"), "Nothing to do")
 	// Other settings restart every service.
 	c.dapr(t, "upgrade", "-k", "--runtime-version", version, "--timeout", "240", "--set", "global.logAsJson=true")
-	require.Contains(t, c.kubectl(t, "logs", "-n", "dapr-system", "-l", "app=dapr-sentry", "--tail=1"), `"level":"info"`)
+	c.waitForSentryLog(t, true)
 	status(t, c)
 }
 
