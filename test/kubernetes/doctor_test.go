@@ -196,6 +196,8 @@ func expiringCertificates(t *testing.T, c cluster) {
 
 	c.kubectl(t, "scale", "deployment/dapr-sentry", "-n", "dapr-system", "--replicas=0")
 	c.waitForFinding(t, "control-plane", "error", "dapr-sentry is scaled to 0")
+	// Until sentry has ended, it repairs the ConfigMap.
+	c.kubectl(t, "wait", "--for=delete", "pod", "-n", "dapr-system", "-l", "app=dapr-sentry", "--timeout=60s")
 	c.kubectl(t, "patch", "configmap", "dapr-trust-bundle", "-n", "dapr-system", "--type=merge", `-p={"data":{"ca.crt":"none"}}`)
 	c.waitForFinding(t, "trust-bundle", "error", "the ConfigMap dapr-trust-bundle has other root certificates than the Secret")
 	c.kubectl(t, "scale", "deployment/dapr-sentry", "-n", "dapr-system", "--replicas=1")
