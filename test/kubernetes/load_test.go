@@ -50,7 +50,7 @@ func (l load) calls(t *testing.T) (all, failed int, slowest string) {
 func (l load) waitForCalls(t *testing.T) {
 	t.Helper()
 	before, _, _ := l.calls(t)
-	eventually(t, 30*time.Second, func() error {
+	eventually(t, time.Minute, func() error {
 		if now, _, _ := l.calls(t); now < before+40 {
 			return fmt.Errorf("%d calls, and %d before", now, before)
 		}

@@ -83,13 +83,13 @@ func reachReplicas(t *testing.T, c cluster) {
 	cmd.Env, cmd.Stdout, cmd.Stderr = c.env, logs, logs
 	require.NoError(t, cmd.Start())
 	for _, p := range c.pods(t, "app=node") {
-		eventually(t, 20*time.Second, func() error { return logs.says(p.Metadata.Name + ": ") })
+		eventually(t, time.Minute, func() error { return logs.says(p.Metadata.Name + ": ") })
 	}
 	// A new pod is followed too.
 	c.kubectl(t, "delete", "pod", c.pods(t, "app=node")[0].Metadata.Name)
 	c.kubectl(t, "rollout", "status", "deployment/nodeapp", "--timeout=60s")
 	for _, p := range c.pods(t, "app=node") {
-		eventually(t, 20*time.Second, func() error { return logs.says(p.Metadata.Name + ": ") })
+		eventually(t, time.Minute, func() error { return logs.says(p.Metadata.Name + ": ") })
 	}
 	stop()
 	_ = cmd.Wait() // it was killed

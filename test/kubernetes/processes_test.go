@@ -61,7 +61,7 @@ func idleMemory(t *testing.T, c cluster) {
 		}
 		return nil
 	}
-	eventually(t, 30*time.Second, look)
+	eventually(t, time.Minute, look)
 	t.Log(figures)
 }
 

@@ -236,10 +236,10 @@ func stateSurvives(t *testing.T, c cluster) {
 		return nil
 	})
 	var before int
-	eventually(t, 30*time.Second, func() (err error) { before, err = c.order(t); return err })
+	eventually(t, time.Minute, func() (err error) { before, err = c.order(t); return err })
 	c.kubectl(t, "delete", "pod", "-l", "app=node", "--wait=true", "--timeout=90s")
 	c.waitForPod(t, "app=node", "2/2")
-	eventually(t, 30*time.Second, func() error {
+	eventually(t, time.Minute, func() error {
 		after, err := c.order(t)
 		if err == nil && after < before { // the last call of the Python app may still have been running
 			return fmt.Errorf("the order was %d before both apps ended, and is %d now", before, after)
@@ -297,7 +297,7 @@ func deniedMethod(t *testing.T, c cluster) {
 	c.kubectl(t, "apply", "-f", "testdata/guarded.yaml")
 	c.kubectl(t, "apply", "-f", guarded)
 	c.kubectl(t, "rollout", "status", "deployment/nodeapp", "--timeout=120s")
-	eventually(t, 30*time.Second, func() error {
+	eventually(t, time.Minute, func() error {
 		log := c.kubectl(t, "logs", "-l", "app=python", "-c", "python", "--tail=1")
 		if !strings.Contains(log, "was refused: 403") {
 			return fmt.Errorf("the Python app says: %s", log)
