@@ -319,7 +319,8 @@ func withoutFailures(t *testing.T, c cluster, do func(*testing.T, cluster)) {
 	l := c.startLoad(t)
 	python := c.waitForPod(t, "app=python", "2/2").Metadata.Name
 	node := c.waitForPod(t, "app=node", "2/2").Metadata.Name
-	begin := c.waitForOrders(t)
+	var begin int
+	eventually(t, time.Minute, func() (err error) { begin, err = c.order(t); return err })
 	since := time.Now().UTC().Format(time.RFC3339)
 
 	l.during(t, func() { do(t, c) })
