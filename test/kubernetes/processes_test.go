@@ -39,23 +39,26 @@ func (c cluster) processes(t *testing.T, p pod) map[int]string {
 }
 
 // memoryLimit is the most resident memory that the idle control plane may use, in kB.
-const memoryLimit = 150_000 + 60_000 // four services, and the scheduler with its etcd
+const memoryLimit = 130_000
 
-// idleMemory measures the resident memory of the control plane.
+// idleMemory measures the resident memory of the control plane. Its services share the pages of
+// one program, which count once.
 func idleMemory(t *testing.T, c cluster) {
 	// Memory needed at the start is released after a while.
 	var figures string
 	look := func() error {
-		sum := 0
+		sum, program := 0, 0
 		figures = ""
 		for _, p := range c.podsIn(t, "dapr-system", "app.kubernetes.io/part-of=dapr") {
 			for pid, name := range c.processes(t, p) {
-				kB := residentMemory(t, pid)
+				kB := memory(t, pid, "RssAnon")
 				sum += kB
+				program = max(program, memory(t, pid, "RssFile"))
 				figures += fmt.Sprintf("%s %d kB\n", name, kB)
 			}
 		}
-		figures += fmt.Sprintf("all %d kB", sum)
+		sum += program
+		figures += fmt.Sprintf("their program %d kB, all %d kB", program, sum)
 		if strings.Count(figures, "\n") < 5 || sum > memoryLimit {
 			return fmt.Errorf("the limit for five services is %d kB:\n%s", memoryLimit, figures)
 		}
@@ -65,11 +68,12 @@ func idleMemory(t *testing.T, c cluster) {
 	t.Log(figures)
 }
 
-func residentMemory(t *testing.T, pid int) int {
+// memory returns a figure from the status of a process, in kB.
+func memory(t *testing.T, pid int, figure string) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	require.NoError(t, err)
-	_, rest, found := strings.Cut(string(status), "\nVmRSS:")
+	_, rest, found := strings.Cut(string(status), "\n"+figure+":")
 	require.True(t, found, string(status))
 	kB, err := strconv.Atoi(strings.Fields(rest)[0])
 	require.NoError(t, err)

@@ -173,7 +173,7 @@ func apps(t *testing.T, c cluster, folder, route string) {
 	node := c.waitForPod(t, "app=node", "2/2")
 	t.Logf("the pod was 2/2 after %s", time.Since(start).Round(100*time.Millisecond))
 	for pid, name := range c.processes(t, node) {
-		t.Logf("%s %d kB", name, residentMemory(t, pid))
+		t.Logf("%s %d kB", name, memory(t, pid, "VmRSS"))
 	}
 	c.kubectl(t, "apply", "-f", filepath.Join(folder, "python.yaml"))
 	c.kubectl(t, "rollout", "status", "deployment/pythonapp", "--timeout=120s")
