@@ -5,6 +5,8 @@ package docs
 import (
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -24,7 +26,7 @@ func TestAnOrderOfCheckoutIsOneTrace(t *testing.T) {
 	p.run(t, readPage(t, path))
 }
 
-func TestTheTestsOfCheckoutPassThreeAtATime(t *testing.T) {
+func TestTheTestsOfCheckout(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
@@ -55,4 +57,11 @@ func TestTheTestsOfCheckoutPassThreeAtATime(t *testing.T) {
 		})
 	}
 	runs.Wait()
+
+	readme := readPage(t, filepath.Join(root, "README.md"))
+	example := readme[slices.IndexFunc(readme, func(b block) bool { return b.lines[0] == readmeTest })]
+	p.write(t, "expires.sh", strings.Join(example.lines, "\n"))
+	out, err = dapr("test", "-f", ".", "--start-timeout", "10m", "--", "sh", "expires.sh")
+	require.NoError(t, err, out)
+	assert.Regexp(t, `order +a +FAILED`, out)
 }

@@ -28,12 +28,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
+// readmeTest is the first line of the README's example of "dapr test".
+const readmeTest = "# run it with: dapr test -f . -- sh expires.sh"
+
 // notRun lists the blocks that the tests do not run, by page and first line, each with the
 // reason. "*" stands for all blocks of a page. The tests in this file check them in other
 // ways.
 var notRun = map[string]map[string]string{
 	"README.md": {
 		"git clone https://github.com/hyperdapr/dapr && cd dapr": "test/install and the demo have their own tests",
+		readmeTest: "TestTheTestsOfCheckout runs it",
 	},
 	"docs/actor-guarantees.md": {
 		"actors call each other in a cycle: cart/1 -> stock/tea -> cart/1: enable reentrancy for the type cart, or call back with a reminder or a timer": "pkg/runtime/actor/host tests the message",
