@@ -120,9 +120,12 @@ func (m *Mode) Begin(what string) (end func()) {
 }
 
 func (m *Mode) status(ctx context.Context, p Probe, parts []Prober) *Status {
-	m.clock.set(p.Offset)
-	m.clock.wake()
 	s := new(Status)
+	if m.clock.set(p.Offset); m.clock.offset.Load() > int64(p.Offset) { // other processes may still have the old time
+		s.Add(Workflow, "the clock jumps")
+		return s
+	}
+	m.clock.wake()
 	for _, part := range parts {
 		part.Probe(ctx, p, s)
 	}
