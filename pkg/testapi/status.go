@@ -71,6 +71,8 @@ type Status struct {
 	BusiestFirings int    `json:"busiestFirings,omitempty"`
 	// Waiters counts the clients that wait for a workflow.
 	Waiters int `json:"waiters,omitempty"`
+	// Timers counts the timers and start times of workflows that are due later.
+	Timers int `json:"timers,omitempty"`
 }
 
 // Add adds work, unless the status has enough of its kind.

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// workflowTypes begins the actor types of workflows.
-	workflowTypes = "dapr.internal."
+	// instanceKind ends the actor type of workflow instances.
+	instanceKind = ".workflow"
 	// recoveryPrefix begins the name of the reminder that a workflow instance has while it has unfinished work.
 	recoveryPrefix = "recover-"
 )
@@ -36,13 +36,15 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 	for _, r := range e.routes {
 		r.probe(status)
 	}
-	if job := e.future.first(); job != nil {
-		status.Due(job.due.time())
-	}
 	for _, job := range e.future.entries {
-		if key, ok := job.recovers(); ok {
-			status.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s has unfinished work", key.ActorID))
-		} else if !p.Until.IsZero() {
+		if key, ok := job.ofInstance(); ok {
+			if strings.HasPrefix(key.Name, recoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
+				status.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s has unfinished work", key.ActorID))
+				continue
+			}
+			status.Timers++
+		}
+		if status.Due(job.due.time()); !p.Until.IsZero() {
 			e.forecast(job, p, status)
 		}
 	}
@@ -50,7 +52,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 
 func (r *route) probe(status *testapi.Status) {
 	kind := testapi.Running
-	if strings.HasPrefix(r.actorType, workflowTypes) {
+	if strings.HasPrefix(r.actorType, internalTypes) {
 		kind = testapi.Workflow
 	}
 	for _, m := range r.members {
@@ -81,20 +83,20 @@ func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status) {
 	})
 }
 
-// recovers reports whether the job is the recovery reminder of a workflow instance.
-func (e *entry) recovers() (schedulerapi.Key, bool) {
-	if !strings.Contains(e.key, recoveryPrefix) { // much quicker than parsing
+// ofInstance reports whether the job is a timer, the start or the recovery reminder of a workflow instance.
+func (e *entry) ofInstance() (schedulerapi.Key, bool) {
+	if !strings.Contains(e.key, internalTypes) { // much quicker than parsing
 		return schedulerapi.Key{}, false
 	}
 	key, _ := schedulerapi.ParseKey(e.key) // it was checked before the job was added
-	return key, strings.HasPrefix(key.ActorType, workflowTypes) && strings.HasPrefix(key.Name, recoveryPrefix)
+	return key, strings.HasPrefix(key.ActorType, internalTypes) && strings.HasSuffix(key.ActorType, instanceKind)
 }
 
 func (e *entry) describe() string {
 	switch key, _ := schedulerapi.ParseKey(e.key); { // it was checked before the job was added
 	case key.ActorType == "":
 		return fmt.Sprintf("the job %s of app %s", key.Name, key.AppID)
-	case strings.HasPrefix(key.ActorType, workflowTypes):
+	case strings.HasPrefix(key.ActorType, internalTypes):
 		return "a timer of the workflow instance " + key.ActorID
 	default:
 		return fmt.Sprintf("the reminder %s of the actor %s/%s", key.Name, key.ActorType, key.ActorID)

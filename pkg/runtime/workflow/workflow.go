@@ -124,7 +124,7 @@ func New(o Options) *Block {
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: b.pool, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: o.Actors.Host(), Placement: o.Actors.Placement(),
-		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, Log: b.log,
+		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Test != nil, Log: b.log,
 	})
 	return b
 }

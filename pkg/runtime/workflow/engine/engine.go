@@ -89,6 +89,8 @@ type Options struct {
 	Observer *observe.Observer
 	// Clock gives the times of events. It must be the scheduler's. Nil means the real one.
 	Clock clock.PassiveClock
+	// ClockJumps makes a recovery reminder fire once for all the firings that a jump of a test run passes.
+	ClockJumps bool
 	// Log may be nil.
 	Log *slog.Logger
 }

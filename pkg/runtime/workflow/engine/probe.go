@@ -13,6 +13,12 @@ func (e *Engine) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.Count += e.wakings
+	stalled := func(id string) {
+		s.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
+	}
+	for id := range e.resting {
+		stalled(id)
+	}
 	for id, in := range e.instances {
 		// Without a goroutine, the fields of the instance do not change.
 		if in.attended || in.unfinished() {
@@ -21,6 +27,8 @@ func (e *Engine) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 				what += " again after: " + t.Error
 			}
 			s.Add(testapi.Workflow, what)
+		} else if in.rec != nil && in.book.stalled != nil && in.book.ended == nil {
+			stalled(id)
 		}
 		if in.attended || in.start == nil {
 			continue

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 // The names of reminders, or how they begin. Whoever owns an instance may be a former owner by the time that the
@@ -197,7 +198,11 @@ func (in *instance) armForCommit() error {
 }
 
 func (in *instance) repeat(name string, every time.Duration) error {
-	return in.e.createReminder(in.ctx, in.e.workflowType, in.id, name, &schedulerv1.Job{Schedule: new("@every " + every.String())})
+	job := &schedulerv1.Job{Schedule: new("@every " + every.String())}
+	if in.e.o.ClockJumps {
+		schedulerapi.SetCollapse(job)
+	}
+	return in.e.createReminder(in.ctx, in.e.workflowType, in.id, name, job)
 }
 
 // disarm deletes the recovery reminder of an instance that only waits.
