@@ -126,6 +126,7 @@ func (m *Mode) status(ctx context.Context, p Probe, parts []Prober) *Status {
 		return s
 	}
 	m.clock.wake()
+	s.except = p.Except
 	for _, part := range parts {
 		part.Probe(ctx, p, s)
 	}

@@ -2,6 +2,8 @@ package testapi
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -22,6 +24,8 @@ type Probe struct {
 	Until time.Time `json:"until,omitzero"`
 	// Retry ends the pauses of the events that are Waiting.
 	Retry bool `json:"retry,omitempty"`
+	// Except has texts. Work whose description contains one of them is reported as Waiting.
+	Except []string `json:"except,omitempty"`
 	// OnlyWaiters allows a part to leave out what is costly, because only Status.Waiters is read.
 	OnlyWaiters bool `json:"onlyWaiters,omitempty"`
 }
@@ -73,10 +77,15 @@ type Status struct {
 	Waiters int `json:"waiters,omitempty"`
 	// Timers counts the timers and start times of workflows that are due later.
 	Timers int `json:"timers,omitempty"`
+
+	except []string // Probe.Except
 }
 
 // Add adds work, unless the status has enough of its kind.
 func (s *Status) Add(kind Kind, what string) {
+	if slices.ContainsFunc(s.except, func(text string) bool { return strings.Contains(what, text) }) {
+		kind = Waiting
+	}
 	n := 0
 	for _, w := range s.Work {
 		if w.Kind == kind {

@@ -10,9 +10,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
@@ -73,13 +76,17 @@ func (c *Clock) Idle(ctx context.Context, start time.Time, timeout time.Duration
 }
 
 // Advance moves the clock forward. It stops at each time at which something is due, and goes on when all that this
-// has caused is done. The time-out is for each of these waits, and for one before the first step.
+// has caused is done. The time-out is for each of these waits, and for one before the first step. It does not wait
+// for work whose line in the error after a time-out would contain one of the texts in except.
 //
 // After ErrInvalid, the clock has not moved. That also holds for ErrTooMany if the firings were planned at the start.
 // Otherwise the error says how far it has moved.
-func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration) error {
+func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration, except ...string) error {
 	if by < 0 {
 		return fmt.Errorf("%w by %s: it only goes forward, so give a positive duration", ErrInvalid, by)
+	}
+	if slices.ContainsFunc(except, func(text string) bool { return strings.TrimSpace(text) == "" }) {
+		return fmt.Errorf(`%w: an entry of except is empty: name what may go on, such as "activity charge"`, ErrInvalid)
 	}
 	release, err := c.Hold(ctx)
 	if err != nil {
@@ -90,8 +97,11 @@ func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration) error {
 	if by > maxOffset-start {
 		return fmt.Errorf("%w by %s: it can be at most 100 years ahead", ErrInvalid, by)
 	}
-	if err = c.advance(ctx, start+by, timeout); err == nil {
+	if err = c.advance(ctx, start+by, timeout, except); err == nil {
 		return nil
+	}
+	if errors.Is(err, ErrBusy) {
+		err = printable.KeepLines(fmt.Errorf("%w\nTo jump while something runs, give a part of its line as except", err))
 	}
 	if moved := c.Offset() - start; moved > 0 {
 		return fmt.Errorf("the clock has advanced by %s of %s: %w", moved.Round(time.Millisecond), by, err)
@@ -99,9 +109,9 @@ func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration) error {
 	return fmt.Errorf("the clock has not advanced: %w", err)
 }
 
-func (c *Clock) advance(ctx context.Context, target, timeout time.Duration) error {
+func (c *Clock) advance(ctx context.Context, target, timeout time.Duration, except []string) error {
 	holds := func(w work) bool { return w.Kind != testapi.Waiting }
-	r, err := c.settle(ctx, timeout, testapi.Probe{Until: c.Now().Add(target - c.Offset())}, holds)
+	r, err := c.settle(ctx, timeout, testapi.Probe{Until: time.Now().Add(target), Except: except}, holds)
 	if err == nil && r.Firings > testapi.MaxFirings {
 		return fmt.Errorf("%w: the jump would cause more than %d, and %s has the most: advance by less, or give it a longer period",
 			ErrTooMany, testapi.MaxFirings, r.Busiest)
@@ -111,7 +121,7 @@ func (c *Clock) advance(ctx context.Context, target, timeout time.Duration) erro
 			return fmt.Errorf("%w: the jump has caused %d, because new timers or retries keep coming: advance by less", ErrTooMany, testapi.MaxFirings)
 		}
 		if err = c.step(ctx, r.Next, target); err == nil {
-			r, err = c.settle(ctx, timeout, testapi.Probe{}, holds)
+			r, err = c.settle(ctx, timeout, testapi.Probe{Except: except}, holds)
 		}
 	}
 	return err

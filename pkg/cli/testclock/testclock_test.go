@@ -69,7 +69,7 @@ func TestAdvanceSaysHowFarItGot(t *testing.T) {
 	}})
 	err := c.Advance(t.Context(), 48*time.Hour, 0)
 	require.ErrorIs(t, err, testclock.ErrBusy)
-	assert.Regexp(t, `^the clock has advanced by 2[34]h\S+ of 48h0m0s: not quiet after 0s:\n  app shop: the job\\nhangs$`, err.Error())
+	assert.Regexp(t, `^the clock has advanced by 2[34]h\S+ of 48h0m0s: not quiet after 0s:\n  app shop: the job\\nhangs\nTo jump while something runs, .* except$`, err.Error())
 	assert.WithinDuration(t, due, c.Now(), time.Hour)
 }
 

@@ -142,6 +142,8 @@ func (w Wait) timeout() (time.Duration, error) {
 type Jump struct {
 	// By is a duration of Go.
 	By string `json:"by"`
+	// Except names what the jump does not wait for. See testclock.Clock.Advance.
+	Except []string `json:"except,omitempty"`
 	Wait
 }
 
@@ -163,7 +165,7 @@ func (c *control) advance(r *http.Request, in Jump) (any, error) {
 	}
 	timeout, err := in.timeout()
 	if err == nil {
-		err = c.clock.Advance(r.Context(), by, timeout)
+		err = c.clock.Advance(r.Context(), by, timeout, in.Except...)
 	}
 	return c.now(), err
 }

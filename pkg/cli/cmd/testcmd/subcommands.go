@@ -45,12 +45,13 @@ func newCmdAdvance(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "advance DURATION",
 		Short:   "Advance the clock, and wait until all that was due is handled",
-		Example: "  dapr test advance 72h",
+		Example: "  dapr test advance 72h\n  dapr test advance 1h --except \"activity charge\"",
 		Args:    cmdutil.ArgsAsInUse(1, 1),
 	}
 	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Longest wait for what one due time causes")
+	except := cmd.Flags().StringArray("except", nil, "Do not wait for work whose description has this text (repeatable)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return call(cmd.Context(), f, http.MethodPost, "/advance", testworld.Jump{By: args[0], Wait: testworld.Wait{Timeout: timeout.String()}}, io.Discard)
+		return call(cmd.Context(), f, http.MethodPost, "/advance", testworld.Jump{By: args[0], Except: *except, Wait: testworld.Wait{Timeout: timeout.String()}}, io.Discard)
 	}
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {

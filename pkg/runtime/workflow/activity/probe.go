@@ -11,9 +11,10 @@ import (
 func (r *Runner) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	const runs = "the activity %s of the workflow instance %s runs"
 	for id, g := range r.instances {
 		for _, start := range g.starts {
-			what := fmt.Sprintf("the activity %s of the workflow instance %s runs", start.Event.GetTaskScheduled().GetName(), id)
+			what := fmt.Sprintf(runs, start.Event.GetTaskScheduled().GetName(), id)
 			if err := start.status.Err; err != nil && start.status.Replica == "" {
 				what += " again after: " + err.Error()
 			}
@@ -24,8 +25,8 @@ func (r *Runner) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 		select {
 		case <-run.done:
 		default:
-			if r.instances[k.instanceID] == nil { // another sidecar owns the instance, or it was terminated
-				s.Add(testapi.Workflow, fmt.Sprintf("an activity of the workflow instance %s runs", k.instanceID))
+			if g := r.instances[k.instanceID]; g == nil || g.starts[k] == nil { // another sidecar owns the instance, or it was terminated
+				s.Add(testapi.Workflow, fmt.Sprintf(runs, run.name, k.instanceID))
 			}
 		}
 	}

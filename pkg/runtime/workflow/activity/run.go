@@ -25,6 +25,7 @@ const (
 // run is a task that a worker of this sidecar runs, or whose result this sidecar has.
 type run struct {
 	users int // Runner.mu protects it
+	name  string
 	// done is closed when result or err is set.
 	done   chan struct{}
 	result *protos.HistoryEvent
@@ -43,12 +44,12 @@ func (r *Runner) join(k key) *run {
 }
 
 // enter is join, but adds a run if there is none. The caller must then finish it.
-func (r *Runner) enter(k key) (_ *run, added bool) {
+func (r *Runner) enter(k key, name string) (_ *run, added bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := r.runs[k]
 	if added = known == nil; added {
-		known = &run{done: make(chan struct{})}
+		known = &run{name: name, done: make(chan struct{})}
 		r.runs[k] = known
 	}
 	known.users++
@@ -92,11 +93,11 @@ func (r *Runner) await(ctx context.Context, k key, joined *run) (*run, error) {
 
 // execute gives a task to a worker of this sidecar, unless one has it. The caller must leave the returned run.
 func (r *Runner) execute(ctx context.Context, k key, t *Task) (*run, error) {
-	own, added := r.enter(k)
+	scheduled := t.Event.GetTaskScheduled()
+	own, added := r.enter(k, scheduled.GetName())
 	if !added {
 		return r.await(ctx, k, own)
 	}
-	scheduled := t.Event.GetTaskScheduled()
 	res, err := r.o.Workers.RunActivity(ctx, &protos.ActivityRequest{
 		Name: scheduled.GetName(), Version: scheduled.GetVersion(), Input: scheduled.GetInput(),
 		WorkflowInstance: &protos.WorkflowInstance{InstanceId: k.instanceID}, TaskId: k.taskID, TaskExecutionId: scheduled.GetTaskExecutionId(),

@@ -41,10 +41,10 @@ func (e *Engine) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 	}
 }
 
-// unfinished reports whether the instance goes on without a timer or an event.
+// unfinished reports whether the instance goes on without a timer, an event or the result of an activity.
 func (in *instance) unfinished() bool {
 	if in.rec == nil {
 		return in.doubt != nil || len(in.backlog) > 0
 	}
-	return in.turn != nil || in.runnable() || len(in.unsaved)+len(in.effects)+len(in.activities) > 0
+	return in.turn != nil || in.runnable() || len(in.unsaved)+len(in.effects) > 0
 }
