@@ -68,6 +68,7 @@ func (c *Clock) ask(ctx context.Context, probe testapi.Probe) (round, error) {
 		r.Due(s.Next)
 		r.Firings += s.Firings
 		r.Waiters += s.Waiters
+		r.Timers += s.Timers
 		if s.BusiestFirings > r.BusiestFirings {
 			r.Busiest, r.BusiestFirings = s.Busiest, s.BusiestFirings
 		}

@@ -12,7 +12,8 @@ import (
 const (
 	// lookEvery is how often SkipTime looks for a client that waits.
 	lookEvery = 25 * time.Millisecond
-	// callPatience is how long SkipTime waits for a call or an event, which may be what waits for the workflow.
+	// callPatience is how long SkipTime waits for a call or an event, which may be what waits for the workflow. While no
+	// workflow has a timer, it waits as long for the test to raise an event.
 	callPatience = 2 * time.Second
 	// holdAtMost is how long SkipTime keeps Advance waiting while an activity runs.
 	holdAtMost = 50 * time.Millisecond
@@ -48,6 +49,8 @@ type skipper struct {
 	stopped bool
 	// since has the time from which each round has found some running work.
 	since map[work]time.Time
+	// timerless is the time from which no workflow has had a timer, or zero.
+	timerless time.Time
 }
 
 // skip makes steps for as long as it can.
@@ -79,14 +82,29 @@ func (s *skipper) step(ctx context.Context) (moved bool, err error) {
 		return false, nil
 	case err != nil || r.Waiters == 0 || r.Next.IsZero():
 		return false, err
-	case s.steps == testapi.MaxFirings:
-		return false, fmt.Errorf("%w: they have not ended after %d jobs, reminders, timers and cron events", ErrTooMany, testapi.MaxFirings)
+	case s.expectsEvent(r):
+		return false, nil
+	case s.steps == c.maxSteps:
+		return false, fmt.Errorf("%w: they have not ended after %d due times%s", ErrTooMany, s.steps, c.andNext(ctx, r))
 	case time.Until(r.Next) > maxOffset:
 		return false, fmt.Errorf("%w to %s: it can be at most 100 years ahead", ErrInvalid, r.Next.UTC().Format(time.RFC3339))
 	}
 	s.steps++
 	err = c.step(ctx, r.Next, maxOffset)
 	return err == nil, err
+}
+
+// expectsEvent reports whether only an event can end the wait, and the test may be about to raise it. After that, the
+// likely sender is a job or a reminder.
+func (s *skipper) expectsEvent(r round) bool {
+	if r.Timers > 0 {
+		s.timerless = time.Time{}
+		return false
+	}
+	if s.timerless.IsZero() {
+		s.timerless = time.Now()
+	}
+	return time.Since(s.timerless) < callPatience
 }
 
 func (s *skipper) holds(w work) bool {

@@ -41,10 +41,14 @@ type Clock struct {
 	offset atomic.Int64
 	// moving is full while somebody may change offset.
 	moving chan struct{}
+	// maxSteps limits the due times of a jump, and those that are skipped for one wait.
+	maxSteps int
 }
 
 // New returns the clock of a new world.
-func New(w *testapi.World) *Clock { return &Clock{world: w, moving: make(chan struct{}, 1)} }
+func New(w *testapi.World) *Clock {
+	return &Clock{world: w, moving: make(chan struct{}, 1), maxSteps: testapi.MaxFirings}
+}
 
 // Offset returns how far the world is ahead of the real time.
 func (c *Clock) Offset() time.Duration { return time.Duration(c.offset.Load()) }
@@ -117,14 +121,22 @@ func (c *Clock) advance(ctx context.Context, target, timeout time.Duration, exce
 			ErrTooMany, testapi.MaxFirings, r.Busiest)
 	}
 	for steps := 0; err == nil && c.Offset() < target; steps++ {
-		if steps > testapi.MaxFirings {
-			return fmt.Errorf("%w: the jump has caused %d, because new timers or retries keep coming: advance by less", ErrTooMany, testapi.MaxFirings)
+		if steps >= c.maxSteps && !r.Next.IsZero() && time.Until(r.Next) <= target {
+			return fmt.Errorf("%w: the jump has stopped after %d due times%s: advance by less", ErrTooMany, steps, c.andNext(ctx, r))
 		}
 		if err = c.step(ctx, r.Next, target); err == nil {
 			r, err = c.settle(ctx, timeout, testapi.Probe{Except: except}, holds)
 		}
 	}
 	return err
+}
+
+// andNext names what is due next, as the end of a sentence, if that is known.
+func (c *Clock) andNext(ctx context.Context, last round) string {
+	if r, _ := c.ask(ctx, testapi.Probe{Until: last.Next}); r.Busiest != "" { // the name is only a help
+		return ", and " + r.Busiest + " is due next"
+	}
+	return ""
 }
 
 // step moves the clock to next, which may be zero, but not beyond an offset. The caller holds the clock.

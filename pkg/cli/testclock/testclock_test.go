@@ -17,15 +17,16 @@ import (
 type script struct {
 	mu     sync.Mutex
 	probes int
-	answer func(probe int, now time.Time, s *testapi.Status)
+	answer func(probe int, p testapi.Probe, now time.Time, s *testapi.Status)
 	mode   *testapi.Mode
+	world  *testapi.World
 }
 
-func (p *script) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
+func (p *script) Probe(_ context.Context, probe testapi.Probe, s *testapi.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.probes++
-	p.answer(p.probes, p.mode.Now(), s)
+	p.answer(p.probes, probe, p.mode.Now(), s)
 }
 
 func start(t *testing.T, p *script) *testclock.Clock {
@@ -34,6 +35,7 @@ func start(t *testing.T, p *script) *testclock.Clock {
 	w, err := testapi.Create(folder)
 	require.NoError(t, err)
 	t.Cleanup(w.Close)
+	p.world = w
 	p.mode, err = testapi.Join(folder)
 	require.NoError(t, err)
 	stop, err := p.mode.Serve("shop", p)
@@ -44,7 +46,7 @@ func start(t *testing.T, p *script) *testclock.Clock {
 
 // Work can pass from a process that is asked late to one that was asked early, so that a round sees none.
 func TestQuietNeedsTwoEqualRounds(t *testing.T) {
-	p := &script{answer: func(probe int, _ time.Time, s *testapi.Status) {
+	p := &script{answer: func(probe int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
 		if s.Count = uint64(min(probe, 5)); probe == 6 {
 			s.Add(testapi.Running, "late work runs")
 		}
@@ -56,13 +58,13 @@ func TestQuietNeedsTwoEqualRounds(t *testing.T) {
 }
 
 func TestQuietNamesEndlessShortWork(t *testing.T) {
-	c := start(t, &script{answer: func(probe int, _ time.Time, s *testapi.Status) { s.Count = uint64(probe) }})
+	c := start(t, &script{answer: func(probe int, _ testapi.Probe, _ time.Time, s *testapi.Status) { s.Count = uint64(probe) }})
 	assert.EqualError(t, c.Quiet(t.Context(), 0), "not quiet after 0s: new calls or events keep coming")
 }
 
 func TestAdvanceSaysHowFarItGot(t *testing.T) {
 	due := time.Now().Add(24 * time.Hour)
-	c := start(t, &script{answer: func(_ int, now time.Time, s *testapi.Status) {
+	c := start(t, &script{answer: func(_ int, _ testapi.Probe, now time.Time, s *testapi.Status) {
 		if s.Due(due); !due.After(now) {
 			s.Add(testapi.Running, "the job\nhangs")
 		}
@@ -71,6 +73,63 @@ func TestAdvanceSaysHowFarItGot(t *testing.T) {
 	require.ErrorIs(t, err, testclock.ErrBusy)
 	assert.Regexp(t, `^the clock has advanced by 2[34]h\S+ of 48h0m0s: not quiet after 0s:\n  app shop: the job\\nhangs\nTo jump while something runs, .* except$`, err.Error())
 	assert.WithinDuration(t, due, c.Now(), time.Hour)
+}
+
+// looping has a timer that is due in an hour, and sets a new one whenever that has fired.
+func looping(describe func(*testapi.Status)) *script {
+	var due time.Time
+	return &script{answer: func(_ int, p testapi.Probe, now time.Time, s *testapi.Status) {
+		if !due.After(now) {
+			due = now.Add(time.Hour)
+		}
+		s.Plan(p, func() string { return "the loop" }, due, func(time.Time, uint32) (time.Time, bool) { return time.Time{}, false })
+		describe(s)
+	}}
+}
+
+func TestJumpEndsAtItsLimit(t *testing.T) {
+	c := start(t, looping(func(*testapi.Status) {}))
+	c.LimitSteps(5)
+	require.NoError(t, c.Advance(t.Context(), 5*time.Hour+30*time.Minute, time.Minute))
+	err := c.Advance(t.Context(), 6*time.Hour, time.Minute)
+	require.ErrorIs(t, err, testclock.ErrTooMany)
+	assert.ErrorContains(t, err, " of 6h0m0s: too many firings: the jump has stopped after 5 due times, and the loop is due next")
+	assert.Equal(t, 10*time.Hour, c.Offset().Round(time.Hour))
+}
+
+// skipToLimit skips time until the limit of 5 steps ends that.
+func skipToLimit(t *testing.T, timers int) {
+	t.Helper()
+	c := start(t, looping(func(s *testapi.Status) { s.Waiters, s.Timers = 1, timers }))
+	c.LimitSteps(5)
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer stop()
+	var warning error
+	c.SkipTime(ctx, func(err error) {
+		warning = err
+		stop()
+	})
+	require.ErrorIs(t, warning, testclock.ErrTooMany)
+	assert.ErrorContains(t, warning, "they have not ended after 5 due times, and the loop is due next")
+	assert.Equal(t, 5*time.Hour, c.Offset().Round(time.Hour))
+}
+
+func TestSkipEndsAtItsLimit(t *testing.T) { skipToLimit(t, 1) }
+
+func TestSkipLetsTheTestRaiseAnEvent(t *testing.T) {
+	start := time.Now()
+	skipToLimit(t, 0)
+	assert.GreaterOrEqual(t, time.Since(start), testclock.CallPatience)
+}
+
+// In the middle of a jump, some processes have the new time and others do not.
+func TestOldProbeStartsNothing(t *testing.T) {
+	p := &script{answer: func(int, testapi.Probe, time.Time, *testapi.Status) { t.Error("the part is asked") }}
+	c := start(t, p)
+	all, err := p.world.Processes()
+	require.NoError(t, err)
+	require.NoError(t, p.world.Call(t.Context(), all[0], testapi.ClockPath, time.Hour, nil))
+	assert.ErrorIs(t, c.Quiet(t.Context(), 0), testclock.ErrBusy)
 }
 
 func TestJoinRefusesAnotherFolder(t *testing.T) {
