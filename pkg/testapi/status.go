@@ -24,6 +24,8 @@ type Probe struct {
 	Until time.Time `json:"until,omitzero"`
 	// Retry ends the pauses of the events that are Waiting.
 	Retry bool `json:"retry,omitempty"`
+	// Flush sends the events that are Collected.
+	Flush bool `json:"flush,omitempty"`
 	// Except has texts. Work whose description contains one of them is reported as Waiting.
 	Except []string `json:"except,omitempty"`
 	// OnlyWaiters allows a part to leave out what is costly, because only Status.Waiters is read.
@@ -49,6 +51,8 @@ const (
 	Running Kind = "running"
 	// Workflow is a turn, an activity or the firing of a timer. It is like Running, but cannot be what waits for a workflow.
 	Workflow Kind = "workflow"
+	// Collected is an event of a bulk subscription that waits for more. It is like Running, but is sent when nothing else runs.
+	Collected Kind = "collected"
 	// Waiting keeps failing or cannot go on. The clock may jump.
 	Waiting Kind = "waiting"
 )

@@ -97,7 +97,7 @@ func (c *Clock) settleSince(ctx context.Context, start time.Time, timeout time.D
 		case len(held) > 0:
 			idle, found = nil, held
 		case idle == nil:
-			idle, probe.Retry = r.counts, false
+			idle, probe.Retry, probe.Flush = r.counts, false, false
 			continue
 		case maps.Equal(idle, r.counts):
 			return r, nil
@@ -107,11 +107,16 @@ func (c *Clock) settleSince(ctx context.Context, start time.Time, timeout time.D
 		if time.Since(start) >= timeout {
 			return r, busy(timeout, found)
 		}
-		probe.Retry = len(held) > 0 && !slices.ContainsFunc(held, func(w work) bool { return w.Kind != testapi.Waiting })
+		probe.Retry, probe.Flush = only(held, testapi.Waiting), only(held, testapi.Waiting, testapi.Collected)
 		if err := pauses.Wait(ctx); err != nil {
 			return r, err
 		}
 	}
+}
+
+// only reports whether there is work, and all of it has one of the kinds.
+func only(all []work, kinds ...testapi.Kind) bool {
+	return len(all) > 0 && !slices.ContainsFunc(all, func(w work) bool { return !slices.Contains(kinds, w.Kind) })
 }
 
 func busy(timeout time.Duration, found []work) error {

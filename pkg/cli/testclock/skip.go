@@ -109,5 +109,5 @@ func (s *skipper) expectsEvent(r round) bool {
 
 func (s *skipper) holds(w work) bool {
 	since, known := s.since[w]
-	return w.Kind == testapi.Workflow || w.Kind == testapi.Running && (!known || time.Since(since) < callPatience)
+	return w.Kind != testapi.Waiting && (w.Kind != testapi.Running || !known || time.Since(since) < callPatience)
 }

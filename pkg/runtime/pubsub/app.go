@@ -45,15 +45,18 @@ const maxAnswer = 16 << 20
 // cloudEventType is the content type of a CloudEvent.
 const cloudEventType = "application/cloudevents+json"
 
-// toApp returns the sender for the app's protocol and for the subscription.
-func (b *Block) toApp(br *broker, s *subscription) sender {
+// toApp returns the consumer for the app's protocol and for the subscription.
+func (b *Block) toApp(br *broker, s *subscription) *consumer {
 	switch {
 	case s.BulkSubscribe.Enabled:
-		return b.newBatches(br, s).pass
+		q := b.newBatches(br, s)
+		c := b.newConsumer(br, s, q.pass)
+		c.batches = q
+		return c
 	case b.o.App.Protocol().IsHTTP():
-		return b.sendHTTP
+		return b.newConsumer(br, s, b.sendHTTP)
 	}
-	return b.sendGRPC
+	return b.newConsumer(br, s, b.sendGRPC)
 }
 
 func (b *Block) sendHTTP(ctx context.Context, _ *subscription, path string, e *received) error {

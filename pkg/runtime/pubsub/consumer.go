@@ -34,6 +34,8 @@ type consumer struct {
 	broker *broker
 	topic  string
 	send   sender
+	// batches is nil unless the subscription is a bulk one.
+	batches *batches
 	// current can be replaced while events are processed.
 	current atomic.Pointer[subscription]
 

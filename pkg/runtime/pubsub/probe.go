@@ -150,9 +150,33 @@ func (t *tally) probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	case unsettled > len(t.events):
 		s.Add(testapi.Running, "events of "+topic+" wait at the broker")
 	}
-	now, stuck := c.block.o.Test.Now(), make(map[string]bool)
+	stuck, active := t.endPauses(p.Retry)
+	kind := testapi.Running
+	if unsettled <= len(t.events) && c.batches.collected(active, p.Flush) {
+		kind = testapi.Collected
+	}
 	for _, held := range t.events {
-		if pause := held.pause; pause != nil && (p.Retry || !pause.until.After(now)) {
+		switch event := "the event " + held.id + " of " + topic; {
+		case held.pause != nil:
+			s.Add(testapi.Waiting, event+held.failure())
+		case held.err != nil:
+			s.Add(kind, event+held.failure())
+		case stuck[held.key]:
+			s.Add(testapi.Waiting, event+" waits for an earlier one")
+		default:
+			s.Add(kind, event+" is not acknowledged")
+		}
+	}
+}
+
+func (e *tallied) failure() string { return fmt.Sprintf(" has failed %d times: %v", e.failures, e.err) }
+
+// endPauses ends the long pauses that are over, or all. It returns the keys of the ordered events that still pause,
+// and counts the events that neither pause nor wait for such an event. The caller holds the lock.
+func (t *tally) endPauses(all bool) (stuck map[string]bool, active int) {
+	now, stuck := t.consumer.block.o.Test.Now(), make(map[string]bool)
+	for _, held := range t.events {
+		if pause := held.pause; pause != nil && (all || !pause.until.After(now)) {
 			pause.end()
 			held.pause = nil
 		} else if pause != nil && held.ordered {
@@ -160,17 +184,28 @@ func (t *tally) probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 		}
 	}
 	for _, held := range t.events {
-		switch event := "the event " + held.id + " of " + topic; {
-		case held.err != nil:
-			kind := testapi.Running
-			if held.pause != nil {
-				kind = testapi.Waiting
-			}
-			s.Add(kind, fmt.Sprintf("%s has failed %d times: %v", event, held.failures, held.err))
-		case stuck[held.key]:
-			s.Add(testapi.Waiting, event+" waits for an earlier one")
-		default:
-			s.Add(testapi.Running, event+" is not acknowledged")
+		if held.pause == nil && !stuck[held.key] {
+			active++
 		}
 	}
+	return stuck, active
+}
+
+// collected reports whether the growing batches have so many events, and then sends them if flush is set. q may be nil.
+func (q *batches) collected(events int, flush bool) bool {
+	if q == nil {
+		return false
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, b := range q.growing {
+		events -= len(b.entries)
+	}
+	if events <= 0 && flush {
+		for _, b := range q.growing {
+			close(b.full)
+		}
+		clear(q.growing)
+	}
+	return events <= 0
 }

@@ -127,7 +127,7 @@ type task struct {
 }
 
 func (b *Block) newTask(ctx context.Context, br *broker, s *subscription) *task {
-	t := &task{consumer: b.newConsumer(br, s, b.toApp(br, s)), refused: b.refusal(br, s), ended: make(chan struct{})}
+	t := &task{consumer: b.toApp(br, s), refused: b.refusal(br, s), ended: make(chan struct{})}
 	t.ctx, t.cancel = context.WithCancel(ctx)
 	return t
 }
