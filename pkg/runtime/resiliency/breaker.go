@@ -23,6 +23,8 @@ type Breaker struct {
 	metrics breakerMetrics
 	// closed is set after the breaker has closed, until the next call.
 	closed atomic.Bool
+	// open is nil outside "dapr test".
+	open *openTime
 }
 
 // breakerSettings are a declared circuit breaker.
@@ -69,11 +71,14 @@ func (r *Rules) newBreaker(key breakerKey, name string, trip func(gobreaker.Coun
 	b := &Breaker{metrics: breakerMetrics{r.metrics, key}}
 	b.TwoStepCircuitBreaker = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		Name: key.settings.name + "-" + name, MaxRequests: key.settings.maxRequests,
-		Interval: key.settings.interval, Timeout: key.settings.timeout, ReadyToTrip: trip,
+		Interval: key.settings.interval, Timeout: b.followTestClock(r.Test, key.settings.timeout), ReadyToTrip: trip,
 		IsExcluded: func(err error) bool { return errors.Is(err, context.Canceled) || errors.Is(err, errNotCounted) }, // Canceled: the caller has left
 		OnStateChange: func(name string, from, to gobreaker.State) {
 			r.log.Info(fmt.Sprintf("Circuit breaker %q changed state from %s to %s", name, from, to))
 			b.metrics.changes.WithLabelValues(b.metrics.labels(to)...).Inc()
+			if to == gobreaker.StateOpen {
+				b.open.begin()
+			}
 			if to == gobreaker.StateClosed {
 				// Half-open lasts as long as one call. The metric shows it until the next one, so that
 				// somebody can see it.
@@ -92,8 +97,11 @@ var ErrRefused = errors.New("the call was not made, because others have failed b
 // Allow returns an error if the breaker is open. Otherwise the caller makes the call, and then
 // calls done with its error.
 func (b *Breaker) Allow() (done func(error), err error) {
-	done, err = b.TwoStepCircuitBreaker.Allow()
-	state := b.State()
+	state, err := gobreaker.StateOpen, gobreaker.ErrOpenState
+	if !b.open.lasts() {
+		done, err = b.TwoStepCircuitBreaker.Allow()
+		state = b.State()
+	}
 	b.metrics.calls.WithLabelValues(b.metrics.labels(state)...).Inc()
 	if b.closed.Swap(false) {
 		b.metrics.show(state)

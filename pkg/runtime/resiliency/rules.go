@@ -226,8 +226,8 @@ func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Polic
 		p.Recovery = &Recovery{log: r.log, target: t.operation()}
 		retry := *p.Retry
 		retry.OnRetry = p.Recovery.retry
-		if usual := retry.Wait; r.Test != nil {
-			retry.Wait = func(n int) time.Duration { return r.Test.Pause(n, usual(n)) }
+		if r.Test != nil {
+			retry.Wait = quick(r.Test, retry.Wait, p.Breaker)
 		}
 		p.Retry = &retry
 	}
