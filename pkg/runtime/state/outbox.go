@@ -213,7 +213,7 @@ var notFields = []string{
 
 // event returns the CloudEvent for the value of an operation.
 func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
-	event := map[string]any{"source": b.appID, "time": time.Now().Format(time.RFC3339)}
+	event := map[string]any{"source": b.appID, "time": b.rules.TestMode().Now().Format(time.RFC3339)}
 	if link.Parent != "" {
 		event["traceid"], event["traceparent"], event["tracestate"] = link.Parent, link.Parent, link.State
 	}
