@@ -53,6 +53,8 @@ func newWorld(t *testing.T) *world {
 		service, err = localservice.Read(m.Folder)
 		return err == nil && service.API != ""
 	})
+	_, err = service.Use(t.Context()) // without a user, it closes the stand-in
+	require.NoError(t, err)
 	port, redis := servers.FreePort(t), localservice.Server{}
 	require.NoError(t, service.Call(t.Context(), http.MethodPut, "/redis/"+port, &redis))
 	require.True(t, redis.Started)
