@@ -187,6 +187,9 @@ linters:
       # Their function literals are the bodies of tests.
       - path: workflow/(engine|activity)/[^/]+_test\.go$
         linters: [thelper]
+      # Their methods are the bodies of tests, which a table lists.
+      - path: ^test/clock/
+        linters: [thelper]
       # These packages contain tests that other packages call.
       - path: test(/kubernetes)?/[^/]+\.go$
         linters: [thelper]
