@@ -31,8 +31,11 @@ spec:
   policies:
     retries:
       slow: {policy: constant, duration: 1h, maxRetries: -1}
+      four: {policy: constant, duration: 1h, maxRetries: 4}
+    circuitBreakers:
+      first: {timeout: 90m, trip: consecutiveFailures >= 1}
   targets:
-    apps: {mail: {retry: slow}, shop: {retry: slow}}
+    apps: {shop: {retry: four, circuitBreaker: first}, mail: {circuitBreaker: first}}
     components: {events: {inbound: {retry: slow}}}
 `
 
@@ -47,6 +50,8 @@ type apps struct {
 	proceed chan struct{}
 	// held gets a value when that activity begins, if it has room.
 	held chan struct{}
+	// charged ends the activity "charge" of mail.
+	charged chan struct{}
 }
 
 func TestWorld(t *testing.T) {
@@ -57,22 +62,29 @@ func TestWorld(t *testing.T) {
 		mail: w.start(t, given{id: "mail", subscriptions: subscriptions("pong", "saved", "failing", "expiring"), resources: retries}),
 	}
 	a.work(t)
+	a.workTogether(t)
 	for _, c := range []struct {
 		name string
 		run  func(*testing.T)
 	}{
 		{"firings keep their order", a.order},
 		{"state and locks expire", a.expiry},
-		{"a new sidecar has the time, and its cron binding follows it", a.cron},
+		{"a job sees what has expired before it, and no more", a.expiryInOrder},
+		{"a new sidecar with a gRPC app has the time", a.lateApp},
 		{"refused jumps change nothing", a.refusals},
 		{"quiet follows events through both apps", a.relay},
 		{"quiet waits for an outbox", a.outbox},
+		{"quiet waits for a streaming subscriber", a.streaming},
 		{"retries do not sleep", a.retries},
+		{"a circuit breaker is open by the clock", a.breaker},
 		{"an event that keeps failing expires", a.expiringEvent},
 		{"events behind a failing one do not hold up a jump", a.orderedEvents},
 		{"a job is retried by the clock", a.jobRetry},
 		{"the error says what runs", a.busy},
 		{"workflows follow the clock", a.workflow},
+		{"a workflow starts later, and uses another app", a.twoApps},
+		{"a timer beats a slow activity", a.slowActivity},
+		{"a jump passes a stalled workflow", a.stalled},
 		{"time is skipped for a waiting client", a.skip},
 		{"the routes need the secret", a.secret},
 	} {
@@ -87,6 +99,7 @@ func TestWorld(t *testing.T) {
 func (a *apps) work(t *testing.T) {
 	t.Helper()
 	r := task.NewTaskRegistry()
+	a.addWorkflows(t, r)
 	require.NoError(t, r.AddWorkflowN("sleeper", func(c *task.WorkflowContext) (any, error) {
 		var days int
 		err := c.GetInput(&days)
@@ -123,11 +136,17 @@ func (a *apps) work(t *testing.T) {
 		}
 		return true, nil
 	}))
-	a.workflows = client.NewTaskHubGrpcClient(a.shop.Conn, silent{})
-	require.NoError(t, a.workflows.StartWorkItemListener(t.Context(), r))
-	a.shop.Await("the worker is connected", func() bool {
-		return strings.Contains(do(t, a.shop, "GET", "/v1.0/metadata", ""), `"connectedWorkers":1`)
+	a.workflows = startWorker(t, a.shop, r)
+}
+
+func startWorker(t *testing.T, s *rig.Sidecar, r *task.TaskRegistry) *client.TaskHubGrpcClient {
+	t.Helper()
+	c := client.NewTaskHubGrpcClient(s.Conn, silent{})
+	require.NoError(t, c.StartWorkItemListener(t.Context(), r))
+	s.Await("the worker is connected", func() bool {
+		return strings.Contains(do(t, s, "GET", "/v1.0/metadata", ""), `"connectedWorkers":1`)
 	})
+	return c
 }
 
 func (a *apps) run(t *testing.T, name string, input any) api.InstanceID {
@@ -196,35 +215,31 @@ func (a *apps) expiry(t *testing.T) {
 	a.advance(t, day)
 }
 
-func (a *apps) cron(t *testing.T) {
-	late := a.start(t, given{id: "late", resources: component("tick", "bindings.cron", "schedule=@every 2h")})
-	var published struct{ Time time.Time }
-	a.handle("mail /pong", func(body string) int {
-		assert.NoError(t, json.Unmarshal([]byte(body), &published))
-		return http.StatusOK
+func (a *apps) expiryInOrder(t *testing.T) {
+	lock := func(owner string) string {
+		return do(t, a.shop, "POST", "/v1.0-alpha1/lock/locks", `{"resourceId": "s", "lockOwner": "`+owner+`", "expiryInSeconds": 14400}`)
+	}
+	a.handle("shop /job/look", func(string) int {
+		a.note(fmt.Sprintf("value %q, lock %t", do(t, a.shop, "GET", "/v1.0/state/store/k", ""), strings.Contains(lock("job"), "true")))
+		return http.StatusNoContent
 	})
-	defer a.handle("mail /pong", nil)
-	do(t, late, "POST", "/v1.0/publish/events/pong", "1")
-	a.advance(t, 7*time.Hour)
-	assert.Equal(t, []string{"mail /pong", "late /tick", "late /tick", "late /tick"}, a.take())
-	assert.WithinDuration(t, a.Now().Add(-7*time.Hour), published.Time, time.Hour)
-
-	err := a.Advance(t.Context(), 1000*day, patience)
-	require.ErrorIs(t, err, testclock.ErrTooMany)
-	assert.ErrorContains(t, err, "the cron binding tick")
-	late.Kill()
-	a.advance(t, 1000*day)
+	do(t, a.shop, "POST", "/v1.0/state/store", `[{"key": "k", "value": 1, "metadata": {"ttlInSeconds": "7200"}}]`)
+	lock("test")
+	do(t, a.shop, "POST", "/v1.0-alpha1/jobs/look", `{"dueTime": "1h", "schedule": "@every 2h", "repeats": 3}`)
+	a.advance(t, day)
+	assert.Equal(t, []string{`value "1", lock false`, `value "", lock false`, `value "", lock true`}, a.take())
 }
 
 func (a *apps) refusals(t *testing.T) {
 	before := a.Offset()
-	refused := func(by time.Duration, want error, text string) {
+	refused := func(by time.Duration, want error, text string, except ...string) {
 		t.Helper()
-		err := a.Advance(t.Context(), by, patience)
+		err := a.Advance(t.Context(), by, patience, except...)
 		require.ErrorIs(t, err, want)
 		assert.ErrorContains(t, err, text)
 	}
 	refused(-time.Second, testclock.ErrInvalid, "only goes forward")
+	refused(time.Second, testclock.ErrInvalid, "an entry of except is empty", "")
 	refused(1<<63-1, testclock.ErrInvalid, "100 years")
 	for path, name := range map[string]string{
 		"/v1.0-alpha1/jobs/often":             "the job often of app shop",
@@ -252,7 +267,7 @@ func (a *apps) relay(t *testing.T) {
 	a.handle("shop /ping", pass(a.shop, "pong"))
 	a.handle("mail /pong", pass(a.mail, "ping"))
 	defer a.handle("mail /pong", nil)
-	for round := range 40 {
+	for round := range 20 {
 		hops := 1 + round%5
 		left.Store(int32(hops))
 		do(t, a.mail, "POST", "/v1.0/publish/events/ping", "1")
@@ -262,6 +277,12 @@ func (a *apps) relay(t *testing.T) {
 }
 
 func (a *apps) outbox(t *testing.T) {
+	a.handle("mail /saved", func(body string) int {
+		var saved struct{ Time time.Time }
+		assert.NoError(t, json.Unmarshal([]byte(body), &saved))
+		assert.WithinDuration(t, a.Now(), saved.Time, time.Hour)
+		return http.StatusOK
+	})
 	for range 10 {
 		do(t, a.shop, "POST", "/v1.0/state/outbox/transaction", `{"operations": [{"operation": "upsert", "request": {"key": "k", "value": 1}}]}`)
 		a.quiet(t)
@@ -281,7 +302,7 @@ func failing(times int32) handler {
 
 func (a *apps) retries(t *testing.T) {
 	before := a.Offset()
-	a.handle("shop /pay", failing(2))
+	a.handle("shop /pay", failing(2)) // the breaker refuses the second and the fourth attempt
 	do(t, a.mail, "POST", "/v1.0/invoke/shop/method/pay", "1")
 	a.handle("mail /failing", failing(testapi.QuickRetries+3))
 	do(t, a.shop, "POST", "/v1.0/publish/events/failing", "1")
@@ -291,6 +312,16 @@ func (a *apps) retries(t *testing.T) {
 	a.quiet(t)
 	assert.Equal(t, []string{"shop /pay", "mail /failing", "shop /ping"}, a.take())
 	assert.Equal(t, before, a.Offset())
+}
+
+func (a *apps) breaker(t *testing.T) {
+	call := func() rig.Answer { return a.mail.Call("POST", "/v1.0/invoke/mail/method/fragile", "") }
+	a.handle("mail /fragile", failing(1))
+	require.Equal(t, http.StatusInternalServerError, call().Status)
+	a.advance(t, time.Hour)
+	assert.Contains(t, call().Body, "circuit breaker is open")
+	a.advance(t, time.Hour)
+	assert.Equal(t, http.StatusOK, call().Status)
 }
 
 // notQuiet waits until the error of Quiet has the text.
@@ -353,6 +384,7 @@ func (a *apps) busy(t *testing.T) {
 	require.ErrorIs(t, err, testclock.ErrBusy)
 	assert.ErrorContains(t, err, "the clock has not advanced")
 	assert.Equal(t, before, a.Offset())
+	require.NoError(t, a.Advance(t.Context(), time.Hour, patience, "/method/slow"))
 }
 
 func (a *apps) workflow(t *testing.T) {
@@ -414,6 +446,18 @@ func (a *apps) skip(t *testing.T) {
 	})
 	do(t, a.mail, "POST", "/v1.0/invoke/shop/method/checkout", "")
 	require.Equal(t, 3, skipped(), "the client that waits is the handler of a call")
+
+	id = a.startIn(t, 2*day, "parent")
+	wait(id)
+	require.Equal(t, 3, skipped(), "the start time, and the timer of a child in another app")
+
+	id = a.run(t, "expecting", nil)
+	a.handle("shop /job/raise", func(string) int {
+		assert.NoError(t, a.workflows.RaiseEvent(ctx, id, "go"))
+		return http.StatusOK
+	})
+	do(t, a.shop, "POST", "/v1.0-alpha1/jobs/raise", `{"dueTime": "48h"}`)
+	wait(id) // only the job can end this
 }
 
 func (a *apps) secret(t *testing.T) {

@@ -1,0 +1,107 @@
+package clock
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/api"
+	"github.com/dapr/durabletask-go/task"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// addWorkflows adds the workflows of shop that this file runs.
+func (a *apps) addWorkflows(t *testing.T, r *task.TaskRegistry) {
+	t.Helper()
+	require.NoError(t, r.AddWorkflowN("parent", func(c *task.WorkflowContext) (any, error) {
+		if err := c.CallActivity("send", task.WithActivityAppID("mail")).Await(nil); err != nil {
+			return nil, err
+		}
+		if err := c.CallChildWorkflow("child", task.WithChildWorkflowAppID("mail")).Await(nil); err != nil {
+			return nil, err
+		}
+		return nil, c.CallActivity("note").Await(nil)
+	}))
+	require.NoError(t, r.AddWorkflowN("impatient", func(c *task.WorkflowContext) (any, error) {
+		c.CallActivity("charge", task.WithActivityAppID("mail"))
+		if err := c.CreateTimer(day).Await(nil); err != nil {
+			return nil, err
+		}
+		return nil, c.CallActivity("note").Await(nil)
+	}))
+	require.NoError(t, r.AddWorkflowN("expecting", func(c *task.WorkflowContext) (any, error) {
+		return nil, c.WaitForSingleEvent("go", -1).Await(nil)
+	}))
+	var replayed atomic.Bool
+	require.NoError(t, r.AddWorkflowN("stalling", func(c *task.WorkflowContext) (any, error) {
+		if !replayed.Swap(true) {
+			c.IsPatched("removed")
+		}
+		return nil, c.CreateTimer(time.Hour).Await(nil)
+	}))
+}
+
+// workTogether starts the worker of mail.
+func (a *apps) workTogether(t *testing.T) {
+	t.Helper()
+	a.charged = make(chan struct{})
+	r := task.NewTaskRegistry()
+	require.NoError(t, r.AddWorkflowN("child", func(c *task.WorkflowContext) (any, error) {
+		if err := c.CreateTimer(day).Await(nil); err != nil {
+			return nil, err
+		}
+		return nil, c.CallActivity("send").Await(nil)
+	}))
+	require.NoError(t, r.AddActivityN("send", func(task.ActivityContext) (any, error) {
+		a.note("sent")
+		return true, nil
+	}))
+	require.NoError(t, r.AddActivityN("charge", func(task.ActivityContext) (any, error) {
+		select {
+		case <-a.charged:
+		case <-t.Context().Done():
+		}
+		return true, nil
+	}))
+	startWorker(t, a.mail, r)
+}
+
+func (a *apps) startIn(t *testing.T, wait time.Duration, name string) api.InstanceID {
+	t.Helper()
+	id, err := a.workflows.ScheduleNewWorkflow(t.Context(), name, api.WithStartTime(a.Now().Add(wait)))
+	require.NoError(t, err)
+	return id
+}
+
+func (a *apps) twoApps(t *testing.T) {
+	id := a.startIn(t, 2*time.Hour, "parent")
+	a.advance(t, time.Hour)
+	a.quiet(t)
+	assert.Equal(t, "PENDING", a.status(t, id))
+	assert.Empty(t, a.take())
+	a.advance(t, time.Hour)
+	assert.Equal(t, []string{"sent"}, a.take())
+	a.advance(t, day)
+	assert.Equal(t, []string{"sent", "activity"}, a.take())
+	assert.Equal(t, "COMPLETED", a.status(t, id))
+}
+
+func (a *apps) slowActivity(t *testing.T) {
+	defer close(a.charged)
+	id := a.run(t, "impatient", nil)
+	a.notQuiet(t, "app mail: the activity charge of the workflow instance "+string(id)+" runs")
+	require.NoError(t, a.Advance(t.Context(), 5*day, patience, "activity charge"))
+	assert.Equal(t, []string{"activity"}, a.take())
+	assert.Equal(t, "COMPLETED", a.status(t, id))
+}
+
+func (a *apps) stalled(t *testing.T) {
+	id := a.run(t, "stalling", nil)
+	a.advance(t, testapi.MaxFirings*time.Hour)
+	assert.Equal(t, "STALLED", a.status(t, id))
+	a.notQuiet(t, "app shop: the workflow instance "+string(id)+" is stalled")
+	require.NoError(t, a.workflows.PurgeWorkflowState(t.Context(), id, api.WithForcePurge(true)))
+}
