@@ -19,7 +19,7 @@ func TestAConnectionToPlacementKeepsTheServiceRunning(t *testing.T) {
 	require.NoError(t, err)
 	defer b.close()
 	l := &local{broker: b, folder: t.TempDir()}
-	h := &hosted{open: func(s *grpc.Server) (func(), error) { return openPlacement(s, log), nil }}
+	h := &hosted{open: func(s *grpc.Server) (func(), error) { return openPlacement(s, 0, log), nil }}
 	server := httptest.NewServer(l.connect(h))
 	defer server.Close()
 	defer h.close()

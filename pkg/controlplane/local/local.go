@@ -47,19 +47,22 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 	}, func(fs *pflag.FlagSet) service.Body {
 		folder := fs.String("folder", "", "folder of the service's data (required)")
 		idle := fs.Duration("idle", 10*time.Minute, "end when it was not used for this time")
+		placementTimeout := fs.Duration("placement-timeout", 0, "how long placement waits for a silent sidecar (default: 5s for a heartbeat, 8s for an acknowledgement)")
 		return func(ctx context.Context, p *service.Process) error {
 			switch {
 			case !filepath.IsAbs(*folder):
 				return service.Usagef("--folder %q must be an absolute path, such as ~/.dapr/data/local", *folder)
 			case *idle <= 0:
 				return service.Usagef("--idle %s must be more than 0", *idle)
+			case *placementTimeout != 0 && *placementTimeout < time.Second:
+				return service.Usagef("--placement-timeout %s must be at least 1s", *placementTimeout)
 			}
-			return run(ctx, p, *folder, *idle)
+			return run(ctx, p, *folder, *idle, *placementTimeout)
 		}
 	})
 }
 
-func run(ctx context.Context, p *service.Process, folder string, idle time.Duration) (err error) {
+func run(ctx context.Context, p *service.Process, folder string, idle, placementTimeout time.Duration) (err error) {
 	release, err := localservice.Claim(folder)
 	if err != nil {
 		return err
@@ -119,7 +122,7 @@ func run(ctx context.Context, p *service.Process, folder string, idle time.Durat
 	}()
 	p.Handle("PUT /authority", l.authorized(now.Secret, ca.start))
 	l.hosted = []*hosted{
-		{name: localservice.Placement, open: func(s *grpc.Server) (func(), error) { return openPlacement(s, p.Log), nil }},
+		{name: localservice.Placement, open: func(s *grpc.Server) (func(), error) { return openPlacement(s, placementTimeout, p.Log), nil }},
 		{
 			name: localservice.Scheduler, options: scheduler.ServerOptions(),
 			open: func(s *grpc.Server) (func(), error) { return l.openScheduler(ctx, s) },
