@@ -75,7 +75,7 @@ func callCartLater(s *rig.Sidecar, method, body string, headers ...string) <-cha
 
 func TestActorsOnAStream(t *testing.T) {
 	t.Parallel()
-	s := rig.NewMachine(t).Start("shop", rig.Given{Resources: memoryForActors, Args: []string{"--dapr-graceful-shutdown-seconds", "30"}})
+	s := rig.NewMachine(t).Start("shop", rig.Given{Resources: memoryForActors})
 	app := openCartStream(s, "Cart")
 	require.NotNil(t, app.receive().GetInitialResponse())
 

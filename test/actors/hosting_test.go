@@ -99,7 +99,7 @@ func TestActorsSaveTheirStateBeforeTheSidecarEnds(t *testing.T) {
 	var own atomic.Pointer[rig.Sidecar]
 	app, saved := savingCarts(&own)
 	m := rig.NewMachine(t)
-	s := hostCarts(m, app, rig.Given{Args: []string{"--dapr-graceful-shutdown-seconds", "30"}})
+	s := hostCarts(m, app, rig.Given{})
 	own.Store(s)
 	s.Call("POST", carts+"a/method/add", "").Is(t, 200, "")
 	s.Call("POST", carts+"a/reminders/r", `{"dueTime":"1h"}`).Is(t, 204, "")

@@ -121,7 +121,7 @@ func TestASlowJobFinishesBeforeTheSidecarEnds(t *testing.T) {
 		}
 		return http.StatusOK
 	})
-	s := m.Start("shop", rig.Given{AppPort: rig.ServeApp(t, app), Args: []string{"--dapr-graceful-shutdown-seconds", "30"}})
+	s := m.Start("shop", rig.Given{AppPort: rig.ServeApp(t, app)})
 	for _, name := range []string{"slow", "quick"} {
 		scheduleJob(s, name, `{"dueTime":"0s"}`)
 		require.Equal(t, name, rig.Next(t, calls).name)

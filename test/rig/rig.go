@@ -33,7 +33,7 @@ import (
 )
 
 // Deadline is long, because a busy machine must not make a test fail.
-const Deadline = 30 * time.Second
+const Deadline = time.Minute
 
 var buildPrograms = sync.OnceValues(func() (string, error) {
 	return programs.Build("../..", "./cmd/daprd", "./cmd/controlplane")
@@ -174,7 +174,8 @@ func NewMachine(t *testing.T, args ...string) *Machine {
 // StartService starts the local service, also after its end. Running sidecars connect to it.
 func (m *Machine) StartService(args ...string) {
 	m.T.Helper()
-	m.Service = Spawn(m.T, m.Home, "controlplane", append([]string{"local", "--folder", m.Folder}, args...), nil)
+	// With the default, a stall of three seconds would end the leases, and so deactivate all actors.
+	m.Service = Spawn(m.T, m.Home, "controlplane", append([]string{"local", "--folder", m.Folder, "--placement-timeout", "1m"}, args...), nil)
 	m.Service.Await("the local service is ready", func() bool {
 		s, err := localservice.Read(m.Folder)
 		return err == nil && s.API != "" && s.PID == m.Service.Cmd.Process.Pid
@@ -228,6 +229,7 @@ func StartSidecar(t *testing.T, home, appID string, g Given) *Sidecar {
 	args := []string{
 		"--app-id", appID, "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--metrics-port", "0",
 		"--dapr-listen-addresses", "127.0.0.1", "--dapr-internal-grpc-listen-address", "127.0.0.1", "--metrics-listen-address", "127.0.0.1",
+		"--dapr-graceful-shutdown-seconds", "40",
 	}
 	write := func(content string) string {
 		path := filepath.Join(t.TempDir(), "given.yaml")
