@@ -6,13 +6,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +25,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // replica is a process of "controlplane scheduler", with clients that are good until its next start.
@@ -42,22 +40,14 @@ type replica struct {
 	address, health string
 }
 
-// Peers must know each other's ports beforehand. These are below the ports that the system hands out.
-var lastPeerPort, firstPeerPort = new(atomic.Int32), 12000 + 100*rand.Int32N(150)
-
 // newReplicas returns schedulers that have not started, and that form one cluster.
 func newReplicas(t *testing.T, n int, scheme string, args ...string) []*replica {
 	t.Helper()
 	var all []*replica
 	var peers []string
-	for len(all) < n {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstPeerPort+lastPeerPort.Add(1)))
-		if err != nil {
-			continue
-		}
-		l.Close()
-		r := &replica{id: fmt.Sprint("s", len(all)), home: t.TempDir()}
-		r.peer = fmt.Sprintf("%s=%s://%s", r.id, scheme, l.Addr())
+	for i := range n {
+		r := &replica{id: fmt.Sprint("s", i), home: t.TempDir()}
+		r.peer = fmt.Sprintf("%s=%s://127.0.0.1:%s", r.id, scheme, servers.FreePort(t))
 		all, peers = append(all, r), append(peers, r.peer)
 	}
 	for _, r := range all {
