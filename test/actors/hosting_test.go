@@ -161,14 +161,17 @@ func TestAnUnhealthyAppHandsItsActorsOver(t *testing.T) {
 
 	sick.Store(true)
 	first.await(t, 1, "DELETE "+cart)
-	s.Call("POST", "/v1.0"+cart+"/method/add", "").Is(t, 200, "")
-	require.Equal(t, 1, second.count("PUT "+cart+"/"))
+	s.Await("the other app has the actor", func() bool { // a slow health check may have caused the deactivation
+		s.Call("POST", "/v1.0"+cart+"/method/add", "").Is(t, 200, "")
+		return second.count("PUT "+cart+"/") > 0
+	})
 	s.WaitFor("/v1.0/healthz")
 
+	before := first.count("PUT " + cart + "/")
 	sick.Store(false)
 	s.Await("the actor is back", func() bool {
 		s.Call("POST", "/v1.0"+cart+"/method/add", "")
-		return first.count("PUT "+cart+"/") > 1
+		return first.count("PUT "+cart+"/") > before
 	})
 }
 

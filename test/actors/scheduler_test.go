@@ -193,9 +193,9 @@ func TestSchedulersInAnEtcdOfTheUser(t *testing.T) {
 	leader.launch(t)
 	leader.waitHealth("set --etcd-client-username")
 	leader.Stop()
-	leader.launch(t, "--etcd-client-username=root", "--etcd-client-password=wrong")
-	require.Equal(t, 1, leader.Wait())
-	require.Contains(t, leader.Log(), "check --etcd-client-username and --etcd-client-password")
+	refused := rig.Spawn(t, leader.home, "controlplane", slices.Concat(leader.args, []string{"--etcd-client-username=root", "--etcd-client-password=wrong"}), nil)
+	require.Equal(t, 1, refused.Wait())
+	require.Contains(t, refused.Log(), "check --etcd-client-username and --etcd-client-password")
 	leader.launch(t, "--etcd-client-username=root", "--etcd-client-password=secret")
 	require.Equal(t, []string{"ours"}, leader.names())
 }
