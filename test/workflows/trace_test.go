@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
 )
 
@@ -60,6 +61,25 @@ func (s *spanSink) below(trace, parent, path string) (paths []string) {
 	return paths
 }
 
+// await waits until spans with these paths have arrived. A sidecar that ends tries only for two seconds to send its last ones.
+func (s *spanSink) await(t *testing.T, trace, parent string, paths ...string) {
+	t.Helper()
+	for _, path := range paths {
+		eventually.True(t, func() bool {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return slices.Contains(s.below(trace, parent, ""), path)
+		}, "there is the span%s", path)
+	}
+}
+
+// has reports whether a span with the name has arrived.
+func (s *spanSink) has(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.spans, func(span zipkinSpan) bool { return span.Name == name })
+}
+
 func TestAWorkflowIsOneTraceAcrossRestartsChildrenAndApps(t *testing.T) {
 	t.Parallel()
 	const trace, caller = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
@@ -88,6 +108,9 @@ func TestAWorkflowIsOneTraceAcrossRestartsChildrenAndApps(t *testing.T) {
 	shop.Await("the activity is recorded", func() bool {
 		return len(shop.history("1")) > 4
 	})
+	for _, name := range []string{"/v1.0/workflows/dapr/order/start", "create_orchestration||order", "activity||reserve"} {
+		shop.Await("there is the span "+name, func() bool { return sink.has(name) })
+	}
 	shop.Stop()
 	shop = startApp(m, "shop", g)
 	shop.work(orders)
@@ -102,11 +125,11 @@ func TestAWorkflowIsOneTraceAcrossRestartsChildrenAndApps(t *testing.T) {
 		pay     = payment + " > bank activity||pay"
 	)
 	want := []string{start, create, order, order + " > shop activity||reserve", payment, pay, pay + " > bank /v1.0/state/statestore/account"}
-	shop.Stop() // it sends its last spans
+	sink.await(t, trace, caller, want...)
+	shop.Stop()
 	bank.Stop()
+	assert.False(t, sink.has("/TaskHubSidecarService/CompleteActivityTask"), "the answers of workers begin no traces")
 	sink.mu.Lock()
 	defer sink.mu.Unlock()
 	assert.ElementsMatch(t, want, sink.below(trace, caller, ""))
-	assert.False(t, slices.ContainsFunc(sink.spans, func(s zipkinSpan) bool { return s.Name == "/TaskHubSidecarService/CompleteActivityTask" }),
-		"the answers of workers begin no traces")
 }
