@@ -295,7 +295,7 @@ func TestTheLastEventIsProcessedBeforeTheSidecarEnds(t *testing.T) {
 	var app inbox
 	g := newGate(t)
 	app.gate.Store(g)
-	s := start(t, "a", given{resources: cron("timer", "direction=input"), args: []string{"--dapr-graceful-shutdown-seconds", "20", "--app-port", httpApp(t, app.ServeHTTP)}})
+	s := start(t, "a", given{resources: cron("timer", "direction=input"), args: []string{"--app-port", httpApp(t, app.ServeHTTP)}})
 	eventually(t, "no event", func() bool { return g.inside.Load() > 0 })
 	s.signal(syscall.SIGTERM)
 	s.waitLog("Dapr is shutting down")

@@ -79,7 +79,7 @@ type given struct {
 }
 
 // deadline is long, because a busy machine must not make a test fail.
-const deadline = 20 * time.Second
+const deadline = time.Minute
 
 // eventually waits until the condition is true. If that takes too long, the
 // test fails with the message.
@@ -91,8 +91,9 @@ func eventually(t *testing.T, wrong string, condition func() bool) {
 // within is eventually with another deadline.
 func within(t *testing.T, deadline time.Duration, wrong string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(deadline); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
+	// The pauses grow, because each look takes CPU time from the programs for which the test waits.
+	for start := time.Now(); !condition(); time.Sleep(min(5*time.Millisecond+time.Since(start)/20, 100*time.Millisecond)) {
+		if time.Since(start) > deadline {
 			t.Fatal(wrong)
 		}
 	}
@@ -278,6 +279,7 @@ func launch(t *testing.T, id string, g given) *sidecar {
 	args := []string{
 		"--app-id", id, "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--metrics-port", "0",
 		"--dapr-listen-addresses", "127.0.0.1", "--dapr-internal-grpc-listen-address", "127.0.0.1", "--metrics-listen-address", "127.0.0.1",
+		"--dapr-graceful-shutdown-seconds", "40",
 	}
 	if g.resources != "" {
 		s.resources = t.TempDir()

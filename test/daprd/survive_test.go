@@ -132,7 +132,7 @@ func killWhileCalling(t *testing.T, victim string, replica bool) {
 apiVersion: dapr.io/v1alpha1
 kind: Resiliency
 metadata: {name: patient}
-spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, duration: 1s, maxRetries: 20}}}}
+spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, duration: 1s, maxRetries: 60}}}}
 `}
 		profile := servers.FreePort(t)
 		g.args = append(args, "--enable-profiling", "--profile-port", profile)
