@@ -305,6 +305,7 @@ func TestEarlyAnswer(t *testing.T) {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(caller.base, "http://"))
 		require.NoError(t, err)
 		defer conn.Close()
+		began := time.Now()
 		_, err = fmt.Fprint(conn, "POST /v1.0/invoke/callee/method/x HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n5\r\norder\r\n")
 		require.NoError(t, err)
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -313,8 +314,9 @@ func TestEarlyAnswer(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, res.Close)
 		for end := time.Now().Add(50 * time.Millisecond); time.Now().Before(end); time.Sleep(time.Millisecond) {
-			_, err = fmt.Fprint(conn, "5\r\norder\r\n")
-			require.NoError(t, err, "the connection has ended")
+			if _, err := fmt.Fprint(conn, "5\r\norder\r\n"); err != nil { // net/http keeps it open for half a second
+				require.Greater(t, time.Since(began), 500*time.Millisecond, "the connection has ended: %v", err)
+			}
 		}
 	}
 }

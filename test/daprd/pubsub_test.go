@@ -276,28 +276,18 @@ func TestEventsAreSentAgainUntilTheAppHasThem(t *testing.T) {
 
 func TestBlockShutdownEndsTheSubscriptions(t *testing.T) {
 	t.Parallel()
-	held := make(chan struct{})
-	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("held"), topic("t")}, answer: func(d delivery) string {
-		if d.topic == "held" {
-			<-held
-		}
-		return "SUCCESS"
-	}}
-	s := start(t, "a", given{
-		args:      append(app.run(t, "http"), "--dapr-block-shutdown-duration", "3s", "--dapr-graceful-shutdown-seconds", "1"),
-		resources: component("pubsub", "pubsub.in-memory"),
-	})
+	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}}
+	s := start(t, "a", given{args: append(app.run(t, "http"), "--dapr-block-shutdown-duration", "1h"), resources: component("pubsub", "pubsub.in-memory")})
 	s.waitFor("/v1.0/healthz")
-	publish := func(topic string) {
-		require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/"+topic, "x").status)
+	publish := func() {
+		require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").status)
 	}
-	publish("held")
-	publish("t")
-	require.Equal(t, "t", app.next(t).topic)
+	publish()
+	app.next(t)
 	s.signal(syscall.SIGTERM)
-	s.waitLog("shutdown is blocked for 3s")
+	s.waitLog("shutdown is blocked for 1h0m0s")
 	eventually(t, "the app still gets new events", func() bool {
-		publish("t")
+		publish()
 		select {
 		case <-app.events:
 			return false
@@ -305,9 +295,29 @@ func TestBlockShutdownEndsTheSubscriptions(t *testing.T) {
 			return true
 		}
 	})
-	time.Sleep(1200 * time.Millisecond) // longer than the grace, which begins after the block
-	close(held)
-	require.Equal(t, "held", app.next(t).topic)
+	s.kill()
+}
+
+func TestTheGraceForEventsBeginsAfterTheBlock(t *testing.T) {
+	t.Parallel()
+	arrived, held := make(chan struct{}, 1), newGate(t)
+	defer held.open()
+	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}, answer: func(delivery) string {
+		arrived <- struct{}{}
+		<-held.opened
+		return "SUCCESS"
+	}}
+	s := start(t, "a", given{
+		args:      append(app.run(t, "http"), "--dapr-block-shutdown-duration", "3s", "--dapr-graceful-shutdown-seconds", "1"),
+		resources: component("pubsub", "pubsub.in-memory"),
+	})
+	s.waitFor("/v1.0/healthz")
+	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").status)
+	next(t, arrived)
+	s.signal(syscall.SIGTERM)
+	s.waitLog("shutdown is blocked for 3s")
+	time.Sleep(1200 * time.Millisecond) // longer than the grace
+	held.open()
 	require.Zero(t, s.wait())
 }
 

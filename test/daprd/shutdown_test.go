@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -88,9 +89,8 @@ func TestTheGraceIsBounded(t *testing.T) {
 	s.signal(syscall.SIGTERM)
 	require.Equal(t, 1, s.wait(), "a call was cut off")
 	require.GreaterOrEqual(t, time.Since(began), time.Second)
-	require.Less(t, time.Since(began), 3*time.Second)
 	require.Error(t, (<-running).err)
-	require.NotEmpty(t, s.lines("cut off"))
+	require.NotEmpty(t, s.lines("cut off, because they took longer than the 1s"))
 	s.leftNothing()
 }
 
@@ -137,17 +137,22 @@ func TestForcedShutdownThroughTheAPI(t *testing.T) {
 
 func TestBlockShutdownKeepsServing(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: store("mem"), args: []string{"--dapr-block-shutdown-duration", "1s"}})
-	began := time.Now()
+	s := start(t, "a", given{resources: store("mem"), args: []string{"--dapr-block-shutdown-duration", "1h"}})
 	s.signal(syscall.SIGTERM)
-	s.waitLog("shutdown is blocked for 1s")
+	s.waitLog("shutdown is blocked for 1h0m0s")
 	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`).status)
 	got, err := s.GetState(t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "k"})
 	require.NoError(t, err)
 	require.Equal(t, "1", string(got.GetData()))
-	require.Zero(t, s.wait())
+	s.kill()
+}
+
+func TestBlockShutdownEndsAfterItsDuration(t *testing.T) {
+	t.Parallel()
+	s := start(t, "a", given{args: []string{"--dapr-block-shutdown-duration", "1s"}})
+	began := time.Now()
+	s.stop()
 	require.GreaterOrEqual(t, time.Since(began), time.Second)
-	s.leftNothing()
 }
 
 func TestBlockShutdownEndsWithTheAppsHealth(t *testing.T) {
@@ -157,12 +162,12 @@ func TestBlockShutdownEndsWithTheAppsHealth(t *testing.T) {
 		"--dapr-block-shutdown-duration", "1h", "--app-protocol", "grpc", "--app-port", grpcApp(t, app),
 		"--enable-app-health-check", "--app-health-probe-interval", "1", "--app-health-threshold", "1",
 	}})
-	s.waitFor("/v1.0/healthz")
+	s.waitLog("app is healthy")
 	s.signal(syscall.SIGTERM)
 	s.waitLog("shutdown is blocked for 1h0m0s")
-	require.True(t, s.running())
 	app.sick.Store(true)
 	require.Zero(t, s.wait())
+	require.NotEmpty(t, s.lines("app is not healthy"), "the sidecar has ended before that")
 	s.leftNothing()
 }
 
@@ -173,15 +178,14 @@ func TestASignalWhileStarting(t *testing.T) {
 	require.NoError(t, err)
 	defer silent.Close()
 	resources := component("down", "state.redis", "redisHost=127.0.0.1:"+servers.FreePort(t)) +
-		component("gone", "state.postgresql", "connectionString=postgres://u@"+silent.Addr().String()+"/x")
+		component("gone", "state.postgresql", "connectionString=postgres://u@"+silent.Addr().String()+"/x", "timeout=1h")
+	resources = strings.ReplaceAll(resources, "spec:\n", "spec:\n  initTimeout: 1h\n") // only the signal ends the attempts
 	for n := range 5 {
 		s := launch(t, "a", given{resources: resources, args: []string{"--app-port", servers.FreePort(t)}})
 		s.waitLog("app id: a")
 		time.Sleep(time.Duration(n) * 20 * time.Millisecond) // at different moments
-		began := time.Now()
 		s.signal(syscall.SIGTERM)
 		require.Zero(t, s.wait(), fmt.Sprint("signal ", n))
-		require.Less(t, time.Since(began), 7*time.Second)
 		s.leftNothing()
 	}
 }

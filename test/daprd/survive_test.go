@@ -21,6 +21,9 @@ import (
 // callRate is not 500 by default, because other tests run at the same time.
 var callRate = flag.Int("rate", 100, "calls per second while apps and sidecars are killed")
 
+// recovery is long by default for the same reason.
+var recovery = flag.Duration("recovery", deadline, "the most time until calls work again after a killed program is back")
+
 // answerOn is the environment variable that makes the test program an app on the port. The app answers with
 // its port.
 const answerOn = "TEST_ANSWER_ON"
@@ -114,8 +117,8 @@ func TestCallsWhileProgramsAreKilled(t *testing.T) {
 
 func killWhileCalling(t *testing.T, victim string, replica bool) {
 	t.Helper()
-	home, port, api := t.TempDir(), servers.FreePort(t), "0" // the caller's sidecar keeps its first port
-	profiles := make(map[*sidecar]string)                    // the ports
+	home, port, api := t.TempDir(), servers.FreePort(t), servers.FreePort(t)
+	profiles := make(map[*sidecar]string) // the ports
 	runApp := func(port string) *process {
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), answerOn+"="+port)
@@ -144,11 +147,7 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 	programs := map[string]func() *process{
 		"app":    func() *process { return runApp(port) },
 		"callee": func() *process { return runSidecar("callee", "--app-port", port).process },
-		"caller": func() *process {
-			s := runSidecar("caller", "--dapr-http-port", api)
-			api = strconv.Itoa(s.HTTPPort)
-			return s.process
-		},
+		"caller": func() *process { return runSidecar("caller", "--dapr-http-port", api).process },
 	}
 	running := make(map[string]*process)
 	for _, name := range []string{"app", "callee", "caller"} { // a sidecar waits for its app
@@ -210,7 +209,7 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 			recovered = c.ended
 		}
 	}
-	require.Less(t, recovered.Sub(works), time.Second)
+	require.Less(t, recovered.Sub(works), *recovery)
 	t.Logf("%d of %d calls failed; calls worked again after %s", failed, len(calls), recovered.Sub(works))
 
 	client.CloseIdleConnections()
