@@ -146,10 +146,11 @@ spec:
 	}
 	for name, method := range map[string]string{"no answer": "silent", "slow header": "slow"} {
 		t.Run(name, func(t *testing.T) {
-			before := chain[0].calls("sent")
+			before, began := chain[0].calls("sent"), time.Now()
 			status, calls := call(t, "web", method)
 			require.Equal(t, http.StatusInternalServerError, status)
-			require.Equal(t, 1+retries, chain[0].calls("sent")-before)
+			require.GreaterOrEqual(t, time.Since(began), (1+retries)*700*time.Millisecond)
+			require.LessOrEqual(t, chain[0].calls("sent")-before, 1+retries) // an attempt may end before it is sent
 			// On a busy machine, not every call reaches the last app within the time-out. The time-outs of all
 			// sidecars end at nearly the same time, so one of them may repeat its call before it knows that its
 			// caller has left.

@@ -37,7 +37,7 @@ func (a *badApp) serve(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 		a.cut.Add(1)
-	case <-time.After(3 * time.Second):
+	case <-time.After(1500 * time.Millisecond):
 	}
 }
 
@@ -66,12 +66,14 @@ func TestTableOfPolicies(t *testing.T) {
 	text, _, _ = strings.Cut(text, "\n\n")
 	text = regexp.MustCompile(`(?m)^.* of an .?actor.*\n`).ReplaceAllString(text, "") // pkg/runtime/actor/host tests these rows
 
-	app, home := new(badApp), t.TempDir()
-	port := httpApp(t, app.ServeHTTP)
+	// A call that was cut off may arrive late. With two apps, it cannot count for the proxy, which has no time-outs.
+	web, rpc, home := new(badApp), new(badApp), t.TempDir()
+	var app *badApp // that of the current row
+	port := httpApp(t, web.ServeHTTP)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	server := grpc.NewServer()
-	testgrpc.RegisterTestServiceServer(server, app)
+	testgrpc.RegisterTestServiceServer(server, rpc)
 	go server.Serve(l)
 	t.Cleanup(server.Stop)
 	start(t, "web", given{home: home, args: []string{"--app-port", port}})
@@ -116,10 +118,14 @@ func TestTableOfPolicies(t *testing.T) {
 			call(s)
 			return func() bool { return app.calls.Load() == 3 }
 		}},
-		{`timeouts: {DefaultTimeoutPolicy: 1s}`, func(s *sidecar, call func(*sidecar) string) func() bool {
+		{`timeouts: {DefaultTimeoutPolicy: 200ms}`, func(s *sidecar, call func(*sidecar) string) func() bool {
 			app.slow.Store(true)
-			call(s)
-			return func() bool { return app.cut.Load() == 1 }
+			return func() bool { // a call may be cut off before it reaches the app
+				if app.cut.Load() == 0 {
+					call(s)
+				}
+				return app.cut.Load() > 0
+			}
 		}},
 		{`circuitBreakers: {DefaultCircuitBreakerPolicy: {trip: consecutiveFailures >= 1, timeout: 1h}}`, func(s *sidecar, call func(*sidecar) string) func() bool {
 			open := regexp.MustCompile(`resiliency_cb_state{.*status="open",target="` + call(s) + `"} 1`)
@@ -150,6 +156,9 @@ spec: {policies: {` + policy.spec + `}}
 			cells := strings.Split(strings.Trim(row, "| \n"), " | ")
 			require.Len(t, cells, 1+len(policies))
 			require.Contains(t, calls, cells[0])
+			if app = web; strings.Contains(cells[0], "proxy") {
+				app = rpc
+			}
 			app.calls.Store(0)
 			app.cut.Store(0)
 			applies := policy.applies(s, calls[cells[0]])

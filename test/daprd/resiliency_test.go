@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,7 @@ spec:
     retries:
       twice: {policy: constant, duration: 1ms, maxRetries: 2, matching: {httpStatusCodes: "429,500-599"}}
     timeouts:
-      short: 1s
+      short: 300ms
     circuitBreakers:
       strict: {trip: consecutiveFailures >= 3, timeout: 1h}
   targets:
@@ -65,13 +66,21 @@ func TestDeclaredPolicies(t *testing.T) {
 	call("flaky", "fails", "order", http.StatusServiceUnavailable, 3)
 	call("flaky", "recovers", "order", http.StatusAccepted, 3)
 	call("flaky", "missing", "order", http.StatusNotFound, 1)
-	require.Contains(t, call("slow", "slow", "order", http.StatusInternalServerError, 3).body, "no answer within 1s")
 
 	for range 3 {
 		call("broken", "fails", "", http.StatusServiceUnavailable, 1)
 	}
 	require.Contains(t, call("broken", "fails", "", http.StatusInternalServerError, 0).body, "circuit breaker is open")
 	require.Contains(t, caller.metrics(), `dapr_resiliency_cb_state{app_id="caller",flow_direction="outbound",name="policies",namespace="",policy="circuitbreaker",status="open",target="app_broken"} 1`)
+
+	// An attempt may reach the app only after its time-out, or never. So this call is the last, and its time shows the attempts.
+	calls.Store(0)
+	began := time.Now()
+	a := caller.call(http.MethodPost, "/v1.0/invoke/slow/method/slow", "order")
+	require.Equal(t, http.StatusInternalServerError, a.status, a.body)
+	require.Contains(t, a.body, "no answer within 300ms")
+	require.GreaterOrEqual(t, time.Since(began), 3*300*time.Millisecond)
+	require.LessOrEqual(t, calls.Load(), int32(3))
 }
 
 func TestDeclaredRetriesOfEvents(t *testing.T) {

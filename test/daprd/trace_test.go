@@ -62,12 +62,18 @@ func (c *collector) receive(w http.ResponseWriter, r *http.Request) {
 }
 
 // span waits for the span of an app with the name.
-func (c *collector) span(app, name string) (found zipkin.Span) {
+func (c *collector) span(app, name string) zipkin.Span {
+	c.t.Helper()
+	return c.spanWith(app, name, "", "")
+}
+
+// spanWith is span for one with a tag.
+func (c *collector) spanWith(app, name, tag, value string) (found zipkin.Span) {
 	c.t.Helper()
 	eventually(c.t, "no span "+name+" of "+app, func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		i := slices.IndexFunc(c.spans, func(s zipkin.Span) bool { return s.Service() == app && s.Name == name })
+		i := slices.IndexFunc(c.spans, func(s zipkin.Span) bool { return s.Service() == app && s.Name == name && s.Tags[tag] == value })
 		if i >= 0 {
 			found = c.spans[i]
 		}

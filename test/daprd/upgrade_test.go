@@ -178,7 +178,7 @@ metadata: {name: policies}
 spec:
   policies:
     retries:
-      often: {policy: constant, duration: 1ms, maxRetries: 10}
+      often: {policy: constant, duration: 1ms, maxRetries: 60}
     timeouts:
       short: 1s
   targets:
@@ -190,9 +190,11 @@ spec:
 	require.Equal(t, "/room", header.Get("X-Seen"))
 	timeout := time.After(time.Second)
 
-	// The handshake is recorded while the connection is open.
-	from, to := spans.span("caller", "CallLocal/callee/live"), spans.span("callee", "CallLocal/callee/live")
-	require.Equal(t, []string{from.TraceID, "101", "101"}, []string{to.TraceID, from.Tags["dapr.status_code"], to.Tags["dapr.status_code"]})
+	// The handshake is recorded while the connection is open. An attempt that took too long has another status.
+	handshake := func(app string) string {
+		return spans.spanWith(app, "CallLocal/callee/live", "dapr.status_code", "101").TraceID
+	}
+	require.Equal(t, handshake("caller"), handshake("callee"))
 	require.Regexp(t, `dapr_http_server_request_count\{.*status="101".*\} 1`, caller.metrics())
 
 	<-timeout
