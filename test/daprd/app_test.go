@@ -71,8 +71,11 @@ func TestAppHealthChecks(t *testing.T) {
 			eventually(t, "the app is not healthy", func() bool { return get().status == http.StatusOK })
 
 			c.set(true)
-			eventually(t, "the app's illness is not noticed", func() bool { return get().status != http.StatusOK })
-			a := get()
+			var a answer
+			eventually(t, "the app's illness is not noticed", func() bool {
+				a = get()
+				return a.status != http.StatusOK
+			})
 			require.Equal(t, http.StatusInternalServerError, a.status)
 			require.Contains(t, a.body, "ERR_DIRECT_INVOKE")
 			require.Contains(t, a.body, "app is not in a healthy state")

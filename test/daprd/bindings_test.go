@@ -325,9 +325,10 @@ func TestEventsPauseWhileTheAppIsUnhealthy(t *testing.T) {
 	}})
 	app.waitFor(t, "/timer", 1)
 	sick.Store(true)
+	eventually(t, "no second health check", func() bool { return refused.Load() >= 2 }) // so the first has taken effect
 	s.waitLog("app is not healthy")
 	before, checks := app.count("/timer"), refused.Load()
-	eventually(t, "no health checks", func() bool { return refused.Load() >= checks+3 }) // one in each second
+	eventually(t, "no health checks", func() bool { return refused.Load() >= checks+2 }) // one in each second
 	require.LessOrEqual(t, app.count("/timer"), before+1, "one event may have been on its way")
 	sick.Store(false)
 	app.waitFor(t, "/timer", 2)

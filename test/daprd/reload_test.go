@@ -259,8 +259,8 @@ func TestRunningRequestDuringReload(t *testing.T) {
 
 func TestReloadWithHealthChecks(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{args: []string{"--app-port", httpApp(t, echo), "--enable-app-health-check"}})
-	s.waitFor("/v1.0/healthz")
+	s := start(t, "a", given{args: []string{"--app-port", httpApp(t, echo), "--enable-app-health-check", "--app-health-probe-interval", "3600", "--app-health-probe-timeout", "60000"}})
+	s.waitLog("app is healthy")
 	var l load
 	l.run("call", func() error {
 		a, err := s.try(http.MethodGet, "/v1.0/invoke/a/method/x", "")
