@@ -91,12 +91,11 @@ func TestAppHealthChecks(t *testing.T) {
 func TestAppMaxConcurrency(t *testing.T) {
 	t.Parallel()
 	g := newGate(t)
-	var most atomic.Int32
+	var running atomic.Int32
 	s := start(t, "a", given{args: []string{"--app-max-concurrency", "2", "--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
-		for n := g.inside.Load() + 1; ; {
-			if old := most.Load(); n <= old || most.CompareAndSwap(old, n) {
-				break
-			}
+		defer running.Add(-1)
+		if n := running.Add(1); n > 2 {
+			t.Errorf("%d calls are in the app", n)
 		}
 		g.ServeHTTP(w, r)
 	})}})
@@ -112,7 +111,6 @@ func TestAppMaxConcurrency(t *testing.T) {
 	eventually(t, "no two calls are in the app", func() bool { return g.inside.Load() == 2 })
 	g.open()
 	calls.Wait()
-	require.Equal(t, int32(2), most.Load())
 }
 
 func TestAppWithoutPortAndStoppedApp(t *testing.T) {

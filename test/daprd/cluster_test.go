@@ -234,7 +234,7 @@ func TestClusterWithoutMTLS(t *testing.T) {
 	})
 	c.daprd = daprdWithAll
 	s := c.sidecar(port, "--dapr-internal-grpc-port", internal)
-	s.waitLog("HTTP server is running on port")
+	s.waitLog("dapr initialized")
 	res, err := http.Get("http://127.0.0.1:" + apiPort.FindStringSubmatch(s.log.String())[1] + "/v1.0/state/mem/k")
 	require.NoError(t, err)
 	require.NoError(t, res.Body.Close())

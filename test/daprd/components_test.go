@@ -20,6 +20,7 @@ func TestComponentWhoseServerStartsLater(t *testing.T) {
 		a, err := s.try(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`)
 		return err == nil && a.status == http.StatusNoContent
 	})
+	s.waitLog("All outstanding components processed") // the API waits only a second for the first attempts
 	for path, code := range map[string]string{"/v1.0/healthz": "ERR_HEALTH_NOT_READY", "/v1.0/healthz/outbound": "ERR_OUTBOUND_HEALTH_NOT_READY"} {
 		a := s.call(http.MethodGet, path, "")
 		require.Equal(t, http.StatusInternalServerError, a.status)
@@ -67,6 +68,7 @@ func TestComponentWhoseServerHangs(t *testing.T) {
 		a, err := s.try(http.MethodGet, "/v1.0/healthz", "")
 		return err == nil && strings.Contains(a.body, "component slow: ") && !strings.Contains(a.body, "starting")
 	})
+	s.waitLog("Component loaded: mem")
 	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/k", "").status)
 }
 

@@ -143,11 +143,11 @@ func TestSidecarsOfTwoUsers(t *testing.T) {
 	id := fmt.Sprintf("two-users-%d", os.Getpid())
 	start(t, id, given{env: []string{"NAMESPACE=other", anyUser}, args: []string{"--app-port", named(t, "found")}})
 	caller := start(t, id+"-caller", given{})
-	a := caller.call(http.MethodGet, "/v1.0/invoke/"+id+"/method/x", "")
-	if a.status != http.StatusOK && !multicastWorks(t) {
+	found := func() bool { return caller.call(http.MethodGet, "/v1.0/invoke/"+id+"/method/x", "").body == "found" }
+	if !found() && !multicastWorks(t) {
 		t.Skip("multicast does not work on this machine")
 	}
-	require.Equal(t, "found", a.body)
+	eventually(t, "the app is not found", found) // one search takes only a second
 }
 
 // multicastWorks reports whether a multicast message reaches this machine itself.

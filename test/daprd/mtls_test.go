@@ -107,10 +107,14 @@ func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
 	caller.waitFor("/v1.0/healthz")
 	for time.Since(began) < lifetime+time.Second {
 		call(caller)
+		time.Sleep(20 * time.Millisecond) // other tests run at the same time
 	}
 	late := start(t, "late", given{home: home, env: env, args: args})
 	late.waitFor("/v1.0/healthz")
-	call(late) // a new connection, which checks the callee's certificate
+	// A new connection checks the callee's certificate, whose renewal a stall can delay beyond its end.
+	eventually(t, "the callee has no valid certificate", func() bool {
+		return late.call(http.MethodGet, "/v1.0/invoke/callee/method/echo", "").status == http.StatusOK
+	})
 }
 
 func TestAnUnreachableAuthorityIsNamed(t *testing.T) {

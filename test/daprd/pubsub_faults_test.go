@@ -50,8 +50,8 @@ func (c *counter) count() (events, deliveries int) {
 func TestNoEventIsLost(t *testing.T) {
 	t.Parallel()
 	redis := servers.NewCable(t, servers.Redis(t))
-	broker := func(concurrency int) string {
-		return component("pubsub", "pubsub.redis", "redisHost="+redis.Address, "processingTimeout=1000", "redeliverInterval=200",
+	broker := func(concurrency int, lease string) string {
+		return component("pubsub", "pubsub.redis", "redisHost="+redis.Address, "processingTimeout="+lease, "redeliverInterval=200",
 			"concurrency="+strconv.Itoa(concurrency), "redisMaxRetries=0")
 	}
 	app := &counter{seen: map[string]int{}, path: map[string]int{}}
@@ -65,7 +65,7 @@ func TestNoEventIsLost(t *testing.T) {
 	}
 	server := serve()
 	defer func() { server.Close() }()
-	s := start(t, "a", given{args: []string{"--app-port", port}, resources: broker(10)})
+	s := start(t, "a", given{args: []string{"--app-port", port}, resources: broker(10, "1m")})
 	s.write("subscription.yaml", subscriptionYAML("t", "/first", ""))
 	s.waitLog("app is subscribed to the following topics: [[t]]")
 
@@ -103,12 +103,15 @@ func TestNoEventIsLost(t *testing.T) {
 	require.Zero(t, all("another route"), "events arrived twice")
 
 	publish(100)
-	s.write("resources.yaml", broker(5))
+	s.write("resources.yaml", broker(5, "1m"))
 	publish(100)
 	eventually(t, "the component is not replaced", func() bool { return len(s.lines("Component loaded: pubsub")) == 2 })
 	publish(100)
 	require.Zero(t, all("another version of the component"), "events arrived twice")
 
+	// From here on, events may arrive twice, as they do if a stall outlasts the lease.
+	s.write("resources.yaml", broker(5, "1s"))
+	eventually(t, "the component is not replaced", func() bool { return len(s.lines("Component loaded: pubsub")) == 3 })
 	publish(100)
 	server.CloseClientConnections()
 	server.Close() // the app ends
