@@ -236,7 +236,7 @@ func TestReloadMiddleware(t *testing.T) {
 		slow <- fmt.Sprint(a.body, err)
 	}()
 	next(t, called)
-	require.NoError(t, os.WriteFile(s.config, []byte(configuration("  features: []\n")), 0o600))
+	replaceFile(t, s.config, configuration("  features: []\n"))
 	s.reload()
 	eventually(t, "the old pipeline stays", func() bool {
 		return s.call(http.MethodPost, "/v1.0/invoke/shop/method/fast", "a").body == "a"
@@ -274,7 +274,7 @@ allow { input.request.headers["X-Role"] == "admin" }`
 	require.Equal(t, http.StatusForbidden, s.call(http.MethodGet, "/v1.0/state/mem/public/../private", "").status)
 	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/private", "", "X-Role: admin").status)
 
-	require.NoError(t, os.WriteFile(s.config, []byte(configuration(pipeline("httpPipeline", "policy opa", "teapot wasm"))), 0o600))
+	replaceFile(t, s.config, configuration(pipeline("httpPipeline", "policy opa", "teapot wasm")))
 	s.reload()
 	eventually(t, "the new middleware takes no effect", func() bool {
 		return s.call(http.MethodGet, "/v1.0/state/mem/public", "").status == http.StatusTeapot

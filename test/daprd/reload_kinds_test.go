@@ -217,8 +217,7 @@ func TestEveryKindReloadsUnderLoad(t *testing.T) {
 			if r.name == "Configuration" {
 				path = config
 			}
-			require.NoError(t, os.WriteFile(path+".tmp", []byte(r.yaml(version)), 0o600))
-			require.NoError(t, os.Rename(path+".tmp", path))
+			replaceFile(t, path, r.yaml(version))
 		}
 		for _, r := range all {
 			put(r, "old")

@@ -25,7 +25,14 @@ import (
 // write writes a file into the folder of resources.
 func (s *sidecar) write(name, text string) {
 	s.t.Helper()
-	require.NoError(s.t, os.WriteFile(filepath.Join(s.resources, name), []byte(text), 0o600))
+	replaceFile(s.t, filepath.Join(s.resources, name), text)
+}
+
+// replaceFile changes a file in one step, so that a sidecar never finds it empty.
+func replaceFile(t *testing.T, path, text string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(path+".tmp", []byte(text), 0o600))
+	require.NoError(t, os.Rename(path+".tmp", path))
 }
 
 // reload sends SIGHUP and waits until the sidecar has reloaded its files.
@@ -45,7 +52,7 @@ func TestReloadReadsTheConfiguration(t *testing.T) {
 	require.Equal(t, codes.Unimplemented, status.Code(err))
 	s.call(http.MethodPut, "/v1.0/metadata/kept", "over reloads")
 
-	require.NoError(t, os.WriteFile(s.config, []byte(configuration("  features: []\n")), 0o600))
+	replaceFile(t, s.config, configuration("  features: []\n"))
 	s.reload()
 	eventually(t, "the new configuration takes no effect", func() bool {
 		a := s.call(http.MethodGet, "/v1.0/state/mem/k", "")
@@ -62,7 +69,7 @@ func TestABrokenReloadKeepsTheOldConfiguration(t *testing.T) {
 	t.Parallel()
 	s := start(t, "a", given{resources: store("mem"), config: configuration("  features: []\n")})
 	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":"kept"}]`).status)
-	require.NoError(t, os.WriteFile(s.config, []byte(configuration("  featurse: []\n")), 0o600))
+	replaceFile(t, s.config, configuration("  featurse: []\n"))
 	s.signal(syscall.SIGHUP)
 	s.waitLog("reload refused")
 	refused := s.lines("reload refused")[0]
@@ -71,7 +78,7 @@ func TestABrokenReloadKeepsTheOldConfiguration(t *testing.T) {
 	require.Contains(t, refused, "did you mean features?")
 	require.Equal(t, `"kept"`, s.call(http.MethodGet, "/v1.0/state/mem/k", "").body, "nothing was opened anew")
 
-	require.NoError(t, os.WriteFile(s.config, []byte(configuration("  features: []\n")), 0o600))
+	replaceFile(t, s.config, configuration("  features: []\n"))
 	s.reload()
 }
 
@@ -217,7 +224,7 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 	everything(&l)
 	before := s.counters()
 	for i := 1; i <= 50; i++ {
-		require.NoError(t, os.WriteFile(s.config, []byte(config(i)), 0o600))
+		replaceFile(t, s.config, config(i))
 		s.reload()
 		after := s.counters()
 		for name, n := range before {

@@ -199,7 +199,7 @@ spec:
 
 	<-timeout
 	requireEcho(t, ws, []byte("after the time-out"))
-	require.NoError(t, os.WriteFile(callee.config, []byte(configuration("  features: []\n")), 0o600))
+	replaceFile(t, callee.config, configuration("  features: []\n"))
 	callee.reload()
 	eventually(t, "the old pipeline stays", func() bool {
 		_, header := caller.join("/chat", nil)
