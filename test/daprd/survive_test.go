@@ -101,6 +101,7 @@ func (s *sidecar) usage(profiles string) usage {
 // sidecars have no race detector.
 func TestCallsWhileProgramsAreKilled(t *testing.T) {
 	t.Parallel()
+	var checks []func()
 	for name, c := range map[string]struct {
 		victim  string
 		replica bool // the app has another one
@@ -111,11 +112,16 @@ func TestCallsWhileProgramsAreKilled(t *testing.T) {
 		"the only sidecar":          {"callee", false},
 		"the sidecar of the caller": {"caller", false},
 	} {
-		t.Run(name, func(t *testing.T) { killWhileCalling(t, c.victim, c.replica) })
+		t.Log("killing", name)
+		checks = append(checks, killWhileCalling(t, c.victim, c.replica))
+	}
+	// Surplus connections stay for up to ten seconds. All cases share this wait.
+	for _, checkUsage := range checks {
+		checkUsage()
 	}
 }
 
-func killWhileCalling(t *testing.T, victim string, replica bool) {
+func killWhileCalling(t *testing.T, victim string, replica bool) (checkUsage func()) {
 	t.Helper()
 	home, port, api := t.TempDir(), servers.FreePort(t), servers.FreePort(t)
 	profiles := make(map[*sidecar]string) // the ports
@@ -213,12 +219,14 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 	t.Logf("%d of %d calls failed; calls worked again after %s", failed, len(calls), recovered.Sub(works))
 
 	client.CloseIdleConnections()
-	for s, was := range before {
-		var is usage
-		eventually(t, "a sidecar uses more than before", func() bool {
-			is = s.usage(profiles[s])
-			return is.goroutines <= was.goroutines+10 && is.files <= was.files+5 && is.heap <= was.heap+4<<20
-		})
-		t.Logf("%s: %+v, before: %+v", s.id, is, was)
+	return func() {
+		for s, was := range before {
+			var is usage
+			eventually(t, fmt.Sprintf("the %s uses more than before the kill of the %s", s.id, victim), func() bool {
+				is = s.usage(profiles[s])
+				return is.goroutines <= was.goroutines+10 && is.files <= was.files+5 && is.heap <= was.heap+4<<20
+			})
+			t.Logf("%s: %+v, before: %+v", s.id, is, was)
+		}
 	}
 }
