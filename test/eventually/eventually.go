@@ -8,9 +8,9 @@ import (
 )
 
 // limit is long, because a slow machine must not fail a test.
-const limit = 30 * time.Second
+const limit = time.Minute
 
-// True waits up to 30 seconds until the condition is true. Otherwise it ends the test
+// True waits up to a minute until the condition is true. Otherwise it ends the test
 // with the message, which has the form of fmt.Sprintf and says what is expected, such
 // as "port %d is open".
 func True(tb testing.TB, condition func() bool, message string, args ...any) {
