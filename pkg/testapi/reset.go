@@ -46,8 +46,23 @@ func (m *Mode) HandleReset(parts ...Drainer) {
 	})
 }
 
-// Resetting reports whether a reset runs, in which events are dropped. A nil Mode reports false.
-func (m *Mode) Resetting() bool { return m != nil && m.resetting.Load() }
+// brokerFile has the URL of the broker that a reset empties.
+const brokerFile = "broker"
+
+// OwnBroker names the broker of the world. The local service calls it before Serve.
+func (m *Mode) OwnBroker(url string) error {
+	return os.WriteFile(filepath.Join(m.world.folder, brokerFile), []byte(url), 0o600)
+}
+
+// Drops reports whether a reset runs that drops the events of the broker with the URL. It never drops those of
+// another broker than the world's own. A nil Mode reports false.
+func (m *Mode) Drops(url string) bool {
+	if m == nil || !m.resetting.Load() {
+		return false
+	}
+	own, err := os.ReadFile(filepath.Join(m.world.folder, brokerFile))
+	return err == nil && string(own) == url
+}
 
 func (m *Mode) nextDrain() <-chan struct{} {
 	m.mu.Lock()

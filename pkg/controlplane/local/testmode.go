@@ -13,6 +13,9 @@ func (l *local) joinTest(world string) (leave func() error, err error) {
 	if l.test, err = testapi.Join(world); l.test == nil {
 		return func() error { return nil }, err
 	}
+	if err := l.test.OwnBroker("nats://" + l.broker.address()); err != nil {
+		return nil, err
+	}
 	l.test.KeepFaults()
 	l.test.HandleReset(l)
 	testapi.Handle(l.test, testapi.WipePath, func(ctx context.Context, _ struct{}) (struct{}, error) { return struct{}{}, l.wipe(ctx) })

@@ -36,6 +36,8 @@ type broker struct {
 	internal sync.Map
 	// test has the clock by which events expire. It may be nil.
 	test *testapi.Mode
+	// natsURL tells the broker of a test run from others. It may be empty.
+	natsURL string
 	Behaviour
 }
 
@@ -54,7 +56,7 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 		PubSub: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
 		events:   outbound.FromComponent(b.o.Rules, spec, nil),
 		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
-		test: b.o.Test,
+		test: b.o.Test, natsURL: Setting(properties, "natsURL"),
 	}
 	if d, ok := driver.(Declarer); ok {
 		br.Behaviour = d.Behaviour()

@@ -106,7 +106,7 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 	var again bool // the app has had the event, and a fault repeats it
 	for count := e.delivery.Failures; e.takePlace(wanted); {
 		s, start := c.current.Load(), time.Now()
-		if c.broker.test.Resetting() {
+		if c.broker.test.Drops(c.broker.natsURL) {
 			return statusDrop
 		}
 		err := e.attempt(ctx, s)

@@ -45,14 +45,16 @@ func (e *event) duplicated(ctx context.Context, s *subscription) bool {
 
 var _ testapi.Drainer = (*Block)(nil)
 
-// Drain implements testapi.Drainer. It ends the pauses of failed events, whose next attempt drops them, and
-// forgets the counts of dead letters.
+// Drain implements testapi.Drainer. It ends the pauses of failed events, and forgets the counts of dead letters. The
+// next attempt drops an event of the world's own broker. Those of other brokers go on to the app.
 func (b *Block) Drain(context.Context) (found int, err error) {
 	ts := &b.tallies
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for t := range ts.all {
-		found += len(t.events)
+		if br := t.consumer.broker; len(t.events) > 0 && br.test.Drops(br.natsURL) {
+			found += len(t.events)
+		}
 		t.consumer.counted.Store(nil)
 		for _, held := range t.events {
 			if held.pause != nil {
