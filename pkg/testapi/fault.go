@@ -141,6 +141,7 @@ type activeFault struct {
 // KeepFaults adds the routes for faults. The local service calls it before Serve.
 func (m *Mode) KeepFaults() {
 	fs := &faults{mode: m}
+	fs.keep(nil) // an earlier service may have left its address
 	Handle(m, InjectPath, func(_ context.Context, f Fault) (struct{}, error) { return struct{}{}, fs.add(f) })
 	Handle(m, drawPath, func(_ context.Context, q question) (*Fault, error) { return fs.draw(q), nil })
 	Handle(m, ClearPath, func(context.Context, struct{}) (struct{}, error) {
@@ -168,7 +169,7 @@ func (fs *faults) add(f Fault) error {
 	return nil
 }
 
-// keep replaces the faults. The caller holds mu.
+// keep replaces the faults. The caller holds mu, once the routes are served.
 func (fs *faults) keep(all []*activeFault) {
 	if fs.all = all; len(all) == 0 {
 		_ = os.Remove(fs.mode.faultsFile()) // or else sidecars ask in vain

@@ -68,7 +68,9 @@ func open(folder string) (*World, error) {
 	if err != nil {
 		return nil, fmt.Errorf(`%s does not name the folder of a running "dapr test"; unset it: %w`, Env, err)
 	}
-	return &World{folder: folder, secret: string(secret), client: http.Client{Transport: new(http.Transport)}}, nil
+	// Concurrent calls each ask for a fault. With a connection for each of them, the ports would run out.
+	transport := &http.Transport{MaxIdleConnsPerHost: 1000}
+	return &World{folder: folder, secret: string(secret), client: http.Client{Transport: transport}}, nil
 }
 
 // Env returns NAME=VALUE for the environment of the world's sidecars and of its local service.
