@@ -1,12 +1,13 @@
 package testapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 )
 
 // The routes of a sidecar that say what has happened, and what it has.
@@ -23,8 +24,8 @@ const (
 	// A sidecar keeps its last maxEntries events, with at most maxRecordBytes, and as many calls.
 	maxEntries     = 10_000
 	maxRecordBytes = 16 << 20
-	// maxContent limits a recorded CloudEvent and a recorded body, in bytes.
-	maxContent = 256 << 10
+	// MaxContent limits a recorded CloudEvent and a recorded body, in bytes.
+	MaxContent = 256 << 10
 )
 
 // Event is an event that a broker has accepted.
@@ -42,20 +43,27 @@ type Event struct {
 	Truncated bool `json:"truncated,omitempty"`
 }
 
-// Call is one attempt of a service invocation.
+// Call is one attempt of a service invocation, or of a call of another app's actor or activity.
 type Call struct {
 	// Time is that of the world, at the beginning.
 	Time time.Time `json:"time"`
 	From string    `json:"from"`
 	To   string    `json:"to"`
-	// Verb is empty for a gRPC call without one.
+	// ActorType and ActorID are set for a call of an actor.
+	ActorType string `json:"actorType,omitempty"`
+	ActorID   string `json:"actorId,omitempty"`
+	// Workflow is the ID of the instance that has called an activity, whose name is Method.
+	Workflow string `json:"workflow,omitempty"`
+	// Verb is only set for a service invocation that has one.
 	Verb   string `json:"verb,omitempty"`
 	Method string `json:"method"`
 	Query  string `json:"query,omitempty"`
-	// Body is that of the request. Truncated says that some or all of it is left out.
-	Body      string `json:"body,omitempty"`
-	Truncated bool   `json:"truncated,omitempty"`
-	// Status is the HTTP status or the gRPC code of the answer. It is nil if there was none: see Error.
+	// Body is that of the request, or BodyBase64 if it is no text. Truncated says that some or all of it is left out.
+	Body       string `json:"body,omitempty"`
+	BodyBase64 []byte `json:"bodyBase64,omitempty"`
+	Truncated  bool   `json:"truncated,omitempty"`
+	// Status is the HTTP status or the gRPC code of the answer, and Error says why there was none. An activity has no
+	// status, and Error is its failure.
 	Status *int   `json:"status,omitempty"`
 	Error  string `json:"error,omitempty"`
 	// Injected says that the failure is that of a Fault.
@@ -103,17 +111,28 @@ func (r *recorder[T]) clear() {
 
 // RecordEvent notes an event of this sidecar's app. It sets App and Truncated, and copies the JSON.
 func (m *Mode) RecordEvent(e Event) {
-	if e.Truncated = len(e.CloudEvent) > maxContent; e.Truncated {
+	if e.Truncated = len(e.CloudEvent) > MaxContent; e.Truncated {
 		e.Data, e.CloudEvent = nil, nil
 	}
 	e.App, e.Data, e.CloudEvent = m.self.AppID, slices.Clone(e.Data), slices.Clone(e.CloudEvent)
 	m.events.add(e, len(e.Topic)+len(e.Data)+len(e.CloudEvent))
 }
 
-// RecordCall notes a call that this sidecar's app has made. It sets From, and cuts a large Body.
-func (m *Mode) RecordCall(c Call) {
-	if c.From = m.self.AppID; len(c.Body) > maxContent {
-		c.Body, c.Truncated = strings.Clone(c.Body[:maxContent]), true
+// RecordCall notes a call with a copy of its body, which it cuts if it is large. An empty From or To means this
+// sidecar's app.
+func (m *Mode) RecordCall(c Call, body []byte) {
+	c.From, c.To = cmp.Or(c.From, m.self.AppID), cmp.Or(c.To, m.self.AppID)
+	if len(body) > MaxContent {
+		end := MaxContent
+		for end > MaxContent-utf8.UTFMax && !utf8.RuneStart(body[end]) { // so that text stays text
+			end--
+		}
+		body, c.Truncated = body[:end], true
 	}
-	m.calls.add(c, len(c.To)+len(c.Verb)+len(c.Method)+len(c.Query)+len(c.Body)+len(c.Error))
+	if utf8.Valid(body) {
+		c.Body = string(body)
+	} else {
+		c.BodyBase64 = slices.Clone(body)
+	}
+	m.calls.add(c, len(c.To)+len(c.ActorID)+len(c.Workflow)+len(c.Verb)+len(c.Method)+len(c.Query)+len(body)+len(c.Error))
 }

@@ -25,9 +25,11 @@ func TestRecordKeepsTheNewestEntries(t *testing.T) {
 
 func TestRecordLeavesOutLargeContent(t *testing.T) {
 	var m Mode
-	large := strings.Repeat("1", maxContent+1)
+	large := strings.Repeat("1", MaxContent+1)
 	m.RecordEvent(Event{Topic: "t", Data: json.RawMessage(large), CloudEvent: json.RawMessage(large)})
-	m.RecordCall(Call{Body: large})
+	m.RecordCall(Call{}, []byte(large))
+	m.RecordCall(Call{}, []byte(large[2:]+"€"))
+	m.RecordCall(Call{}, []byte{0xff})
 	assert.Equal(t, []Event{{Topic: "t", Truncated: true}}, m.events.record.Items)
-	assert.Equal(t, []Call{{Body: large[1:], Truncated: true}}, m.calls.record.Items)
+	assert.Equal(t, []Call{{Body: large[1:], Truncated: true}, {Body: large[2:], Truncated: true}, {BodyBase64: []byte{0xff}}}, m.calls.record.Items)
 }

@@ -184,19 +184,18 @@ func (b *Block) callServer(ctx context.Context, name string, req *app.Request, f
 // call makes a call that is repeated as the policies for the app or endpoint say. f makes one attempt,
 // with attempts.send.
 func (b *Block) call(ctx context.Context, base *outbound.Target, name string, req *app.Request, f func(context.Context, *attempts) (*app.Response, error)) (*app.Response, error) {
+	if test := b.o.Rules.TestMode(); test != nil {
+		f = recorded(test, name, req, f)
+	}
 	a := b.chains.begin(req.Header["Traceparent"])
 	// The values of a trailer appear while the body is read, which a later attempt cannot wait for.
 	if req.Body != nil && req.Trailer == nil && b.declaresRetries(name, a) {
 		a.body = &replay{source: req.Body, limit: b.o.MaxBodySize}
 		defer a.body.finish()
 	}
-	resp, err := outbound.Call(ctx, b.target(base, name, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (resp *app.Response, err error) {
+	resp, err := outbound.Call(ctx, b.target(base, name, a, func() bool { return !a.consumed }), 0, func(ctx context.Context) (*app.Response, error) {
 		a.count++
-		if test := b.o.Rules.TestMode(); test != nil {
-			resp, err = tested(ctx, test, name, req, func() (*app.Response, error) { return f(ctx, a) })
-		} else {
-			resp, err = f(ctx, a)
-		}
+		resp, err := f(ctx, a)
 		if err == nil {
 			_, a.exhausted = resp.Header[exhaustedHeader]
 			delete(resp.Header, exhaustedHeader)
@@ -275,6 +274,11 @@ func addForwarded(h http.Header, name string, hop []string) {
 var errNoApp = errors.New("the app takes no calls: give the port it listens on with --app-port")
 
 func (b *Block) invokeApp(ctx context.Context, req *app.Request) (*app.Response, error) {
+	if test := b.o.Rules.TestMode(); test != nil {
+		if resp, err := b.disturb(ctx, test, req); resp != nil || err != nil {
+			return resp, err
+		}
+	}
 	if b.o.App == nil {
 		return nil, status.Error(codes.Internal, errNoApp.Error())
 	}

@@ -164,7 +164,8 @@ func (a *proxyAnswer) Close() error {
 // pass copies the answer to the caller.
 func (a *proxyAnswer) pass(in grpc.ServerStream) error {
 	err := a.failure
-	if a.out == nil { // it is injected
+	if a.out == nil { // a fault of this sidecar's app has made it
+		in.SetTrailer(metadata.Pairs(injectedHeader, "true"))
 		return err
 	}
 	if len(a.header) > 0 {

@@ -57,11 +57,11 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	p.stream = true
 	p.anySize = b.declaresRetries(c.appID, p.attempts)
 	if b.isSelf(c) {
-		return p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.testedProxy(c.appID, b.callApp))
+		return p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, b.callApp))
 	}
 	metrics := b.metrics.callee(c.appID)
 	metrics.sent(streamType)
-	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), b.testedProxy(c.appID, func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
+	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
 		err = b.reach(ctx, c, func(error) bool { return p.replayable() }, func(to peer.Target) error {
 			conn, release, err := b.peers.Conn(to)
 			if err != nil {
@@ -136,6 +136,11 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 
 // callApp forwards a call to the app of this sidecar.
 func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyAnswer, error) {
+	if test := b.o.Rules.TestMode(); test != nil {
+		if answer, err := disturbProxied(ctx, test, p); answer != nil || err != nil {
+			return answer, err
+		}
+	}
 	if b.o.App == nil {
 		return nil, status.Error(codes.FailedPrecondition, errNoApp.Error())
 	}

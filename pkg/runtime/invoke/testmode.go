@@ -4,8 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"strings"
+	"sync"
+	"time"
 
 	"google.golang.org/grpc/status"
 
@@ -14,60 +17,137 @@ import (
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// tested makes one attempt under "dapr test": it applies the faults of the called app, and records the attempt. An
-// injected error is an answer of that app.
-func tested(ctx context.Context, test *testapi.Mode, to string, req *app.Request, attempt func() (*app.Response, error)) (resp *app.Response, err error) {
-	call := testapi.Call{
-		Time: test.Now(), To: to, Verb: req.Verb, Method: strings.TrimPrefix(req.Path, "/"), Query: req.Query,
-		Body: string(req.Data), Truncated: req.Body != nil,
+// Under "dapr test", the sidecar of the called app applies its faults, and that of the caller records the attempts.
+
+const (
+	// injectedHeader tells the caller's sidecar that an answer is that of a fault. A proxied call has it in its trailer.
+	injectedHeader = "Dapr-Injected-Fault"
+	// bodyWait is how long an injected error waits for the end of a streamed request.
+	bodyWait = 20 * time.Second
+)
+
+// disturb applies the faults of this sidecar's app. If it returns an answer or an error, the app does not get the call.
+func (b *Block) disturb(ctx context.Context, test *testapi.Mode, req *app.Request) (*app.Response, error) {
+	err := test.Disturb(ctx, testapi.Site{Name: req.Path})
+	injected, ok := errors.AsType[testapi.Injected](err)
+	if !ok {
+		return nil, err
 	}
-	err = test.Disturb(ctx, testapi.Site{App: to, Name: req.Path})
-	if injected, ok := errors.AsType[testapi.Injected](err); ok {
-		call.Injected = true
-		resp = &app.Response{Status: int(injected), Header: http.Header{"Content-Type": {"application/json"}}}
-		resp.Data, err = json.Marshal(map[string]string{"errorCode": "ERR_INJECTED_FAULT", "message": injected.Error()})
-	} else if err == nil {
-		resp, err = attempt()
+	if req.Body != nil {
+		skipBody(ctx, req.Body)
 	}
-	if err == nil {
-		call.Status = new(resp.Status)
+	resp := &app.Response{Status: int(injected), Header: http.Header{injectedHeader: {"true"}}}
+	if b.o.App != nil && !b.o.App.Protocol().IsHTTP() {
+		resp.Status, resp.Message = int(apierror.GRPCCode(resp.Status)), injected.Error()
+		return resp, nil
 	}
-	record(ctx, test, call, err)
+	resp.Header.Set("Content-Type", "application/json")
+	resp.Data, err = json.Marshal(map[string]string{"errorCode": "ERR_INJECTED_FAULT", "message": injected.Error()})
 	return resp, err
 }
 
-// proxyCall makes one attempt of a proxied call.
-type proxyCall = func(context.Context, *proxied) (*proxyAnswer, error)
+// skipBody reads a request as an app would, so that the record has its body. A caller that sends the rest only after
+// the answer leaves a Read waiting, which the end of the call ends.
+func skipBody(ctx context.Context, body io.Reader) {
+	read := make(chan struct{})
+	go func() {
+		defer close(read)
+		_, _ = io.CopyN(io.Discard, body, testapi.MaxContent+1) // the record says if it is incomplete
+	}()
+	select {
+	case <-read:
+	case <-ctx.Done():
+	case <-time.After(bodyWait):
+	}
+}
 
-// testedProxy is tested for a proxied call. Outside "dapr test" it returns attempt.
-func (b *Block) testedProxy(to string, attempt proxyCall) proxyCall {
+// disturbProxied is disturb for a proxied call.
+func disturbProxied(ctx context.Context, test *testapi.Mode, p *proxied) (*proxyAnswer, error) {
+	err := test.Disturb(ctx, testapi.Site{Name: p.method})
+	if injected, ok := errors.AsType[testapi.Injected](err); ok {
+		return &proxyAnswer{failure: status.Error(apierror.GRPCCode(int(injected)), injected.Error()), end: func() {}}, nil
+	}
+	return nil, status.FromContextError(err).Err()
+}
+
+// injected reports whether the answer is that of a fault, of this sidecar or another.
+func (a *proxyAnswer) injected() bool {
+	return a.out == nil || a.Failure() != 0 && len(a.out.Trailer().Get(injectedHeader)) > 0
+}
+
+// seenBody keeps the beginning of a streamed body for the record. It never reads ahead, so the body remains a stream.
+type seenBody struct {
+	source io.Reader
+
+	mu    sync.Mutex
+	data  []byte // it only grows
+	ended bool
+}
+
+func (s *seenBody) Read(p []byte) (int, error) {
+	n, err := s.source.Read(p)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.data) <= testapi.MaxContent {
+		s.data = append(s.data, p[:n]...)
+	}
+	s.ended = s.ended || errors.Is(err, io.EOF)
+	return n, err
+}
+
+// sendAttempt makes one attempt of a call.
+type sendAttempt = func(context.Context, *attempts) (*app.Response, error)
+
+// recorded returns a function that makes an attempt and records it. It may replace the Body of the request.
+func recorded(test *testapi.Mode, to string, req *app.Request, attempt sendAttempt) sendAttempt {
+	seen := &seenBody{source: req.Body, data: req.Data[:len(req.Data):len(req.Data)], ended: req.Body == nil}
+	if req.Body != nil {
+		req.Body = seen
+	}
+	about, length := testapi.Call{To: to, Verb: req.Verb, Method: strings.TrimPrefix(req.Path, "/"), Query: req.Query}, req.ContentLength
+	return func(ctx context.Context, a *attempts) (*app.Response, error) {
+		call := about
+		call.Time = test.Now()
+		resp, err := attempt(ctx, a)
+		if err == nil {
+			call.Status, call.Injected = new(resp.Status), resp.Header[injectedHeader] != nil
+			delete(resp.Header, injectedHeader)
+		}
+		seen.mu.Lock()
+		defer seen.mu.Unlock()
+		call.Error, call.Truncated = reason(ctx, err), !seen.ended && int64(len(seen.data)) != length
+		test.RecordCall(call, seen.data)
+		return resp, err
+	}
+}
+
+// proxyAttempt makes one attempt of a proxied call.
+type proxyAttempt = func(context.Context, *proxied) (*proxyAnswer, error)
+
+// recordedProxy is recorded for a proxied call. Outside "dapr test" it returns attempt.
+func (b *Block) recordedProxy(to string, attempt proxyAttempt) proxyAttempt {
 	test := b.o.Rules.TestMode()
 	if test == nil {
 		return attempt
 	}
-	return func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
+	return func(ctx context.Context, p *proxied) (*proxyAnswer, error) {
 		call := testapi.Call{Time: test.Now(), To: to, Method: strings.TrimPrefix(p.method, "/"), Truncated: true}
-		err = test.Disturb(ctx, testapi.Site{App: to, Name: p.method})
-		if injected, ok := errors.AsType[testapi.Injected](err); ok {
-			call.Injected = true
-			answer, err = &proxyAnswer{failure: status.Error(apierror.GRPCCode(int(injected)), injected.Error()), end: func() {}}, nil
-		} else if err == nil {
-			answer, err = attempt(ctx, p)
+		answer, err := attempt(ctx, p)
+		if call.Error = reason(ctx, err); err == nil {
+			call.Status, call.Injected = new(answer.Failure()), answer.injected()
 		}
-		if err == nil {
-			call.Status = new(answer.Failure())
-		}
-		record(ctx, test, call, err)
+		test.RecordCall(call, nil)
 		return answer, err
 	}
 }
 
-func record(ctx context.Context, test *testapi.Mode, call testapi.Call, err error) {
-	if err != nil && ctx.Err() != nil {
-		err = context.Cause(ctx) // such as the declared time-out
+// reason says why an attempt has had no answer. It is empty for a nil error.
+func reason(ctx context.Context, err error) string {
+	switch {
+	case err == nil:
+		return ""
+	case ctx.Err() != nil:
+		return context.Cause(ctx).Error() // such as the declared time-out
 	}
-	if err != nil {
-		call.Error = withoutCode{err}.Error()
-	}
-	test.RecordCall(call)
+	return withoutCode{err}.Error()
 }
