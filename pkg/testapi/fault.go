@@ -201,6 +201,9 @@ func (m *Mode) draw(ctx context.Context, q question) (hit *Fault) {
 	return hit
 }
 
+// InjectedType is the type of the failure of an activity that a Fault has hit.
+const InjectedType = "InjectedFault"
+
 // Injected is the error of a Fault. Its value is the HTTP status.
 type Injected int
 

@@ -40,21 +40,20 @@ func (o *Ops) Events(ctx context.Context, f EventFilter) (none testapi.Record[te
 		func(e testapi.Event) bool { return allows(f.Pubsub, e.Pubsub) && allows(f.Topic, e.Topic) })
 }
 
-// Calls returns the finished attempts of the service invocations that the running sidecars have made since the last
-// reset, in the order of their beginnings. The error wraps ErrInvalid for an unknown app that nobody has called.
+// Calls returns the finished attempts of the calls between apps that the running sidecars have seen since the last
+// reset, in the order of their beginnings. The error wraps ErrInvalid for an unknown app that is in no call.
 func (o *Ops) Calls(ctx context.Context, f CallFilter) (calls testapi.Record[testapi.Call], err error) {
 	ps, err := o.processes()
 	if err != nil {
 		return calls, err
 	}
-	sidecars, err := ps.of(f.From)
-	if err != nil {
-		return calls, err
-	}
-	calls, err = read(ctx, o.world, sidecars, testapi.CallsPath, func(c testapi.Call) time.Time { return c.Time },
-		func(c testapi.Call) bool { return allows(f.To, c.To) })
-	if err == nil && len(calls.Items) == 0 {
-		_, err = ps.of(f.To)
+	// The call of an actor or an activity is in the record of the called app.
+	calls, err = read(ctx, o.world, ps.sidecars, testapi.CallsPath, func(c testapi.Call) time.Time { return c.Time },
+		func(c testapi.Call) bool { return allows(f.From, c.From) && allows(f.To, c.To) })
+	for _, app := range []string{f.From, f.To} {
+		if err == nil && len(calls.Items) == 0 {
+			_, err = ps.of(app)
+		}
 	}
 	return calls, err
 }

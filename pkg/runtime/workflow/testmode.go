@@ -28,7 +28,7 @@ func (w activityWorkers) run(ctx context.Context, req *protos.ActivityRequest) (
 		if errors.As(err, new(testapi.Injected)) {
 			return &protos.ActivityResponse{
 				InstanceId: req.GetWorkflowInstance().GetInstanceId(), TaskId: req.GetTaskId(),
-				FailureDetails: &protos.TaskFailureDetails{ErrorType: "InjectedFault", ErrorMessage: err.Error()},
+				FailureDetails: &protos.TaskFailureDetails{ErrorType: testapi.InjectedType, ErrorMessage: err.Error()},
 			}, nil
 		}
 		if err != nil {

@@ -119,7 +119,7 @@ func New(o Options) *Block {
 			return b.engine.Deliver(ctx, appID, instanceID, executionID, result)
 		},
 		Balanced: func() bool { return b.config.Load().FeatureEnabled("WorkflowsClusteredDeployment") },
-		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Log: b.log,
+		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Test: o.Test, Log: b.log,
 	})
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: b.pool, Activities: b.activities, Scheduler: o.Scheduler,

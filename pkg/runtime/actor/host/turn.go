@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // abandonedTurn is how long a turn may go on after its caller has left. Most apps go on with a method whose request
@@ -100,10 +98,11 @@ func (h *Host) activate(ctx context.Context, a Actor, t *turn) error {
 }
 
 // perform calls the handler, with the declared time-out. The turn lasts until the whole answer is there.
-func (h *Host) perform(ctx context.Context, handler Handler, c *Call) (*app.Response, error) {
+func (h *Host) perform(ctx context.Context, handler Handler, c *Call) (resp *app.Response, err error) {
 	var target outbound.Target
 	if test := h.o.Rules.TestMode(); test != nil {
-		target.Fault = outbound.Faults(test, testapi.Site{Name: cmp.Or(c.Reminder.GetName(), c.Request.Path)})
+		record := h.tested(test, &target, c)
+		defer func() { record(resp, err) }()
 	}
 	if declared := h.o.Rules.For(resiliency.ToActor(c.Type)); declared != nil {
 		target.Timeout = declared.Timeout

@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // maxActive limits the activities of one instance that run at once. The others wait in a list, without a goroutine.
@@ -104,7 +105,9 @@ type Options struct {
 	Signer *signing.Signer
 	// Clock gives the times of results and of a Status. Nil means the real one.
 	Clock clock.PassiveClock
-	Log   *slog.Logger
+	// Test is nil outside "dapr test".
+	Test *testapi.Mode
+	Log  *slog.Logger
 }
 
 // Runner starts the activities of the instances that this sidecar owns, and runs those that it is given. It is

@@ -98,7 +98,7 @@ func (r *Runner) execute(ctx context.Context, k key, t *Task) (*run, error) {
 	if !added {
 		return r.await(ctx, k, own)
 	}
-	res, err := r.o.Workers.RunActivity(ctx, &protos.ActivityRequest{
+	res, err := r.runFor(ctx, k.appID, &protos.ActivityRequest{
 		Name: scheduled.GetName(), Version: scheduled.GetVersion(), Input: scheduled.GetInput(),
 		WorkflowInstance: &protos.WorkflowInstance{InstanceId: k.instanceID}, TaskId: k.taskID, TaskExecutionId: scheduled.GetTaskExecutionId(),
 		ParentTraceContext: scheduled.GetParentTraceContext(), PropagatedHistory: t.PropagatedHistory,
