@@ -17,6 +17,24 @@ func Line(s string) string { return escape(s, "") }
 // Text is like Line, but keeps line feeds and tabs. It is for a message of several lines.
 func Text(s string) string { return escape(s, "\n\t") }
 
+// JSON returns a JSON text with the same value that cannot control a terminal. JSON itself escapes only the control
+// characters below the space. Bytes that are not UTF-8 become U+FFFD.
+func JSON(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if r > ' ' && controls(r) {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+func controls(r rune) bool {
+	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
+}
+
 func escape(s, keep string) string {
 	var b strings.Builder
 	done := 0
@@ -26,7 +44,7 @@ func escape(s, keep string) string {
 		switch {
 		case r == utf8.RuneError && size == 1:
 			shown = fmt.Sprintf(`\x%02x`, s[i])
-		case unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) && !strings.ContainsRune(keep, r):
+		case controls(r) && !strings.ContainsRune(keep, r):
 			shown = strings.Trim(strconv.QuoteRuneToASCII(r), "'")
 		}
 		if shown != "" {

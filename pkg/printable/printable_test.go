@@ -27,6 +27,13 @@ func TestLine(t *testing.T) {
 	}
 }
 
+func TestJSONKeepsItsValue(t *testing.T) {
+	const text = "{\n\t\"größe\": \"\\u001b\x7f\u009b\u202e\"}"
+	require.JSONEq(t, text, printable.JSON(text))
+	require.False(t, strings.ContainsAny(printable.JSON(text), "\x7f\u009b\u202e"))
+	require.Equal(t, "\"größe\ufffd\"", printable.JSON("\"größe\x9b\""))
+}
+
 func TestTextKeepsLines(t *testing.T) {
 	require.Equal(t, "a\n\tb\\r\\x1b", printable.Text("a\n\tb\r\x1b"))
 }

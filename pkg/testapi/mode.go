@@ -58,7 +58,9 @@ func Handle[In, Out any](m *Mode, path string, f func(context.Context, In) (Out,
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(out) // the caller notices a broken answer
+		encoder := json.NewEncoder(w)
+		encoder.SetEscapeHTML(false) // it would rewrite recorded events
+		_ = encoder.Encode(out)      // the caller notices a broken answer
 	})
 }
 

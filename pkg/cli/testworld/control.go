@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
+	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
@@ -109,9 +111,11 @@ func statusOf(err error) int {
 func answer(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	encoder := json.NewEncoder(w)
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(body) // the caller may have left
+	_ = encoder.Encode(body)                                // all bodies are valid JSON
+	_, _ = io.WriteString(w, printable.JSON(text.String())) // the caller may have left
 }
 
 // Time is the answer of the routes of the clock.
