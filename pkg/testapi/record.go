@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -39,7 +40,7 @@ type Event struct {
 	// CloudEvent is the whole event, and Data its field "data", if it has one.
 	Data       json.RawMessage `json:"data,omitempty"`
 	CloudEvent json.RawMessage `json:"cloudEvent,omitempty"`
-	// Truncated says that both are left out, because the event is too large.
+	// Truncated says that both are left out, because the event is too large or too deeply nested.
 	Truncated bool `json:"truncated,omitempty"`
 }
 
@@ -111,7 +112,8 @@ func (r *recorder[T]) clear() {
 
 // RecordEvent notes an event of this sidecar's app. It sets App and Truncated, and copies the JSON.
 func (m *Mode) RecordEvent(e Event) {
-	if e.Truncated = len(e.CloudEvent) > MaxContent; e.Truncated {
+	// An answer adds three levels to the event, and encoding/json would refuse the whole record if they are too many.
+	if e.Truncated = len(e.CloudEvent) > MaxContent || !json.Valid(fmt.Appendf(nil, "[[[%s]]]", e.CloudEvent)); e.Truncated {
 		e.Data, e.CloudEvent = nil, nil
 	}
 	e.App, e.Data, e.CloudEvent = m.self.AppID, slices.Clone(e.Data), slices.Clone(e.CloudEvent)

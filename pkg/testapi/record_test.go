@@ -27,9 +27,10 @@ func TestRecordLeavesOutLargeContent(t *testing.T) {
 	var m Mode
 	large := strings.Repeat("1", MaxContent+1)
 	m.RecordEvent(Event{Topic: "t", Data: json.RawMessage(large), CloudEvent: json.RawMessage(large)})
+	m.RecordEvent(Event{Topic: "deep", CloudEvent: json.RawMessage(strings.Repeat("[", 9998) + strings.Repeat("]", 9998))})
 	m.RecordCall(Call{}, []byte(large))
 	m.RecordCall(Call{}, []byte(large[2:]+"€"))
 	m.RecordCall(Call{}, []byte{0xff})
-	assert.Equal(t, []Event{{Topic: "t", Truncated: true}}, m.events.record.Items)
+	assert.Equal(t, []Event{{Topic: "t", Truncated: true}, {Topic: "deep", Truncated: true}}, m.events.record.Items)
 	assert.Equal(t, []Call{{Body: large[1:], Truncated: true}, {Body: large[2:], Truncated: true}, {BodyBase64: []byte{0xff}}}, m.calls.record.Items)
 }
