@@ -138,18 +138,29 @@ type activeFault struct {
 	hits   int
 }
 
-// KeepFaults adds the routes for faults. The local service calls it before Serve.
-func (m *Mode) KeepFaults() {
+// KeepFaults adds the routes for faults. The local service calls it before Serve, and passes the result to HandleReset.
+func (m *Mode) KeepFaults() Drainer {
 	fs := &faults{mode: m}
-	fs.keep(nil) // an earlier service may have left its address
+	fs.removeAll() // an earlier service may have left its address
 	Handle(m, InjectPath, func(_ context.Context, f Fault) (struct{}, error) { return struct{}{}, fs.add(f) })
 	Handle(m, drawPath, func(_ context.Context, q question) (*Fault, error) { return fs.draw(q), nil })
 	Handle(m, ClearPath, func(context.Context, struct{}) (struct{}, error) {
-		fs.mu.Lock()
-		defer fs.mu.Unlock()
-		fs.keep(nil)
+		fs.removeAll()
 		return struct{}{}, nil
 	})
+	return fs
+}
+
+// Drain implements Drainer.
+func (fs *faults) Drain(context.Context) (int, error) {
+	fs.removeAll()
+	return 0, nil
+}
+
+func (fs *faults) removeAll() {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.keep(nil)
 }
 
 func (m *Mode) faultsFile() string { return filepath.Join(m.world.folder, faultsFile) }
@@ -169,7 +180,7 @@ func (fs *faults) add(f Fault) error {
 	return nil
 }
 
-// keep replaces the faults. The caller holds mu, once the routes are served.
+// keep replaces the faults. The caller holds mu.
 func (fs *faults) keep(all []*activeFault) {
 	if fs.all = all; len(all) == 0 {
 		_ = os.Remove(fs.mode.faultsFile()) // or else sidecars ask in vain

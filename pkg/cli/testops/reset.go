@@ -14,7 +14,8 @@ import (
 // drainAgain is how long a reset waits for running work before it ends what that work has started.
 const drainAgain = 10 * time.Millisecond
 
-// Reset removes all state, events, jobs, actors, workflows, faults and records. The clock keeps its time.
+// Reset removes all state, events, jobs, actors, workflows, faults and records. The clock keeps its time, and
+// the components outside the world keep their data.
 //
 // It waits for the calls that the apps are processing, because they could write into the next test. After the
 // time-out, the error wraps testclock.ErrBusy and lists them. The stores and the records are then unchanged.
@@ -37,9 +38,6 @@ func (o *Ops) Reset(ctx context.Context, timeout time.Duration) error {
 }
 
 func (o *Ops) reset(ctx context.Context, ps processes, timeout time.Duration) error {
-	if err := o.tell(ctx, ps.service, testapi.ClearPath, nil); err != nil {
-		return err
-	}
 	if err := o.stopWork(ctx, ps, timeout); err != nil {
 		return err
 	}
@@ -73,7 +71,8 @@ func (o *Ops) stopWork(ctx context.Context, ps processes, timeout time.Duration)
 	}
 }
 
-// drain begins with the sidecars, because their workflows add reminders.
+// drain begins with the sidecars. Their workflows add reminders, and they must drop the events that a fault holds back
+// before the service removes the faults.
 func (o *Ops) drain(ctx context.Context, ps processes) (found int, err error) {
 	for _, group := range [][]testapi.Process{ps.sidecars, ps.service} {
 		counts, err := ask[int](ctx, o.world, group, testapi.DrainPath, nil)

@@ -16,8 +16,7 @@ func (l *local) joinTest(world string) (leave func() error, err error) {
 	if err := l.test.OwnBroker("nats://" + l.broker.address()); err != nil {
 		return nil, err
 	}
-	l.test.KeepFaults()
-	l.test.HandleReset(l)
+	l.test.HandleReset(l.test.KeepFaults(), l)
 	testapi.Handle(l.test, testapi.WipePath, func(ctx context.Context, _ struct{}) (struct{}, error) { return struct{}{}, l.wipe(ctx) })
 	return l.test.Serve("", l)
 }
