@@ -241,6 +241,10 @@ func (a tested) failingBulk(t *testing.T) {
 	do(t, a.shop, "POST", "/v1.0/publish/events/batch", "4")
 	a.quiet(t)
 	assert.Equal(t, []string{"pay batch 4", "pay batch 4"}, a.take())
+
+	do(t, a.shop, "POST", "/v1.0/publish/events/batch", "5")
+	a.notQuiet(t, "of the topic batch of events is not acknowledged")
+	a.reset(t) // it must not wait until the batch is due
 }
 
 func (a tested) failingStream(t *testing.T) {

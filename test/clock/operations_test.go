@@ -117,7 +117,7 @@ type payApp struct {
 func (payApp) ListTopicSubscriptions(context.Context, *emptypb.Empty) (*runtimev1.ListTopicSubscriptionsResponse, error) {
 	return &runtimev1.ListTopicSubscriptionsResponse{Subscriptions: []*runtimev1.TopicSubscription{
 		{PubsubName: "events", Topic: "paid"},
-		{PubsubName: "events", Topic: "batch", BulkSubscribe: &runtimev1.BulkSubscribeConfig{Enabled: true, MaxAwaitDurationMs: 5}},
+		{PubsubName: "events", Topic: "batch", BulkSubscribe: &runtimev1.BulkSubscribeConfig{Enabled: true, MaxAwaitDurationMs: 3_600_000}},
 		{PubsubName: "bus", Topic: "outer"},
 	}}, nil
 }

@@ -73,9 +73,10 @@ func (c *Clock) Quiet(ctx context.Context, timeout time.Duration) error {
 	return err
 }
 
-// Idle is Quiet that does not wait for what keeps failing or cannot go on. The time-out counts from start.
+// Idle is Quiet that does not wait for what keeps failing or cannot go on, and sends unfinished batches at once.
+// The time-out counts from start.
 func (c *Clock) Idle(ctx context.Context, start time.Time, timeout time.Duration) error {
-	_, err := c.settleSince(ctx, start, timeout, testapi.Probe{}, func(w work) bool { return w.Kind != testapi.Waiting })
+	_, err := c.settleSince(ctx, start, timeout, testapi.Probe{Flush: true}, func(w work) bool { return w.Kind != testapi.Waiting })
 	return err
 }
 
