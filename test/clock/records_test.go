@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dapr/durabletask-go/api"
-	"github.com/dapr/durabletask-go/client"
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -69,11 +68,7 @@ func (a tested) recordedActivities(t *testing.T) {
 		return nil, c.CallActivity("note", task.WithActivityAppID("shop"), task.WithActivityInput(1),
 			task.WithActivityRetryPolicy(&task.RetryPolicy{MaxAttempts: 2, InitialRetryInterval: time.Hour})).Await(nil)
 	}))
-	workflows := client.NewTaskHubGrpcClient(a.mail.Conn, silent{})
-	require.NoError(t, workflows.StartWorkItemListener(t.Context(), r))
-	a.mail.Await("the worker is connected", func() bool {
-		return strings.Contains(do(t, a.mail, "GET", "/v1.0/metadata", ""), `"connectedWorkers":1`)
-	})
+	workflows := startWorker(t, a.mail, r)
 	for range 2 {
 		a.inject(t, testapi.Fault{App: "shop", Name: "note", Kind: testapi.Error, Count: 1})
 		_, err := workflows.ScheduleNewWorkflow(t.Context(), "abroad", api.WithInstanceID("same"))
