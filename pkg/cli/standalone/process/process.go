@@ -51,11 +51,27 @@ func Launch(g *Supervisor, of Part, cmd *exec.Cmd, stdout, stderr io.Writer) (*P
 		_, _ = outR.Close(), errR.Close()
 		return nil, err
 	}
-	p.PID = cmd.Process.Pid
 	p.copy(stdout, outR)
 	if stderr != nil {
 		p.copy(stderr, errR)
 	}
+	p.follow(cmd)
+	return p, nil
+}
+
+// Start starts cmd with the outputs that it has.
+func Start(g *Supervisor, of Part, cmd *exec.Cmd) (*Process, error) {
+	cmd.WaitDelay = time.Second // as in Drain
+	if err := g.start(of, cmd); err != nil {
+		return nil, err
+	}
+	p := &Process{Done: make(chan struct{}), copied: make(chan struct{})}
+	p.follow(cmd)
+	return p, nil
+}
+
+func (p *Process) follow(cmd *exec.Cmd) {
+	p.PID = cmd.Process.Pid
 	go func() {
 		_ = cmd.Wait() // the state has the result
 		p.State = cmd.ProcessState
@@ -63,7 +79,6 @@ func Launch(g *Supervisor, of Part, cmd *exec.Cmd, stdout, stderr io.Writer) (*P
 		p.output.Wait()
 		close(p.copied)
 	}()
-	return p, nil
 }
 
 func (p *Process) copy(to io.Writer, from *os.File) {

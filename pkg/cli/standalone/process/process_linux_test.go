@@ -13,7 +13,7 @@ func TestNewProcessHasTheMarker(t *testing.T) {
 	f := Footprint{Run: "a-run"}
 	for range 500 {
 		cmd := exec.Command("cat")
-		cmd.Env = f.mark(nil)
+		cmd.Env = f.Mark(nil)
 		stdin, err := cmd.StdinPipe()
 		require.NoError(t, err)
 		require.NoError(t, cmd.Start())

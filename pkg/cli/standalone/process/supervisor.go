@@ -70,8 +70,8 @@ func NewFootprint(registry string, grace time.Duration, sockets []string) Footpr
 	return Footprint{Run: uuid.NewString(), Registry: registry, Grace: grace, Sockets: sockets}
 }
 
-// mark adds the id of the run to the marker in an environment.
-func (f Footprint) mark(env []string) []string {
+// Mark adds the id of the run to the marker in an environment.
+func (f Footprint) Mark(env []string) []string {
 	outer, env := TakeMarker(env)
 	if outer != "" {
 		outer += "/"

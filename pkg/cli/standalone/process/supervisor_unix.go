@@ -95,7 +95,7 @@ func (s *Supervisor) Close() error {
 
 // start starts cmd in a new process group.
 func (s *Supervisor) start(which Part, cmd *exec.Cmd) error {
-	cmd.Env = s.footprint.mark(cmd.Env)
+	cmd.Env = s.footprint.Mark(cmd.Env)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return err
@@ -111,6 +111,9 @@ func (s *Supervisor) start(which Part, cmd *exec.Cmd) error {
 
 // Members lists the running processes of a part.
 func (s *Supervisor) Members(which Part) ([]int, error) {
+	if which == SidecarPart && s.footprint.Sidecar == 0 {
+		return nil, nil // without a look at all processes
+	}
 	app, sidecar, err := s.footprint.find()
 	if which == AppPart {
 		return app, err

@@ -15,7 +15,7 @@ func TestOnlySingleProcessesAreAskedToEnd(t *testing.T) {
 }
 
 func TestMarkers(t *testing.T) {
-	env := Footprint{Run: "inner"}.mark(Footprint{Run: "outer"}.mark([]string{"A=1"}))
+	env := Footprint{Run: "inner"}.Mark(Footprint{Run: "outer"}.Mark([]string{"A=1"}))
 	require.Equal(t, []string{"A=1", runMarker + "=outer/inner"}, env)
 	marker, rest := TakeMarker(env)
 	require.Equal(t, "outer/inner", marker)

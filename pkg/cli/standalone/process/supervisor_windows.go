@@ -79,7 +79,7 @@ func newJob(name *uint16) (windows.Handle, error) {
 // start starts cmd suspended and resumes it when it is in the job objects. All processes
 // that it starts are then in them too.
 func (s *Supervisor) start(which Part, cmd *exec.Cmd) error {
-	cmd.Env = s.footprint.mark(cmd.Env)
+	cmd.Env = s.footprint.Mark(cmd.Env)
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED | windows.CREATE_NEW_PROCESS_GROUP}
 	if isBatch(cmd.Path) {
 		if err := throughShell(cmd); err != nil {
