@@ -34,14 +34,18 @@ func ParseAge(text string, now time.Time) (time.Time, error) { return parseTime(
 // ParseDelay is like ParseAge, but a duration leads into the future.
 func ParseDelay(text string, now time.Time) (time.Time, error) { return parseTime(text, now, 1) }
 
-func parseTime(text string, now time.Time, direction int64) (time.Time, error) {
-	d, err := time.ParseDuration(text)
-	if number, ok := strings.CutSuffix(text, "d"); ok {
-		var days uint64
-		days, err = strconv.ParseUint(number, 10, 16)
-		d = time.Duration(days) * 24 * time.Hour
+// ParseDuration reads a duration of Go, or a whole number of days such as "7d".
+func ParseDuration(text string) (time.Duration, error) {
+	number, ok := strings.CutSuffix(text, "d")
+	if !ok {
+		return time.ParseDuration(text)
 	}
-	if err == nil && d >= 0 {
+	days, err := strconv.ParseUint(number, 10, 16)
+	return time.Duration(days) * 24 * time.Hour, err
+}
+
+func parseTime(text string, now time.Time, direction int64) (time.Time, error) {
+	if d, err := ParseDuration(text); err == nil && d >= 0 {
 		return now.Add(time.Duration(direction) * d), nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateOnly} {
