@@ -95,9 +95,10 @@ func Unknown(typ, version string, more ...string) *UnknownError {
 	return &UnknownError{text: fmt.Sprintf("no driver for type %s; known types: %s", typ, strings.Join(names, ", "))}
 }
 
-// unlisted are names that are accepted for every type: old names, and the names for
-// the authentication at Azure and AWS.
+// unlisted are names that are accepted for every type: old names, the names for
+// the authentication at Azure and AWS, and one that "dapr test" writes.
 var unlisted = strings.Fields(`
+	daprTestTopicPrefix
 	authRequired cleanupIntervalInSeconds guestConfig maxRetries maxRetryBackoff processingTimeout redeliverInterval timeoutInSeconds url useAzureAD
 	azureADAuthMethods azureAuthMethods azureCertificate azureCertificateFile azureCertificatePassword azureClientId azureClientSecret
 	azureCloud azureEnvironment azureSubscriptionId azureTenantId clientId clientSecret entraIDAuthMethods microsoftEntraIDAuthMethods

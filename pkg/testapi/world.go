@@ -27,6 +27,10 @@ import (
 // Env is the variable that puts a sidecar or the local service into test mode. Its value is the folder of a World.
 const Env = "DAPR_TEST_WORLD"
 
+// TopicPrefixSetting is a setting of a pub/sub component that "dapr test" has written. The sidecar puts its value
+// before each topic, because these components share one broker.
+const TopicPrefixSetting = "daprTestTopicPrefix"
+
 // The names in the folder of a World.
 const (
 	secretFile = "secret"

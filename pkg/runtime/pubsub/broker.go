@@ -67,8 +67,8 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 	if br.Matches == nil && br.has(contrib.FeatureSubscribeWildcards) { // but it does not say which
 		br.Matches = func(pattern, topic string) bool { return pattern == topic }
 	}
-	if spec.Namespaced {
-		br.prefix = b.o.Namespace
+	if br.prefix = Setting(properties, testapi.TopicPrefixSetting); spec.Namespaced {
+		br.prefix += b.o.Namespace
 	}
 	return br, nil
 }
