@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -144,7 +145,7 @@ func (w Wait) timeout() (time.Duration, error) {
 
 // Jump is the body of POST /advance.
 type Jump struct {
-	// By is a duration of Go.
+	// By is a duration of Go, or a number of days such as 3d.
 	By string `json:"by"`
 	// Except names what the jump does not wait for. See testclock.Clock.Advance.
 	Except []string `json:"except,omitempty"`
@@ -152,12 +153,12 @@ type Jump struct {
 }
 
 func duration(field, text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
+	d, err := workflows.ParseDuration(text)
 	switch {
-	case err != nil:
-		return 0, fmt.Errorf("%w: %s %q is not a duration such as 90s, 1h30m or 72h", errInput, field, text)
-	case d < 0:
+	case strings.HasPrefix(text, "-"):
 		return 0, fmt.Errorf("%w: %s %q is negative: time only goes forward", errInput, field, text)
+	case err != nil:
+		return 0, fmt.Errorf("%w: %s %q is not a duration such as 90s, 1h30m or 3d", errInput, field, text)
 	}
 	return d, nil
 }

@@ -20,7 +20,7 @@ const (
 	// maxReported limits the failed traces in a report, and the dead letters of each subscription.
 	maxReported = 10
 	// reportTimeout limits the search for dead letters.
-	reportTimeout = 30 * time.Second
+	reportTimeout = time.Minute
 )
 
 // Section is a part of the report after a failure. Its text comes from the apps.
@@ -40,6 +40,9 @@ func lastLines(apps []runner.Member) (all []Section) {
 
 // failedTraces describes each of the newest failed traces by the failure that began last, which is usually its cause.
 func (w *world) failedTraces(ctx context.Context) []Section {
+	if w.server.Ended() {
+		return nil
+	}
 	traces, err := local.Traces(ctx, w.layout, nil, local.TraceQuery{Failed: true, Limit: maxReported})
 	if err != nil {
 		return []Section{{"The traces cannot be read", []string{err.Error()}}}
@@ -61,10 +64,25 @@ func (w *world) failedTraces(ctx context.Context) []Section {
 	return []Section{s}
 }
 
-func (w *world) deadLetters(ctx context.Context, env []string) (all []Section) {
+// deadLetters asks the sidecars of the apps, which must still run.
+func (w *world) deadLetters(ctx context.Context, apps []runner.RunOptions) (all []Section) {
+	if w.server.Ended() {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	sidecars, err := actors.OnMachine(w.layout, actors.Scope{Namespace: cmp.Or(namespaceOf(env), "default"), Token: process.Lookup(env, "DAPR_API_TOKEN")})
+	asked := make(map[actors.Scope]bool)
+	for i := range apps {
+		scope := actors.Scope{Namespace: cmp.Or(namespaceOf(&apps[i]), "default"), Token: process.Lookup(apps[i].Env, "DAPR_API_TOKEN")}
+		if !asked[scope] {
+			asked[scope], all = true, append(all, w.deadLettersIn(ctx, scope)...)
+		}
+	}
+	return all
+}
+
+func (w *world) deadLettersIn(ctx context.Context, scope actors.Scope) (all []Section) {
+	sidecars, err := actors.OnMachine(w.layout, scope)
 	if err != nil {
 		return nil // no sidecar has started
 	}

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
@@ -38,9 +40,8 @@ type Options struct {
 	FixedAppPorts bool
 	StartTimeout  time.Duration
 
-	// In is the standard input of the command, or nil. InTerminal tells that it is a terminal.
-	In         *os.File
-	InTerminal bool
+	// In is the standard input of the command, or nil.
+	In *os.File
 	// Out and Err get the output of the command.
 	Out, Err io.Writer
 	// Signals delivers requests to end. The first ends the run, the second ends it without grace.
@@ -107,7 +108,7 @@ func Run(ctx context.Context, o *Options) (result Result, err error) {
 		failed := !result.Interrupted && (result.Code != 0 || err != nil)
 		var dead []Section
 		if failed {
-			dead = w.deadLetters(asked, o.Env) // only a sidecar can read them
+			dead = w.deadLetters(asked, o.Apps)
 		}
 		r.group.Stop(forced) // which makes the sidecars send their last spans
 		if failed {
@@ -117,7 +118,7 @@ func Run(ctx context.Context, o *Options) (result Result, err error) {
 	if r.control != nil {
 		r.control.close()
 	}
-	return result, errors.Join(err, w.close(forced))
+	return result, errors.Join(err, r.leftovers.Wait(), w.close(forced))
 }
 
 // testRun has what Run must end. Its fields are nil until they have started.
@@ -126,55 +127,66 @@ type testRun struct {
 	o       *Options
 	control *control
 	group   *runner.Group
+	// leftovers ends the processes that the command has left.
+	leftovers errgroup.Group
 }
 
 func (r *testRun) run(asked, forced context.Context) (code int, err error) {
+	ctx, cancel := context.WithCancelCause(asked)
+	var background sync.WaitGroup
+	defer background.Wait()
+	defer cancel(nil)
+	if err := r.launchService(r.o.Apps[0].Daprd, r.o.Env); err != nil {
+		return 0, err
+	}
+	background.Go(func() {
+		select {
+		case <-r.server.Done: // with the faults and a part of the data, so a new one would mislead the tests
+			cancel(r.serviceEnded())
+		case <-ctx.Done():
+		}
+	})
 	clock := testclock.New(r.api)
 	if r.control, err = startControl(r.api, clock); err != nil {
 		return 0, err
 	}
-	if err := r.start(asked); err != nil {
+	r.sweep(r.o.Warn)
+	if err := r.start(ctx); err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithCancel(asked)
-	var background sync.WaitGroup
-	defer background.Wait()
-	defer cancel()
 	if r.o.SkipTime {
 		background.Go(func() { clock.SkipTime(ctx, func(err error) { r.o.Warn("%v", err) }) })
 	}
-	return r.runCommand(asked, forced)
+	return r.runCommand(ctx, forced)
 }
 
-// start starts the local service and the apps, and waits until they are ready.
-func (r *testRun) start(asked context.Context) error {
-	ctx, cancel := context.WithCancelCause(asked) // it lasts, because it keeps the service in use
-	timer := time.AfterFunc(r.o.StartTimeout, func() { cancel(fmt.Errorf("not ready after %s (--start-timeout)", r.o.StartTimeout)) })
-	defer timer.Stop()
-	if err := r.startService(ctx, r.o.Apps[0].Daprd, r.o.Env); err != nil {
-		return err
-	}
-	isolation, err := r.isolation(ctx)
+// start starts the apps, and waits until they are ready.
+func (r *testRun) start(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, r.o.StartTimeout, fmt.Errorf("not ready after %s (--start-timeout)", r.o.StartTimeout))
+	defer cancel()
+	apps := slices.Clone(r.o.Apps)
+	found, err := loadResources(ctx, apps, r.o.Real, r.o.Warn)
 	if err != nil {
 		return err
 	}
-	apps, cs := slices.Clone(r.o.Apps), newComponents(r.world, r.o)
 	for i := range apps {
-		app := &apps[i]
-		if err := errors.Join(r.move(app, r.o.FixedAppPorts), cs.write(ctx, app)); err != nil {
+		if err := r.move(&apps[i], r.o.FixedAppPorts); err != nil {
 			return err
 		}
-		app.Isolation, app.Env = isolation, append(app.Env, r.control.env()...)
+		apps[i].Env = append(apps[i].Env, r.control.env()...)
 	}
-	if err := cs.finish(); err != nil {
+	r.o.Info("%s", found.summary())
+	if err := r.awaitService(ctx); err != nil {
 		return err
 	}
-	r.o.Info("%s", cs.summary())
+	if err := r.connect(ctx, apps, found); err != nil {
+		return err
+	}
 	if r.group, err = runner.StartGroup(ctx, apps, r.o.Warn); err != nil {
 		return err
 	}
 	if err = r.group.Await(ctx); errors.Is(err, runner.ErrNotListening) && !r.o.FixedAppPorts {
-		return fmt.Errorf("%w; if its port is always that of the run file, use --fixed-app-ports", err)
+		return fmt.Errorf("%w. %s", err, portAdvice)
 	}
 	return err
 }
@@ -182,57 +194,79 @@ func (r *testRun) start(asked context.Context) error {
 // commandEnv returns the environment of the command's own app, and the addresses of all sidecars.
 func (r *testRun) commandEnv() (env []string) {
 	var addresses []string
+	names := variableNames(r.o.Apps, r.o.Warn)
 	for _, m := range r.group.Members() {
 		if m.AppID == r.o.AppID {
 			env = m.Env
 		}
-		name := variableName(m.AppID)
 		addresses = append(addresses,
-			envPrefix+"HTTP_"+name+"=http://127.0.0.1:"+strconv.Itoa(m.HTTPPort), envPrefix+"GRPC_"+name+"=127.0.0.1:"+strconv.Itoa(m.GRPCPort))
+			httpPrefix+names[m.AppID]+"=http://127.0.0.1:"+strconv.Itoa(m.HTTPPort), grpcPrefix+names[m.AppID]+"=127.0.0.1:"+strconv.Itoa(m.GRPCPort))
 	}
 	return append(env, addresses...)
 }
 
-// variableName returns an app id as a part of the name of a variable.
-func variableName(appID string) string {
+// variableNames returns the end of the variables' names for each app id. No two are equal.
+func variableNames(apps []runner.RunOptions, warn func(format string, args ...any)) map[string]string {
+	names, owners := make(map[string]string), make(map[string]string)
+	for _, app := range slices.Backward(apps) {
+		owners[plainName(app.AppID)] = app.AppID
+	}
+	for _, app := range apps {
+		plain := plainName(app.AppID)
+		name := plain
+		for n := 2; owners[name] != "" && owners[name] != app.AppID; n++ {
+			name = plain + "_" + strconv.Itoa(n)
+		}
+		if name != plain {
+			warn("%s is the sidecar of %s, so that of %s is %s", httpPrefix+plain, owners[plain], app.AppID, httpPrefix+name)
+		}
+		names[app.AppID], owners[name] = name, app.AppID
+	}
+	return names
+}
+
+// plainName returns a name in capitals, with _ for all other characters than letters and digits.
+func plainName(name string) string {
 	return strings.Map(func(c rune) rune {
 		if c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' {
 			return c
 		}
 		return '_'
-	}, strings.ToUpper(appID))
+	}, strings.ToUpper(name))
 }
 
-// runCommand runs the command, and ends all processes that it has started.
-func (r *testRun) runCommand(asked, forced context.Context) (code int, err error) {
+// runCommand runs the command until it ends or ctx does.
+func (r *testRun) runCommand(ctx, forced context.Context) (code int, err error) {
 	supervisor, err := process.NewSupervisor(process.NewFootprint(r.layout.Instances(), 0, nil), r.session)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, supervisor.Close()) }()
 	cmd := exec.Command(r.o.Command[0], r.o.Command[1:]...)
-	cmd.Env = r.commandEnv()
-	if r.o.In != nil && !r.o.InTerminal { // the system would stop a process of another group that reads the terminal
+	cmd.Env, cmd.Stdout, cmd.Stderr = r.commandEnv(), r.o.Out, r.o.Err
+	if r.o.In != nil {
 		cmd.Stdin = r.o.In
 	}
-	p, err := process.Launch(supervisor, process.AppPart, cmd, r.o.Out, r.o.Err)
+	p, err := process.Start(supervisor, process.AppPart, cmd)
 	if err != nil {
-		return 0, fmt.Errorf("start the command: %w", err)
+		return 0, errors.Join(fmt.Errorf("start the command: %w", err), supervisor.Close())
 	}
-	for !p.Ended() && asked.Err() == nil {
+	end := func() error { return errors.Join(supervisor.End(forced), supervisor.Close()) }
+	for {
 		select {
-		case <-p.Done:
-		case <-asked.Done():
 		case err := <-r.group.Failed:
 			r.o.Warn("%v", err)
+		case <-ctx.Done():
+			err := end() // before the apps, which the command may need for its own end
+			p.Drain()
+			return 1, errors.Join(context.Cause(ctx), err)
+		case <-p.Done:
+			r.leftovers.Go(end)
+			return process.ExitCode(p.State), context.Cause(ctx)
 		}
 	}
-	err = supervisor.End(forced)
-	if p.Drain(); !p.Ended() {
-		return 1, err
-	}
-	return process.ExitCode(p.State), err
 }
 
-// namespaceOf returns the namespace of a sidecar with this environment, or "".
-func namespaceOf(env []string) string { return process.Lookup(env, "NAMESPACE") }
+// namespaceOf returns the namespace of an app's sidecar, or "".
+func namespaceOf(app *runner.RunOptions) string {
+	return process.Lookup(slices.Concat(app.Env, app.Isolation.Env), "NAMESPACE")
+}

@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -99,6 +101,9 @@ func (opts *options) line(kind cmdutil.Status) func(string, ...any) {
 	return func(format string, args ...any) { opts.Status.Linef(opts.IOStreams.ErrOut, kind, format, args...) }
 }
 
+// throughPipe hides from package exec that a writer is a file.
+type throughPipe struct{ io.Writer }
+
 func (opts *options) run(ctx context.Context) error {
 	o := &opts.world
 	if _, err := exec.LookPath(o.Command[0]); err != nil {
@@ -111,7 +116,17 @@ func (opts *options) run(ctx context.Context) error {
 	}
 	o.AppID, o.Env, o.Signals = opts.own.AppID, opts.Env, opts.TakeSignals()
 	o.In, _ = opts.IOStreams.In.(*os.File)
-	o.InTerminal, o.Out, o.Err = opts.IOStreams.IsStdinTTY(), opts.IOStreams.Out, opts.IOStreams.ErrOut
+	o.Out, o.Err = opts.IOStreams.Out, opts.IOStreams.ErrOut
+	// The command is in a process group of its own. The system stops it if it reads or sets up the terminal.
+	if opts.IOStreams.IsStdinTTY() {
+		o.In = nil
+	}
+	if opts.IOStreams.IsStdoutTTY() {
+		o.Out = throughPipe{o.Out}
+	}
+	if opts.IOStreams.IsStderrTTY() {
+		o.Err = throughPipe{o.Err}
+	}
 
 	begun := time.Now()
 	result, err := testworld.Run(context.WithoutCancel(ctx), o)
@@ -153,30 +168,43 @@ func (opts *options) apps(ctx context.Context) ([]runner.RunOptions, error) {
 	if err != nil {
 		return nil, err
 	}
-	own := opts.own
-	if !slices.ContainsFunc(apps, func(app runner.RunOptions) bool { return app.AppID == own.AppID }) {
-		if own.Layout = l; len(apps) > 0 {
-			if own.Config != "" { // the sidecar may run in the folder of the app
-				if own.Config, err = filepath.Abs(own.Config); err != nil {
-					return nil, err
-				}
-			}
-			if own.Config = cmp.Or(own.Config, apps[0].Config); len(own.ResourcesPaths) == 0 {
-				own.ResourcesPaths, own.Dir = apps[0].ResourcesPaths, apps[0].Dir // they may have relative paths
-			}
-		}
-		if err := own.Complete(); err != nil {
+	if !slices.ContainsFunc(apps, func(app runner.RunOptions) bool { return app.AppID == opts.own.AppID }) {
+		own, err := opts.ownApp(l, apps)
+		if err != nil {
 			return nil, err
 		}
 		apps = append(apps, own)
 	} else if len(opts.ownFlags) > 0 {
-		return nil, cmdutil.FlagErrorf("the run file describes the app %s: leave out --%s, or choose another --app-id", own.AppID, opts.ownFlags[0])
+		return nil, cmdutil.FlagErrorf("the run file describes the app %s: leave out --%s, or choose another --app-id", opts.own.AppID, opts.ownFlags[0])
 	}
 	for i := range apps {
 		app := &apps[i]
 		app.Watchdog, app.Daprd, app.Env = []string{executable, watchdog.Name}, daprd, slices.Concat(opts.Env, app.Env)
 	}
 	return apps, nil
+}
+
+// ownApp returns the sidecar of the command. What its flags leave out, it takes from the first app.
+func (opts *options) ownApp(l layout.Layout, apps []runner.RunOptions) (own runner.RunOptions, err error) {
+	own = opts.own
+	own.Layout = l
+	if own.Config != "" { // the sidecar may run in the folder of the app
+		if own.Config, err = filepath.Abs(own.Config); err != nil {
+			return own, err
+		}
+	}
+	if len(apps) > 0 {
+		first := apps[0]
+		if own.Config = cmp.Or(own.Config, first.Config); len(own.ResourcesPaths) == 0 {
+			// The resources may name relative paths and variables. The command does not get these: one may lead to a database.
+			own.ResourcesPaths, own.Dir = first.ResourcesPaths, first.Dir
+			own.Isolation.Env = slices.DeleteFunc(slices.Clone(first.Env), func(entry string) bool {
+				return strings.HasPrefix(entry, "DAPR_") || strings.HasPrefix(entry, "APP_API_TOKEN=")
+			})
+		}
+	}
+	err = own.Complete()
+	return own, err
 }
 
 func (opts *options) fileApps(l layout.Layout) (apps []runner.RunOptions, err error) {

@@ -107,7 +107,8 @@ func RedisPort(c *resource.Component) int {
 // Use is what one app uses of the local service. Set the fields up to Warn, and call Start.
 type Use struct {
 	Layout layout.Layout
-	// Program is the program of the control plane, and Env its environment.
+	// Program is the program of the control plane, and Env its environment. Without Program, the caller
+	// runs the service and its stand-ins, and none of them is started.
 	Program string
 	Env     []string
 	// Config is the file of the app's Configuration, or "".
@@ -115,8 +116,6 @@ type Use struct {
 	Components []*resource.Component
 	// NoLocalRedis prevents the stand-in for Redis.
 	NoLocalRedis bool
-	// NoStandIns leaves all ports alone that the components and the Configuration name.
-	NoStandIns bool
 	// Info and Warn print status lines. They are called from several goroutines, until Close returns.
 	Info, Warn func(text string)
 
@@ -136,7 +135,7 @@ func (u *Use) Close() {
 
 // needs returns the ports of this machine on which the app expects a server and nothing listens.
 func (u *Use) needs(c *resource.Configuration) []need {
-	if u.NoStandIns {
+	if u.Program == "" {
 		return nil
 	}
 	all := slices.DeleteFunc(needsRedis(u.Components), func(n need) bool { return !u.standsIn(n) })

@@ -54,6 +54,9 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 			}
 			return wait != nil, nil
 		}
+		if program == "" {
+			return true, errors.New("the local service has ended")
+		}
 		if ended == nil {
 			ended, err = launchLocal(program, folder, env)
 			return false, err

@@ -27,6 +27,7 @@ type appPort struct {
 	addresses []string
 	port      int
 	option    func(flag string) string // names options in warnings
+	advice    string                   // see Isolation.PortAdvice
 	started   time.Time
 	// taken tells that another process has listened on the port since before the app
 	// started. holder is its process id, or 0 if the system does not tell it.
@@ -54,7 +55,7 @@ func (p *appPort) answers() bool { return slices.ContainsFunc(p.addresses, freep
 // newAppPort checks the port before the app starts. The warning is not "" if another process
 // listens on it.
 func newAppPort(o *RunOptions) (p *appPort, warning string) {
-	p = &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, started: time.Now()}
+	p = &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, advice: o.Isolation.PortAdvice, started: time.Now()}
 	if p.taken = p.answers(); !p.taken {
 		return p, ""
 	}
@@ -122,7 +123,7 @@ func (p *appPort) warning(members func() []int) string {
 		for _, port := range ports {
 			list = append(list, strconv.Itoa(port))
 		}
-		text += "; it listens on " + strings.Join(list, ", ") + ". If that is right, use " + p.option("app-port") + " " + list[0]
+		text += "; it listens on " + strings.Join(list, ", ") + ". " + cmp.Or(p.advice, "If that is right, use "+p.option("app-port")+" "+list[0])
 	}
 	return text
 }

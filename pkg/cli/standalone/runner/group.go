@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
 // ErrNotListening is in the error of Group.Await if an app has not opened its port.
@@ -21,12 +22,19 @@ var ErrNotListening = errors.New("does not listen")
 
 // Isolation is what a caller adds to a run whose local service it has started itself.
 type Isolation struct {
-	// Session is the caller's, who closes it. With it, no stand-in starts for the run.
+	// Session is the caller's, who closes it. With it, the run starts no local service and no stand-in.
 	Session *process.Session
-	// Env is added to the environment of the sidecar and of the local service, but not of the app.
+	// Env is added to the environment of the sidecar, but not of the app.
 	Env []string
 	// Args are added to the arguments of the sidecar.
 	Args []string
+	// PortAdvice, unless it is "", ends the warning about an app that listens on another port than its own.
+	PortAdvice string
+}
+
+// AppPortAnswers reports whether a program listens where the sidecar would call the app.
+func (o *RunOptions) AppPortAnswers() bool {
+	return slices.ContainsFunc(appAddresses(o), freeport.Answers)
 }
 
 // Group is apps that run beside their caller, with their output only in the logs.

@@ -119,8 +119,11 @@ func newRun(o RunOptions, s Streams, p ports, session *process.Session, c *logs.
 	r := &run{RunOptions: o, Streams: s, ports: p, console: c, record: make(map[string]string)}
 	r.services = local.Use{
 		Layout: o.Layout, Program: filepath.Join(filepath.Dir(o.Daprd), layout.ExecutableName(layout.ControlPlane)), Env: slices.Concat(o.Env, o.Isolation.Env),
-		Config: o.Config, Components: o.components, NoLocalRedis: o.NoLocalRedis, NoStandIns: o.Isolation.Session != nil,
+		Config: o.Config, Components: o.components, NoLocalRedis: o.NoLocalRedis,
 		Info: func(text string) { r.say(r.Report.Info, "%s", text) }, Warn: r.warn,
+	}
+	if o.Isolation.Session != nil {
+		r.services.Program = ""
 	}
 	files := logs.Options{Layout: o.Layout, AppID: o.AppID, Folder: o.LogFolder, NoApp: o.AppLog == ToConsole, NoSidecar: o.SidecarLog == ToConsole}
 	if o.LogRoot != "" {

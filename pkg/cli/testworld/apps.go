@@ -1,0 +1,113 @@
+package testworld
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/system/pathflag"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// The variables of the command and of the apps.
+const (
+	// URLEnv is the address of the routes for tests, and TokenEnv their bearer token.
+	URLEnv   = "DAPR_TEST_URL"
+	TokenEnv = "DAPR_TEST_TOKEN"
+
+	httpPrefix = "DAPR_TEST_HTTP_"
+	grpcPrefix = "DAPR_TEST_GRPC_"
+)
+
+// The variables from which a sidecar reads the address and the key of the broker.
+const (
+	brokerURL = "LOCAL_BROKER_URL"
+	brokerKey = "LOCAL_BROKER_KEY"
+)
+
+// outerVariables would lead an app, a sidecar or a "dapr" in a test out of the world.
+var outerVariables = []string{
+	"APP_PORT", "DAPR_HTTP_ENDPOINT", "DAPR_GRPC_ENDPOINT", "DAPR_HOST", "DAPR_HOST_IP", "DAPR_RUNTIME_HOST", "DAPR_RUNTIME_PATH",
+	"DAPR_PLACEMENT_HOST_ADDRESS", "DAPR_SCHEDULER_HOST_ADDRESS", "DAPR_KUBERNETES", "DAPR_UNIX_DOMAIN_SOCKET",
+	brokerURL, brokerKey, testapi.Env, URLEnv, TokenEnv,
+}
+
+// overrides is the Configuration that each sidecar reads after its own. It needs the port for traces and the registry.
+const overrides = `apiVersion: dapr.io/v1alpha1
+kind: Configuration
+metadata: {name: test}
+spec:
+  tracing:
+    samplingRate: "1"
+    zipkin: {endpointAddress: "http://127.0.0.1:%d/api/v2/spans"}
+    otel: {endpointAddress: ""}
+  nameResolution:
+    component: local
+    version: v1
+    configuration: {folder: %q, multicast: false}
+`
+
+const portAdvice = "If the app does not read its port from APP_PORT, use --fixed-app-ports"
+
+func withoutOuter(env []string) []string {
+	return slices.DeleteFunc(slices.Clone(env), func(entry string) bool {
+		name, _, _ := strings.Cut(strings.ToUpper(entry), "=") // Windows ignores the case of names
+		return slices.Contains(outerVariables, name) || strings.HasPrefix(name, httpPrefix) || strings.HasPrefix(name, grpcPrefix)
+	})
+}
+
+// move puts an app into the world: nothing that it listens on or writes to is shared with another run.
+func (w *world) move(app *runner.RunOptions, fixedAppPort bool) (err error) {
+	app.Layout, app.LogFolder, app.AppLog, app.SidecarLog = w.layout, "", runner.ToBoth, runner.ToFile
+	app.HTTPPort, app.GRPCPort, app.InternalGRPCPort, app.MetricsPort, app.ProfilePort = 0, 0, 0, 0, 0
+	app.ListenAddresses, app.UnixDomainSocket, app.PlacementHostAddress, app.SchedulerHostAddress = "", "", "", ""
+	app.Watch = nil
+	app.Env = append(w.footprint.Mark(withoutOuter(app.Env)), "DAPR_RUNTIME_PATH="+w.folder)
+	app.Isolation.Session = w.session
+	app.Isolation.Env = append(withoutOuter(app.Isolation.Env), w.api.Env(), "OTEL_EXPORTER_OTLP_ENDPOINT=", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=")
+	switch {
+	case app.FreeAppPort, app.AppPort > 0 && !fixedAppPort && len(app.Command) > 0:
+		if !app.FreeAppPort {
+			app.Isolation.PortAdvice = portAdvice
+		}
+		app.FreeAppPort = false
+		app.AppPort, err = w.reservePort(func(port int) (bool, error) { return !freeport.Answers("127.0.0.1:" + strconv.Itoa(port)), nil })
+	case app.AppPort > 0 && app.AppPortAnswers():
+		err = fmt.Errorf("another program listens on port %d of the app %s, and would get its calls: stop it, or let the app take a free port from APP_PORT", app.AppPort, app.AppID)
+	}
+	return err
+}
+
+// connect starts the servers for traces and stores in the local service, and leads the sidecars there.
+func (w *world) connect(ctx context.Context, apps []runner.RunOptions, found *resources) error {
+	port, err := w.standIn(ctx, "traces")
+	if err != nil {
+		return err
+	}
+	config := filepath.Join(w.folder, "overrides.yaml")
+	if err := os.WriteFile(config, fmt.Appendf(nil, overrides, port, w.layout.Instances()), 0o600); err != nil {
+		return err
+	}
+	if err := found.replace(func() (int, error) { return w.standIn(ctx, "redis") }); err != nil {
+		return err
+	}
+	for i := range apps {
+		app := &apps[i]
+		folder := filepath.Join(w.folder, "resources", strconv.Itoa(i)) // ids may differ only in case
+		if err := writeResources(folder, found.byApp[app.AppID]); err != nil {
+			return err
+		}
+		app.ResourcesPaths, app.Isolation.Args = []string{folder}, []string{"--config", pathflag.Quote(config)}
+		app.Isolation.Env = append(app.Isolation.Env, brokerURL+"=nats://"+w.service.Broker, brokerKey+"="+w.service.BrokerKey)
+	}
+	if !w.keep {
+		return nil
+	}
+	return writeResources(w.layout.Components(), found.forDashboard())
+}

@@ -1,0 +1,15 @@
+//go:build !windows
+
+package testworld
+
+import (
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// isOwn reports whether an entry of the temporary folder belongs to the user.
+func isOwn(e fs.DirEntry) bool {
+	info, err := e.Info()
+	return err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid()
+}

@@ -1,0 +1,177 @@
+package testworld
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// keptSettings has the categories whose components are replaced, and the settings, in lower case, that say how
+// the sidecar uses them. All others describe a server.
+var keptSettings = map[string][]string{
+	"state": {
+		"actorstatestore", "keyprefix", "primaryencryptionkey", "secondaryencryptionkey", "ttlinseconds",
+		"outboxdiscardwhenmissingstate", "outboxinternaltopic", "outboxpublishpubsub", "outboxpublishtopic", "outboxpubsub",
+	},
+	"pubsub":        {"concurrencymode", "consumerid", "allowedtopics", "protectedtopics", "publishingscopes", "subscriptionscopes"},
+	"lock":          {"keyprefix"},
+	"configuration": nil,
+}
+
+// resources are those of the apps. The sidecars read only what is written from here, and no file of the project, so
+// they cannot find a component that was not looked at.
+type resources struct {
+	byApp map[string][]resource.Resource
+	// replaced and left have the components of byApp.
+	replaced, left []*resource.Component
+}
+
+// loadResources reads the resources of the apps. wanted has the names of the components that stay real.
+func loadResources(ctx context.Context, apps []runner.RunOptions, wanted []string, warn func(format string, args ...any)) (*resources, error) {
+	all, warned := &resources{byApp: make(map[string][]resource.Resource)}, make(map[string]bool)
+	for i, app := range apps {
+		loaded, err := resource.Disk{Folders: app.ResourcesPaths, Filter: resource.Filter{AppID: app.AppID, Namespace: namespaceOf(&apps[i])}}.Load(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, mistake := range slices.Concat(loaded.Mistakes, loaded.Warnings) {
+			if text := mistake.Error(); !warned[text] {
+				warned[text] = true
+				warn("%s", text)
+			}
+		}
+		// Those in a folder have no effect.
+		all.byApp[app.AppID] = slices.DeleteFunc(loaded.Resources, func(r resource.Resource) bool { return r.Head().Kind == resource.KindConfiguration })
+		for _, c := range resource.Select[*resource.Component](all.byApp[app.AppID]) {
+			if _, replaceable := keptSettings[category(c)]; replaceable && !slices.Contains(wanted, c.Name()) {
+				all.replaced = append(all.replaced, c)
+			} else {
+				all.left = append(all.left, c)
+			}
+		}
+	}
+	known := distinct(slices.Concat(all.replaced, all.left), (*resource.Component).Name)
+	for _, name := range wanted {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("--real %s: no app has this component%s", name, nearest.Hint(name, known))
+		}
+	}
+	return all, nil
+}
+
+func category(c *resource.Component) string {
+	name, _, _ := strings.Cut(c.Spec.Type, ".")
+	return name
+}
+
+// distinct returns the sorted texts of the components, each once.
+func distinct(all []*resource.Component, text func(*resource.Component) string) []string {
+	var texts []string
+	for _, c := range all {
+		texts = append(texts, text(c))
+	}
+	slices.Sort(texts)
+	return slices.Compact(texts)
+}
+
+// summary says in one line what is replaced and what is real.
+func (r *resources) summary() string {
+	list := func(texts []string) string { return cmp.Or(strings.Join(texts, ", "), "none") }
+	return fmt.Sprintf("Replaced by empty local components: %s. Real: %s.", list(distinct(r.replaced, (*resource.Component).Name)),
+		list(distinct(r.left, func(c *resource.Component) string { return c.Name() + " (" + c.Spec.Type + ")" })))
+}
+
+// replace turns the replaced components into empty local ones, whose drivers follow the clock of the world. Those with
+// the same name share their data. startStore starts a stand-in for Redis.
+func (r *resources) replace(startStore func() (port int, err error)) error {
+	brokers := distinct(slices.DeleteFunc(slices.Clone(r.replaced), func(c *resource.Component) bool { return category(c) != "pubsub" }), (*resource.Component).Name)
+	ports := make(map[string]int)
+	for _, c := range r.replaced {
+		kind := category(c)
+		settings := slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool {
+			return !slices.Contains(keptSettings[kind], strings.ToLower(p.Name))
+		})
+		set := func(name, text string) {
+			settings = append(settings, resource.NameValuePair{Name: name, Value: new(resource.Value(text))})
+		}
+		driver := kind + ".redis"
+		if kind == "pubsub" {
+			driver = "pubsub.jetstream"
+			settings = append(settings, resource.NameValuePair{Name: "natsURL", EnvRef: brokerURL}, resource.NameValuePair{Name: "seedKey", EnvRef: brokerKey})
+			set("jwt", "none")
+			set("streamName", "topics")
+			if len(brokers) > 1 {
+				set(testapi.TopicPrefixSetting, fmt.Sprintf("pubsub%d.", slices.Index(brokers, c.Name())))
+			}
+		} else {
+			store := kind + "/" + c.Name()
+			if ports[store] == 0 {
+				port, err := startStore()
+				if err != nil {
+					return fmt.Errorf("replace the component %s: %w", c.Name(), err)
+				}
+				ports[store] = port
+			}
+			set("redisHost", "127.0.0.1:"+strconv.Itoa(ports[store]))
+		}
+		c.Spec = resource.ComponentSpec{Type: driver, Version: "v1", InitTimeout: c.Spec.InitTimeout, Metadata: settings}
+	}
+	return nil
+}
+
+// forDashboard returns the components with which one folder opens the data of all apps: the replacements, and the
+// secret stores that have their keys.
+func (r *resources) forDashboard() (all []resource.Resource) {
+	for _, id := range slices.Sorted(maps.Keys(r.byApp)) {
+		own := resource.Select[*resource.Component](r.byApp[id])
+		for _, c := range own {
+			hasKeys := slices.ContainsFunc(own, func(store *resource.Component) bool {
+				return slices.Contains(r.replaced, store) && store.SecretStore("") == c.Name()
+			})
+			if !hasKeys && !slices.Contains(r.replaced, c) {
+				continue
+			}
+			i := slices.IndexFunc(all, func(known resource.Resource) bool {
+				other := known.(*resource.Component)
+				return other.Name() == c.Name() && other.Auth == c.Auth && reflect.DeepEqual(other.Spec, c.Spec)
+			})
+			if i < 0 {
+				shared := *c
+				shared.Scopes, shared.Metadata.Namespace = nil, ""
+				i, all = len(all), append(all, &shared)
+			}
+			all[i].Head().Scopes = append(all[i].Head().Scopes, id)
+		}
+	}
+	return all
+}
+
+// writeResources creates a folder with these resources.
+func writeResources(folder string, all []resource.Resource) error {
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	for i, r := range all {
+		text, err := json.Marshal(r)
+		if err == nil {
+			err = os.WriteFile(filepath.Join(folder, fmt.Sprintf("%05d.yaml", i)), text, 0o600)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: copy the %s %s: %w", r.Head().Source, r.Head().Kind, r.Head().Name(), err)
+		}
+	}
+	return nil
+}
