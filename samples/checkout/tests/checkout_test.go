@@ -20,32 +20,35 @@ var (
 )
 
 func TestAnApprovalExpiresAfterThreeDays(t *testing.T) {
-	call(t, world+"/reset", "{}")
+	call(t, world+"/reset", `{"timeout": "2m"}`)
 	order(t, "a", 50)
-	call(t, world+"/advance", `{"by": "71h"}`)
+	call(t, world+"/advance", `{"by": "71h", "timeout": "2m"}`)
 	expect(t, shop+"/workflows/dapr/a", `"RUNNING"`, 1)
 	expect(t, shop+"/state/statestore/reserved-a", "hat", 1)
-	call(t, world+"/advance", `{"by": "1h"}`)
+	call(t, world+"/advance", `{"by": "1h", "timeout": "2m"}`)
 	expect(t, shop+"/workflows/dapr/a", `"FAILED"`, 1)
 	expect(t, shop+"/state/statestore/reserved-a", "hat", 0)
 }
 
 func TestAPaymentThatFailsTwiceIsTriedAgain(t *testing.T) {
-	call(t, world+"/reset", "{}")
+	call(t, world+"/reset", `{"timeout": "2m"}`)
 	call(t, world+"/faults", `{"app": "payment", "name": "charges", "kind": "error", "count": 2}`)
 	order(t, "b", 2)
-	call(t, world+"/advance", `{"by": "1m"}`) // the workflow pauses before each retry
+	call(t, world+"/advance", `{"by": "1m", "timeout": "2m"}`) // the workflow pauses before each retry
 	expect(t, shop+"/workflows/dapr/b", `"COMPLETED"`, 1)
 	expect(t, world+"/calls?from=shop&to=payment", `"method":`, 3)
 	expect(t, world+"/calls?from=shop&to=payment", `"injected":true`, 2)
 }
 
 func TestAnEventThatArrivesTwiceLeavesTheSameReceipt(t *testing.T) {
-	call(t, world+"/reset", "{}")
+	call(t, world+"/reset", `{"timeout": "2m"}`)
 	call(t, world+"/faults", `{"app": "payment", "kind": "duplicate", "count": 1}`)
 	order(t, "c", 2)
 	expect(t, world+"/events?topic=orders", `"cloudEvent":`, 1)
 	expect(t, payment+"/state/statestore/c", "30", 1)
+	if answer := call(t, payment+"/state/statestore/bulk", `{"keys": ["c"]}`); strings.Contains(answer, `"etag":"1"`) {
+		t.Fatalf("the receipt was saved only once: %s", answer)
+	}
 }
 
 func order(t *testing.T, id string, count int) {
