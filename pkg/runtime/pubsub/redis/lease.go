@@ -47,6 +47,8 @@ func (s *session) renew(ctx context.Context) error {
 	if !resiliency.Sleep(ctx, s.lease(s.name)/5) {
 		return ctx.Err()
 	}
+	s.renewing.Lock()
+	defer s.renewing.Unlock()
 	var ids []string
 	if e, ok := s.postponed.Peek(); ok {
 		ids = append(ids, e.id)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -25,7 +26,7 @@ func open(t *testing.T, address, timeout string) *driver {
 	t.Helper()
 	d := New(telemetry.ForDriver(telemetry.Discard())).(*driver)
 	t.Cleanup(func() { _ = d.Close() })
-	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"redisHost": address, "consumerID": "app", "processingTimeout": timeout, "redeliverInterval": "50ms"}}}))
+	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"redisHost": address, "consumerID": "app", "processingTimeout": timeout, "redeliverInterval": "50ms", "readTimeout": "1m"}}}))
 	return d
 }
 
@@ -179,17 +180,66 @@ func TestEventsOfAKilledInstance(t *testing.T) {
 	}
 }
 
+// owners returns how many events each consumer has.
+func owners(t *testing.T, server string) map[string]int64 {
+	t.Helper()
+	client := redis.NewClient(&redis.Options{Addr: server, ReadTimeout: time.Minute})
+	defer client.Close()
+	pending, err := client.XPending(t.Context(), "t", "app").Result()
+	require.NoError(t, err)
+	return pending.Consumers
+}
+
 func TestAnEventThatKeepsFailingIsOfferedToAll(t *testing.T) {
 	t.Parallel()
+	const lease = 200 * time.Millisecond
 	server := servers.Redis(t)
-	d := open(t, server, "2s")
-	d.interval = time.Hour // it does not adopt the event itself
-	first, _ := subscribe(t, d, false)
+	publish(t, open(t, server, "1m"), "x")
+	for failures := range 3 {
+		d := open(t, server, lease.String())
+		d.interval = time.Hour // it adopts the event only when it begins
+		next, _ := subscribe(t, d, false)
+		event := next()
+		require.Equal(t, failures, event.Failures)
+		require.NoError(t, event.Postpone(lease))
+		eventually.True(t, func() bool { return owners(t, server)["app"] == 1 }, "the event is offered")
+	}
+}
+
+// The session would own an event that it has forgotten, and nobody would adopt that while the session has others.
+func TestASignOfLifeDoesNotTakeAnOfferedEventBack(t *testing.T) {
+	t.Parallel()
+	server, renewing := servers.Redis(t), make(chan struct{}, 1)
+	relay := servers.Relay(t, server, func(client, server net.Conn) {
+		go func() { _, _ = io.Copy(client, server); _ = client.Close() }()
+		go func() {
+			defer server.Close()
+			command := make([]byte, 4096)
+			for n, err := client.Read(command); err == nil; n, err = client.Read(command) {
+				if bytes.Contains(command[:n], []byte("XCLAIM")) && !bytes.Contains(command[:n], []byte("IDLE")) {
+					renewing <- struct{}{}
+					time.Sleep(200 * time.Millisecond) // the time in which the offer would overtake
+				}
+				_, _ = server.Write(command[:n])
+			}
+		}()
+	})
+	d := open(t, relay, "1ms")
 	publish(t, d, "x")
-	require.NoError(t, first().Postpone(0))
-	require.NoError(t, first().Postpone(2*time.Second))
-	second, _ := subscribe(t, open(t, server, "2s"), false)
-	require.Equal(t, 2, second().Failures)
+	s, err := d.begin(t.Context(), "t")
+	require.NoError(t, err)
+	defer s.client.Close()
+	events, err := s.readNew(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, events[0].Postpone(time.Millisecond))
+
+	renewed := make(chan error)
+	go func() { renewed <- s.renew(t.Context()) }()
+	<-renewing
+	_, err = s.readPostponed(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, <-renewed)
+	require.Equal(t, map[string]int64{"app": 1}, owners(t, server))
 }
 
 func TestDurations(t *testing.T) {

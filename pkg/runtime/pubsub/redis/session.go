@@ -34,6 +34,8 @@ type session struct {
 
 	postponed *delay.Queue[entry]
 	held      sync.Map // the IDs of the events that the session has read, and that are not settled
+	// renewing is held during a sign of life, which would take back an event that is offered to others meanwhile.
+	renewing sync.Mutex
 }
 
 // entry is an event that waits in Redis.
@@ -165,6 +167,8 @@ func (s *session) readPostponed(ctx context.Context) ([]*pubsub.Delivery, error)
 		return nil, ctx.Err()
 	}
 	if e.failures > 0 && time.Since(e.since) > s.lease(s.name) { // the app of another instance may not fail
+		s.renewing.Lock()
+		defer s.renewing.Unlock()
 		_, err := s.claim(ctx, s.group, 0, []string{e.id}, s.handedBack(e.failures)...)
 		return nil, err
 	}
