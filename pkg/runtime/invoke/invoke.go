@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -319,16 +320,23 @@ func (b *Block) reach(ctx context.Context, c callee, again func(error) bool, f f
 	if err != nil {
 		return err
 	}
-	for tries := 1; ; tries++ {
+	var tried []peer.Target
+	for {
 		err := f(to)
-		if err == nil || !b.handleUnavailable(c, to, err) || tries == maxReplicas || !again(err) {
+		if err == nil || !b.handleUnavailable(c, to, err) || len(tried)+1 == maxReplicas || !again(err) {
 			return err
 		}
-		other, resolveErr := b.resolve(ctx, c)
-		if resolveErr != nil || other == to {
-			return err
+		tried = append(tried, to)
+		// A resolver whose cache has just expired returns those that have failed too, each in its turn.
+		for asked := 0; slices.Contains(tried, to); asked++ {
+			if asked > len(tried) {
+				return err
+			}
+			var resolveErr error
+			if to, resolveErr = b.resolve(ctx, c); resolveErr != nil {
+				return err
+			}
 		}
-		to = other
 	}
 }
 

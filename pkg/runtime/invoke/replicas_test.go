@@ -1,8 +1,10 @@
 package invoke
 
 import (
+	"context"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,8 +13,11 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // Calls reach the only replica that works. Another one has no app, and a third one no sidecar.
@@ -38,6 +43,26 @@ func TestReplicasThatDoNotListen(t *testing.T) {
 		_, err := testgrpc.NewTestServiceClient(caller.api).UnaryCall(ctx, &testgrpc.SimpleRequest{})
 		require.NoError(t, err)
 	}
+}
+
+// forgetful is a resolver whose cache expires before each call.
+type forgetful struct{ fixedResolver }
+
+func (forgetful) Invalidate(_, _, _ string) {}
+
+func TestAReplicaThatHasFailedIsPassedOver(t *testing.T) {
+	gone, folder := "127.0.0.1:"+servers.FreePort(t), t.TempDir()
+	start(t, folder, "a", withApp(t, app.HTTP, serve(t, mirror)))
+	running, err := instances.Find(folder, "a")
+	require.NoError(t, err)
+	var asked atomic.Int32
+	resolver := forgetful{func() string { return []string{gone, gone, running[0].Address}[(asked.Add(1)-1)%3] }}
+	caller := start(t, folder, "caller", func(o *Options) {
+		o.OpenResolver = func(context.Context, resource.NameResolution) (nameresolution.Resolver, error) { return resolver, nil }
+		o.Retry = new(resiliency.Policy)
+	})
+	resp, body := call(t, http.MethodPost, caller.url+"/v1.0/invoke/a/method/m", "order")
+	require.Equal(t, http.StatusOK, resp.StatusCode, body)
 }
 
 // A call waits for an app that restarts.
