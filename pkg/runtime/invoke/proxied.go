@@ -37,7 +37,7 @@ func newProxied(in grpc.ServerStream, method string, md metadata.MD) *proxied {
 
 // endOfRequest is how long a failed call waits for the end of its request, which a caller with a
 // single message has sent already.
-const endOfRequest = 100 * time.Millisecond
+const endOfRequest = 500 * time.Millisecond
 
 // replayable reports whether the request can be sent again.
 func (p *proxied) replayable() bool {
