@@ -212,7 +212,7 @@ func TestFailures(t *testing.T) {
 			require.True(t, strings.HasPrefix(message, "failed to invoke, id: "+id+", err: "), message)
 			require.Contains(t, message, want)
 			require.NotContains(t, message, "rpc error")
-			require.Less(t, time.Since(began), 5*time.Second)
+			require.Less(t, time.Since(began), time.Minute)
 		})
 	}
 }

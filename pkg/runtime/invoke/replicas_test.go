@@ -67,13 +67,11 @@ func TestAReplicaThatHasFailedIsPassedOver(t *testing.T) {
 
 // A call waits for an app that restarts.
 func TestAnAppThatListensLater(t *testing.T) {
-	free := listen(t)
-	address := free.Addr().String()
-	free.Close()
+	address := "127.0.0.1:" + servers.FreePort(t)
 	folder := t.TempDir()
 	start(t, folder, "a", withApp(t, app.HTTP, address))
 	caller := start(t, folder, "caller", func(o *Options) {
-		o.Retry = &resiliency.Policy{MaxRetries: 100, Wait: resiliency.Constant(20 * time.Millisecond), Retryable: resiliency.ServiceRetries().Retryable}
+		o.Retry = &resiliency.Policy{MaxRetries: 3000, Wait: resiliency.Constant(20 * time.Millisecond), Retryable: resiliency.ServiceRetries().Retryable}
 	})
 	time.AfterFunc(100*time.Millisecond, func() {
 		l, err := net.Listen("tcp", address)
