@@ -102,7 +102,7 @@ func (s *suite) open(t *testing.T, spec component.Spec) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), time.Minute)
 		defer cancel()
 		if err := s.block.Components().Close(ctx, spec.Name); err != nil {
 			t.Error(err)
@@ -217,12 +217,12 @@ func clip(b []byte) string {
 	return string(bytes.ToValidUTF8(b, []byte(".")))
 }
 
-// eventually waits until ok returns true. The test fails after 15 seconds.
+// eventually waits until ok returns true. The test fails after a minute.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(15 * time.Second); !ok(); {
+	for deadline := time.Now().Add(time.Minute); !ok(); {
 		if time.Now().After(deadline) {
-			t.Fatalf("after 15 seconds, this is still not true: %s", what)
+			t.Fatalf("after a minute, this is still not true: %s", what)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

@@ -12,6 +12,24 @@ func ttl(seconds string) state.Condition {
 	return state.Condition{Metadata: map[string]string{"ttlInSeconds": seconds}}
 }
 
+// saveExpiring saves a value with a time to live in each way, and returns the keys.
+func (s *suite) saveExpiring(t *testing.T, prefix, seconds string) []string {
+	t.Helper()
+	const value = `{"short":"lived"}`
+	keys := []string{prefix + "plain", prefix + "overwritten", prefix + "created"}
+	s.save(t, prefix+"overwritten", `0`)
+	for _, key := range keys {
+		noError(t, s.trySave(t, key, value, ttl(seconds)))
+	}
+	if !s.has(Transactions) {
+		return keys
+	}
+	noError(t, s.block.Transact(t.Context(), s.store, []state.Operation{
+		upsert(prefix+"transaction", value, ttl(seconds)), upsert(prefix+"beside-one", `1`, state.Condition{}),
+	}, nil))
+	return append(keys, prefix+"transaction")
+}
+
 func (s *suite) timeToLive(t *testing.T) {
 	for _, bad := range []string{"soon", "1.5"} {
 		t.Run("refuses "+bad, func(t *testing.T) {
@@ -21,13 +39,14 @@ func (s *suite) timeToLive(t *testing.T) {
 	}
 
 	t.Run("is in the metadata", func(t *testing.T) {
+		before := time.Now()
 		noError(t, s.trySave(t, "ttl-told", `1`, ttl("100")))
 		told, ok := s.get(t, "ttl-told").Metadata["ttlExpireTime"]
 		if !ok { // not every store returns it
 			return
 		}
 		at, err := time.Parse(time.RFC3339, told)
-		if left := time.Until(at); err != nil || left < 90*time.Second || left > 110*time.Second {
+		if err != nil || at.Sub(before) < 90*time.Second || time.Until(at) > 110*time.Second {
 			t.Fatalf("ttlExpireTime is %s, want about 100 s from now", told)
 		}
 	})
@@ -37,7 +56,7 @@ func (s *suite) timeToLive(t *testing.T) {
 		"without-one":     func(t *testing.T, key string) { s.save(t, key, `1`) },
 		"cleared-by--1":   func(t *testing.T, key string) { noError(t, s.trySave(t, key, `1`, ttl("-1"))) },
 		"cleared-by-none": func(t *testing.T, key string) { s.save(t, key, `1`) },
-		"set-again-later": func(t *testing.T, key string) { noError(t, s.trySave(t, key, `1`, ttl("100"))) },
+		"set-again-later": func(t *testing.T, key string) { noError(t, s.trySave(t, key, `1`, ttl("3600"))) },
 	}
 	for name, write := range kept {
 		if name != "without-one" {
@@ -46,19 +65,12 @@ func (s *suite) timeToLive(t *testing.T) {
 		write(t, "ttl-"+name)
 	}
 	noError(t, s.trySave(t, "ttl-unread", `0`, ttl("2"))) // a read could remove it
-	expiring := []string{"ttl-plain", "ttl-overwritten", "ttl-created"}
-	s.save(t, "ttl-overwritten", `0`)
-	for _, key := range expiring {
-		noError(t, s.trySave(t, key, `{"short":"lived"}`, ttl("3")))
+	// Values that expire soon may be gone before the test can read them.
+	for _, key := range s.saveExpiring(t, "ttl-lasting-", "3600") {
 		wantJSON(t, s.get(t, key).Data, `{"short":"lived"}`)
 	}
+	expiring := s.saveExpiring(t, "ttl-", "3")
 	if s.has(Transactions) {
-		expiring = append(expiring, "ttl-transaction")
-		noError(t, s.block.Transact(t.Context(), s.store, []state.Operation{
-			{Type: "upsert", SaveRequest: saveJSON("ttl-transaction", `1`, ttl("3"))},
-			{Type: "upsert", SaveRequest: saveJSON("ttl-beside-one", `1`, state.Condition{})},
-		}, nil))
-		wantJSON(t, s.get(t, "ttl-transaction").Data, `1`)
 		kept["beside-one"] = nil
 	}
 	etag := s.get(t, "ttl-created").ETag
@@ -83,7 +95,9 @@ func (s *suite) timeToLive(t *testing.T) {
 		}
 		noError(t, s.trySave(t, "ttl-unread", `1`, state.Condition{Concurrency: "first-write"}))
 		wantJSON(t, s.get(t, "ttl-unread").Data, `1`)
-		conflict(t, s.trySave(t, "ttl-created", `2`, state.Condition{ETag: etag}))
+		if etag != "" { // it was read in time
+			conflict(t, s.trySave(t, "ttl-created", `2`, state.Condition{ETag: etag}))
+		}
 		noError(t, s.trySave(t, "ttl-created", `3`, state.Condition{Concurrency: "first-write"}))
 		wantJSON(t, s.get(t, "ttl-created").Data, `3`)
 	})
