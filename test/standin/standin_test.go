@@ -99,6 +99,9 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(app.Close)
 	w.appPort = freeport.Port(app.Listener)
 	var components strings.Builder
+	// A call that times out on one side would make the sides differ.
+	components.WriteString("apiVersion: dapr.io/v1alpha1\nkind: Resiliency\nmetadata: {name: patient}\n" +
+		"spec: {policies: {timeouts: {DefaultComponentOutboundTimeoutPolicy: 1m}}}\n")
 	for side, address := range map[string]string{genuine: servers.Redis(t), standIn: "127.0.0.1:" + w.port} {
 		w.redis[side] = redis.NewClient(&redis.Options{Addr: address, DB: 1, ReadTimeout: time.Minute})
 		t.Cleanup(func() { _ = w.redis[side].Close() })

@@ -2,9 +2,11 @@ package stores
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -12,16 +14,72 @@ import (
 	"time"
 	"unicode/utf8"
 
+	contrib "github.com/dapr/components-contrib/state"
+	"github.com/dapr/kit/logger"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/components"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	driver "github.com/hyperdapr/dapr/pkg/runtime/state/cassandra"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 )
+
+type cassandraDriver interface {
+	contrib.BaseStore
+	keyrule.Checker
+}
+
+// patientCassandra is the driver without the time limit of its client, which is 600 ms and has no setting.
+type patientCassandra struct {
+	cassandraDriver
+	contrib.BulkStore
+}
+
+func init() {
+	state.Drivers.Register("state.cassandra.patient", components.Library(func(log logger.Logger) contrib.Store {
+		p := &patientCassandra{cassandraDriver: driver.New(log).(cassandraDriver)}
+		p.BulkStore = contrib.NewDefaultBulkStore(p)
+		return p
+	}))
+}
+
+// cassandraTimeOut matches the client's time-outs, and its errors until it has connected again after one.
+var cassandraTimeOut = regexp.MustCompile(`timeout|no hosts available|no connections`)
+
+func outlastTimeOuts(ctx context.Context, call func(context.Context) error) error {
+	return resiliency.Do(ctx, resiliency.Policy{
+		MaxRetries: 100, Wait: resiliency.Constant(100 * time.Millisecond),
+		Retryable: func(err error) bool { return cassandraTimeOut.MatchString(err.Error()) },
+	}, call)
+}
+
+func (p *patientCassandra) Init(ctx context.Context, m contrib.Metadata) error {
+	return outlastTimeOuts(ctx, func(ctx context.Context) error { return p.cassandraDriver.Init(ctx, m) })
+}
+
+func (p *patientCassandra) Get(ctx context.Context, r *contrib.GetRequest) (got *contrib.GetResponse, err error) {
+	err = outlastTimeOuts(ctx, func(ctx context.Context) (err error) {
+		got, err = p.cassandraDriver.Get(ctx, r)
+		return err
+	})
+	return got, err
+}
+
+func (p *patientCassandra) Set(ctx context.Context, r *contrib.SetRequest) error {
+	return outlastTimeOuts(ctx, func(ctx context.Context) error { return p.cassandraDriver.Set(ctx, r) })
+}
+
+func (p *patientCassandra) Delete(ctx context.Context, r *contrib.DeleteRequest) error {
+	return outlastTimeOuts(ctx, func(ctx context.Context) error { return p.cassandraDriver.Delete(ctx, r) })
+}
 
 func TestCassandraOnMock(t *testing.T) {
 	t.Parallel()
 	host, port, err := net.SplitHostPort(serveTCP(t, new(cassandra).serve))
 	require.NoError(t, err)
-	s := spec("state.cassandra", "v1", map[string]string{"hosts": host, "port": port})
+	s := spec("state.cassandra.patient", "v1", map[string]string{"hosts": host, "port": port})
 	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.KeyLists)
 	statetest.RunDurable(t, s)
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -105,7 +106,7 @@ func TestConfigurationPostgreSQL(t *testing.T) {
 func testConfiguration(t *testing.T, server settings, address string, spec func(address string) component.Spec) {
 	t.Helper()
 	cable := servers.NewCable(t, address)
-	b := configuration.New(configuration.Options{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	b := configuration.New(configuration.Options{Rules: statetest.Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	require.NoError(t, b.Components().Open(t.Context(), spec(cable.Address)))
 	defer func() {
 		b.EndStreams()
@@ -229,7 +230,7 @@ func TestConfigurationAzure(t *testing.T) {
 		}
 	}))
 	t.Cleanup(server.Close)
-	b := configuration.New(configuration.Options{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	b := configuration.New(configuration.Options{Rules: statetest.Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	require.NoError(t, b.Components().Open(t.Context(), component.Spec{Name: "settings", Type: "configuration.azure.appconfig", Metadata: map[string]string{
 		"connectionString": "Endpoint=" + server.URL + ";Id=me;Secret=c2VjcmV0", "subscribePollInterval": "10ms",
 	}}))

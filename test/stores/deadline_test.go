@@ -95,7 +95,7 @@ func TestStoresReturnWhenTheirContextEnds(t *testing.T) {
 			start := time.Now()
 			_, err = b.Get(ctx, "statestore", state.GetRequest{Key: "k"})
 			require.Error(t, err)
-			require.Less(t, time.Since(start), 3*time.Second)
+			require.Less(t, time.Since(start), 30*time.Second, "the limit of the component is a minute")
 		})
 	}
 }

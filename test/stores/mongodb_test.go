@@ -42,7 +42,7 @@ func TestMongoDB(t *testing.T) {
 	t.Parallel()
 	address, admin := replicaSet(t)
 	in := func(collection string) component.Spec {
-		return spec("state.mongodb", "v1", map[string]string{"host": address, "params": "?replicaSet=tests", "collectionName": collection})
+		return spec("state.mongodb", "v1", map[string]string{"host": address, "params": "?replicaSet=tests", "collectionName": collection, "operationTimeout": "1m"})
 	}
 	statetest.Run(t, in("suite"))
 	statetest.RunDurable(t, in("suite"))

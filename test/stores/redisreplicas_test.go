@@ -270,7 +270,7 @@ func TestRedisLock(t *testing.T) {
 	for name, s := range map[string]component.Spec{"one server": redis(l.address), "Sentinel": withSentinel(t, l.address)} {
 		t.Run(name, func(t *testing.T) {
 			s.Name, s.Type = "locks", "lock.redis"
-			b := lock.New(lock.Options{AppID: name, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+			b := lock.New(lock.Options{AppID: name, Rules: statetest.Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 			require.NoError(t, b.Components().Open(ctx, s))
 			defer func() { require.NoError(t, b.Components().Close(ctx, "locks")) }()
 			unlock := func(resource, owner string, want contriblock.Status) {

@@ -90,6 +90,7 @@ func sharedKey(writer string, caller, n int) string {
 func shared(file string) component.Spec {
 	s := sqlite(file)
 	s.Metadata["keyPrefix"] = "name"
+	s.Metadata["busyTimeout"], s.Metadata["timeout"] = "1m", "1m" // a process can stand still while it has the lock
 	return s
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	_ "github.com/hyperdapr/dapr/pkg/runtime/components/all" // the drivers
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -20,7 +21,7 @@ func spec(typ, version string, metadata map[string]string) component.Spec {
 // open returns a block with the store. The store is closed at the end of the test.
 func open(t *testing.T, s component.Spec) *state.Block {
 	t.Helper()
-	b := state.New(state.Options{AppID: "app", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	b := state.New(state.Options{AppID: "app", Rules: statetest.Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	require.NoError(t, b.Components().Open(t.Context(), s))
 	t.Cleanup(func() { require.NoError(t, b.Components().Close(context.WithoutCancel(t.Context()), s.Name)) })
 	return b

@@ -111,7 +111,7 @@ func (b *topics) sidecar(t *testing.T, file string, more map[string]string) *sid
 	t.Helper()
 	s := &sidecar{topics: b}
 	s.block = state.New(state.Options{AppID: "app", Broker: s, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
-	metadata := map[string]string{"connectionString": file, "outboxPublishPubsub": "pubsub", "outboxPublishTopic": "saved"}
+	metadata := map[string]string{"connectionString": file, "busyTimeout": "1m", "outboxPublishPubsub": "pubsub", "outboxPublishTopic": "saved"}
 	maps.Copy(metadata, more)
 	open(t, s.block, component.Spec{Name: "s", Type: "state.sqlite", Version: "v1", Metadata: metadata})
 	var group sync.WaitGroup

@@ -142,7 +142,7 @@ func (s *suite) oddAppIDs(t *testing.T) {
 	var apps []*suite
 	for _, id := range []string{"id", "ID", "i_", "i%", "i*", "i d", "i/d", "$id", "{id}", "i\x00d", "i\r\nd", "id🚀", long(3000)} {
 		app := *s
-		app.block = state.New(state.Options{AppID: id, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+		app.block = state.New(state.Options{AppID: id, Rules: Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 		app.spec = s.withPrefix("appid")
 		app.open(t, app.spec)
 		if !refused(t, id, app.trySave(t, "own", strconv.Itoa(len(apps)), state.Condition{})) {

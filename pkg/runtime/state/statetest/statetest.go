@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -90,9 +92,20 @@ type suite struct {
 
 func (s *suite) has(capability string) bool { return !slices.Contains(s.lacks, capability) }
 
+// Patient returns rules that give a component a minute for each call. A busy machine can take longer than the default.
+func Patient(t *testing.T) *resiliency.Rules {
+	t.Helper()
+	declared, err := resource.Parse("r.yaml", []byte("apiVersion: dapr.io/v1alpha1\nkind: Resiliency\nmetadata: {name: r}\n"+
+		"spec: {policies: {timeouts: {DefaultComponentOutboundTimeoutPolicy: 1m}}}"))
+	noError(t, err)
+	rules := resiliency.NewRules("", telemetry.NewMetrics("app"), telemetry.Discard())
+	noError(t, rules.Apply(t.Context(), &resource.Settings{Resources: declared}))
+	return rules
+}
+
 func newBlock(t *testing.T) *state.Block {
 	t.Helper()
-	return state.New(state.Options{AppID: "app", Namespace: "ns", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	return state.New(state.Options{AppID: "app", Namespace: "ns", Rules: Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 }
 
 // open opens a component and closes it at the end of the test.

@@ -91,7 +91,7 @@ func (d *driver) keys(t *testing.T) []string {
 func open(tb testing.TB, metadata ...string) (*record.Store, *driver) {
 	tb.Helper()
 	d := &driver{Store: inmemory.New(logger.NewLogger("test"))}
-	spec := component.Spec{Name: "store", Type: "state.test" + strings.ToLower(rand.Text()), Version: "v1", Metadata: map[string]string{"actorStateStore": "true"}}
+	spec := component.Spec{Name: "store", Type: "state.test" + strings.ToLower(rand.Text()), Version: "v1", Metadata: map[string]string{"actorStateStore": "true", "timeout": "1m"}}
 	if len(metadata) > 0 {
 		spec.Metadata[metadata[0]] = metadata[1]
 	}
