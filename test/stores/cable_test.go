@@ -1,6 +1,7 @@
 package stores
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"regexp"
@@ -46,9 +47,7 @@ func TestConnectionBreaksInTransactions(t *testing.T) { //nolint:paralleltest //
 
 func breakTransactions(t *testing.T, cable *servers.Cable, b *state.Block) {
 	t.Helper()
-	write := func(n int) error {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
+	write := func(ctx context.Context, n int) error {
 		operations := make([]state.Operation, 20)
 		for i := range operations {
 			operations[i] = state.Operation{Type: "upsert", SaveRequest: state.SaveRequest{Key: fmt.Sprint("k", i), Value: []byte(strconv.Itoa(n)), JSON: true}}
@@ -56,28 +55,34 @@ func breakTransactions(t *testing.T, cable *servers.Cable, b *state.Block) {
 		return b.Transact(ctx, "statestore", operations, nil)
 	}
 	n, done := 1, 1
-	require.NoError(t, write(n))
+	require.NoError(t, write(t.Context(), n))
 	for round := range 4 {
-		timer := time.AfterFunc(time.Duration(round)*2*time.Millisecond, cable.Pull)
+		ctx, cancel := context.WithCancel(t.Context())
+		pulled := make(chan struct{})
+		time.AfterFunc(time.Duration(round)*2*time.Millisecond, func() {
+			cable.Pull()
+			close(pulled)
+			time.AfterFunc(time.Second, cancel) // some drivers wait for the server
+		})
 		var err error
 		for err == nil {
 			n++
-			if err = write(n); err == nil {
+			if err = write(ctx, n); err == nil {
 				done = n
 			}
 		}
 		require.ErrorAs(t, err, new(*apierror.Error))
-		timer.Stop()
+		<-pulled
 		cable.Plug()
 
 		var items []state.Item
 		keys := strings.Fields("k0 k7 k19")
 		eventually.True(t, func() bool {
 			items, err = b.BulkGet(t.Context(), "statestore", keys, 0, nil)
-			return err == nil && items[0].Err+items[1].Err+items[2].Err == ""
-		}, "the store works again")
-		require.Equal(t, string(items[0].Data), string(items[1].Data))
-		require.Equal(t, string(items[0].Data), string(items[2].Data))
+			// The last transaction can still take effect between the reads of two keys.
+			return err == nil && items[0].Err+items[1].Err+items[2].Err == "" &&
+				bytes.Equal(items[0].Data, items[1].Data) && bytes.Equal(items[0].Data, items[2].Data)
+		}, "the store works again, and has all or nothing of each transaction")
 		stored, err := strconv.Atoi(string(items[0].Data))
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, stored, done, "a transaction that was reported as done is lost")
