@@ -459,7 +459,7 @@ func (f *fixture) ordered(t *testing.T, waits bool) {
 		if id == "a0" {
 			failures--
 		}
-		return id == "a0" && failures >= 0
+		return id == "a0" && (failures >= 0 || !waits && len(f.done) == 0) // b0 may be published late
 	}
 	pause := f.receive(t)
 	for i := range events {
