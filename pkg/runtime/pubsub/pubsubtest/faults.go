@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
 // failing is by default more than the sidecar keeps in memory, and more than brokers leave unacknowledged.
@@ -177,6 +178,9 @@ func (b *Broker) away(t *testing.T) {
 	const events = 100
 	gone, other := startWith(t, "away", b.Component, "", to("away")), startWith(t, "away", b.Component, "", to("away"))
 	defer gone.receive(t)()
+	port, err := freeport.Pause(gone.server.Listener) // or the app of another test could get the port, and the events
+	require.NoError(t, err)
+	defer port.Close()
 	gone.server.Close()
 	gone.send(t, "away", "e", events)
 	within(t, patience, "the instance takes no event", func() bool { return strings.Contains(gone.log.String(), "the app cannot be reached") })
