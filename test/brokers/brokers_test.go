@@ -51,20 +51,21 @@ func TestInMemory(t *testing.T) {
 func TestRedis(t *testing.T) {
 	t.Parallel()
 	address, disconnect := breakable(t, servers.Redis(t))
-	b := broker("pubsub.redis", map[string]string{"redisHost": address})
+	b := broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": address})
 	b.Disconnect, b.Durable = disconnect, true
 	pubsubtest.Run(t, b)
 }
 
 func TestRedisCluster(t *testing.T) {
 	t.Parallel()
-	pubsubtest.Run(t, broker("pubsub.redis", map[string]string{"redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}))
+	pubsubtest.Run(t, broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}))
 }
 
 func TestJetStream(t *testing.T) {
 	t.Parallel()
 	address, disconnect := breakable(t, servers.JetStream(t, pubsubtest.Topics...))
-	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + address, "deliverPolicy": "all", "ackWait": "4s"})
+	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + address, "deliverPolicy": "all"})
+	b.Hasty = map[string]string{"ackWait": "2s"}
 	b.Disconnect, b.Durable, b.FixedTopics, b.Wildcard, b.Separator = disconnect, true, true, "wild.*", "."
 	pubsubtest.Run(t, b)
 }

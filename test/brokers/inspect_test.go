@@ -9,12 +9,12 @@ import (
 
 func TestInspectRedis(t *testing.T) {
 	t.Parallel()
-	pubsubtest.Inspect(t, broker("pubsub.redis", map[string]string{"redisHost": servers.Redis(t)}).Component)
+	pubsubtest.Inspect(t, broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.Redis(t)}).Component)
 }
 
 func TestInspectRedisCluster(t *testing.T) {
 	t.Parallel()
-	pubsubtest.Inspect(t, broker("pubsub.redis", map[string]string{"redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}).Component)
+	pubsubtest.Inspect(t, broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": servers.RedisCluster(t)[0].Primary, "redisType": "cluster"}).Component)
 }
 
 func TestInspectJetStream(t *testing.T) {

@@ -35,7 +35,7 @@ var Topics = append([]string{
 var usualTopics = []string{"orders", "failing", "dead", "bulk", "kept", "ordered", "cut", "shared", "slow"}
 
 // patience is long, because a busy machine must not make a test fail.
-const patience = 40 * time.Second
+const patience = time.Minute
 
 // Broker describes what is tested.
 type Broker struct {
@@ -46,6 +46,9 @@ type Broker struct {
 	Copies bool
 	// Disconnect closes all connections to the broker. It may be nil.
 	Disconnect func()
+	// Hasty are settings with which the broker soon sends events again that were lost with a connection. Only that
+	// test has them, because a busy machine would then get events twice.
+	Hasty map[string]string
 	// Waits says that all events of an ordered subscription wait for a failed one.
 	Waits bool
 	// Durable says that an instance whose app is away hands its events back.
@@ -92,7 +95,14 @@ func Run(t *testing.T, b Broker) {
 		t.Run("the instances of an app share the events", func(t *testing.T) { shared(t, b.Component) })
 	}
 	if b.Disconnect != nil {
-		t.Run("no event is lost with the connection", func(t *testing.T) { a.disconnected(t, b.Disconnect) })
+		t.Run("no event is lost with the connection", func(t *testing.T) {
+			f, spec := a, b.Component
+			if b.Hasty != nil {
+				spec.Metadata = pubsub.WithDefaults(b.Hasty, spec.Metadata)
+				f = start(t, "app1", spec)
+			}
+			f.disconnected(t, b.Disconnect)
+		})
 	}
 	b.runApart(t)
 }
@@ -188,7 +198,12 @@ func (f *fixture) open(t *testing.T, listening app.Options, appID string, spec c
 		all = append(all, &resource.Subscription{Spec: s})
 	}
 	require.NoError(t, f.Apply(t.Context(), &resource.Settings{Resources: all}))
-	require.NoError(t, f.Components().Open(t.Context(), spec))
+	// Clients have fixed limits for connecting, such as 2 s for NATS. A sidecar would try again too.
+	within(t, patience, "the broker does not answer", func() bool {
+		err = f.Components().Open(t.Context(), spec)
+		return err == nil || !strings.Contains(err.Error(), "timeout")
+	})
+	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, f.Components().Close(context.WithoutCancel(t.Context()), spec.Name)) })
 }
 
