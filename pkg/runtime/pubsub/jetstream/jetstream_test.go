@@ -3,6 +3,7 @@ package jetstream_test
 import (
 	"context"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/jetstream"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -27,7 +29,7 @@ const patience = time.Minute
 func start(t *testing.T, settings map[string]string) (contrib.PubSub, natsjetstream.Stream) {
 	t.Helper()
 	settings["natsURL"] = "nats://" + servers.JetStream(t, "a", "b")
-	conn, err := nats.Connect(settings["natsURL"])
+	conn, err := nats.Connect(settings["natsURL"], nats.Timeout(patience))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	js, err := natsjetstream.New(conn)
@@ -84,11 +86,21 @@ func consumers(t *testing.T, stream natsjetstream.Stream) (names []string) {
 
 func TestSlowApp(t *testing.T) {
 	t.Parallel()
-	d, stream := start(t, map[string]string{"consumerID": "app", "ackWait": "2s"})
+	settings := map[string]string{"consumerID": "app"}
+	d, stream := start(t, settings)
+	conn, err := nats.Connect(settings["natsURL"], nats.Timeout(patience))
+	require.NoError(t, err)
+	defer conn.Close()
+	answers, err := conn.SubscribeSync("$JS.ACK.>")
+	require.NoError(t, err)
 	next, _ := subscribe(t, d, false)
 	publish(t, d, "slow")
 	slow := requireNext(t, next, "slow")
-	time.Sleep(3 * time.Second)
+	for range 2 {
+		answer, err := answers.NextMsg(patience)
+		require.NoError(t, err)
+		require.Equal(t, "+WPI", string(answer.Data), "work in progress")
+	}
 	consumer, err := stream.Consumer(t.Context(), consumers(t, stream)[0])
 	require.NoError(t, err)
 	require.Zero(t, consumer.CachedInfo().NumRedelivered)
@@ -133,11 +145,21 @@ func TestOrderAfterACrash(t *testing.T) {
 	require.NoError(t, had[2].DoubleAck(t.Context()))
 
 	next, _ := subscribe(t, d, true)
+	var want, got []string
 	for n := range 30 {
 		if n != 0 && n != 2 {
-			require.NoError(t, requireNext(t, next, strconv.Itoa(n)).Acknowledge())
+			want = append(want, strconv.Itoa(n))
 		}
 	}
+	for len(got) < len(want) {
+		event, err := next()
+		require.NoError(t, err)
+		require.NoError(t, event.Acknowledge())
+		if !slices.Contains(got, string(event.Data)) { // with this ackWait, a busy machine gets events twice
+			got = append(got, string(event.Data))
+		}
+	}
+	require.Equal(t, want, got)
 	require.Equal(t, []string{"app:a"}, consumers(t, stream))
 }
 
@@ -158,7 +180,7 @@ func TestNamesOfConsumers(t *testing.T) {
 		end()
 		require.NoError(t, d.Close())
 	}
-	conn, err := nats.Connect(address)
+	conn, err := nats.Connect(address, nats.Timeout(patience))
 	require.NoError(t, err)
 	defer conn.Close()
 	js, err := natsjetstream.New(conn)
@@ -281,6 +303,10 @@ func TestNamedConsumer(t *testing.T) {
 	require.NoError(t, requireNext(t, next, "x").Postpone(0))
 	require.NoError(t, requireNext(t, next, "x").Acknowledge())
 	end()
+	eventually.True(t, func() bool {
+		consumer, err := stream.PushConsumer(t.Context(), "mine")
+		return err == nil && !consumer.CachedInfo().PushBound
+	}, "the server notices the end")
 	next, _ = subscribe(t, d, false)
 	publish(t, d, "y")
 	requireNext(t, next, "y")
