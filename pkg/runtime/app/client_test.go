@@ -140,6 +140,8 @@ func TestOddApps(t *testing.T) {
 }
 
 func TestCancelledCalls(t *testing.T) {
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
 	left := make(chan string, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -147,19 +149,18 @@ func TestCancelledCalls(t *testing.T) {
 			_, _ = io.WriteString(w, "data: 1\n\n")
 			_ = http.NewResponseController(w).Flush()
 		}
+		leave()
 		<-r.Context().Done()
 		left <- r.URL.Path
 	}))
 	defer server.Close()
 	c := channelTo(t, server.URL, Options{})
 
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // the call must arrive first, also on a busy machine
-	defer cancel()
 	_, err := post(ctx, c, "slow")
-	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.ErrorIs(t, err, context.Canceled)
 	require.Equal(t, "/slow", <-left, "the app learns that the caller has left")
 
-	ctx, cancel = context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	resp, err := post(ctx, c, "events")
 	require.NoError(t, err)
 	event := make([]byte, 100)

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -155,6 +156,7 @@ func TestRestartedGRPCApp(t *testing.T) {
 		_, err = c.Invoke(t.Context(), &Request{Header: http.Header{}})
 		require.NoError(t, err, "without waiting for the backoff")
 		s.Stop()
+		c.grpc.conns[0].WaitForStateChange(t.Context(), connectivity.Ready) // until then, a call counts as sent
 	}
 }
 

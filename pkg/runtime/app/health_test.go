@@ -54,13 +54,14 @@ func TestHealth(t *testing.T) {
 		t.Run(string(tt.protocol), func(t *testing.T) {
 			changes := make(chan bool, 10)
 			c := channelTo(t, tt.at, Options{Protocol: tt.protocol, Health: &HealthOptions{
-				Path: "/ready", Interval: 500 * time.Millisecond, Timeout: 450 * time.Millisecond, Threshold: 3,
+				Path: "/ready", Interval: 10 * time.Millisecond, Timeout: time.Millisecond, Threshold: 3,
 				OnChange: func(_ context.Context, healthy bool) { changes <- healthy },
 			}})
 			_, err := c.Invoke(t.Context(), &Request{Verb: "GET", Header: http.Header{}})
 			require.ErrorIs(t, err, ErrUnhealthy, "before the first check")
 			require.ErrorContains(t, err, "app is not in a healthy state")
 
+			c.Health().options.Timeout = time.Minute // so that only the app makes checks fail
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
 			go func() { done <- c.Health().Run(ctx) }()
