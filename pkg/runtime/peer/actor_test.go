@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // echoActors answer with what they have got.
@@ -45,13 +46,15 @@ func serveActors(t *testing.T) (*countingServer, Target) {
 func TestActorCallsBecomeDirect(t *testing.T) {
 	s, to := serveActors(t)
 	c := client(t)
-	for i := range 3 {
+	connections := func() int { // after one more call
 		resp, err := c.CallActor(t.Context(), to, Actor{Type: "cart", ID: "1"}, &app.Request{Path: "add", Header: http.Header{}, Data: []byte("tea")})
 		require.NoError(t, err)
 		require.Equal(t, "cart/1 add tea", read(t, resp))
-		if idleconn.Supported {
-			require.Equal(t, min(i, 1), s.connections())
-		}
+		return s.connections()
+	}
+	require.Zero(t, connections())
+	for range 2 {
+		eventually.True(t, func() bool { return connections() == 1 || !idleconn.Supported }, "the calls share a direct connection")
 	}
 	resp, err := c.Invoke(t.Context(), to, request(t, "GET", nil, 0))
 	require.NoError(t, err)

@@ -21,9 +21,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
-// connect returns a server that accepts direct connections, and a client that knows it.
+// connect returns a server that accepts direct connections, and a client that has one.
 func connect(t *testing.T, secret string, h handler) (*countingServer, *Client, Target) {
 	t.Helper()
 	if !idleconn.Supported {
@@ -33,6 +34,8 @@ func connect(t *testing.T, secret string, h handler) (*countingServer, *Client, 
 	learning.Store(true)
 	answer := handler(func(ctx context.Context, r *app.Request) (*app.Response, error) {
 		if learning.Load() {
+			_, overGRPC := grpc.Method(ctx)
+			learning.Store(overGRPC)
 			return &app.Response{Status: 200, Header: http.Header{}}, nil
 		}
 		return h(ctx, r)
@@ -46,7 +49,11 @@ func connect(t *testing.T, secret string, h handler) (*countingServer, *Client, 
 	_, err := c.Invoke(t.Context(), to, request(t, "GET", nil, 0))
 	require.NoError(t, err)
 	require.Zero(t, s.connections())
-	learning.Store(false)
+	eventually.True(t, func() bool { // if a connection takes long to open, calls use gRPC for a while
+		_, err := c.Invoke(t.Context(), to, request(t, "GET", nil, 0))
+		require.NoError(t, err)
+		return !learning.Load()
+	}, "a call is direct")
 	return s, c, to
 }
 
@@ -141,10 +148,13 @@ func TestDirectResponseIsTooLarge(t *testing.T) {
 
 // The called app learns that the caller has left, before and after the response has begun.
 func TestDirectCallerLeaves(t *testing.T) {
+	caller, leave := context.WithCancel(t.Context())
+	defer leave()
 	left := make(chan struct{})
 	_, c, to := connect(t, "", func(ctx context.Context, r *app.Request) (*app.Response, error) {
 		context.AfterFunc(ctx, func() { left <- struct{}{} })
 		if r.Verb == "GET" {
+			leave()
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
@@ -152,10 +162,8 @@ func TestDirectCallerLeaves(t *testing.T) {
 		context.AfterFunc(ctx, func() { body.Close() })
 		return &app.Response{Status: 200, Header: http.Header{}, Body: body}, nil
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // the call must arrive first, also on a busy machine
-	defer cancel()
-	_, err := c.Invoke(ctx, to, request(t, "GET", nil, 0))
-	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
+	_, err := c.Invoke(caller, to, request(t, "GET", nil, 0))
+	require.Equal(t, codes.Canceled, status.Code(err))
 	<-left
 
 	resp, err := c.Invoke(t.Context(), to, request(t, "POST", nil, 0))
