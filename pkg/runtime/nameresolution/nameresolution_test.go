@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
@@ -57,25 +58,27 @@ func (n *network) Close() error {
 }
 
 func TestLocalMulticast(t *testing.T) {
-	folder := t.TempDir()
-	announce := func(appID string, private bool) Resolver {
-		r, err := Open(t.Context(), Options{Driver: "local", Folder: folder, Private: private, Instance: contrib.Instance{AppID: appID, Address: "10.0.0.1:7"}}, telemetry.Discard())
-		require.NoError(t, err)
-		return r
-	}
-	public := announce("public", false)
-	defer announce("private", true).Close()
-	for _, caller := range []string{"", folder} { // without and with a home folder
-		r := open(t, caller)
-		require.Equal(t, "10.0.0.1:7", resolve(t, r, "", "public"))
-		_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "private"})
-		require.ErrorIs(t, err, errNotFound)
-	}
-	register(t, folder, "", "public", "127.0.0.1:1", 1)
-	require.Equal(t, "127.0.0.1:1", resolve(t, open(t, folder), "", "public"), "the registry comes first")
-	require.NoError(t, public.Close())
-	_, found := onNetwork.Load("public")
-	require.False(t, found)
+	synctest.Test(t, func(t *testing.T) {
+		folder := t.TempDir()
+		announce := func(appID string, private bool) Resolver {
+			r, err := Open(t.Context(), Options{Driver: "local", Folder: folder, Private: private, Instance: contrib.Instance{AppID: appID, Address: "10.0.0.1:7"}}, telemetry.Discard())
+			require.NoError(t, err)
+			return r
+		}
+		public := announce("public", false)
+		defer announce("private", true).Close()
+		for _, caller := range []string{"", folder} { // without and with a home folder
+			r := open(t, caller)
+			require.Equal(t, "10.0.0.1:7", resolve(t, r, "", "public"))
+			_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "private"})
+			require.ErrorIs(t, err, errNotFound)
+		}
+		register(t, folder, "", "public", "127.0.0.1:1", 1)
+		require.Equal(t, "127.0.0.1:1", resolve(t, open(t, folder), "", "public"), "the registry comes first")
+		require.NoError(t, public.Close())
+		_, found := onNetwork.Load("public")
+		require.False(t, found)
+	})
 }
 
 func TestResolveReturnsTheSecret(t *testing.T) {
@@ -180,72 +183,79 @@ func TestLocalCache(t *testing.T) {
 }
 
 func TestLocalInvalidate(t *testing.T) {
-	folder := t.TempDir()
-	r := open(t, folder)
-	first := register(t, folder, "", "a", "127.0.0.1:1", 1)
-	require.Equal(t, "127.0.0.1:1", resolve(t, r, "", "a"))
-	require.NoError(t, first.Close())
-	r.Invalidate("a", "", "127.0.0.1:1")
-	_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "a"})
-	require.Equal(t, codes.Unavailable, status.Code(err), "callers try again, because the app may restart")
-	require.ErrorContains(t, err, "dapr run --app-id a")
+	synctest.Test(t, func(t *testing.T) {
+		folder := t.TempDir()
+		r := open(t, folder)
+		first := register(t, folder, "", "a", "127.0.0.1:1", 1)
+		require.Equal(t, "127.0.0.1:1", resolve(t, r, "", "a"))
+		require.NoError(t, first.Close())
+		r.Invalidate("a", "", "127.0.0.1:1")
+		_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "a"})
+		require.Equal(t, codes.Unavailable, status.Code(err), "callers try again, because the app may restart")
+		require.ErrorContains(t, err, "dapr run --app-id a")
 
-	register(t, folder, "", "a", "127.0.0.1:2", 2)
-	r.Invalidate("a", "", "127.0.0.1:1")
-	require.Equal(t, "127.0.0.1:2", resolve(t, r, "", "a"))
+		register(t, folder, "", "a", "127.0.0.1:2", 2)
+		r.Invalidate("a", "", "127.0.0.1:1")
+		require.Equal(t, "127.0.0.1:2", resolve(t, r, "", "a"))
 
-	register(t, folder, "", "a", "127.0.0.1:3", 3)
-	r.Invalidate("a", "", "127.0.0.1:2")
-	both := []string{resolve(t, r, "", "a"), resolve(t, r, "", "a")}
-	require.ElementsMatch(t, []string{"127.0.0.1:2", "127.0.0.1:3"}, both, "the app of the only sidecar may listen again")
-	r.Invalidate("a", "", "127.0.0.1:2")
-	for range 3 {
-		require.Equal(t, "127.0.0.1:3", resolve(t, r, "", "a"), "the others get the calls")
-	}
+		register(t, folder, "", "a", "127.0.0.1:3", 3)
+		r.Invalidate("a", "", "127.0.0.1:2")
+		both := []string{resolve(t, r, "", "a"), resolve(t, r, "", "a")}
+		require.ElementsMatch(t, []string{"127.0.0.1:2", "127.0.0.1:3"}, both, "the app of the only sidecar may listen again")
+		r.Invalidate("a", "", "127.0.0.1:2")
+		for range 3 {
+			require.Equal(t, "127.0.0.1:3", resolve(t, r, "", "a"), "the others get the calls")
+		}
+	})
 }
 
 func TestLocalUnknownApp(t *testing.T) {
-	r := open(t, t.TempDir())
-	start := time.Now()
-	_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "nobody"})
-	require.ErrorIs(t, err, errNotFound)
-	require.ErrorContains(t, err, "dapr run --app-id nobody")
-	require.GreaterOrEqual(t, time.Since(start), searchTime)
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, t.TempDir())
+		start := time.Now()
+		_, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "nobody"})
+		require.ErrorIs(t, err, errNotFound)
+		require.ErrorContains(t, err, "dapr run --app-id nobody")
+		require.GreaterOrEqual(t, time.Since(start), searchTime)
 
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	_, err = r.ResolveID(ctx, contrib.ResolveRequest{ID: "nobody"})
-	require.ErrorIs(t, err, context.Canceled)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, err = r.ResolveID(ctx, contrib.ResolveRequest{ID: "nobody"})
+		require.ErrorIs(t, err, context.Canceled)
+		time.Sleep(2 * searchTime) // the search goes on without its caller
+	})
 }
 
 // Ten apps start at the same time and look for each other.
 func TestLocalConcurrentStarts(t *testing.T) {
-	const apps = 10
-	folder := t.TempDir()
-	start := make(chan struct{})
-	var wg sync.WaitGroup
-	for i := range apps {
-		wg.Go(func() {
-			<-start
-			r, err := Open(t.Context(), Options{Driver: "local", Folder: folder}, telemetry.Discard())
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			reg, err := instances.Register(folder, instances.Instance{AppID: "app" + strconv.Itoa(i), PID: i + 1, Address: "127.0.0.1:" + strconv.Itoa(1000+i)})
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			t.Cleanup(func() { _ = reg.Close() })
-			for other := range apps {
-				address, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "app" + strconv.Itoa(other)})
-				if want := net.JoinHostPort("127.0.0.1", strconv.Itoa(1000+other)); err != nil || address != want {
-					t.Errorf("app%d looks for app%d: %q, %v", i, other, address, err)
+	synctest.Test(t, func(t *testing.T) {
+		const apps = 10
+		folder := t.TempDir()
+		start := make(chan struct{})
+		var wg sync.WaitGroup
+		for i := range apps {
+			wg.Go(func() {
+				<-start
+				r, err := Open(t.Context(), Options{Driver: "local", Folder: folder}, telemetry.Discard())
+				if err != nil {
+					t.Error(err)
+					return
 				}
-			}
-		})
-	}
-	close(start)
-	wg.Wait()
+				reg, err := instances.Register(folder, instances.Instance{AppID: "app" + strconv.Itoa(i), PID: i + 1, Address: "127.0.0.1:" + strconv.Itoa(1000+i)})
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				t.Cleanup(func() { _ = reg.Close() })
+				for other := range apps {
+					address, err := r.ResolveID(t.Context(), contrib.ResolveRequest{ID: "app" + strconv.Itoa(other)})
+					if want := net.JoinHostPort("127.0.0.1", strconv.Itoa(1000+other)); err != nil || address != want {
+						t.Errorf("app%d looks for app%d: %q, %v", i, other, address, err)
+					}
+				}
+			})
+		}
+		close(start)
+		wg.Wait()
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -113,22 +114,24 @@ func TestSecretStoresOpenFirstAndEverythingClosesInReverse(t *testing.T) {
 }
 
 func TestFailedComponentIsRetried(t *testing.T) {
-	b := &fakeOwner{category: "state", failures: map[string]int{"store": 2}, err: errors.New("connection refused")}
-	m := newOpener()
-	done, end := start(t, m, declare(b, "store", "v1"), declare(b, "other", "v1"))
-	<-done
-	require.Equal(t, []string{"open other"}, b.events(), "one failing component holds no other back")
-	require.Equal(t, []string{"component store: connection refused"}, m.ready.Missing())
-	b.mu.Lock()
-	require.EqualError(t, b.notOpen["store"], "connection refused")
-	b.mu.Unlock()
+	synctest.Test(t, func(t *testing.T) {
+		b := &fakeOwner{category: "state", failures: map[string]int{"store": 2}, err: errors.New("connection refused")}
+		m := newOpener()
+		done, end := start(t, m, declare(b, "store", "v1"), declare(b, "other", "v1"))
+		<-done
+		require.Equal(t, []string{"open other"}, b.events(), "one failing component holds no other back")
+		require.Equal(t, []string{"component store: connection refused"}, m.ready.Missing())
+		b.mu.Lock()
+		require.EqualError(t, b.notOpen["store"], "connection refused")
+		b.mu.Unlock()
 
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	require.NoError(t, m.ready.Wait(ctx))
-	require.Equal(t, []string{"open other", "open store"}, b.events())
-	require.Len(t, m.Components(), 2)
-	require.NoError(t, end())
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		require.NoError(t, m.ready.Wait(ctx))
+		require.Equal(t, []string{"open other", "open store"}, b.events())
+		require.Len(t, m.Components(), 2)
+		require.NoError(t, end())
+	})
 }
 
 func TestIgnoredErrorsDoNotHoldReadinessBack(t *testing.T) {
