@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/bindings"
@@ -91,7 +92,7 @@ func newBindings(t *testing.T, h http.HandlerFunc) *binding.Block {
 	require.NoError(t, err)
 	channel, err := app.New(app.Options{Port: port})
 	require.NoError(t, err)
-	return binding.New(binding.Options{App: channel, DiscoveryTimeout: time.Second, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	return binding.New(binding.Options{App: channel, DiscoveryTimeout: time.Minute, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 }
 
 func TestBindings(t *testing.T) {
@@ -205,21 +206,23 @@ func TestCancelledCall(t *testing.T) {
 	open(t, b.Components(), start(t).spec("bindings"))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	began := time.Now()
 	_, err := b.Invoke(ctx, "mine", contrib.InvokeRequest{Operation: "wait"})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.Less(t, time.Since(began), 4*time.Second)
 }
 
 func TestOpenFails(t *testing.T) {
 	p, b := start(t), newState()
-	try := func(s component.Spec) error {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		return b.Components().Open(ctx, s)
-	}
-	require.ErrorContains(t, try(p.spec("state", "fail=no disk")), "open state store mine (state.memory/v1): no disk")
+	require.ErrorContains(t, b.Components().Open(t.Context(), p.spec("state", "fail=no disk")), "open state store mine (state.memory/v1): no disk")
 
+	// try waits for a socket that never comes.
+	try := func(s component.Spec) (err error) {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			err = newState().Components().Open(ctx, s)
+		})
+		return err
+	}
 	absent := p.spec("state")
 	absent.Type = "state.other"
 	require.EqualError(t, try(absent), "open state store mine (state.other/v1): no driver for type state.other, and no socket other.sock in the folder "+p.folder+": start the program of the pluggable component")

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,14 +55,25 @@ func stacks() string {
 	return string(all[:runtime.Stack(all, true)])
 }
 
+// announcing is a listener that tells when a server uses it.
+type announcing struct {
+	net.Listener
+	announce func()
+}
+
+func (a announcing) Accept() (net.Conn, error) {
+	a.announce()
+	return a.Listener.Accept()
+}
+
 func (p *program) run(t *testing.T) {
 	t.Helper()
 	l, err := net.Listen("unix", filepath.Join(p.folder, "memory.sock"))
 	require.NoError(t, err)
-	p.server = (&pluggabletest.Component{Folder: p.events, OldReflection: p.oldReflection}).Server()
-	served := make(chan error, 1)
-	go func() { served <- p.server.Serve(l) }()
-	server := p.server
+	p.server = (&pluggabletest.Component{Folder: p.events, OldReflection: p.oldReflection}).Server(grpc.WaitForHandlers(true))
+	server, served, accepting := p.server, make(chan error, 1), make(chan struct{})
+	go func() { served <- server.Serve(announcing{l, sync.OnceFunc(func() { close(accepting) })}) }()
+	<-accepting // an earlier Stop would leave the socket open
 	t.Cleanup(func() {
 		server.Stop()
 		require.NoError(t, <-served)
