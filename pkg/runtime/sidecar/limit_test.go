@@ -34,6 +34,7 @@ func (r *running) postThenRead(path, body string) string {
 	conn, err := net.Dial("tcp", strings.TrimPrefix(r.base, "http://"))
 	require.NoError(r.t, err)
 	defer conn.Close()
+	require.NoError(r.t, conn.(*net.TCPConn).SetWriteBuffer(128<<10)) // or the system would take the whole body
 	_, err = fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", path, len(body), body)
 	require.NoError(r.t, err, path)
 	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -54,7 +55,7 @@ func TestBodyOverTheLimitNamesLimitAndFlag(t *testing.T) {
 	callee.waitReady("/v1.0/healthz")
 	r.waitReady("/v1.0/healthz")
 	for _, path := range []string{"state/statestore", "publish/bus/t", "publish/bulk/bus/t", "bindings/x", "invoke/b/method/m"} {
-		require.Contains(t, r.postThenRead("/v1.0/"+path, strings.Repeat("x", 8<<20)), advice, path)
+		require.Contains(t, r.postThenRead("/v1.0/"+path, strings.Repeat("x", 1<<20)), advice, path)
 	}
 
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

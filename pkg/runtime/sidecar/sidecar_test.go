@@ -162,7 +162,7 @@ func TestTwoSidecarsInOneProcess(t *testing.T) {
 	require.Equal(t, []struct{ Name, Type, Version string }{{"statestore", "state.in-memory", "v1"}}, m.Components)
 	require.Equal(t, appPort, fmt.Sprint(m.App.Port))
 
-	require.Contains(t, a.log.String(), "dapr initialized. Status: Running.")
+	a.waitLog("dapr initialized. Status: Running.")
 	require.NoError(t, a.stop())
 	require.NoError(t, b.stop())
 	left, err := os.ReadDir(filepath.Join(home, ".dapr", "run"))
@@ -236,6 +236,7 @@ auth:
   secretStore: vault
 `
 	r := startSidecar(t, t.TempDir(), map[string]string{"s.yaml": memoryStore, "needy.yaml": needy}, "--app-id", "a")
+	r.waitLog("All outstanding components processed")
 	code, body := r.call("GET", "/v1.0/state/statestore/k", "")
 	require.Equal(t, http.StatusNoContent, code, body)
 	code, body = r.call("GET", "/v1.0/healthz", "")
@@ -339,7 +340,9 @@ func TestMistakesInResourcesAreReportedAndTheOthersLoad(t *testing.T) {
 	broken := strings.Replace(strings.Replace(memoryStore, "state.in-memory", "state.in-memroy", 1), "name: statestore", "name: good", 1)
 	code, _ = r.call("POST", "/v1.0/state/good", `[{"key":"k","value":1}]`)
 	require.Equal(t, http.StatusNoContent, code)
-	require.NoError(t, os.WriteFile(filepath.Join(r.s.o.ResourcesPaths[0], "c.yaml"), []byte(broken), 0o600))
+	draft := filepath.Join(t.TempDir(), "c.yaml") // the sidecar must not see an empty file, which removes the component
+	require.NoError(t, os.WriteFile(draft, []byte(broken), 0o600))
+	require.NoError(t, os.Rename(draft, filepath.Join(r.s.o.ResourcesPaths[0], "c.yaml")))
 	require.Eventually(t, func() bool { return strings.Contains(r.log.String(), "c.yaml:7: component good: no driver") }, 5*time.Second, 5*time.Millisecond)
 	_, body := r.call("GET", "/v1.0/state/good/k", "")
 	require.Equal(t, "1", body)
