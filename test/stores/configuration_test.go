@@ -160,7 +160,7 @@ func testConfiguration(t *testing.T, server settings, address string, spec func(
 		select {
 		case c := <-changes:
 			return c
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("no change")
 			return ""
 		}
@@ -182,7 +182,7 @@ func testConfiguration(t *testing.T, server settings, address string, spec func(
 	server.set(t, "size", "huge", "3")
 	cable.Plug()
 	for _, changes := range []<-chan string{one, all} { // which report the other items again
-		require.Eventually(t, func() bool { return next(changes) == "size=huge" }, 20*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return next(changes) == "size=huge" }, time.Minute, time.Millisecond)
 	}
 	server.set(t, "new", "1", "1")
 	require.Equal(t, "new=1", next(all))

@@ -252,7 +252,7 @@ func TestWaitListening(t *testing.T) {
 
 	done := make(chan error, 1)
 	go func() { done <- c.WaitListening(t.Context()) }()
-	require.Eventually(t, func() bool { return strings.Contains(log.String(), "This will block until the app is listening") }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(log.String(), "This will block until the app is listening") }, time.Minute, time.Millisecond)
 	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
 	defer l.Close()

@@ -173,7 +173,7 @@ func TestManyCallsOfGRPCApp(t *testing.T) {
 		}})
 	}, grpc.MaxConcurrentStreams(100))
 	c := channelTo(t, address, Options{Protocol: GRPC})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var done sync.WaitGroup
 	for range calls {

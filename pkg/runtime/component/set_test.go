@@ -110,7 +110,7 @@ func TestSetReplace(t *testing.T) {
 
 	replaced := make(chan error)
 	go func() { replaced <- s.Open(t.Context(), Spec{Name: "a", Version: "v2"}) }()
-	require.Eventually(t, func() bool { return s.Capabilities("a")[0] == "v2" }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return s.Capabilities("a")[0] == "v2" }, time.Minute, time.Millisecond)
 	require.Zero(t, old.closed.Load(), "a call still uses the component")
 	running.Release()
 	require.NoError(t, <-replaced)

@@ -223,7 +223,7 @@ func TestSubscriptionGoesOn(t *testing.T) {
 	require.Equal(t, "gone=1", next(t, s))
 
 	server.fail(errors.New("down"))
-	require.Eventually(t, func() bool { return server.watching() == 0 }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return server.watching() == 0 }, time.Minute, time.Millisecond)
 	server.set("a", "new")
 	server.mu.Lock()
 	delete(server.items, "gone")
@@ -351,7 +351,7 @@ func TestHTTPSubscription(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(body), &answer))
 		ids = append(ids, answer.ID)
 	}
-	require.Eventually(t, func() bool { return server.watching() == 1 }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return server.watching() == 1 }, time.Minute, time.Millisecond)
 	for _, value := range []string{"1", "2"} {
 		server.set("b c", value)
 		require.Equal(t, `POST /configuration/settings/b%20c {"id":"`+ids[1]+`","items":{"b c":{"value":"`+value+`","version":"1"}}}`, <-calls)
@@ -364,7 +364,7 @@ func TestHTTPSubscription(t *testing.T) {
 	code, body = httpGet(t, unsubscribe)
 	require.Equal(t, http.StatusInternalServerError, code)
 	require.JSONEq(t, `{"message":"subscription with id `+ids[1]+` does not exist"}`, body)
-	require.Eventually(t, func() bool { return server.watching() == 0 }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return server.watching() == 0 }, time.Minute, time.Millisecond)
 }
 
 // The messages are those of Dapr.

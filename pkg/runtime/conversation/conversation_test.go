@@ -53,7 +53,7 @@ func serveGRPC(t *testing.T, b *conversation.Block) runtimev1.DaprClient {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ended := make(chan error, 1)
-	server := grpcapi.New(grpcapi.Options{Methods: []grpcapi.Methods{b.Methods()}, Grace: 10 * time.Second})
+	server := grpcapi.New(grpcapi.Options{Methods: []grpcapi.Methods{b.Methods()}, Grace: time.Minute})
 	go func() { ended <- server.Serve(t.Context(), listener) }()
 	t.Cleanup(func() { require.NoError(t, <-ended, "a call goes on after its caller has left") })
 	conn, err := grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))

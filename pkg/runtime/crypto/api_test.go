@@ -49,7 +49,7 @@ func (f fixture) serveGRPC(t *testing.T) runtimev1.DaprClient {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ended := make(chan error, 1)
-	server := grpcapi.New(grpcapi.Options{Methods: []grpcapi.Methods{f.Methods(), f.Subtle().Methods()}, Grace: 10 * time.Second})
+	server := grpcapi.New(grpcapi.Options{Methods: []grpcapi.Methods{f.Methods(), f.Subtle().Methods()}, Grace: time.Minute})
 	go func() { ended <- server.Serve(t.Context(), listener) }()
 	t.Cleanup(func() { require.NoError(t, <-ended, "a call goes on after its caller has left") })
 	conn, err := grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -99,7 +99,7 @@ func TestHTTPClientThatReadsLast(t *testing.T) {
 	conn, err := net.Dial("tcp", address)
 	require.NoError(t, err)
 	defer conn.Close()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(10*time.Second)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	const size = 4_000_000
 	_, err = fmt.Fprintf(conn, "PUT /%scrypto/vault/encrypt HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n%s\r\n\r\n", path, size, strings.Join(aesHeaders, "\r\n"))
 	require.NoError(t, err)

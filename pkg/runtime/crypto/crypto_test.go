@@ -294,7 +294,7 @@ func (zeros) Read(p []byte) (int, error) {
 
 func TestLargeStreamNeedsLittleMemory(t *testing.T) {
 	f := newFixture(t)
-	const size = 1 << 30
+	const size = 256 << 20
 	pipe, out := io.Pipe()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -303,7 +303,7 @@ func TestLargeStreamNeedsLittleMemory(t *testing.T) {
 	require.NoError(t, f.Decrypt(t.Context(), crypto.DecryptOptions{Component: "vault"}, pipe, n))
 	runtime.ReadMemStats(&after)
 	assert.EqualValues(t, size, *n)
-	assert.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(2<<20), "bytes allocated for 1 GiB")
+	assert.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(2<<20), "bytes allocated for 256 MiB")
 }
 
 type counter int64

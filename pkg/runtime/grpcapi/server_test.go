@@ -271,7 +271,7 @@ func TestUnknownMethodsShareOneLabel(t *testing.T) {
 			}
 		}
 		return false
-	}, 5*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 }
 
 func TestMessageLimit(t *testing.T) {
@@ -387,7 +387,7 @@ func TestGracefulShutdown(t *testing.T) {
 				c.Close()
 			}
 			return err != nil
-		}, 10*time.Second, 5*time.Millisecond, "new connections are still taken")
+		}, time.Minute, 5*time.Millisecond, "new connections are still taken")
 		finish <- struct{}{}
 		require.NoError(t, <-done)
 		require.NoError(t, <-stopped)

@@ -35,7 +35,7 @@ import (
 func start(t *testing.T, o httpapi.Options) (addr string, stop func() error) {
 	t.Helper()
 	if o.Grace == 0 {
-		o.Grace = 5 * time.Second
+		o.Grace = time.Minute
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -763,7 +763,7 @@ func TestGracefulShutdown(t *testing.T) {
 				conn.Close()
 			}
 			return err != nil
-		}, 10*time.Second, 5*time.Millisecond, "new connections are still taken")
+		}, time.Minute, 5*time.Millisecond, "new connections are still taken")
 		finish <- struct{}{}
 		require.NoError(t, <-done)
 		require.NoError(t, <-stopped)

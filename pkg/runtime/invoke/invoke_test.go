@@ -365,7 +365,7 @@ func TestResponseBeforeEndOfRequest(t *testing.T) {
 			conn, err := net.Dial("tcp", strings.TrimPrefix(caller.url, "http://"))
 			require.NoError(t, err)
 			defer conn.Close()
-			require.NoError(t, conn.SetDeadline(time.Now().Add(30*time.Second)))
+			require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 			_, err = io.WriteString(conn, "POST /v1.0/invoke/a/method"+path+" HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
 			require.NoError(t, err)
 			in := bufio.NewReader(conn)

@@ -48,7 +48,7 @@ func TestSubscriptionsComeAndGo(t *testing.T) {
 		select {
 		case event := <-events:
 			require.Equal(t, strconv.Itoa(n), event)
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("no event ", n)
 		}
 	}

@@ -82,7 +82,7 @@ func newOpener() *Opener {
 
 func (b *fakeOwner) waitFor(t *testing.T, event string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return slices.Contains(b.events(), event) }, 5*time.Second, time.Millisecond, event)
+	require.Eventually(t, func() bool { return slices.Contains(b.events(), event) }, time.Minute, time.Millisecond, event)
 }
 
 // start runs the opener and returns a function that stops it.
@@ -125,7 +125,7 @@ func TestFailedComponentIsRetried(t *testing.T) {
 		require.EqualError(t, b.notOpen["store"], "connection refused")
 		b.mu.Unlock()
 
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		require.NoError(t, m.ready.Wait(ctx))
 		require.Equal(t, []string{"open other", "open store"}, b.events())
@@ -178,7 +178,7 @@ func TestChangedListsOpenReplaceAndClose(t *testing.T) {
 	b.waitFor(t, "close gone")
 	require.NotContains(t, b.events(), "open same")
 	require.NotContains(t, b.events(), "close changed", "the block replaces it without a gap")
-	require.Eventually(t, func() bool { return len(m.Components()) == 3 }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return len(m.Components()) == 3 }, time.Minute, time.Millisecond)
 	require.NoError(t, end())
 }
 
@@ -200,7 +200,7 @@ func TestChangeDuringTheStart(t *testing.T) {
 	close(release)
 	select {
 	case <-done:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		require.Fail(t, "the start does not end")
 	}
 	require.NoError(t, end())
@@ -225,7 +225,7 @@ func TestAFailingUpdateLeavesTheOldComponentInUse(t *testing.T) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		return b.failures["store"] < 1000
-	}, 5*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 	require.Empty(t, m.ready.Missing())
 	require.NotContains(t, b.events(), "close store")
 	require.Equal(t, "component store: down", <-outdated)

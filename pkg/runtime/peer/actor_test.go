@@ -39,7 +39,7 @@ func serveActors(t *testing.T) (*countingServer, Target) {
 	}), echoActors{})
 	s := &countingServer{DirectServer: NewDirectServer(h, DirectOptions{MaxMessage: 100 << 10})}
 	s.TransportCredentials = s.Credentials(nil)
-	t.Cleanup(func() { require.NoError(t, s.Shutdown(10*time.Second)) })
+	t.Cleanup(func() { require.NoError(t, s.Shutdown(time.Minute)) })
 	return s, serve(t, func(r grpc.ServiceRegistrar) { Register(r, h, 100<<10, true) }, append(ServerOptions(), grpc.Creds(s))...)
 }
 

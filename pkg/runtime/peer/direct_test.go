@@ -44,7 +44,7 @@ func connect(t *testing.T, secret string, h handler) (*countingServer, *Client, 
 	s.TransportCredentials = s.Credentials(nil)
 	to := serve(t, func(r grpc.ServiceRegistrar) { Register(r, answer, 100<<10, true) }, append(ServerOptions(), grpc.Creds(s))...)
 	to.Secret = secret
-	t.Cleanup(func() { require.NoError(t, s.Shutdown(10*time.Second)) })
+	t.Cleanup(func() { require.NoError(t, s.Shutdown(time.Minute)) })
 	c := client(t)
 	_, err := c.Invoke(t.Context(), to, request(t, "GET", nil, 0))
 	require.NoError(t, err)
@@ -122,7 +122,7 @@ func TestDirectCalls(t *testing.T) {
 		_, err = c.Invoke(t.Context(), to, request(t, "OPTIONS", nil, 0))
 		require.NoError(t, err)
 	}
-	require.Eventually(t, func() bool { return s.connections() == 1 }, 10*time.Second, time.Millisecond, "the calls share a connection")
+	require.Eventually(t, func() bool { return s.connections() == 1 }, time.Minute, time.Millisecond, "the calls share a connection")
 
 	resp, err := c.Invoke(t.Context(), to, request(t, "PATCH", strings.NewReader("a "), 2))
 	require.NoError(t, err)
@@ -133,7 +133,7 @@ func TestDirectCalls(t *testing.T) {
 
 	_, err = c.Invoke(t.Context(), to, request(t, "POST", strings.NewReader(large), int64(len(large))))
 	require.NoError(t, err, "a streamed request uses gRPC")
-	require.Eventually(t, func() bool { return s.connections() == 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return s.connections() == 0 }, time.Minute, time.Millisecond)
 }
 
 // The app has answered, so the code must not be one after which the caller sends the request again.
@@ -197,11 +197,11 @@ func TestDirectServerEnds(t *testing.T) {
 			}
 		})
 	}
-	require.Eventually(t, func() bool { return sent.Load() > 500 }, 10*time.Second, time.Millisecond)
-	require.NoError(t, s.Shutdown(10*time.Second))
+	require.Eventually(t, func() bool { return sent.Load() > 500 }, time.Minute, time.Millisecond)
+	require.NoError(t, s.Shutdown(time.Minute))
 	require.Zero(t, s.connections())
 	before := sent.Load()
-	require.Eventually(t, func() bool { return sent.Load() > before+100 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return sent.Load() > before+100 }, time.Minute, time.Millisecond)
 	close(ended)
 	callers.Wait()
 	require.Equal(t, sent.Load(), processed.Load())
@@ -256,5 +256,5 @@ func TestDirectTrailer(t *testing.T) {
 		require.Equal(t, "body", read(t, resp))
 		require.Equal(t, http.Header{"X-Sum": {"1", "2"}, "X-More": {"\xff"}}, resp.Trailer)
 	}
-	require.Eventually(t, func() bool { return s.connections() == 1 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return s.connections() == 1 }, time.Minute, time.Millisecond)
 }

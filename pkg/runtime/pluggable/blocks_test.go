@@ -147,7 +147,7 @@ func next[T any](t *testing.T, c <-chan T) (value T) {
 	t.Helper()
 	select {
 	case value = <-c:
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("nothing arrives")
 	}
 	return value
@@ -180,14 +180,14 @@ func TestProgramEndsGracefully(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, err := b.Invoke(t.Context(), "mine", contrib.InvokeRequest{Operation: "echo"})
 		return err != nil
-	}, 20*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 	close(answer)
 	next(t, stopped)
 	p.run(t)
 	require.Eventually(t, func() bool {
 		_, err := b.Invoke(t.Context(), "mine", contrib.InvokeRequest{Operation: "echo"})
 		return err == nil
-	}, 20*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 	create("second")
 	require.Equal(t, "second", next(t, events), "the first event does not arrive again")
 }

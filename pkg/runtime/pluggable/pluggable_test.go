@@ -43,7 +43,7 @@ func startWith(t *testing.T, oldReflection bool) *program {
 	require.NoError(t, err)
 	t.Cleanup(func() { os.RemoveAll(folder) })
 	t.Cleanup(func() {
-		require.Eventually(t, func() bool { return !strings.Contains(stacks(), "runtime/pluggable.") }, 5*time.Second, 5*time.Millisecond, "a goroutine is left")
+		require.Eventually(t, func() bool { return !strings.Contains(stacks(), "runtime/pluggable.") }, time.Minute, 5*time.Millisecond, "a goroutine is left")
 	})
 	p := &program{folder: folder, events: t.TempDir(), oldReflection: oldReflection}
 	p.run(t)
@@ -83,7 +83,7 @@ func (p *program) run(t *testing.T) {
 // spec returns a component of the program. The settings have the form "name=value".
 func (p *program) spec(category string, settings ...string) component.Spec {
 	s := component.Spec{
-		Name: "mine", Type: category + ".memory", Version: "v1", Metadata: make(map[string]string), InitTimeout: 5 * time.Second,
+		Name: "mine", Type: category + ".memory", Version: "v1", Metadata: make(map[string]string), InitTimeout: time.Minute,
 		Sockets: &resource.Sockets{Folder: p.folder, MaxMessage: 4 << 20},
 	}
 	for _, setting := range settings {

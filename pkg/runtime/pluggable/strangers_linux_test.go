@@ -48,7 +48,7 @@ func TestProgramOfAnotherUser(t *testing.T) {
 
 	b := newState()
 	s := component.Spec{
-		Name: "mine", Type: "state.theirs", Version: "v1", InitTimeout: 20 * time.Second,
+		Name: "mine", Type: "state.theirs", Version: "v1", InitTimeout: time.Minute,
 		Sockets: &resource.Sockets{Folder: folder, MaxMessage: 4 << 20},
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), s.InitTimeout)

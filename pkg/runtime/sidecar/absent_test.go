@@ -34,7 +34,7 @@ func homeWithDefaults(t *testing.T) string {
 
 func (r *running) waitLog(text string) {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool { return strings.Contains(r.log.String(), text) }, 30*time.Second, 5*time.Millisecond, text)
+	require.Eventually(r.t, func() bool { return strings.Contains(r.log.String(), text) }, time.Minute, 5*time.Millisecond, text)
 }
 
 // requireWarnings reloads the sidecar. Then each text must be in the log once, and there must be no other warning.

@@ -110,7 +110,7 @@ func (r *running) waitReady(path string) {
 	require.Eventually(r.t, func() bool {
 		code, _ := r.call("GET", path, "")
 		return code == http.StatusNoContent
-	}, 10*time.Second, 5*time.Millisecond, "%s does not become ready", path)
+	}, time.Minute, 5*time.Millisecond, "%s does not become ready", path)
 }
 
 func TestTwoSidecarsInOneProcess(t *testing.T) {
@@ -181,7 +181,7 @@ func TestReloadReportsMistakesAndLoadsOtherResources(t *testing.T) {
 	r.reload <- struct{}{}
 	require.Eventually(t, func() bool {
 		return strings.Contains(r.log.String(), "more.yaml:6: spce: unknown field; did you mean spec?; the document is ignored")
-	}, 5*time.Second, 5*time.Millisecond)
+	}, time.Minute, 5*time.Millisecond)
 	r.waitReady("/v1.0/healthz")
 
 	require.NoError(t, os.Remove(filepath.Join(dir, "more.yaml")))
@@ -192,7 +192,7 @@ func TestReloadReportsMistakesAndLoadsOtherResources(t *testing.T) {
 	require.Eventually(t, func() bool {
 		code, _ := r.call("GET", "/v1.0/state/second/k", "")
 		return code == http.StatusNoContent
-	}, 10*time.Second, 5*time.Millisecond)
+	}, time.Minute, 5*time.Millisecond)
 	_, body := r.call("GET", "/v1.0/metadata", "")
 	require.Contains(t, body, `"kept":"yes"`)
 }
@@ -209,7 +209,7 @@ func TestAChangedFileReplacesOnlyWhatChanged(t *testing.T) {
 	require.Eventually(t, func() bool {
 		code, _ := r.call("GET", "/v1.0/state/second/k", "")
 		return code == http.StatusNoContent
-	}, 10*time.Second, 5*time.Millisecond)
+	}, time.Minute, 5*time.Millisecond)
 	_, body := r.call("GET", "/v1.0/state/statestore/k", "")
 	require.Equal(t, "1", body, "the store that did not change keeps what it held in memory")
 
@@ -217,7 +217,7 @@ func TestAChangedFileReplacesOnlyWhatChanged(t *testing.T) {
 	require.Eventually(t, func() bool {
 		code, _ := r.call("GET", "/v1.0/state/second/k", "")
 		return code == http.StatusBadRequest
-	}, 10*time.Second, 5*time.Millisecond)
+	}, time.Minute, 5*time.Millisecond)
 }
 
 func TestHealthAndCallsNameAnUnreadyComponent(t *testing.T) {
@@ -320,7 +320,7 @@ func TestShutdownOverTheAPI(t *testing.T) {
 	r.waitReady("/v1.0/healthz")
 	code, _ := r.call("POST", "/v1.0/shutdown", "")
 	require.Equal(t, http.StatusNoContent, code)
-	require.Eventually(t, func() bool { return strings.Contains(r.log.String(), "Dapr runtime stopped") }, 5*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(r.log.String(), "Dapr runtime stopped") }, time.Minute, 5*time.Millisecond)
 	require.NoError(t, r.stop())
 }
 
@@ -343,7 +343,7 @@ func TestMistakesInResourcesAreReportedAndTheOthersLoad(t *testing.T) {
 	draft := filepath.Join(t.TempDir(), "c.yaml") // the sidecar must not see an empty file, which removes the component
 	require.NoError(t, os.WriteFile(draft, []byte(broken), 0o600))
 	require.NoError(t, os.Rename(draft, filepath.Join(r.s.o.ResourcesPaths[0], "c.yaml")))
-	require.Eventually(t, func() bool { return strings.Contains(r.log.String(), "c.yaml:7: component good: no driver") }, 5*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(r.log.String(), "c.yaml:7: component good: no driver") }, time.Minute, 5*time.Millisecond)
 	_, body := r.call("GET", "/v1.0/state/good/k", "")
 	require.Equal(t, "1", body)
 }

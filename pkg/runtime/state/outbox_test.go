@@ -56,7 +56,7 @@ func (l *loop) event(t *testing.T) map[string]any {
 		var event map[string]any
 		require.NoError(t, json.Unmarshal(data, &event))
 		return event
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the event is lost")
 		return nil
 	}

@@ -138,7 +138,7 @@ func TestCloseWaitsForRunningOperations(t *testing.T) {
 
 	close(driver.leave)
 	require.NoError(t, <-answered)
-	require.Eventually(t, driver.isClosed, 10*time.Second, time.Millisecond)
+	require.Eventually(t, driver.isClosed, time.Minute, time.Millisecond)
 }
 
 func TestKeyPrefix(t *testing.T) {

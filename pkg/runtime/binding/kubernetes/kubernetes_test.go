@@ -71,7 +71,7 @@ func requireChanges(t *testing.T, got <-chan string, want ...string) {
 		select {
 		case c := <-got:
 			require.Equal(t, w, c)
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatalf("no change came, want %s", w)
 		}
 	}

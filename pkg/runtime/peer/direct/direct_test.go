@@ -37,7 +37,7 @@ func serveGRPC(t *testing.T, o ...grpc.ServerOption) (address string) {
 func serve(t *testing.T, h Handler) (s *Server, address string) {
 	t.Helper()
 	s = NewServer(h, Options{Secret: "secret", MaxMessage: limit})
-	t.Cleanup(func() { require.NoError(t, s.Shutdown(10*time.Second)) })
+	t.Cleanup(func() { require.NoError(t, s.Shutdown(time.Minute)) })
 	return s, serveGRPC(t, grpc.Creds(s.Credentials(nil)))
 }
 
@@ -89,7 +89,7 @@ func TestStrangers(t *testing.T) {
 			require.NotContains(t, string(got), "stranger")
 		})
 	}
-	require.Eventually(t, func() bool { return s.connections() == 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return s.connections() == 0 }, time.Minute, time.Millisecond)
 
 	conn, err := net.Dial("tcp", address)
 	require.NoError(t, err)

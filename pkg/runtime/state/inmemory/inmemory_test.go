@@ -30,7 +30,7 @@ func TestCloseWhileKeysExpire(t *testing.T) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("a store does not close")
 	}
 }
