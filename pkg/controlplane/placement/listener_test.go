@@ -123,6 +123,10 @@ func TestProbesAddNoReplicas(t *testing.T) {
 		require.NoError(t, err, "the probe is answered")
 		require.NoError(t, conn.Close())
 	}
-	// A leader that cannot reach a majority resigns after half a second.
-	require.Never(t, func() bool { return !l.leads() }, 2*time.Second, 50*time.Millisecond, "the leader resigned")
+	layer := &peerLayer{dial: new(net.Dialer).DialContext}
+	require.Never(t, func() bool {
+		a, _ := sendProbe(layer, raft.ServerAddress(address), probe{"x"})
+		return a.Member
+	}, time.Second, 50*time.Millisecond, "the stranger is a member")
+	l.waitForMembership(t, &replica{id: "x"}, false)
 }

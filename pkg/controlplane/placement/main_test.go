@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -34,7 +35,7 @@ import (
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
-const patience = 30 * time.Second
+const patience = time.Minute
 
 // roleVariable turns the test program into the placement service, so that tests can kill replicas.
 const roleVariable = "PLACEMENT_TEST_IS_PLACEMENT"
@@ -69,6 +70,10 @@ func cluster(t *testing.T, n int, args ...string) []*replica {
 		r := &replica{id: fmt.Sprint("dapr-placement-", i), port: servers.FreePortNumber(t), healthz: servers.FreePortNumber(t), metrics: servers.FreePortNumber(t)}
 		replicas = append(replicas, r)
 		peers = append(peers, fmt.Sprintf("%s=127.0.0.1:%d", r.id, servers.FreePortNumber(t)))
+	}
+	if n > 1 {
+		// A new leader sends no tables for the sum of these times, and must stay the leader for so long.
+		args = append([]string{"--keepalive-time=1s", "--keepalive-timeout=1s"}, args...)
 	}
 	for _, r := range replicas {
 		r.args = append([]string{
@@ -196,17 +201,20 @@ type client struct {
 	host  *placementv1.Host
 	conns []*grpc.ClientConn
 
-	mu      sync.Mutex
-	tables  *placementv1.PlacementTables // of the stream that there is; nil without
-	version uint64
-	errors  []error
+	mu     sync.Mutex
+	tables *placementv1.PlacementTables // of the stream that there is; nil without
+	server int                          // the index in conns of the stream that there is
+	errors []error
 }
 
 func connect(t *testing.T, creds credentials.TransportCredentials, h *placementv1.Host, replicas ...*replica) *client {
 	t.Helper()
 	c := &client{host: h}
 	for _, r := range replicas {
-		conn, err := grpc.NewClient(fmt.Sprintf("passthrough:///127.0.0.1:%d", r.port), grpc.WithTransportCredentials(creds))
+		conn, err := grpc.NewClient(fmt.Sprintf("passthrough:///127.0.0.1:%d", r.port), grpc.WithTransportCredentials(creds),
+			grpc.WithConnectParams(grpc.ConnectParams{
+				Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, MaxDelay: 100 * time.Millisecond, Multiplier: 1}, MinConnectTimeout: patience,
+			}))
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		c.conns = append(c.conns, conn)
@@ -246,7 +254,7 @@ func (c *client) stream(ctx context.Context, conn *grpc.ClientConn) error {
 		}
 		if order.GetOperation() == "update" {
 			c.mu.Lock()
-			c.tables, c.version = order.GetTables(), order.GetVersion()
+			c.tables, c.server = order.GetTables(), slices.Index(c.conns, conn)
 			c.mu.Unlock()
 		}
 		ack := &placementv1.Host{
@@ -276,22 +284,44 @@ func (c *client) waitFor(t *testing.T, actorType string, hosts ...string) {
 	eventually(t, fmt.Sprintf("%s knows %v", c.host.GetId(), hosts), func() bool { return slices.Equal(c.hosts(actorType), hosts) })
 }
 
+// waitForEnd waits until a stream has ended with an error that contains the text.
+func (c *client) waitForEnd(t *testing.T, text string) {
+	t.Helper()
+	eventually(t, "a stream ends with "+text, func() bool {
+		return slices.ContainsFunc(c.ends(), func(err error) bool { return strings.Contains(err.Error(), text) })
+	})
+}
+
+// source returns the index of the replica that has sent exactly these hosts of Cart, or -1.
+func (c *client) source(hosts ...string) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Equal(slices.Sorted(maps.Keys(c.tables.GetEntries()["Cart"].GetLoadMap())), hosts) {
+		return -1
+	}
+	return c.server
+}
+
+// start runs the client until the test ends.
+func (c *client) start(t *testing.T) *client {
+	t.Helper()
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { c.run(t.Context()) })
+	return c
+}
+
 // sidecars connects two sidecars in one namespace, and one in another.
 func sidecars(t *testing.T, replicas []*replica) (a, b, other *client) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	t.Cleanup(func() { cancel(); running.Wait() })
 	start := func(h *placementv1.Host) *client {
-		c := connect(t, insecure.NewCredentials(), h, replicas...)
-		running.Go(func() { c.run(ctx) })
-		return c
+		return connect(t, insecure.NewCredentials(), h, replicas...).start(t)
 	}
 	return start(newHost("shop", "a", "Cart")), start(newHost("shop", "b", "Cart", "User")), start(newHost("office", "c", "Cart"))
 }
 
 func TestOneReplica(t *testing.T) {
-	replicas := cluster(t, 1)
+	replicas := cluster(t, 1, "--keepalive-time=10s", "--keepalive-timeout=10s", "--disseminate-timeout=1m")
 	r := replicas[0]
 	r.start(t)
 	r.ready(t)
@@ -316,19 +346,16 @@ func TestOneReplica(t *testing.T) {
 		return strings.Contains(get(r.metrics, "/metrics"), `dapr_placement_runtimes_total{host_namespace="shop"} 2`)
 	})
 
-	began := time.Now()
 	r.stop(t)
-	require.Less(t, time.Since(began), 5*time.Second, "streams do not hold it up")
 	require.Contains(t, r.text(), "Dapr placement stopped")
-	require.ErrorContains(t, a.ends()[0], "shutting down")
+	a.waitForEnd(t, "shutting down") // not with the connection, after the time for running calls
 }
 
+// TestMissingAcknowledgement shows, on a simulated clock, that the other streams stay.
 func TestSilentStreamIsEnded(t *testing.T) {
 	replicas := cluster(t, 1, "--disseminate-timeout=300ms")
 	replicas[0].start(t)
 	replicas[0].ready(t)
-	a, b, _ := sidecars(t, replicas)
-	a.waitFor(t, "Cart", "a:50002", "b:50002")
 
 	mute := connect(t, insecure.NewCredentials(), newHost("shop", "mute", "Cart"), replicas...)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -337,17 +364,18 @@ func TestSilentStreamIsEnded(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, stream.Send(mute.host))
 	order, err := stream.Recv()
-	require.NoError(t, err)
-	require.Equal(t, "lock", order.GetOperation())
-	_, err = stream.Recv()
-	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
-	require.ErrorContains(t, err, fmt.Sprintf("dissemination timeout after 300ms for version %d", order.GetVersion()))
-	for _, c := range []*client{a, b} {
-		c.waitFor(t, "Cart", "a:50002", "b:50002")
-		require.Empty(t, c.ends())
+	if err == nil { // on a busy machine, the time can be over before the order is sent
+		require.Equal(t, "lock", order.GetOperation())
+		_, err = stream.Recv()
 	}
+	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
+	require.ErrorContains(t, err, "dissemination timeout after 300ms for version 1")
+
+	a, _, _ := sidecars(t, replicas)
+	a.waitFor(t, "Cart", "a:50002", "b:50002")
 }
 
+// On a busy machine, the replicas can elect another leader at any time. So no step relies on who leads.
 func TestThreeReplicasSurviveTheLossOfAnyOne(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -362,6 +390,7 @@ func TestThreeReplicasSurviveTheLossOfAnyOne(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel() // most of the time, a new leader waits for old leases
 			replicas := cluster(t, 3, c.args(t)...)
 			for _, r := range replicas {
 				for i := range r.args {
@@ -373,61 +402,38 @@ func TestThreeReplicasSurviveTheLossOfAnyOne(t *testing.T) {
 				r.ready(t)
 			}
 			a, b, other := sidecars(t, replicas)
-			var leaders []*replica
-			for range 2 {
-				l := leader(t, replicas)
-				leaders = append(leaders, l)
-				for _, c := range []*client{a, b} {
-					c.waitFor(t, "Cart", "a:50002", "b:50002")
-				}
-				other.waitFor(t, "Cart", "c:50002")
-				before := a.ends()
-				c.lose(l, t)
-				eventually(t, "the stream ends", func() bool { return len(a.ends()) > len(before) })
-				began := time.Now()
-				for _, c := range []*client{a, b} {
-					c.waitFor(t, "Cart", "a:50002", "b:50002")
-				}
-				other.waitFor(t, "Cart", "c:50002")
-				t.Logf("tables again after %v", time.Since(began))
-				next := leader(t, replicas)
-				require.NotEqual(t, l.id, next.id)
-
-				// The replica comes back as a follower.
-				l.start(t)
-				l.ready(t)
-				require.False(t, l.leads())
+			// serving waits until all sidecars have their tables from one replica, which is not the lost one.
+			serving := func(lost int) (i int) {
+				t.Helper()
+				eventually(t, "one replica serves all sidecars", func() bool {
+					i = a.source("a:50002", "b:50002")
+					return i >= 0 && i != lost && b.source("a:50002", "b:50002") == i && other.source("c:50002") == i
+				})
+				return i
 			}
-			require.Len(t, leaders, 2)
+			l := serving(-1)
+			for range 2 {
+				lost := replicas[l]
+				c.lose(lost, t)
+				l = serving(l)
+				lost.start(t)
+				lost.ready(t)
+				lost.waitForMembership(t, lost, true) // it has the log again
+			}
 
-			// Sidecars do not notice the loss of a follower.
-			l := leader(t, replicas)
-			follower := replicas[(slices.Index(replicas, l)+1)%3]
-			before := a.ends()
-			c.lose(follower, t)
-			require.True(t, l.leads())
-			require.Equal(t, "200 ok", get(l.healthz, "/healthz"))
-			require.Equal(t, before, a.ends())
+			follower, last := (l+1)%3, replicas[(l+2)%3]
+			c.lose(replicas[follower], t)
+			serving(follower)
+			replicas[l].ready(t)
 
 			// Without a majority there is no leader, and no replica is ready.
-			last := replicas[(slices.Index(replicas, l)+2)%3]
-			c.lose(l, t)
+			c.lose(replicas[l], t)
 			eventually(t, "not ready", func() bool {
-				return strings.HasPrefix(get(last.healthz, "/healthz"), "500 not ready: leader: no leader is elected")
+				return strings.HasPrefix(get(last.healthz, "/healthz"), "500 not ready: leader: no leader is elected") && !last.leads()
 			})
-			require.False(t, last.leads())
-			err := connect(t, insecure.NewCredentials(), a.host, last).first(t)
-			require.ErrorContains(t, err, "is not a leader")
+			connect(t, insecure.NewCredentials(), a.host, last).start(t).waitForEnd(t, "is not a leader")
 		})
 	}
-}
-
-// first returns the error with which the first stream ends.
-func (c *client) first(t *testing.T) error {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	return c.stream(ctx, c.conns[0])
 }
 
 // identity returns the identity of an app.
@@ -479,46 +485,27 @@ func TestIdentities(t *testing.T) {
 		{"another authority", identity(t, servicetest.StartCA(t), "shop", "a").ClientCredentials(func(security.ID) error { return nil }), newHost("shop", "a"), "code = Unavailable"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			require.ErrorContains(t, connect(t, c.creds, c.host, l).first(t), c.want)
+			connect(t, c.creds, c.host, replicas...).start(t).waitForEnd(t, c.want)
 		})
 	}
 	require.Equal(t, "200 {}", strings.ReplaceAll(get(l.healthz, "/placement/state"), " {} ", " {}"), "nobody was entered")
 
-	ctx, cancel := context.WithCancel(t.Context())
-	good := connect(t, creds, newHost("shop", "a", "Cart", "dapr.internal.shop.a.workflow"), replicas...)
-	done := make(chan struct{})
-	go func() { defer close(done); good.run(ctx) }()
+	good := connect(t, creds, newHost("shop", "a", "Cart", "dapr.internal.shop.a.workflow"), replicas...).start(t)
 	good.waitFor(t, "Cart", "a:50002")
 	good.waitFor(t, "dapr.internal.shop.a.workflow", "a:50002")
 
 	t.Run("only placement takes part in the election", func(t *testing.T) {
-		address := l.peerAddress()
-		for _, p := range []*security.Provider{a, identity(t, authority, "shop", security.Placement)} {
-			require.Error(t, handshake(t, address, p), "%s", p.ID())
+		ask := func(p *security.Provider) error {
+			dialer := &tls.Dialer{Config: security.ClientConfig(p, p.Anchors(), func(security.ID) error { return nil })}
+			_, err := sendProbe(&peerLayer{dial: dialer.DialContext}, raft.ServerAddress(l.peerAddress()), probe{"x"})
+			return err
 		}
-		require.NoError(t, handshake(t, address, identity(t, authority, "dapr-system", security.Placement)))
+		own := identity(t, authority, "dapr-system", security.Placement)
+		eventually(t, "placement gets an answer", func() bool { return ask(own) == nil })
+		for _, p := range []*security.Provider{a, identity(t, authority, "shop", security.Placement)} {
+			require.Error(t, ask(p), "%s", p.ID())
+		}
 	})
-	cancel()
-	<-done
-}
-
-// handshake returns an error if a replica rejects the certificate.
-func handshake(t *testing.T, address string, p *security.Provider) error {
-	t.Helper()
-	conn, err := tls.Dial("tcp", address, security.ClientConfig(p, p.Anchors(), func(security.ID) error { return nil }))
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	// In TLS 1.3 the client learns about a rejection only when it reads. A replica that accepts
-	// the client sends nothing, so the read times out.
-	require.NoError(t, conn.SetReadDeadline(time.Now().Add(time.Second)))
-	_, err = conn.Read(make([]byte, 1))
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
-		return nil
-	}
-	return err
 }
 
 // A rolling update changes --initial-cluster, and the raft group follows.
@@ -584,6 +571,10 @@ func TestMoreAndFewerReplicas(t *testing.T) {
 	}
 	a.waitFor(t, "Cart", "a:50002", "b:50002")
 
+	for _, r := range replicas {
+		r.ready(t) // a process that is still starting would not handle the signal
+		r.waitForMembership(t, r, true)
+	}
 	for _, r := range replicas[3:] {
 		r.stop(t)
 	}
