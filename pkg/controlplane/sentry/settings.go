@@ -51,7 +51,8 @@ func settingsFromCluster(c *cluster, namespace, name string) settingsSource {
 	return func(ctx context.Context) (settings, error) {
 		conf, err := c.configuration(ctx, namespace, name)
 		if first && apierrors.IsNotFound(err) {
-			_ = wait.PollUntilContextTimeout(ctx, configurationRetry, configurationWait, false, func(ctx context.Context) (bool, error) {
+			_ = wait.PollUntilContextTimeout(ctx, configurationRetry, configurationWait, false, func(context.Context) (bool, error) {
+				// The end of the wait must not interrupt a request: its error would end sentry.
 				conf, err = c.configuration(ctx, namespace, name)
 				return !apierrors.IsNotFound(err), nil
 			}) // err says more than the time-out
