@@ -3,6 +3,7 @@ package sentry
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	authv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +21,8 @@ type cluster struct {
 	pods           kubeapi.Objects[corev1.Pod]
 	tokenReviews   kubeapi.Objects[authv1.TokenReview]
 	configurations kubeapi.Objects[json.RawMessage]
+	// interval is how often sentry reloads its key material and its Configuration.
+	interval time.Duration
 }
 
 // connect connects to the cluster of this pod, or to that of the kubeconfig file if the
@@ -48,6 +51,7 @@ func newCluster(config *rest.Config) (*cluster, error) {
 		pods:           kubeapi.Of[corev1.Pod](c, "", "v1", "pods"),
 		tokenReviews:   kubeapi.Of[authv1.TokenReview](c, "authentication.k8s.io", "v1", "tokenreviews"),
 		configurations: kubeapi.Of[json.RawMessage](c, resource.Group, "v1alpha1", "configurations"),
+		interval:       clusterInterval,
 	}, nil
 }
 

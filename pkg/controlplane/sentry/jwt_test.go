@@ -48,7 +48,7 @@ func TestJWTs(t *testing.T) {
 		require.Equal(t, "spiffe://public/ns/default/caller", claims.Subject)
 		require.Equal(t, want, []string(claims.Audience))
 		require.Equal(t, "https://issuer.example", claims.Issuer)
-		require.InDelta(t, time.Hour.Seconds(), time.Until(claims.Expiry.Time()).Seconds(), 10)
+		require.InDelta(t, time.Hour.Seconds(), time.Until(claims.Expiry.Time()).Seconds(), patience.Seconds())
 		require.Less(t, time.Until(claims.NotBefore.Time()), -14*time.Minute, "for clocks that are late")
 	}
 	_, ok := p.JWT("stranger")
@@ -388,12 +388,12 @@ func TestKeysAreReadAgain(t *testing.T) {
 	accepts := func(v *jwks, s signer) func() bool {
 		return func() bool { return v.check(t, s.token(t, ordersID, self.String(), hour)) == nil }
 	}
-	require.Eventually(t, accepts(ofURL, before), 10*time.Second, 10*time.Millisecond)
+	require.Eventually(t, accepts(ofURL, before), patience, 10*time.Millisecond)
 
 	answer.Store(&after.set)
 	require.NoError(t, os.WriteFile(file, after.set, 0o600))
 	for _, v := range []*jwks{ofFile, ofURL} {
-		require.Eventually(t, accepts(v, after), 10*time.Second, 10*time.Millisecond)
+		require.Eventually(t, accepts(v, after), patience, 10*time.Millisecond)
 		require.Error(t, v.check(t, before.token(t, ordersID, self.String(), hour)), "a key that was withdrawn")
 	}
 

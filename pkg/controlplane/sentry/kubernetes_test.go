@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -155,6 +156,7 @@ func TestSecretOverridesConfigMap(t *testing.T) {
 // Running sidecars trust only the old key material.
 func TestDeletedKeyMaterialIsRestored(t *testing.T) {
 	c := startCluster(t, emptyBundle()...)
+	c.interval = 50 * time.Millisecond
 	c.start(t).ready()
 	old, _ := c.bundle(t)
 	require.NotEmpty(t, old.Key)
@@ -205,10 +207,9 @@ func TestMissingRightsAreNamed(t *testing.T) {
 	r.address()
 	require.Eventually(t, func() bool {
 		_, text := r.get(`healthz server is listening on ([\d.:]+)`, "/healthz")
-		return len(text) > 60
+		return strings.Contains(text, "write Secret dapr-trust-bundle: ")
 	}, patience, 10*time.Millisecond)
 	_, text := r.get(`healthz server is listening on ([\d.:]+)`, "/healthz")
-	require.Contains(t, text, "write Secret dapr-trust-bundle: ")
 	require.Contains(t, text, "the chart's role grants it")
 }
 

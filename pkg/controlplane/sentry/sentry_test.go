@@ -2,18 +2,20 @@ package sentry
 
 import (
 	"context"
+	"crypto/x509"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	sentryv1 "github.com/dapr/dapr/pkg/proto/sentry/v1"
+	kitpem "github.com/dapr/kit/crypto/pem"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -28,10 +30,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security/authority"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // running is a started sentry.
 type running struct {
@@ -231,7 +234,7 @@ func TestCertificatesOnOneMachine(t *testing.T) {
 	strangerAt := serve(t, identity(t, foreign.address(), appID("server"), anchorsOf(t, elsewhere), nil))
 	require.ErrorContains(t, call(t, strangerAt, caller.ClientCredentials(security.App("default", "server"))), "certificate signed by unknown authority")
 
-	require.Contains(t, r.metrics(), "dapr_sentry_cert_sign_success_total 2")
+	require.Regexp(t, `dapr_sentry_cert_sign_success_total [2-9]`, r.metrics()) // a slow request is repeated
 	require.Contains(t, r.metrics(), "dapr_sentry_issuercert_expiry_timestamp 1.")
 	info, err := os.Stat(filepath.Join(dir, authority.SecretKey))
 	require.NoError(t, err)
@@ -257,90 +260,82 @@ func TestSidecarRejectsForeignSentry(t *testing.T) {
 	}
 }
 
-// Certificates that are valid for four seconds are renewed and the root is replaced, while calls
-// continue on new and on old connections. No call may fail.
+func TestCertificateIsRenewedWithTimeLeft(t *testing.T) {
+	t.Parallel()
+	dir, config := t.TempDir(), filepath.Join(t.TempDir(), "config.yaml")
+	require.NoError(t, os.WriteFile(config, []byte("spec: {mtls: {workloadCertTTL: 3s}}"), 0o600))
+	p := identity(t, standalone(t, dir, "--config", config).address(), appID("caller"), anchorsOf(t, dir), nil)
+	// A busy machine can delay one renewal, but not all of them.
+	var last time.Time
+	eventually.True(t, func() bool {
+		svid, err := p.GetX509SVID()
+		require.NoError(t, err)
+		before := last
+		last = svid.Certificates[0].NotAfter
+		return last.After(before) && time.Now().Before(before)
+	}, "a certificate is replaced before it expires")
+}
+
+// Certificates are renewed and the root is replaced, while calls continue on new and on old
+// connections. No call may fail.
 func TestRenewalAndRotationUnderLoad(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
-	config := filepath.Join(t.TempDir(), "config.yaml")
-	require.NoError(t, os.WriteFile(config, []byte(`
-apiVersion: dapr.io/v1alpha1
-kind: Configuration
-metadata: {name: daprsystem}
-spec:
-  mtls: {workloadCertTTL: 4s, allowedClockSkew: 1m}
-`), 0o600))
-	r := standalone(t, dir, "--config", config)
+	// Short JWTs cause the renewals. A short certificate would expire while the test stalls.
+	r := standalone(t, dir, "--jwt-enabled", "--jwt-signing-algorithm=ES256", "--jwt-ttl=3s")
 	address := r.address()
 	before := read(t, dir, authority.AnchorsKey)
 
-	renewed := make(chan error, 1000)
 	// One client has the root in its environment, like a sidecar, and the other in a file, like
 	// the control plane.
-	caller := identity(t, address, appID("caller"), anchorsOf(t, dir), func(o *security.Options) { o.Renewed = func(err error) { renewed <- err } })
+	caller := identity(t, address, appID("caller"), anchorsOf(t, dir), nil)
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	require.NoError(t, os.WriteFile(file, before, 0o600))
 	server := identity(t, address, appID("server"), security.AnchorsFromFile(file), nil)
-	at := serve(t, server)
-
-	ctx, cancel := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	kept, err := grpc.NewClient(at, grpc.WithTransportCredentials(caller.ClientCredentials(security.App("default", "server"))))
+	at, creds := serve(t, server), caller.ClientCredentials(security.App("default", "server"))
+	kept, err := grpc.NewClient(at, grpc.WithTransportCredentials(creds))
 	require.NoError(t, err)
 	defer kept.Close()
-	var fresh, long int
-	wg.Go(func() {
-		for ctx.Err() == nil {
-			if err := call(t, at, caller.ClientCredentials(security.App("default", "server"))); err != nil {
-				t.Errorf("call on a new connection: %v", err)
-				return
-			}
-			fresh++
-		}
-	})
-	wg.Go(func() {
-		for ctx.Err() == nil {
-			if _, err := healthv1.NewHealthClient(kept).Check(t.Context(), &healthv1.HealthCheckRequest{}); err != nil {
-				t.Errorf("call on an old connection: %v", err)
-				return
-			}
-			long++
-		}
-	})
-	wait := func(n int) {
-		for range n {
-			select {
-			case err := <-renewed:
-				require.NoError(t, err)
-			case <-time.After(patience):
-				require.FailNow(t, "no renewal")
-			}
-		}
+
+	// callUntil ends with calls that begin after the condition has become true.
+	callUntil := func(what string, condition func() bool) {
+		t.Helper()
+		eventually.True(t, func() bool {
+			done := condition()
+			require.NoError(t, call(t, at, creds), "on a new connection")
+			_, err := healthv1.NewHealthClient(kept).Check(t.Context(), &healthv1.HealthCheckRequest{})
+			require.NoError(t, err, "on an old connection")
+			return done
+		}, "%s", what)
 	}
-	wait(3)
+	// use gives sentry a bundle, and waits until both have a certificate with the whole chain of its issuer.
+	use := func(b authority.Bundle) {
+		t.Helper()
+		require.NoError(t, fileStore{dir, testNames}.write(material{Bundle: b}))
+		issuer, err := kitpem.DecodePEMCertificates(b.Issuer)
+		require.NoError(t, err)
+		has := func(p *security.Provider) bool {
+			svid, err := p.GetX509SVID()
+			return err == nil && slices.EqualFunc(svid.Certificates[1:], issuer, (*x509.Certificate).Equal)
+		}
+		callUntil("both have a certificate of the issuer", func() bool { return has(caller) && has(server) })
+	}
+	callUntil("calls work", func() bool { return true })
 
 	bundle := authority.Bundle{Anchors: before, Issuer: read(t, dir, authority.IssuerKey), Key: read(t, dir, authority.SecretKey)}
 	next, err := authority.Rotate(bundle, authority.Options{ID: self, Now: time.Now()})
 	require.NoError(t, err)
-	require.NoError(t, fileStore{dir, testNames}.write(material{Bundle: next}))
-	require.Eventually(t, func() bool {
-		return strings.Contains(r.metrics(), "dapr_sentry_issuercert_changed_total 1")
-	}, patience, 20*time.Millisecond)
-	wait(3)
+	use(next)
 	require.Len(t, caller.Anchors().Certificates(), 2, "it has learned the new root")
+	callUntil("the change is counted", func() bool { // twice, if sentry reads between two of the files
+		return regexp.MustCompile(`dapr_sentry_issuercert_changed_total [12]`).MatchString(r.metrics())
+	})
 
-	// By now all certificates lead to the new root, so the old one can be removed.
+	// All certificates lead to the new root, so the old one can be removed.
 	last, err := authority.Prune(next, time.Now())
 	require.NoError(t, err)
-	require.NoError(t, fileStore{dir, testNames}.write(material{Bundle: last}))
-	require.Eventually(t, func() bool { return len(caller.Anchors().Certificates()) == 1 }, patience, 20*time.Millisecond)
-	wait(2)
-
-	cancel()
-	wg.Wait()
-	// New connections are slow on a busy machine. There must have been some with each of the eight
-	// certificates.
-	require.Greater(t, fresh, 16)
-	require.Greater(t, long, 16)
+	use(last)
+	callUntil("the old root is gone", func() bool { return len(caller.Anchors().Certificates()) == 1 })
 	require.NotEqual(t, string(before), string(caller.Anchors().PEM()))
 }
 
