@@ -34,6 +34,11 @@ const webhookPart = "webhook configuration"
 
 // Main runs the injector; see service.Run.
 func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, stderr io.Writer) error {
+	return serve(ctx, args, env, stdout, stderr, func() { time.Sleep(stopDelay) })
+}
+
+// serve is Main. After the request to stop, the webhook answers until linger returns.
+func serve(ctx context.Context, args []string, env service.LookupEnv, stdout, stderr io.Writer, linger func()) error {
 	return service.Run(ctx, service.Options{
 		Name: "injector", About: "The injector adds the sidecar to pods.",
 		Args: args, Env: env, Stdout: stdout, Stderr: stderr,
@@ -52,13 +57,13 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 			if err != nil {
 				return service.Usagef("%v", err)
 			}
-			return run(ctx, p, o, config, *address, *port)
+			return run(ctx, p, o, config, *address, *port, linger)
 		}
 	})
 }
 
 // run starts all parts of the injector. The first error stops them all.
-func run(ctx context.Context, p *service.Process, o *options, config *rest.Config, address string, port int) error {
+func run(ctx context.Context, p *service.Process, o *options, config *rest.Config, address string, port int, linger func()) error {
 	cluster, err := newCluster(config, o.settings.Namespace)
 	if err != nil {
 		return err
@@ -95,7 +100,10 @@ func run(ctx context.Context, p *service.Process, o *options, config *rest.Confi
 	g.Go(func() error {
 		serving, end := context.WithCancel(context.WithoutCancel(ctx))
 		defer end()
-		defer context.AfterFunc(ctx, func() { time.AfterFunc(stopDelay, end) })()
+		defer context.AfterFunc(ctx, func() {
+			linger()
+			end()
+		})()
 		return service.ServeHTTPS(serving, l, mux, serverConfig)
 	})
 	p.Log.Info(fmt.Sprintf("the webhook is listening on %s", l.Addr()))

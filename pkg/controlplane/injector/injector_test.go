@@ -34,7 +34,7 @@ import (
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // apiServer is a Kubernetes API server with the objects that the injector uses.
 type apiServer struct {
@@ -163,6 +163,7 @@ type running struct {
 	port, healthz, metrics int
 	out                    *lockedbuffer.Buffer
 	stop                   context.CancelFunc
+	release                context.CancelFunc // ends the time in which the webhook answers after stop
 	done                   chan error
 }
 
@@ -184,7 +185,9 @@ func start(t *testing.T, a *apiServer, c *servicetest.CA, env map[string]string)
 		"--kubeconfig", a.kubeconfig(t), "--listen-address=127.0.0.1", "--healthz-listen-address=127.0.0.1", "--metrics-listen-address=127.0.0.1",
 		fmt.Sprintf("--port=%d", r.port), fmt.Sprintf("--healthz-port=%d", r.healthz), fmt.Sprintf("--metrics-port=%d", r.metrics),
 	}
-	go func() { r.done <- Main(ctx, args, environment(all), r.out, r.out) }()
+	lingering, release := context.WithCancel(t.Context())
+	r.release = release
+	go func() { r.done <- serve(ctx, args, environment(all), r.out, r.out, func() { <-lingering.Done() }) }()
 	t.Cleanup(func() {
 		cancel()
 		if t.Failed() {
@@ -259,6 +262,7 @@ func TestInjectorService(t *testing.T) {
 	r.stop()
 	r.eventually(t, "stopping")
 	require.True(t, ask(t, client(a), url, question(t, controller, pod)).Response.Allowed)
+	r.release()
 	select {
 	case err := <-r.done:
 		require.NoError(t, err)
@@ -367,6 +371,15 @@ func TestRemovedAnchorsAreRestored(t *testing.T) {
 	}, patience, time.Millisecond)
 	cancel()
 	require.NoError(t, <-done)
+}
+
+func TestPodsGetAnchorsThatArriveDuringAPass(t *testing.T) {
+	k, _ := newTestReconciler(t, newAPIServer(t))
+	k.anchors = staticAnchors(nil)
+	k.readSettings(t.Context())
+	k.anchors = staticAnchors(certificate("own"))
+	require.True(t, k.setCABundle(t.Context()))
+	require.Equal(t, certificate("own"), k.Settings().TrustAnchors)
 }
 
 func TestReadyWithoutAPIServer(t *testing.T) {

@@ -56,7 +56,11 @@ func newReconciler(p *service.Process, c *cluster, a anchors, s inject.Settings)
 }
 
 // Settings returns the current settings.
-func (r *reconciler) Settings() inject.Settings { return *r.settings.Load() }
+func (r *reconciler) Settings() inject.Settings {
+	s := *r.settings.Load()
+	s.TrustAnchors = string(r.anchors.PEM()) // they can arrive in the middle of the pass that makes the injector ready
+	return s
+}
 
 func (r *reconciler) run(ctx context.Context) error {
 	for {
@@ -78,8 +82,7 @@ func (r *reconciler) run(ctx context.Context) error {
 // readSettings updates the settings from the cluster. A setting that cannot be read
 // keeps its value.
 func (r *reconciler) readSettings(ctx context.Context) {
-	s := r.Settings()
-	s.TrustAnchors = string(r.anchors.PEM())
+	s := *r.settings.Load()
 	mtls, err := r.cluster.mtls(ctx)
 	r.logError(ctx, "read Configuration "+systemConfiguration, err)
 	if err == nil {
