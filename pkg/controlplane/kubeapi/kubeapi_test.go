@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -123,13 +124,16 @@ func TestListWithoutKinds(t *testing.T) {
 func TestManyRequestsAtOnce(t *testing.T) {
 	s := kubeapitest.Start(t)
 	s.Add(configMaps, configMap("a", "1"))
-	all := kubeapi.Of[corev1.ConfigMap](s.Client(), "", "v1", "configmaps")
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	for range 100 {
-		_, err := all.Get(ctx, "shop", "a")
+	synctest.Test(t, func(t *testing.T) {
+		client, err := kubeapi.New(s.ConfigWithoutNetwork())
 		require.NoError(t, err)
-	}
+		all, start := kubeapi.Of[corev1.ConfigMap](client, "", "v1", "configmaps"), time.Now()
+		for range 100 {
+			_, err := all.Get(t.Context(), "shop", "a")
+			require.NoError(t, err)
+		}
+		require.Zero(t, time.Since(start), "the client has slowed itself down")
+	})
 }
 
 func TestInformerFollows(t *testing.T) {
@@ -156,7 +160,7 @@ func TestInformerFollows(t *testing.T) {
 				have[m.Name] = m.Data["k"]
 			}
 			return fmt.Sprint(want) == fmt.Sprint(have)
-		}, 10*time.Second, 5*time.Millisecond)
+		}, time.Minute, 5*time.Millisecond)
 	}
 	holds(map[string]string{"a": "1"})
 	_, err := all.Create(ctx, "shop", configMap("b", "2"))

@@ -64,6 +64,24 @@ func Start(t testing.TB) *Server {
 // Config returns how to reach the server.
 func (s *Server) Config() *rest.Config { return &rest.Config{Host: s.http.URL} }
 
+// ConfigWithoutNetwork is Config for a bubble of testing/synctest. It does not support watches.
+// Start the server outside of the bubble.
+func (s *Server) ConfigWithoutNetwork() *rest.Config {
+	return &rest.Config{Host: s.http.URL, Transport: direct{s}}
+}
+
+// direct calls a handler in the goroutine of the client.
+type direct struct{ http.Handler }
+
+func (d direct) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	d.ServeHTTP(w, r)
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	return w.Result(), nil
+}
+
 // Client returns a client of the server.
 func (s *Server) Client() *kubeapi.Client {
 	s.t.Helper()
