@@ -67,7 +67,10 @@ func (c *cluster) configuration(ctx context.Context, namespace, name string) (*r
 	)
 	all := kubeapi.Of[json.RawMessage](c.client, resource.Group, versions[configurations], configurations)
 	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, configurationWait, true, func(ctx context.Context) (bool, error) {
-		data, err = all.Get(ctx, namespace, name)
+		last := err
+		if data, err = all.Get(ctx, namespace, name); err != nil && last != nil && ctx.Err() != nil {
+			err = last // the end of the wait has interrupted this request
+		}
 		return !apierrors.IsNotFound(err), nil
 	}) // err says more than the time-out
 	if err != nil {

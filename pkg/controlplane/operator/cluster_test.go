@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -30,8 +29,18 @@ func TestWaitsForConfiguration(t *testing.T) {
 	require.Equal(t, "sentry:443", read.Spec.MTLS.SentryAddress)
 	require.True(t, looked.Load())
 
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	// The wait ends in the middle of the second request.
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	looked.Store(false)
+	c.api.Answer(http.MethodGet, path+"/other", func(w http.ResponseWriter, r *http.Request) {
+		if !looked.Swap(true) {
+			kubeapitest.Refuse(http.StatusNotFound, "NotFound", `"other" not found`)(w, r)
+			return
+		}
+		cancel()
+		<-r.Context().Done()
+	})
 	_, err = c.configuration(ctx, "dapr-system", "other")
 	require.ErrorContains(t, err, `read Configuration dapr-system/other: `)
 	require.ErrorContains(t, err, `"other" not found`)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -57,29 +58,30 @@ func TestOneReplicaLeadsAtATime(t *testing.T) {
 
 func TestLostLeaderIsReplaced(t *testing.T) {
 	c := startCluster(t)
-	gone := newLease(c, "gone", 2*time.Second)
+	gone := newLease(c, "gone", time.Second)
 	ours, err := gone.try(t.Context())
 	require.NoError(t, err)
 	require.True(t, ours)
 	start := time.Now()
-	require.NoError(t, newLease(c, "next", 2*time.Second).hold(t.Context(), func(context.Context) error { return nil }))
-	require.GreaterOrEqual(t, time.Since(start), 2*time.Second, "the first may still be at work")
+	require.NoError(t, newLease(c, "next", time.Hour).hold(t.Context(), func(context.Context) error { return nil }))
+	require.GreaterOrEqual(t, time.Since(start), time.Second, "the first may still be at work")
 }
 
 func TestLeaderStopsWhenItCannotRenew(t *testing.T) {
-	c := startCluster(t)
-	l := newLease(c, "a", 6*time.Second)
-	start := time.Now()
-	var ended time.Duration
-	err := l.hold(t.Context(), func(ctx context.Context) error {
-		start = time.Now()
-		c.api.Answer(http.MethodGet, leasePath, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-		<-ctx.Done()
-		ended = time.Since(start)
-		return context.Cause(ctx)
+	api := kubeapitest.Start(t)
+	synctest.Test(t, func(t *testing.T) {
+		c, err := connect(api.ConfigWithoutNetwork(), "")
+		require.NoError(t, err)
+		l := &lease{leases: c.leases, namespace: "dapr-system", self: "a", log: telemetry.Discard(), times: operatorLease}
+		start := time.Now()
+		err = l.hold(t.Context(), func(ctx context.Context) error {
+			api.Answer(http.MethodGet, leasePath, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+			<-ctx.Done()
+			return context.Cause(ctx)
+		})
+		require.ErrorIs(t, err, errLeaseLost)
+		require.Less(t, time.Since(start), operatorLease.duration, "another may lead from then on")
 	})
-	require.ErrorIs(t, err, errLeaseLost)
-	require.Less(t, ended, 6*time.Second, "another may lead from then on")
 }
 
 func TestLostLeaseEndsWork(t *testing.T) {

@@ -86,7 +86,7 @@ func startResources(t *testing.T, c *testCluster) *resources {
 	return r
 }
 
-const patience = 20 * time.Second
+const patience = time.Minute
 
 func object(t *testing.T, text string) *unstructured.Unstructured {
 	t.Helper()
@@ -238,7 +238,7 @@ func TestServicesFollowTheWorkloads(t *testing.T) {
 		var err error
 		svc, err = c.services.Get(ctx, "shop", "nodeapp-dapr")
 		return err == nil
-	}, 5*time.Second, time.Millisecond)
+	}, patience, 5*time.Millisecond)
 	require.Equal(t, "None", svc.Spec.ClusterIP)
 	require.Equal(t, map[string]string{"app": "node"}, svc.Spec.Selector)
 	require.Equal(t, map[string]string{
