@@ -2,8 +2,8 @@ package etcdmember_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -22,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestParsePeers(t *testing.T) {
@@ -91,18 +93,14 @@ func TestTheFileShrinksAfterDeletions(t *testing.T) {
 func TestMembersDefragmentInTurn(t *testing.T) {
 	t.Parallel()
 	peers := []etcdmember.Peer{{Name: "a"}, {Name: "b"}}
-	var reserved []net.Listener
 	for i := range peers {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		peers[i].URL, reserved = "http://"+l.Addr().String(), append(reserved, l)
+		peers[i].URL = "http://127.0.0.1:" + servers.FreePort(t)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	configs, members := make([]etcdmember.Config, 2), make([]atomic.Pointer[etcdmember.Member], 2)
 	for i, peer := range peers {
 		configs[i] = etcdmember.Config{Name: peer.Name, Folder: t.TempDir(), Peers: peers, Quota: 4 << 20, DefragThreshold: 1 << 20}
-		reserved[i].Close()
 		running.Go(func() {
 			assert.NoError(t, etcdmember.Run(ctx, configs[i], func(ctx context.Context, m *etcdmember.Member) error {
 				members[i].Store(m)
@@ -125,7 +123,8 @@ func TestMembersDefragmentInTurn(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	until(func() (any, error) {
-		return etcdserverpb.NewLeaseClient(conn).LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{ID: 1, TTL: 600})
+		_, _ = etcdserverpb.NewLeaseClient(conn).LeaseGrant(ctx, &etcdserverpb.LeaseGrantRequest{ID: 1, TTL: 600}) // it may work despite a time-out
+		return a.Client.KeepAliveOnce(ctx, 1)
 	})
 	for i := range 5 {
 		until(func() (any, error) { return a.Client.Put(ctx, "k"+strconv.Itoa(i), strings.Repeat("x", 1<<20)) })
@@ -135,6 +134,9 @@ func TestMembersDefragmentInTurn(t *testing.T) {
 	eventually.True(t, func() bool { return a.Full() == "" && b.Full() == "" }, "both have compacted")
 	require.Greater(t, min(fileSize(configs[0]), fileSize(configs[1])), int64(4<<20))
 
-	until(func() (any, error) { return a.Client.Revoke(ctx, 1) })
+	eventually.True(t, func() bool {
+		_, err := a.Client.Revoke(ctx, 1)
+		return err == nil || errors.Is(err, rpctypes.ErrLeaseNotFound) // after an attempt that timed out
+	}, "the turn is free")
 	eventually.True(t, func() bool { return max(fileSize(configs[0]), fileSize(configs[1])) < 1<<20 }, "both files are small")
 }

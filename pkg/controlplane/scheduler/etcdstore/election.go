@@ -63,6 +63,8 @@ type Member interface {
 type session struct {
 	client *clientv3.Client
 	member Member // nil for an etcd of the user
+	// sharedTTL is the time of the lease if another scheduler could take over.
+	sharedTTL time.Duration
 
 	lease   clientv3.LeaseID
 	ttl     time.Duration
@@ -82,7 +84,7 @@ type session struct {
 // until lead returns, which ends the term. So a batch whose result is unknown cannot arrive in a later term.
 func (s *Store) Campaign(ctx context.Context, client *clientv3.Client, member Member, lead func(context.Context) error) error {
 	for last := ""; ; {
-		session := &session{client: client, member: member, key: s.prefix + candidateKeys + s.self.ID}
+		session := &session{client: client, member: member, sharedTTL: s.lease, key: s.prefix + candidateKeys + s.self.ID}
 		err := s.enter(ctx, session)
 		if err == nil {
 			last = ""
@@ -150,7 +152,7 @@ func (s *Store) enter(ctx context.Context, session *session) error {
 		return err
 	}
 	if !answer.Succeeded {
-		return fmt.Errorf("a scheduler with the id %q runs, or ran %v ago; give each scheduler its own --id", s.self.ID, leaseTime)
+		return fmt.Errorf("a scheduler with the id %q runs, or ran %v ago; give each scheduler its own --id", s.self.ID, s.lease)
 	}
 	session.created = answer.Header.Revision
 	return nil
@@ -165,7 +167,7 @@ func (s *session) wantedTTL() time.Duration {
 	if s.member != nil && s.member.Alone() {
 		return soleLeaseTime
 	}
-	return leaseTime
+	return s.sharedTTL
 }
 
 func (s *Store) announce(session *session, full string) clientv3.Op {

@@ -67,6 +67,7 @@ type Store struct {
 	self    Candidate
 	options Options
 	leading atomic.Pointer[session]
+	lease   time.Duration // leaseTime, except in tests
 }
 
 // New returns the store of one scheduler. All its keys in etcd begin with prefix.
@@ -81,7 +82,7 @@ func New(prefix string, self Candidate, o Options) *Store {
 	if o.Candidates == nil {
 		o.Candidates = func([]Candidate) {}
 	}
-	return &Store{prefix: prefix, self: self, options: o}
+	return &Store{prefix: prefix, self: self, options: o, lease: leaseTime}
 }
 
 // Load implements scheduler.Store. The pages need no common revision, because nobody but the leader writes.

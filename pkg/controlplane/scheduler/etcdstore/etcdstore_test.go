@@ -91,6 +91,7 @@ func stand(t *testing.T, id string, client *clientv3.Client, member etcdstore.Me
 		Follow: func(leader etcdstore.Candidate) { c.follows <- leader },
 		Wait:   func(reason error) { c.waits.Store(reason.Error()) },
 	})
+	c.SetLeaseTime(30 * time.Second) // a stall of the test must not end a term
 	c.stop = background(t, func(ctx context.Context) error {
 		return c.Campaign(ctx, client, member, func(context.Context) error {
 			c.leads <- struct{}{}
