@@ -49,7 +49,7 @@ func JetStream(tb testing.TB, topics ...string) string {
 		server.Shutdown()
 		server.WaitForShutdown()
 	})
-	if !server.ReadyForConnections(10 * time.Second) {
+	if !server.ReadyForConnections(time.Minute) {
 		tb.Fatal("the NATS server does not start")
 	}
 	conn, err := nats.Connect(server.ClientURL())

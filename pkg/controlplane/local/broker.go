@@ -53,7 +53,7 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 	storage := natsserver.JetStreamConfig{StoreDir: folder, MaxStore: 2 * maxBytes}
 	server, err := natsserver.NewServer(&natsserver.Options{
 		ServerName: "dapr", Host: "127.0.0.1", Port: cmp.Or(port, natsserver.RANDOM_PORT),
-		CustomClientAuthentication: signers{key, own}, AlwaysEnableNonce: true,
+		CustomClientAuthentication: signers{key, own}, AlwaysEnableNonce: true, AuthTimeout: brokerTimeout.Seconds(),
 		MaxPayload: maxMessage, MaxControlLine: 4096,
 		// A message is written to its file before it is acknowledged, so it outlives
 		// this process. After a power failure, the messages of the last seconds may be
@@ -142,7 +142,7 @@ func (b *broker) manage(ctx context.Context, f func(context.Context, jetstream.J
 	if err != nil {
 		return err
 	}
-	conn, err := nats.Connect("", nats.InProcessServer(b.server), nats.Nkey(public, b.own.Sign))
+	conn, err := nats.Connect("", nats.InProcessServer(b.server), nats.Nkey(public, b.own.Sign), nats.Timeout(brokerTimeout))
 	if err != nil {
 		return err
 	}

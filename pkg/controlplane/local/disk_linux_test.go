@@ -7,11 +7,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // smallDisk returns a folder with room for 2 MB, and a function that makes more room.
@@ -36,20 +37,29 @@ func TestBrokerOnAFullDisk(t *testing.T) {
 	b, err := startBroker(t.Context(), folder, 0, key, slog.New(slog.DiscardHandler))
 	require.NoError(t, err, "it must start although the messages of a week may need more room")
 	defer b.close()
-	conn, err := nats.Connect(b.address(), signed)
+	conn, err := dial(b, signed)
 	require.NoError(t, err)
 	defer conn.Close()
-	js, err := conn.JetStream()
+	js, err := conn.JetStream(nats.MaxWait(patience))
 	require.NoError(t, err)
 	events, err := js.PullSubscribe("a", "app", nats.BindStream(streamName))
 	require.NoError(t, err)
 
+	// The broker does not answer to the message that it cannot store.
 	published := 0
-	for {
-		if _, err := js.Publish("a", []byte(large), nats.AckWait(time.Second)); err != nil {
-			break
-		}
-		published++
+	for full := false; !full; {
+		ack, err := js.PublishAsync("a", []byte(large))
+		require.NoError(t, err)
+		eventually.True(t, func() bool {
+			select {
+			case <-ack.Ok():
+				published++
+				return true
+			default:
+				full = b.server.Healthz(nil).Error != ""
+				return full
+			}
+		}, "the message is stored, or the disk is full")
 	}
 	require.Positive(t, published)
 	grow()

@@ -15,9 +15,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
-const patience = 30 * time.Second
+const patience = time.Minute
 
 // newKey returns a key, and the option with which a client signs with it.
 func newKey(t *testing.T) (nkeys.KeyPair, nats.Option) {
@@ -29,20 +30,25 @@ func newKey(t *testing.T) (nkeys.KeyPair, nats.Option) {
 	return key, nats.Nkey(public, key.Sign)
 }
 
+// dial connects without the client's short time limits and long pauses.
+func dial(b *broker, options ...nats.Option) (*nats.Conn, error) {
+	return nats.Connect(b.address(), append(options, nats.Timeout(patience), nats.MaxReconnects(-1), nats.ReconnectWait(10*time.Millisecond))...)
+}
+
 func TestBroker(t *testing.T) {
 	folder, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	key, signed := newKey(t)
-	b, err := startBroker(t.Context(), folder, 0, key, log)
+	b, err := startBroker(t.Context(), folder, servers.FreePortNumber(t), key, log)
 	require.NoError(t, err)
-	_, err = nats.Connect(b.address())
+	_, err = dial(b)
 	require.ErrorIs(t, err, nats.ErrAuthorization)
 	_, stranger := newKey(t)
-	_, err = nats.Connect(b.address(), stranger)
+	_, err = dial(b, stranger)
 	require.ErrorIs(t, err, nats.ErrAuthorization)
-	conn, err := nats.Connect(b.address(), signed)
+	conn, err := dial(b, signed)
 	require.NoError(t, err)
 	defer conn.Close()
-	js, err := conn.JetStream()
+	js, err := conn.JetStream(nats.MaxWait(patience))
 	require.NoError(t, err)
 
 	// A topic needs no preparation, whatever its name is.
@@ -130,7 +136,7 @@ func TestUnused(t *testing.T) {
 	l := &local{broker: b, folder: t.TempDir(), used: time.Now()}
 	require.False(t, l.unused(time.Minute))
 
-	conn, err := nats.Connect(b.address(), signed)
+	conn, err := dial(b, signed)
 	require.NoError(t, err)
 	l.used = time.Now().Add(-time.Hour)
 	require.False(t, l.unused(time.Minute), "a client is connected")

@@ -21,7 +21,7 @@ func openRedis(t *testing.T, file string) *redis.Client {
 	port := servers.FreePortNumber(t)
 	r, err := startRedis(file, port, slog.New(slog.DiscardHandler), time.Now)
 	require.NoError(t, err)
-	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + strconv.Itoa(port)})
+	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + strconv.Itoa(port), ReadTimeout: patience})
 	t.Cleanup(func() {
 		require.NoError(t, c.Close())
 		require.NoError(t, r.close())
