@@ -24,6 +24,9 @@ const DefaultGrace = 5 * time.Second
 // because it may still save its state through the sidecar.
 const sidecarGrace = time.Second
 
+// KillTimeout is how long a killed process may take to end. On a busy machine, it waits for a processor.
+const KillTimeout = 10 * time.Second
+
 // runMarker is an environment variable of all processes of a run. It identifies processes
 // that have left the process group of the app. The value is the id of the run. If an app
 // is itself "dapr run", the ids of the outer runs come first, separated by slashes.
@@ -151,7 +154,7 @@ func (s *Supervisor) terminate(ctx context.Context, which Part, deadline time.Ti
 // processes may start others meanwhile.
 func (s *Supervisor) killAll() error {
 	var left []int
-	err := Poll(context.Background(), time.Now().Add(2*time.Second), func() (bool, error) {
+	err := Poll(context.Background(), time.Now().Add(KillTimeout), func() (bool, error) {
 		app, err := s.Members(AppPart)
 		if err != nil {
 			return true, err

@@ -439,6 +439,9 @@ func (r *run) end(forced context.Context, request *stopRequest, startErr error) 
 	appFirst := r.app != nil && r.app.Ended()
 	sidecarFirst := !appFirst && r.sidecar != nil && r.sidecar.Ended()
 	endErr := r.supervisor.End(forced)
+	if endErr == nil {
+		r.awaitExitCodes()
+	}
 	r.drain()
 	switch {
 	case request != nil && startErr != nil && r.app == nil:
@@ -472,6 +475,18 @@ func (r *run) tail() printable.Lines {
 		return ""
 	}
 	return printable.Lines(". Its last lines:\n  " + strings.Join(r.lastLines, "\n  "))
+}
+
+// awaitExitCodes waits until the exit codes of both programs, which have ended, are known.
+func (r *run) awaitExitCodes() {
+	for _, p := range []*process.Process{r.app, r.sidecar} {
+		if p != nil {
+			select {
+			case <-p.Done:
+			case <-time.After(process.KillTimeout):
+			}
+		}
+	}
 }
 
 // drain waits for the last output of both programs.
