@@ -4,14 +4,18 @@ package runner
 
 import (
 	"net"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -29,12 +33,14 @@ func TestAnAppIsRunningWhenItListens(t *testing.T) {
 				t.Skip(err)
 			}
 			require.NoError(t, l.Close())
-			o := testOptions(t.TempDir(), "app", "say", "starting", "listen", address, "wait")
+			gate := filepath.Join(t.TempDir(), "gate")
+			o := testOptions(t.TempDir(), "app", "say", "starting", "await", gate, "listen", address, "wait")
 			o.AppPort = port
 			screen, signals, done := begin(o)
+			eventually(t, screen, "== APP == starting")
+			require.Never(t, func() bool { return strings.Contains(screen.String(), running) }, 3*portInterval, 5*time.Millisecond)
+			require.NoError(t, os.WriteFile(gate, nil, 0o600))
 			eventually(t, screen, running)
-			before, _, _ := strings.Cut(screen.String(), running)
-			require.Contains(t, before, "== APP == listening\n")
 			signals <- syscall.SIGINT
 			<-done
 		})
@@ -42,13 +48,20 @@ func TestAnAppIsRunningWhenItListens(t *testing.T) {
 }
 
 func TestAnAppThatListensOnAnotherPort(t *testing.T) {
+	t.Parallel()
 	port, other := servers.FreePortNumber(t), servers.FreePortNumber(t)
 	o := testOptions(t.TempDir(), "app", "listen", "127.0.0.1:"+strconv.Itoa(other), "wait")
 	o.AppPort = port
 	screen, signals, done := begin(o)
 	eventually(t, screen, "warning: The app does not listen on port "+strconv.Itoa(port)+" yet")
 	if runtime.GOOS == "linux" { // elsewhere the ports of a process are not known
-		require.Contains(t, screen.String(), "; it listens on "+strconv.Itoa(other)+". If that is right, use --app-port "+strconv.Itoa(other))
+		// On a busy machine, the warning comes before the app listens. So ask for it again.
+		eventually(t, screen, "== APP == listening")
+		list, err := apps.List(o.Layout)
+		require.NoError(t, err)
+		require.Len(t, list, 1)
+		p := appPort{port: port, option: o.option}
+		require.Contains(t, p.warning(func() []int { return []int{list[0].AppPID} }), "; it listens on "+strconv.Itoa(other)+". If that is right, use --app-port "+strconv.Itoa(other))
 	}
 	require.NotContains(t, screen.String(), running)
 	signals <- syscall.SIGINT

@@ -24,16 +24,21 @@ func TestAFolderThatIsMadeAgainIsStillWatched(t *testing.T) {
 		select {
 		case name := <-changes:
 			return name
-		case <-time.After(20 * time.Second):
-			return "nothing"
+		case <-time.After(patience):
+			require.FailNow(t, "no change")
+			return ""
 		}
 	}
 	require.NoError(t, os.WriteFile(file, nil, 0o600)) // the very first change counts
 	require.Equal(t, file, next())
 	require.NoError(t, os.RemoveAll(folder))
-	require.Equal(t, folder, next())
+	// A stall splits the events of one step into several changes.
+	for name := ""; name != folder; {
+		name = next()
+	}
 	require.NoError(t, os.Mkdir(folder, 0o700))
 	require.Equal(t, folder, next())
-	require.NoError(t, os.WriteFile(file, nil, 0o600))
-	require.Equal(t, file, next())
+	for name := ""; name != file; name = next() {
+		require.NoError(t, os.WriteFile(file, nil, 0o600))
+	}
 }

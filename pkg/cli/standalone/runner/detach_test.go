@@ -24,19 +24,22 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 	for name, tt := range map[string]struct {
 		app    []string
 		change func(*RunOptions)
+		// The time is over when the output has this text and this number of timers has been started.
+		output string
+		timers int
 		reason string
 	}{
-		"wrong port":     {[]string{"wait"}, func(o *RunOptions) { o.AppPort = closed }, noPort},
-		"keeps crashing": {[]string{"crash"}, func(o *RunOptions) { o.AppPort, o.Restart = closed, RestartOnFailure }, noPort},
+		"wrong port":     {[]string{"wait"}, func(o *RunOptions) { o.AppPort = closed }, "", 1, noPort},
+		"keeps crashing": {[]string{"crash"}, func(o *RunOptions) { o.AppPort, o.Restart = closed, RestartOnFailure }, "starts again", 1, noPort},
 		"waits for a change": {
 			nil,
 			func(o *RunOptions) { o.Command, o.Watch = []string{"false"}, []string{t.TempDir()} },
-			"it exits right after its start",
+			"starts again", 1, "it exits right after its start",
 		},
 		"never healthy": {
 			[]string{"listen", fmt.Sprintf("127.0.0.1:%d", open), "wait"},
 			func(o *RunOptions) { o.AppPort, o.EnableAppHealthCheck = open, true },
-			"it does not pass its health check",
+			"", 2, "it does not pass its health check",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -48,9 +51,14 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 
 			var pipe, screen iostreams.Buffer
 			b := NewBackground(&pipe)
-			require.Equal(t, time.Minute, b.timeout)
-			b.timeout = 3 * time.Second
-			begun := time.Now()
+			timers := make(chan *time.Timer, 2)
+			b.survival = time.Hour
+			b.afterFunc = func(d time.Duration, f func()) *time.Timer {
+				assert.Equal(t, time.Minute, d)
+				timer := time.AfterFunc(time.Hour, f)
+				timers <- timer
+				return timer
+			}
 			signals, done := make(chan os.Signal, 1), make(chan struct{})
 			go func() {
 				f := RunFile{Path: "dapr.yaml", Apps: []RunOptions{shop, cart}}
@@ -58,8 +66,13 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 				assert.NoError(t, err)
 				close(done)
 			}()
+			eventually(t, &pipe, tt.output)
+			require.Eventually(t, func() bool { return len(timers) == tt.timers }, patience, 5*time.Millisecond)
+			require.True(t, b.isAwaited())
+			for range tt.timers {
+				require.True(t, (<-timers).Reset(0), "the timer still runs")
+			}
 			eventually(t, &pipe, string(gaveUp))
-			require.GreaterOrEqual(t, time.Since(begun), b.timeout)
 			require.Equal(t, gaveUp, copyStatus(&screen, &pipe))
 			require.Contains(t, screen.String(), "failure: The app shop is not ready after a minute: "+tt.reason+
 				". Nothing was stopped. To see the logs: dapr logs shop. To stop: dapr stop -f dapr.yaml\n")

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -142,6 +143,11 @@ func playApp(args []string) {
 			fmt.Println("listening")
 			go http.Serve(l, nil)
 			args = args[1:]
+		case "await":
+			for _, err := os.Stat(args[0]); err != nil; _, err = os.Stat(args[0]) {
+				time.Sleep(5 * time.Millisecond)
+			}
+			args = args[1:]
 		case "exit":
 			code, _ := strconv.Atoi(args[0])
 			os.Exit(code)
@@ -204,7 +210,10 @@ func testOptions(root, appID string, app ...string) RunOptions {
 		Watchdog: []string{self, roleWatchdog},
 		Env:      os.Environ(),
 		AppID:    appID,
-		Grace:    2 * time.Second,
+		Grace:    2 * time.Minute, // a process that needs longer is killed, which changes its exit code
+	}
+	if appID == "silent" || slices.Contains(app, "deaf") { // these use all of it
+		o.Grace = time.Second
 	}
 	if len(app) > 0 {
 		o.Command = append([]string{self, roleApp}, app...)

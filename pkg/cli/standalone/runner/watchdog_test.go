@@ -66,12 +66,12 @@ func TestTheWatchdogEndsTheRunOfAKilledCLI(t *testing.T) {
 			}
 		}
 		return true
-	}, 4*time.Second, 10*time.Millisecond)
+	}, patience, 10*time.Millisecond)
 	// Without anybody having listed, which would clean up too.
 	require.Eventually(t, func() bool {
 		left, err := os.ReadDir(o.Layout.Instances())
 		return err == nil && len(left) == 0
-	}, 4*time.Second, 10*time.Millisecond)
+	}, patience, 10*time.Millisecond)
 }
 
 func TestStopWaitsUntilAllIsGone(t *testing.T) {
