@@ -38,7 +38,7 @@ func ask(ctx context.Context, l layout.Layout, env []string, flag string) (strin
 	if err := l.CheckOwner(); err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // a busy machine loads a large program slowly
 	defer cancel()
 	cmd := exec.CommandContext(ctx, l.Daprd(), flag)
 	cmd.Env = env
