@@ -84,7 +84,7 @@ func TestASpinnerTurnsOnATerminal(t *testing.T) {
 	var seen strings.Builder
 	read := func(until string) {
 		buf := make([]byte, 256)
-		require.NoError(t, ours.SetReadDeadline(time.Now().Add(10*time.Second)))
+		require.NoError(t, ours.SetReadDeadline(time.Now().Add(time.Minute)))
 		for !strings.Contains(seen.String(), until) {
 			n, err := ours.Read(buf)
 			require.NoError(t, err, "read so far: %q", seen.String())

@@ -145,7 +145,7 @@ func TestClustersThatDoNotAnswer(t *testing.T) {
 	defer encrypted.Close()
 	for name, tt := range map[string]struct{ server, want string }{
 		"nobody listens": {"http://127.0.0.1:" + servers.FreePort(t), "connection refused; check that it is running and that the context is right"},
-		"no such host":   {"https://cluster.invalid", "cannot be found: lookup cluster.invalid"},
+		"no such host":   {"https://cluster..invalid", "cannot be found: lookup cluster..invalid"}, // no name server is asked for such a name
 		"a strange certificate": {
 			encrypted.URL, "has a certificate that the kubeconfig does not trust",
 		},

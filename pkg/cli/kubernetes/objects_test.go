@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -44,11 +45,13 @@ func theCRDs(t *testing.T) []*unstructured.Unstructured {
 // definitions is a cluster that takes CustomResourceDefinitions, says the same
 // condition of each, and has one resource of every kind. The fake of the library
 // does not know what it is to apply something.
-func definitions(t *testing.T, condition map[string]any) *Client {
+// It calls onRequest before each answer.
+func definitions(t *testing.T, condition map[string]any, onRequest func()) *Client {
 	t.Helper()
 	const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"
 	crds := make(map[string]map[string]any)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		onRequest()
 		name, isCRD := strings.CutPrefix(r.URL.Path, path)
 		crd := crds[name]
 		w.Header().Set("Content-Type", "application/json")
@@ -86,7 +89,7 @@ func definitions(t *testing.T, condition map[string]any) *Client {
 var established = map[string]any{"type": "Established", "status": "True"}
 
 func TestDefinitions(t *testing.T) {
-	c, crds := definitions(t, established), theCRDs(t)
+	c, crds := definitions(t, established, func() {}), theCRDs(t)
 	plan, err := c.PlanCRDs(t.Context(), crds)
 	require.NoError(t, err)
 	require.Equal(t, CRDChange{Name: "components.dapr.io", Versions: []string{"v1alpha1"}, Action: Create}, plan[0])
@@ -119,9 +122,14 @@ func TestDefinitions(t *testing.T) {
 
 func TestUnservedDefinition(t *testing.T) {
 	t.Parallel()
-	c := definitions(t, map[string]any{"type": "NamesAccepted", "status": "False", "message": `"Component" is already in use`})
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // enough for a slow machine to apply it
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	var requests atomic.Int32
+	c := definitions(t, map[string]any{"type": "NamesAccepted", "status": "False", "message": `"Component" is already in use`}, func() {
+		if requests.Add(1) == 3 { // it has applied the definition, and looked at it once
+			cancel()
+		}
+	})
 	require.EqualError(t, c.ApplyCRDs(ctx, theCRDs(t)[:1]), `the CustomResourceDefinition components.dapr.io is not served: "Component" is already in use`)
 }
 

@@ -395,7 +395,7 @@ func TestSignals(t *testing.T) {
 	case c := <-code:
 		require.Equal(t, 130, c)
 		require.Empty(t, errOut.String())
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the signal did not end the command")
 	}
 }

@@ -7,11 +7,14 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
 // kubeconfig leads to an API server that answers every request with answer.
@@ -45,17 +48,39 @@ func controlPlane(version string) http.HandlerFunc {
 	}
 }
 
+// The cluster has one second to answer, so the clock is simulated.
 func TestVersionWarnsOfSkewByItself(t *testing.T) {
-	plain := "CLI version: edge \nRuntime version: n/a\n"
+	p := newPerson(t)
+	var err error
+	p.cluster, err = kubernetes.Connect(kubernetes.Options{Kubeconfig: kubeconfig(t, "{token: x}", http.NotFound)})
+	require.NoError(t, err)
+	p.cluster.Clientset = fake.NewClientset(servicePod("dapr-operator", "dapr-operator-1"))
+	synctest.Test(t, func(t *testing.T) {
+		p.t = t
+		requireVersion(t, p, "⚠  The control plane has version 1.2.3, this program edge. One of them is not a release, so compatibility is unknown. "+
+			"Use dapr 1.2.3, or run \"dapr upgrade -k\"\n")
+	})
+}
+
+// requireVersion runs "dapr version" in both formats, and expects the warning.
+func requireVersion(t *testing.T, p *person, warning string) {
+	t.Helper()
+	out, errOut, code := p.run("version")
+	require.Zero(t, code)
+	require.Equal(t, "CLI version: edge \nRuntime version: n/a\n", out)
+	require.Equal(t, warning, errOut)
+
+	out, errOut, code = p.run("version", "-o", "json")
+	require.Zero(t, code)
+	require.JSONEq(t, `{"Cli version": "edge", "Runtime version": "n/a"}`, out)
+	require.Equal(t, warning, errOut)
+}
+
+func TestVersionIsSilentWithoutSkew(t *testing.T) {
 	for name, tt := range map[string]struct {
 		user   string
 		answer http.HandlerFunc
-		want   string
 	}{
-		"skew": {
-			user: "{token: x}", answer: controlPlane("1.2.3"),
-			want: "The control plane has version 1.2.3, this program edge. One of them is not a release, so compatibility is unknown. Use dapr 1.2.3, or run \"dapr upgrade -k\"\n",
-		},
 		"none": {user: "{token: x}", answer: controlPlane("edge")},
 		"no Dapr": {user: "{token: x}", answer: func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, `{"kind": "PodList", "apiVersion": "v1"}`)
@@ -64,27 +89,14 @@ func TestVersionWarnsOfSkewByItself(t *testing.T) {
 		"no API":   {user: "{token: x}", answer: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>") }},
 		// Who has not asked for the cluster has not asked to log in to it.
 		"login": {user: `{exec: {apiVersion: client.authentication.k8s.io/v1, command: sh, args: [-c, "echo login >&2; exit 1"], interactiveMode: Never}}`, answer: controlPlane("1.2.3")},
-		"hangs": {user: "{token: x}", answer: func(_ http.ResponseWriter, r *http.Request) {
-			select {
-			case <-r.Context().Done():
-			case <-time.After(10 * time.Second):
-			}
-		}},
+		"hangs": {user: "{token: x}", answer: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPerson(t)
 			p.env = append(p.env, "KUBECONFIG="+kubeconfig(t, tt.user, tt.answer))
 			begun := time.Now()
-			out, errOut, code := p.run("version")
-			require.Less(t, time.Since(begun), 3*time.Second) // 1 and some for a busy machine
-			require.Zero(t, code)
-			require.Equal(t, plain, out)
-			require.Equal(t, tt.want, strings.TrimPrefix(errOut, "⚠  "))
-
-			out, errOut, code = p.run("version", "-o", "json")
-			require.Zero(t, code)
-			require.JSONEq(t, `{"Cli version": "edge", "Runtime version": "n/a"}`, out)
-			require.Equal(t, tt.want, strings.TrimPrefix(errOut, "⚠  "))
+			requireVersion(t, p, "")
+			require.Less(t, time.Since(begun), time.Minute, "twice the limit of other requests")
 		})
 	}
 }

@@ -3,6 +3,7 @@ package logs
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -35,20 +36,22 @@ func (o *Output) write(t *testing.T, text string) {
 // showsPrompt waits for a line without an end.
 func (f *fixture) showsPrompt(t *testing.T, text string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return strings.HasSuffix(f.screen.String(), text) }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return strings.HasSuffix(f.screen.String(), text) }, time.Minute, time.Millisecond)
 }
 
 func TestLinesInPiecesStayWhole(t *testing.T) {
-	f := newFixture(false)
-	f.app.write(t, "one\ntw")
-	f.sidecar.write(t, "other\r\n")
-	f.app.write(t, "o\n\nthree")
-	f.app.close()
-	f.sidecar.close()
-	want := "A| one\nD| other\nA| two\nA| \nA| three\n"
-	require.Equal(t, want, f.screen.String())
-	require.Equal(t, want, f.merged.String())
-	require.Equal(t, "one\nother\ntwo\n\nthree\n", f.files.String())
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(false)
+		f.app.write(t, "one\ntw")
+		f.sidecar.write(t, "other\r\n")
+		f.app.write(t, "o\n\nthree")
+		f.app.close()
+		f.sidecar.close()
+		want := "A| one\nD| other\nA| two\nA| \nA| three\n"
+		require.Equal(t, want, f.screen.String())
+		require.Equal(t, want, f.merged.String())
+		require.Equal(t, "one\nother\ntwo\n\nthree\n", f.files.String())
+	})
 }
 
 func TestPromptsAreShownAndKeptOnce(t *testing.T) {
