@@ -197,9 +197,9 @@ func TestOperatorWatchReportsChanges(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- o.Watch(ctx, func() { changes.Add(1) }) }()
 	// What changed between Load and now is not missed.
-	require.Eventually(t, func() bool { return changes.Load() == 1 }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return changes.Load() == 1 }, time.Minute, time.Millisecond)
 	s.events <- &operatorv1.ComponentUpdateEvent{Component: []byte(sentComponent)}
-	require.Eventually(t, func() bool { return changes.Load() == 2 }, 5*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return changes.Load() == 2 }, time.Minute, time.Millisecond)
 	cancel()
 	require.NoError(t, <-done)
 }

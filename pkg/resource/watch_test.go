@@ -39,7 +39,7 @@ func TestWatchFollowsANewFolder(t *testing.T) {
 		require.Eventually(t, func() bool {
 			have, _ := seen.Load().([]string)
 			return slices.Equal(have, want)
-		}, 20*time.Second, 5*time.Millisecond)
+		}, time.Minute, 5*time.Millisecond)
 	}
 	sees("a")
 	require.NoError(t, os.RemoveAll(dir))

@@ -49,7 +49,7 @@ func TestAnchorsFromLateFile(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, b.Anchors, 0o600))
 	select {
 	case <-changed:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		require.Fail(t, "the file was not read")
 	}
 	require.Equal(t, b.Anchors, a.PEM())

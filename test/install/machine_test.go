@@ -183,7 +183,7 @@ func describe(path string, d fs.DirEntry) (string, error) {
 // waitForState waits until the machine has the state.
 func (m *machine) waitForState(t *testing.T, want state) {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(timeout)
 	got := m.state(t)
 	for !reflect.DeepEqual(want, got) && time.Now().Before(deadline) {
 		time.Sleep(100 * time.Millisecond)

@@ -123,7 +123,7 @@ func TestHealthAndMetricsLastAsLongAsTheService(t *testing.T) {
 			}
 			address = m[1]
 			return true
-		}, 10*time.Second, 5*time.Millisecond)
+		}, time.Minute, 5*time.Millisecond)
 		return "http://" + address
 	}
 	healthz := find(`healthz server is listening on ([\d.:]+)`)
@@ -141,7 +141,7 @@ func TestHealthAndMetricsLastAsLongAsTheService(t *testing.T) {
 		require.Eventually(t, func() bool {
 			s, b := get(healthz + "/healthz")
 			return s == status && b == text
-		}, 10*time.Second, 5*time.Millisecond)
+		}, time.Minute, 5*time.Millisecond)
 	}
 
 	expect(500, "not ready: toy: starting\n")

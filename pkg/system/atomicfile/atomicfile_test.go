@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -89,9 +90,11 @@ func TestRetry(t *testing.T) {
 		})
 	}
 	t.Run("time-out", func(t *testing.T) {
-		do, calls := answers(busy)
-		require.ErrorIs(t, retry(isBusy, do), busy)
-		require.Greater(t, *calls, 3)
+		synctest.Test(t, func(t *testing.T) {
+			do, calls := answers(busy)
+			require.ErrorIs(t, retry(isBusy, do), busy)
+			require.Greater(t, *calls, 3)
+		})
 	})
 }
 

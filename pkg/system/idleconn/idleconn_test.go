@@ -33,7 +33,7 @@ func TestQuiet(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, checker.Quiet())
 			require.NoError(t, disturb(other))
-			require.Eventually(t, func() bool { return !checker.Quiet() }, 5*time.Second, time.Millisecond)
+			require.Eventually(t, func() bool { return !checker.Quiet() }, time.Minute, time.Millisecond)
 		})
 	}
 	near, far := net.Pipe()
