@@ -47,7 +47,7 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(api.Close)
 	m := &rig.Machine{T: t, Home: t.TempDir()}
 	m.Folder = localservice.Folder(filepath.Join(m.Home, ".dapr", "data"))
-	m.Service = rig.Spawn(t, m.Home, "controlplane", []string{"local", "--folder", m.Folder}, []string{api.Env()})
+	m.Service = rig.Spawn(t, m.Home, "controlplane", []string{"local", "--folder", m.Folder, "--placement-timeout", "1m"}, []string{api.Env()})
 	var service localservice.Service
 	m.Service.Await("the local service is ready", func() bool {
 		service, err = localservice.Read(m.Folder)
