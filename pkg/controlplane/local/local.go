@@ -108,6 +108,9 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 		return err
 	}
 	defer func() { err = errors.Join(err, leave()) }()
+	if l.test != nil && placementTimeout == 0 {
+		placementTimeout = testPlacementTimeout
+	}
 	defer l.end()
 	p.Handle("GET /status", l.authorized(now.Secret, l.status))
 	p.Handle("GET /use", l.authorized(now.Secret, l.use))

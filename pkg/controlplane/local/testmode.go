@@ -3,10 +3,15 @@ package local
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
+
+// testPlacementTimeout outlasts the stalls of a busy machine. A lease that ends would deactivate the actors of a test,
+// and drop their timers.
+const testPlacementTimeout = time.Minute
 
 // joinTest puts the service into test mode, unless the folder of the world is empty.
 func (l *local) joinTest(world string) (leave func() error, err error) {
