@@ -64,7 +64,7 @@ func newWorld(t *testing.T) *world {
 		resources: component("store", "state.redis", host, "actorStateStore=true") +
 			component("outbox", "state.redis", host, "redisDB=1", "outboxPublishPubsub=events", "outboxPublishTopic=saved") +
 			component("locks", "lock.redis", host, "redisDB=2") +
-			component("events", "pubsub.jetstream", "natsURL=nats://"+service.Broker, "seedKey="+service.BrokerKey, "jwt=none", "streamName=topics"),
+			component("events", "pubsub.jetstream", "natsURL=nats://"+service.Broker, "seedKey="+service.BrokerKey, "jwt=none", "streamName=topics", "ackWait=2m"),
 	}
 }
 
