@@ -16,7 +16,7 @@ import (
 
 const (
 	// callTimeout limits the answer of a process.
-	callTimeout = 10 * time.Second
+	callTimeout = 30 * time.Second
 	// The pauses between two rounds that find work grow from firstPause to longestPause.
 	firstPause, longestPause = 250 * time.Microsecond, 20 * time.Millisecond
 	// maxListed limits the work that an error lists.
