@@ -58,12 +58,14 @@ func newWorld(t *testing.T) *world {
 	port, redis := servers.FreePort(t), localservice.Server{}
 	require.NoError(t, service.Call(t.Context(), http.MethodPut, "/redis/"+port, &redis))
 	require.True(t, redis.Started)
-	host := "redisHost=127.0.0.1:" + port
+	onStandIn := func(name, driver string, settings ...string) string {
+		return component(name, driver, append(settings, "redisHost=127.0.0.1:"+port, "readTimeout=1m", "writeTimeout=1m")...)
+	}
 	return &world{
 		Clock: testclock.New(api), api: api, machine: m, handlers: make(map[string]handler),
-		resources: component("store", "state.redis", host, "actorStateStore=true") +
-			component("outbox", "state.redis", host, "redisDB=1", "outboxPublishPubsub=events", "outboxPublishTopic=saved") +
-			component("locks", "lock.redis", host, "redisDB=2") +
+		resources: onStandIn("store", "state.redis", "actorStateStore=true") +
+			onStandIn("outbox", "state.redis", "redisDB=1", "outboxPublishPubsub=events", "outboxPublishTopic=saved") +
+			onStandIn("locks", "lock.redis", "redisDB=2") +
 			component("events", "pubsub.jetstream", "natsURL=nats://"+service.Broker, "seedKey="+service.BrokerKey, "jwt=none", "streamName=topics", "ackWait=2m"),
 	}
 }
