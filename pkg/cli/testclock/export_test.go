@@ -1,5 +1,5 @@
 package testclock
 
-const CallPatience = callPatience
+const CallPatience, HoldAtMost = callPatience, holdAtMost
 
 func (c *Clock) LimitSteps(n int) { c.maxSteps = n }

@@ -36,6 +36,11 @@ type round struct {
 	counts map[testapi.Process]uint64
 }
 
+// held returns the work for which holds is true.
+func (r round) held(holds func(work) bool) []work {
+	return slices.DeleteFunc(slices.Clone(r.work), func(w work) bool { return !holds(w) })
+}
+
 // each calls f for all processes at once.
 func each(all []testapi.Process, f func(int, testapi.Process)) {
 	var calls sync.WaitGroup
@@ -92,7 +97,7 @@ func (c *Clock) settleSince(ctx context.Context, start time.Time, timeout time.D
 		if err != nil {
 			return r, err
 		}
-		held := slices.DeleteFunc(slices.Clone(r.work), func(w work) bool { return !holds(w) })
+		held := r.held(holds)
 		switch {
 		case len(held) > 0:
 			idle, found = nil, held

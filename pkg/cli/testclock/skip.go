@@ -51,6 +51,8 @@ type skipper struct {
 	since map[work]time.Time
 	// timerless is the time from which no workflow has had a timer, or zero.
 	timerless time.Time
+	// flush says that only batches have held up the last step.
+	flush bool
 }
 
 // skip makes steps for as long as it can.
@@ -69,14 +71,14 @@ func (s *skipper) step(ctx context.Context) (moved bool, err error) {
 		return false, err
 	}
 	defer release()
-	r, err := c.settle(ctx, holdAtMost, testapi.Probe{}, s.holds)
+	r, err := c.settle(ctx, holdAtMost, testapi.Probe{Flush: s.flush}, s.holds)
 	since := make(map[work]time.Time)
 	for _, w := range r.work {
 		if since[w] = s.since[w]; since[w].IsZero() {
 			since[w] = time.Now()
 		}
 	}
-	s.since = since
+	s.since, s.flush = since, only(r.held(s.holds), testapi.Collected)
 	switch {
 	case errors.Is(err, ErrBusy):
 		return false, nil

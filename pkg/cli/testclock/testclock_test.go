@@ -76,19 +76,19 @@ func TestAdvanceSaysHowFarItGot(t *testing.T) {
 }
 
 // looping has a timer that is due in an hour, and sets a new one whenever that has fired.
-func looping(describe func(*testapi.Status)) *script {
+func looping(describe func(testapi.Probe, *testapi.Status)) *script {
 	var due time.Time
 	return &script{answer: func(_ int, p testapi.Probe, now time.Time, s *testapi.Status) {
 		if !due.After(now) {
 			due = now.Add(time.Hour)
 		}
 		s.Plan(p, func() string { return "the loop" }, due, func(time.Time, uint32) (time.Time, bool) { return time.Time{}, false })
-		describe(s)
+		describe(p, s)
 	}}
 }
 
 func TestJumpEndsAtItsLimit(t *testing.T) {
-	c := start(t, looping(func(*testapi.Status) {}))
+	c := start(t, looping(func(testapi.Probe, *testapi.Status) {}))
 	c.LimitSteps(5)
 	require.NoError(t, c.Advance(t.Context(), 5*time.Hour+30*time.Minute, time.Minute))
 	err := c.Advance(t.Context(), 6*time.Hour, time.Minute)
@@ -98,9 +98,9 @@ func TestJumpEndsAtItsLimit(t *testing.T) {
 }
 
 // skipToLimit skips time until the limit of 5 steps ends that.
-func skipToLimit(t *testing.T, timers int) {
+func skipToLimit(t *testing.T, describe func(testapi.Probe, *testapi.Status)) {
 	t.Helper()
-	c := start(t, looping(func(s *testapi.Status) { s.Waiters, s.Timers = 1, timers }))
+	c := start(t, looping(describe))
 	c.LimitSteps(5)
 	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer stop()
@@ -114,11 +114,24 @@ func skipToLimit(t *testing.T, timers int) {
 	assert.Equal(t, 5*time.Hour, c.Offset().Round(time.Hour))
 }
 
-func TestSkipEndsAtItsLimit(t *testing.T) { skipToLimit(t, 1) }
+func TestSkipEndsAtItsLimit(t *testing.T) {
+	skipToLimit(t, func(_ testapi.Probe, s *testapi.Status) { s.Waiters, s.Timers = 1, 1 })
+}
+
+func TestSkipSendsBatchesOnABusyMachine(t *testing.T) {
+	sent := false
+	skipToLimit(t, func(p testapi.Probe, s *testapi.Status) {
+		s.Waiters, s.Timers = 1, 1
+		if sent = sent || p.Flush; !sent {
+			time.Sleep(testclock.HoldAtMost)
+			s.Add(testapi.Collected, "an event waits for more")
+		}
+	})
+}
 
 func TestSkipLetsTheTestRaiseAnEvent(t *testing.T) {
 	start := time.Now()
-	skipToLimit(t, 0)
+	skipToLimit(t, func(_ testapi.Probe, s *testapi.Status) { s.Waiters = 1 })
 	assert.GreaterOrEqual(t, time.Since(start), testclock.CallPatience)
 }
 
