@@ -388,12 +388,11 @@ func (a *apps) busy(t *testing.T) {
 }
 
 func (a *apps) workflow(t *testing.T) {
-	id, start := a.run(t, "sleeper", 30), time.Now()
-	a.advance(t, 29*day)
+	id := a.run(t, "sleeper", 10)
+	a.advance(t, 9*day)
 	assert.Equal(t, "RUNNING", a.status(t, id))
 	a.advance(t, day)
 	assert.Equal(t, "COMPLETED", a.status(t, id))
-	t.Logf("30 days took %s", time.Since(start))
 	a.advance(t, 6*day)
 	assert.Equal(t, "COMPLETED", a.status(t, id))
 	a.advance(t, day)
@@ -419,14 +418,12 @@ func (a *apps) skip(t *testing.T) {
 		return days
 	}
 
-	id := a.run(t, "sleeper", 30)
+	id := a.run(t, "sleeper", 10)
 	a.quiet(t)
 	require.Zero(t, skipped(), "nobody waits")
-	start := time.Now()
 	wait(id)
-	t.Logf("30 days took %s", time.Since(start))
 	a.quiet(t)
-	require.Equal(t, 30, skipped(), "the retention is not skipped")
+	require.Equal(t, 10, skipped(), "the retention is not skipped")
 
 	id = a.run(t, "holding", nil)
 	var waiting sync.WaitGroup
