@@ -171,8 +171,9 @@ func remove(path string, release func() error) error {
 }
 
 // List returns the running sidecars, sorted by app ID and start time. It removes
-// the entries of sidecars that have ended. A missing folder is an empty list.
+// the files of sidecars that have ended. A missing folder is an empty list.
 func List(folder string) ([]Instance, error) {
+	defer removeRequests(folder)
 	return list(folder, func(string) bool { return true })
 }
 

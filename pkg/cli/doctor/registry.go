@@ -7,10 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/system/unixsocket"
 )
@@ -44,11 +42,6 @@ func checkRegistry(_ context.Context, m *Machine) ([]Finding, error) {
 				var errs []error
 				for _, s := range sockets {
 					errs = append(errs, os.Remove(s))
-				}
-				for _, name := range stale {
-					if pid, err := strconv.Atoi(pidOf(name)); err == nil {
-						process.RemoveRequestFiles(m.Layout.Instances(), pid)
-					}
 				}
 				_, err := instances.List(m.Layout.Instances()) // removes the entries of sidecars that have ended
 				return "removed " + few(append(stale, sockets...)), errors.Join(append(errs, err)...)

@@ -42,7 +42,7 @@ func (i Instance) restart(ctx context.Context, l layout.Layout) error {
 	if i.abandoned() {
 		return fmt.Errorf(`its "dapr run" has ended: use "dapr stop %s", and run it again`, i.AppID)
 	}
-	request, err := process.AskForRestart(process.RestartFile(l.Instances(), i.DaprdPID))
+	request, err := process.AskForRestart(instances.RestartFile(l.Instances(), i.DaprdPID))
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && i.Command == "":
 		return errors.New(`"dapr run" has not started it, only its sidecar runs here: restart it where you started it`)

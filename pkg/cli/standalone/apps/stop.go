@@ -113,7 +113,7 @@ func stop(ctx context.Context, l layout.Layout, found []instances.Instance, limi
 func (i Instance) askToEnd(ctx context.Context, l layout.Layout, pid int) error {
 	if pid == i.DaprdPID {
 		// Only the CLI can end the app before the sidecar.
-		if process.IsChild(pid, i.CLIPID) && process.AskByFile(process.StopFile(l.Instances(), pid)) == nil {
+		if process.IsChild(pid, i.CLIPID) && process.AskByFile(instances.StopFile(l.Instances(), pid)) == nil {
 			return nil
 		}
 		process.SidecarOnly(l, process.DefaultGrace, pid).Pause(ctx, instances.PauseEvents, instances.PauseCalls)

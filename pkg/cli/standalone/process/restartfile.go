@@ -4,20 +4,12 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
-	"strconv"
 	"sync"
 	"time"
 )
 
-// RestartFile returns the path of the file through which "dapr restart" reaches the CLI of an app. The CLI creates
-// the file empty, and each request adds a byte. So the size is the number of the last request.
-func RestartFile(registry string, sidecar int) string {
-	return filepath.Join(registry, strconv.Itoa(sidecar)+".restart")
-}
-
-// WatchRestartFile creates a restart file, and delivers the numbers of requests until done is called. A number also
-// stands for all lower ones.
+// WatchRestartFile creates an empty instances.RestartFile, and delivers the numbers of requests until done is called.
+// Each request adds a byte, so the size is the number of the last one. A number also stands for all lower ones.
 func WatchRestartFile(path string) (requests <-chan int64, done func()) {
 	if os.WriteFile(path, nil, 0o600) != nil {
 		return nil, func() {} // "dapr restart" then fails

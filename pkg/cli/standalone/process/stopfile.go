@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
-	"strconv"
 	"sync"
 	"time"
 )
@@ -13,13 +11,7 @@ import (
 // stopFileInterval is the time between two looks at a stop file.
 const stopFileInterval = 200 * time.Millisecond
 
-// StopFile returns the path of the file through which "dapr stop" ends one app of a run file. A signal
-// cannot say which app it means. The CLI creates the file empty, and ends the app when it has content.
-func StopFile(registry string, sidecar int) string {
-	return filepath.Join(registry, strconv.Itoa(sidecar)+".stop")
-}
-
-// WatchStopFile creates a stop file. asked ends with ctx, or after AskByFile. Call done at the end.
+// WatchStopFile creates an empty instances.StopFile. asked ends with ctx, or after AskByFile. Call done at the end.
 func WatchStopFile(ctx context.Context, path string) (asked context.Context, done func()) {
 	if os.WriteFile(path, nil, 0o600) != nil {
 		return ctx, func() {} // "dapr stop" then asks the sidecar

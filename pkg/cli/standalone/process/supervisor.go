@@ -170,15 +170,8 @@ func (s *Supervisor) killAll() error {
 	return err
 }
 
-// RemoveRequestFiles removes the stop file and the restart file of a sidecar that has ended, if they exist.
-func RemoveRequestFiles(registry string, sidecar int) {
-	_ = os.Remove(StopFile(registry, sidecar))
-	_ = os.Remove(RestartFile(registry, sidecar))
-}
-
 // sweep removes the stop file, the restart file, and the sockets and the registry entry of a sidecar that was killed.
 func (f Footprint) sweep() error {
-	RemoveRequestFiles(f.Registry, f.Sidecar)
 	_, err := instances.List(f.Registry) // removes the entries of sidecars that have ended
 	errs := []error{err}
 	for _, path := range f.Sockets {

@@ -181,7 +181,7 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 		return false, err
 	}
 	if len(r.Command) > 0 { // only here, because the sidecar creates the folder
-		r.restarts, r.stopRestarts = process.WatchRestartFile(process.RestartFile(r.Layout.Instances(), r.sidecar.PID))
+		r.restarts, r.stopRestarts = process.WatchRestartFile(instances.RestartFile(r.Layout.Instances(), r.sidecar.PID))
 	}
 	r.record[instances.KeyCLIPID] = strconv.Itoa(os.Getpid())
 	r.register(instances.KeySidecarLog, r.logs.Sidecar)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
 // voice prints the status lines of apps. Scripts read them, and they differ between a single app and a
@@ -180,7 +181,7 @@ func (t *together) live(i int, finish func()) {
 	if startErr == nil {
 		asked, done := m.asked, func() {}
 		if t.stopFiles {
-			asked, done = process.WatchStopFile(asked, process.StopFile(r.Layout.Instances(), r.sidecar.PID))
+			asked, done = process.WatchStopFile(asked, instances.StopFile(r.Layout.Instances(), r.sidecar.PID))
 		}
 		close(m.started)
 		next()
