@@ -1,7 +1,10 @@
 package components
 
 import (
+	"context"
+	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
@@ -53,6 +56,33 @@ func TestSQLite(t *testing.T) {
 	got, err := open("b", 50003).ResolveID(t.Context(), contrib.ResolveRequest{ID: "a", Namespace: "ns"})
 	require.NoError(t, err)
 	require.Equal(t, "10.0.0.1:50002", got)
+}
+
+// cancelling is a log that ends a context when a driver creates a table.
+type cancelling func()
+
+func (c cancelling) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "Creating") {
+		c()
+	}
+	return len(line), nil
+}
+
+func TestATimeOutDuringTheMigrationOfSQLiteLeavesNoLock(t *testing.T) {
+	o := nameresolution.Options{
+		Driver: "sqlite", Configuration: map[string]any{"connectionString": filepath.Join(t.TempDir(), "apps.db")},
+		Instance: contrib.Instance{AppID: "a", Address: "127.0.0.1", DaprInternalPort: 50002},
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if first, err := nameresolution.Open(ctx, o, slog.New(slog.NewTextHandler(cancelling(cancel), nil))); err == nil {
+		defer first.Close()
+	}
+	require.Error(t, ctx.Err())
+	o.Instance.DaprInternalPort++
+	second, err := nameresolution.Open(t.Context(), o, telemetry.Discard())
+	require.NoError(t, err)
+	require.NoError(t, second.Close())
 }
 
 // On a machine without a network that carries multicast, mDNS finds nobody: the
