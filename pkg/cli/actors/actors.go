@@ -73,7 +73,13 @@ func typesOf(answers []sidecarapi.Actors) []string {
 	return slices.Compact(types)
 }
 
+// IsInternal reports whether an actor type belongs to the sidecar, which runs workflows with it.
+func IsInternal(actorType string) bool { return strings.HasPrefix(actorType, "dapr.internal.") }
+
 func notHosted(actorType string, types []string) error {
+	if !IsInternal(actorType) {
+		types = slices.DeleteFunc(types, IsInternal)
+	}
 	hint := "the hosted types are " + strings.Join(types, ", ")
 	if near := nearest.Name(actorType, types); near != "" {
 		hint = "did you mean " + near + "?"

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
@@ -78,7 +77,7 @@ func loadActors(ctx context.Context, r *request) (any, error) {
 // typesOf leaves out the types that run workflows, which have their own view.
 func typesOf(hosted []actors.Hosted) (types []actorType) {
 	for _, h := range hosted {
-		if strings.HasPrefix(h.Type, "dapr.internal.") {
+		if actors.IsInternal(h.Type) {
 			continue
 		}
 		if len(types) == 0 || types[len(types)-1].Name != h.Type {

@@ -3,6 +3,7 @@ package actor
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -64,8 +65,8 @@ func optional(args []string, i int) string {
 
 func (opts *options) showActors(l actors.Listing, limit int) error {
 	none := "No actors are hosted."
-	if len(l.Types) > 0 {
-		none = "No actors are active. Hosted types: " + strings.Join(l.Types, ", ")
+	if types := slices.DeleteFunc(l.Types, actors.IsInternal); len(types) > 0 {
+		none = "No actors are active. Hosted types: " + strings.Join(types, ", ")
 	}
 	err := showList(opts, l.Actors, none, []string{"TYPE", "ID", "APP ID", "HOST", "PENDING", "TIMERS", "IDLE"}, func(a actors.Actor) []string {
 		idle := time.Duration(a.IdleSeconds * float64(time.Second))
