@@ -68,6 +68,9 @@ type Component struct {
 	Problem string `json:"problem,omitempty"`
 }
 
+// Starting is the Problem of a component, and its reason in health checks, until the first attempt to open it has ended.
+const Starting = "starting"
+
 // Folder returns the folder of the instance files in a runtime folder such as
 // ~/.dapr.
 func Folder(runtimeDir string) string { return filepath.Join(runtimeDir, "run") }

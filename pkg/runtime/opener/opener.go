@@ -205,7 +205,7 @@ func (o *Opener) change(ctx context.Context, all map[string]*opening, list []Res
 		s := &opening{Resource: d, tried: make(chan struct{}), done: make(chan struct{})}
 		all[d.Target] = s
 		started = append(started, s)
-		o.notReady(d, errors.New("starting"))
+		o.notReady(d, errors.New(instances.Starting))
 	}
 	for _, s := range started { // all contains every secret store now
 		openCtx, cancel := context.WithCancel(ctx)

@@ -109,7 +109,12 @@ func playSidecar(args []string) error {
 		time.Sleep(time.Hour)
 	}
 	mux := http.NewServeMux()
+	opened := time.Now().Add(readyTimeout + time.Second)
 	mux.HandleFunc("GET /v1.0/healthz/outbound", func(w http.ResponseWriter, _ *http.Request) {
+		if *appID == "slow-store" && time.Now().Before(opened) {
+			http.Error(w, `{"message": "dapr outbound is not ready: [component store: starting]"}`, http.StatusInternalServerError)
+			return
+		}
 		w.WriteHeader(http.StatusNoContent)
 	})
 	go http.Serve(l, mux)

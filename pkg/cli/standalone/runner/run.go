@@ -55,7 +55,7 @@ type Reporter interface {
 }
 
 const (
-	// readyTimeout is how long the start of the app waits for components.
+	// readyTimeout is how long the start of the app waits for components whose first attempt to open has failed.
 	readyTimeout = 5 * time.Second
 	// survivalTime is how long an app without a port must run in the background to count as started.
 	survivalTime = time.Second
@@ -337,16 +337,21 @@ func (r *run) output(prefix, style string, screen io.Writer, log *logs.File) *lo
 	return o
 }
 
-// awaitSidecar waits until the sidecar is ready. If components are not ready after
-// readyTimeout, the app starts without them, because it may not need them.
+// awaitSidecar waits until the sidecar is ready. If components are not ready readyTimeout after their first
+// attempts to open, the app starts without them, because it may not need them.
 func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
 	begun, patience := time.Now(), readyTimeout
 	if r.Isolation.Session != nil { // a test must not depend on how busy the machine is
 		patience = sidecarapi.AnswerTimeout
 	}
+	var failing time.Time
 	for {
+		asked := time.Now() // the answer may be as old as this
 		ready, reason, err := r.api.Outbound(ctx)
 		waited := time.Since(begun)
+		if failing.IsZero() && err == nil && !strings.Contains(reason, ": "+instances.Starting) {
+			failing = time.Now()
+		}
 		switch {
 		case r.sidecar.Ended():
 			return false, r.sidecarEnded("before it was ready")
@@ -354,7 +359,7 @@ func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
 			return false, context.Cause(ctx)
 		case ready:
 			return true, nil
-		case err == nil && waited > patience:
+		case err == nil && (!failing.IsZero() && asked.Sub(failing) > patience || waited > sidecarapi.AnswerTimeout):
 			r.warn("Dapr sidecar is up, but not ready: " + reason)
 			return false, nil
 		case waited > sidecarapi.AnswerTimeout:
