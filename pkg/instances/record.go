@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
@@ -28,7 +29,15 @@ const (
 	KeyAppExitCode = "appExitCode"
 	// KeyRestart is the number of the last request of "dapr restart" after which the app has come up or exited.
 	KeyRestart = "appRestart"
+	// KeyGrace is the time for each step of the run's end, such as "30s". It is missing for the default.
+	KeyGrace = "gracePeriod"
 )
+
+// Grace returns the value of KeyGrace, or 0.
+func (i Instance) Grace() time.Duration {
+	grace, _ := time.ParseDuration(i.Extended[KeyGrace])
+	return grace
+}
 
 // AppExitCode returns the exit code of an app that has exited and waits for its next start.
 func (i Instance) AppExitCode() (code int, exited bool) {

@@ -18,7 +18,7 @@ const (
 	pauseTime = process.DefaultGrace + process.PauseMargin
 	endTime   = pauseTime + process.DefaultGrace
 	// stopTimeout is how long Stop waits: the end of a run, and more for a busy machine.
-	stopTimeout = endTime + 5*time.Second
+	stopTimeout = time.Minute
 )
 
 // Stop ends all runs of an app and waits until their processes have ended. It returns
@@ -84,6 +84,7 @@ func stop(ctx context.Context, l layout.Layout, found []instances.Instance, limi
 	var errs []error
 	var ending []int
 	for _, entry := range found {
+		limit += 2 * entry.Grace()
 		i := describe(entry)
 		if i.abandoned() {
 			if ended, err := process.EndAbandoned(ctx, l, entry); ended || err != nil {

@@ -177,7 +177,7 @@ func EndAbandoned(ctx context.Context, l layout.Layout, i instances.Instance) (e
 	if uuid.Validate(id) != nil {
 		return false, nil //nolint:nilerr // a sidecar of no run
 	}
-	t := NewFootprint(l.Instances(), DefaultGrace, sidecarapi.Sockets(i.SocketDir, i.AppID))
+	t := NewFootprint(l.Instances(), i.Grace(), sidecarapi.Sockets(i.SocketDir, i.AppID))
 	t.Run, t.Sidecar = id, i.PID
 	s := &Supervisor{footprint: t}
 	return true, s.End(ctx)

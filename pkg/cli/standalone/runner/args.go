@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"math"
 	"net"
 	"path/filepath"
 	"runtime"
@@ -65,6 +66,7 @@ func (o *RunOptions) sidecarArgs(p ports) []string {
 	text("unix-domain-socket", o.UnixDomainSocket)
 	number("dapr-internal-grpc-port", p.internal)
 	text("dapr-internal-grpc-listen-address", o.peerHost())
+	number("dapr-graceful-shutdown-seconds", int(math.Ceil(o.Grace.Seconds()))) // it also limits the running events of a pause
 	flag("log-as-json", o.LogAsJSON)
 	flag("placement-host-address=", o.NoPlacement)
 	flag("scheduler-host-address=", o.NoScheduler)

@@ -78,6 +78,7 @@ func playSidecar(args []string) error {
 	f.Bool("enable-app-health-check", false, "")
 	f.Int("dapr-grpc-port", 0, "")
 	f.Int("metrics-port", 0, "")
+	f.Int("dapr-graceful-shutdown-seconds", 0, "")
 	f.Int("dapr-internal-grpc-port", 0, "")
 	f.String("dapr-listen-addresses", "", "")
 	f.String("dapr-internal-grpc-listen-address", "", "")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/appid"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -34,7 +35,8 @@ type RunOptions struct {
 	Command []string
 	// Dir is the working folder of both programs; empty means that of this process.
 	Dir string
-	// Grace is the time for each step of the run's end, as process.DefaultGrace describes; 0 means process.DefaultGrace.
+	// Grace is the time for each step of the run's end, as process.DefaultGrace describes; 0 means that of
+	// DAPR_GRACE_PERIOD in Env, or else process.DefaultGrace.
 	Grace time.Duration
 	// Key returns the name of an option in error messages. Its argument is the flag of "dapr
 	// run" without dashes. Without Key, messages name the flag.
@@ -187,10 +189,28 @@ func (o *RunOptions) Complete() error {
 		o.checkSize("max-body-size", o.MaxBodySize),
 		o.checkSize("read-buffer-size", o.ReadBufferSize),
 		o.checkHealth(),
+		o.completeGrace(),
 		o.distinctPorts(),
 		o.checkCommand(),
 		o.completeFiles(),
 	)
+}
+
+// longestGrace is the longest pause that a sidecar accepts.
+const longestGrace = time.Hour
+
+func (o *RunOptions) completeGrace() error {
+	const variable = "DAPR_GRACE_PERIOD"
+	text := process.Lookup(o.Env, variable)
+	if o.Grace > 0 || text == "" {
+		return nil
+	}
+	grace, err := time.ParseDuration(text)
+	if err != nil || grace < time.Second || grace > longestGrace {
+		return fmt.Errorf("%s is %q: use a duration from 1s to %s, such as 30s", variable, text, longestGrace)
+	}
+	o.Grace = grace
+	return nil
 }
 
 func (o *RunOptions) checkID() error {

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -34,5 +35,17 @@ func TestTheFolderOfSocketsIsAbsolute(t *testing.T) {
 		o := RunOptions{AppID: "shop", Dir: dir, UnixDomainSocket: "s"}
 		require.NoError(t, o.Complete())
 		require.Equal(t, filepath.Join(want, "s"), o.UnixDomainSocket)
+	}
+}
+
+func TestGraceFromTheEnvironment(t *testing.T) {
+	for text, want := range map[string]time.Duration{"": 0, "1s": time.Second, "1h": time.Hour} {
+		o := RunOptions{AppID: "shop", Env: []string{"DAPR_GRACE_PERIOD=" + text}}
+		require.NoError(t, o.Complete())
+		require.Equal(t, want, o.Grace)
+	}
+	for _, text := range []string{"30", "0s", "-1s", "61m"} {
+		o := RunOptions{AppID: "shop", Env: []string{"DAPR_GRACE_PERIOD=" + text}}
+		require.ErrorContains(t, o.Complete(), `DAPR_GRACE_PERIOD is "`+text+`": use a duration from 1s to 1h`)
 	}
 }

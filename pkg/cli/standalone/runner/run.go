@@ -183,6 +183,9 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 	if len(r.Command) > 0 { // only here, because the sidecar creates the folder
 		r.restarts, r.stopRestarts = process.WatchRestartFile(instances.RestartFile(r.Layout.Instances(), r.sidecar.PID))
 	}
+	if r.Grace > 0 {
+		r.record[instances.KeyGrace] = r.Grace.String()
+	}
 	r.record[instances.KeyCLIPID] = strconv.Itoa(os.Getpid())
 	r.register(instances.KeySidecarLog, r.logs.Sidecar)
 	return ready, nil
