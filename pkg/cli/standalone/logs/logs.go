@@ -101,7 +101,8 @@ func follow(ctx context.Context, l layout.Layout, w io.Writer, r *logReader, app
 			}
 		}
 		if time.Since(seen) > limit {
-			return nil
+			_, err := r.copyTo(w) // the run may have ended since the copy above
+			return err
 		}
 		select {
 		case <-ctx.Done():

@@ -104,9 +104,12 @@ func (p *Process) Ended() bool {
 // Drain waits until the program has ended and its output is copied, but not longer than a
 // second: another process may hold the pipe open.
 func (p *Process) Drain() {
-	select {
-	case <-p.copied:
-	case <-time.After(time.Second):
+	for range 20 { // in steps, so that a stall of this process does not use up the time
+		select {
+		case <-p.copied:
+			return
+		case <-time.After(50 * time.Millisecond):
+		}
 	}
 }
 
