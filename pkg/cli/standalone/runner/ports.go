@@ -3,8 +3,10 @@ package runner
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -27,7 +29,7 @@ func chooseAppPorts(apps []RunOptions) error {
 		if !apps[i].FreeAppPort {
 			continue
 		}
-		l, err := freeport.Listen("127.0.0.1", 0, "")
+		l, err := listenForApp()
 		if err != nil {
 			return err
 		}
@@ -35,6 +37,18 @@ func chooseAppPorts(apps []RunOptions) error {
 		apps[i].AppPort = freeport.Port(l)
 	}
 	return nil
+}
+
+// listenForApp listens on a free port. Until the app binds it, and during each restart, Linux could give it to any
+// program that names no port. By default, it does that only below firstAppPort. Other systems go round all ports.
+func listenForApp() (net.Listener, error) {
+	const firstAppPort, attempts = 61000, 20
+	for i := 0; i < attempts && runtime.GOOS == "linux"; i++ {
+		if l, err := freeport.Listen("127.0.0.1", firstAppPort+rand.IntN(1<<16-firstAppPort), ""); err == nil {
+			return l, nil
+		}
+	}
+	return freeport.Listen("127.0.0.1", 0, "")
 }
 
 // reservePorts binds the ports of the sidecars of all apps. It begins with the ports that the
