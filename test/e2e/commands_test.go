@@ -47,7 +47,7 @@ func eventuallyTrue(limit time.Duration, condition func() bool) bool {
 		if time.Now().After(deadline) {
 			return false
 		}
-		time.Sleep(max(20*time.Millisecond, 5*time.Since(began)))
+		time.Sleep(min(max(20*time.Millisecond, 5*time.Since(began)), 5*time.Second))
 	}
 }
 
@@ -157,11 +157,10 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// nothingLeft checks that within a duration (by default 30 seconds, because deaf processes are killed
-// after 5 seconds and the machine may be busy) no process that was started in this home is alive,
-// the registry is empty, and so is the list: nothingleft [DURATION].
+// nothingLeft waits until no process that was started in this home is alive, and checks that the registry
+// and the list are empty. The wait is at most patience, or the duration: nothingleft [DURATION].
 func nothingLeft(ts *testscript.TestScript, neg bool, args []string) {
-	limit := 30 * time.Second
+	limit := patience
 	if len(args) == 1 {
 		var err error
 		limit, err = time.ParseDuration(args[0])

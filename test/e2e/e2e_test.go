@@ -79,9 +79,14 @@ func allDrivers(ts *testscript.TestScript, _ bool, _ []string) {
 	ts.Setenv("PATH", folder+string(filepath.ListSeparator)+ts.Getenv("PATH"))
 }
 
+const grace = "DAPR_GRACE_PERIOD"
+
 func emptyHome(env *testscript.Env) error {
 	home := filepath.Join(env.WorkDir, "home")
 	env.Setenv("HOME", home)
+	// A stall must not get a polite app killed. Stories with deaf apps set a shorter time, and those that must not
+	// wait one that is longer than patience.
+	env.Setenv(grace, "40s")
 	env.Setenv("PATH", bin+string(filepath.ListSeparator)+env.Getenv("PATH"))
 	env.Values[homeKey{}] = home
 	env.Values[terminalKey{}] = make(map[string]*terminal)

@@ -40,7 +40,7 @@ func openTerminal(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	t := &terminal{cmd: exec.Command(path, args[1:]...)}
 	t.cmd.Dir = ts.MkAbs(".")
-	t.cmd.Env = []string{"HOME=" + ts.Getenv("HOME"), "PATH=" + ts.Getenv("PATH"), "TERM=xterm", "GORACE=" + ts.Getenv("GORACE")}
+	t.cmd.Env = []string{"HOME=" + ts.Getenv("HOME"), "PATH=" + ts.Getenv("PATH"), "TERM=xterm", "GORACE=" + ts.Getenv("GORACE"), grace + "=" + ts.Getenv(grace)}
 	master, err := pty.Start(t.cmd)
 	ts.Check(err)
 	// A file that blocks in a Read is not closed before that returns, and one that
