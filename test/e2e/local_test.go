@@ -39,10 +39,10 @@ func broker(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	public, err := key.PublicKey()
 	ts.Check(err)
-	conn, err := nats.Connect(s.Broker, nats.Nkey(public, key.Sign))
+	conn, err := nats.Connect(s.Broker, nats.Nkey(public, key.Sign), nats.Timeout(patience))
 	ts.Check(err)
 	defer conn.Close()
-	js, err := conn.JetStream()
+	js, err := conn.JetStream(nats.MaxWait(patience))
 	ts.Check(err)
 	topic, text := args[1], args[2]
 	if args[0] == "publish" {

@@ -52,9 +52,9 @@ func main() {
 		case "deaf": // to every polite request to end
 			signal.Ignore(politeRequests...)
 		case "careful": // leaves with a code of its own
+			asked := make(chan os.Signal, 1)
+			signal.Notify(asked, terminate)
 			go func(code int) {
-				asked := make(chan os.Signal, 1)
-				signal.Notify(asked, terminate)
 				<-asked
 				fmt.Println("cleaned up")
 				os.Exit(code)

@@ -30,7 +30,7 @@ func work() {
 		switch what {
 		case "slow":
 			for !beingStopped(id) {
-				time.Sleep(20 * time.Millisecond)
+				time.Sleep(200 * time.Millisecond)
 			}
 			time.Sleep(100 * time.Millisecond) // a stop that does not wait would end the app now
 			if next := os.Getenv("NEXT"); next != "" {
