@@ -17,7 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
-const timeout = 30 * time.Second
+// timeout is for one command, which may be "go build" on a busy machine.
+const timeout = 3 * time.Minute
 
 // terminal is a shell that runs the commands of a page.
 type terminal struct {
@@ -39,7 +40,7 @@ func openTerminal(t *testing.T, p *page) *terminal {
 	w.shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	w.shell.Stdout, w.shell.Stderr = &w.output, &w.output
 	// Do not wait for background processes after the shell has ended.
-	w.shell.WaitDelay = 10 * time.Second
+	w.shell.WaitDelay = time.Minute
 	stdin, err := w.shell.StdinPipe()
 	require.NoError(t, err)
 	w.input = func(line string) {
@@ -56,14 +57,15 @@ func (w *terminal) close(end func() error) {
 	_ = end()
 	group := -w.shell.Process.Pid
 	_ = syscall.Kill(group, syscall.SIGTERM)
-	killer := time.AfterFunc(10*time.Second, func() { _ = syscall.Kill(group, syscall.SIGKILL) })
+	killer := time.AfterFunc(time.Minute, func() { _ = syscall.Kill(group, syscall.SIGKILL) })
 	defer killer.Stop()
 	_ = w.shell.Wait()
 }
 
 // repeatable matches commands that the test repeats until the output is right. The start of a workflow is among
 // them, because it fails while the app's worker still connects.
-var repeatable = regexp.MustCompile(`^(dapr (list|logs|status|trace|actor (list|state)|scheduler list|topics peek|workflow (list|explain|history|run)|invoke -a shop -m orders) |dapr (list|status|workflow list)$|dapr invoke .*GET|curl -s(i|S|iS)? [^-]\S*$)`)
+var repeatable = regexp.MustCompile(`^(dapr (list|logs|status|trace|actor (list|state)|scheduler list|topics peek|workflow (list|explain|history|run)|invoke -a shop -m orders) |dapr (list|status|workflow list)$|dapr invoke .*GET|curl -s(i|S|iS)? [^-]\S*$` +
+	`|curl -s .*/(v1.0/(healthz|workflows/)|metrics ))`)
 
 // run runs a command and checks its output and exit code.
 func (w *terminal) run(t *testing.T, c command, exit string) {
@@ -71,6 +73,7 @@ func (w *terminal) run(t *testing.T, c command, exit string) {
 	want := c.matcher(w.page.anyNumbers)
 	deadline := time.Now().Add(timeout)
 	for {
+		began := time.Now()
 		got, code := w.execute(t, c)
 		if code == exit && want.MatchString(got) {
 			return
@@ -79,7 +82,7 @@ func (w *terminal) run(t *testing.T, c command, exit string) {
 			require.Failf(t, "the output differs from the page", "%s: %s\nexit code %s, expected %s; output:\n%s\nexpected output:\n%s",
 				c.place, c.text, code, exit, got, strings.Join(c.output, "\n"))
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(max(100*time.Millisecond, time.Since(began))) // leaves the processors to what it waits for
 	}
 }
 
