@@ -6,10 +6,8 @@
 
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
@@ -55,21 +53,15 @@ async function start(pattern, ...args) {
   return { match: match[0], stop };
 }
 
-/** Other tests use the default port of the traces. The new one is below those that the system hands out. */
-async function moveTraces() {
-  const server = createServer();
-  const port = await until("a port is free", () => {
-    const port = randomInt(20_000, 30_000);
-    return once(server.listen(port, "127.0.0.1"), "listening").then(() => port, () => 0);
-  });
+/** Other tests use the default port of the traces. */
+function moveTraces() {
   const file = `${home}/.dapr/config.yaml`;
-  writeFileSync(file, readFileSync(file, "utf8").replaceAll("9411", port));
-  await once(server.close(), "close");
+  writeFileSync(file, readFileSync(file, "utf8").replaceAll("9411", process.env.TRACES_PORT));
 }
 
 async function run(browser) {
   await dapr("init");
-  await moveTraces();
+  moveTraces();
   const { match: url } = await start(/http:\S+(?=\n)/, "dashboard", "--port", "0");
   const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, reducedMotion: "reduce" });
   context.setDefaultTimeout(patience);
@@ -90,6 +82,19 @@ async function run(browser) {
   async function open(link) {
     await page.goto(new URL(link || "./", url).href);
     await page.waitForFunction(() => !document.querySelector("[aria-busy]"));
+  }
+
+  /** Clicks what leads to another page, and waits for that page's scripts. Without them, a form would not open a dialog. */
+  async function follow(link) {
+    await Promise.all([page.waitForEvent("load"), link.click()]);
+  }
+
+  /** Closes the dialog of an action, which may lead to another page. */
+  async function close() {
+    const dialog = page.getByRole("dialog");
+    const link = dialog.getByRole("link", { name: "Close" });
+    await link.waitFor();
+    await ((await dialog.locator("[data-done]:not([data-done=''])").count()) ? follow(link) : link.click());
   }
 
   /** Checks what must be true of every view. */
@@ -114,7 +119,7 @@ async function run(browser) {
     assert.deepEqual(complaints, [], name);
   }
 
-  const tools = { page, url, home, open, check, dapr, start, until, hostile, hostileShown };
+  const tools = { page, url, home, open, follow, close, check, dapr, start, until, hostile, hostileShown };
   let running = false;
   for (const file of readdirSync("stories").sort()) {
     if (!new RegExp(process.env.STORIES ?? "").test(file)) continue;

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 const root = "../.."
@@ -40,7 +41,7 @@ func TestStories(t *testing.T) {
 		require.NoError(t, err)
 	}
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "DAPR_") })
-	env = append(env, "DAPR_RUNTIME_PATH="+home, "CHROMIUM="+chromium, "PATH="+bin+":"+os.Getenv("PATH"),
+	env = append(env, "DAPR_RUNTIME_PATH="+home, "CHROMIUM="+chromium, "TRACES_PORT="+servers.FreePort(t), "PATH="+bin+":"+os.Getenv("PATH"),
 		"CGO_ENABLED=0", "GOFLAGS=-trimpath") // the sample in Go finds its packages compiled
 
 	node := exec.CommandContext(t.Context(), "node", "browser.js")

@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 
-export default async ({ page, open, check, dapr }) => {
+export default async ({ page, open, check, dapr, until }) => {
   const order = (id, item) => dapr("invoke", "-a", "shop", "-m", "orders", "-d", JSON.stringify({ id, item }));
   await open("");
   await page.locator(".node.topic", { hasText: "web-orders" }).waitFor(); // a subscription is on the map before its first event
-  await order("m1", "hat");
+  await until("the worker is connected", () => order("m1", "hat").then(() => true, () => false));
   await order("m2", "unicorn");
 
   // The page has not been loaded again.

@@ -2,10 +2,9 @@
 
 import assert from "node:assert/strict";
 
-export default async ({ page, open, check, dapr, until }) => {
+export default async ({ page, open, follow, close, check, dapr, until }) => {
   const dialog = page.getByRole("dialog");
-  const close = () => dialog.getByRole("link", { name: "Close" }).click();
-  const menu = (name) => page.getByRole("navigation", { name: "Views" }).getByRole("link", { name }).click();
+  const menu = (name) => follow(page.getByRole("navigation", { name: "Views" }).getByRole("link", { name }));
   const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "shop");
   const setStock = (value) => fetch(`http://127.0.0.1:${httpPort}/v1.0/state/statestore`, { method: "POST", body: JSON.stringify([{ key: "stock-hat", value }]) });
 
@@ -18,11 +17,11 @@ export default async ({ page, open, check, dapr, until }) => {
   await close();
 
   await menu("Overview");
-  await page.locator(".tag.failed", { hasText: "web-orders to shop" }).click();
+  await follow(page.locator(".tag.failed", { hasText: "web-orders to shop" }));
   const request = page.locator("tr.failed", { hasText: "web-orders" }).getByRole("link");
   await request.waitFor();
   await check("traces");
-  await request.click();
+  await follow(request);
   await page.getByText("The first failure is in shop").waitFor();
   await page.locator(".lane.failed[open]", { hasText: "pubsub/web-orders" }).waitFor();
   const trace = new URL(page.url()).searchParams.get("id");
@@ -32,7 +31,7 @@ export default async ({ page, open, check, dapr, until }) => {
   await check("trace-failed");
 
   // Somebody else changes the value while it is being edited.
-  await read.getByRole("link", { name: "Key" }).click();
+  await follow(read.getByRole("link", { name: "Key" }));
   await page.getByLabel("New value").fill("100");
   await setStock(5);
   await page.getByRole("button", { name: "Save" }).click();
@@ -49,7 +48,7 @@ export default async ({ page, open, check, dapr, until }) => {
   await menu("Events");
   await page.getByRole("link", { name: "1 failed" }).waitFor();
   await check("events");
-  await page.getByRole("link", { name: "1 failed" }).click();
+  await follow(page.getByRole("link", { name: "1 failed" }));
   const letter = page.locator(".event", { hasText: '"w1"' });
   assert.equal(await letter.getByRole("link", { name: "Trace" }).getAttribute("href"), `trace?id=${trace}`);
   await letter.getByRole("button", { name: "Replay" }).click();
@@ -60,7 +59,7 @@ export default async ({ page, open, check, dapr, until }) => {
   await open("workflows?app=shop");
   await page.getByRole("row", { name: /Running w1 order needs the event approval/ }).waitFor();
   await check("workflows");
-  await page.getByRole("link", { name: "w1", exact: true }).click();
+  await follow(page.getByRole("link", { name: "w1", exact: true }));
   await page.locator(".waits").getByText("event").first().waitFor();
   if (process.env.SHOTS) await check("workflow-waiting");
   await page.getByLabel("Event", { exact: true }).fill("approval");
@@ -84,7 +83,7 @@ export default async ({ page, open, check, dapr, until }) => {
   });
   await page.locator(".lane", { hasText: "orchestration||order" }).last().waitFor();
   if (process.env.SHOTS) await check("trace");
-  await page.getByRole("link", { name: "Log at this time" }).click();
+  await follow(page.getByRole("link", { name: "Log at this time" }));
   await page.getByRole("heading", { name: "shop", level: 1 }).waitFor();
   await page.locator(".log .moment").waitFor();
 

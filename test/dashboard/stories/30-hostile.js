@@ -3,16 +3,14 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 
-export default async ({ page, home, open, check, dapr, start, until, hostile, hostileShown }) => {
+export default async ({ page, home, open, follow, close, check, dapr, start, until, hostile, hostileShown }) => {
   const dialog = page.getByRole("dialog");
   const query = (view, values) => open(`${view}?${new URLSearchParams(values)}`);
   const act = async (button, message, { asks = false } = {}) => {
     await page.getByRole("button", { name: button, exact: true }).first().click();
     if (asks) await dialog.getByRole("button", { name: "Confirm" }).click();
     await dialog.getByText(message).first().waitFor();
-    const leaves = (await dialog.locator("[data-done]:not([data-done=''])").count()) && page.waitForEvent("load");
-    await dialog.getByRole("link", { name: "Close" }).click();
-    await leaves;
+    await close();
   };
   const status = (text) => page.locator(".summary .badge", { hasText: text }).waitFor();
   const value = JSON.stringify({ [hostile]: hostile });
@@ -60,7 +58,7 @@ export default async ({ page, home, open, check, dapr, start, until, hostile, ho
   await check("actors");
   await act("Deactivate", "has deactivated the actor", { asks: true });
   await page.getByText("No actor is active").waitFor();
-  await page.getByRole("link", { name: "Reminders", exact: true }).click();
+  await follow(page.getByRole("link", { name: "Reminders", exact: true }));
   await page.getByRole("link", { name: "data-injected" }).waitFor();
   await check("jobs");
   await act("Delete", "is deleted", { asks: true });
@@ -81,7 +79,7 @@ export default async ({ page, home, open, check, dapr, start, until, hostile, ho
   await check("workflow-hostile");
   await act("Terminate", "The instance has ended", { asks: true });
   await status("Terminated");
-  await activity.getByRole("link", { name: "Span" }).click();
+  await follow(activity.getByRole("link", { name: "Span" }));
   await page.locator(".lane.failed", { hasText: hostileShown }).waitFor();
   await check("trace-hostile");
 

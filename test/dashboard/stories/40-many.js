@@ -52,19 +52,19 @@ export default async ({ page, home, open, check, dapr, start, until }) => {
   await page.getByText("many has no open store named other").waitFor();
 
   await until("the actor type is hosted", () => dapr("actor", "list", "cart").then(() => true, () => false));
-  await Promise.all(names(52).map((id) => post(`actors/cart/${id}/method/wake`, 1)));
+  for (const id of names(52)) await post(`actors/cart/${id}/method/wake`, 1);
   await walk("actors?type=cart", rows, names(52));
 
-  await Promise.all(names(52).map((name) => post(`../v1.0-alpha1/jobs/${name}`, { dueTime: "1h" })));
+  for (const name of names(52)) await post(`../v1.0-alpha1/jobs/${name}`, { dueTime: "1h" });
   await walk("jobs?filter=app/many", rows, names(52));
 
   await until("the worker is connected", () => dapr("workflow", "run", "unknown", "--app-id", "many", "--instance-id", "n100").then(() => true, () => false));
-  await Promise.all(names(52).slice(1).map((id) => post(`workflows/dapr/unknown/start?instanceID=${id}`, 1)));
+  for (const id of names(52).slice(1)) await post(`workflows/dapr/unknown/start?instanceID=${id}`, 1);
   await walk("workflows?app=many", rows, names(52));
 
   const waiting = "events?pubsub=pubsub&topic=unanswered&app=many&of=waiting";
   await until("the app has subscribed", async () => (await dapr("topics")).includes("unanswered"));
-  await Promise.all(names(22).map((name) => post("publish/pubsub/unanswered", `<${name}>`)));
+  for (const name of names(22)) await post("publish/pubsub/unanswered", `<${name}>`);
   await walk(waiting, ".event .value", names(22));
   assert.match(await page.locator(".event .value").first().innerText(), /^"<n\d+>"$/);
   await page.getByRole("button", { name: "Purge" }).click();
