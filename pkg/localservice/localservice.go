@@ -119,7 +119,7 @@ func Read(folder string) (Service, error) {
 	return s, nil
 }
 
-// Write replaces the description. Only the service calls it.
+// Write replaces the description. Only the service calls it, or whoever chooses the broker of a first one.
 func (s Service) Write(folder string) error {
 	data, err := json.Marshal(s)
 	if err != nil {

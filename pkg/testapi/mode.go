@@ -74,6 +74,11 @@ func (m *Mode) Serve(appID string, parts ...Prober) (stop func() error, err erro
 	Handle(m, StatusPath, func(ctx context.Context, p Probe) (*Status, error) { return m.status(ctx, p, parts), nil })
 	Handle(m, EventsPath, m.events.read)
 	Handle(m, CallsPath, m.calls.read)
+	if appID != "" {
+		if err := m.world.awaitRelease(); err != nil {
+			return nil, fmt.Errorf("join the test run: %w", err)
+		}
+	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("join the test run: %w", err)

@@ -38,6 +38,8 @@ const (
 	offsetFile = "offset"
 	// processFolder has NAME.json for each process, which holds NAME.lock while it runs.
 	processFolder = "processes"
+	// startLock is held while the sidecars must wait for the local service.
+	startLock = "start.lock"
 )
 
 // maxBody limits a request and an answer of an internal route, in bytes.
@@ -79,6 +81,20 @@ func open(folder string) (*World, error) {
 
 // Env returns NAME=VALUE for the environment of the world's sidecars and of its local service.
 func (w *World) Env() string { return Env + "=" + w.folder }
+
+// HoldSidecars makes sidecars wait in Mode.Serve, before they open a component, until release is called.
+func (w *World) HoldSidecars() (release func() error, err error) {
+	return filelock.Acquire(filepath.Join(w.folder, startLock))
+}
+
+// awaitRelease waits while somebody holds the sidecars.
+func (w *World) awaitRelease() error {
+	release, err := w.HoldSidecars()
+	if err != nil {
+		return err
+	}
+	return release()
+}
 
 // Close closes the idle connections. The folder stays.
 func (w *World) Close() { w.client.CloseIdleConnections() }

@@ -1,7 +1,6 @@
 package testworld
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
@@ -77,16 +75,16 @@ func (w *world) move(app *runner.RunOptions, fixedAppPort bool) (err error) {
 			app.Isolation.PortAdvice = portAdvice
 		}
 		app.FreeAppPort = false
-		app.AppPort, err = w.reservePort(func(port int) (bool, error) { return !freeport.Answers("127.0.0.1:" + strconv.Itoa(port)), nil })
+		app.AppPort, err = w.reservePort()
 	case app.AppPort > 0 && app.AppPortAnswers():
 		err = fmt.Errorf("another program listens on port %d of the app %s, and would get its calls: stop it, or let the app take a free port from APP_PORT", app.AppPort, app.AppID)
 	}
 	return err
 }
 
-// connect starts the servers for traces and stores in the local service, and leads the sidecars there.
-func (w *world) connect(ctx context.Context, apps []runner.RunOptions, found *resources) error {
-	port, err := w.standIn(ctx, "traces")
+// connect leads the sidecars to the broker, the stores and the collector of traces that the local service will have.
+func (w *world) connect(apps []runner.RunOptions, found *resources) error {
+	port, err := w.addServer("traces")
 	if err != nil {
 		return err
 	}
@@ -94,7 +92,7 @@ func (w *world) connect(ctx context.Context, apps []runner.RunOptions, found *re
 	if err := os.WriteFile(config, fmt.Appendf(nil, overrides, port, w.layout.Instances()), 0o600); err != nil {
 		return err
 	}
-	if err := found.replace(func() (int, error) { return w.standIn(ctx, "redis") }); err != nil {
+	if err := found.replace(func() (int, error) { return w.addServer("redis") }); err != nil {
 		return err
 	}
 	for i := range apps {
@@ -104,7 +102,7 @@ func (w *world) connect(ctx context.Context, apps []runner.RunOptions, found *re
 			return err
 		}
 		app.ResourcesPaths, app.Isolation.Args = []string{folder}, []string{"--config", pathflag.Quote(config)}
-		app.Isolation.Env = append(app.Isolation.Env, brokerURL+"=nats://"+w.service.Broker, brokerKey+"="+w.service.BrokerKey)
+		app.Isolation.Env = append(app.Isolation.Env, brokerURL+"=nats://"+w.broker, brokerKey+"="+w.brokerKey)
 	}
 	if !w.keep {
 		return nil

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+
+	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
 // An app may bind its port long after it was chosen, and a kept store binds its port again days later. So these ports
@@ -14,19 +16,24 @@ const (
 	lastPort  = 32767
 )
 
-// reservePort returns the first TCP port that take accepts. It offers no port of another world: a port belongs to the
-// world that has bound the same number for UDP.
-func (w *world) reservePort(take func(port int) (bool, error)) (int, error) {
+// reservePort returns a free TCP port that no other world has. A port belongs to the world that has bound the same
+// number for UDP.
+func (w *world) reservePort() (int, error) {
 	for _, n := range rand.Perm(lastPort - firstPort + 1) {
-		port := firstPort + n
-		reservation, err := net.ListenPacket("udp", "127.0.0.1:"+strconv.Itoa(port))
+		address := loopback(firstPort + n)
+		reservation, err := net.ListenPacket("udp", address)
 		if err != nil {
 			continue
 		}
 		w.reserved = append(w.reserved, reservation)
-		if taken, err := take(port); taken || err != nil {
-			return port, err
+		if freeport.Answers(address) { // some systems let two programs listen on one port if their addresses differ
+			continue
+		}
+		if l, err := net.Listen("tcp", address); err == nil {
+			return firstPort + n, l.Close()
 		}
 	}
 	return 0, fmt.Errorf("no port from %d to %d is free", firstPort, lastPort)
 }
+
+func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }

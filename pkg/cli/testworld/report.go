@@ -40,7 +40,7 @@ func lastLines(apps []runner.Member) (all []Section) {
 
 // failedTraces describes each of the newest failed traces by the failure that began last, which is usually its cause.
 func (w *world) failedTraces(ctx context.Context) []Section {
-	if w.server.Ended() {
+	if w.service.Ended() {
 		return nil
 	}
 	traces, err := local.Traces(ctx, w.layout, nil, local.TraceQuery{Failed: true, Limit: maxReported})
@@ -66,7 +66,7 @@ func (w *world) failedTraces(ctx context.Context) []Section {
 
 // deadLetters asks the sidecars of the apps, which must still run.
 func (w *world) deadLetters(ctx context.Context, apps []runner.RunOptions) (all []Section) {
-	if w.server.Ended() {
+	if w.service.Ended() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
@@ -95,8 +94,8 @@ func (r *resources) summary() string {
 }
 
 // replace turns the replaced components into empty local ones, whose drivers follow the clock of the world. Those with
-// the same name share their data. startStore starts a stand-in for Redis.
-func (r *resources) replace(startStore func() (port int, err error)) error {
+// the same name share their data. newStore returns the port of a new stand-in for Redis.
+func (r *resources) replace(newStore func() (port int, err error)) error {
 	brokers := distinct(slices.DeleteFunc(slices.Clone(r.replaced), func(c *resource.Component) bool { return category(c) != "pubsub" }), (*resource.Component).Name)
 	ports := make(map[string]int)
 	for _, c := range r.replaced {
@@ -119,13 +118,13 @@ func (r *resources) replace(startStore func() (port int, err error)) error {
 		} else {
 			store := kind + "/" + c.Name()
 			if ports[store] == 0 {
-				port, err := startStore()
+				port, err := newStore()
 				if err != nil {
 					return fmt.Errorf("replace the component %s: %w", c.Name(), err)
 				}
 				ports[store] = port
 			}
-			set("redisHost", "127.0.0.1:"+strconv.Itoa(ports[store]))
+			set("redisHost", loopback(ports[store]))
 		}
 		c.Spec = resource.ComponentSpec{Type: driver, Version: "v1", InitTimeout: c.Spec.InitTimeout, Metadata: settings}
 	}

@@ -141,7 +141,7 @@ func (r *testRun) run(asked, forced context.Context) (code int, err error) {
 	}
 	background.Go(func() {
 		select {
-		case <-r.server.Done: // with the faults and a part of the data, so a new one would mislead the tests
+		case <-r.service.Done: // with the faults and a part of the data, so a new one would mislead the tests
 			cancel(r.serviceEnded())
 		case <-ctx.Done():
 		}
@@ -176,13 +176,18 @@ func (r *testRun) start(ctx context.Context) error {
 		apps[i].Env = append(apps[i].Env, r.control.env()...)
 	}
 	r.o.Info("%s", found.summary())
-	if err := r.awaitService(ctx); err != nil {
+	if err := r.connect(apps, found); err != nil {
 		return err
 	}
-	if err := r.connect(ctx, apps, found); err != nil {
+	// The programs of the sidecars and of the local service load at the same time.
+	release, err := r.api.HoldSidecars()
+	if err != nil {
 		return err
 	}
-	if r.group, err = runner.StartGroup(ctx, apps, r.o.Warn); err != nil {
+	if r.group, err = runner.StartGroup(ctx, apps, r.o.Warn); err == nil {
+		err = r.openService(ctx)
+	}
+	if err := errors.Join(err, release()); err != nil {
 		return err
 	}
 	if err = r.group.Await(ctx); errors.Is(err, runner.ErrNotListening) && !r.o.FixedAppPorts {

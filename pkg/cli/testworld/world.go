@@ -13,7 +13,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
-	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
@@ -35,15 +34,18 @@ type world struct {
 	// reserved keeps other worlds from choosing the ports of this one.
 	reserved []io.Closer
 
-	// server and serverCmd are the process of the local service, and service is its description.
-	server    *process.Process
-	serverCmd *exec.Cmd
-	service   localservice.Service
+	// service and serviceCmd are the process of the local service.
+	service    *process.Process
+	serviceCmd *exec.Cmd
+	// broker is the host:port of its broker.
+	broker, brokerKey string
+	// servers has the kind of each of its other servers, by port.
+	servers map[int]string
 }
 
 // create makes the folder. Unless it is kept, the watchdog removes it if this process is killed. Call close.
 func create(o *Options) (_ *world, err error) {
-	w := &world{keep: o.Keep}
+	w := &world{keep: o.Keep, servers: make(map[int]string)}
 	if w.session, err = process.NewSession(o.Apps[0].Watchdog, o.Env); err != nil {
 		return nil, err
 	}
@@ -80,7 +82,7 @@ func (w *world) close(ctx context.Context) error {
 	if w.api != nil {
 		w.api.Close()
 	}
-	if w.server != nil {
+	if w.service != nil {
 		errs = append(errs, w.stopService(ctx))
 	}
 	for _, port := range w.reserved {

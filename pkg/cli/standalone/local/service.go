@@ -55,7 +55,7 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 			return wait != nil, nil
 		}
 		if program == "" {
-			return true, errors.New("the local service has ended")
+			return false, nil // the caller has started it
 		}
 		if ended == nil {
 			ended, err = launchLocal(program, folder, env)

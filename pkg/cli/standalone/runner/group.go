@@ -103,8 +103,10 @@ func (g *Group) Await(ctx context.Context) error {
 				return errors.Join(g.err, errors.New("the apps have ended before they were ready"))
 			}
 		case <-ctx.Done():
-			if err := g.unready(context.WithoutCancel(ctx), &client); err != nil {
-				return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				if err := g.unready(context.WithoutCancel(ctx), &client); err != nil {
+					return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+				}
 			}
 			return context.Cause(ctx)
 		}
@@ -126,17 +128,20 @@ func (g *Group) unready(ctx context.Context, client *http.Client) error {
 		switch {
 		case gone:
 			continue
-		case r == nil, !r.wasUp.Load() && r.AppPort == 0:
+		case r == nil:
 			return fmt.Errorf("the app %s has not started", id)
-		case !r.wasUp.Load():
-			return fmt.Errorf("the app %s %w on port %d, which it gets in APP_PORT", id, ErrNotListening, r.AppPort)
 		}
-		url := "http://" + r.api.Address + "/v1.0/healthz"
-		if len(r.Command) == 0 && r.AppPort > 0 {
+		up, url := r.wasUp.Load(), "http://"+r.api.Address+"/v1.0/healthz"
+		if !up || len(r.Command) == 0 && r.AppPort > 0 {
 			url += "/outbound"
 		}
-		if err := healthAt(ctx, client, url); err != nil {
+		switch err := healthAt(ctx, client, url); {
+		case err != nil:
 			return fmt.Errorf("the sidecar of %s is not ready: %w", id, err)
+		case !up && r.AppPort > 0 && len(r.Command) > 0:
+			return fmt.Errorf("the app %s %w on port %d, which it gets in APP_PORT", id, ErrNotListening, r.AppPort)
+		case !up:
+			return fmt.Errorf("the app %s has not started", id)
 		}
 	}
 	return nil
