@@ -29,6 +29,8 @@ const (
 	maxMessage = 8 << 20
 
 	brokerTimeout = 10 * time.Second
+	// diskTimeout limits the start and the work on the stream, which wait for the disk.
+	diskTimeout = 30 * time.Second
 	// repairInterval is how often the service looks whether the broker can store messages.
 	repairInterval = 5 * time.Second
 )
@@ -67,7 +69,7 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 	server.SetLogger(natsLog{log}, false, false)
 	b := &broker{server, storage, log, own}
 	server.Start()
-	if !server.ReadyForConnections(brokerTimeout) {
+	if !server.ReadyForConnections(diskTimeout) {
 		b.close()
 		return nil, errors.New("the broker did not start: see the errors above")
 	}
@@ -151,7 +153,7 @@ func (b *broker) manage(ctx context.Context, f func(context.Context, jetstream.J
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
 	return f(ctx, js)
 }
