@@ -126,7 +126,7 @@ func (m *Mode) RecordCall(c Call, body []byte) {
 	c.From, c.To = cmp.Or(c.From, m.self.AppID), cmp.Or(c.To, m.self.AppID)
 	if len(body) > MaxContent {
 		end := MaxContent
-		for end > MaxContent-utf8.UTFMax && !utf8.RuneStart(body[end]) { // so that text stays text
+		for end > MaxContent-utf8.UTFMax && !utf8.RuneStart(body[end]) { //nolint:gosec // body is longer; a cut between two runes lets text stay text
 			end--
 		}
 		body, c.Truncated = body[:end], true

@@ -30,7 +30,7 @@ const (
 func (b *bench) measureTestRun(ctx context.Context, r *report) error {
 	cli := filepath.Join(filepath.Dir(b.daprd), "dapr")
 	if _, err := os.Stat(cli); err != nil || !b.only.MatchString(testRunTitle) {
-		return nil //nolint:nilerr // a build of the sidecar alone has no such rows
+		return nil // a build of the sidecar alone has no such rows
 	}
 	self, err := os.Executable()
 	if err != nil {

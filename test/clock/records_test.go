@@ -46,7 +46,7 @@ func (a tested) recordedBodies(t *testing.T) {
 	require.NoError(t, err)
 	var got []string
 	for _, c := range record.Items {
-		got = append(got, fmt.Sprint(len(c.Body), c.BodyBase64, c.Truncated))
+		got = append(got, fmt.Sprintf("%d %d %t", len(c.Body), c.BodyBase64, c.Truncated))
 	}
 	assert.Equal(t, []string{"262144 [] false", "262144 [] true", "0 [255] false"}, got)
 }

@@ -87,7 +87,7 @@ func (d *database) run(c *caller, command []string) string {
 	if verb == "SELECT" {
 		reply := d.ask(d.link.db, command...)
 		if reply == ok {
-			c.db, _ = strconv.Atoi(command[1]) // a number, because the reply is OK
+			c.db, _ = strconv.Atoi(command[1]) //nolint:gosec // a number, because the reply is OK
 			d.link.db = c.db
 		}
 		return reply
