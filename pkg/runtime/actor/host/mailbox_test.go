@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 func TestTurnsRunInOrderOfArrival(t *testing.T) {
@@ -91,6 +92,24 @@ func TestTheTimeOutBeginsWithTheTurn(t *testing.T) {
 		require.ErrorIs(t, <-second, outbound.ErrTimeout)
 		require.Equal(t, 6*time.Second, time.Since(began))
 	})
+}
+
+func TestATurnWhoseConnectionBrokeCannotWrite(t *testing.T) {
+	for name, c := range map[string]struct{ end, want error }{
+		"a broken connection": {io.ErrUnexpectedEOF, fenced.ErrLost},
+		"an answer":           {resiliency.StatusError(http.StatusInternalServerError), nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newCluster(t).add(host.Settings{}, host.Options{})
+			var turn []string
+			s.turn = func(_ context.Context, call *host.Call) (*app.Response, error) {
+				turn = call.Request.Header[host.TurnHeader]
+				return nil, c.end
+			}
+			require.ErrorIs(t, s.call(t.Context(), "1", "m"), c.end)
+			require.ErrorIs(t, s.TransactState(host.InTurn(t.Context(), turn, nil), cart("1"), save("1")), c.want)
+		})
+	}
 }
 
 func TestACancelledTurnCannotWrite(t *testing.T) {

@@ -51,16 +51,17 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	announce(header, t.name)
 	t.sent = true
 	resp, err := h.perform(own, t.handler, c)
-	if err != nil && (own.Err() != nil || errors.Is(err, outbound.ErrTimeout) || errors.Is(err, app.ErrInterrupted)) {
-		h.unanswered.Add(t.name, nil)
-	}
 	switch {
 	case err == nil:
 		return resp, nil
 	case errors.Is(err, app.ErrNotListening), errors.Is(err, ErrNotRun):
 		t.sent = false
 		return nil, marked{err, ErrNotRun}
-	case errors.Is(context.Cause(own), ErrCutOff):
+	}
+	if !errors.As(err, new(resiliency.StatusError)) { // only an answer shows that the app has ended the turn
+		h.unanswered.Add(t.name, nil)
+	}
+	if errors.Is(context.Cause(own), ErrCutOff) {
 		return nil, fmt.Errorf("%w: %s may have run it", ErrCutOff, c.Actor)
 	}
 	return nil, err
