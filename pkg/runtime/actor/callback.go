@@ -3,6 +3,7 @@ package actor
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -135,7 +136,15 @@ func (h httpCallbacks) fire(ctx context.Context, actor Ref, f firing, header htt
 
 // deactivate also calls an unhealthy app. Otherwise the app would keep the actor's old state in memory.
 func (h httpCallbacks) deactivate(ctx context.Context, actor Ref) error {
-	resp, err := h.app.InvokeAnyway(ctx, &app.Request{Verb: http.MethodDelete, Path: "/actors/" + actor.String(), Header: http.Header{}})
+	send := func() (*app.Response, error) {
+		return h.app.InvokeAnyway(ctx, &app.Request{Verb: http.MethodDelete, Path: "/actors/" + actor.String(), Header: http.Header{}})
+	}
+	resp, err := send()
+	if err != nil && ctx.Err() == nil && !errors.Is(err, app.ErrNotListening) {
+		// The app may have closed an idle connection just then. Only once and at once: an app that has crashed does not
+		// listen yet, and later it could crash on the deactivation of an actor which it does not have.
+		resp, err = send()
+	}
 	if err != nil {
 		return err
 	}
