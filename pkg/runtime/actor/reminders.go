@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
@@ -15,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 )
@@ -135,15 +137,23 @@ func (b *Block) allReminders(ctx context.Context, o reminderOperation, actorType
 	return b.o.Scheduler.ReminderMetadata(actorType, only), nil
 }
 
+// fullPause is how long a firing that has found no room is kept before it goes back. Giving it back ends a stream
+// to the scheduler, so without a pause it would hold up the other firings.
+const fullPause = 2 * time.Second
+
 // fireReminder implements schedulerclient.Handler. Only a failure of the actor counts for the reminder's failure
-// policy. A firing that has not reached it, or was cut off by a move, comes again.
+// policy. A firing that has not reached it, or was cut off by a move or the loss of its host, comes again.
 func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	target := firing.GetMetadata().GetTarget().GetActor()
 	actor := Ref{Type: target.GetType(), ID: target.GetId()}
 	name := firing.GetName()
 	err := b.fire(ctx, host.Call{Actor: actor, Reminder: &internalsv1.Reminder{ActorType: actor.Type, ActorId: actor.ID, Name: name, Data: firing.GetData()}})
+	if errors.Is(err, host.ErrFull) {
+		b.log.Warn("a firing of a reminder waits for room", "actor", actor.String(), "name", name, "error", err)
+		resiliency.Sleep(ctx, fullPause)
+	}
 	for _, away := range []error{
-		host.ErrNotRun, host.ErrMoved, host.ErrCutOff, placementclient.ErrNoPlacement, placementclient.ErrMoving, placementclient.ErrNoHost,
+		host.ErrNotRun, host.ErrMoved, host.ErrCutOff, host.ErrFull, placementclient.ErrNoPlacement, placementclient.ErrMoving, placementclient.ErrNoHost,
 	} {
 		if errors.Is(err, away) {
 			return fmt.Errorf("%w: %w", schedulerclient.ErrNotDelivered, err)

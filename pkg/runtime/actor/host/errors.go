@@ -29,7 +29,7 @@ var (
 	ErrMoved = errors.New("remote actor moved")
 	// ErrNotRun means that the call has not reached the actor, and may succeed soon. A Handler can wrap it, too.
 	ErrNotRun = errors.New("the call has not reached the actor")
-	// ErrCutOff means that the turn was cancelled, because the actor had to leave its host. It may have run.
+	// ErrCutOff means that the actor had to leave its host during the call, or that the host was lost. It may have run.
 	ErrCutOff = errors.New("the call was cut off, because the actor was moved or stopped")
 )
 
@@ -126,7 +126,8 @@ func fromPeer(ctx context.Context, err error) error {
 	case errors.Is(context.Cause(ctx), errHostGone):
 		return fmt.Errorf("%w: %w; %w", ErrCutOff, errHostGone, app.ErrInterrupted)
 	case errors.Is(err, app.ErrInterrupted):
-		return marked{errors.New("the connection to the actor's sidecar has failed: " + s.Message()), app.ErrInterrupted}
+		broken := errors.New("the connection to the actor's sidecar has failed: " + s.Message())
+		return marked{marked{broken, app.ErrInterrupted}, ErrCutOff}
 	case unreachable(err):
 		return fmt.Errorf("%w: its sidecar cannot be reached: %s", ErrNotRun, s.Message())
 	}

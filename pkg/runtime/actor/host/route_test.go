@@ -160,6 +160,7 @@ func TestACallThatMayHaveRunIsNotRepeated(t *testing.T) {
 			})
 			err := near.call(t.Context(), "1", "m")
 			require.ErrorIs(t, err, app.ErrInterrupted)
+			require.ErrorIs(t, err, host.ErrCutOff, "a reminder would use up a retry")
 			require.NotEqual(t, codes.Unavailable, status.Code(err), "a client would repeat it")
 			require.Empty(t, near.seen())
 		})

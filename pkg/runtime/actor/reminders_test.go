@@ -1,0 +1,52 @@
+package actor
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// onlyHost is a placement that gives all actors to this sidecar.
+type onlyHost struct{}
+
+func (onlyHost) Lookup(context.Context, string, string) (placementclient.Host, error) {
+	return placementclient.Host{Local: true}, nil
+}
+func (onlyHost) Owns(string, string) bool { return true }
+func (onlyHost) Serving() error           { return nil }
+
+// failingApp fails every turn.
+type failingApp struct{}
+
+func (failingApp) Turn(context.Context, *host.Call) (*app.Response, error) {
+	return nil, errors.New("out of stock")
+}
+func (failingApp) Deactivate(context.Context, Ref, host.Reason) error { return nil }
+
+func TestAReminderForWhichThereIsNoRoomComesAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &Block{log: slog.New(slog.DiscardHandler), host: host.New(host.Options{AppID: "shop", Placement: onlyHost{}, MaxActive: 1})}
+		defer b.host.Close(t.Context())
+		b.host.Register("Cart", host.Settings{}, failingApp{})
+		fire := func(id string) error {
+			return b.fireReminder(t.Context(), &schedulerv1.WatchJobsResponse{Name: "expire", Metadata: schedulerapi.Key{ActorType: "Cart", ActorID: id}.Metadata()})
+		}
+		require.EqualError(t, fire("ada"), "out of stock")
+
+		began := time.Now()
+		require.ErrorIs(t, fire("bob"), schedulerclient.ErrNotDelivered)
+		require.Positive(t, time.Since(began), "without a pause, it would keep the stream from other firings")
+	})
+}
