@@ -167,6 +167,22 @@ func TestASuspendedInstanceKeepsItsEvents(t *testing.T) {
 	})
 }
 
+func TestOneResumptionEndsRepeatedSuspensions(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Minute} { // before its start time, all calls go into one turn
+		inWorld(t, simple, func(t *testing.T, w *world) {
+			start := timestamppb.New(time.Now().Add(delay))
+			require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
+			for range 2 {
+				require.NoError(t, w.engine().Suspend(t.Context(), &protos.SuspendRequest{InstanceId: "a"}))
+			}
+			require.NoError(t, w.raise("a", "go", 5))
+			require.NoError(t, w.engine().Resume(t.Context(), &protos.ResumeRequest{InstanceId: "a"}))
+			assert.Equal(t, "COMPLETED", w.status("a", time.Hour))
+			assert.Equal(t, "5", w.get("a").GetOutput().GetValue())
+		})
+	}
+}
+
 func TestAWorkerThatHangsHoldsUpNeitherEventsNorTermination(t *testing.T) {
 	inWorld(t, simple, func(t *testing.T, w *world) {
 		var hangs atomic.Bool

@@ -167,8 +167,9 @@ func (l *ledger) awaits(kind dedup.Kind, id int32) bool {
 }
 
 // news returns those of the waiting events that belong into the history: each result once, and only for an open step.
+// It leaves out the suspension of a suspended instance. SDKs would apply that after the resumption, and lose what follows it.
 func (l *ledger) news(waiting []*event) []*event {
-	news, done := make([]*event, 0, len(waiting)), make(map[int32]bool)
+	news, done, isSuspended := make([]*event, 0, len(waiting)), make(map[int32]bool), l.suspended
 	for _, e := range waiting {
 		if kind, id, ok := dedup.Of(e); ok {
 			if !l.awaits(kind, id) || done[id] {
@@ -179,6 +180,13 @@ func (l *ledger) news(waiting []*event) []*event {
 			done[id] = true
 		} else if e.GetExecutionStarted() != nil && l.started != nil {
 			continue
+		} else if e.GetExecutionSuspended() != nil {
+			if isSuspended {
+				continue
+			}
+			isSuspended = true
+		} else if e.GetExecutionResumed() != nil {
+			isSuspended = false
 		}
 		news = append(news, e)
 	}
