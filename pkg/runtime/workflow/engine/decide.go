@@ -150,7 +150,21 @@ func (q question) restart(end *protos.CompleteWorkflowAction) []*event {
 			events = append(events, e)
 		}
 	}
-	return events
+	return append(events, heldBack(q.events)...)
+}
+
+// heldBack returns the suspension that is in force after a turn's events, and the events that were raised after it. The
+// JavaScript SDK continues as new in spite of it, and carries over none of these.
+func heldBack(events []*event) (held []*event) {
+	for _, e := range events {
+		switch {
+		case e.GetExecutionResumed() != nil:
+			held = nil
+		case e.GetExecutionSuspended() != nil, held != nil && e.GetEventRaised() != nil:
+			held = append(held, e)
+		}
+	}
+	return held
 }
 
 func stall(reason protos.StalledReason, format string, a ...any) *protos.ExecutionStalledEvent {
