@@ -10,6 +10,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
@@ -25,6 +26,8 @@ type doubt struct {
 	// execution is set if the write began one. Its history would lack the events of taken, though it has used them.
 	execution string
 	taken     []*request
+	// ended is the ExecutionCompleted from before the write, or nil. If it is still there, the write has asked for nothing.
+	ended *event
 }
 
 // Load reads an instance from the store. It needs no owner. With a *record.DamagedError, it returns what is left.
@@ -86,7 +89,7 @@ func (in *instance) load() error {
 		return in.fail(lost(err))
 	case in.book.ended == nil && rec.Summary().FromDapr:
 		return in.recover(true)
-	case d != nil:
+	case d != nil && (d.ended == nil || !proto.Equal(d.ended, in.book.ended)):
 		return in.resend()
 	}
 	return nil //nolint:nilerr // an instance that has ended, or is refused, stays as it is

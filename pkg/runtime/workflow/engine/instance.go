@@ -330,8 +330,11 @@ func (in *instance) runBacklog() error {
 func (in *instance) setBack(err error) {
 	in.dropTurn()
 	in.backlog = slices.Concat(in.unsaved, in.backlog)
-	if in.rec != nil && in.doubt == nil {
-		in.doubt = &doubt{}
+	if in.rec != nil {
+		if in.doubt == nil {
+			in.doubt = &doubt{}
+		}
+		in.doubt.ended = in.book.ended
 	}
 	in.rec, in.book, in.start, in.unsaved = nil, nil, nil, nil
 	if in.ctx.Err() != nil {

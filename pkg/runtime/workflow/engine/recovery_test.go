@@ -247,6 +247,33 @@ func TestAParentGetsItsResultBeforeRetentionPurgesTheChild(t *testing.T) {
 	}
 }
 
+func TestAFailedWriteRepeatsNoWorkOfAnInstanceThatHasEnded(t *testing.T) {
+	workflows := map[string]task.Workflow{"await": await, "hasty": func(c *task.WorkflowContext) (any, error) {
+		echo(c, 7) // the history never gets its result
+		return "done", nil
+	}}
+	for name, replace := range map[string]func(*world) error{
+		"reuse": func(w *world) error { return w.create("await", "a") },
+		"purge": func(w *world) error {
+			_, err := w.engine().Purge(w.t.Context(), "a", engine.PurgeOptions{})
+			return err
+		},
+	} {
+		for at, reached := 1, true; reached; at++ {
+			inWorld(t, workflows, func(t *testing.T, w *world) {
+				require.NoError(t, w.create("hasty", "a"))
+				time.Sleep(time.Hour)
+				w.faultAt(w.nextWrite()+at-1, refused, &reached)
+				require.NoError(t, replace(w))
+				time.Sleep(time.Hour)
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				assert.Equal(t, map[string]int{"7": 1}, w.ran, "%s, refused at write %d", name, at)
+			})
+		}
+	}
+}
+
 func TestRecoverMovesOnWhatDaprHasLeft(t *testing.T) {
 	inWorld(t, everything, func(t *testing.T, w *world) {
 		now := timestamppb.Now()
