@@ -98,6 +98,9 @@ func (in *instance) checkCurrent() error {
 // noteSaved gives a request whose event is committed the new status, and forgets its activity.
 func (in *instance) noteSaved(r *request) {
 	r.status = in.book.status()
+	if s, ok := signalOf(r.event); ok { // the history lacks it if its turn has continued as new
+		in.book.outside[s] = true
+	}
 	if kind, id, _ := dedup.Of(r.event); kind == dedup.KindTask {
 		delete(in.activities, effectKey{r.execution, id, performing})
 	}
@@ -118,6 +121,8 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 	switch {
 	case in.book.ended != nil || in.book.outside[s] || slices.ContainsFunc(in.rec.Inbox, repeats):
 		return nil
+	case slices.ContainsFunc(in.unsaved, func(other *request) bool { return repeats(other.event) }):
+		return errParked
 	case in.book.stalled == nil || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
 	case in.retryStalled:
 		return errParked

@@ -201,6 +201,41 @@ func TestAnEventIsRecordedOnceIfTheAnswerOfTheStoreIsLost(t *testing.T) {
 	})
 }
 
+// A sidecar repeats a call whose connection has broken, while the owner may still work on the first.
+func TestAnEventThatIsRepeatedBeforeItsCommitArrivesOnce(t *testing.T) {
+	workflows := map[string]task.Workflow{
+		"twice": func(c *task.WorkflowContext) (any, error) {
+			return sum(c.WaitForSingleEvent("go", -1), c.WaitForSingleEvent("go", -1))
+		},
+		"loop": func(c *task.WorkflowContext) (any, error) {
+			var first int
+			if err := c.GetInput(&first); err != nil {
+				return nil, err
+			}
+			n, err := sum(c.WaitForSingleEvent("go", -1))
+			if first == 0 {
+				c.ContinueAsNew(n, task.WithKeepUnprocessedEvents())
+			}
+			return first + n, err
+		},
+	}
+	for name := range workflows {
+		inWorld(t, workflows, func(t *testing.T, w *world) {
+			require.NoError(t, w.create(name, "a"))
+			raised := &protos.HistoryEvent{EventId: -1, Timestamp: timestamppb.Now(), EventType: &protos.HistoryEvent_EventRaised{
+				EventRaised: &protos.EventRaisedEvent{Name: "go", Input: text("1")},
+			}}
+			var calls sync.WaitGroup
+			for range 2 {
+				calls.Go(func() { assert.NoError(t, w.engine().Deliver(t.Context(), "", "a", "", raised)) })
+			}
+			calls.Wait()
+			require.NoError(t, w.raise("a", "go", 10))
+			assert.Equal(t, "11", w.output("a"), name)
+		})
+	}
+}
+
 func TestAParentHearsThatItsChildWasPurgedByForce(t *testing.T) {
 	for _, noWorker := range []bool{false, true} {
 		for at, reached := 1, true; reached; at++ {
