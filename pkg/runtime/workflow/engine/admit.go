@@ -200,6 +200,10 @@ func sameCreation(known, start *event) bool {
 		return executionOf(known) == executionOf(start)
 	}
 	x, y := a.GetWorkflowInstance(), b.GetWorkflowInstance()
-	return a.GetTaskScheduledId() == b.GetTaskScheduledId() && (a.AppID == nil || a.GetAppID() == b.GetAppID()) && x.GetInstanceId() == y.GetInstanceId() &&
-		(x.GetExecutionId() == nil || x.GetExecutionId().GetValue() == y.GetExecutionId().GetValue())
+	sameExecution := x.GetExecutionId().GetValue() == y.GetExecutionId().GetValue()
+	if x.GetExecutionId() == nil && !sameExecution { // an older Dapr has created it, perhaps for an earlier execution of the parent
+		sameExecution = !known.GetTimestamp().AsTime().Before(start.GetTimestamp().AsTime())
+	}
+	return sameExecution && a.GetTaskScheduledId() == b.GetTaskScheduledId() && (a.AppID == nil || a.GetAppID() == b.GetAppID()) &&
+		x.GetInstanceId() == y.GetInstanceId()
 }

@@ -193,7 +193,7 @@ func (in *instance) send(index int, again bool) {
 // startChild creates the child of an event. If that is refused, the parent gets a failure as its result.
 func (e *Engine) startChild(ctx context.Context, id string, parent, step *event, propagated *protos.PropagatedHistory) error {
 	child, router := step.GetChildWorkflowInstanceCreated(), step.GetRouter()
-	start := startEvent(e.o.Clock.Now(), &protos.ExecutionStartedEvent{
+	start := startEvent(step.GetTimestamp().AsTime(), &protos.ExecutionStartedEvent{ // sameCreation needs the time of the step
 		Name: child.GetName(), Version: child.GetVersion(), Input: child.GetInput(), ParentTraceContext: child.GetParentTraceContext(),
 		WorkflowInstance: execution(child.GetInstanceId()),
 		ParentInstance: &protos.ParentInstanceInfo{

@@ -21,6 +21,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps/stepstest"
 )
 
 func echo(c *task.WorkflowContext, n int) task.Task {
@@ -309,23 +310,50 @@ func TestAFailedWriteRepeatsNoWorkOfAnInstanceThatHasEnded(t *testing.T) {
 	}
 }
 
+// leftByDapr stores an instance as Dapr does. Its events get the current time.
+func (w *world) leftByDapr(id string, history []*protos.HistoryEvent) {
+	w.t.Helper()
+	rows := map[string]proto.Message{"metadata": &protos.BackendWorkflowStateMetadata{HistoryLength: uint64(len(history)), Generation: 1}}
+	for i, e := range history {
+		e.Timestamp, rows[fmt.Sprintf("history-%06d", i)] = timestamppb.Now(), e
+	}
+	for key, m := range rows {
+		data, err := proto.Marshal(m)
+		require.NoError(w.t, err)
+		w.rows[id+"||"+key] = state.Item{Data: data, ETag: "dapr"}
+	}
+}
+
+// A child of an older Dapr does not say which execution of its parent has created it.
+func TestAChildThatDaprHasLeftAnswersOnlyItsOwnCall(t *testing.T) {
+	workflows := map[string]task.Workflow{
+		"parent": func(c *task.WorkflowContext) (any, error) { return sum(c.CallChildWorkflow("child")) },
+		"child":  func(*task.WorkflowContext) (any, error) { return 2, nil },
+	}
+	for calledAfter, want := range map[time.Duration]string{0: "1", time.Minute: "2"} {
+		inWorld(t, workflows, func(t *testing.T, w *world) {
+			w.leftByDapr("kid", stepstest.History(t, `workflowStarted{}`,
+				`executionStarted{name:"child" parentInstance{workflowInstance{instanceId:"p"}}}`,
+				`executionCompleted{workflowStatus:ORCHESTRATION_STATUS_COMPLETED result{value:"1"}}`))
+			time.Sleep(calledAfter)
+			w.leftByDapr("p", stepstest.History(t, `workflowStarted{}`,
+				`executionStarted{name:"parent" workflowInstance{instanceId:"p" executionId{value:"e"}}}`,
+				`eventId:0 childWorkflowInstanceCreated{name:"child" instanceId:"kid"}`))
+			time.Sleep(time.Hour)
+			require.NoError(t, w.engine().Recover(t.Context(), "p"))
+			assert.Equal(t, want, w.output("p"))
+		})
+	}
+}
+
 func TestRecoverMovesOnWhatDaprHasLeft(t *testing.T) {
 	inWorld(t, everything, func(t *testing.T, w *world) {
-		now := timestamppb.Now()
-		rows := map[string]proto.Message{"metadata": &protos.BackendWorkflowStateMetadata{HistoryLength: 4, Generation: 1}}
-		for i, e := range []*protos.HistoryEvent{
+		w.leftByDapr("old", []*protos.HistoryEvent{
 			{EventId: -1, EventType: &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}},
 			{EventId: -1, EventType: &protos.HistoryEvent_ExecutionStarted{ExecutionStarted: &protos.ExecutionStartedEvent{Name: "child"}}},
 			{EventId: 0, EventType: &protos.HistoryEvent_TaskScheduled{TaskScheduled: &protos.TaskScheduledEvent{Name: "echo", Input: text("7")}}},
 			{EventId: 1, EventType: &protos.HistoryEvent_TimerCreated{TimerCreated: &protos.TimerCreatedEvent{FireAt: timestamppb.New(time.Now().Add(time.Hour))}}},
-		} {
-			e.Timestamp, rows[fmt.Sprintf("history-%06d", i)] = now, e
-		}
-		for key, m := range rows {
-			data, err := proto.Marshal(m)
-			require.NoError(t, err)
-			w.rows["old||"+key] = state.Item{Data: data, ETag: "dapr"}
-		}
+		})
 		require.NoError(t, w.engine().Recover(t.Context(), "old"))
 		require.NoError(t, w.engine().Recover(t.Context(), "old"))
 		assert.Equal(t, "RUNNING", w.status("old", 59*time.Minute))
