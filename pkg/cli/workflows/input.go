@@ -23,8 +23,11 @@ func ParseData(text string) (string, error) {
 	if strings.IndexAny(strings.TrimSpace(text), `{["`) == 0 {
 		return "", fmt.Errorf("it begins like JSON, but is none (%w); check that the shell keeps its quotes", err)
 	}
-	quoted, err := json.Marshal(text)
-	return string(quoted), err
+	var quoted strings.Builder
+	encoder := json.NewEncoder(&quoted)
+	encoder.SetEscapeHTML(false) // histories show the data as it is stored
+	err = encoder.Encode(text)
+	return strings.TrimSuffix(quoted.String(), "\n"), err
 }
 
 // ParseAge returns the time that lies a duration before now, such as "90m" or "7d", or the time that text names.

@@ -44,7 +44,9 @@ func FuzzParseAge(f *testing.F) {
 }
 
 func TestParseData(t *testing.T) {
-	for text, want := range map[string]string{`{"a": 1}`: `{"a": 1}`, `7`: `7`, `"ann"`: `"ann"`, `say "hi"`: `"say \"hi\""`, `{a:1}`: "", ` ["a`: "", "\xff": ""} {
+	for text, want := range map[string]string{
+		`{"a": 1}`: `{"a": 1}`, `7`: `7`, `"ann"`: `"ann"`, `say "hi"`: `"say \"hi\""`, `R&D <a>`: `"R&D <a>"`, `{a:1}`: "", ` ["a`: "", "\xff": "",
+	} {
 		got, err := workflows.ParseData(text)
 		assert.Equal(t, want, got)
 		assert.Equal(t, want == "", err != nil, text)
