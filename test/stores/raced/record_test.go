@@ -155,7 +155,7 @@ func testRowsOfDapr(t *testing.T, b *state.Block) { //nolint:thelper // it is th
 		return lines
 	}
 	for range 2 { // the second list has the summaries in memory
-		require.Equal(t, []string{"ended refund FAILED packing", "proto order RUNNING packing", "json order RUNNING packing"}, list(record.Query{Details: true, FromDapr: true}))
+		require.Equal(t, []string{"ended refund FAILED packing", "proto order RUNNING packing", "json order RUNNING packing"}, list(record.Query{Details: true}))
 	}
 	for _, id := range []string{"json", "proto"} {
 		in, err := records.Load(ctx, id)
@@ -171,7 +171,6 @@ func testRowsOfDapr(t *testing.T, b *state.Block) { //nolint:thelper // it is th
 		require.NoError(t, proto.Unmarshal(item.Data, &asDapr))
 		require.Equal(t, []uint64{2, 1, 3}, []uint64{asDapr.GetHistoryLength(), asDapr.GetInboxLength(), asDapr.GetGeneration()})
 	}
-	require.Equal(t, []string{"ended refund FAILED "}, list(record.Query{FromDapr: true}))
 	require.Equal(t, []string{"proto order RUNNING ", "json order RUNNING "}, list(record.Query{Name: "order"}))
 }
 

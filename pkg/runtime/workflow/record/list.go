@@ -36,8 +36,6 @@ type Query struct {
 	Name string
 	// CreatedAfter and CreatedBefore limit Summary.Created, and exclude the time itself. A zero time is no limit.
 	CreatedAfter, CreatedBefore time.Time
-	// FromDapr lists only the instances with Summary.FromDapr.
-	FromDapr bool
 	// Details fills all fields of the summaries, at the cost of a read for each.
 	Details bool
 	// Reindex looks for instances that the store's index lacks, because another program has written them.
@@ -255,7 +253,7 @@ func (s *selection) trim() {
 func (q *Query) matches(m *metadata) bool {
 	created := time.Unix(0, m.created)
 	return (len(q.Statuses) == 0 || slices.Contains(q.Statuses, m.status)) &&
-		(q.Name == "" || q.Name == m.name) && (!q.FromDapr || m.fromDapr) &&
+		(q.Name == "" || q.Name == m.name) &&
 		(q.CreatedAfter.IsZero() || created.After(q.CreatedAfter)) &&
 		(q.CreatedBefore.IsZero() || created.Before(q.CreatedBefore))
 }
