@@ -52,7 +52,7 @@ const daprdEnvironment = `
 
 // usage matches one flag in the help text: name, type, meaning.
 var (
-	usage     = regexp.MustCompile(`^ +(?:-\w, )?--([a-z0-9-]+)(?: ([a-z]+))? {2,}(.*)$`)
+	usage     = regexp.MustCompile(`^ +(?:-\w, )?--([a-z0-9-]+)(?: ([a-zA-Z]+))? {2,}(.*)$`)
 	byDefault = regexp.MustCompile(` \(default (?:"([^"]*)"|([^" ]+))\)$`)
 )
 
@@ -71,8 +71,11 @@ func daprd() ([]byte, error) {
 			continue
 		}
 		name, typ, about, value := m[1], m[2], m[3], ""
-		if typ == "" {
+		switch typ {
+		case "":
 			typ = "boolean"
+		case "stringArray":
+			typ = "strings"
 		}
 		if d := byDefault.FindStringSubmatch(about); d != nil {
 			about, value = strings.TrimSuffix(about, d[0]), d[1]+d[2]
