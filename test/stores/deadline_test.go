@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -82,20 +83,23 @@ func TestStoresReturnWhenTheirContextEnds(t *testing.T) {
 			t.Parallel()
 			value := tt.server(t)
 			address := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(value)
-			f := newFreezer(t, address)
-			s := spec(tt.typ, tt.version, map[string]string{tt.metadata: strings.Replace(value, address, f.address, 1)})
-			require.True(t, state.Drivers.ObeysContext(s))
-			b := open(t, s)
-			_, err := b.Get(t.Context(), "statestore", state.GetRequest{Key: "k"})
-			require.NoError(t, err)
+			// The drivers' own limits are 5 s or more. A stall can delay one attempt as much, but not all of them.
+			eventually.True(t, func() bool {
+				f := newFreezer(t, address)
+				s := spec(tt.typ, tt.version, map[string]string{tt.metadata: strings.Replace(value, address, f.address, 1)})
+				require.True(t, state.Drivers.ObeysContext(s))
+				b := open(t, s)
+				_, err := b.Get(t.Context(), "statestore", state.GetRequest{Key: "k"})
+				require.NoError(t, err)
 
-			f.frozen.Store(true)
-			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-			defer cancel()
-			start := time.Now()
-			_, err = b.Get(ctx, "statestore", state.GetRequest{Key: "k"})
-			require.Error(t, err)
-			require.Less(t, time.Since(start), 30*time.Second, "the limit of the component is a minute")
+				f.frozen.Store(true)
+				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+				defer cancel()
+				start := time.Now()
+				_, err = b.Get(ctx, "statestore", state.GetRequest{Key: "k"})
+				require.Error(t, err)
+				return time.Since(start) < 4*time.Second
+			}, "the call ends with its context")
 		})
 	}
 }
