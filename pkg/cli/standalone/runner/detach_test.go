@@ -108,3 +108,17 @@ func TestDetachStartsAnAppWhileTheOneBeforeItProvesItself(t *testing.T) {
 	<-done
 	requireNothingLeft(t, f.Apps[0].Layout)
 }
+
+func TestDetachReportsAnAppWithoutAPortThatFailsAtItsStart(t *testing.T) {
+	t.Parallel()
+	o := testOptions(t.TempDir(), "shop", "say", "no money", "exit", "7")
+	var pipe iostreams.Buffer
+	b := NewBackground(&pipe)
+	b.survival = time.Hour
+	code, err := Run(t.Context(), o, Streams{Out: b, Err: b, Report: printer{b}, Background: b})
+	require.NoError(t, err)
+	require.Equal(t, 7, code)
+	require.Contains(t, pipe.String(), "The app exited with code 7. Its last lines:\n  no money")
+	require.NotContains(t, pipe.String(), "up and running in the background")
+	requireNothingLeft(t, o.Layout)
+}
