@@ -23,7 +23,7 @@ import (
 
 // markedLimit matches a value and the comment that names its constant, such as
 // "64 MiB<!--runtime/state.maxBulkSize-->".
-var markedLimit = regexp.MustCompile(`(\d[\d,]*)(?: (\w+))?<!--([a-z/]+)\.(\w+)-->`)
+var markedLimit = regexp.MustCompile(`(\d[\d,]*)(?: (\w+))?<!--([a-z0-9/]+)\.(\w+)-->`)
 
 var limitUnits = map[string]int64{
 	"": 1, "bytes": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
