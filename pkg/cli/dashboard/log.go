@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
+	"github.com/hyperdapr/dapr/pkg/credential"
 )
 
 const (
@@ -89,7 +90,7 @@ func (f *logFilter) add(line string) {
 		return
 	}
 	if origin != "app" {
-		if text = mask(text); !found() { // else a search could spell out what is masked
+		if text = credential.Mask(text); !found() { // else a search could spell out what is masked
 			return
 		}
 	}

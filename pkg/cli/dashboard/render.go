@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -31,7 +32,7 @@ func assets() fs.FS {
 func (s *Server) parseTemplates() {
 	s.templates = template.Must(template.New("").Funcs(template.FuncMap{
 		"link": link, "logAt": logAt, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
-		"icon": icon, "mask": mask, "json": formatted, "rate": perSecond, "health": healthOf,
+		"icon": icon, "mask": credential.Mask, "json": formatted, "rate": perSecond, "health": healthOf,
 		"list":    func(items ...string) []string { return items },
 		"command": func(line string) template.HTML { return s.render("command", line) },
 		"badge": func(tone, label string) template.HTML {

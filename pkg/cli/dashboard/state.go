@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/cli/states"
+	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -114,7 +115,7 @@ func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err er
 			v, err := store.Get(ctx, key)
 			l.Keys[i] = keyRow{Key: key, Preview: fmt.Sprintf("%.*s", previewLength, unescaped(v.Data)), ETag: v.ETag, Size: len(v.Data)}
 			if err != nil {
-				l.Keys[i].Problem = mask(err.Error())
+				l.Keys[i].Problem = credential.Mask(err.Error())
 			}
 			return nil
 		})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
+	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -149,7 +150,7 @@ func (s *span) Indent() []struct{} { return make([]struct{}, min(s.Depth, maxInd
 func (s *span) Took() time.Duration { return s.End.Sub(s.Begin) }
 
 // Message says why the span has failed.
-func (s *span) Message() string { return mask(cmp.Or(s.Tags[zipkin.ErrorTag], "failed")) }
+func (s *span) Message() string { return credential.Mask(cmp.Or(s.Tags[zipkin.ErrorTag], "failed")) }
 
 // Notes returns the annotations by their time since the span began.
 func (s *span) Notes() (notes []struct{ After, Text string }) {

@@ -1,12 +1,14 @@
-package dashboard
+// Package credential removes passwords, keys and tokens from messages.
+package credential
 
 import (
 	"regexp"
 	"strings"
+	"sync"
 )
 
-// credentials find a secret by what surrounds it. It is their group. A text that was cut ends with an ellipsis.
-var credentials = func() []*regexp.Regexp {
+// forms find a secret by what surrounds it. It is their group. A text that was cut ends with an ellipsis.
+var forms = sync.OnceValue(func() []*regexp.Regexp {
 	const (
 		name   = `(?i)(?:pass(?:word|wd|phrase)|pwd|secret|token|signature|\bsig|(?:api|access|account|private|master|secret|encryption)[_-]?key)`
 		quoted = `\\"(?:[^\\]|\\[^"])*(?:\\"|…$)|"(?:[^"\\]|\\.)*(?:"|…$)|'(?:[^'\\]|\\.)*(?:'|…$)`
@@ -21,12 +23,11 @@ var credentials = func() []*regexp.Regexp {
 		regexp.MustCompile(name + `:([^\s:]\S*)`), // a struct or a map of Go
 		regexp.MustCompile(`\b(?:Bearer|Basic) ([\w.~+/=-]{16,})`),
 	}
-}()
+})
 
-// mask replaces the credentials in a message with asterisks. Drivers quote their settings in errors, and the sidecar
-// hides only those that come from a secret store.
-func mask(text string) string {
-	for _, pattern := range credentials {
+// Mask replaces what has the form of a credential with asterisks. It is for those who do not know the values.
+func Mask(text string) string {
+	for _, pattern := range forms() {
 		var b strings.Builder
 		end := 0
 		for _, at := range pattern.FindAllStringSubmatchIndex(text, -1) {
