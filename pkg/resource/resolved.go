@@ -1,10 +1,12 @@
 package resource
 
 import (
-	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/credential"
 )
 
 // ResolvedComponent is a Component after its secrets, environment variables and
@@ -58,23 +60,13 @@ func (s ResolvedComponent) Property(name string) (string, bool) {
 	return "", false
 }
 
-// HideSecrets replaces the component's secrets in the error of a driver.
-func (s ResolvedComponent) HideSecrets(err error) error {
-	if err == nil {
-		return nil
-	}
-	text := err.Error()
-	hidden := text
-	for key := range s.SecretKeys {
-		if v := strings.TrimSpace(s.Metadata[key]); len(v) > 2 { // drivers drop the line break after a secret from a file
-			hidden = strings.ReplaceAll(hidden, v, "***")
-		}
-	}
-	if hidden == text {
-		return err
-	}
-	return errors.New(hidden)
+// Hider returns what removes the component's secrets from the errors and the log of its driver.
+func (s ResolvedComponent) Hider() *credential.Hider {
+	return credential.NewHider(maps.Clone(s.Metadata), s.SecretKeys) // some drivers change their settings
 }
+
+// HideSecrets replaces the component's secrets in the error of a driver.
+func (s ResolvedComponent) HideSecrets(err error) error { return s.Hider().Err(err) }
 
 // LogName returns "name (type/version)", for log lines and errors.
 func (s ResolvedComponent) LogName() string {

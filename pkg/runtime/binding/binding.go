@@ -227,7 +227,7 @@ func (b *Block) Invoke(ctx context.Context, name string, req contrib.InvokeReque
 		return c.output.Invoke(ctx, &attempt)
 	})
 	if err != nil {
-		return resp, errInvoke(name, c.spec.HideSecrets(err)) // such as the URL of a web service
+		return resp, errInvoke(name, err)
 	}
 	return resp, nil
 }

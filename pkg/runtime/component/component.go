@@ -131,9 +131,9 @@ func Open[T io.Closer](r *Registry[T], s Spec, log *slog.Logger, what string, co
 	return driver, nil
 }
 
-// DriverLog returns the log for the driver of a component.
+// DriverLog returns the log for the driver of a component. It hides the component's secrets.
 func DriverLog(l *slog.Logger, s Spec) *slog.Logger {
-	return telemetry.Scope(l, "dapr.contrib").With("component", s.LogName())
+	return s.Hider().Log(telemetry.Scope(l, "dapr.contrib").With("component", s.LogName()))
 }
 
 // CloseFailed closes a driver whose Init failed, because it can have connections

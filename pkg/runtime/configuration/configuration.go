@@ -144,7 +144,7 @@ func (s *store) get(ctx context.Context, keys []string, metadata map[string]stri
 		return s.Driver.Get(ctx, &contrib.GetRequest{Keys: slices.Clone(keys), Metadata: maps.Clone(metadata)})
 	})
 	if err != nil || resp == nil {
-		return nil, s.spec.HideSecrets(err)
+		return nil, err
 	}
 	return resp.Items, nil
 }

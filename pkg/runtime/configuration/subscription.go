@@ -261,7 +261,7 @@ func (b *Block) watch(s *subscription, started func()) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	err = store.spec.HideSecrets(err)
+	err = store.target.Secrets.Err(err)
 	if subscribed {
 		b.log.Warn("lost the connection that reports changes; subscribing again", "component", s.Store, "error", err)
 		if time.Since(start) > stable {

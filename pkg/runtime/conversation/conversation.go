@@ -51,7 +51,6 @@ var (
 
 type model struct {
 	contrib.Conversation
-	spec   component.Spec
 	target *outbound.Target
 	cache  *cache // nil if the component does not want one
 }
@@ -69,7 +68,6 @@ func New(o Options) *Block {
 func (b *Block) Components() component.Owner { return b.models }
 
 func (b *Block) openModel(ctx context.Context, spec component.Spec) (*model, error) {
-	spec = withKeysAsSecrets(spec)
 	cache, err := newCache(spec)
 	if err != nil {
 		return nil, err
@@ -78,30 +76,14 @@ func (b *Block) openModel(ctx context.Context, spec component.Spec) (*model, err
 		maps.DeleteFunc(base.Properties, func(name, _ string) bool { // otherwise the driver has a cache too
 			return slices.ContainsFunc(Drivers.Settings, func(own string) bool { return strings.EqualFold(own, name) })
 		})
-		return spec.HideSecrets(d.Init(ctx, contrib.Metadata{Base: base}))
+		return d.Init(ctx, contrib.Metadata{Base: base})
 	})
 	if err != nil {
 		return nil, err
 	}
 	target := outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))
 	target.Final = modelapi.IsFinal
-	return &model{driver, spec, target, cache}, nil
-}
-
-// withKeysAsSecrets marks API keys as secrets even if they are written directly in the component, so that
-// HideSecrets removes them from errors.
-func withKeysAsSecrets(spec component.Spec) component.Spec {
-	secrets := maps.Clone(spec.SecretKeys)
-	if secrets == nil {
-		secrets = make(map[string]string)
-	}
-	for name := range spec.Metadata {
-		if _, known := secrets[name]; !known && isKey(name) {
-			secrets[name] = name
-		}
-	}
-	spec.SecretKeys = secrets
-	return spec
+	return &model{driver, target, cache}, nil
 }
 
 // Converse sends the messages of all inputs to a model, and returns its answer.
@@ -132,17 +114,11 @@ func (b *Block) Converse(ctx context.Context, in *runtimev1.ConversationRequestA
 		return resp, err
 	})
 	if err != nil {
-		return nil, errInvoke(in.GetName(), open.Component.spec, err)
+		return nil, errInvoke(in.GetName(), err)
 	}
 	answer := newResponse(resp, in.GetScrubPii())
 	if cache != nil {
 		cache.put(key, answer)
 	}
 	return answer, nil
-}
-
-// isKey reports whether a setting of a component is a key.
-func isKey(name string) bool {
-	name = strings.ToLower(name)
-	return strings.HasSuffix(name, "key") || strings.HasSuffix(name, "token")
 }

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -41,8 +40,8 @@ func errInvalid(name, mistake string) *apierror.Error {
 }
 
 // errInvoke is the error of a failed call of a model. It tells the app when to try again, if the model has said that.
-func errInvoke(name string, spec component.Spec, err error) *apierror.Error {
-	e := apierror.New(codeInvoke, http.StatusInternalServerError, codes.Internal, "conversation component %s failed: %w", name, spec.HideSecrets(err))
+func errInvoke(name string, err error) *apierror.Error {
+	e := apierror.New(codeInvoke, http.StatusInternalServerError, codes.Internal, "conversation component %s failed: %w", name, err)
 	if modelapi.HasStatus(err, http.StatusTooManyRequests) {
 		e.HTTP, e.GRPC = http.StatusTooManyRequests, codes.ResourceExhausted
 	}

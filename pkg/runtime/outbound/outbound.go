@@ -12,6 +12,7 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 
+	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -44,6 +45,8 @@ type Target struct {
 	Attributes []attribute.KeyValue
 	// Fault begins each attempt, within its time limit. Its error is that of the attempt. It is nil outside "dapr test".
 	Fault func(context.Context) error
+	// Secrets are removed from the error of each attempt. They may be nil.
+	Secrets *credential.Hider
 
 	driver bool // its panic is an error, also without a time limit
 }
@@ -56,6 +59,7 @@ func ToComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, obeys
 		driver: true, Timeout: timeoutOf(spec), IgnoresContext: !obeysContext, Metrics: metrics, Attributes: attributes(spec),
 		Declared: func() *resiliency.Policies { return rules.For(target) },
 		Fault:    Faults(rules.TestMode(), testapi.Site{Component: spec.Name}),
+		Secrets:  spec.Hider(),
 	}
 }
 
@@ -118,7 +122,7 @@ func attempt[R any](ctx context.Context, t *Target, operation int, f func(contex
 	if t.Metrics != nil {
 		t.Metrics.Record(operation, start, err)
 	}
-	return result, err
+	return result, t.Secrets.Err(err)
 }
 
 func limit[R any](ctx context.Context, start time.Time, t *Target, f func(context.Context) (R, error)) (R, error) {

@@ -14,6 +14,7 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
+	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -24,8 +25,9 @@ import (
 type broker struct {
 	contrib.PubSub
 	name     string
-	target   *outbound.Target // for publishing
-	events   *outbound.Target // for the app
+	target   *outbound.Target  // for publishing
+	events   *outbound.Target  // for the app
+	secrets  *credential.Hider // for the errors of calls without a target
 	features []contrib.Feature
 	scopes   scopes
 	// consumerID is the app's name at the broker.
@@ -54,7 +56,7 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 	}
 	br := &broker{
 		PubSub: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
-		events:   outbound.FromComponent(b.o.Rules, spec, nil),
+		events: outbound.FromComponent(b.o.Rules, spec, nil), secrets: spec.Hider(),
 		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 		test: b.o.Test, natsURL: Setting(properties, "natsURL"),
 	}

@@ -84,7 +84,7 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 		var end func()
 		err := outbound.Do(session, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
 			events, end, err = c.broker.receive(session, c.current.Load())
-			if err != nil && ctx.Err() == nil {
+			if err = c.broker.secrets.Err(err); err != nil && ctx.Err() == nil {
 				c.block.log.Error("cannot subscribe; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
 			}
 			subscribed(err)
@@ -92,7 +92,7 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 		})
 		if err == nil {
 			c.tally.setSubscribed(true)
-			err = c.pass(session, cancel, events)
+			err = c.broker.secrets.Err(c.pass(session, cancel, events))
 			c.tally.setSubscribed(false)
 			end()
 		}

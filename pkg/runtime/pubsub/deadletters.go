@@ -169,7 +169,7 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 		if failure != nil {
 			left, result.Error = at, failure.Error()
 		} else if err := d.settle(ctx, left, at); err != nil {
-			answer.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, err)
+			answer.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, d.broker.secrets.Err(err))
 			return false
 		}
 		answer.Results = append(answer.Results, result)
@@ -179,7 +179,7 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 		answer.Next = reached.String()
 	}
 	if err != nil && len(answer.Results) > 0 {
-		answer.Stopped, err = err.Error(), nil
+		answer.Stopped, err = d.broker.secrets.Text(err.Error()), nil
 	}
 	return answer, err
 }

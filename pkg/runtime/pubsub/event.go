@@ -87,7 +87,7 @@ func (e *event) process(ctx context.Context) {
 		return
 	}
 	if err := e.delivery.Acknowledge(); err != nil {
-		e.warn("cannot acknowledge an event, which will arrive again", "error", err)
+		e.warn("cannot acknowledge an event, which will arrive again", "error", c.broker.secrets.Err(err))
 	}
 }
 
@@ -147,7 +147,7 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 			if err = e.delivery.Postpone(pause); err == nil {
 				break
 			}
-			e.warn("the broker cannot take a failed event back, so the sidecar keeps it", "error", err)
+			e.warn("the broker cannot take a failed event back, so the sidecar keeps it", "error", c.broker.secrets.Err(err))
 		}
 		resiliency.Sleep(wanted, pause)
 	}

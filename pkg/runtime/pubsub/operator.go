@@ -71,7 +71,7 @@ func (b *Block) inspecting(h func(*http.Request, *broker, Inspector) (any, error
 		}
 		answer, err := h(r, open.Component, in)
 		if known := (*apierror.Error)(nil); err != nil && !errors.As(err, &known) {
-			err = errOperator(http.StatusInternalServerError, "pubsub %s: %w", name, err)
+			err = errOperator(http.StatusInternalServerError, "pubsub %s: %w", name, open.Component.secrets.Err(err))
 		}
 		return answer, err
 	}
@@ -135,7 +135,7 @@ func (c *consumer) status(ctx context.Context) topicapi.Subscription {
 	if err == nil {
 		status.DeadLetters = &count
 	} else if status.Problem == "" {
-		status.Problem = "cannot count the dead letters: " + err.Error()
+		status.Problem = "cannot count the dead letters: " + c.broker.secrets.Text(err.Error())
 	}
 	return status
 }
@@ -144,7 +144,7 @@ func (br *broker) countWaiting(ctx context.Context, in Inspector, s *topicapi.Su
 	if count, err := in.Backlog(ctx, Subscriber{br.prefix + s.Topic, s.Consumer}); err == nil {
 		s.Waiting = &count
 	} else {
-		s.Problem = "cannot count the waiting events: " + err.Error()
+		s.Problem = "cannot count the waiting events: " + br.secrets.Text(err.Error())
 	}
 }
 

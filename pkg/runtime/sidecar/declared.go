@@ -51,7 +51,8 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 		resolved.Sockets = s.o.sockets()
 		openCtx, cancel := context.WithTimeout(ctx, resolved.InitTimeout)
 		defer cancel()
-		return resolved.HideSecrets(owner.Open(openCtx, resolved))
+		secrets := resolved.Hider() // before the driver can change the settings
+		return secrets.Err(owner.Open(openCtx, resolved))
 	}
 	return d
 }

@@ -122,7 +122,7 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, pa
 		if !asked {
 			continue
 		}
-		item := Item{Data: r.Data, ETag: deref(r.ETag), Metadata: r.Metadata, Err: r.Error}
+		item := Item{Data: r.Data, ETag: deref(r.ETag), Metadata: r.Metadata, Err: s.target.Secrets.Text(r.Error)}
 		if item.Data, err = s.decrypt(item.Data); err != nil {
 			item = Item{Err: err.Error()}
 		}
@@ -182,7 +182,7 @@ func (b *Block) Query(ctx context.Context, storeName string, query []byte, metad
 	}
 	answer := Answer{Items: make([]Item, len(response.Results)), Token: response.Token, Metadata: response.Metadata}
 	for i, r := range response.Results {
-		answer.Items[i] = Item{Key: appKey(r.Key), Data: r.Data, ETag: deref(r.ETag), Err: r.Error}
+		answer.Items[i] = Item{Key: appKey(r.Key), Data: r.Data, ETag: deref(r.ETag), Err: s.target.Secrets.Text(r.Error)}
 	}
 	answer.Items = slices.DeleteFunc(answer.Items, isMarker)
 	answer.hidden = len(answer.Items) < len(response.Results) && answer.Token != ""
