@@ -133,7 +133,7 @@ func (m *Mode) status(ctx context.Context, p Probe, parts []Prober) *Status {
 		return s
 	}
 	m.clock.wake()
-	s.except = p.Except
+	s.process, s.except = m.self, p.Except
 	for _, part := range parts {
 		part.Probe(ctx, p, s)
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 // StatusPath takes a Probe, starts what is due, and answers with a Status.
@@ -26,7 +28,7 @@ type Probe struct {
 	Retry bool `json:"retry,omitempty"`
 	// Flush sends the events that are Collected.
 	Flush bool `json:"flush,omitempty"`
-	// Except has texts. Work whose description contains one of them is reported as Waiting.
+	// Except has texts. Work whose Line contains one of them is reported as Waiting.
 	Except []string `json:"except,omitempty"`
 	// OnlyWaiters allows a part to leave out what is costly, because only Status.Waiters is read.
 	OnlyWaiters bool `json:"onlyWaiters,omitempty"`
@@ -64,6 +66,9 @@ type Work struct {
 	What string `json:"what"`
 }
 
+// Line describes the work of a process to users.
+func (w Work) Line(of Process) string { return printable.Line(of.String() + ": " + w.What) }
+
 // Status says what a process does. The world was idle at some moment if all processes report no work twice in a row,
 // each with the same Count.
 type Status struct {
@@ -82,12 +87,13 @@ type Status struct {
 	// Timers counts the timers and start times of workflows that are due later.
 	Timers int `json:"timers,omitempty"`
 
-	except []string // Probe.Except
+	process Process
+	except  []string // Probe.Except
 }
 
 // Add adds work, unless the status has enough of its kind.
 func (s *Status) Add(kind Kind, what string) {
-	if slices.ContainsFunc(s.except, func(text string) bool { return strings.Contains(what, text) }) {
+	if slices.ContainsFunc(s.except, func(text string) bool { return strings.Contains(Work{What: what}.Line(s.process), text) }) {
 		kind = Waiting
 	}
 	n := 0

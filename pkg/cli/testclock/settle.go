@@ -130,7 +130,7 @@ func busy(timeout time.Duration, found []work) error {
 	}
 	var lines []string
 	for _, w := range found {
-		lines = append(lines, printable.Line(fmt.Sprintf("%s: %s", w.process, w.What)))
+		lines = append(lines, w.Line(w.process))
 	}
 	slices.Sort(lines)
 	if lines = slices.Compact(lines); len(lines) > maxListed {

@@ -75,6 +75,16 @@ func TestAdvanceSaysHowFarItGot(t *testing.T) {
 	assert.WithinDuration(t, due, c.Now(), time.Hour)
 }
 
+func TestExceptTakesAnyPartOfALine(t *testing.T) {
+	c := start(t, &script{answer: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
+		s.Add(testapi.Running, "the job\nhangs")
+	}})
+	for _, part := range []string{"hangs", "app shop", `app shop: the job\nhangs`} {
+		assert.NoError(t, c.Advance(t.Context(), time.Hour, 0, part), part)
+	}
+	assert.ErrorIs(t, c.Advance(t.Context(), time.Hour, 0, "app mail"), testclock.ErrBusy)
+}
+
 // looping has a timer that is due in an hour, and sets a new one whenever that has fired.
 func looping(describe func(testapi.Probe, *testapi.Status)) *script {
 	var due time.Time
