@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -29,6 +30,9 @@ const (
 	brokerKey = "LOCAL_BROKER_KEY"
 )
 
+// envKeys lists the variables that components may read. If it is empty, they may read all.
+const envKeys = "DAPR_ENV_KEYS"
+
 // outerVariables would lead an app, a sidecar or a "dapr" in a test out of the world.
 var outerVariables = []string{
 	"APP_PORT", "DAPR_HTTP_ENDPOINT", "DAPR_GRPC_ENDPOINT", "DAPR_HOST", "DAPR_HOST_IP", "DAPR_RUNTIME_HOST", "DAPR_RUNTIME_PATH",
@@ -41,6 +45,7 @@ const overrides = `apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: test}
 spec:
+  components: {deny: []}
   tracing:
     samplingRate: "1"
     zipkin: {endpointAddress: "http://127.0.0.1:%d/api/v2/spans"}
@@ -103,6 +108,9 @@ func (w *world) connect(apps []runner.RunOptions, found *resources) error {
 		}
 		app.ResourcesPaths, app.Isolation.Args = []string{folder}, []string{"--config", pathflag.Quote(config)}
 		app.Isolation.Env = append(app.Isolation.Env, brokerURL+"=nats://"+w.broker, brokerKey+"="+w.brokerKey)
+		if allowed := strings.Fields(process.Lookup(slices.Concat(app.Env, app.Isolation.Env), envKeys)); len(allowed) > 0 {
+			app.Isolation.Env = append(app.Isolation.Env, envKeys+"="+strings.Join(append(allowed, brokerURL, brokerKey), " "))
+		}
 	}
 	if !w.keep {
 		return nil

@@ -36,6 +36,8 @@ type resources struct {
 	byApp map[string][]resource.Resource
 	// replaced and left have the components of byApp.
 	replaced, left []*resource.Component
+	// denied has the components that are left out, because the Configuration of their app denies their type.
+	denied []*resource.Component
 }
 
 // loadResources reads the resources of the apps. wanted has the names of the components that stay real.
@@ -52,8 +54,9 @@ func loadResources(ctx context.Context, apps []runner.RunOptions, wanted []strin
 				warn("%s", text)
 			}
 		}
-		// Those in a folder have no effect.
-		all.byApp[app.AppID] = slices.DeleteFunc(loaded.Resources, func(r resource.Resource) bool { return r.Head().Kind == resource.KindConfiguration })
+		if all.byApp[app.AppID], err = all.usable(loaded.Resources, app.Config); err != nil {
+			return nil, err
+		}
 		for _, c := range resource.Select[*resource.Component](all.byApp[app.AppID]) {
 			if _, replaceable := keptSettings[category(c)]; replaceable && !slices.Contains(wanted, c.Name()) {
 				all.replaced = append(all.replaced, c)
@@ -69,6 +72,24 @@ func loadResources(ctx context.Context, apps []runner.RunOptions, wanted []strin
 		}
 	}
 	return all, nil
+}
+
+// usable returns the resources that have an effect with the Configuration in the file, which may be "". The sidecar
+// cannot apply its list of denied types, because it sees those of the replacements.
+func (r *resources) usable(all []resource.Resource, file string) (_ []resource.Resource, err error) {
+	config := resource.NewConfiguration()
+	if file != "" {
+		if config, err = resource.LoadConfiguration(file); err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(all, func(one resource.Resource) bool {
+		if c, ok := one.(*resource.Component); ok && config.Denies(c.Spec.Type, c.Spec.Version) {
+			r.denied = append(r.denied, c)
+			return true
+		}
+		return one.Head().Kind == resource.KindConfiguration // those in a folder have no effect
+	}), nil
 }
 
 func category(c *resource.Component) string {
@@ -89,8 +110,12 @@ func distinct(all []*resource.Component, text func(*resource.Component) string) 
 // summary says in one line what is replaced and what is real.
 func (r *resources) summary() string {
 	list := func(texts []string) string { return cmp.Or(strings.Join(texts, ", "), "none") }
-	return fmt.Sprintf("Replaced by empty local components: %s. Real: %s.", list(distinct(r.replaced, (*resource.Component).Name)),
-		list(distinct(r.left, func(c *resource.Component) string { return c.Name() + " (" + c.Spec.Type + ")" })))
+	withType := func(c *resource.Component) string { return c.Name() + " (" + c.Spec.Type + ")" }
+	line := fmt.Sprintf("Replaced by empty local components: %s. Real: %s.", list(distinct(r.replaced, (*resource.Component).Name)), list(distinct(r.left, withType)))
+	if len(r.denied) > 0 {
+		line += " Denied by the Configuration: " + list(distinct(r.denied, withType)) + "."
+	}
+	return line
 }
 
 // replace turns the replaced components into empty local ones, whose drivers follow the clock of the world. Those with
