@@ -58,9 +58,13 @@ func loadResources(ctx context.Context, apps []runner.RunOptions, wanted []strin
 			return nil, err
 		}
 		for _, c := range resource.Select[*resource.Component](all.byApp[app.AppID]) {
-			if _, replaceable := keptSettings[category(c)]; replaceable && !slices.Contains(wanted, c.Name()) {
+			switch _, replaceable := keptSettings[category(c)]; {
+			case replaceable && !slices.Contains(wanted, c.Name()):
 				all.replaced = append(all.replaced, c)
-			} else {
+			case replaceable && slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == brokerURL }):
+				return nil, fmt.Errorf(`--real %s: this component uses the broker of "dapr run", which a test run cannot reach: `+
+					"leave out the flag, or give the component the address of another broker", c.Name())
+			default:
 				all.left = append(all.left, c)
 			}
 		}
