@@ -77,7 +77,7 @@ func (w *world) move(app *runner.RunOptions, fixedAppPort bool) (err error) {
 	switch {
 	case app.FreeAppPort, app.AppPort > 0 && !fixedAppPort && len(app.Command) > 0:
 		if !app.FreeAppPort {
-			app.Isolation.PortAdvice = portAdvice
+			app.Isolation.FormerPort, app.Isolation.PortAdvice = app.AppPort, portAdvice
 		}
 		app.FreeAppPort = false
 		app.AppPort, err = w.reservePort()

@@ -27,7 +27,7 @@ type appPort struct {
 	addresses []string
 	port      int
 	option    func(flag string) string // names options in warnings
-	advice    string                   // see Isolation.PortAdvice
+	isolation Isolation
 	started   time.Time
 	// taken tells that another process has listened on the port since before the app
 	// started. holder is its process id, or 0 if the system does not tell it.
@@ -55,7 +55,7 @@ func (p *appPort) answers() bool { return slices.ContainsFunc(p.addresses, freep
 // newAppPort checks the port before the app starts. The warning is not "" if another process
 // listens on it.
 func newAppPort(o *RunOptions) (p *appPort, warning string) {
-	p = &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, advice: o.Isolation.PortAdvice, started: time.Now()}
+	p = &appPort{addresses: appAddresses(o), port: o.AppPort, option: o.option, isolation: o.Isolation, started: time.Now()}
 	if p.taken = p.answers(); !p.taken {
 		return p, ""
 	}
@@ -112,9 +112,14 @@ func (p *appPort) warning(members func() []int) string {
 	if p.warned || p.taken || p.open || time.Since(p.started) < portWarning {
 		return ""
 	}
+	ports := freeport.PortsOf(members())
+	mistaken := slices.Contains(ports, p.isolation.FormerPort) || slices.Contains(ports, p.port) && !p.answers()
+	if p.isolation.Session != nil && !mistaken { // the caller has a time-out of its own
+		p.started = time.Now()
+		return ""
+	}
 	p.warned = true
 	text := fmt.Sprintf("The app does not listen on port %d yet", p.port)
-	ports := freeport.PortsOf(members())
 	switch {
 	case slices.Contains(ports, p.port):
 		return fmt.Sprintf("The app listens on port %d, but not on the address %s: change it, or use %s", p.port, p.addresses[0], p.option("app-channel-address"))
@@ -123,7 +128,7 @@ func (p *appPort) warning(members func() []int) string {
 		for _, port := range ports {
 			list = append(list, strconv.Itoa(port))
 		}
-		text += "; it listens on " + strings.Join(list, ", ") + ". " + cmp.Or(p.advice, "If that is right, use "+p.option("app-port")+" "+list[0])
+		text += "; it listens on " + strings.Join(list, ", ") + ". " + cmp.Or(p.isolation.PortAdvice, "If that is right, use "+p.option("app-port")+" "+list[0])
 	}
 	return text
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -66,6 +67,20 @@ func TestAnAppThatListensOnAnotherPort(t *testing.T) {
 	require.NotContains(t, screen.String(), running)
 	signals <- syscall.SIGINT
 	<-done
+}
+
+func TestASlowAppOfAGroupCausesNoWarning(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer l.Close()
+	warning := func(former int) string {
+		p := appPort{port: 1, option: new(RunOptions).option, isolation: Isolation{Session: new(process.Session), FormerPort: former, PortAdvice: "Read APP_PORT"}}
+		return p.warning(func() []int { return []int{os.Getpid()} })
+	}
+	require.Empty(t, warning(2), "the port may be that of a debugger")
+	if runtime.GOOS == "linux" { // elsewhere the ports of a process are not known
+		require.Contains(t, warning(l.Addr().(*net.TCPAddr).Port), ". Read APP_PORT")
+	}
 }
 
 func TestThePortOfAnotherProgram(t *testing.T) {

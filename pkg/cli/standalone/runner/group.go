@@ -28,7 +28,9 @@ type Isolation struct {
 	Env []string
 	// Args are added to the arguments of the sidecar.
 	Args []string
-	// PortAdvice, unless it is "", ends the warning about an app that listens on another port than its own.
+	// FormerPort is the port that the user has named for the app, if the caller has given it another. PortAdvice ends the
+	// warning about an app that listens there. An app that is only slow causes no warning.
+	FormerPort int
 	PortAdvice string
 }
 
