@@ -29,10 +29,13 @@ type Section struct {
 	Lines []string
 }
 
-func lastLines(apps []runner.Member) (all []Section) {
+func logLines(apps []runner.Member) (all []Section) {
 	for _, m := range apps {
 		if len(m.LastLines) > 0 {
 			all = append(all, Section{"Last lines of " + m.AppID, m.LastLines})
+		}
+		if len(m.Warnings) > 0 {
+			all = append(all, Section{"First warnings of the sidecar of " + m.AppID, m.Warnings})
 		}
 	}
 	return all

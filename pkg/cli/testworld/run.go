@@ -112,7 +112,7 @@ func Run(ctx context.Context, o *Options) (result Result, err error) {
 		}
 		r.group.Stop(forced) // which makes the sidecars send their last spans
 		if failed {
-			result.Report = slices.Concat(lastLines(r.group.Members()), w.failedTraces(asked), dead)
+			result.Report = slices.Concat(logLines(r.group.Members()), w.failedTraces(asked), dead)
 		}
 	}
 	if r.control != nil {

@@ -62,8 +62,8 @@ type Member struct {
 	HTTPPort, GRPCPort int
 	// Env is the environment that the app gets.
 	Env []string
-	// LastLines are the last lines of the app's output.
-	LastLines []string
+	// LastLines are the last lines of the app's output, and Warnings the first warnings and errors of its sidecar.
+	LastLines, Warnings []string
 }
 
 // StartGroup starts apps as RunTogether does, and returns at once. warn prints a line. Call Stop.
@@ -174,7 +174,10 @@ func (g *Group) Members() []Member {
 	for _, id := range g.ids {
 		if r := g.runs[id]; r != nil {
 			r.lastLock.Lock()
-			all = append(all, Member{AppID: id, HTTPPort: r.ports.http, GRPCPort: r.ports.grpc, Env: r.appEnv(r.ports), LastLines: slices.Clone(r.lastLines)})
+			all = append(all, Member{
+				AppID: id, HTTPPort: r.ports.http, GRPCPort: r.ports.grpc, Env: r.appEnv(r.ports),
+				LastLines: slices.Clone(r.lastLines), Warnings: slices.Clone(r.firstWarnings),
+			})
 			r.lastLock.Unlock()
 		}
 	}

@@ -82,9 +82,10 @@ type run struct {
 	outputs                  []*logs.Output
 	// lastLine is the last line of the sidecar's log.
 	lastLine atomic.Pointer[string]
-	// lastLines are the last lines of the app, which lastLock protects.
-	lastLines []string
-	lastLock  sync.Mutex
+	// lastLines are the last lines of the app, and firstWarnings those of a sidecar whose log is only in a file.
+	// lastLock protects both.
+	lastLines, firstWarnings []string
+	lastLock                 sync.Mutex
 
 	services local.Use
 	// hostingEnv leads the sidecar to placement and the scheduler, until stopHosting, which may be nil, is called.
@@ -260,6 +261,10 @@ func (r *run) startSidecar() error {
 	switch {
 	case r.SidecarLog == ToFile:
 		out.Filter = logs.HideAll
+		out.OnLine = func(line string) {
+			r.lastLine.Store(&line)
+			r.noteWarning(line)
+		}
 	case r.OnlyWarnings && len(r.Command) > 0:
 		out.Filter = logs.OnlyWarnings
 		out.OnLine = func(line string) {
@@ -275,6 +280,17 @@ func (r *run) startSidecar() error {
 		return fmt.Errorf("start the sidecar: %w", err)
 	}
 	return nil
+}
+
+// noteWarning keeps the first warnings and errors of the sidecar. Later ones tend to be their consequences.
+func (r *run) noteWarning(line string) {
+	if _, warning := logs.OnlyWarnings(line); warning && line != "" {
+		r.lastLock.Lock()
+		defer r.lastLock.Unlock()
+		if len(r.firstWarnings) < tailLines {
+			r.firstWarnings = append(r.firstWarnings, line)
+		}
+	}
 }
 
 func (r *run) startApp() error {
