@@ -218,6 +218,7 @@ homebrew_casks:
       - man/man1/dapr-subscribe.1
       - man/man1/dapr-test-advance.1
       - man/man1/dapr-test-calls.1
+      - man/man1/dapr-test-configure.1
       - man/man1/dapr-test-events.1
       - man/man1/dapr-test-fault.1
       - man/man1/dapr-test-quiet.1

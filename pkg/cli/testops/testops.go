@@ -1,4 +1,5 @@
-// Package testops injects faults into the processes of "dapr test", reads what has happened in them, and resets them.
+// Package testops injects faults into the processes of "dapr test", reads what has happened in them, fills their
+// configuration stores, and resets them.
 package testops
 
 import (

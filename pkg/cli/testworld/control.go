@@ -34,7 +34,7 @@ type control struct {
 	served     chan struct{}
 }
 
-func startControl(w *testapi.World, clock *testclock.Clock) (*control, error) {
+func startControl(w *testapi.World, clock *testclock.Clock, found *resources) (*control, error) {
 	l, err := freeport.Listen("127.0.0.1", 0, "")
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func startControl(w *testapi.World, clock *testclock.Clock) (*control, error) {
 	handle(mux, "GET /clock", func(*http.Request, struct{}) (any, error) { return c.now(), nil })
 	handle(mux, "POST /advance", c.advance)
 	handle(mux, "POST /quiet", c.quiet)
-	handleOperations(mux, testops.New(w, clock))
+	handleOperations(mux, testops.New(w, clock), found)
 	c.server = &http.Server{Handler: c.authorized(mux), ReadHeaderTimeout: time.Minute}
 	go func() {
 		defer close(c.served)
@@ -68,7 +68,7 @@ func (c *control) authorized(mux *http.ServeMux) http.Handler {
 			answer(w, http.StatusUnauthorized, failure{`the token is missing or wrong: send the header "Authorization: Bearer $` + TokenEnv + `"`})
 		case route == "":
 			answer(w, http.StatusNotFound, failure{fmt.Sprintf(
-				"there is no route %s %s: use GET /clock, /events or /calls, POST /advance, /quiet, /reset or /faults, or DELETE /faults", r.Method, r.URL.Path)})
+				"there is no route %s %s: use GET /clock, /events or /calls, POST /advance, /quiet, /reset, /configure or /faults, or DELETE /faults", r.Method, r.URL.Path)})
 		default:
 			mux.ServeHTTP(w, r)
 		}

@@ -38,6 +38,8 @@ type resources struct {
 	replaced, left []*resource.Component
 	// denied has the components that are left out, because the Configuration of their app denies their type.
 	denied []*resource.Component
+	// ports has the port of each stand-in for Redis, by the category and the name of its component. replace sets it.
+	ports map[string]map[string]int
 }
 
 // loadResources reads the resources of the apps. wanted has the names of the components that stay real.
@@ -126,7 +128,7 @@ func (r *resources) summary() string {
 // the same name share their data. newStore returns the port of a new stand-in for Redis.
 func (r *resources) replace(newStore func() (port int, err error)) error {
 	brokers := distinct(slices.DeleteFunc(slices.Clone(r.replaced), func(c *resource.Component) bool { return category(c) != "pubsub" }), (*resource.Component).Name)
-	ports := make(map[string]int)
+	r.ports = map[string]map[string]int{"state": {}, "lock": {}, "configuration": {}}
 	for _, c := range r.replaced {
 		kind := category(c)
 		settings := slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool {
@@ -145,15 +147,15 @@ func (r *resources) replace(newStore func() (port int, err error)) error {
 				set(testapi.TopicPrefixSetting, fmt.Sprintf("pubsub%d.", slices.Index(brokers, c.Name())))
 			}
 		} else {
-			store := kind + "/" + c.Name()
-			if ports[store] == 0 {
+			ports := r.ports[kind]
+			if ports[c.Name()] == 0 {
 				port, err := newStore()
 				if err != nil {
 					return fmt.Errorf("replace the component %s: %w", c.Name(), err)
 				}
-				ports[store] = port
+				ports[c.Name()] = port
 			}
-			set("redisHost", loopback(ports[store]))
+			set("redisHost", loopback(ports[c.Name()]))
 		}
 		c.Spec = resource.ComponentSpec{Type: driver, Version: "v1", InitTimeout: c.Spec.InitTimeout, Metadata: settings}
 	}

@@ -147,11 +147,8 @@ func (r *testRun) run(asked, forced context.Context) (code int, err error) {
 		}
 	})
 	clock := testclock.New(r.api)
-	if r.control, err = startControl(r.api, clock); err != nil {
-		return 0, err
-	}
 	r.sweep(r.o.Warn)
-	if err := r.start(ctx); err != nil {
+	if err := r.start(ctx, clock); err != nil {
 		return 0, err
 	}
 	if r.o.SkipTime {
@@ -161,7 +158,7 @@ func (r *testRun) run(asked, forced context.Context) (code int, err error) {
 }
 
 // start starts the apps, and waits until they are ready.
-func (r *testRun) start(ctx context.Context) error {
+func (r *testRun) start(ctx context.Context, clock *testclock.Clock) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, r.o.StartTimeout, fmt.Errorf("not ready after %s (--start-timeout)", r.o.StartTimeout))
 	defer cancel()
 	apps := slices.Clone(r.o.Apps)
@@ -173,11 +170,16 @@ func (r *testRun) start(ctx context.Context) error {
 		if err := r.move(&apps[i], r.o.FixedAppPorts); err != nil {
 			return err
 		}
-		apps[i].Env = append(apps[i].Env, r.control.env()...)
 	}
 	r.o.Info("%s", found.summary())
 	if err := r.connect(apps, found); err != nil {
 		return err
+	}
+	if r.control, err = startControl(r.api, clock, found); err != nil {
+		return err
+	}
+	for i := range apps {
+		apps[i].Env = append(apps[i].Env, r.control.env()...)
 	}
 	// The programs of the sidecars and of the local service load at the same time.
 	release, err := r.api.HoldSidecars()

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -23,6 +24,7 @@ func (l *local) joinTest(world string) (leave func() error, err error) {
 	}
 	l.test.HandleReset(l.test.KeepFaults(), l)
 	testapi.Handle(l.test, testapi.WipePath, func(ctx context.Context, _ struct{}) (struct{}, error) { return struct{}{}, l.wipe(ctx) })
+	testapi.Handle(l.test, testapi.ConfigurePath, func(_ context.Context, items testapi.Items) (struct{}, error) { return struct{}{}, l.configure(items) })
 	return l.test.Serve("", l)
 }
 
@@ -56,4 +58,14 @@ func (l *local) wipe(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+func (l *local) configure(items testapi.Items) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	redis, ok := l.servers[items.Port].(*standIn)
+	if !ok {
+		return fmt.Errorf("no stand-in for Redis runs on port %d", items.Port)
+	}
+	return redis.server.Set(items.Values)
 }

@@ -9,12 +9,14 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
+	"github.com/hyperdapr/dapr/pkg/cli/testops"
 	"github.com/hyperdapr/dapr/pkg/cli/testworld"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -33,6 +35,7 @@ func subcommands(f *cmdutil.Factory) []*cobra.Command {
 			"from": "Only calls of this app", "to": "Only calls to this app",
 		}),
 		newCmdFault(f),
+		newCmdConfigure(f),
 	}
 	for _, cmd := range all {
 		cmd.Long = cmd.Short + ".\n\nIt works only inside the command of \"dapr test\"."
@@ -122,6 +125,26 @@ func newCmdFault(f *cmdutil.Factory) *cobra.Command {
 	flags.Float64Var(&fault.Rate, "rate", 0, "Share of the calls that are hit, up to 1")
 	flags.Uint64Var(&fault.Seed, "seed", 0, "Seed that chooses the calls for --rate")
 	return cmd
+}
+
+func newCmdConfigure(f *cmdutil.Factory) *cobra.Command {
+	return &cobra.Command{
+		Use:     "configure STORE KEY=VALUE...",
+		Short:   "Write items into a replaced configuration store",
+		Example: "  dapr test configure settings colour=red limit=10",
+		Args:    cmdutil.ArgsAsInUse(2, -1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c := testops.Configuration{Store: args[0], Items: make(map[string]string)}
+			for _, item := range args[1:] {
+				key, value, found := strings.Cut(item, "=")
+				if !found {
+					return cmdutil.FlagErrorf("the item %q has no value: write KEY=VALUE, or KEY= to remove it", item)
+				}
+				c.Items[key] = value
+			}
+			return call(cmd.Context(), f, http.MethodPost, "/configure", c, io.Discard)
+		},
+	}
 }
 
 // call sends in to a route of the test run, and copies the answer to out.

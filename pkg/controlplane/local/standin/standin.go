@@ -16,8 +16,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -92,6 +94,18 @@ func (s *Server) Clients() int { return s.front.ClientsLen() }
 func (s *Server) Flush() error {
 	if reply, _ := s.execute(func() string { return s.data.run(new(caller), []string{"FLUSHALL"}) }); reply != ok {
 		return fmt.Errorf("empty the Redis stand-in: %q", reply)
+	}
+	return nil
+}
+
+// Set writes strings into database 0, all or none. There is at least one.
+func (s *Server) Set(values map[string]string) error {
+	command := []string{"MSET"}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		command = append(command, key, values[key])
+	}
+	if reply, _ := s.execute(func() string { return s.data.run(new(caller), command) }); reply != ok {
+		return fmt.Errorf("write to the Redis stand-in: %q", reply)
 	}
 	return nil
 }
