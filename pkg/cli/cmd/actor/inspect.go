@@ -28,7 +28,7 @@ func newCmdList(opts *options) *cobra.Command {
 		Short: "List the active actors",
 		Long: `List the active actors, or those of one type. An actor that is not active still has its
 state and its reminders. HOST is the pod or, on this machine, the process id of the sidecar.
-PENDING counts the calls that wait for their turn.
+PENDING counts the calls that run or wait for their turn.
 
 If a sidecar does not answer, the command lists the actors of the others, and fails.`,
 		Example: `  dapr actor list
