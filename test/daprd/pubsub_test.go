@@ -308,17 +308,18 @@ func TestTheGraceForEventsBeginsAfterTheBlock(t *testing.T) {
 		return "SUCCESS"
 	}}
 	s := start(t, "a", given{
-		args:      append(app.run(t, "http"), "--dapr-block-shutdown-duration", "3s", "--dapr-graceful-shutdown-seconds", "1"),
+		args:      append(app.run(t, "http"), "--dapr-block-shutdown-duration", "1h", "--dapr-graceful-shutdown-seconds", "1"),
 		resources: component("pubsub", "pubsub.in-memory"),
 	})
 	s.waitFor("/v1.0/healthz")
 	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").status)
 	next(t, arrived)
 	s.signal(syscall.SIGTERM)
-	s.waitLog("shutdown is blocked for 3s")
-	time.Sleep(1200 * time.Millisecond) // longer than the grace
+	s.waitLog("shutdown is blocked for 1h0m0s")
+	time.Sleep(2500 * time.Millisecond) // longer than the grace
 	held.open()
-	require.Zero(t, s.wait())
+	eventually(t, "the event has succeeded", func() bool { return strings.Contains(s.metrics(), `process_status="success"`) })
+	s.kill()
 }
 
 func TestDeadLetters(t *testing.T) {

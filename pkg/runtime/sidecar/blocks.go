@@ -52,9 +52,10 @@ func (s *Sidecar) newBlocks() []block.Block {
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
 		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), DisableDirect: s.o.DisableDirect, MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
 	})
+	eventGrace := s.o.BlockShutdown + s.o.GracefulShutdown // subscriptions and bindings end when the block begins
 	events := pubsub.New(pubsub.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
-		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: s.o.GracefulShutdown,
+		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: eventGrace,
 		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Test: s.test,
 	})
 	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics})
@@ -71,7 +72,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		events,
 		states,
 		binding.New(binding.Options{
-			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: s.o.GracefulShutdown,
+			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: eventGrace,
 			Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Test: s.test,
 		}),
 		cryptography,
