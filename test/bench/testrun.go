@@ -26,6 +26,9 @@ const (
 	monthGoal     = time.Second
 )
 
+// cliRuns is how often each command is timed. Single runs differ by more than the two commands do.
+const cliRuns = 31
+
 // measureTestRun adds the rows about "dapr test" to the report. It uses the CLI beside the sidecar.
 func (b *bench) measureTestRun(ctx context.Context, r *report) error {
 	cli := filepath.Join(filepath.Dir(b.daprd), "dapr")
@@ -48,7 +51,7 @@ func (b *bench) measureTestRun(ctx context.Context, r *report) error {
 	}
 	defer func() { _, _, _ = dapr("uninstall") }() // it ends the local service, which otherwise ends without its folder
 	times := make(map[string][]time.Duration)
-	for range starts + 1 { // the first installs the runtime and starts the service that later runs share
+	for range cliRuns + 1 { // the first installs the runtime and starts the service that later runs share
 		for _, verb := range []string{"run", "test"} {
 			_, took, err := dapr(verb, "--app-id", "bench-cli", "--", "true")
 			if err != nil {
