@@ -39,7 +39,7 @@ func (c cluster) processes(t *testing.T, p pod) map[int]string {
 }
 
 // memoryLimit is the most resident memory that the idle control plane may use, in kB.
-const memoryLimit = 130_000
+const memoryLimit = 100_000
 
 // idleMemory measures the resident memory of the control plane. Its services share the pages of
 // one program, which count once.
