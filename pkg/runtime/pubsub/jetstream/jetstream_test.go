@@ -258,17 +258,20 @@ func TestDeletedConsumer(t *testing.T) {
 			d, stream := start(t, map[string]string{"consumerID": "app", "deliverPolicy": "new"})
 			next, end := subscribe(t, d, false)
 			name := consumers(t, stream)[0]
+			deleted := make(chan error, 1)
+			remove := func() { deleted <- stream.DeleteConsumer(t.Context(), name) }
 			if app == "busy" {
 				for range 10 { // all that the driver has asked for
 					publish(t, d, "before")
 					requireNext(t, next, "before")
 				}
-				require.NoError(t, stream.DeleteConsumer(t.Context(), name))
+				remove()
 			} else {
-				time.AfterFunc(100*time.Millisecond, func() { _ = stream.DeleteConsumer(t.Context(), name) })
+				time.AfterFunc(100*time.Millisecond, remove)
 			}
 			_, err := next()
 			require.Error(t, err, "the block subscribes again after an error")
+			require.NoError(t, <-deleted) // until then, the server may remove the files of a new consumer
 			end()
 			next, _ = subscribe(t, d, false)
 			publish(t, d, "after")
