@@ -2,6 +2,7 @@ package host_test
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"net/http"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	contrib "github.com/dapr/components-contrib/state"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
@@ -18,13 +20,31 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	_ "github.com/hyperdapr/dapr/pkg/runtime/components" // the store in memory
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/inmemory"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
+
+// unswept is the store in memory without its removal of expired keys each second. That never ends if it meets Close,
+// which on a simulated clock it often does.
+type unswept struct {
+	contrib.Store
+	contrib.TransactionalStore
+}
+
+func (unswept) Init(context.Context, contrib.Metadata) error { return nil }
+func (unswept) UniqueETags() map[string]string               { return nil }
+
+func init() {
+	state.Drivers.Register("state.in-memory", func(*slog.Logger) contrib.Store {
+		store := inmemory.New(nil)
+		return unswept{store, store.(contrib.TransactionalStore)}
+	})
+	state.Drivers.ObeyContext("state.in-memory")
+}
 
 // cluster has hosts that share a store, and a table that the test writes.
 type cluster struct {
