@@ -60,10 +60,10 @@ func TestEventsThatFailSlowlyMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, start := newPlaces(10, 100), time.Now()
 		var group sync.WaitGroup
-		for range 100 {
+		for i := range 100 {
 			free := p.take(t.Context(), func() {})
 			group.Go(func() {
-				time.Sleep(4 * time.Second)
+				time.Sleep(4*time.Second + time.Duration(i+1)*time.Microsecond) // at the same time, their order would be random
 				free(true)
 			})
 		}
