@@ -4,6 +4,7 @@
 package cmdutil
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -109,4 +110,19 @@ func executable() (string, error) {
 		return "", fmt.Errorf("find the file of this program: %w", err)
 	}
 	return filepath.EvalSymlinks(path)
+}
+
+// Daprd returns the sidecar's program. It installs the runtime first if needed, and says so with info.
+func (f *Factory) Daprd(ctx context.Context, l layout.Layout, info func(format string, args ...any)) (string, error) {
+	source, err := f.Source()
+	if err != nil {
+		return "", err
+	}
+	if !install.Initialised(l) {
+		if _, err := install.Init(ctx, l, source, install.InitOptions{}); err != nil {
+			return "", err
+		}
+		info("Installed the runtime in %s, as \"dapr init\" does", l.Root)
+	}
+	return install.FindDaprd(ctx, l, source)
 }

@@ -74,7 +74,7 @@ func fileRun(ctx context.Context, opts *runOptions) error {
 		o.Env = slices.Concat(opts.Env, o.Env)
 		if app.RuntimePath != "" {
 			other := layout.Layout{Root: filepath.Join(app.RuntimePath, layout.FolderName)}
-			if o.Daprd, err = opts.sidecar(ctx, other); err != nil {
+			if o.Daprd, err = opts.Daprd(ctx, other, opts.Status.Info); err != nil {
 				return err
 			}
 		}

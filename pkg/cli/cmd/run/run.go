@@ -14,8 +14,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 )
@@ -296,21 +294,6 @@ func (opts *runOptions) prepare(ctx context.Context) error {
 	}
 	opts.run.Layout = l
 	opts.run.Watchdog = []string{executable, watchdog.Name}
-	opts.run.Daprd, err = opts.sidecar(ctx, l)
+	opts.run.Daprd, err = opts.Daprd(ctx, l, opts.Status.Info)
 	return err
-}
-
-// sidecar returns the sidecar's program. It installs the runtime first if needed.
-func (opts *runOptions) sidecar(ctx context.Context, l layout.Layout) (string, error) {
-	source, err := opts.Source()
-	if err != nil {
-		return "", err
-	}
-	if !install.Initialised(l) {
-		if _, err := install.Init(ctx, l, source, install.InitOptions{}); err != nil {
-			return "", err
-		}
-		opts.Status.Info("Installed the runtime in %s, as \"dapr init\" does", l.Root)
-	}
-	return install.FindDaprd(ctx, l, source)
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/testworld"
@@ -160,7 +159,7 @@ func (opts *options) apps(ctx context.Context) ([]runner.RunOptions, error) {
 	if err != nil {
 		return nil, err
 	}
-	daprd, err := opts.sidecar(ctx, l) // first, because it may install the default components
+	daprd, err := opts.Daprd(ctx, l, opts.world.Info) // first, because it may install the default components
 	if err != nil {
 		return nil, err
 	}
@@ -224,19 +223,4 @@ func (opts *options) fileApps(l layout.Layout) (apps []runner.RunOptions, err er
 		}
 	}
 	return apps, err
-}
-
-// sidecar returns the sidecar's program. It installs the runtime first if needed.
-func (opts *options) sidecar(ctx context.Context, l layout.Layout) (string, error) {
-	source, err := opts.Source()
-	if err != nil {
-		return "", err
-	}
-	if !install.Initialised(l) {
-		if _, err := install.Init(ctx, l, source, install.InitOptions{}); err != nil {
-			return "", err
-		}
-		opts.world.Info("Installed the runtime in %s, as \"dapr init\" does", l.Root)
-	}
-	return install.FindDaprd(ctx, l, source)
 }
