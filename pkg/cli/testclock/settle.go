@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
@@ -15,8 +14,6 @@ import (
 )
 
 const (
-	// callTimeout limits the answer of a process.
-	callTimeout = 30 * time.Second
 	// The pauses between two rounds that find work grow from firstPause to longestPause.
 	firstPause, longestPause = 250 * time.Microsecond, 20 * time.Millisecond
 	// maxListed limits the work that an error lists.
@@ -41,26 +38,15 @@ func (r round) held(holds func(work) bool) []work {
 	return slices.DeleteFunc(slices.Clone(r.work), func(w work) bool { return !holds(w) })
 }
 
-// each calls f for all processes at once.
-func each(all []testapi.Process, f func(int, testapi.Process)) {
-	var calls sync.WaitGroup
-	for i, p := range all {
-		calls.Go(func() { f(i, p) })
-	}
-	calls.Wait()
-}
-
 func (c *Clock) ask(ctx context.Context, probe testapi.Probe) (round, error) {
 	all, err := c.world.Processes()
 	if err != nil {
 		return round{}, err
 	}
 	probe.Offset = c.Offset()
-	limited, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	answers := make([]testapi.Status, len(all))
-	each(all, func(i int, p testapi.Process) {
-		if err := c.world.Call(limited, p, testapi.StatusPath, probe, &answers[i]); err != nil {
+	testapi.Each(ctx, all, func(ctx context.Context, i int, p testapi.Process) {
+		if err := c.world.Call(ctx, p, testapi.StatusPath, probe, &answers[i]); err != nil {
 			answers[i].Add(testapi.Workflow, "it does not answer: "+err.Error()) // it may run an activity
 		}
 	})

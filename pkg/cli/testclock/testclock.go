@@ -155,10 +155,8 @@ func (c *Clock) step(ctx context.Context, next time.Time, offset time.Duration) 
 	// The scheduler may notice the new time by itself, so it learns it last. A process that does not answer learns it
 	// from the next probe, whose failure is reported.
 	for _, service := range []bool{false, true} {
-		each(all, func(_ int, p testapi.Process) {
+		testapi.Each(context.WithoutCancel(ctx), all, func(ctx context.Context, _ int, p testapi.Process) {
 			if service == (p.AppID == "") {
-				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
-				defer cancel()
 				_ = c.world.Call(ctx, p, testapi.ClockPath, offset, nil)
 			}
 		})

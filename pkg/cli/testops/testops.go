@@ -9,15 +9,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
-
-// callTimeout limits the answer of a process.
-const callTimeout = 30 * time.Second
 
 // ErrInvalid is in the error for wrong input, such as an unknown app. Nothing has changed after it.
 var ErrInvalid = errors.New("wrong input")
@@ -59,18 +54,12 @@ func (o *Ops) processes() (processes, error) {
 
 // ask calls a route of some processes at once, and returns their answers in the same order.
 func ask[Out any](ctx context.Context, w *testapi.World, all []testapi.Process, path string, in any) ([]Out, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	answers, errs := make([]Out, len(all)), make([]error, len(all))
-	var calls sync.WaitGroup
-	for i, p := range all {
-		calls.Go(func() {
-			if err := w.Call(ctx, p, path, in, &answers[i]); err != nil {
-				errs[i] = fmt.Errorf("%s: %w", p, err)
-			}
-		})
-	}
-	calls.Wait()
+	testapi.Each(ctx, all, func(ctx context.Context, i int, p testapi.Process) {
+		if err := w.Call(ctx, p, path, in, &answers[i]); err != nil {
+			errs[i] = fmt.Errorf("%s: %w", p, err)
+		}
+	})
 	return answers, errors.Join(errs...)
 }
 
