@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
@@ -24,12 +25,6 @@ const (
 	grpcPrefix = "DAPR_TEST_GRPC_"
 )
 
-// The variables from which a sidecar reads the address and the key of the broker.
-const (
-	brokerURL = "LOCAL_BROKER_URL"
-	brokerKey = "LOCAL_BROKER_KEY"
-)
-
 // envKeys lists the variables that components may read. If it is empty, they may read all.
 const envKeys = "DAPR_ENV_KEYS"
 
@@ -37,7 +32,7 @@ const envKeys = "DAPR_ENV_KEYS"
 var outerVariables = []string{
 	"APP_PORT", "DAPR_HTTP_ENDPOINT", "DAPR_GRPC_ENDPOINT", "DAPR_HOST", "DAPR_HOST_IP", "DAPR_RUNTIME_HOST", "DAPR_RUNTIME_PATH",
 	"DAPR_PLACEMENT_HOST_ADDRESS", "DAPR_SCHEDULER_HOST_ADDRESS", "DAPR_KUBERNETES", "DAPR_UNIX_DOMAIN_SOCKET",
-	brokerURL, brokerKey, testapi.Env, URLEnv, TokenEnv,
+	local.BrokerURLEnv, local.BrokerKeyEnv, testapi.Env, URLEnv, TokenEnv,
 }
 
 // overrides is the Configuration that each sidecar reads after its own. It needs the port for traces and the registry.
@@ -107,9 +102,9 @@ func (w *world) connect(apps []runner.RunOptions, found *resources) error {
 			return err
 		}
 		app.ResourcesPaths, app.Isolation.Args = []string{folder}, []string{"--config", pathflag.Quote(config)}
-		app.Isolation.Env = append(app.Isolation.Env, brokerURL+"=nats://"+w.broker, brokerKey+"="+w.brokerKey)
+		app.Isolation.Env = append(app.Isolation.Env, local.BrokerURLEnv+"=nats://"+w.broker, local.BrokerKeyEnv+"="+w.brokerKey)
 		if allowed := strings.Fields(process.Lookup(slices.Concat(app.Env, app.Isolation.Env), envKeys)); len(allowed) > 0 {
-			app.Isolation.Env = append(app.Isolation.Env, envKeys+"="+strings.Join(append(allowed, brokerURL, brokerKey), " "))
+			app.Isolation.Env = append(app.Isolation.Env, envKeys+"="+strings.Join(append(allowed, local.BrokerURLEnv, local.BrokerKeyEnv), " "))
 		}
 	}
 	if !w.keep {

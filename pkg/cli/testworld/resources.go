@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -63,7 +64,7 @@ func loadResources(ctx context.Context, apps []runner.RunOptions, wanted []strin
 			switch _, replaceable := keptSettings[category(c)]; {
 			case replaceable && !slices.Contains(wanted, c.Name()):
 				all.replaced = append(all.replaced, c)
-			case replaceable && slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == brokerURL }):
+			case replaceable && slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == local.BrokerURLEnv }):
 				return nil, fmt.Errorf(`--real %s: this component uses the broker of "dapr run", which a test run cannot reach: `+
 					"leave out the flag, or give the component the address of another broker", c.Name())
 			default:
@@ -140,7 +141,7 @@ func (r *resources) replace(newStore func() (port int, err error)) error {
 		driver := kind + ".redis"
 		if kind == "pubsub" {
 			driver = "pubsub.jetstream"
-			settings = append(settings, resource.NameValuePair{Name: "natsURL", EnvRef: brokerURL}, resource.NameValuePair{Name: "seedKey", EnvRef: brokerKey})
+			settings = append(settings, resource.NameValuePair{Name: "natsURL", EnvRef: local.BrokerURLEnv}, resource.NameValuePair{Name: "seedKey", EnvRef: local.BrokerKeyEnv})
 			set("jwt", "none")
 			set("streamName", "topics")
 			if len(brokers) > 1 {

@@ -207,7 +207,7 @@ func (r *testRun) commandEnv() (env []string) {
 			env = m.Env
 		}
 		addresses = append(addresses,
-			httpPrefix+names[m.AppID]+"=http://127.0.0.1:"+strconv.Itoa(m.HTTPPort), grpcPrefix+names[m.AppID]+"=127.0.0.1:"+strconv.Itoa(m.GRPCPort))
+			httpPrefix+names[m.AppID]+"=http://"+loopback(m.HTTPPort), grpcPrefix+names[m.AppID]+"="+loopback(m.GRPCPort))
 	}
 	return append(env, addresses...)
 }

@@ -24,8 +24,8 @@ import (
 // Components read the address of the local service's broker, and the key for it, from
 // these variables of the sidecar. So the files of the components have neither.
 const (
-	brokerURL = "LOCAL_BROKER_URL"
-	brokerKey = "LOCAL_BROKER_KEY"
+	BrokerURLEnv = "LOCAL_BROKER_URL"
+	BrokerKeyEnv = "LOCAL_BROKER_KEY"
 )
 
 const (
@@ -39,7 +39,7 @@ const (
 // usesBroker returns the first component that needs the broker of the local service, or nil.
 func usesBroker(components []*resource.Component) *resource.Component {
 	i := slices.IndexFunc(components, func(c *resource.Component) bool {
-		return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == brokerURL })
+		return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == BrokerURLEnv })
 	})
 	if i < 0 {
 		return nil
@@ -190,7 +190,7 @@ func (u *Use) Start(ctx context.Context) error {
 		mtls = false
 	}
 	broker := usesBroker(u.Components)
-	if process.Lookup(u.Env, brokerURL) != "" {
+	if process.Lookup(u.Env, BrokerURLEnv) != "" {
 		broker = nil
 	}
 	needs := u.needs(config)
@@ -215,7 +215,7 @@ func (u *Use) Start(ctx context.Context) error {
 		return fmt.Errorf("spec.mtls.enabled is true in %s, but there is no certificate authority: %w", u.Config, err)
 	}
 	if broker != nil {
-		u.SidecarEnv = append(u.SidecarEnv, brokerURL+"=nats://"+s.Broker, brokerKey+"="+s.BrokerKey)
+		u.SidecarEnv = append(u.SidecarEnv, BrokerURLEnv+"=nats://"+s.Broker, BrokerKeyEnv+"="+s.BrokerKey)
 	}
 	done := make(chan struct{})
 	u.stop = func() {
