@@ -29,14 +29,20 @@ func RestartFile(folder string, sidecar int) string {
 // reader of the registry tries again.
 func removeRequests(folder string) {
 	files, _ := os.ReadDir(folder)
+	files = slices.DeleteFunc(files, func(f os.DirEntry) bool {
+		suffix := filepath.Ext(f.Name())
+		return suffix != stopSuffix && suffix != restartSuffix
+	})
+	if len(files) == 0 {
+		return
+	}
 	names, _, err := entries(folder) // read later, so it has the entry of each file that is in use
 	if err != nil {
 		return
 	}
 	for _, f := range files {
-		suffix := filepath.Ext(f.Name())
-		end := "@" + strings.TrimSuffix(f.Name(), suffix)
-		if (suffix == stopSuffix || suffix == restartSuffix) && !slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, end) }) {
+		end := "@" + strings.TrimSuffix(f.Name(), filepath.Ext(f.Name()))
+		if !slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, end) }) {
 			_ = os.Remove(filepath.Join(folder, f.Name()))
 		}
 	}
