@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
@@ -141,7 +142,7 @@ func (a *apps) work(t *testing.T) {
 
 func startWorker(t *testing.T, s *rig.Sidecar, r *task.TaskRegistry) *client.TaskHubGrpcClient {
 	t.Helper()
-	c := client.NewTaskHubGrpcClient(s.Conn, silent{})
+	c := client.NewTaskHubGrpcClient(s.Conn, telemetry.ForDriver(telemetry.Discard()))
 	require.NoError(t, c.StartWorkItemListener(t.Context(), r))
 	s.Await("the worker is connected", func() bool {
 		return strings.Contains(do(t, s, "GET", "/v1.0/metadata", ""), `"connectedWorkers":1`)
@@ -469,15 +470,3 @@ func (a *apps) secret(t *testing.T) {
 		assert.ErrorAs(t, a.api.Call(t.Context(), p, testapi.ClockPath, "soon", nil), new(testapi.Refusal), "%s", p)
 	}
 }
-
-// silent is a log for the library, whose goroutines may outlive a test.
-type silent struct{}
-
-func (silent) Debug(...any)          {}
-func (silent) Debugf(string, ...any) {}
-func (silent) Info(...any)           {}
-func (silent) Infof(string, ...any)  {}
-func (silent) Warn(...any)           {}
-func (silent) Warnf(string, ...any)  {}
-func (silent) Error(...any)          {}
-func (silent) Errorf(string, ...any) {}

@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/rig"
 )
 
@@ -58,7 +59,7 @@ func startApp(m *rig.Machine, appID string, g rig.Given) *app {
 }
 
 func appOf(s *rig.Sidecar) *app {
-	return &app{Sidecar: s, hub: protos.NewTaskHubSidecarServiceClient(s.Conn), client: client.NewTaskHubGrpcClient(s.Conn, silent{})}
+	return &app{Sidecar: s, hub: protos.NewTaskHubSidecarServiceClient(s.Conn), client: client.NewTaskHubGrpcClient(s.Conn, telemetry.ForDriver(telemetry.Discard()))}
 }
 
 // code has the workflows and the activities of a worker, by name.
@@ -148,15 +149,3 @@ func (a *app) history(id api.InstanceID) []*protos.HistoryEvent {
 func statusOf(s *protos.WorkflowState) string {
 	return strings.TrimPrefix(s.GetWorkflowStatus().String(), "ORCHESTRATION_STATUS_")
 }
-
-// silent is a log for the library, whose goroutines may outlive a test.
-type silent struct{}
-
-func (silent) Debug(...any)          {}
-func (silent) Debugf(string, ...any) {}
-func (silent) Info(...any)           {}
-func (silent) Infof(string, ...any)  {}
-func (silent) Warn(...any)           {}
-func (silent) Warnf(string, ...any)  {}
-func (silent) Error(...any)          {}
-func (silent) Errorf(string, ...any) {}
