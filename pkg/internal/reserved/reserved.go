@@ -1,0 +1,33 @@
+// Package reserved has the names that Dapr reserves for itself: the types of the sidecar's own actors, and the reminder
+// that recovers a workflow. They are stored and sent to other programs, so they never change.
+package reserved
+
+import "strings"
+
+// Prefix begins the type of each of the sidecar's own actors, and the name of each built-in workflow.
+const Prefix = "dapr.internal."
+
+// RecoveryPrefix begins the name of the reminder that a workflow instance has while it has unfinished work.
+const RecoveryPrefix = "recover-"
+
+// The kinds of actors that run the workflows of an app. Each is the last part of an actor type.
+const (
+	Workflow    = "workflow"
+	Activity    = "activity"
+	Retentioner = "retentioner"
+	Worker      = "worker"
+)
+
+// Is reports whether a name begins with Prefix.
+func Is(name string) bool { return strings.HasPrefix(name, Prefix) }
+
+// NamespacePrefix returns what the reserved actor types of a namespace begin with.
+func NamespacePrefix(namespace string) string { return Prefix + namespace + "." }
+
+// AppPrefix returns what the reserved actor types of an app begin with.
+func AppPrefix(namespace, appID string) string { return NamespacePrefix(namespace) + appID + "." }
+
+// ActorType returns dapr.internal.NAMESPACE.APP.KIND.
+func ActorType(namespace, appID, kind string) string {
+	return Prefix + namespace + "." + appID + "." + kind
+}
