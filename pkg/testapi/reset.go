@@ -56,10 +56,10 @@ func (m *Mode) OwnBroker(url string) error {
 
 // Drops reports whether a reset runs that drops the events of the broker with the URL. It never drops those of
 // another broker than the world's own. A nil Mode reports false.
-func (m *Mode) Drops(url string) bool {
-	if m == nil || !m.resetting.Load() {
-		return false
-	}
+func (m *Mode) Drops(url string) bool { return m != nil && m.resetting.Load() && m.OwnsBroker(url) }
+
+// OwnsBroker reports whether a URL is the one that OwnBroker was given, in any process.
+func (m *Mode) OwnsBroker(url string) bool {
 	own, err := os.ReadFile(filepath.Join(m.world.folder, brokerFile))
 	return err == nil && string(own) == url
 }

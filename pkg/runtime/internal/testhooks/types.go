@@ -1,0 +1,42 @@
+package testhooks
+
+import "github.com/hyperdapr/dapr/pkg/testapi"
+
+// These values travel between the processes of a test run, so package testapi defines and documents them.
+type (
+	// Prober is a part that reports its work in the background.
+	Prober = testapi.Prober
+	// Probe is the question to a Prober.
+	Probe = testapi.Probe
+	// Status is the answer of a Prober.
+	Status = testapi.Status
+	// Drainer is a part that gives up what it holds in a reset.
+	Drainer = testapi.Drainer
+	// Site is where a fault can hit.
+	Site = testapi.Site
+	// Injected is the error of a fault.
+	Injected = testapi.Injected
+	// Call is a recorded attempt of a call.
+	Call = testapi.Call
+	// Event is a recorded event.
+	Event = testapi.Event
+)
+
+// The kinds of work in a Status.
+const (
+	Running   = testapi.Running
+	Workflow  = testapi.Workflow
+	Collected = testapi.Collected
+	Waiting   = testapi.Waiting
+)
+
+const (
+	// InjectedType is the type of the failure of an activity that a fault has hit.
+	InjectedType = testapi.InjectedType
+	// MaxContent limits a recorded body, in bytes.
+	MaxContent = testapi.MaxContent
+	// QuickRetries is how many retries Shorten shortens.
+	QuickRetries = testapi.QuickRetries
+	// TopicPrefixSetting is the setting that keeps the topics of replaced pub/sub components apart.
+	TopicPrefixSetting = testapi.TopicPrefixSetting
+)
