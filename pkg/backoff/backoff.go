@@ -1,22 +1,42 @@
-// Package backoff gives the pauses of a loop that tries something again.
+// Package backoff gives the pauses of a loop that tries something again, and sleeps for them.
 package backoff
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 )
+
+// Sleep waits for the time, and reports whether it has passed before ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Jitter returns a random time from d/2 to d, so that clients that have failed together do not retry together. d must
+// not be negative.
+func Jitter(d time.Duration) time.Duration { return d - rand.N(d/2+1) }
 
 // Doubling is a series of pauses, each twice as long as the one before. It is not safe for concurrent use.
 type Doubling struct {
 	// First is the first pause, and Longest limits all of them. Both must be positive.
 	First, Longest time.Duration
+	// Jitter passes each pause through the function Jitter. Set it if many clients retry the same server.
+	Jitter bool
 
-	last time.Duration // 0 before the first pause
+	last time.Duration // without jitter; 0 before the first pause
 }
 
 // Next returns the next pause.
 func (d *Doubling) Next() time.Duration {
 	d.last = min(max(2*d.last, d.First), d.Longest)
+	if d.Jitter {
+		return Jitter(d.last)
+	}
 	return d.last
 }
 
@@ -25,10 +45,8 @@ func (d *Doubling) Reset() { d.last = 0 }
 
 // Wait sleeps for the next pause. If ctx ends first, Wait returns its error.
 func (d *Doubling) Wait(ctx context.Context) error {
-	select {
-	case <-time.After(d.Next()):
-		return nil
-	case <-ctx.Done():
+	if !Sleep(ctx, d.Next()) {
 		return ctx.Err()
 	}
+	return nil
 }

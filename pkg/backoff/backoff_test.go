@@ -33,3 +33,19 @@ func TestWaitEndsWithTheContext(t *testing.T) {
 		require.Equal(t, 4*time.Second, time.Since(start))
 	})
 }
+
+func TestJitterSpreadsClientsWithinTheirPauses(t *testing.T) {
+	const clients = 100
+	seen := make(map[time.Duration]bool)
+	for range clients {
+		pauses := backoff.Doubling{First: time.Second, Longest: 5 * time.Second, Jitter: true}
+		for _, seconds := range []time.Duration{1, 2, 4, 5, 5} {
+			pause := pauses.Next()
+			require.GreaterOrEqual(t, pause, seconds*time.Second/2)
+			require.LessOrEqual(t, pause, seconds*time.Second)
+			seen[pause] = true
+		}
+	}
+	require.Greater(t, len(seen), 4*clients)
+	require.Zero(t, backoff.Jitter(0))
+}
