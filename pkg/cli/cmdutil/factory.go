@@ -43,6 +43,11 @@ type Factory struct {
 	Source func() (install.Source, error)
 	// KubeClient is nil, or the *kubernetes.Client that kube.Connect returns in tests.
 	KubeClient any
+	// Cluster is a func() (*kubernetes.Client, error) in a build with the tag kubeclient. Without the tag
+	// it cannot be used, because that type makes every command link client-go.
+	//
+	// Deprecated: Call kube.Connect, and set KubeClient in tests.
+	Cluster clusterFunc
 	// Now returns the current time.
 	Now func() time.Time
 	// Status prints status lines.
@@ -61,6 +66,7 @@ func NewFactory(env Env, streams *iostreams.IOStreams) *Factory {
 	}
 	f.Source = f.source
 	f.Layout = f.layout
+	f.Cluster = f.defaultCluster()
 	f.Status = NewPrinter(streams, func() time.Time { return f.Now() }, func() bool { return f.LogAsJSON })
 	return f
 }

@@ -12,6 +12,9 @@ func Connect(f *cmdutil.Factory) (*kubernetes.Client, error) {
 	if f.KubeClient != nil {
 		return f.KubeClient.(*kubernetes.Client), nil
 	}
+	if connect, ok := any(f.Cluster).(func() (*kubernetes.Client, error)); ok && connect != nil { //nolint:staticcheck // a program may have replaced it
+		return connect()
+	}
 	return kubernetes.Connect(kubernetes.Options{
 		Kubeconfig: f.Kubeconfig,
 		Context:    f.KubeContext,
