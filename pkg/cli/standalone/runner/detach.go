@@ -98,8 +98,8 @@ type Background struct {
 	timeout time.Duration
 	// survival is how long an app without a port must run.
 	survival time.Duration
-	// afterFunc is time.AfterFunc, except in tests.
-	afterFunc func(time.Duration, func()) *time.Timer
+	// afterFunc is time.AfterFunc, except in tests. As a pointer, it leaves Background comparable.
+	afterFunc *func(time.Duration, func()) *time.Timer
 
 	mu sync.Mutex
 	// to is nil after leave.
@@ -108,7 +108,7 @@ type Background struct {
 
 // NewBackground returns a Background that writes to the standard output of the command.
 func NewBackground(to io.Writer) *Background {
-	return &Background{to: to, timeout: time.Minute, survival: survivalTime, afterFunc: time.AfterFunc}
+	return &Background{to: to, timeout: time.Minute, survival: survivalTime, afterFunc: new(time.AfterFunc)}
 }
 
 // Write implements io.Writer.
@@ -145,7 +145,7 @@ func (b *Background) afterTimeout(f func()) (cancel func()) {
 	if b == nil {
 		return func() {}
 	}
-	timer := b.afterFunc(b.timeout, f)
+	timer := (*b.afterFunc)(b.timeout, f)
 	return func() { timer.Stop() }
 }
 

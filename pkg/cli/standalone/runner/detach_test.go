@@ -53,7 +53,7 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 			b := NewBackground(&pipe)
 			timers := make(chan *time.Timer, 2)
 			b.survival = time.Hour
-			b.afterFunc = func(d time.Duration, f func()) *time.Timer {
+			*b.afterFunc = func(d time.Duration, f func()) *time.Timer {
 				assert.Equal(t, time.Minute, d)
 				timer := time.AfterFunc(time.Hour, f)
 				timers <- timer
