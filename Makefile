@@ -39,7 +39,7 @@ PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 # the library's driver for Kafka fails. The slowest packages start first.
 WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs test/dashboard test/brokers cmd/daprd-all docs/gen docs/man \
 	embed/packchart pkg/cli/doctor pkg/cli/helm pkg/cli/installer $(addprefix pkg/cli/,dashboard dashboard/source dashboard/traffic) $(addprefix pkg/cli/cmd/,dashboard doctor initcmd root uninstall upgrade) \
-	pkg/runtime/components/all pkg/system/socket)
+	pkg/runtime/components/all pkg/system/socket test/released/goapi)
 # "go test" also compiles the packages that have no tests, so leave them out. The slowest packages start first.
 WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./test/e2e ./test/sdks ./test/install ./test/brokers/raced ./...))
 # Many tests wait for timers and servers, so run more packages at once than there are cores.

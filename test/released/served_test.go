@@ -27,28 +27,13 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
-// removed has the lines of the lists in testdata that were removed on purpose, each with its reason.
-var removed = []string{
-	// The package freed no memory. It only lowered the resident size that top shows.
-	"system/filepages Release",
-	"system/filepages ReleaseAfter",
-	// The package kept a sidecar on one core, which cost throughput and delayed bursts.
-	"system/processors Adapt",
-	"system/processors Measure",
-	"system/processors Usage",
-	"system/processors Usage.CPU",
-	"system/processors Usage.Work",
-	// Its type made every command link client-go. cli/cmdutil/kube.Connect gives the client.
-	"cli/cmdutil Factory.Cluster",
-}
-
 // Each function lists one kind of things that users rely on. Its list must have every line of the list
-// in testdata, except those in removed.
+// in testdata.
 func TestEverythingIsStillServed(t *testing.T) {
 	t.Parallel()
 	for name, list := range map[string]func(*machine) []string{
 		"flags": flags, "routes": routes, "methods": methods, "output": output,
-		"fields": fields, "chart": chartValues, "exported": exported,
+		"fields": fields, "chart": chartValues,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -59,7 +44,7 @@ func TestEverythingIsStillServed(t *testing.T) {
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
 			for line := range strings.SplitSeq(strings.TrimSuffix(string(text), "\n"), "\n") {
-				if _, found := slices.BinarySearch(today, line); !found && !slices.Contains(removed, line) {
+				if _, found := slices.BinarySearch(today, line); !found {
 					t.Errorf("the released version has this, and today's has not: %s", line)
 				}
 			}

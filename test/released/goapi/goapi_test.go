@@ -1,0 +1,152 @@
+//go:build linux
+
+// Package goapi tests with apidiff that Go code which imports pkg/ of a released version still compiles,
+// and that pkg/ gets no new public package.
+//
+// For each released commit, testdata has a stub that ../record.sh has written. A stub is Go source that
+// names the types of other modules, so it outlives updates of Go and of these modules. It has the
+// declarations for Linux.
+package goapi
+
+import (
+	"flag"
+	"go/types"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/exp/apidiff"
+)
+
+var (
+	record = flag.String("record", "", "write the stub of this commit in place of the comparison; see ../record.sh")
+	// From this path, "make check" learns that every change in pkg concerns the test.
+	source = flag.String("source", filepath.Dir("../../../pkg"), "root of the source under test")
+)
+
+// conflicts are the differences between two released commits that no code can satisfy both. The later one holds.
+var conflicts = []string{
+	// 718692ba has the exported field Hosts, which is a slice.
+	"since 0c7786f: Localservice_Service: old is comparable, new is not",
+	// The constant only names a feature of a store, for statetest.Run.
+	`since 0c7786f: Runtime_state_statetest_AnyKeys: value changed from "keys with spaces and other characters than ASCII" to "keys with spaces, slashes and other characters than ASCII"`,
+	// TODO: make the field Requires a pointer, which needs a change in workflow/access.
+	"since 718692ba: Resource_ActivityGrant: old is comparable, new is not",
+}
+
+func TestReleasedCodeCompiles(t *testing.T) {
+	l := load(t, *source)
+	packages := l.publicPackages()
+	stub, names := writeStub(packages)
+	t.Logf("pkg/ has %d public packages with %d exported names", len(packages), names)
+	today := l.checkStub("today", stub)
+	if *record != "" {
+		require.NoError(t, os.WriteFile(filepath.Join("testdata", *record+".txt"), []byte(stub), 0o644))
+		return
+	}
+	files, err := filepath.Glob("testdata/*.txt")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	released := make(map[string]*types.Package)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		released[strings.TrimSuffix(filepath.Base(file), ".txt")] = l.checkStub(file, string(text))
+	}
+	for _, problem := range problems(released, today) {
+		if !slices.Contains(conflicts, problem) {
+			t.Error(problem)
+		}
+	}
+}
+
+func TestDeprecatedNamesWork(t *testing.T) {
+	kubeconfig := filepath.Join(t.TempDir(), "config")
+	require.NoError(t, os.WriteFile(kubeconfig, []byte(`current-context: c
+contexts: [{name: c, context: {cluster: c}}]
+clusters: [{name: c, cluster: {server: "https://cluster.invalid"}}]`), 0o600))
+	require.Equal(t, "release: <nil>\nusage grows: true\ncluster: https://cluster.invalid\ncommands get: replaced\n",
+		runGo(t, "run", "./testdata/deprecated", kubeconfig))
+}
+
+// problems compares today's stub with those of the released commits.
+func problems(released map[string]*types.Package, today *types.Package) (all []string) {
+	added := slices.DeleteFunc(today.Scope().Names(), func(name string) bool { return !strings.HasPrefix(name, packagePrefix) })
+	for commit, old := range released {
+		for _, change := range apidiff.Changes(old, today).Changes {
+			if !change.Compatible {
+				all = append(all, "since "+commit+": "+change.Message)
+			}
+		}
+		added = slices.DeleteFunc(added, func(name string) bool { return old.Scope().Lookup(name) != nil })
+	}
+	for _, name := range added {
+		folder := strings.ReplaceAll(strings.TrimPrefix(name, packagePrefix), "_", "/")
+		all = append(all, "pkg/"+folder+" is a new public package: move it below a folder named internal")
+	}
+	slices.Sort(all)
+	return all
+}
+
+func TestProblems(t *testing.T) {
+	const shop = `package shop
+import ("io"; "` + module + `pkg/internal/till")
+const Tax = 0.25
+type Store interface{ Get(key string) error }
+type Base struct{ ID int }
+type Cart struct{ Base; Owner string; count int }
+func (Cart) Get(string) error { return nil }
+func Open(io.Reader) *till.Till { return nil }
+func First[T any](all []T) T { return all[0] }
+`
+	before := map[string]string{
+		"shop":          shop,
+		"internal/till": "package till\ntype Till struct{}\nfunc (*Till) Sum() int { return 0 }\nfunc Unused() {}\ntype Root struct{ ID int }",
+	}
+	api := func(t *testing.T, folder, old, changed string) *types.Package {
+		t.Helper()
+		root := t.TempDir()
+		for _, name := range []string{"shop", "internal/till", folder} {
+			text := before[name]
+			if name == folder {
+				require.Contains(t, text, old)
+				text = strings.Replace(text, old, changed, 1)
+			}
+			require.NoError(t, os.MkdirAll(filepath.Join(root, "pkg", name), 0o700))
+			require.NoError(t, os.WriteFile(filepath.Join(root, "pkg", name, "a.go"), []byte(text), 0o600))
+		}
+		l := load(t, root)
+		stub, _ := writeStub(l.publicPackages())
+		return l.checkStub("stub", stub)
+	}
+	released := map[string]*types.Package{"v1": api(t, "shop", "", "")}
+	for _, tt := range []struct{ name, folder, old, changed, want string }{
+		{"signature", "shop", "Open(io.Reader)", "Open(io.ReadCloser)", "since v1: Shop_Open: changed from func(io.Reader)"},
+		{"method of an interface", "shop", "error }", "error; Close() }", "since v1: Shop_Store.Close: added"},
+		{"field", "shop", "Owner string", "Owner int", "Shop_Cart.Owner: changed from string to int"},
+		{"promoted field", "shop", "{ Base;", "{ Base Base;", "Shop_Cart.ID: removed"},
+		{"comparable", "shop", "count int", "count []int", "Shop_Cart: old is comparable, new is not"},
+		{"constant", "shop", "0.25", "0.5", "Shop_Tax: value changed from 0.25 to 0.5"},
+		{"function", "shop", "First", "first", "Shop_First: removed"},
+		{"internal type in a result", "internal/till", "Sum", "Total", "(*internal_till_Till).Sum: removed"},
+		{"public package", "shop/bag", "", "package bag", "pkg/shop/bag is a new public package"},
+
+		{"internal package", "shop/internal/bag", "", "package bag", ""},
+		{"internal function", "internal/till", "Unused()", "Unused(int)", ""},
+		{"new field", "shop", "count int", "Note string", ""},
+		{"moved type", "shop", "Base struct{ ID int }", "Base = till.Root", ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got := problems(released, api(t, tt.folder, tt.old, tt.changed))
+			if tt.want == "" {
+				assert.Empty(t, got)
+			} else {
+				assert.Contains(t, strings.Join(got, "\n"), tt.want)
+			}
+		})
+	}
+}
