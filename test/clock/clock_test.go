@@ -248,7 +248,7 @@ func (a *apps) refusals(t *testing.T) {
 		"/v1.0/actors/shop/3/timers/often":    "the timer often of the actor shop/3",
 	} {
 		do(t, a.shop, "POST", path, `{"dueTime": "1h", "period": "1h", "schedule": "@every 1h"}`)
-		refused((testapi.MaxFirings+1)*time.Hour, testclock.ErrTooMany, "the clock has not advanced: too many firings: the jump would cause more than 10000, and "+name)
+		refused((testapi.MaxFirings+1)*time.Hour, testclock.ErrTooMany, "the clock has not advanced: too many firings: the advance would cause more than 10000, and "+name)
 		do(t, a.shop, "DELETE", path, "")
 	}
 	assert.Equal(t, before, a.Offset())
@@ -378,7 +378,7 @@ func (a *apps) busy(t *testing.T) {
 	defer close(release)
 	call.Go(func() { do(t, a.shop, "POST", "/v1.0/invoke/mail/method/slow", "") })
 	rig.Next(t, entered)
-	a.notQuiet(t, "not quiet after 0s:\n  app shop: the call POST /v1.0/invoke/mail/method/slow runs")
+	a.notQuiet(t, "not idle after 0s:\n  app shop: the call POST /v1.0/invoke/mail/method/slow runs")
 
 	before := a.Offset()
 	err := a.Advance(t.Context(), time.Hour, 0)

@@ -32,7 +32,7 @@ var (
 	// ErrTooMany is in the error for a jump with more than testapi.MaxFirings firings.
 	ErrTooMany = errors.New("too many firings")
 	// ErrBusy is in the error after a time-out. That error lists what is going on.
-	ErrBusy = errors.New("not quiet")
+	ErrBusy = errors.New("not idle")
 )
 
 // Clock is the clock of a world, which must have only one. It is safe for concurrent use.
@@ -91,7 +91,7 @@ func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration, except .
 		return fmt.Errorf("%w by %s: it only goes forward, so give a positive duration", ErrInvalid, by)
 	}
 	if slices.ContainsFunc(except, func(text string) bool { return strings.TrimSpace(text) == "" }) {
-		return fmt.Errorf(`%w: an entry of except is empty: name what may go on, such as "activity charge"`, ErrInvalid)
+		return fmt.Errorf(`%w: an entry of except is empty: name the work that may keep running, such as "activity charge"`, ErrInvalid)
 	}
 	release, err := c.Hold(ctx)
 	if err != nil {
@@ -106,7 +106,7 @@ func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration, except .
 		return nil
 	}
 	if errors.Is(err, ErrBusy) {
-		err = printable.KeepLines(fmt.Errorf("%w\nTo jump while something runs, give a part of its line as except", err))
+		err = printable.KeepLines(fmt.Errorf("%w\nTo advance without waiting for some of this work, give a part of its line as except", err))
 	}
 	if moved := c.Offset() - start; moved > 0 {
 		return fmt.Errorf("the clock has advanced by %s of %s: %w", moved.Round(time.Millisecond), by, err)
@@ -118,12 +118,12 @@ func (c *Clock) advance(ctx context.Context, target, timeout time.Duration, exce
 	holds := func(w work) bool { return w.Kind != testapi.Waiting }
 	r, err := c.settle(ctx, timeout, testapi.Probe{Until: time.Now().Add(target), Except: except}, holds)
 	if err == nil && r.Firings > testapi.MaxFirings {
-		return fmt.Errorf("%w: the jump would cause more than %d, and %s has the most: advance by less, or give it a longer period",
+		return fmt.Errorf("%w: the advance would cause more than %d, and %s has the most: advance by less, or give it a longer period",
 			ErrTooMany, testapi.MaxFirings, r.Busiest)
 	}
 	for steps := 0; err == nil && c.Offset() < target; steps++ {
 		if steps >= c.maxSteps && !r.Next.IsZero() && time.Until(r.Next) <= target {
-			return fmt.Errorf("%w: the jump has stopped after %d due times%s: advance by less", ErrTooMany, steps, c.andNext(ctx, r))
+			return fmt.Errorf("%w: the advance has stopped after %d due times%s: advance by less", ErrTooMany, steps, c.andNext(ctx, r))
 		}
 		if err = c.step(ctx, r.Next, target); err == nil {
 			r, err = c.settle(ctx, timeout, testapi.Probe{Except: except}, holds)

@@ -59,7 +59,7 @@ func TestQuietNeedsTwoEqualRounds(t *testing.T) {
 
 func TestQuietNamesEndlessShortWork(t *testing.T) {
 	c := start(t, &script{answer: func(probe int, _ testapi.Probe, _ time.Time, s *testapi.Status) { s.Count = uint64(probe) }})
-	assert.EqualError(t, c.Quiet(t.Context(), 0), "not quiet after 0s: new calls or events keep coming")
+	assert.EqualError(t, c.Quiet(t.Context(), 0), "not idle after 0s: new calls or events keep coming")
 }
 
 func TestAdvanceSaysHowFarItGot(t *testing.T) {
@@ -71,7 +71,7 @@ func TestAdvanceSaysHowFarItGot(t *testing.T) {
 	}})
 	err := c.Advance(t.Context(), 48*time.Hour, 0)
 	require.ErrorIs(t, err, testclock.ErrBusy)
-	assert.Regexp(t, `^the clock has advanced by 2[34]h\S+ of 48h0m0s: not quiet after 0s:\n  app shop: the job\\nhangs\nTo jump while something runs, .* except$`, err.Error())
+	assert.Regexp(t, `^the clock has advanced by 2[34]h\S+ of 48h0m0s: not idle after 0s:\n  app shop: the job\\nhangs\nTo advance without waiting for some of this work, .* except$`, err.Error())
 	assert.WithinDuration(t, due, c.Now(), time.Hour)
 }
 
@@ -103,7 +103,7 @@ func TestJumpEndsAtItsLimit(t *testing.T) {
 	require.NoError(t, c.Advance(t.Context(), 5*time.Hour+30*time.Minute, time.Minute))
 	err := c.Advance(t.Context(), 6*time.Hour, time.Minute)
 	require.ErrorIs(t, err, testclock.ErrTooMany)
-	assert.ErrorContains(t, err, " of 6h0m0s: too many firings: the jump has stopped after 5 due times, and the loop is due next")
+	assert.ErrorContains(t, err, " of 6h0m0s: too many firings: the advance has stopped after 5 due times, and the loop is due next")
 	assert.Equal(t, 10*time.Hour, c.Offset().Round(time.Hour))
 }
 

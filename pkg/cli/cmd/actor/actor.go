@@ -26,7 +26,7 @@ func NewCmdActor(f *cmdutil.Factory) *cobra.Command {
 		Use:   "actor",
 		Short: "List, inspect, call and deactivate actors",
 		Long: `List, inspect, call and deactivate actors, on this machine or in a cluster. The commands
-ask every running sidecar of the namespace, or with --app-id only those of one app. They
+query every running sidecar of the namespace, or with --app-id only those of one app. They
 send the API token in DAPR_API_TOKEN.
 
 In a cluster, you need the right to forward ports to the pods of the apps.`,
@@ -37,9 +37,9 @@ In a cluster, you need the right to forward ports to the pods of the apps.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Ask the sidecars in the current Kubernetes cluster")
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Query the sidecars in the current Kubernetes cluster")
 	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the apps")
-	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "Ask only the sidecars of this app")
+	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "Query only the sidecars of this app")
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	for _, sub := range []*cobra.Command{newCmdList(opts), newCmdState(opts), newCmdReminders(opts), newCmdInvoke(opts), newCmdDeactivate(opts)} {
 		cmdutil.ClusterFlags(sub, f)

@@ -52,7 +52,7 @@ If a sidecar does not answer, the command lists the actors of the others, and fa
 			return failed
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", defaultLimit, "Most actors to list")
+	cmd.Flags().IntVar(&limit, "limit", defaultLimit, "Maximum number of actors to list")
 	return cmd
 }
 
@@ -83,8 +83,8 @@ func newCmdState(opts *options) *cobra.Command {
 		Use:   "state TYPE ID [KEY...]",
 		Short: "Show the state of an actor",
 		Long: `Show the state of an actor as its store has it, without activating the actor. Without
-keys, show all values; this needs a store that can list its keys. A table shows runs of
-spaces as one, and binary values in base64; --output json is exact.`,
+keys, show all values; this needs a store that can list its keys. A table collapses
+whitespace, and shows binary values in base64; --output json is exact.`,
 		Example: `  dapr actor state Cart ann
   dapr actor state Cart ann items --output json`,
 		Args: cmdutil.ArgsAsInUse(2, -1),

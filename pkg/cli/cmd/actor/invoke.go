@@ -56,7 +56,7 @@ func (opts *options) showAnswer(answer []byte) error {
 func newCmdDeactivate(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "deactivate TYPE ID",
-		Short: "Remove an actor from the memory of its host",
+		Short: "Deactivate an actor",
 		Long: `Deactivate an actor after its running call, as if it had been idle. Its state, reminders
 and timers stay, and the next call activates it again. An actor that is not active is no error.`,
 		Example: `  dapr actor deactivate Cart ann`,

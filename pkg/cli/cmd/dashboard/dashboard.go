@@ -33,7 +33,7 @@ func NewCmdDashboard(f *cmdutil.Factory) *cobra.Command {
 	opts := &options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "dashboard",
-		Short: "See and steer apps, traces, events, state, actors and workflows in a browser",
+		Short: "Monitor and manage apps in a browser",
 		Long: `Serve a page that shows the apps on this machine, with their traffic, logs, traces,
 events, state, actors, jobs and workflows. It runs until Ctrl-C is pressed. In a terminal,
 the command opens the page in a browser. The printed address has a token, without which
@@ -49,7 +49,7 @@ Calls of the sidecars carry the API token in DAPR_API_TOKEN.`,
   # Show a namespace of the current Kubernetes cluster
   dapr dashboard --kubernetes --namespace shop
 
-  # Show what the apps of another runtime folder have left
+  # Show the data of stopped apps in another runtime folder
   dapr dashboard --kept --runtime-path /tmp/run`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -67,13 +67,13 @@ Calls of the sidecars carry the API token in DAPR_API_TOKEN.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.address, "address", "a", "localhost", "Address to listen on: localhost or an IP address")
-	flags.IntVarP(&opts.port, "port", "p", 8080, "Port to listen on; 0 is a free one, which is also taken if the default is in use")
+	flags.IntVarP(&opts.port, "port", "p", 8080, "Port to listen on; 0 chooses a free port, as does the default if it is in use")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Show the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps that the page shows first")
 	flags.StringVar(&opts.schedulerNamespace, "scheduler-namespace", "dapr-system", "With -k: namespace of the scheduler")
 	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "With -k: allow the page's actions")
 	flags.BoolVar(&opts.readOnly, "read-only", false, "Refuse the page's actions")
-	flags.BoolVar(&opts.kept, "kept", false, "Also open the data of apps that have ended, through a sidecar for each")
+	flags.BoolVar(&opts.kept, "kept", false, "Also open the data of stopped apps, through a sidecar for each")
 	flags.BoolVar(&opts.noBrowser, "no-browser", false, "Only print the address")
 	flags.BoolVarP(&opts.version, "version", "v", false, "Print the version of the dashboard")
 	for _, name := range []string{"address", "port", "allow-changes"} { // a variable for something else must not open the page to others

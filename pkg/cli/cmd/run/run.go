@@ -71,15 +71,15 @@ Ctrl-C kills them at once.
 With --run-file, run all apps of a run file, each with its sidecar. They start in the
 order of the file and are stopped in reverse order. If one cannot start, the others are
 stopped. If one ends later, the others continue. The exit code is 1 if one has failed.
-The page "Run files" in the documentation has all fields of the file.
+The page "One machine" in the documentation has all fields of the file.
 
 With --run-file and the ids of apps, run only these, for example one that has ended while
-the others run on. The apps that they depend on are neither started nor awaited.
+the others keep running. The apps that they depend on are neither started nor awaited.
 
 With --detach, the apps run in the background, also after you close the terminal. The
 command returns when they can be called. If one fails before that, all are stopped, and
 you see its last lines. If one is not ready a minute after its start, the command
-fails, but the apps run on. Use "dapr logs" and "dapr stop" after that.
+fails, but the apps keep running. Use "dapr logs" and "dapr stop" after that.
 
 With --kubernetes, run the apps of a run file in a cluster. Each app runs in a
 Deployment with its containerImage and a sidecar; the manifests are written to
@@ -161,7 +161,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.IntVarP(&o.AppPort, "app-port", "p", -1, "Port that the app listens on; -1 if it listens on none")
 	cmdutil.EnumVar(cmd, &o.AppProtocol, "app-protocol", "P", "http", "Protocol of the app", runner.AppProtocols()...)
 	flags.StringVar(&o.AppChannelAddress, "app-channel-address", "127.0.0.1", "Address that the app listens on")
-	flags.IntVar(&o.AppMaxConcurrency, "app-max-concurrency", -1, "Largest number of simultaneous calls to the app; -1 means no limit")
+	flags.IntVar(&o.AppMaxConcurrency, "app-max-concurrency", -1, "Maximum number of concurrent calls to the app; -1 means no limit")
 	flags.BoolVar(&o.AppSSL, "app-ssl", false, "Deprecated: use --app-protocol https or grpcs")
 
 	flags.BoolVar(&o.EnableAppHealthCheck, "enable-app-health-check", false, "Check the health of the app, and send it no calls while it is unhealthy")
@@ -184,11 +184,11 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	pathflag.Var(flags, &o.ResourcesPaths, "resources-path", "Folder with components and other resources; repeatable (default: ~/.dapr/components)")
 	flags.StringVarP(&opts.componentsPath, "components-path", "d", "", "Deprecated: use --resources-path")
 	flags.BoolVar(&opts.localRedis, "local-redis", true, "Stand in for Redis if a component expects it on this machine and nothing listens there")
-	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of another placement service than the built-in one, separated by commas; empty turns actors off")
-	flags.StringVar(&o.SchedulerHostAddress, "scheduler-host-address", "", "Addresses of another scheduler than the built-in one, separated by commas; empty turns jobs and reminders off")
+	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of a placement service to use instead of the built-in one, separated by commas; empty turns actors off")
+	flags.StringVar(&o.SchedulerHostAddress, "scheduler-host-address", "", "Addresses of a scheduler to use instead of the built-in one, separated by commas; empty turns jobs and reminders off")
 
-	flags.StringVar(&o.MaxBodySize, "max-body-size", "4Mi", "Largest size of a request body")
-	flags.StringVar(&o.ReadBufferSize, "read-buffer-size", "4Ki", "Largest size of the request headers")
+	flags.StringVar(&o.MaxBodySize, "max-body-size", "4Mi", "Maximum size of a request body")
+	flags.StringVar(&o.ReadBufferSize, "read-buffer-size", "4Ki", "Maximum size of the request headers")
 	cmdutil.EnumVar(cmd, &o.LogLevel, "log-level", "", "info", "Lowest level of messages in the sidecar's log", runner.LogLevels()...)
 	flags.BoolVar(&o.EnableAPILogging, "enable-api-logging", false, "Log every call to the sidecar's APIs")
 

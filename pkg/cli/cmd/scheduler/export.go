@@ -73,7 +73,7 @@ func newCmdImport(opts *options) *cobra.Command {
 		Use:   "import",
 		Short: "Read jobs and reminders from a file",
 		Long: `Read the jobs and reminders of all namespaces from a file that "dapr scheduler export" has
-written, with this CLI or with Dapr's. Each job goes on where it was, so it makes up for the
+written, with this CLI or with Dapr's. Each job keeps its progress, so it catches up on the
 firings that it has missed since the export. It replaces a job of the same name.
 
 A damaged file changes nothing. If single jobs are invalid, the command imports the others,
@@ -125,7 +125,7 @@ func (opts *options) report(done schedules.Imported, err error) error {
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("the import stopped after %s: %w; go on with --keep-existing", countOf(done.Imported), err)
+		return fmt.Errorf("the import stopped after %s: %w; continue with --keep-existing", countOf(done.Imported), err)
 	case len(done.Refused) > 0:
 		return fmt.Errorf("imported %s; %s could not be imported", summary, countOf(len(done.Refused)))
 	}

@@ -47,7 +47,7 @@ machine or in a cluster. Their apps need not run. They have these names:
   activity/APP/ID                   an activity of a workflow
 
 In a cluster, you need the right to forward ports to the pods of the scheduler. Without it,
-list, get, delete and delete-all ask the sidecars of your namespace, which by default is that
+list, get, delete and delete-all call the sidecars of your namespace, which by default is that
 of the kubeconfig's context. They reach the jobs and reminders of running apps.`,
 		Example: `  dapr scheduler list
   dapr scheduler delete app/shop/cleanup

@@ -49,7 +49,7 @@ it is the field "token". Some stores, such as Redis, can give more keys than the
 		},
 	}
 	cmd.Flags().IntVar(&query.Limit, "limit", defaultLimit, "Number of keys in a page; 0 lists all")
-	cmd.Flags().StringVar(&query.Token, "page", "", "Token of the page, as the page before it has printed it")
+	cmd.Flags().StringVar(&query.Token, "page", "", "Page token, as printed with the previous page")
 	cmdutil.CommandLineOnly(cmd.Flags(), "page")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
 	return cmd

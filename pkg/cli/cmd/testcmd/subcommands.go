@@ -26,7 +26,7 @@ import (
 func subcommands(f *cmdutil.Factory) []*cobra.Command {
 	all := []*cobra.Command{
 		newCmdAdvance(f),
-		newCmdWait(f, "quiet", "Wait until no event, call or activity runs or waits"),
+		newCmdWait(f, "quiet", "Wait until the apps are idle: no event, call or activity is running or pending"),
 		newCmdWait(f, "reset", "Remove all state, events, jobs and workflows"),
 		newCmdRecord(f, "events", "Print the published events as JSON", "--topic orders", map[string]string{
 			"app": "Only events of this publisher", "pubsub": "Only events of this component", "topic": "Only events of this topic",
@@ -47,11 +47,11 @@ func subcommands(f *cmdutil.Factory) []*cobra.Command {
 func newCmdAdvance(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "advance DURATION",
-		Short:   "Advance the clock, and wait until all that was due is handled",
+		Short:   "Advance virtual time, and wait until all work that became due is done",
 		Example: "  dapr test advance 72h\n  dapr test advance 1h --except \"activity charge\"",
 		Args:    cmdutil.ArgsAsInUse(1, 1),
 	}
-	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Longest wait for what one due time causes")
+	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Time limit for the work that becomes due at one instant")
 	except := cmd.Flags().StringArray("except", nil, "Do not wait for work whose description has this text (repeatable)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return call(cmd.Context(), f, http.MethodPost, "/advance", testworld.Jump{By: args[0], Except: *except, Wait: testworld.Wait{Timeout: timeout.String()}}, io.Discard)
@@ -69,7 +69,7 @@ func newCmdAdvance(f *cmdutil.Factory) *cobra.Command {
 
 func newCmdWait(f *cmdutil.Factory, name, short string) *cobra.Command {
 	cmd := &cobra.Command{Use: name, Short: short, Example: "  dapr test " + name, Args: cmdutil.NoArgs}
-	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Longest wait for what runs")
+	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Time limit for running work to finish")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return call(cmd.Context(), f, http.MethodPost, "/"+name, testworld.Wait{Timeout: timeout.String()}, io.Discard)
 	}
@@ -116,13 +116,13 @@ func newCmdFault(f *cmdutil.Factory) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&fault.App, "app", "", "App whose calls and events are hit")
-	flags.StringVar(&fault.Component, "component", "", "Component whose calls are hit")
+	flags.StringVar(&fault.App, "app", "", "App whose calls and events get the fault")
+	flags.StringVar(&fault.Component, "component", "", "Component whose calls get the fault")
 	flags.StringVar(&fault.Name, "name", "", "Only this method, topic, job or activity")
 	flags.IntVar(&fault.Status, "status", 0, "HTTP status of an app's error (default 500)")
 	flags.StringVar(&fault.Delay, "delay", "", "Length of a delay, such as 2s")
-	flags.IntVar(&fault.Count, "count", 0, "Number of calls that are hit")
-	flags.Float64Var(&fault.Rate, "rate", 0, "Share of the calls that are hit, up to 1")
+	flags.IntVar(&fault.Count, "count", 0, "Number of calls that get the fault")
+	flags.Float64Var(&fault.Rate, "rate", 0, "Fraction of the calls that get the fault, up to 1")
 	flags.Uint64Var(&fault.Seed, "seed", 0, "Seed that chooses the calls for --rate")
 	return cmd
 }

@@ -41,7 +41,7 @@ func NewCmdTest(f *cmdutil.Factory) *cobra.Command {
 	opts := &options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "test [flags] -- COMMAND [ARG]...",
-		Short: "Run tests against apps in a fresh world, with a clock that can jump",
+		Short: "Run tests against apps in an isolated environment with virtual time",
 		Long: `Start apps and their sidecars with their own broker, stores, scheduler and ports, wait
 until all are ready, run COMMAND, and stop everything. The exit code is that of COMMAND.
 
@@ -52,9 +52,10 @@ COMMAND has a sidecar of its own, in DAPR_HTTP_PORT and DAPR_GRPC_PORT. The side
 an app such as shop is in DAPR_TEST_HTTP_SHOP and DAPR_TEST_GRPC_SHOP. Commands such as
 "dapr invoke" and "dapr state" see the apps of the test run.
 
-COMMAND can advance the clock, wait until nothing runs, read what has happened, reset the
-data and inject faults: with the subcommands, or over HTTP at DAPR_TEST_URL with the bearer
-token in DAPR_TEST_TOKEN. The clock of the apps themselves does not change.`,
+COMMAND can advance virtual time, wait until the apps are idle, read the recorded events
+and calls, reset the data and inject faults: with the subcommands, or over HTTP at
+DAPR_TEST_URL with the bearer token in DAPR_TEST_TOKEN. Virtual time does not change the
+clock of the apps themselves.`,
 		Example: `  # Test the apps of the file dapr.yaml in this folder
   dapr test -f . -- npm test
 
@@ -80,16 +81,16 @@ token in DAPR_TEST_TOKEN. The clock of the apps themselves does not change.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Start the apps of this run file: a file, or a folder that has a dapr.yaml")
-	flags.StringVarP(&opts.own.AppID, "app-id", "a", "test", "Id of the command's sidecar; with the id of an app in the run file, it shares that app's")
+	flags.StringVarP(&opts.own.AppID, "app-id", "a", "test", "App id of the command; with the id of an app in the run file, the command shares that app's sidecar")
 	flags.IntVarP(&opts.own.AppPort, "app-port", "p", -1, "Port that the command listens on; 0 is a free one, which it gets in APP_PORT; -1 is none")
 	cmdutil.EnumVar(cmd, &opts.own.AppProtocol, "app-protocol", "P", "http", "Protocol of that port", runner.AppProtocols()...)
 	flags.StringVarP(&opts.own.Config, "config", "c", "", "File with the Configuration of the command's sidecar (default: that of the first app, or ~/.dapr/config.yaml)")
 	pathflag.Var(flags, &opts.own.ResourcesPaths, "resources-path", "Folder with the resources of the command's sidecar; repeatable (default: those of the first app, or ~/.dapr/components)")
 	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a component that is not replaced; repeatable")
 	flags.BoolVar(&opts.world.Keep, "keep", false, `Keep the data and the logs, for "dapr dashboard --kept"`)
-	flags.BoolVar(&opts.world.SkipTime, "skip-time", false, "Advance the clock while a client waits for a workflow and no activity runs")
+	flags.BoolVar(&opts.world.SkipTime, "skip-time", false, "Advance virtual time while a client waits for a workflow and no activity runs")
 	flags.BoolVar(&opts.world.FixedAppPorts, "fixed-app-ports", false, "Keep each appPort of the run file, for apps that do not read APP_PORT")
-	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Time in which the apps must get ready")
+	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Time limit for the apps to become ready")
 	cmdutil.CommandLineOnly(flags, "real") // a forgotten variable must not lead a test to a real database
 	cmd.AddCommand(subcommands(f)...)
 	return cmd

@@ -67,8 +67,8 @@ func newCmdPurge(opts *options) *cobra.Command {
 		Use:   "purge TOPIC [ID...]",
 		Short: "Remove the waiting events of one subscriber",
 		Long: `Remove all events that wait for one subscriber, also those that it keeps failing. Other
-subscribers keep theirs. With --dead-letters, give up its dead letters instead: all, or those
-with the ids or positions. The command asks first.`,
+subscribers keep theirs. With --dead-letters, discard its dead letters instead: all, or those
+with the ids or positions. The command asks for confirmation.`,
 		Example: `  dapr topics purge orders --app-id shop
   dapr topics purge orders --dead-letters --yes`,
 		Args: cmdutil.ArgsAsInUse(1, -1),
@@ -108,7 +108,7 @@ with the ids or positions. The command asks first.`,
 	}
 	cmd.Flags().BoolVar(&dead, "dead-letters", false, "Remove dead letters, so that they cannot be replayed")
 	byFlag(cmd, &by)
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "Do not ask for confirmation")
 	return cmd
 }
 

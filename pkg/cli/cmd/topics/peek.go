@@ -59,7 +59,7 @@ The table shortens the data; --output json is exact.`,
 	}
 	cmd.Flags().BoolVar(&dead, "dead-letters", false, "Read the dead letters of the subscriber")
 	cmd.Flags().BoolVar(&all, "all", false, "Read all events that the broker has, also processed ones")
-	cmd.Flags().IntVar(&q.Limit, "limit", topicapi.DefaultLimit, "Most events to read")
+	cmd.Flags().IntVar(&q.Limit, "limit", topicapi.DefaultLimit, "Maximum number of events to read")
 	cmd.Flags().StringVar(&q.After, "after", "", "Begin after the event at this position")
 	return cmd
 }

@@ -36,7 +36,7 @@ func NewCmdTopics(f *cmdutil.Factory) *cobra.Command {
 and their dead letters. INSTANCES is 0 for a subscriber that does not run. The local broker,
 NATS JetStream and Redis can show their events; of other brokers, you see the subscribers.
 
-The commands ask the running sidecars of the namespace, and send the API token in
+The commands query the running sidecars of the namespace, and send the API token in
 DAPR_API_TOKEN. In a cluster, you need the right to forward ports to the pods of the apps.`,
 		Example: `  dapr topics
   dapr topics peek orders --dead-letters
@@ -45,7 +45,7 @@ DAPR_API_TOKEN. In a cluster, you need the right to forward ports to the pods of
 		RunE: func(cmd *cobra.Command, _ []string) error { return opts.list(cmd.Context()) },
 	}
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Ask the sidecars in the current Kubernetes cluster")
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Query the sidecars in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps")
 	flags.StringVarP(&opts.selection.AppID, "app-id", "a", "", "Choose the subscriptions of this app")
 	flags.StringVarP(&opts.selection.PubSub, "pubsub", "p", "", "Choose the topics of this component")

@@ -34,10 +34,10 @@ func NewCmdTrace(f *cmdutil.Factory) *cobra.Command {
 	opts := &traceOptions{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "trace [ID]",
-		Short: "Show how calls and events went through the apps on this machine",
+		Short: "Show the traces of the apps on this machine",
 		Long: `Show the newest traces of the apps on this machine. A trace is what one request has
-caused: calls of other apps, state, events. With an ID, or its beginning, show the steps
-of that trace with their times.
+caused: calls of other apps, state, events. With an ID, or a prefix of one, show the spans
+of that trace with their durations.
 
 The sidecars of "dapr run" send traces as spec.tracing of their Configuration says. The one
 that "dapr init" writes sends all of them to port 9411. If nothing listens there,
@@ -46,10 +46,10 @@ same port, in the formats of Zipkin or OpenTelemetry.`,
 		Example: `  # Show the newest traces
   dapr trace
 
-  # Show the steps of one of them
+  # Show the spans of one of them
   dapr trace 4bf92f35
 
-  # Show traces with errors or slow steps as they come
+  # Show traces with errors or slow spans as they arrive
   dapr trace --errors --follow
   dapr trace --slow 200ms --follow`,
 		Args: cobra.MaximumNArgs(1),
@@ -69,7 +69,7 @@ same port, in the formats of Zipkin or OpenTelemetry.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.query.AppID, "app", "a", "", "Show traces of this app only")
 	flags.BoolVar(&opts.query.Failed, "errors", false, "Show traces with errors only")
-	flags.DurationVar(&opts.query.Longer, "slow", 0, "Show traces only with a step that took at least this time, such as 200ms")
+	flags.DurationVar(&opts.query.Longer, "slow", 0, "Show only traces with a span that took at least this time, such as 200ms")
 	flags.IntVarP(&opts.query.Limit, "limit", "n", 20, "Show at most this number of traces")
 	flags.BoolVarP(&opts.follow, "follow", "f", false, "Show new traces as they come")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json")

@@ -49,9 +49,9 @@ func newCmdSuspend(opts *options) *cobra.Command {
 	c := opts.changer(workflowapi.Suspend, "Suspending", withID("Workflow '%s' suspended successfully"))
 	cmd := c.command(&cobra.Command{
 		Use:   "suspend [ID...]",
-		Short: "Pause workflow instances",
-		Long: `Pause workflow instances until "dapr workflow resume". Running activities go on. Their
-results, events and timers wait for the instance.`,
+		Short: "Suspend workflow instances",
+		Long: `Suspend workflow instances until "dapr workflow resume". Running activities continue.
+Their results, events and timers are buffered until the instance resumes.`,
 		Example: `  dapr workflow suspend a1 --reason "the bank is down"
   dapr workflow suspend --filter-name order --dry-run`,
 	})
@@ -63,8 +63,8 @@ func newCmdResume(opts *options) *cobra.Command {
 	c := opts.changer(workflowapi.Resume, "Resuming", withID("Workflow '%s' resumed successfully"))
 	cmd := c.command(&cobra.Command{
 		Use:   "resume [ID...]",
-		Short: "Continue suspended workflow instances",
-		Long:  `Continue suspended workflow instances. For those that Dapr has left unfinished, use "dapr workflow recover".`,
+		Short: "Resume suspended workflow instances",
+		Long:  `Resume suspended workflow instances. For instances migrated from Dapr, use "dapr workflow recover".`,
 		Example: `  dapr workflow resume a1
   dapr workflow resume --all`,
 	})
@@ -76,9 +76,9 @@ func newCmdTerminate(opts *options) *cobra.Command {
 	c := opts.changer(workflowapi.Terminate, "Terminating", withID("Workflow '%s' terminated successfully"))
 	cmd := c.command(&cobra.Command{
 		Use:   "terminate [ID...]",
-		Short: "End workflow instances",
-		Long: `End workflow instances and their children. No more of their code runs, so they undo
-nothing, and running activities go on. Their histories stay.`,
+		Short: "Terminate workflow instances",
+		Long: `Terminate workflow instances and their children. No more of their code runs, so no
+compensation does. Running activities continue, and the histories are kept.`,
 		Example: `  dapr workflow terminate a1 --output '{"reason":"withdrawn"}'
   dapr workflow terminate --filter-name order --filter-min-age 30d --dry-run`,
 	})
@@ -147,10 +147,10 @@ func newCmdRecover(opts *options) *cobra.Command {
 	c := opts.changer(workflowapi.Recover, "Recovering", withID("Workflow '%s' recovered successfully"))
 	return c.command(&cobra.Command{
 		Use:   "recover [ID...]",
-		Short: "Continue the workflow instances that Dapr has left unfinished",
-		Long: `Set the timers of unfinished workflow instances again, and send their open activities and
-children again, as their histories show them. Run it once for each app after a move from
-Dapr, or after the scheduler has lost its data. It does no harm to other instances, and a
+		Short: "Recover workflow instances migrated from Dapr",
+		Long: `Recreate the timers of unfinished workflow instances from their histories, and resend
+their pending activities and children. Run it once for each app after a migration from
+Dapr, or after the scheduler has lost its data. It is safe for other instances, and a
 suspended one stays suspended.`,
 		Example: `  dapr workflow recover --all --dry-run
   dapr workflow recover --all --kubernetes --app-id shop`,

@@ -17,8 +17,8 @@ func newCmdExplain(opts *options) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "explain ID",
-		Short: "Say what a workflow instance waits for",
-		Long: `Say what a workflow instance waits for, since when, and what would move it on: a timer, an
+		Short: "Show what a workflow instance waits for",
+		Long: `Show what a workflow instance waits for, since when, and what would unblock it: a timer, an
 event, an activity, a child, or a worker with the right code. For an instance that has
 ended, show its output or why it has failed. --output json has long values in full.`,
 		Example: `  dapr workflow explain a1
@@ -84,7 +84,7 @@ func (opts *options) explanation(e workflowapi.Explanation, appFlags string) str
 		field("Waits for", w.What)
 		field("  since", opts.moment(w.Since))
 		field("  until", opts.moment(w.Until))
-		field("  to go on", strings.Replace(w.Remedy, "dapr workflow ", "dapr workflow "+appFlags, 1))
+		field("  to unblock", strings.Replace(w.Remedy, "dapr workflow ", "dapr workflow "+appFlags, 1))
 	}
 	if e.More > 0 {
 		fmt.Fprintf(&b, "\nIt waits for %d more; \"dapr workflow history\" shows all tasks.\n", e.More)

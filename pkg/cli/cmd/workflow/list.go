@@ -72,9 +72,9 @@ the list, it has the newest instances, and the command names the --page that con
 		},
 	}
 	opts.filterFlags(cmd, &q)
-	cmd.Flags().IntVar(&q.Limit, "limit", 0, "Most instances to list, or 0 for all (default: 1000 in a table, else all)")
+	cmd.Flags().IntVar(&q.Limit, "limit", 0, "Maximum number of instances to list, or 0 for all (default: 1000 in a table, else all)")
 	cmd.Flags().StringVar(&q.Token, "page", "", "Continue a list with the same filters, from the token that it has printed")
-	cmd.Flags().BoolVar(&stranded, "stranded", false, "List only instances that would stop for good after a move back to Dapr: those with an open timer or activity")
+	cmd.Flags().BoolVar(&stranded, "stranded", false, "List only instances that would never finish after a migration back to Dapr: those with an open timer or activity")
 	cmdutil.CommandLineOnly(cmd.Flags(), "page")
 	cmdutil.OutputFlag(cmd, &output, "short", "short", "wide", "json", "yaml", "ids")
 	opts.databaseFlags(cmd)

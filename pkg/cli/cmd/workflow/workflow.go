@@ -27,7 +27,7 @@ func NewCmdWorkflow(f *cmdutil.Factory) *cobra.Command {
 		Aliases: []string{"wf"},
 		Short:   "Start, list, explain and change workflows",
 		Long: `Start, list, explain and change the workflow instances of an app, on this machine or in a
-cluster. The commands ask a running sidecar of the app, so they need no access to its
+cluster. The commands call a running sidecar of the app, so they need no access to its
 database. They send the API token in DAPR_API_TOKEN.
 
 In a cluster, you need the right to forward ports to the pods of the app.`,
@@ -38,7 +38,7 @@ In a cluster, you need the right to forward ports to the pods of the app.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	flags := cmd.PersistentFlags()
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Ask a sidecar in the current Kubernetes cluster")
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use a sidecar in the current Kubernetes cluster")
 	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the app")
 	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "The app; not needed if only one runs")
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag

@@ -69,7 +69,7 @@ func (i Instance) restart(ctx context.Context, l layout.Layout) error {
 	case up || err != nil:
 		return err
 	case errors.Is(ctx.Err(), context.Canceled):
-		return errors.New("the wait was interrupted; the restart goes on")
+		return errors.New("the wait was interrupted; the restart continues")
 	case i.AppPort > 0:
 		return fmt.Errorf(`it does not listen on port %d in time; nothing was stopped, see "dapr logs %s"`, i.AppPort, i.AppID)
 	}

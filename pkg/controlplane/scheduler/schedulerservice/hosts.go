@@ -73,7 +73,7 @@ func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Sc
 		case <-route.ended:
 		case <-all.ended:
 		case <-timeout:
-			return status.Errorf(codes.Unavailable, "no scheduler leads: %v", route.reason)
+			return status.Errorf(codes.Unavailable, "the scheduler has no leader: %v", route.reason)
 		case <-s.router.stopped:
 			return errStopping
 		case <-call.Context().Done():

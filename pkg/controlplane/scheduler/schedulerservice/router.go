@@ -57,7 +57,7 @@ func (r *route) isLocal() bool { return r.reason == nil && r.conn == nil }
 func newRouter(p *service.Process, self etcdstore.Candidate, identity *security.Provider) *router {
 	r := &router{
 		process: p, self: self, identity: identity, stopped: make(chan struct{}),
-		leads: prometheus.NewGauge(prometheus.GaugeOpts{Name: "dapr_scheduler_leader", Help: "1 on the replica that leads, else 0."}),
+		leads: prometheus.NewGauge(prometheus.GaugeOpts{Name: "dapr_scheduler_leader", Help: "1 on the leader, else 0."}),
 	}
 	p.Metrics.MustRegister(r.leads)
 	r.replicas.Store(&replicas{ended: make(chan struct{})})
@@ -89,7 +89,7 @@ func (r *router) set(next *route) {
 func (r *router) wait(reason error) { r.set(&route{reason: reason}) }
 
 func (r *router) lead() {
-	r.process.Log.Info("This scheduler leads")
+	r.process.Log.Info("This scheduler is the leader")
 	r.set(&route{leader: r.self})
 }
 
@@ -127,7 +127,7 @@ func (r *router) find(ctx context.Context) (*route, error) {
 			if route.reason == nil {
 				return nil, status.Error(codes.Unavailable, "another scheduler has taken over; try again")
 			}
-			return nil, status.Errorf(codes.Unavailable, "no scheduler leads: %v", route.reason)
+			return nil, status.Errorf(codes.Unavailable, "the scheduler has no leader: %v", route.reason)
 		case <-r.stopped:
 			return nil, errStopping
 		case <-ctx.Done():
