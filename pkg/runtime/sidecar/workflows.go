@@ -3,6 +3,7 @@ package sidecar
 import (
 	"context"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
@@ -22,7 +23,7 @@ func (s *Sidecar) newWorkflows(states *state.Block) (*access.Policies, *signing.
 	return policies, signer, workflow.New(workflow.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, Store: states, Actors: s.actors, Scheduler: s.scheduler, Gate: &s.pause.gate,
 		WhyNoPlacement: s.o.whyNoPlacement(), WhyNoScheduler: s.o.whyNoScheduler(), MaxBodySize: s.o.messageLimit(),
-		Access: policies, Signer: signer, MCP: s.mcp, Clock: s.test.Clock(), Test: s.test, Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
+		Access: policies, Signer: signer, MCP: s.mcp, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
 	})
 }
 

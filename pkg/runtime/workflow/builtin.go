@@ -7,6 +7,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
@@ -26,7 +27,7 @@ type builtinRole struct {
 }
 
 func (b *Block) workerType() string {
-	return "dapr.internal." + b.o.Namespace + "." + b.o.AppID + ".worker"
+	return reserved.ActorType(b.o.Namespace, b.o.AppID, reserved.Worker)
 }
 
 // followRole keeps the builtinRole up to date.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
@@ -81,7 +81,7 @@ func (b *Block) Leave(ctx context.Context, drain time.Duration) {
 	b.leaving.Store(true)
 	draining, cancel := context.WithTimeout(ctx, drain)
 	defer cancel()
-	for b.activities.Busy() && resiliency.Sleep(draining, drainPoll) {
+	for b.activities.Busy() && backoff.Sleep(draining, drainPoll) {
 		continue
 	}
 	b.stop()

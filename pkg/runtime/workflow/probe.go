@@ -3,13 +3,13 @@ package workflow
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 )
 
-var _ testapi.Prober = (*Block)(nil)
+var _ testhooks.Prober = (*Block)(nil)
 
-// Probe implements testapi.Prober. The scheduler reports the timers.
-func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
+// Probe implements testhooks.Prober. The scheduler reports the timers.
+func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
 	b.activities.Probe(ctx, p, s)
 	b.engine.Probe(ctx, p, s)
 }

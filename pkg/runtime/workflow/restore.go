@@ -30,7 +30,7 @@ func (b *Block) Work(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
 	following.Go(func() { b.followRole(ctx) })
-	if b.o.Scheduler != nil && b.o.Test == nil {
+	if b.o.Scheduler != nil && b.o.Hooks == nil {
 		b.o.Scheduler.AfterLoss(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), b.restore)
 	}
 }

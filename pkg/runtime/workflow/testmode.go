@@ -7,13 +7,13 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-var _ testapi.Drainer = (*Block)(nil)
+var _ testhooks.Drainer = (*Block)(nil)
 
-// Drain implements testapi.Drainer. It forgets all instances. They do not count as found, because they go on only
+// Drain implements testhooks.Drainer. It forgets all instances. They do not count as found, because they go on only
 // after a reminder or a call.
 func (b *Block) Drain(ctx context.Context) (int, error) {
 	b.engine.Release(ctx, engine.WorkflowType(cmp.Or(b.o.Namespace, "default"), b.o.AppID), func(string) bool { return true })
@@ -23,12 +23,12 @@ func (b *Block) Drain(ctx context.Context) (int, error) {
 
 // run gives an activity to a worker, unless a fault of the app makes it fail.
 func (w activityWorkers) run(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
-	if test := w.block.o.Test; test != nil {
-		err := test.Disturb(ctx, testapi.Site{Name: req.GetName()})
-		if errors.As(err, new(testapi.Injected)) {
+	if hooks := w.block.o.Hooks; hooks != nil {
+		err := hooks.Disturb(ctx, testhooks.Site{Name: req.GetName()})
+		if errors.As(err, new(testhooks.Injected)) {
 			return &protos.ActivityResponse{
 				InstanceId: req.GetWorkflowInstance().GetInstanceId(), TaskId: req.GetTaskId(),
-				FailureDetails: &protos.TaskFailureDetails{ErrorType: testapi.InjectedType, ErrorMessage: err.Error()},
+				FailureDetails: &protos.TaskFailureDetails{ErrorType: testhooks.InjectedType, ErrorMessage: err.Error()},
 			}, nil
 		}
 		if err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpworkflow"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
@@ -65,7 +66,11 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
-	// Test is nil outside "dapr test".
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
+	// Test is used if Hooks is nil.
+	//
+	// Deprecated: the sidecar sets Hooks.
 	Test *testapi.Mode
 }
 
@@ -102,7 +107,7 @@ var (
 
 // New returns a Block. End it with Leave and Stop.
 func New(o Options) *Block {
-	o.MaxBodySize = cmp.Or(o.MaxBodySize, 4<<20)
+	o.MaxBodySize, o.Hooks = cmp.Or(o.MaxBodySize, 4<<20), testhooks.Or(o.Hooks, o.Test)
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
@@ -123,12 +128,12 @@ func New(o Options) *Block {
 			return b.engine.Deliver(ctx, appID, instanceID, executionID, result)
 		},
 		Balanced: func() bool { return b.config.Load().FeatureEnabled("WorkflowsClusteredDeployment") },
-		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Test: o.Test, Log: b.log,
+		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: turnWorkers{b.pool, o.MCP}, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: o.Actors.Host(), Placement: o.Actors.Placement(),
-		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Test != nil, Log: b.log,
+		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	return b
 }

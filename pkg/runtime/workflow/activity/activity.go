@@ -18,8 +18,10 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
@@ -31,7 +33,7 @@ const maxActive = 1000
 
 // Type returns the actor type of an app's activities.
 func Type(namespace, appID string) string {
-	return "dapr.internal." + namespace + "." + appID + ".activity"
+	return reserved.ActorType(namespace, appID, reserved.Activity)
 }
 
 // Settings are those with which a Runner must be registered as the handler of Type.
@@ -105,7 +107,11 @@ type Options struct {
 	Signer *signing.Signer
 	// Clock gives the times of results and of a Status. Nil means the real one.
 	Clock clock.PassiveClock
-	// Test is nil outside "dapr test".
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
+	// Test is used if Hooks is nil.
+	//
+	// Deprecated: the sidecar sets Hooks.
 	Test *testapi.Mode
 	Log  *slog.Logger
 }
@@ -166,6 +172,7 @@ func New(o Options) *Runner {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
+	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	r := &Runner{o: o, instances: make(map[string]*group), runs: make(map[key]*run)}
 	r.life, r.stop = context.WithCancel(context.Background())
 	return r

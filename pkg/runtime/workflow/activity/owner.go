@@ -31,7 +31,7 @@ const (
 // pursue repeats a task until its result is delivered, or it is no longer wanted. It returns the next task.
 func (r *Runner) pursue(g *group, s *start) *start {
 	k, recovered := s.key(r.o.AppID), s.Recovered
-	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
+	pauses := backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
 	for {
 		held, err := r.attempt(g.ctx, s, k, recovered)
 		if permanent.FromReplica(err) {

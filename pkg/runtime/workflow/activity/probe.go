@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 )
 
-// Probe implements testapi.Prober.
-func (r *Runner) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
+// Probe implements testhooks.Prober.
+func (r *Runner) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	const runs = "the activity %s of the workflow instance %s runs"
@@ -18,7 +18,7 @@ func (r *Runner) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 			if err := start.status.Err; err != nil && start.status.Replica == "" {
 				what += " again after: " + err.Error()
 			}
-			s.Add(testapi.Workflow, what)
+			s.Add(testhooks.Workflow, what)
 		}
 	}
 	for k, run := range r.runs {
@@ -26,7 +26,7 @@ func (r *Runner) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 		case <-run.done:
 		default:
 			if g := r.instances[k.instanceID]; g == nil || g.starts[k] == nil { // another sidecar owns the instance, or it was terminated
-				s.Add(testapi.Workflow, fmt.Sprintf(runs, run.name, k.instanceID))
+				s.Add(testhooks.Workflow, fmt.Sprintf(runs, run.name, k.instanceID))
 			}
 		}
 	}

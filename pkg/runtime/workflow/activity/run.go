@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
@@ -134,7 +135,7 @@ func (r *Runner) resultOf(t *Task, res *protos.ActivityResponse, reason error) *
 
 // deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner finds it here.
 func (r *Runner) deliver(ctx context.Context, k key, finished *run) {
-	pauses := backoff.Doubling{First: firstPause, Longest: longestPause}
+	pauses := backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
 	began, failures := time.Now(), 0
 	for ctx.Err() == nil {
 		err := r.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(finished.result))
@@ -151,7 +152,7 @@ func (r *Runner) deliver(ctx context.Context, k key, finished *run) {
 		}
 		_ = pauses.Wait(ctx) // the loop checks ctx
 	}
-	if ctx.Err() != nil || failures == 0 && r.o.Placement.Owns("dapr.internal."+r.o.Namespace+"."+k.appID+".workflow", k.instanceID) {
+	if ctx.Err() != nil || failures == 0 && r.o.Placement.Owns(reserved.ActorType(r.o.Namespace, k.appID, reserved.Workflow), k.instanceID) {
 		r.leave(k, finished)
 		return
 	}

@@ -6,17 +6,17 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // runFor gives a worker the activity of an app's workflow. Under "dapr test", it records the call of another app.
 func (r *Runner) runFor(ctx context.Context, appID string, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
-	test := r.o.Test
-	if test == nil || appID == r.o.AppID {
+	hooks := r.o.Hooks
+	if hooks == nil || appID == r.o.AppID {
 		return r.o.Workers.RunActivity(ctx, req)
 	}
-	call := testapi.Call{Time: test.Now(), From: appID, Workflow: req.GetWorkflowInstance().GetInstanceId(), Method: req.GetName()}
+	call := testhooks.Call{Time: hooks.Now(), From: appID, Workflow: req.GetWorkflowInstance().GetInstanceId(), Method: req.GetName()}
 	res, err := r.o.Workers.RunActivity(ctx, req)
 	switch failure := res.GetFailureDetails(); {
 	case errors.Is(err, workers.ErrNoWorker): // that was no attempt
@@ -24,8 +24,8 @@ func (r *Runner) runFor(ctx context.Context, appID string, req *protos.ActivityR
 	case err != nil:
 		call.Error = err.Error()
 	case failure != nil:
-		call.Error, call.Injected = failure.GetErrorType()+": "+failure.GetErrorMessage(), failure.GetErrorType() == testapi.InjectedType
+		call.Error, call.Injected = failure.GetErrorType()+": "+failure.GetErrorMessage(), failure.GetErrorType() == testhooks.InjectedType
 	}
-	test.RecordCall(call, []byte(req.GetInput().GetValue()))
+	hooks.RecordCall(call, []byte(req.GetInput().GetValue()))
 	return res, err
 }

@@ -323,7 +323,7 @@ func (in *instance) handOver() {
 	e.working.Go(func() {
 		ctx, cancel := context.WithTimeout(e.life, commitTimeout)
 		defer cancel()
-		for pauses := (backoff.Doubling{First: firstPause, Longest: longestPause}); ctx.Err() == nil; {
+		for pauses := (backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}); ctx.Err() == nil; {
 			if err := e.Recover(ctx, id); err == nil || isFinal(err) {
 				return
 			}

@@ -66,7 +66,7 @@ func (in *instance) launch(key effectKey, after *effect, call func(ctx context.C
 		if after != nil {
 			<-after.done
 		}
-		for pauses := (backoff.Doubling{First: firstPause, Longest: longestPause}); ; {
+		for pauses := (backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}); ; {
 			sending <- struct{}{}
 			err := ctx.Err()
 			if err == nil {

@@ -128,7 +128,7 @@ type instance struct {
 
 func newInstance(e *Engine, id string) *instance {
 	in := &instance{
-		e: e, id: strings.Clone(id), left: make(chan struct{}), retryStalled: true, pauses: backoff.Doubling{First: firstPause, Longest: longestPause},
+		e: e, id: strings.Clone(id), left: make(chan struct{}), retryStalled: true, pauses: backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true},
 		effects: make(map[effectKey]*effect), activities: make(map[effectKey]struct{}),
 	}
 	in.ctx, in.cancel = context.WithCancel(e.life)

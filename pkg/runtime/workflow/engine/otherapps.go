@@ -10,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // The request of a client may name another app in its router. It then goes to the instance's owner in the same way as
@@ -57,7 +57,7 @@ func (e *Engine) Describe(ctx context.Context, req *protos.GetInstanceRequest, w
 		if err == nil || when == AtOnce || refused || first && errors.Is(err, ErrNoWorker) {
 			return state, err
 		}
-		if !resiliency.Sleep(ctx, pollEvery) {
+		if !backoff.Sleep(ctx, pollEvery) {
 			return nil, ctx.Err()
 		}
 	}

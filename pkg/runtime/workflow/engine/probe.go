@@ -4,17 +4,17 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 )
 
-// Probe implements testapi.Prober. Clients count as waiters at the instance's owner, and not where they have called, so
+// Probe implements testhooks.Prober. Clients count as waiters at the instance's owner, and not where they have called, so
 // that none counts after the end of its instance.
-func (e *Engine) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
+func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.Count += e.wakings
 	stalled := func(id string) {
-		s.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
+		s.Add(testhooks.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
 	}
 	for id := range e.resting {
 		stalled(id)
@@ -26,7 +26,7 @@ func (e *Engine) Probe(_ context.Context, _ testapi.Probe, s *testapi.Status) {
 			if t := in.troubles[ownWork]; t != nil {
 				what += " again after: " + t.Error
 			}
-			s.Add(testapi.Workflow, what)
+			s.Add(testhooks.Workflow, what)
 		} else if in.rec != nil && in.book.stalled != nil && in.book.ended == nil {
 			stalled(id)
 		}

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -32,7 +33,7 @@ import (
 // The names of reminders, or how they begin. Whoever owns an instance may be a former owner by the time that the
 // scheduler hears from it. So a name is never used for two purposes, and no call can replace or delete another's reminder.
 const (
-	recoveryPrefix = "recover-"
+	recoveryPrefix = reserved.RecoveryPrefix
 	timerPrefix    = "timer-"
 	startPrefix    = "start-"
 	retentionName  = "retention"

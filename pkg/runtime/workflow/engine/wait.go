@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -107,7 +107,7 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 			status.Code(err) == codes.NotFound && time.Now().After(giveUp):
 			return nil, err
 		}
-		resiliency.Sleep(ctx, pollEvery)
+		backoff.Sleep(ctx, pollEvery)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
@@ -46,12 +47,12 @@ var ErrNoWorker = errors.New("no workflow worker is connected")
 
 // WorkflowType returns the actor type whose ids are the instances of an app.
 func WorkflowType(namespace, appID string) string {
-	return "dapr.internal." + namespace + "." + appID + ".workflow"
+	return reserved.ActorType(namespace, appID, reserved.Workflow)
 }
 
 // RetentionType returns the actor type whose reminders purge the instances of an app.
 func RetentionType(namespace, appID string) string {
-	return "dapr.internal." + namespace + "." + appID + ".retentioner"
+	return reserved.ActorType(namespace, appID, reserved.Retentioner)
 }
 
 // address names an instance, and says what the caller expects of it.
