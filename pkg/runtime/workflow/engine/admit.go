@@ -124,6 +124,7 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 	case slices.ContainsFunc(in.unsaved, func(other *request) bool { return repeats(other.event) }):
 		return errParked
 	case in.book.stalled == nil || in.suspended || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
+	case e.GetExecutionTerminated() != nil && in.book.stalled.GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED: // Dapr refuses only where a deployment would help
 	case in.retryStalled:
 		return errParked
 	default:

@@ -340,7 +340,7 @@ func TestAStalledInstanceRestsUntilTheWorkersChange(t *testing.T) {
 	})
 }
 
-func TestOnlyForceTerminatesAStalledInstance(t *testing.T) {
+func TestOnlyForceTerminatesAnInstanceThatLacksItsVersion(t *testing.T) {
 	inWorld(t, nil, func(t *testing.T, w *world) {
 		stallOne(t, w)
 		req := &protos.TerminateRequest{InstanceId: "a", Output: text("why")}
@@ -367,6 +367,10 @@ func TestALargePayloadStalls(t *testing.T) {
 			}
 			require.Len(t, stalls, 1)
 			assert.Contains(t, stalls[0], why)
+
+			require.ErrorContains(t, w.raise("a", "go", 1), "stalled")
+			require.NoError(t, w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a"}))
+			assert.Equal(t, "TERMINATED", w.status("a", 0))
 		})
 	}
 }
