@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -26,7 +27,7 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 		if err != nil {
 			return 0, explain(err)
 		}
-		if strings.HasPrefix(r.Key.ActorType, internalTypes(r.Key.Namespace)) {
+		if strings.HasPrefix(r.Key.ActorType, reserved.NamespacePrefix(r.Key.Namespace)) {
 			continue
 		}
 		if err := file.add(r); err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -13,26 +14,19 @@ const (
 	All      = "all"
 	App      = "app"
 	Actor    = "actor"
-	Workflow = "workflow"
-	Activity = "activity"
+	Workflow = reserved.Workflow
+	Activity = reserved.Activity
 )
 
 // activityReminder is the name of the one reminder that an activity has.
 const activityReminder = "run-activity"
-
-// internalTypes is what the actor types of workflows begin with.
-func internalTypes(namespace string) string { return "dapr.internal." + namespace + "." }
-
-func internalType(namespace, app, kind string) string {
-	return internalTypes(namespace) + app + "." + kind
-}
 
 // Name returns what users call a job within its namespace, such as app/shop/cleanup.
 func Name(k schedulerapi.Key) string {
 	if k.ActorType == "" {
 		return App + "/" + k.AppID + "/" + k.Name
 	}
-	if rest, ok := strings.CutPrefix(k.ActorType, internalTypes(k.Namespace)); ok {
+	if rest, ok := strings.CutPrefix(k.ActorType, reserved.NamespacePrefix(k.Namespace)); ok {
 		if app, ok := strings.CutSuffix(rest, "."+Workflow); ok {
 			return Workflow + "/" + app + "/" + k.ActorID + "/" + k.Name
 		}
@@ -57,9 +51,9 @@ func ParseName(namespace, name string) (schedulerapi.Key, error) {
 	case kind == Actor && last >= 3:
 		key.ActorType, key.ActorID, key.Name = parts[1], strings.Join(parts[2:last], "/"), parts[last]
 	case kind == Workflow && last >= 3:
-		key.ActorType, key.ActorID, key.Name = internalType(namespace, parts[1], Workflow), strings.Join(parts[2:last], "/"), parts[last]
+		key.ActorType, key.ActorID, key.Name = reserved.ActorType(namespace, parts[1], Workflow), strings.Join(parts[2:last], "/"), parts[last]
 	case kind == Activity && last >= 2:
-		key.ActorType, key.ActorID, key.Name = internalType(namespace, parts[1], Activity), strings.Join(parts[2:], "/"), activityReminder
+		key.ActorType, key.ActorID, key.Name = reserved.ActorType(namespace, parts[1], Activity), strings.Join(parts[2:], "/"), activityReminder
 	default:
 		return key, fmt.Errorf("%q is not the name of a job: write app/APP/JOB, actor/TYPE/ID/REMINDER, workflow/APP/INSTANCE/REMINDER or activity/APP/ID", name)
 	}
@@ -88,10 +82,10 @@ func Prefixes(namespace, filter string) ([]string, error) {
 	case kind == Actor && (len(rest) == 1 || len(rest) == 2):
 		return []string{prefix(schedulerapi.Reminder, rest...)}, nil
 	case kind == Workflow && len(rest) == 0:
-		return []string{prefix(schedulerapi.Reminder) + schedulerapi.Escape(internalTypes(namespace))}, nil
+		return []string{prefix(schedulerapi.Reminder) + schedulerapi.Escape(reserved.NamespacePrefix(namespace))}, nil
 	case kind == Workflow && len(rest) <= 2:
-		workflows := prefix(schedulerapi.Reminder, append([]string{internalType(namespace, rest[0], Workflow)}, rest[1:]...)...)
-		activities := prefix(schedulerapi.Reminder, internalType(namespace, rest[0], Activity))
+		workflows := prefix(schedulerapi.Reminder, append([]string{reserved.ActorType(namespace, rest[0], Workflow)}, rest[1:]...)...)
+		activities := prefix(schedulerapi.Reminder, reserved.ActorType(namespace, rest[0], Activity))
 		if len(rest) == 2 {
 			activities += schedulerapi.Escape(rest[1]) + "::"
 		}

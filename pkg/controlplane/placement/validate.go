@@ -7,12 +7,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
-
-// internalPrefix begins the names of actor types that the sidecars themselves host, such as
-// workflows: dapr.internal.NAMESPACE.APP.KIND.
-const internalPrefix = "dapr.internal."
 
 // validate checks the report of a sidecar. caller is the identity in its certificate, or nil
 // without TLS.
@@ -27,12 +24,12 @@ func validate(h *placementv1.Host, caller *security.ID) error {
 	case caller != nil && caller.Namespace != h.GetNamespace():
 		return status.Errorf(codes.PermissionDenied, "the certificate is for namespace %q, but the report is for namespace %q", caller.Namespace, h.GetNamespace())
 	}
-	own := internalPrefix + h.GetNamespace() + "." + h.GetId() + "."
+	own := reserved.AppPrefix(h.GetNamespace(), h.GetId())
 	for _, actorType := range h.GetEntities() {
 		switch {
 		case actorType == "":
 			return status.Errorf(codes.InvalidArgument, "the report of app %q has an actor type with an empty name", h.GetId())
-		case strings.HasPrefix(actorType+".", internalPrefix) && !strings.HasPrefix(actorType+".", own):
+		case reserved.Is(actorType+".") && !strings.HasPrefix(actorType+".", own):
 			return status.Errorf(codes.PermissionDenied, "entity %s is not allowed for app ID %s in namespace %s", actorType, h.GetId(), h.GetNamespace())
 		}
 	}

@@ -6,16 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
-)
-
-const (
-	// instanceKind ends the actor type of workflow instances.
-	instanceKind = ".workflow"
-	// recoveryPrefix begins the name of the reminder that a workflow instance has while it has unfinished work.
-	recoveryPrefix = "recover-"
 )
 
 // Probe implements testapi.Prober.
@@ -38,7 +32,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 	}
 	for _, job := range e.future.entries {
 		if key, ok := job.ofInstance(); ok {
-			if strings.HasPrefix(key.Name, recoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
+			if strings.HasPrefix(key.Name, reserved.RecoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
 				status.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s has unfinished work", key.ActorID))
 				continue
 			}
@@ -52,7 +46,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 
 func (r *route) probe(status *testapi.Status) {
 	kind := testapi.Running
-	if strings.HasPrefix(r.actorType, internalTypes) {
+	if reserved.Is(r.actorType) {
 		kind = testapi.Workflow
 	}
 	for _, m := range r.members {
@@ -85,18 +79,18 @@ func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status) {
 
 // ofInstance reports whether the job is a timer, the start or the recovery reminder of a workflow instance.
 func (e *entry) ofInstance() (schedulerapi.Key, bool) {
-	if !strings.Contains(e.key, internalTypes) { // much quicker than parsing
+	if !strings.Contains(e.key, reserved.Prefix) { // much quicker than parsing
 		return schedulerapi.Key{}, false
 	}
 	key, _ := schedulerapi.ParseKey(e.key) // it was checked before the job was added
-	return key, strings.HasPrefix(key.ActorType, internalTypes) && strings.HasSuffix(key.ActorType, instanceKind)
+	return key, reserved.Is(key.ActorType) && strings.HasSuffix(key.ActorType, "."+reserved.Workflow)
 }
 
 func (e *entry) describe() string {
 	switch key, _ := schedulerapi.ParseKey(e.key); { // it was checked before the job was added
 	case key.ActorType == "":
 		return fmt.Sprintf("the job %s of app %s", key.Name, key.AppID)
-	case strings.HasPrefix(key.ActorType, internalTypes):
+	case reserved.Is(key.ActorType):
 		return "a timer of the workflow instance " + key.ActorID
 	default:
 		return fmt.Sprintf("the reminder %s of the actor %s/%s", key.Name, key.ActorType, key.ActorID)

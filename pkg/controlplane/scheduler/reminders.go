@@ -9,26 +9,23 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-const (
-	// internalTypes begins the actor types of workflows: dapr.internal.NAMESPACE.APP.KIND.
-	internalTypes = "dapr.internal."
-	// hostWait is how long a call waits for its app to become a host. After a sidecar has started, or the leader has
-	// changed, calls can arrive before the stream that names the actor types.
-	hostWait = 5 * time.Second
-)
+// hostWait is how long a call waits for its app to become a host. After a sidecar has started, or the leader has
+// changed, calls can arrive before the stream that names the actor types.
+const hostWait = 5 * time.Second
 
 // mayHost is false for the actor types of another app's workflows.
 func mayHost(namespace, appID, actorType string) bool {
-	return !strings.HasPrefix(actorType, internalTypes) || strings.HasPrefix(actorType, internalTypes+namespace+"."+appID+".")
+	return !reserved.Is(actorType) || strings.HasPrefix(actorType, reserved.AppPrefix(namespace, appID))
 }
 
 // isDaprsResult reports whether a key is that of the reminder with which a sidecar of Dapr returns the result of an
 // activity, also to another app. Our sidecars take no result from a reminder.
 func isDaprsResult(key schedulerapi.Key) bool {
-	return strings.HasSuffix(key.ActorType, ".workflow") && strings.HasPrefix(key.Name, "activity-result")
+	return strings.HasSuffix(key.ActorType, "."+reserved.Workflow) && strings.HasPrefix(key.Name, "activity-result")
 }
 
 // guardOne applies Options.GuardReminders to a call about one key.

@@ -3,13 +3,13 @@ package scheduler
 import (
 	"context"
 	"errors"
-	"strings"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -96,7 +96,7 @@ func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobReq
 		return nil, err
 	}
 	// Sidecars delete the reminders of workflows in the background, one or more for each instance.
-	w := &write{key: key.String(), unhurried: strings.HasPrefix(key.ActorType, internalTypes)}
+	w := &write{key: key.String(), unhurried: reserved.Is(key.ActorType)}
 	if err := e.commit(ctx, w); err != nil {
 		return nil, err
 	}

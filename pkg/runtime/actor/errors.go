@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -37,7 +38,7 @@ func errInternal(code, what string, err error) *apierror.Error {
 
 func errReserved(actorType string) error {
 	return apierror.New("ERR_ACTOR_TYPE_RESERVED", http.StatusForbidden, codes.PermissionDenied,
-		"actor type %.100q is reserved for the Dapr workflow runtime: use a type that does not begin with %q", actorType, reservedPrefix)
+		"actor type %.100q is reserved for the Dapr workflow runtime: use a type that does not begin with %q", actorType, reserved.Prefix)
 }
 
 func (b *Block) errDisabled() *apierror.Error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -21,8 +20,6 @@ type InternalType struct {
 	// host.ErrNotRun, a firing comes again without counting as a failure.
 	Handler host.Handler
 }
-
-func isInternal(actorType string) bool { return strings.HasPrefix(actorType, reservedPrefix) }
 
 // HostInternal replaces the internal types that this sidecar hosts, and tells placement and the scheduler. It drains
 // and deactivates the actors of the types that go, until the context ends. Calls must not overlap.

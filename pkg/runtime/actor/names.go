@@ -6,18 +6,16 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 )
 
 // maxNameLength is the limit for a method and for the name of a timer, in bytes.
 const maxNameLength = 1024
 
-// reservedPrefix begins the types of the sidecar's own actors, which run workflows.
-const reservedPrefix = "dapr.internal."
-
 // checkActor returns an error if the API must not reach an actor.
 func checkActor(actor Ref) error {
-	if isInternal(actor.Type) {
+	if reserved.Is(actor.Type) {
 		return errReserved(actor.Type)
 	}
 	if err := host.CheckActor(actor); err != nil {

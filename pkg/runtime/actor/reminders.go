@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -161,7 +162,7 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 	actor := Ref{Type: target.GetType(), ID: target.GetId()}
 	name := firing.GetName()
 	// It could end a timer early, or purge an instance. Dapr's scheduler, and an older one of ours, accept it.
-	if by := firing.GetMetadata().GetAppId(); isInternal(actor.Type) && by != "" && by != b.o.AppID {
+	if by := firing.GetMetadata().GetAppId(); reserved.Is(actor.Type) && by != "" && by != b.o.AppID {
 		b.log.Warn("a reminder that another app has added to a workflow is ignored", "actor", actor.String(), "name", name, "app", by)
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -70,7 +71,7 @@ func spanAttributes(actor Ref) []attribute.KeyValue {
 
 // fire passes a reminder or a timer to its actor on any sidecar, in a trace of its own.
 func (b *Block) fire(ctx context.Context, c host.Call) error {
-	if isInternal(c.Type) {
+	if reserved.Is(c.Type) {
 		_, err := b.host.Call(ctx, c)
 		return err
 	}
@@ -107,7 +108,7 @@ func methodOf(c *host.Call) (string, error) {
 // authorize applies the app's access rules to the calls of other apps. Its replicas pass calls to each other, so
 // the rules do not concern them.
 func (b *Block) authorize(ctx context.Context, c *host.Call) error {
-	if c.Caller.AppID == b.o.AppID || isInternal(c.Type) {
+	if c.Caller.AppID == b.o.AppID || reserved.Is(c.Type) {
 		return nil
 	}
 	method, err := methodOf(c)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -64,7 +65,7 @@ func (b *Block) watch(ctx context.Context, config []byte) {
 // onlyIdle reports whether the app has actors, and no call that would show a restart. A server with TLS would log
 // each connection that does not begin a handshake.
 func (b *Block) onlyIdle() bool {
-	counts := slices.DeleteFunc(b.host.Counts(), func(c host.Count) bool { return isInternal(c.Type) })
+	counts := slices.DeleteFunc(b.host.Counts(), func(c host.Count) bool { return reserved.Is(c.Type) })
 	return b.o.App.Protocol() != app.HTTPS && slices.ContainsFunc(counts, func(c host.Count) bool { return c.Active > 0 }) &&
 		!slices.ContainsFunc(counts, func(c host.Count) bool { return c.Pending > 0 })
 }
@@ -114,7 +115,7 @@ type askingPlacement struct {
 // Lookup implements host.Placement.
 func (p askingPlacement) Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error) {
 	at, err := p.Client.Lookup(ctx, actorType, id)
-	if errors.Is(err, placementclient.ErrNoHost) && !isInternal(actorType) {
+	if errors.Is(err, placementclient.ErrNoHost) && !reserved.Is(actorType) {
 		p.block.askAgain()
 	}
 	return at, err

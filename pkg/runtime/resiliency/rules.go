@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -112,7 +113,7 @@ func (r *Rules) For(t Target) *Policies {
 		return nil
 	}
 	d := r.current.Load()
-	if d == nil || t.kind == actorKind && strings.HasPrefix(t.name, "dapr.internal.") { // workflows have their own retries
+	if d == nil || t.kind == actorKind && reserved.Is(t.name) { // workflows have their own retries
 		return nil
 	}
 	names, named := d.names(t)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 )
 
 var errNoScope = errors.New("the state store for actors has not answered yet")
@@ -27,7 +28,7 @@ func (s scope) add(actorType string) string {
 		return actorType
 	}
 	end := len(actorType)
-	if strings.HasPrefix(actorType, "dapr.internal.") {
+	if reserved.Is(actorType) {
 		end = strings.LastIndex(actorType, ".")
 	}
 	return actorType[:end] + string(s) + actorType[end:]

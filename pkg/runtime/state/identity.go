@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 )
 
 // The id of a store is a key of an actor that does not exist. The version of its format is part of the key.
 const (
-	identityType, identityActor, identityKey = "dapr.internal.store", "store", "id-v1"
+	identityType, identityActor, identityKey = reserved.Prefix + "store", "store", "id-v1"
 	identityLength                           = 8
 )
 

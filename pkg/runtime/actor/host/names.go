@@ -5,13 +5,12 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 )
 
 // maxName limits the type and the id of an actor, in bytes.
 const maxName = 1024
-
-// internalPrefix begins the types of the sidecar's own actors.
-const internalPrefix = "dapr.internal."
 
 // CheckActor returns an error that wraps ErrInvalid if the type or the id cannot be part of a path and of the keys
 // of the actor's state. Only the id of an app's actor may contain "||": package fenced keeps the keys of these apart.
@@ -19,7 +18,7 @@ func CheckActor(a Actor) error {
 	if err := checkName("type", a.Type, false); err != nil {
 		return err
 	}
-	return checkName("id", a.ID, !strings.HasPrefix(a.Type, internalPrefix))
+	return checkName("id", a.ID, !reserved.Is(a.Type))
 }
 
 func checkName(what, name string, mayHaveSeparator bool) error {
