@@ -9,6 +9,8 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/hyperdapr/dapr/pkg/internal/unknownfield"
 )
 
 const (
@@ -54,17 +56,7 @@ func SetCollapse(job *schedulerv1.Job) {
 
 // Collapses reports whether SetCollapse was called for a job, also one from GetJob or ListJobs.
 func Collapses(job *schedulerv1.Job) bool {
-	for fields := job.ProtoReflect().GetUnknown(); len(fields) > 0; {
-		number, _, n := protowire.ConsumeField(fields)
-		if n < 0 {
-			break
-		}
-		if number == collapseField {
-			return true
-		}
-		fields = fields[n:]
-	}
-	return false
+	return unknownfield.Find(job, collapseField, protowire.VarintType) != nil
 }
 
 // LeaderOnlyHeader in a call of WatchHosts asks for the leader alone, which spares calls and firings the way through

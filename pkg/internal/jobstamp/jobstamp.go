@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/internal/unknownfield"
 )
 
 const field = 10002
@@ -28,16 +30,6 @@ func Set(message proto.Message, stamp uint64) {
 
 // Of returns the stamp of a message, or 0 if it has none.
 func Of(message proto.Message) uint64 {
-	for fields := message.ProtoReflect().GetUnknown(); len(fields) > 0; {
-		number, kind, n := protowire.ConsumeField(fields)
-		if n < 0 {
-			break
-		}
-		if number == field && kind == protowire.Fixed64Type {
-			stamp, _ := protowire.ConsumeFixed64(fields[n-protowire.SizeFixed64():])
-			return stamp
-		}
-		fields = fields[n:]
-	}
-	return 0
+	stamp, _ := protowire.ConsumeFixed64(unknownfield.Find(message, field, protowire.Fixed64Type)) // 0 without one
+	return stamp
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/internal/optional"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
@@ -106,8 +107,8 @@ func (r rpc) getActorTimer(ctx context.Context, in *added.GetActorTimerRequest) 
 	}
 	a := t.registered()
 	return &added.GetActorTimerResponse{
-		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional(a.DueTime), Period: optional(a.Period), Ttl: optional(a.TTL),
-		Callback: optional(t.firing.callback), Data: a.Data,
+		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional.String(a.DueTime), Period: optional.String(a.Period), Ttl: optional.String(a.TTL),
+		Callback: optional.String(t.firing.callback), Data: a.Data,
 	}, nil
 }
 
@@ -117,8 +118,8 @@ func (r rpc) listActorTimers(ctx context.Context, in *added.ListActorTimersReque
 	for _, t := range all {
 		a := t.registered()
 		out.Timers = append(out.Timers, &added.NamedActorTimer{Name: a.Name, Timer: &added.ActorTimer{
-			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional(a.DueTime), Period: optional(a.Period), Ttl: optional(a.TTL),
-			Callback: optional(t.firing.callback), Data: a.Data,
+			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional.String(a.DueTime), Period: optional.String(a.Period), Ttl: optional.String(a.TTL),
+			Callback: optional.String(t.firing.callback), Data: a.Data,
 		}})
 	}
 	return out, err
@@ -147,7 +148,7 @@ func (r rpc) GetActorReminder(ctx context.Context, in *runtimev1.GetActorReminde
 	}
 	collapse.Report(ctx, a.CollapseMissed)
 	return &runtimev1.GetActorReminderResponse{
-		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional(a.DueTime), Period: optional(a.Period), Ttl: optional(a.TTL), Data: a.Data,
+		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional.String(a.DueTime), Period: optional.String(a.Period), Ttl: optional.String(a.TTL), Data: a.Data,
 	}, nil
 }
 
@@ -160,7 +161,7 @@ func (r rpc) ListActorReminders(ctx context.Context, in *runtimev1.ListActorRemi
 	out := new(runtimev1.ListActorRemindersResponse)
 	for _, a := range all {
 		out.Reminders = append(out.Reminders, &runtimev1.NamedActorReminder{Name: a.Name, Reminder: &runtimev1.ActorReminder{
-			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional(a.DueTime), Period: optional(a.Period), Ttl: optional(a.TTL), Data: a.Data,
+			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional.String(a.DueTime), Period: optional.String(a.Period), Ttl: optional.String(a.TTL), Data: a.Data,
 		}})
 	}
 	return out, nil
@@ -174,12 +175,4 @@ func (r rpc) UnregisterActorReminder(ctx context.Context, in *runtimev1.Unregist
 // UnregisterActorRemindersByType implements runtimev1.DaprServer.
 func (r rpc) UnregisterActorRemindersByType(ctx context.Context, in *runtimev1.UnregisterActorRemindersByTypeRequest) (*runtimev1.UnregisterActorRemindersByTypeResponse, error) {
 	return new(runtimev1.UnregisterActorRemindersByTypeResponse), r.block.DeleteReminders(ctx, in.GetActorType(), in.ActorId)
-}
-
-// optional returns nil for an empty text.
-func optional(text string) *string {
-	if text == "" {
-		return nil
-	}
-	return &text
 }

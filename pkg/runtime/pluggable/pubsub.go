@@ -10,6 +10,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	componentsv1 "github.com/dapr/dapr/pkg/proto/components/v1"
 
+	"github.com/hyperdapr/dapr/pkg/internal/optional"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
@@ -115,5 +116,5 @@ func pull(topic string, metadata map[string]string) starter[componentsv1.PullMes
 }
 
 func message(m *componentsv1.PullMessagesResponse) *contrib.NewMessage {
-	return &contrib.NewMessage{Data: m.GetData(), Topic: m.GetTopicName(), Metadata: m.GetMetadata(), ContentType: optional(m.GetContentType())}
+	return &contrib.NewMessage{Data: m.GetData(), Topic: m.GetTopicName(), Metadata: m.GetMetadata(), ContentType: optional.String(m.GetContentType())}
 }
