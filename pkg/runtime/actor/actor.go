@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -77,6 +78,8 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
 }
 
 // Block hosts the app's actors, and calls those of all apps. It works while Run runs. All errors of its operations
@@ -143,7 +146,7 @@ func New(o Options) *Block {
 	})
 	b.host = host.New(host.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Placement: askingPlacement{b.placement, b}, State: b.store, Peers: o.Peers, Registry: o.Registry,
-		Authorize: b.authorize, Rules: o.Rules, Clock: o.Clock, Log: b.log,
+		Authorize: b.authorize, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	b.timers = newTimers(o.Clock, b.fireTimer)
 	b.metrics = newMetrics(o.Metrics, b.host, b.timers)

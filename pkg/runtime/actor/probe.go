@@ -5,20 +5,20 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 )
 
-var _ testapi.Prober = (*Block)(nil)
+var _ testhooks.Prober = (*Block)(nil)
 
-// Probe implements testapi.Prober.
-func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
+// Probe implements testhooks.Prober.
+func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
 	if b.placement != nil && !p.OnlyWaiters {
 		b.timers.probe(p, s)
 		b.host.Probe(ctx, p, s)
 	}
 }
 
-func (ts *timers) probe(p testapi.Probe, s *testapi.Status) {
+func (ts *timers) probe(p testhooks.Probe, s *testhooks.Status) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	now := ts.clock.Now()
@@ -31,7 +31,7 @@ func (ts *timers) probe(p testapi.Probe, s *testapi.Status) {
 				return fmt.Sprintf("the timer %s of the actor %s/%s", t.firing.name, t.actor.Type, t.actor.ID)
 			}
 			if !t.due.After(now) {
-				s.Add(testapi.Running, name()+" fires")
+				s.Add(testhooks.Running, name()+" fires")
 				continue
 			}
 			s.Plan(p, name, t.due, func(previous time.Time, done uint32) (time.Time, bool) { return t.plan.Next(previous, t.done+done) })

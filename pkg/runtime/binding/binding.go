@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -76,7 +77,11 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
-	// Test is nil outside "dapr test".
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
+	// Test is used if Hooks is nil.
+	//
+	// Deprecated: The sidecar sets Hooks.
 	Test *testapi.Mode
 }
 
@@ -99,6 +104,7 @@ var (
 
 // New returns a Block without bindings. Components opens them.
 func New(o Options) *Block {
+	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	b := &Block{
 		o: o, log: telemetry.Scope(o.Log, "dapr.runtime.processor.binding"),
 		calls:  telemetry.NewComponentMetrics(o.Metrics, "output_binding", o.Namespace),

@@ -18,8 +18,8 @@ func (b *Block) replaceCron(opened *binding) error {
 	}
 	text, _ := opened.spec.Property("schedule")
 	schedule, err := parseCron(text)
-	if b.o.Test != nil {
-		opened.input = &testCron{InputBinding: opened.input, test: b.o.Test, schedule: schedule}
+	if b.o.Hooks != nil {
+		opened.input = &testCron{InputBinding: opened.input, hooks: b.o.Hooks, schedule: schedule}
 	} else {
 		opened.input = wallCron{opened.input, schedule}
 	}

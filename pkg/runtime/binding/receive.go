@@ -20,10 +20,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 const (
@@ -101,12 +101,12 @@ func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResp
 		return nil, fmt.Errorf("the app is still processing %d other events", maxEvents)
 	}
 	defer func() { <-r.running }()
-	if test := r.block.o.Test; test != nil {
-		defer test.Begin("an event of the binding " + r.name + " runs")()
+	if hooks := r.block.o.Hooks; hooks != nil {
+		defer hooks.Begin("an event of the binding " + r.name + " runs")()
 	}
 	send := func(ctx context.Context) ([]byte, error) { return r.block.send(ctx, r.name, r.in, event) }
 	answer, err = outbound.Call(eventCtx, r.in.events, 0, send)
-	if err == nil && r.block.o.Test.Duplicates(eventCtx, testapi.Site{Component: r.name, Name: r.name}) {
+	if hooks := r.block.o.Hooks; err == nil && hooks != nil && hooks.Duplicates(eventCtx, testhooks.Site{Component: r.name, Name: r.name}) {
 		return outbound.Call(eventCtx, r.in.events, 0, send)
 	}
 	return answer, err

@@ -8,16 +8,16 @@ import (
 	contrib "github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/kit/cron"
 
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 )
 
-var _ testapi.Prober = (*Block)(nil)
+var _ testhooks.Prober = (*Block)(nil)
 
 // testCron makes the events of a cron binding under "dapr test". The library's driver does not say when it fires
 // next, or whether it is about to.
 type testCron struct {
 	contrib.InputBinding
-	test     *testapi.Mode
+	hooks    testhooks.Hooks
 	schedule cron.Schedule
 	// next is the time of the firing that waits or runs, or zero if there is none. It is nil until that is known.
 	next atomic.Pointer[time.Time]
@@ -26,23 +26,23 @@ type testCron struct {
 // Read implements contrib.InputBinding. Unlike the library's, it returns only when ctx has ended.
 func (c *testCron) Read(ctx context.Context, handler contrib.Handler) error {
 	defer c.next.Store(nil)
-	for next := c.schedule.Next(c.test.Now()); ; {
+	for next := c.schedule.Next(c.hooks.Now()); ; {
 		c.next.Store(new(next))
 		if next.IsZero() {
 			<-ctx.Done()
 		}
-		if !c.test.SleepUntil(ctx, next) {
+		if !c.hooks.SleepUntil(ctx, next) {
 			return nil
 		}
-		_, _ = handler(ctx, cronEvent(c.test.Now())) // the handler logs its error
-		if next = c.schedule.Next(next); !next.IsZero() && next.Before(c.test.Now()) {
-			next = c.schedule.Next(c.test.Now())
+		_, _ = handler(ctx, cronEvent(c.hooks.Now())) // the handler logs its error
+		if next = c.schedule.Next(next); !next.IsZero() && next.Before(c.hooks.Now()) {
+			next = c.schedule.Next(c.hooks.Now())
 		}
 	}
 }
 
-// Probe implements testapi.Prober.
-func (b *Block) Probe(_ context.Context, p testapi.Probe, s *testapi.Status) {
+// Probe implements testhooks.Prober.
+func (b *Block) Probe(_ context.Context, p testhooks.Probe, s *testhooks.Status) {
 	for _, name := range b.bindings.Names() {
 		open, err := b.bindings.Get(name)
 		if err != nil {
@@ -56,10 +56,10 @@ func (b *Block) Probe(_ context.Context, p testapi.Probe, s *testapi.Status) {
 		what := "the cron binding " + name
 		switch next := c.next.Load(); {
 		case next == nil:
-			s.Add(testapi.Running, what+" is not ready")
+			s.Add(testhooks.Running, what+" is not ready")
 		case next.IsZero():
-		case !next.After(c.test.Now()):
-			s.Add(testapi.Running, what+" fires")
+		case !next.After(c.hooks.Now()):
+			s.Add(testhooks.Running, what+" fires")
 		default:
 			s.Plan(p, func() string { return what }, *next, func(previous time.Time, _ uint32) (time.Time, bool) {
 				t := c.schedule.Next(previous)

@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
@@ -69,6 +70,8 @@ type Options struct {
 	// Tracer makes a span for each call of the app. It may be nil.
 	Tracer *tracing.Tracer
 	Log    *slog.Logger
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
 }
 
 // Block calls other apps, and answers the calls of other sidecars. It is safe for
@@ -107,6 +110,7 @@ var _ peer.Handler = (*Block)(nil)
 
 // New returns a block. It can call other apps after Apply.
 func New(o Options) *Block {
+	o.Hooks = testhooks.Or(o.Hooks, o.Rules.TestMode()) //nolint:staticcheck // released programs set it
 	if o.MaxBodySize <= 0 {
 		o.MaxBodySize = 4 << 20
 	}
@@ -185,8 +189,8 @@ func (b *Block) callServer(ctx context.Context, name string, req *app.Request, f
 // call makes a call that is repeated as the policies for the app or endpoint say. f makes one attempt,
 // with attempts.send.
 func (b *Block) call(ctx context.Context, base *outbound.Target, name string, req *app.Request, f func(context.Context, *attempts) (*app.Response, error)) (*app.Response, error) {
-	if test := b.o.Rules.TestMode(); test != nil {
-		f = recorded(test, name, req, f)
+	if hooks := b.o.Hooks; hooks != nil {
+		f = recorded(hooks, name, req, f)
 	}
 	a := b.chains.begin(req.Header["Traceparent"])
 	// The values of a trailer appear while the body is read, which a later attempt cannot wait for.
@@ -275,8 +279,8 @@ func addForwarded(h http.Header, name string, hop []string) {
 var errNoApp = errors.New("the app takes no calls: give the port it listens on with --app-port")
 
 func (b *Block) invokeApp(ctx context.Context, req *app.Request) (*app.Response, error) {
-	if test := b.o.Rules.TestMode(); test != nil {
-		if resp, err := b.disturb(ctx, test, req); resp != nil || err != nil {
+	if hooks := b.o.Hooks; hooks != nil {
+		if resp, err := b.disturb(ctx, hooks, req); resp != nil || err != nil {
 			return resp, err
 		}
 	}

@@ -136,8 +136,8 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 
 // callApp forwards a call to the app of this sidecar.
 func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyAnswer, error) {
-	if test := b.o.Rules.TestMode(); test != nil {
-		if answer, err := disturbProxied(ctx, test, p); answer != nil || err != nil {
+	if hooks := b.o.Hooks; hooks != nil {
+		if answer, err := disturbProxied(ctx, hooks, p); answer != nil || err != nil {
 			return answer, err
 		}
 	}

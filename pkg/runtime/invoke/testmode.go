@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/testapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 )
 
 // Under "dapr test", the sidecar of the called app applies its faults, and that of the caller records the attempts.
@@ -27,9 +27,9 @@ const (
 )
 
 // disturb applies the faults of this sidecar's app. If it returns an answer or an error, the app does not get the call.
-func (b *Block) disturb(ctx context.Context, test *testapi.Mode, req *app.Request) (*app.Response, error) {
-	err := test.Disturb(ctx, testapi.Site{Name: req.Path})
-	injected, ok := errors.AsType[testapi.Injected](err)
+func (b *Block) disturb(ctx context.Context, hooks testhooks.Hooks, req *app.Request) (*app.Response, error) {
+	err := hooks.Disturb(ctx, testhooks.Site{Name: req.Path})
+	injected, ok := errors.AsType[testhooks.Injected](err)
 	if !ok {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func skipBody(ctx context.Context, body io.Reader) {
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
-		_, _ = io.CopyN(io.Discard, body, testapi.MaxContent+1) // the record says if it is incomplete
+		_, _ = io.CopyN(io.Discard, body, testhooks.MaxContent+1) // the record says if it is incomplete
 	}()
 	select {
 	case <-read:
@@ -62,9 +62,9 @@ func skipBody(ctx context.Context, body io.Reader) {
 }
 
 // disturbProxied is disturb for a proxied call.
-func disturbProxied(ctx context.Context, test *testapi.Mode, p *proxied) (*proxyAnswer, error) {
-	err := test.Disturb(ctx, testapi.Site{Name: p.method})
-	if injected, ok := errors.AsType[testapi.Injected](err); ok {
+func disturbProxied(ctx context.Context, hooks testhooks.Hooks, p *proxied) (*proxyAnswer, error) {
+	err := hooks.Disturb(ctx, testhooks.Site{Name: p.method})
+	if injected, ok := errors.AsType[testhooks.Injected](err); ok {
 		return &proxyAnswer{failure: status.Error(apierror.GRPCCode(int(injected)), injected.Error()), end: func() {}}, nil
 	}
 	return nil, status.FromContextError(err).Err()
@@ -88,7 +88,7 @@ func (s *seenBody) Read(p []byte) (int, error) {
 	n, err := s.source.Read(p)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.data) <= testapi.MaxContent {
+	if len(s.data) <= testhooks.MaxContent {
 		s.data = append(s.data, p[:n]...)
 	}
 	s.ended = s.ended || errors.Is(err, io.EOF)
@@ -99,15 +99,15 @@ func (s *seenBody) Read(p []byte) (int, error) {
 type sendAttempt = func(context.Context, *attempts) (*app.Response, error)
 
 // recorded returns a function that makes an attempt and records it. It may replace the Body of the request.
-func recorded(test *testapi.Mode, to string, req *app.Request, attempt sendAttempt) sendAttempt {
+func recorded(hooks testhooks.Hooks, to string, req *app.Request, attempt sendAttempt) sendAttempt {
 	seen := &seenBody{source: req.Body, data: req.Data[:len(req.Data):len(req.Data)], ended: req.Body == nil}
 	if req.Body != nil {
 		req.Body = seen
 	}
-	about, length := testapi.Call{To: to, Verb: req.Verb, Method: strings.TrimPrefix(req.Path, "/"), Query: req.Query}, req.ContentLength
+	about, length := testhooks.Call{To: to, Verb: req.Verb, Method: strings.TrimPrefix(req.Path, "/"), Query: req.Query}, req.ContentLength
 	return func(ctx context.Context, a *attempts) (*app.Response, error) {
 		call := about
-		call.Time = test.Now()
+		call.Time = hooks.Now()
 		resp, err := attempt(ctx, a)
 		if err == nil {
 			call.Status, call.Injected = new(resp.Status), resp.Header[injectedHeader] != nil
@@ -116,7 +116,7 @@ func recorded(test *testapi.Mode, to string, req *app.Request, attempt sendAttem
 		seen.mu.Lock()
 		defer seen.mu.Unlock()
 		call.Error, call.Truncated = reason(ctx, err), !seen.ended && int64(len(seen.data)) != length
-		test.RecordCall(call, seen.data)
+		hooks.RecordCall(call, seen.data)
 		return resp, err
 	}
 }
@@ -126,17 +126,17 @@ type proxyAttempt = func(context.Context, *proxied) (*proxyAnswer, error)
 
 // recordedProxy is recorded for a proxied call. Outside "dapr test" it returns attempt.
 func (b *Block) recordedProxy(to string, attempt proxyAttempt) proxyAttempt {
-	test := b.o.Rules.TestMode()
-	if test == nil {
+	hooks := b.o.Hooks
+	if hooks == nil {
 		return attempt
 	}
 	return func(ctx context.Context, p *proxied) (*proxyAnswer, error) {
-		call := testapi.Call{Time: test.Now(), To: to, Method: strings.TrimPrefix(p.method, "/"), Truncated: true}
+		call := testhooks.Call{Time: hooks.Now(), To: to, Method: strings.TrimPrefix(p.method, "/"), Truncated: true}
 		answer, err := attempt(ctx, p)
 		if call.Error = reason(ctx, err); err == nil {
 			call.Status, call.Injected = new(answer.Failure()), answer.injected()
 		}
-		test.RecordCall(call, nil)
+		hooks.RecordCall(call, nil)
 		return answer, err
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -31,7 +32,11 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
-	// Test is nil outside "dapr test".
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
+	// Test is used if Hooks is nil.
+	//
+	// Deprecated: The sidecar sets Hooks.
 	Test *testapi.Mode
 }
 
@@ -56,6 +61,7 @@ var (
 
 // New returns the block.
 func New(o Options) *Block {
+	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	log := telemetry.Scope(o.Log, "dapr.runtime.jobs")
 	return &Block{
 		o: o, log: log, metrics: newMetrics(o.Metrics, o.Namespace),

@@ -25,10 +25,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // absentPause is the least time without jobs after the app could not be reached.
@@ -90,7 +90,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	if b.o.App.Protocol().IsHTTP() {
 		send = b.sendHTTP
 	}
-	target := outbound.Target{Fault: outbound.Faults(b.o.Test, testapi.Site{Name: name})}
+	target := outbound.Target{Fault: outbound.Inject(b.o.Hooks, testhooks.Site{Name: name})}
 	err := outbound.Do(ctx, &target, 0, func(ctx context.Context) error {
 		return send(app.WithCheck(ctx, func() error { return b.confirm(ctx, firing) }), name, firing.GetData(), link)
 	})

@@ -5,23 +5,39 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// Faults returns the Target.Fault for a site, which is nil outside "dapr test". Policies see the error of an app as
-// an answer with its status.
+// Faults is Inject for a test mode, which may be nil.
+//
+// Deprecated: The blocks use Inject.
 func Faults(test *testapi.Mode, at testapi.Site) func(context.Context) error {
-	if test == nil {
+	return Inject(testhooks.Of(test), at)
+}
+
+// Inject returns the Target.Fault for a site, which is nil outside "dapr test". Policies see the error of an app as
+// an answer with its status.
+func Inject(hooks testhooks.Hooks, at testhooks.Site) func(context.Context) error {
+	if hooks == nil {
 		return nil
 	}
 	return func(ctx context.Context) error {
-		err := test.Disturb(ctx, at)
-		if status, ok := errors.AsType[testapi.Injected](err); ok && at.Component == "" {
+		err := hooks.Disturb(ctx, at)
+		if status, ok := errors.AsType[testhooks.Injected](err); ok && at.Component == "" {
 			return fmt.Errorf("%w: %w", err, resiliency.StatusError(status))
 		}
 		return err
 	}
+}
+
+// hooksOf returns the hooks of rules, which may be nil.
+func hooksOf(rules *resiliency.Rules) testhooks.Hooks {
+	if rules == nil {
+		return nil
+	}
+	return testhooks.Or(rules.Hooks, rules.Test) //nolint:staticcheck // released programs set it
 }
 
 // behind returns a function that calls f only if fault has succeeded.

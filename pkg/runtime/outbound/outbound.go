@@ -14,10 +14,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // ErrTimeout is in the error of an attempt that took too long.
@@ -58,7 +58,7 @@ func ToComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, obeys
 	return &Target{
 		driver: true, Timeout: timeoutOf(spec), IgnoresContext: !obeysContext, Metrics: metrics, Attributes: attributes(spec),
 		Declared: func() *resiliency.Policies { return rules.For(target) },
-		Fault:    Faults(rules.TestMode(), testapi.Site{Component: spec.Name}),
+		Fault:    Inject(hooksOf(rules), testhooks.Site{Component: spec.Name}),
 		Secrets:  spec.Hider(),
 	}
 }
@@ -77,7 +77,7 @@ func FromComponent(rules *resiliency.Rules, spec resource.ResolvedComponent, met
 	target := resiliency.FromComponent(spec.Category(), spec.Name)
 	return &Target{
 		Metrics: metrics, Declared: func() *resiliency.Policies { return rules.For(target) },
-		Fault: Faults(rules.TestMode(), testapi.Site{Name: spec.Name}),
+		Fault: Inject(hooksOf(rules), testhooks.Site{Name: spec.Name}),
 	}
 }
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // broker is an open pub/sub component.
@@ -36,8 +36,8 @@ type broker struct {
 	prefix string
 	// internal has an *internalTopic for the name of each topic that other blocks use.
 	internal sync.Map
-	// test has the clock by which events expire. It may be nil.
-	test *testapi.Mode
+	// hooks is nil outside "dapr test".
+	hooks testhooks.Hooks
 	// natsURL tells the broker of a test run from others. It may be empty.
 	natsURL string
 	Behaviour
@@ -58,7 +58,7 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 		PubSub: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
 		events: outbound.FromComponent(b.o.Rules, spec, nil), secrets: spec.Hider(),
 		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
-		test: b.o.Test, natsURL: Setting(properties, "natsURL"),
+		hooks: b.o.Hooks, natsURL: Setting(properties, "natsURL"),
 	}
 	if d, ok := driver.(Declarer); ok {
 		br.Behaviour = d.Behaviour()
@@ -69,8 +69,8 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 	if br.Matches == nil && br.has(contrib.FeatureSubscribeWildcards) { // but it does not say which
 		br.Matches = func(pattern, topic string) bool { return pattern == topic }
 	}
-	if br.prefix = Setting(properties, testapi.TopicPrefixSetting); br.prefix != "" && br.test == nil {
-		b.log.Warn(testapi.TopicPrefixSetting+` has no effect outside "dapr test": remove it`, "component", spec.LogName())
+	if br.prefix = Setting(properties, testhooks.TopicPrefixSetting); br.prefix != "" && br.hooks == nil {
+		b.log.Warn(testhooks.TopicPrefixSetting+` has no effect outside "dapr test": remove it`, "component", spec.LogName())
 		br.prefix = ""
 	}
 	if spec.Namespaced {

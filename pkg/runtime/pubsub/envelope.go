@@ -15,6 +15,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/google/uuid"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
@@ -27,7 +28,7 @@ func newEnvelope(appID string, br *broker, topic string, e *Event) ([]byte, erro
 	parent := cmp.Or(e.Metadata[overridePrefix+traceParent], e.Trace.Parent, noTrace)
 	state := cmp.Or(e.Metadata[overridePrefix+traceState], e.Trace.State)
 	values := cmp.Or(e.Metadata[overridePrefix+baggage], e.Baggage)
-	now := br.test.Now()
+	now := testhooks.Now(br.hooks)
 	expiration := ""
 	if ttl, ok, _ := contribmetadata.TryGetTTL(e.Metadata); ok && !br.has(contrib.FeatureMessageTTL) {
 		expiration = now.UTC().Add(ttl).Format(time.RFC3339)

@@ -12,10 +12,10 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // event is a delivery on its way to the app. One goroutine uses it at a time.
@@ -106,7 +106,7 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 	var again bool // the app has had the event, and a fault repeats it
 	for count := e.delivery.Failures; e.takePlace(wanted); {
 		s, start := c.current.Load(), time.Now()
-		if c.broker.test.Drops(c.broker.natsURL) {
+		if c.broker.hooks != nil && c.broker.hooks.Drops(c.broker.natsURL) {
 			return statusDrop
 		}
 		err := e.attempt(ctx, s)
@@ -227,7 +227,7 @@ func (e *event) log(level slog.Level, message string, args ...any) {
 // on after ctx has ended.
 func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 	c := e.consumer
-	if e.expired(c.broker.test) {
+	if e.expired(c.broker.hooks) {
 		return errExpired
 	}
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -251,7 +251,7 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 	}
 	target := c.broker.attempts(s)
 	if !s.internal {
-		target.Fault = outbound.Faults(c.broker.test, testapi.Site{Name: e.topic})
+		target.Fault = outbound.Inject(c.broker.hooks, testhooks.Site{Name: e.topic})
 	}
 	return outbound.Do(running, target, 0, func(ctx context.Context) error { return c.send(ctx, s, path, &sent) })
 }

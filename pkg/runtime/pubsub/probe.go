@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // Unsettler is implemented by drivers that know what is on its way to the app. Without it, "dapr test" waits only for
@@ -20,7 +20,7 @@ type Unsettler interface {
 	Unsettled(ctx context.Context, topic string) (int, error)
 }
 
-var _ testapi.Prober = (*Block)(nil)
+var _ testhooks.Prober = (*Block)(nil)
 
 // tallies has the tally of each running consumer under "dapr test".
 type tallies struct {
@@ -58,7 +58,7 @@ type longPause struct {
 
 // keepTally gives the consumer a tally under "dapr test".
 func (c *consumer) keepTally() (end func()) {
-	if c.block.o.Test == nil {
+	if c.block.o.Hooks == nil {
 		return func() {}
 	}
 	ts := &c.block.tallies
@@ -98,27 +98,27 @@ func (t *tally) add(e *event) {
 // pause waits before the next attempt of an event. The broker does not get it back, because its pause would not
 // follow the clock.
 func (t *tally) pause(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
-	test := t.consumer.block.o.Test
+	hooks := t.consumer.block.o.Hooks
 	t.change(func() { t.events[e].failures, t.events[e].err = failures, err })
-	if failures <= testapi.QuickRetries {
-		resiliency.Sleep(ctx, test.Pause(failures, usual))
+	if failures <= testhooks.QuickRetries {
+		resiliency.Sleep(ctx, testhooks.Shorten(failures, usual))
 		return
 	}
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	p := &longPause{until: test.Now().Add(usual), end: end}
+	p := &longPause{until: hooks.Now().Add(usual), end: end}
 	t.change(func() { t.events[e].pause = p })
-	test.SleepUntil(ctx, p.until)
+	hooks.SleepUntil(ctx, p.until)
 	t.change(func() { t.events[e].pause = nil })
 }
 
-// Probe implements testapi.Prober.
-func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
+// Probe implements testhooks.Prober.
+func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
 	if p.OnlyWaiters {
 		return
 	}
 	if app := b.o.App; app != nil && app.Health() != nil && !app.Health().Healthy() {
-		s.Add(testapi.Waiting, "the app gets no events, because its health checks fail")
+		s.Add(testhooks.Waiting, "the app gets no events, because its health checks fail")
 	}
 	ts := &b.tallies
 	ts.mu.Lock()
@@ -132,7 +132,7 @@ func (b *Block) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	s.Count += ts.count
 }
 
-func (t *tally) probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
+func (t *tally) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
 	c := t.consumer
 	topic := fmt.Sprintf("the topic %s of %s", c.topic, c.broker.name)
 	var unsettled int
@@ -144,25 +144,25 @@ func (t *tally) probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	defer t.mu.Unlock()
 	switch {
 	case !t.subscribed:
-		s.Add(testapi.Running, "the subscription to "+topic+" is not ready")
+		s.Add(testhooks.Running, "the subscription to "+topic+" is not ready")
 	case err != nil:
-		s.Add(testapi.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
+		s.Add(testhooks.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
 	case unsettled > len(t.events):
-		s.Add(testapi.Running, "events of "+topic+" wait at the broker")
+		s.Add(testhooks.Running, "events of "+topic+" wait at the broker")
 	}
 	stuck, active := t.endPauses(p.Retry)
-	kind := testapi.Running
+	kind := testhooks.Running
 	if unsettled <= len(t.events) && c.batches.collected(active, p.Flush) {
-		kind = testapi.Collected
+		kind = testhooks.Collected
 	}
 	for _, held := range t.events {
 		switch event := "the event " + held.id + " of " + topic; {
 		case held.pause != nil:
-			s.Add(testapi.Waiting, event+held.failure())
+			s.Add(testhooks.Waiting, event+held.failure())
 		case held.err != nil:
 			s.Add(kind, event+held.failure())
 		case stuck[held.key]:
-			s.Add(testapi.Waiting, event+" waits for an earlier one")
+			s.Add(testhooks.Waiting, event+" waits for an earlier one")
 		default:
 			s.Add(kind, event+" is not acknowledged")
 		}
@@ -174,7 +174,7 @@ func (e *tallied) failure() string { return fmt.Sprintf(" has failed %d times: %
 // endPauses ends the long pauses that are over, or all. It returns the keys of the ordered events that still pause,
 // and counts the events that neither pause nor wait for such an event. The caller holds the lock.
 func (t *tally) endPauses(all bool) (stuck map[string]bool, active int) {
-	now, stuck := t.consumer.block.o.Test.Now(), make(map[string]bool)
+	now, stuck := t.consumer.block.o.Hooks.Now(), make(map[string]bool)
 	for _, held := range t.events {
 		if pause := held.pause; pause != nil && (all || !pause.until.After(now)) {
 			pause.end()

@@ -145,7 +145,7 @@ func (b *Block) send(ctx context.Context, br *broker, req *contrib.PublishReques
 	req.PubsubName, req.Topic = br.name, br.prefix+topic
 	attempt := func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) }
 	var err error
-	if br.test == nil {
+	if br.hooks == nil {
 		err = outbound.Do(ctx, br.target, 0, attempt)
 	} else {
 		err = br.publishTested(ctx, topic, req, attempt)

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -54,7 +55,11 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
-	// Test is nil outside "dapr test".
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
+	// Test is used if Hooks is nil.
+	//
+	// Deprecated: The sidecar sets Hooks.
 	Test *testapi.Mode
 }
 
@@ -90,6 +95,7 @@ var (
 
 // New returns a Block without brokers. Components opens them.
 func New(o Options) *Block {
+	o.Hooks = testhooks.Or(o.Hooks, o.Test)
 	if o.SetReady == nil {
 		o.SetReady = func(string) {}
 	}

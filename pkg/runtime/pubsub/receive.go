@@ -17,8 +17,8 @@ func (b *Block) Receive(ctx context.Context) {
 		group.Go(func() { b.list(ctx, sync.OnceFunc(func() { close(listed) })) })
 	})
 	subscribed := func() {}
-	if b.o.Test != nil { // after a pause of the app, the sidecar is ready without its subscriptions
-		subscribed = b.o.Test.Begin("the subscriptions are not ready")
+	if b.o.Hooks != nil { // after a pause of the app, the sidecar is ready without its subscriptions
+		subscribed = b.o.Hooks.Begin("the subscriptions are not ready")
 		defer subscribed()
 	}
 	starting := b.starting(subscribed)

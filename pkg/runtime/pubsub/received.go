@@ -15,8 +15,8 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // received is a message of a broker as a CloudEvent.
@@ -127,12 +127,12 @@ func (e *received) text(name string) string { return text(e.at(name)) }
 // id returns the event's ID for logs.
 func (e *received) id() string { return e.text(contrib.IDField) }
 
-func (e *received) expired(test *testapi.Mode) bool {
+func (e *received) expired(hooks testhooks.Hooks) bool {
 	if e.expiration == "" {
 		return false
 	}
 	end, err := time.Parse(time.RFC3339, e.expiration)
-	return err == nil && end.Before(test.Now())
+	return err == nil && end.Before(testhooks.Now(hooks))
 }
 
 // decoded returns all fields as Go values.

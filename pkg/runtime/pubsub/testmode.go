@@ -6,8 +6,8 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 type eraKey struct{}
@@ -22,37 +22,37 @@ func Era(ctx context.Context) string {
 // publishTested publishes under "dapr test": it applies the faults and records the event. topic is the name that apps
 // use, and attempt calls the driver.
 func (br *broker) publishTested(ctx context.Context, topic string, req *contrib.PublishRequest, attempt func(context.Context) error) error {
-	target, start := *br.target, br.test.Now() // an event comes before those that it causes
-	target.Fault = outbound.Faults(br.test, testapi.Site{Component: br.name, Name: topic})
-	err := outbound.Do(context.WithValue(ctx, eraKey{}, br.test.Era()), &target, 0, attempt)
+	target, start := *br.target, br.hooks.Now() // an event comes before those that it causes
+	target.Fault = outbound.Inject(br.hooks, testhooks.Site{Component: br.name, Name: topic})
+	err := outbound.Do(context.WithValue(ctx, eraKey{}, br.hooks.Era()), &target, 0, attempt)
 	if _, internal := br.internal.Load(topic); err != nil || internal {
 		return err
 	}
-	published := testapi.Event{Time: start, Pubsub: br.name, Topic: topic}
+	published := testhooks.Event{Time: start, Pubsub: br.name, Topic: topic}
 	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
 	if e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, br.name, topic, raw); err == nil {
 		published.Data, published.CloudEvent = e.at(contrib.DataField), e.body
 	}
-	br.test.RecordEvent(published)
+	br.hooks.RecordEvent(published)
 	return nil
 }
 
 // duplicated reports whether a fault makes the app get the event again.
 func (e *event) duplicated(ctx context.Context, s *subscription) bool {
 	br := e.consumer.broker
-	return !s.internal && br.test.Duplicates(ctx, testapi.Site{Component: br.name, Name: e.topic})
+	return br.hooks != nil && !s.internal && br.hooks.Duplicates(ctx, testhooks.Site{Component: br.name, Name: e.topic})
 }
 
-var _ testapi.Drainer = (*Block)(nil)
+var _ testhooks.Drainer = (*Block)(nil)
 
-// Drain implements testapi.Drainer. It ends the pauses of failed events, and forgets the counts of dead letters. The
+// Drain implements testhooks.Drainer. It ends the pauses of failed events, and forgets the counts of dead letters. The
 // next attempt drops an event of the world's own broker. Those of other brokers go on to the app.
 func (b *Block) Drain(context.Context) (found int, err error) {
 	ts := &b.tallies
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for t := range ts.all {
-		if br := t.consumer.broker; len(t.events) > 0 && br.test.Drops(br.natsURL) {
+		if br := t.consumer.broker; len(t.events) > 0 && br.hooks.Drops(br.natsURL) {
 			found += len(t.events)
 		}
 		t.consumer.counted.Store(nil)

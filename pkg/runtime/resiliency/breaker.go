@@ -71,7 +71,7 @@ func (r *Rules) newBreaker(key breakerKey, name string, trip func(gobreaker.Coun
 	b := &Breaker{metrics: breakerMetrics{r.metrics, key}}
 	b.TwoStepCircuitBreaker = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		Name: key.settings.name + "-" + name, MaxRequests: key.settings.maxRequests,
-		Interval: key.settings.interval, Timeout: b.followTestClock(r.Test, key.settings.timeout), ReadyToTrip: trip,
+		Interval: key.settings.interval, Timeout: b.followTestClock(r.hooks(), key.settings.timeout), ReadyToTrip: trip,
 		IsExcluded: func(err error) bool { return errors.Is(err, context.Canceled) || errors.Is(err, errNotCounted) }, // Canceled: the caller has left
 		OnStateChange: func(name string, from, to gobreaker.State) {
 			r.log.Info(fmt.Sprintf("Circuit breaker %q changed state from %s to %s", name, from, to))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
@@ -22,7 +23,12 @@ import (
 // live as long as the sidecar, so that a circuit breaker keeps its state when other policies
 // change. A nil *Rules has no policies. It is safe for concurrent use.
 type Rules struct {
-	// Test shortens the pauses of declared retries. It is nil outside "dapr test". Set it before the rules are used.
+	// Hooks is nil outside "dapr test". A test run shortens the pauses of declared retries, and injects faults into the
+	// calls of components. Set it before the rules are used.
+	Hooks testhooks.Hooks
+	// Test is used if Hooks is nil.
+	//
+	// Deprecated: The sidecar sets Hooks.
 	Test *testapi.Mode
 
 	log     *slog.Logger
@@ -227,8 +233,8 @@ func (r *Rules) choose(d *declared, t Target, names resource.PolicyNames) *Polic
 		p.Recovery = &Recovery{log: r.log, target: t.operation()}
 		retry := *p.Retry
 		retry.OnRetry = p.Recovery.retry
-		if r.Test != nil {
-			retry.Wait = quick(r.Test, retry.Wait, p.Breaker)
+		if r.hooks() != nil {
+			retry.Wait = quick(retry.Wait, p.Breaker)
 		}
 		p.Retry = &retry
 	}

@@ -3,12 +3,15 @@ package resiliency
 import (
 	"context"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-var _ testapi.Drainer = (*Rules)(nil)
+var _ testhooks.Drainer = (*Rules)(nil)
 
 // TestMode returns Test, or nil for nil Rules.
+//
+// Deprecated: A block gets Hooks in its options.
 func (r *Rules) TestMode() *testapi.Mode {
 	if r == nil {
 		return nil
@@ -16,7 +19,9 @@ func (r *Rules) TestMode() *testapi.Mode {
 	return r.Test
 }
 
-// Drain implements testapi.Drainer. It replaces all circuit breakers by closed ones.
+func (r *Rules) hooks() testhooks.Hooks { return testhooks.Or(r.Hooks, r.Test) }
+
+// Drain implements testhooks.Drainer. It replaces all circuit breakers by closed ones.
 func (r *Rules) Drain(context.Context) (int, error) {
 	r.mu.Lock()
 	clear(r.breakers)

@@ -19,6 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpworkflow"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/unimplemented"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
 	"github.com/hyperdapr/dapr/pkg/runtime/jobs"
@@ -46,22 +47,24 @@ var (
 
 // newBlocks lists the building blocks. A new block is one line here.
 func (s *Sidecar) newBlocks() []block.Block {
+	hooks := testhooks.Of(s.test)
 	rules := resiliency.NewRules(s.o.Namespace, s.metrics, telemetry.Scope(s.base, "dapr.runtime.resiliency"))
-	rules.Test = s.test
+	rules.Hooks = hooks
 	s.tracer = tracing.New(tracing.Options{AppID: s.o.AppID, Env: s.env(nil), Log: telemetry.Scope(s.base, "dapr.runtime.trace")})
 	s.secrets = secret.New(secret.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.middleware = middleware.New(s.base)
 	s.invoke = invoke.New(invoke.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
 		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), DisableDirect: s.o.DisableDirect, MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
+		Hooks: hooks,
 	})
 	eventGrace := s.o.BlockShutdown + s.o.GracefulShutdown // subscriptions and bindings end when the block begins
 	events := pubsub.New(pubsub.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
 		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: eventGrace,
-		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Test: s.test,
+		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 	})
-	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics})
+	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks})
 	cryptography := crypto.New(crypto.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics})
 	s.actors = s.newActors(states, rules)
 	s.mcp = mcpworkflow.New(s.o.AppID)
@@ -77,7 +80,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		states,
 		binding.New(binding.Options{
 			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: eventGrace,
-			Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Test: s.test,
+			Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),
 		cryptography,
 		cryptography.Subtle(),
@@ -91,7 +94,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		s.workflows,
 		jobs.New(jobs.Options{
 			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app,
-			Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Test: s.test,
+			Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),
 		unimplemented.BinaryStore,
 		unimplemented.Search,

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -213,7 +214,7 @@ var notFields = []string{
 
 // event returns the CloudEvent for the value of an operation.
 func (b *Block) event(o *Operation, link tracing.Link) map[string]any {
-	event := map[string]any{"source": b.appID, "time": b.rules.TestMode().Now().Format(time.RFC3339)}
+	event := map[string]any{"source": b.appID, "time": testhooks.Now(b.hooks).Format(time.RFC3339)}
 	if link.Parent != "" {
 		event["traceid"], event["traceparent"], event["tracestate"] = link.Parent, link.Parent, link.State
 	}

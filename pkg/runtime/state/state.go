@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -37,6 +38,8 @@ type Options struct {
 	Rules   *resiliency.Rules
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
 }
 
 // Block reads and writes state. All errors of its operations are *apierror.Error. It
@@ -44,6 +47,7 @@ type Options struct {
 type Block struct {
 	appID, namespace string
 	rules            *resiliency.Rules
+	hooks            testhooks.Hooks
 	log              *slog.Logger
 	metrics          *telemetry.ComponentMetrics
 	stores           *component.Set[*store]
@@ -63,8 +67,10 @@ var (
 
 // New returns a Block without stores. Components opens them.
 func New(o Options) *Block {
+	o.Hooks = testhooks.Or(o.Hooks, o.Rules.TestMode()) //nolint:staticcheck // released programs set it
 	b := &Block{
 		rules:     o.Rules,
+		hooks:     o.Hooks,
 		appID:     o.AppID,
 		namespace: o.Namespace,
 		broker:    o.Broker,

@@ -21,6 +21,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -128,6 +129,8 @@ type Options struct {
 	MaxActive, MaxWaiting int
 	// Clock measures how long actors are idle. Nil means the real one.
 	Clock clock.Clock
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
 	// Log may be nil.
 	Log *slog.Logger
 }
@@ -173,6 +176,7 @@ type actorType struct {
 
 // New returns a Host without types. End it with Close.
 func New(o Options) *Host {
+	o.Hooks = testhooks.Or(o.Hooks, o.Rules.TestMode()) //nolint:staticcheck // released programs set it
 	o.Namespace = cmp.Or(o.Namespace, "default")
 	o.MaxActive, o.MaxWaiting = cmp.Or(o.MaxActive, maxActive), cmp.Or(o.MaxWaiting, maxWaiting)
 	if o.Peers.MaxBodySize <= 0 {

@@ -5,30 +5,30 @@ import (
 	"errors"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // tested gives the target of a turn the faults of the app. record takes the result, and notes the call of another app.
-func (h *Host) tested(test *testapi.Mode, target *outbound.Target, c *Call) (record func(*app.Response, error)) {
-	target.Fault = outbound.Faults(test, testapi.Site{Name: cmp.Or(c.Reminder.GetName(), c.Request.Path)})
+func (h *Host) tested(hooks testhooks.Hooks, target *outbound.Target, c *Call) (record func(*app.Response, error)) {
+	target.Fault = outbound.Inject(hooks, testhooks.Site{Name: cmp.Or(c.Reminder.GetName(), c.Request.Path)})
 	if c.Reminder != nil || c.Caller.AppID == h.o.AppID {
 		return func(*app.Response, error) {}
 	}
-	call, body := testapi.Call{
-		Time: test.Now(), From: c.Caller.AppID, ActorType: c.Type, ActorID: c.ID, Method: c.Request.Path, Query: c.Request.Query,
+	call, body := testhooks.Call{
+		Time: hooks.Now(), From: c.Caller.AppID, ActorType: c.Type, ActorID: c.ID, Method: c.Request.Path, Query: c.Request.Query,
 	}, c.Request.Data
 	return func(resp *app.Response, err error) {
 		switch status, answered := errors.AsType[resiliency.StatusError](err); {
 		case answered:
-			call.Status, call.Injected = new(int(status)), errors.As(err, new(testapi.Injected))
+			call.Status, call.Injected = new(int(status)), errors.As(err, new(testhooks.Injected))
 		case err != nil:
 			call.Error = err.Error()
 		case resp != nil:
 			call.Status = new(resp.Status)
 		}
-		test.RecordCall(call, body)
+		hooks.RecordCall(call, body)
 	}
 }
 

@@ -108,8 +108,8 @@ func (h *Host) activate(ctx context.Context, a Actor, t *turn) error {
 // perform calls the handler, with the declared time-out. The turn lasts until the whole answer is there.
 func (h *Host) perform(ctx context.Context, handler Handler, c *Call) (resp *app.Response, err error) {
 	var target outbound.Target
-	if test := h.o.Rules.TestMode(); test != nil {
-		record := h.tested(test, &target, c)
+	if hooks := h.o.Hooks; hooks != nil {
+		record := h.tested(hooks, &target, c)
 		defer func() { record(resp, err) }()
 	}
 	if declared := h.o.Rules.For(resiliency.ToActor(c.Type)); declared != nil {
