@@ -39,9 +39,6 @@ var notRun = map[string]map[string]string{
 		"git clone https://github.com/hyperdapr/dapr && cd dapr": "test/install and the demo have their own tests",
 		readmeTest: "TestTheTestsOfCheckout runs it",
 	},
-	"docs/actor-guarantees.md": {
-		"actors call each other in a cycle: cart/1 -> stock/tea -> cart/1: enable reentrancy for the type cart, or call back with a reminder or a timer": "pkg/runtime/actor/host tests the message",
-	},
 	"docs/architecture.md": {
 		"pkg/runtime/state/": "a list of files",
 	},
