@@ -1,5 +1,12 @@
 // Package envfile reads files with environment variables in the syntax of Docker Compose. Unlike Compose, it keeps a
 // reference to a variable that is not set, because that is often a part of a password.
+//
+// An assignment is A=b, A = b, A: b or export A=b, and the last one wins. A alone takes the value from the environment.
+// A comment begins at the start of a line or after a space. A quoted value can span lines. In single quotes only \' is
+// an escape; in double quotes \n, \r, \t, \\ and \" are. Quotes within a value of one line stay, with a warning.
+//
+// References are $B, ${B}, ${B:-default}, ${B:+replacement} and ${B:?error}. Without the colon, an empty variable
+// counts as set. $$ and \$ are a dollar sign.
 package envfile
 
 import (
