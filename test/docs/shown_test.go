@@ -49,15 +49,8 @@ var notRun = map[string]map[string]string{
 		"make            # lists the targets":                                    "make would run this very test",
 		"go test ./test/daprd -run Killed -events 100000 -rate 500 -recovery 1s": "make test runs these tests with less load",
 	},
-	"docs/doctor.md": {
-		"$ dapr doctor": "test/e2e/testdata/doctor.txtar tests it",
-		"- run: dapr doctor -k -o json > doctor.json": "an example for a CI system",
-	},
 	"docs/install.md":   {"*": "test/install runs the commands"},
 	"docs/releasing.md": {"*": "test/release checks the result of the commands"},
-	"docs/self-hosted.md": {
-		"ℹ️  No Redis server runs on port 6379, which the component statestore needs: using a stand-in (to prevent this: --local-redis=false)": "test/e2e/testdata/local-redis.txtar tests it",
-	},
 }
 
 // pagesWithBlocks returns the blocks of all pages, by path.
@@ -174,8 +167,8 @@ func TestCommandsExist(t *testing.T) {
 					line = command
 				}
 				line, _, _ = strings.Cut(line, "# ")
-				if strings.HasPrefix(b.lines[0], "Your system is") || strings.HasPrefix(b.lines[0], "curl -fsSLO") || strings.HasPrefix(line, "    ") {
-					continue // the output of the installer
+				if strings.HasPrefix(b.lines[0], "curl -fsSLO") || strings.HasPrefix(line, "    ") {
+					continue // dapr is a file or an argument here
 				}
 				if strings.HasPrefix(line, "helm ") {
 					continue // the Helm release is also named dapr
@@ -227,12 +220,12 @@ func TestYAMLIsValid(t *testing.T) {
 		for _, b := range blocks {
 			text := strings.Join(b.lines, "\n") + "\n"
 			switch {
-			case b.language != "yaml" || page == "docs/troubleshooting.md": // contains mistakes
+			case b.language != "yaml":
 			case strings.Contains(text, "apiVersion: dapr.io/"):
 				resources++
 				_, err := resource.Parse(b.place, []byte(text))
 				assert.NoError(t, err)
-			case page == "docs/run-files.md": // its sessions read the files
+			case page == "docs/self-hosted.md": // its sessions read the files
 			case strings.HasPrefix(text, "version: 1\napps:"):
 				runFiles++
 				folder := t.TempDir()
@@ -317,33 +310,4 @@ func TestStatusLinesAreInCode(t *testing.T) {
 		}
 	}
 	require.Greater(t, checked, 10, "number of status lines")
-}
-
-// The headings of docs/troubleshooting.md quote messages. A command in the pages must print
-// each of them, except those about the stand-in for Redis and a missing scheduler or worker, which their code or tests must have.
-func TestMessagesInTroubleshootingArePrinted(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs", "troubleshooting.md"))
-	require.NoError(t, err)
-	var printed strings.Builder
-	for _, blocks := range pagesWithBlocks(t) {
-		for _, b := range blocks {
-			if b.language == "console" && b.isRun() {
-				for _, c := range b.commands(t) {
-					printed.WriteString(strings.Join(c.output, "\n") + "\n")
-				}
-			}
-		}
-	}
-	for _, file := range []string{"pkg/controlplane/local/standin/limits.go", "test/e2e/testdata/local-redis-real.txtar", "test/actors/jobs_test.go", "pkg/runtime/workflow/errors.go"} {
-		source, err := os.ReadFile(filepath.Join(root, file))
-		require.NoError(t, err)
-		printed.WriteString(strings.ReplaceAll(string(source), "'$REDIS',", "6379 "))
-	}
-	headings := regexp.MustCompile(`(?m)^## "(.*)"$`).FindAllStringSubmatch(string(text), -1)
-	require.Greater(t, len(headings), 10, "number of messages")
-	for _, m := range headings {
-		message := regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(m[1]), "…", ".*"))
-		// Within JSON a message's own quotes are escaped.
-		assert.True(t, message.MatchString(strings.ReplaceAll(printed.String(), `\"`, `"`)), "no command in the pages prints this message of docs/troubleshooting.md: %s", m[1])
-	}
 }
