@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
@@ -42,15 +43,15 @@ type Hosted struct {
 // List returns at most limit active actors of one type, or of all if actorType is "". If some sidecars fail, it
 // returns what the others have, and an error.
 func (s Sidecars) List(ctx context.Context, actorType string, limit int) (Listing, error) {
-	answers, err := askAll(ctx, s, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, actorType, limit) })
+	answers, err := sidecars.AskAll(ctx, s.Set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, actorType, limit) })
 	l := Listing{Actors: []Actor{}, Types: typesOf(answers)}
 	for i, answer := range answers {
 		for _, a := range answer.Active {
-			l.Actors = append(l.Actors, Actor{a, s.all[i].Host})
+			l.Actors = append(l.Actors, Actor{a, s.Set[i].Host})
 		}
 		for _, t := range answer.Types {
 			l.Total += t.Count
-			l.Hosted = append(l.Hosted, Hosted{s.all[i].Host, t.Type, t.Count})
+			l.Hosted = append(l.Hosted, Hosted{s.Set[i].Host, t.Type, t.Count})
 		}
 	}
 	slices.SortStableFunc(l.Hosted, func(a, b Hosted) int { return cmp.Compare(a.Type, b.Type) })
@@ -90,15 +91,15 @@ func notHosted(actorType string, types []string) error {
 }
 
 // hosting returns the sidecars that host a type. The error has those that did not answer, and says so if none hosts it.
-func (s Sidecars) hosting(ctx context.Context, actorType string) (Sidecars, error) {
-	answers, err := askAll(ctx, s, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, "", 1) })
-	hosts := Sidecars{token: s.token}
+func (s Sidecars) hosting(ctx context.Context, actorType string) (sidecars.Set, error) {
+	answers, err := sidecars.AskAll(ctx, s.Set, func(c sidecarapi.Client) (sidecarapi.Actors, error) { return c.Actors(ctx, "", 1) })
+	var hosts sidecars.Set
 	for i := range answers {
 		if slices.Contains(typesOf(answers[i:i+1]), actorType) {
-			hosts.all = append(hosts.all, s.all[i])
+			hosts = append(hosts, s.Set[i])
 		}
 	}
-	if len(hosts.all) == 0 {
+	if len(hosts) == 0 {
 		err = errors.Join(notHosted(actorType, typesOf(answers)), err)
 	}
 	return hosts, err
@@ -107,16 +108,16 @@ func (s Sidecars) hosting(ctx context.Context, actorType string) (Sidecars, erro
 // State reads keys of an actor, or all of them, and does not activate it. Keys without a value are left out.
 func (s Sidecars) State(ctx context.Context, actorType, id string, keys []string) ([]sidecarapi.ActorValue, error) {
 	hosts, err := s.hosting(ctx, actorType)
-	if len(hosts.all) == 0 {
+	if len(hosts) == 0 {
 		return nil, err
 	}
-	first := hosts.all[0]
-	for _, other := range hosts.all {
+	first := hosts[0]
+	for _, other := range hosts {
 		if other.AppID != first.AppID {
 			return nil, fmt.Errorf("the apps %s and %s both host the actor type %q, and each has its own state; choose one with --app-id", first.AppID, other.AppID, actorType)
 		}
 	}
-	return ask(ctx, first, s.token, func(c sidecarapi.Client) ([]sidecarapi.ActorValue, error) {
+	return sidecars.Ask(ctx, first, func(c sidecarapi.Client) ([]sidecarapi.ActorValue, error) {
 		return c.ActorState(ctx, actorType, id, keys)
 	})
 }
@@ -124,10 +125,10 @@ func (s Sidecars) State(ctx context.Context, actorType, id string, keys []string
 // Reminders returns the reminders of one actor, or of all actors of the type if id is "".
 func (s Sidecars) Reminders(ctx context.Context, actorType, id string) ([]sidecarapi.Reminder, error) {
 	hosts, err := s.hosting(ctx, actorType)
-	if len(hosts.all) == 0 {
+	if len(hosts) == 0 {
 		return nil, err
 	}
-	return ask(ctx, hosts.all[0], s.token, func(c sidecarapi.Client) ([]sidecarapi.Reminder, error) {
+	return sidecars.Ask(ctx, hosts[0], func(c sidecarapi.Client) ([]sidecarapi.Reminder, error) {
 		return c.Reminders(ctx, actorType, id)
 	})
 }
@@ -135,10 +136,10 @@ func (s Sidecars) Reminders(ctx context.Context, actorType, id string) ([]sideca
 // Invoke calls a method of an actor through a sidecar that hosts its type, and returns the answer.
 func (s Sidecars) Invoke(ctx context.Context, actorType, id, method string, data []byte) ([]byte, error) {
 	hosts, err := s.hosting(ctx, actorType)
-	if len(hosts.all) == 0 {
+	if len(hosts) == 0 {
 		return nil, err
 	}
-	return ask(ctx, hosts.all[0], s.token, func(c sidecarapi.Client) ([]byte, error) {
+	return sidecars.Ask(ctx, hosts[0], func(c sidecarapi.Client) ([]byte, error) {
 		return c.InvokeActor(ctx, actorType, id, method, data)
 	})
 }
@@ -146,9 +147,9 @@ func (s Sidecars) Invoke(ctx context.Context, actorType, id, method string, data
 // Deactivate deactivates an actor after its running call. It returns the host, or nil if the actor was not active.
 func (s Sidecars) Deactivate(ctx context.Context, actorType, id string) (*Host, error) {
 	hosts, unknown := s.hosting(ctx, actorType)
-	wasActive, err := askAll(ctx, hosts, func(c sidecarapi.Client) (bool, error) { return c.Deactivate(ctx, actorType, id) })
+	wasActive, err := sidecars.AskAll(ctx, hosts, func(c sidecarapi.Client) (bool, error) { return c.Deactivate(ctx, actorType, id) })
 	if i := slices.Index(wasActive, true); i >= 0 {
-		return &hosts.all[i].Host, nil
+		return &hosts[i].Host, nil
 	}
 	return nil, errors.Join(unknown, err) // it may be active on a sidecar that did not answer
 }

@@ -69,7 +69,7 @@ func (s *Server) loadFacts(ctx context.Context, r *request) (any, error) {
 }
 
 func planInvoke(r *request) (plan, error) {
-	call := sidecarapi.Call{AppID: r.Get("id"), Method: r.Get("method"), Verb: cmp.Or(r.Get("verb"), http.MethodPost), Data: []byte(r.Get("data")), Token: r.Source.Token}
+	call := sidecarapi.Call{AppID: r.Get("id"), Method: r.Get("method"), Verb: cmp.Or(r.Get("verb"), http.MethodPost), Data: []byte(r.Get("data"))}
 	if call.Method == "" {
 		return plan{}, errors.New("give the method: a path of the app, such as orders")
 	}
@@ -91,12 +91,8 @@ func planInvoke(r *request) (plan, error) {
 			return outcome{}, err
 		}
 		defer stop()
-		if client.Network == "tcp" {
-			call.Address = client.Address
-		}
-		call.Namespace = r.onlyNamespace()
 		start := time.Now()
-		answer, err := sidecarapi.Invoke(ctx, r.Source.Layout, call)
+		answer, err := client.Invoke(ctx, call)
 		if err != nil {
 			return outcome{}, err
 		}

@@ -106,7 +106,7 @@ func loadTopics(ctx context.Context, r *request) (any, error) {
 }
 
 func planPublish(r *request) (plan, error) {
-	call := sidecarapi.Call{AppID: r.Get("app"), Data: []byte(r.Get("data")), Token: r.Source.Token, Namespace: r.onlyNamespace()}
+	call := sidecarapi.Call{AppID: r.Get("app"), Data: []byte(r.Get("data"))}
 	event := sidecarapi.Event{Pubsub: r.Get("pubsub"), Topic: r.Get("topic")}
 	if call.AppID == "" || event.Pubsub == "" || event.Topic == "" {
 		return plan{}, errors.New("give the app that publishes, the pub/sub component and the topic")
@@ -129,10 +129,7 @@ func planPublish(r *request) (plan, error) {
 			return outcome{}, err
 		}
 		defer stop()
-		if client.Network == "tcp" {
-			call.Address = client.Address
-		}
-		return outcome{Message: "The broker has the event."}, sidecarapi.Publish(ctx, r.Source.Layout, call, event)
+		return outcome{Message: "The broker has the event."}, client.Publish(ctx, event, call.Data)
 	}
 	return p, nil
 }

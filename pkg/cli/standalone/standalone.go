@@ -110,16 +110,22 @@ var (
 )
 
 // Invoke calls [sidecarapi.Invoke].
+//
+// Deprecated: Use [sidecarapi.Client.Invoke].
 func Invoke(ctx context.Context, l Layout, call Call) (io.ReadCloser, error) {
 	return sidecarapi.Invoke(ctx, l, call)
 }
 
 // Publish calls [sidecarapi.Publish].
+//
+// Deprecated: Use [sidecarapi.Client.Publish].
 func Publish(ctx context.Context, l Layout, call Call, e Event) error {
 	return sidecarapi.Publish(ctx, l, call, e)
 }
 
 // Subscribe calls [sidecarapi.Subscribe].
+//
+// Deprecated: Use [sidecarapi.Client.Subscribe].
 func Subscribe(ctx context.Context, l Layout, call Call, pubsub, topic string) (lines io.ReadCloser, err error) {
 	return sidecarapi.Subscribe(ctx, l, call, pubsub, topic)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
@@ -36,8 +37,8 @@ type Page struct {
 }
 
 // Peek reads events without consuming them.
-func Peek(ctx context.Context, sidecars actors.Sidecars, q Query) (Page, error) {
-	s := look(ctx, sidecars, q.Selection)
+func Peek(ctx context.Context, all actors.Sidecars, q Query) (Page, error) {
+	s := look(ctx, all.Set, q.Selection)
 	p := Page{Of: cmp.Or(q.Of, s.usualSet())}
 	var sub Subscriber
 	var err error
@@ -54,7 +55,7 @@ func Peek(ctx context.Context, sidecars actors.Sidecars, q Query) (Page, error) 
 	}
 	p.AppID = sub.AppID
 	for _, via := range sub.via { // the scopes of some may forbid the topic
-		p.Page, err = ask(ctx, via, func(c sidecarapi.Client) (topicapi.Page, error) {
+		p.Page, err = sidecars.Ask(ctx, via, func(c sidecarapi.Client) (topicapi.Page, error) {
 			return c.TopicEvents(ctx, sub.PubSub, sub.Topic, p.Of, sub.Consumer, q.After, cmp.Or(q.Limit, topicapi.DefaultLimit))
 		})
 		if err == nil {
@@ -66,8 +67,8 @@ func Peek(ctx context.Context, sidecars actors.Sidecars, q Query) (Page, error) 
 
 // Find returns the one subscriber of the selected topic, or with deadLetters the one whose dead letters are
 // selected. If there are several, the error names them.
-func Find(ctx context.Context, sidecars actors.Sidecars, sel Selection, deadLetters bool) (Subscriber, error) {
-	s := look(ctx, sidecars, sel)
+func Find(ctx context.Context, all actors.Sidecars, sel Selection, deadLetters bool) (Subscriber, error) {
+	s := look(ctx, all.Set, sel)
 	if s.err != nil && sel.AppID == "" { // the user may mean an app that has not answered
 		return Subscriber{}, errors.Join(errors.New("not all sidecars have answered, so choose the subscriber with --app-id"), s.err)
 	}
@@ -110,7 +111,7 @@ func (sub Subscriber) Discard(ctx context.Context, ids []string) ([]topicapi.Res
 }
 
 func (sub Subscriber) settle(ctx context.Context, req topicapi.Replay) ([]topicapi.Result, error) {
-	results, err := ask(ctx, sub.via[0], func(c sidecarapi.Client) ([]topicapi.Result, error) {
+	results, err := sidecars.Ask(ctx, sub.via[0], func(c sidecarapi.Client) ([]topicapi.Result, error) {
 		results := []topicapi.Result{}
 		for {
 			r, err := c.ReplayTopic(ctx, sub.PubSub, req)
@@ -138,8 +139,8 @@ func (sub Subscriber) settle(ctx context.Context, req topicapi.Replay) ([]topica
 
 // Purge removes the waiting events of a subscriber that Find has returned. Other subscribers keep theirs.
 func (sub Subscriber) Purge(ctx context.Context) (topicapi.Purged, error) {
-	purge := func(via actors.Single, onlyHeld bool) (topicapi.Purged, error) {
-		return ask(ctx, via, func(c sidecarapi.Client) (topicapi.Purged, error) {
+	purge := func(via sidecars.Sidecar, onlyHeld bool) (topicapi.Purged, error) {
+		return sidecars.Ask(ctx, via, func(c sidecarapi.Client) (topicapi.Purged, error) {
 			return c.PurgeTopic(ctx, sub.PubSub, topicapi.Purge{Topic: sub.Topic, OnlyHeld: onlyHeld})
 		})
 	}

@@ -6,18 +6,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
-
-// atOnce is how many sidecars are asked at the same time.
-const atOnce = 16
 
 // Subscriber is an app's subscription to a topic. The JSON names are a contract with the tools that read them.
 type Subscriber struct {
@@ -28,7 +23,7 @@ type Subscriber struct {
 	topicapi.Subscription
 
 	// via has the subscribed sidecars, or else one that sees the subscriber.
-	via []actors.Single
+	via []sidecars.Sidecar
 	by  string // see By
 }
 
@@ -42,8 +37,8 @@ type Selection struct {
 
 // List returns the selected subscribers, sorted by component, topic and app. If some sidecars fail, it returns what
 // the others have, and an error.
-func List(ctx context.Context, sidecars actors.Sidecars, sel Selection) ([]Subscriber, error) {
-	s := look(ctx, sidecars, sel)
+func List(ctx context.Context, all actors.Sidecars, sel Selection) ([]Subscriber, error) {
+	s := look(ctx, all.Set, sel)
 	return s.subscribers, s.err
 }
 
@@ -59,22 +54,12 @@ type survey struct {
 // access is a component of one sidecar.
 type access struct {
 	topicapi.Broker
-	via actors.Single
+	via sidecars.Sidecar
 }
 
-func look(ctx context.Context, sidecars actors.Sidecars, sel Selection) *survey {
-	all := sidecars.Singles()
-	listings, errs := make([]topicapi.Listing, len(all)), make([]error, len(all))
-	var group errgroup.Group
-	group.SetLimit(atOnce)
-	for i, one := range all {
-		group.Go(func() error {
-			listings[i], errs[i] = ask(ctx, one, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.Topics(ctx, "", sel.Topic) })
-			return nil
-		})
-	}
-	_ = group.Wait() // the errors are in errs
-	s := &survey{Selection: sel, subscribers: []Subscriber{}, brokers: make(map[string][]access), err: errors.Join(errs...)}
+func look(ctx context.Context, all sidecars.Set, sel Selection) *survey {
+	listings, err := sidecars.AskAll(ctx, all, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.Topics(ctx, "", sel.Topic) })
+	s := &survey{Selection: sel, subscribers: []Subscriber{}, brokers: make(map[string][]access), err: err}
 	for i, l := range listings {
 		for _, sub := range l.Subscriptions {
 			s.addRunning(all[i], sub)
@@ -101,7 +86,7 @@ func (sub *Subscriber) is(other *topicapi.Subscription) bool {
 	return sub.PubSub == other.PubSub && sub.Topic == other.Topic && sub.Consumer == other.Consumer
 }
 
-func (s *survey) addRunning(via actors.Single, sub topicapi.Subscription) {
+func (s *survey) addRunning(via sidecars.Sidecar, sub topicapi.Subscription) {
 	i := slices.IndexFunc(s.subscribers, func(known Subscriber) bool { return known.AppID == via.AppID && known.is(&sub) })
 	if i < 0 {
 		i, s.subscribers = len(s.subscribers), append(s.subscribers, Subscriber{AppID: via.AppID, Subscription: sub})
@@ -119,25 +104,12 @@ func (s *survey) addStopped(ctx context.Context, accesses []access) {
 		if !a.Inspectable {
 			continue
 		}
-		l, err := ask(ctx, a.via, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.Topics(ctx, a.Name, s.Topic) })
+		l, err := sidecars.Ask(ctx, a.via, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.Topics(ctx, a.Name, s.Topic) })
 		s.err = errors.Join(s.err, err)
 		for _, sub := range l.Subscriptions {
 			if !slices.ContainsFunc(s.subscribers, func(known Subscriber) bool { return known.is(&sub) }) {
-				s.subscribers = append(s.subscribers, Subscriber{AppID: sub.Consumer, Subscription: sub, via: []actors.Single{a.via}})
+				s.subscribers = append(s.subscribers, Subscriber{AppID: sub.Consumer, Subscription: sub, via: []sidecars.Sidecar{a.via}})
 			}
 		}
 	}
-}
-
-// ask calls one sidecar. The error names it.
-func ask[T any](ctx context.Context, one actors.Single, call func(sidecarapi.Client) (T, error)) (answer T, err error) {
-	c, stop, err := one.Connect(ctx)
-	if err == nil {
-		defer stop()
-		answer, err = call(c)
-	}
-	if err != nil {
-		err = fmt.Errorf("app %s (%s): %w", one.AppID, one.Name, err)
-	}
-	return answer, err
 }

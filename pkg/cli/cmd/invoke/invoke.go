@@ -11,7 +11,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
@@ -61,7 +62,7 @@ API server, so the app needs no public address.`,
 			if opts.call.Data, err = cmdutil.ReadData(cmd, f.IOStreams.In, opts.data, opts.dataFile); err != nil {
 				return err
 			}
-			opts.call.Token, opts.call.Namespace = f.Env.Get("DAPR_API_TOKEN"), cmdutil.MachineNamespace(cmd)
+			opts.call.Namespace = cmdutil.MachineNamespace(cmd)
 			return invokeRun(cmd.Context(), opts)
 		},
 	}
@@ -87,18 +88,19 @@ API server, so the app needs no public address.`,
 }
 
 func invokeRun(ctx context.Context, opts *invokeOptions) error {
-	var l layout.Layout
-	var err error
+	var cluster *kubernetes.Client
 	if opts.kubernetes {
-		stop, err := opts.forward(ctx)
-		if err != nil {
+		var err error
+		if cluster, err = kube.Connect(opts.Factory); err != nil {
 			return err
 		}
-		defer stop()
-	} else if l, err = opts.Layout(); err != nil {
+	}
+	client, stop, err := sidecars.Connect(ctx, opts.Factory, cluster, opts.call)
+	if err != nil {
 		return err
 	}
-	answer, err := sidecarapi.Invoke(ctx, l, opts.call)
+	defer stop()
+	answer, err := client.Invoke(ctx, opts.call)
 	if err != nil {
 		return err
 	}
@@ -121,18 +123,4 @@ func invokeRun(ctx context.Context, opts *invokeOptions) error {
 	}
 	opts.Status.Success("App invoked successfully")
 	return nil
-}
-
-// forward connects to the sidecar of the app in the cluster.
-func (opts *invokeOptions) forward(ctx context.Context) (stop func(), err error) {
-	cluster, err := kube.Connect(opts.Factory)
-	if err != nil {
-		return nil, err
-	}
-	app, err := cluster.FindApp(ctx, opts.call.Namespace.Name, opts.call.AppID, "")
-	if err != nil {
-		return nil, err
-	}
-	opts.call.Address, stop, err = cluster.ForwardSidecar(ctx, app)
-	return stop, err
 }

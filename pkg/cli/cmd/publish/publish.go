@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
@@ -37,15 +38,17 @@ type and data, it is published as it is.`,
 			if metadata != "" && json.Unmarshal([]byte(metadata), &event.Metadata) != nil {
 				return cmdutil.FlagErrorf(`--metadata %s is not a JSON object with texts, such as {"ttlInSeconds":"60"}`, metadata)
 			}
-			l, err := f.Layout()
-			if err != nil {
-				return err
-			}
+			var err error
 			if call.Data, err = cmdutil.ReadData(cmd, f.IOStreams.In, data, dataFile); err != nil {
 				return err
 			}
-			call.Token, call.Namespace = f.Env.Get("DAPR_API_TOKEN"), cmdutil.MachineNamespace(cmd)
-			if err := sidecarapi.Publish(cmd.Context(), l, call, event); err != nil {
+			call.Namespace = cmdutil.MachineNamespace(cmd)
+			client, stop, err := sidecars.Connect(cmd.Context(), f, nil, call)
+			if err != nil {
+				return err
+			}
+			defer stop()
+			if err := client.Publish(cmd.Context(), event, call.Data); err != nil {
 				return err
 			}
 			if begin := bytes.TrimSpace(call.Data); len(begin) > 0 && strings.ContainsRune("{[", rune(begin[0])) && !json.Valid(begin) {

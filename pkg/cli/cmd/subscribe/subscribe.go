@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
@@ -67,12 +68,12 @@ The command ends with the sidecar, after --count events, or when you press Ctrl-
 }
 
 func subscribeRun(ctx context.Context, opts *subscribeOptions) error {
-	l, err := opts.Layout()
+	client, stop, err := sidecars.Connect(ctx, opts.Factory, nil, opts.call)
 	if err != nil {
 		return err
 	}
-	opts.call.Token = opts.Env.Get("DAPR_API_TOKEN")
-	lines, err := sidecarapi.Subscribe(ctx, l, opts.call, opts.pubsub, opts.topic)
+	defer stop()
+	lines, err := client.Subscribe(ctx, opts.pubsub, opts.topic)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
 // Sidecars returns those of a scope, in the cluster or else on this machine. Calls of them carry the API token from
@@ -13,17 +15,17 @@ func Sidecars(ctx context.Context, f *cmdutil.Factory, inCluster bool, scope act
 	if scope.Namespace == "" {
 		return actors.Sidecars{}, cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
 	}
-	scope.Token = f.Env.Get("DAPR_API_TOKEN")
+	var cluster *kubernetes.Client
 	if inCluster {
-		cluster, err := Connect(f)
-		if err != nil {
+		var err error
+		if cluster, err = Connect(f); err != nil {
 			return actors.Sidecars{}, err
 		}
-		return actors.InCluster(ctx, cluster, scope)
 	}
-	l, err := f.Layout()
+	finder, err := sidecars.NewFinder(f, cluster)
 	if err != nil {
 		return actors.Sidecars{}, err
 	}
-	return actors.OnMachine(l, scope)
+	found, err := finder.Find(ctx, scope.Namespace, scope.AppID)
+	return actors.Sidecars{Set: found}, err
 }

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -39,35 +38,29 @@ type Replica struct {
 
 // Replicas returns the sidecars of the namespace, sorted by app. It asks none of them.
 func (s Source) Replicas(ctx context.Context) ([]Replica, error) {
+	found, err := s.finder().List(ctx, s.Namespace)
 	var all []Replica
-	if s.InCluster() {
-		pods, err := s.Cluster.Apps(ctx, s.Namespace)
-		for _, pod := range pods {
-			all = append(all, s.ofPod(pod))
+	for _, sidecar := range found {
+		var r Replica
+		if s.InCluster() {
+			r = s.ofPod(sidecar.Pod)
+		} else {
+			r = ofInstance(sidecar.Instance)
 		}
-		return all, err
-	}
-	running, err := instances.List(s.Layout.Instances())
-	for _, i := range running {
-		if cmp.Or(i.Namespace, "default") == s.Namespace {
-			all = append(all, s.ofInstance(i))
-		}
+		r.AppID, r.Name, r.connect = sidecar.AppID, sidecar.Name, sidecar.Connect
+		all = append(all, r)
 	}
 	return all, err
 }
 
 // AppIDs returns the apps that have a sidecar, sorted.
 func (s Source) AppIDs(ctx context.Context) ([]string, error) {
-	replicas, err := s.Replicas(ctx)
-	ids := make([]string, len(replicas))
-	for i, r := range replicas {
-		ids[i] = r.AppID
-	}
-	return slices.Compact(ids), err
+	found, err := s.finder().List(ctx, s.Namespace)
+	return found.AppIDs(), err
 }
 
-func (s Source) ofInstance(i instances.Instance) Replica {
-	r := Replica{AppID: i.AppID, Name: strconv.Itoa(i.PID), Started: i.Started, AppPort: i.AppPort, HTTPPort: i.HTTPPort, GRPCPort: i.GRPCPort}
+func ofInstance(i instances.Instance) Replica {
+	r := Replica{Started: i.Started, AppPort: i.AppPort, HTTPPort: i.HTTPPort, GRPCPort: i.GRPCPort}
 	if i.MetricsEnabled {
 		r.MetricsPort = i.MetricsPort
 	}
@@ -79,11 +72,6 @@ func (s Source) ofInstance(i instances.Instance) Replica {
 			r.Closed = append(r.Closed, c.Name)
 		}
 	}
-	r.connect = func(context.Context) (sidecarapi.Client, func(), error) {
-		c := sidecarapi.Of(i)
-		c.Token = s.Token
-		return c, func() {}, nil
-	}
 	r.metrics = func(context.Context) ([]string, func(), error) {
 		// A sidecar that listens on one address for other sidecars has its metrics there.
 		host, _, _ := net.SplitHostPort(i.Address)
@@ -94,16 +82,10 @@ func (s Source) ofInstance(i instances.Instance) Replica {
 }
 
 func (s Source) ofPod(pod kubernetes.App) Replica {
-	r := Replica{AppID: pod.ID, Name: pod.Pod, Started: pod.Created, MetricsPort: pod.MetricsPort()}
+	r := Replica{Started: pod.Created, MetricsPort: pod.MetricsPort()}
 	r.AppPort, _ = strconv.Atoi(pod.Port) // 0 without a port
 	if !pod.Running() {
 		r.Down = "Pod not running"
-	}
-	r.connect = func(ctx context.Context) (sidecarapi.Client, func(), error) {
-		address, stop, err := s.Cluster.ForwardSidecar(ctx, pod)
-		c := sidecarapi.At(address)
-		c.Token = s.Token
-		return c, stop, err
 	}
 	r.metrics = func(ctx context.Context) ([]string, func(), error) {
 		address, stop, err := s.Cluster.ForwardMetrics(ctx, pod)

@@ -2,7 +2,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,9 +10,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/instances"
 )
 
 // Source is one namespace of this machine or of a cluster. Goroutines may share it.
@@ -41,30 +40,21 @@ func (s Source) InCluster() bool { return s.Cluster != nil }
 
 // Sidecars returns those of an app, or of all apps if appID is "". It is an error if there are none.
 func (s Source) Sidecars(ctx context.Context, appID string) (actors.Sidecars, error) {
-	scope := actors.Scope{Namespace: s.Namespace, AppID: appID, Token: s.Token}
-	if s.InCluster() {
-		return actors.InCluster(ctx, s.Cluster, scope)
-	}
-	return actors.OnMachine(s.Layout, scope)
+	found, err := s.finder().Find(ctx, s.Namespace, appID)
+	return actors.Sidecars{Set: found}, err
+}
+
+func (s Source) finder() sidecars.Finder {
+	return sidecars.Finder{Cluster: s.Cluster, Layout: s.Layout, Token: s.Token}
 }
 
 // Namespaces returns the source's own namespace and those that have sidecars, sorted. With an error, it
 // returns only its own.
 func (s Source) Namespaces(ctx context.Context) ([]string, error) {
 	names := []string{s.Namespace}
-	var err error
-	if s.InCluster() {
-		var pods []kubernetes.App
-		pods, err = s.Cluster.Apps(ctx, "")
-		for _, pod := range pods {
-			names = append(names, pod.Namespace)
-		}
-	} else {
-		var running []instances.Instance
-		running, err = instances.List(s.Layout.Instances())
-		for _, i := range running {
-			names = append(names, cmp.Or(i.Namespace, "default"))
-		}
+	found, err := s.finder().List(ctx, "")
+	for _, sidecar := range found {
+		names = append(names, sidecar.Namespace)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), err

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -135,17 +136,13 @@ func (jobs) Import(context.Context, schedulerapi.ImportRequest) (schedulerapi.Im
 
 // call calls the sidecar of an app. The error names it.
 func (j jobs) call(ctx context.Context, app string, do func(sidecarapi.Client) error) error {
-	c, stop, err := connect(ctx, j.cluster, j.apps[app], j.token)
-	if err == nil {
-		defer stop()
+	sidecar := sidecars.Finder{Cluster: j.cluster, Token: j.token}.OfPod(j.apps[app])
+	_, err := sidecars.Ask(ctx, sidecar, func(c sidecarapi.Client) (any, error) {
 		c, release := c.KeepAlive(1)
 		defer release()
-		err = do(c)
-	}
-	if err != nil {
-		return fmt.Errorf("app %s (%s): %w", app, j.apps[app].Pod, err)
-	}
-	return nil
+		return nil, do(c)
+	})
+	return err
 }
 
 // record is a job or reminder with an app that can reach it.
@@ -189,7 +186,7 @@ func (j jobs) find(ctx context.Context, prefix string) (*search, error) {
 	}
 	errs := make([]error, len(apps))
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(sidecars.AtOnce)
 	for i, app := range apps {
 		group.Go(func() error {
 			errs[i] = j.call(ctx, app, func(c sidecarapi.Client) error { return list(ctx, c, app, s) })

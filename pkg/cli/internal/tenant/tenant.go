@@ -13,16 +13,13 @@ import (
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
-const (
-	// atOnce is how many sidecars are asked at the same time.
-	atOnce = 16
-	// askTimeout is the time in which a sidecar must say how it is connected.
-	askTimeout = 10 * time.Second
-)
+// askTimeout is the time in which a sidecar must say how it is connected.
+const askTimeout = 10 * time.Second
 
 // Forbidden reports whether the cluster has refused a request because the user lacks a permission.
 func Forbidden(err error) bool {
@@ -81,7 +78,7 @@ func Sidecars(ctx context.Context, cluster *kubernetes.Client, namespace, token 
 	apps = slices.DeleteFunc(apps, func(app kubernetes.App) bool { return app.Ending() || app.Ended() })
 	all := make([]Sidecar, len(apps))
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(sidecars.AtOnce)
 	for i, app := range apps {
 		all[i] = Sidecar{App: app, Placement: Unknown, Scheduler: Unknown}
 		if !app.Running() {
@@ -101,7 +98,7 @@ func Sidecars(ctx context.Context, cluster *kubernetes.Client, namespace, token 
 func (s *Sidecar) ask(ctx context.Context, cluster *kubernetes.Client, token string) error {
 	ctx, cancel := context.WithTimeout(sidecarapi.Untraced(ctx), askTimeout)
 	defer cancel()
-	c, stop, err := connect(ctx, cluster, s.App, token)
+	c, stop, err := sidecars.Finder{Cluster: cluster, Token: token}.OfPod(s.App).Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -130,11 +127,4 @@ func (s *Sidecar) ask(ctx context.Context, cluster *kubernetes.Client, token str
 		s.Scheduler = Disconnected
 	}
 	return nil
-}
-
-func connect(ctx context.Context, cluster *kubernetes.Client, app kubernetes.App, token string) (c sidecarapi.Client, stop func(), err error) {
-	address, stop, err := cluster.ForwardSidecar(ctx, app)
-	c = sidecarapi.At(address)
-	c.Token = token
-	return c, stop, err
 }

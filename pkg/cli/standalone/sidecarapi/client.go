@@ -1,18 +1,13 @@
-// Package sidecarapi calls the HTTP API of the sidecars on this machine.
+// Package sidecarapi calls the HTTP API of a sidecar.
 package sidecarapi
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
-	"io"
-	"maps"
+	"fmt"
 	"net"
 	"net/http"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -31,41 +26,30 @@ type Client struct {
 	host string
 	// kept is nil, or has the connections of KeepAlive.
 	kept *http.Client
+	// exitNote begins the error of an invocation if the app has exited.
+	exitNote string
 }
 
 // Of returns a client of a sidecar in the registry.
 func Of(i instances.Instance) Client {
+	c := At(net.JoinHostPort("127.0.0.1", strconv.Itoa(i.HTTPPort)))
 	if i.SocketDir != "" {
-		return Client{Network: "unix", Address: HTTPSocket(i.SocketDir, i.AppID)}
+		c = Client{Network: "unix", Address: HTTPSocket(i.SocketDir, i.AppID)}
 	}
-	return at(net.JoinHostPort("127.0.0.1", strconv.Itoa(i.HTTPPort)))
+	if code, exited := i.AppExitCode(); exited {
+		c.exitNote = fmt.Sprintf("the app exited with code %d (see \"dapr logs %s\"): ", code, i.AppID)
+	}
+	return c
 }
 
-func at(address string) Client { return Client{Network: "tcp", Address: address, host: address} }
+// At returns a client of the sidecar whose HTTP API is at a host and port.
+func At(address string) Client { return Client{Network: "tcp", Address: address, host: address} }
 
 type untracedKey struct{}
 
 // Untraced returns a context for calls of which a sidecar records no span, because they only look at an app.
 func Untraced(ctx context.Context) context.Context {
 	return context.WithValue(ctx, untracedKey{}, true)
-}
-
-func (c Client) do(ctx context.Context, method, path string, header http.Header, body []byte) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+cmp.Or(c.host, "localhost")+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	if ctx.Value(untracedKey{}) != nil {
-		req.Header.Set("Traceparent", notSampled)
-	}
-	maps.Copy(req.Header, header)
-	if c.Token != "" {
-		req.Header.Set("dapr-api-token", c.Token)
-	}
-	if c.kept != nil {
-		return c.kept.Do(req)
-	}
-	return HTTPClient(c.Network, c.Address).Do(req)
 }
 
 // KeepAlive returns a client for many calls, which keeps up to n idle connections until release is called.
@@ -81,39 +65,24 @@ func (c Client) KeepAlive(n int) (kept Client, release func()) {
 func (c Client) Outbound(ctx context.Context) (ready bool, reason string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	res, err := c.do(ctx, http.MethodGet, "/v1.0/healthz/outbound", nil, nil)
+	return c.health(ctx, "/v1.0/healthz/outbound")
+}
+
+// Health is like Outbound, but the app must be ready, too.
+func (c Client) Health(ctx context.Context) (ready bool, reason string, err error) {
+	return c.health(ctx, "/v1.0/healthz")
+}
+
+func (c Client) health(ctx context.Context, path string) (ready bool, reason string, err error) {
+	res, err := c.send(ctx, request{method: http.MethodGet, path: path})
 	if err != nil {
 		return false, "", err
 	}
 	defer res.Body.Close()
-	if res.StatusCode < 300 {
+	if res.StatusCode < http.StatusMultipleChoices {
 		return true, "", nil
 	}
-	return false, problem(res), nil
-}
-
-// problem returns the message in the body of an error response, or else its status.
-func problem(res *http.Response) string {
-	data, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
-	var body struct{ Message string }
-	if err == nil && json.Unmarshal(data, &body) == nil && body.Message != "" {
-		return body.Message
-	}
-	return "status " + res.Status
-}
-
-// reason returns the body of a failed response for an error, after a colon. Of an error of the
-// sidecar, it returns only the message.
-func reason(res *http.Response) string {
-	body, err := io.ReadAll(io.LimitReader(res.Body, 4<<10))
-	if err != nil || len(body) == 0 {
-		return ""
-	}
-	var failure struct{ ErrorCode, Message string }
-	if json.Unmarshal(body, &failure) == nil && failure.ErrorCode != "" && failure.Message != "" {
-		return ": " + failure.Message
-	}
-	return ": " + strings.TrimSpace(string(body))
+	return false, readRefusal(res).message, nil
 }
 
 // HTTPClient returns a client that always connects to the given address. It uses no proxy

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
@@ -38,14 +37,11 @@ type Call struct {
 var ErrAppNotFound = errors.New("not found")
 
 // Invoke calls an app and returns the body of the response, which the caller closes. A
-// status code of 400 or more is an error.
-func Invoke(ctx context.Context, l layout.Layout, call Call) (io.ReadCloser, error) {
+// status code of 400 or more is an error. The fields of call that find a sidecar are ignored.
+func (c Client) Invoke(ctx context.Context, call Call) (io.ReadCloser, error) {
 	// Method is not escaped, because it may have slashes and a query string.
 	path := "/v1.0/invoke/" + url.PathEscape(call.AppID) + "/method/" + strings.TrimPrefix(call.Method, "/")
-	res, err := call.send(ctx, l, strings.ToUpper(call.Verb), path, "application/json")
-	if errors.Is(err, ErrAppNotFound) {
-		return nil, err
-	}
+	res, err := c.send(ctx, request{method: strings.ToUpper(call.Verb), path: path, header: http.Header{"Content-Type": {"application/json"}}, body: call.Data})
 	if err != nil {
 		return nil, fmt.Errorf("error invoking app %s: %w", call.AppID, err)
 	}
@@ -53,24 +49,7 @@ func Invoke(ctx context.Context, l layout.Layout, call Call) (io.ReadCloser, err
 		return res.Body, nil
 	}
 	defer res.Body.Close()
-	return nil, fmt.Errorf("error invoking app %s: %s%s%s", call.AppID, call.exitNote(l), res.Status, reason(res))
-}
-
-// exitNote returns the beginning of an error message if the app has exited, else "".
-func (call Call) exitNote(l layout.Layout) string {
-	if call.Address != "" {
-		return ""
-	}
-	running, _ := instances.Find(l.Instances(), call.AppID) // the error is of use without the note
-	running, _ = call.Namespace.Choose(running, call.AppID)
-	if len(running) == 0 {
-		return ""
-	}
-	code, exited := running[0].AppExitCode()
-	if !exited {
-		return ""
-	}
-	return fmt.Sprintf("the app exited with code %d (see \"dapr logs %s\"): ", code, call.AppID)
+	return nil, fmt.Errorf("error invoking app %s: %s%s%s", call.AppID, c.exitNote, res.Status, reason(res))
 }
 
 // AppNotFound returns an error that wraps ErrAppNotFound and names the apps that run.
@@ -87,32 +66,4 @@ func AppNotFound(appID string, running []instances.Instance) error {
 		return fmt.Errorf("app ID %s %w; did you mean %s?", appID, ErrAppNotFound, near)
 	}
 	return fmt.Errorf("app ID %s %w; running apps: %s", appID, ErrAppNotFound, strings.Join(ids, ", "))
-}
-
-// send sends the data to the HTTP API of the sidecar.
-func (call Call) send(ctx context.Context, l layout.Layout, verb, path, contentType string) (*http.Response, error) {
-	c, err := call.client(l)
-	if err != nil {
-		return nil, err
-	}
-	c.Token = call.Token
-	return c.do(ctx, verb, path, http.Header{"Content-Type": {contentType}}, call.Data)
-}
-
-func (call Call) client(l layout.Layout) (Client, error) {
-	if call.Address != "" {
-		return at(call.Address), nil
-	}
-	if call.SocketDir != "" {
-		return Of(instances.Instance{AppID: call.AppID, SocketDir: call.SocketDir}), nil
-	}
-	running, err := instances.List(l.Instances())
-	if err != nil {
-		return Client{}, err
-	}
-	found, err := call.Namespace.Choose(running, call.AppID)
-	if err != nil {
-		return Client{}, err
-	}
-	return Of(found[0]), nil
 }

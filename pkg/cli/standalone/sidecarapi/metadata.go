@@ -2,8 +2,6 @@ package sidecarapi
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 )
 
@@ -33,25 +31,6 @@ type Metadata struct {
 
 // Metadata returns what the sidecar has loaded.
 func (c Client) Metadata(ctx context.Context) (m Metadata, err error) {
-	body, err := c.actorRequest(ctx, http.MethodGet, "/v1.0/metadata", nil)
-	if err != nil {
-		return m, err
-	}
-	if err := json.Unmarshal(body, &m); err != nil {
-		return m, fmt.Errorf("read the sidecar's metadata: %w", err)
-	}
-	return m, nil
-}
-
-// Health is like Outbound, but the app must be ready, too.
-func (c Client) Health(ctx context.Context) (ready bool, reason string, err error) {
-	res, err := c.do(ctx, http.MethodGet, "/v1.0/healthz", nil, nil)
-	if err != nil {
-		return false, "", err
-	}
-	defer res.Body.Close()
-	if res.StatusCode < http.StatusMultipleChoices {
-		return true, "", nil
-	}
-	return false, problem(res), nil
+	_, err = c.call(ctx, request{method: http.MethodGet, path: "/v1.0/metadata", group: "metadata"}, &m)
+	return m, err
 }

@@ -2,7 +2,6 @@ package sidecarapi
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -36,13 +35,6 @@ func callPause(ctx context.Context, registry string, pid int, method string, que
 		return nil
 	}
 	c := Client{Network: p.Network, Address: p.Address}
-	res, err := c.do(ctx, method, instances.PausePath+"?"+query.Encode(), http.Header{instances.PauseHeader: {p.Key}}, nil)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	if res.StatusCode >= 300 {
-		return errors.New(problem(res))
-	}
-	return nil
+	_, err = c.call(ctx, request{method: method, path: instances.PausePath + "?" + query.Encode(), header: http.Header{instances.PauseHeader: {p.Key}}, patient: true}, nil)
+	return err
 }

@@ -3,15 +3,12 @@ package sidecarapi
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 )
 
-// Event says where Publish sends the data of a Call.
+// Event says where Publish sends its data.
 type Event struct {
 	// Pubsub is the name of the pub/sub component.
 	Pubsub, Topic string
@@ -19,21 +16,18 @@ type Event struct {
 	Metadata map[string]string
 }
 
-// Publish publishes the data of the call, which is JSON, through the sidecar of the app.
-func Publish(ctx context.Context, l layout.Layout, call Call, e Event) error {
+// Publish publishes data, which is JSON.
+func (c Client) Publish(ctx context.Context, e Event, data []byte) error {
 	query := make(url.Values)
 	for name, value := range e.Metadata {
 		query.Set("metadata."+name, value)
 	}
 	contentType := "application/json"
-	if isCloudEvent(call.Data) {
+	if isCloudEvent(data) {
 		contentType = "application/cloudevents+json"
 	}
 	path := "/v1.0/publish/" + url.PathEscape(e.Pubsub) + "/" + url.PathEscape(e.Topic)
-	res, err := call.send(ctx, l, http.MethodPost, path+"?"+query.Encode(), contentType)
-	if errors.Is(err, ErrAppNotFound) {
-		return err
-	}
+	res, err := c.send(ctx, request{method: http.MethodPost, path: path + "?" + query.Encode(), header: http.Header{"Content-Type": {contentType}}, body: data})
 	if err != nil {
 		return fmt.Errorf("error publishing to %s in %s: %w", e.Topic, e.Pubsub, err)
 	}

@@ -2,12 +2,9 @@ package sidecarapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -45,8 +42,8 @@ type StateWrite struct {
 
 // StateStores returns the names of the app's state stores, sorted.
 func (c Client) StateStores(ctx context.Context) ([]string, error) {
-	var metadata struct{ Components []struct{ Name, Type string } }
-	if err := c.stateJSON(ctx, "/v1.0/metadata", &metadata); err != nil {
+	metadata, err := c.Metadata(ctx)
+	if err != nil {
 		return nil, err
 	}
 	var names []string
@@ -66,14 +63,14 @@ func (c Client) StateKeys(ctx context.Context, store, prefix, token string, limi
 		Token string
 	}
 	query := url.Values{"prefix": {prefix}, "token": {token}, "limit": {strconv.Itoa(limit)}}
-	err = c.stateJSON(ctx, "/v1.0-alpha1/state"+segments(store, "keys")+"?"+query.Encode(), &page)
+	_, err = c.call(ctx, request{method: http.MethodGet, path: "/v1.0-alpha1/state" + segments(store, "keys") + "?" + query.Encode(), group: "state"}, &page)
 	return page.Keys, page.Token, err
 }
 
 // GetState reads a key. Data and ETag are empty if it has no value.
 func (c Client) GetState(ctx context.Context, store, key string) (StateValue, error) {
-	data, header, err := c.stateRequest(ctx, http.MethodGet, keyPath(store, key)+"?metadata."+expiry.AskKey+"=true", nil, nil)
-	return StateValue{Key: key, Data: data, ETag: header.Get("Etag"), Expires: header.Get("metadata.ttlExpireTime")}, err
+	res, err := c.call(ctx, request{method: http.MethodGet, path: keyPath(store, key) + "?metadata." + expiry.AskKey + "=true", group: "state"}, nil)
+	return StateValue{Key: key, Data: res.body, ETag: res.header.Get("Etag"), Expires: res.header.Get("metadata.ttlExpireTime")}, err
 }
 
 // SaveState writes a key. The error can wrap ErrConflict.
@@ -88,8 +85,9 @@ func (c Client) SaveState(ctx context.Context, store string, w StateWrite) error
 	if w.Raw || !utf8.ValidString(w.Key) { // JSON can carry neither
 		query.Set("key", w.Key)
 		query.Set("concurrency", concurrency)
-		_, _, err := c.stateRequest(ctx, http.MethodPut, "/v1.0-alpha1/state"+segments(store, "bytes")+"?"+query.Encode(), ifMatch(w.ETag), w.Data)
-		return err
+		header := ifMatch(w.ETag)
+		header.Set("Content-Type", "application/octet-stream")
+		return c.changeState(ctx, http.MethodPut, "/v1.0-alpha1/state"+segments(store, "bytes")+"?"+query.Encode(), header, w.Data)
 	}
 	item := map[string]any{"key": w.Key, "value": json.RawMessage(w.Data), "options": map[string]string{"concurrency": concurrency}}
 	if w.ETag != "" {
@@ -101,15 +99,12 @@ func (c Client) SaveState(ctx context.Context, store string, w StateWrite) error
 	if err := encoder.Encode([]any{item}); err != nil {
 		return err
 	}
-	header := http.Header{"Content-Type": {"application/json"}}
-	_, _, err := c.stateRequest(ctx, http.MethodPost, "/v1.0/state"+segments(store)+"?"+query.Encode(), header, body.Bytes())
-	return err
+	return c.changeState(ctx, http.MethodPost, "/v1.0/state"+segments(store)+"?"+query.Encode(), nil, body.Bytes())
 }
 
 // DeleteState deletes a key, if it has the etag or etag is "". The error can wrap ErrConflict.
 func (c Client) DeleteState(ctx context.Context, store, key, etag string) error {
-	_, _, err := c.stateRequest(ctx, http.MethodDelete, keyPath(store, key), ifMatch(etag), nil)
-	return err
+	return c.changeState(ctx, http.MethodDelete, keyPath(store, key), ifMatch(etag), nil)
 }
 
 // keyPath also escapes dots, because "." and ".." are keys.
@@ -119,50 +114,15 @@ func keyPath(store, key string) string {
 
 func ifMatch(etag string) http.Header {
 	if etag == "" {
-		return nil
+		return http.Header{}
 	}
 	return http.Header{"If-Match": {etag}}
 }
 
-func (c Client) stateJSON(ctx context.Context, path string, answer any) error {
-	body, _, err := c.stateRequest(ctx, http.MethodGet, path, nil, nil)
-	if err != nil {
-		return err
+func (c Client) changeState(ctx context.Context, method, path string, header http.Header, body []byte) error {
+	_, err := c.call(ctx, request{method: method, path: path, header: header, body: body, group: "state"}, nil)
+	if refusal := (*refusalError)(nil); errors.As(err, &refusal) && refusal.status == http.StatusConflict {
+		return ErrConflict
 	}
-	if err := json.Unmarshal(body, answer); err != nil {
-		return fmt.Errorf("read the sidecar's answer: %w", err)
-	}
-	return nil
-}
-
-func (c Client) stateRequest(ctx context.Context, method, path string, header http.Header, data []byte) ([]byte, http.Header, error) {
-	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
-	defer cancel()
-	res, err := c.do(ctx, method, path, header, data)
-	if errors.Is(err, context.DeadlineExceeded) {
-		return nil, nil, fmt.Errorf("the sidecar has not answered within %s", AnswerTimeout)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	defer res.Body.Close()
-	switch status := res.StatusCode; {
-	case status == http.StatusUnauthorized:
-		return nil, nil, errors.New("the sidecar wants its API token: set DAPR_API_TOKEN")
-	case status == http.StatusNotFound, status == http.StatusNotImplemented, status == http.StatusMethodNotAllowed:
-		route, _, _ := strings.Cut(path, "?")
-		return nil, nil, fmt.Errorf("the sidecar does not have the route %s %s: its API lists deny it, or it is of an older version", method, route)
-	case status == http.StatusConflict:
-		return nil, nil, ErrConflict
-	case status >= http.StatusMultipleChoices:
-		return nil, nil, errors.New(cmp.Or(strings.TrimPrefix(reason(res), ": "), "status "+res.Status))
-	}
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxActorAnswer+1))
-	switch {
-	case err != nil:
-		return nil, nil, fmt.Errorf("read the sidecar's answer: %w", err)
-	case len(body) > maxActorAnswer:
-		return nil, nil, fmt.Errorf("the answer is larger than %d MiB", maxActorAnswer>>20)
-	}
-	return body, res.Header, nil
+	return err
 }

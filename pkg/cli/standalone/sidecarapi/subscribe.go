@@ -5,24 +5,16 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
-
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 )
 
 // notSampled is a trace context for which a sidecar records no span. Watching is not the work of an app.
 const notSampled = "00-00000000000000000000000000000001-0000000000000001-00"
 
-// Subscribe returns the events of a topic as they pass through the sidecar of the app, which
+// Subscribe returns the events of a topic as they pass through the sidecar, whose app
 // still gets every event. Each line is a CloudEvent as JSON, or the number of events that came
 // too fast. The caller closes the lines. They end with ctx or with the sidecar.
-func Subscribe(ctx context.Context, l layout.Layout, call Call, pubsub, topic string) (lines io.ReadCloser, err error) {
-	c, err := call.client(l)
-	if err != nil {
-		return nil, err
-	}
-	c.Token = call.Token
-	res, err := c.do(ctx, http.MethodGet, "/v1.0-alpha1/watch/"+url.PathEscape(pubsub)+"/"+url.PathEscape(topic), http.Header{"Traceparent": {notSampled}}, nil)
+func (c Client) Subscribe(ctx context.Context, pubsub, topic string) (lines io.ReadCloser, err error) {
+	res, err := c.send(Untraced(ctx), request{method: http.MethodGet, path: "/v1.0-alpha1/watch" + segments(pubsub, topic)})
 	if err != nil {
 		return nil, fmt.Errorf("error subscribing to %s in %s: %w", topic, pubsub, err)
 	}

@@ -3,12 +3,9 @@ package sidecarapi
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
@@ -44,9 +41,8 @@ func (c Client) PurgeTopic(ctx context.Context, pubsub string, req topicapi.Purg
 }
 
 func (c Client) readTopics(ctx context.Context, path string, query url.Values, answer any) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, AnswerTimeout, fmt.Errorf("the sidecar has not answered within %s", AnswerTimeout))
-	defer cancel()
-	return c.topicRequest(ctx, http.MethodGet, path+"?"+query.Encode(), nil, answer)
+	_, err := c.call(ctx, request{method: http.MethodGet, path: topicapi.Path + path + "?" + query.Encode(), group: "subscribe"}, answer)
+	return err
 }
 
 func (c Client) changeTopics(ctx context.Context, path string, req, answer any) error {
@@ -54,21 +50,6 @@ func (c Client) changeTopics(ctx context.Context, path string, req, answer any) 
 	if err != nil {
 		return err
 	}
-	return c.topicRequest(ctx, http.MethodPost, path, body, answer)
-}
-
-func (c Client) topicRequest(ctx context.Context, method, path string, data []byte, answer any) error {
-	body, err := c.actorRequest(ctx, method, topicapi.Path+path, data)
-	refusal := (*actorError)(nil)
-	switch {
-	case errors.As(err, &refusal) && !strings.HasPrefix(refusal.ErrorCode, "ERR_PUBSUB_") &&
-		(refusal.status == http.StatusNotFound || refusal.status == http.StatusNotImplemented):
-		return errors.New("the sidecar does not have this route: it is of an older version, or its API lists deny version v1alpha1 of the group subscribe")
-	case err != nil:
-		return err
-	}
-	if err := json.Unmarshal(body, answer); err != nil {
-		return fmt.Errorf("read the sidecar's answer: %w", err)
-	}
-	return nil
+	_, err = c.call(ctx, request{method: http.MethodPost, path: topicapi.Path + path, body: body, group: "subscribe", patient: true}, answer)
+	return err
 }

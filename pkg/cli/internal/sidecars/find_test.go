@@ -1,4 +1,4 @@
-package actors
+package sidecars
 
 import (
 	"testing"
@@ -20,10 +20,10 @@ func TestPodsThatAreEndingComeLast(t *testing.T) {
 		}
 	}
 	cluster := &kubernetes.Client{Clientset: fake.NewClientset(pod("a", new(metav1.Now())), pod("b", nil), pod("c", nil))}
-	sidecars, err := InCluster(t.Context(), cluster, Scope{Namespace: "default"})
+	found, err := Finder{Cluster: cluster}.Find(t.Context(), "default", "")
 	require.NoError(t, err)
 	var names []string
-	for _, one := range sidecars.Singles() {
+	for _, one := range found {
 		names = append(names, one.Name)
 	}
 	require.Equal(t, []string{"b", "c", "a"}, names)

@@ -1,0 +1,169 @@
+package sidecarapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+const (
+	// maxAnswer is the limit for an answer that is read whole, in bytes.
+	maxAnswer = 256 << 20
+	// maxRefusal is how much of an error response is read, in bytes.
+	maxRefusal = 64 << 10
+)
+
+// request is a request to the HTTP API of a sidecar.
+type request struct {
+	method, path string
+	header       http.Header
+	// body is JSON, unless header has a content type.
+	body []byte
+	// group is the route's group in the API lists. If it is "", the status 404 does not mean a missing route.
+	group string
+	// patient lifts AnswerTimeout, for a request that waits for the app.
+	patient bool
+}
+
+// response is a successful answer.
+type response struct {
+	header http.Header
+	body   []byte
+}
+
+// refusalError is an answer with a status of 300 or more.
+type refusalError struct {
+	status        int
+	code, message string
+}
+
+func (e *refusalError) Error() string { return e.message }
+
+// ErrorCode returns the code with which the sidecar has refused a call. It returns "" for other errors, such as a
+// broken connection.
+func ErrorCode(err error) string {
+	if refusal := (*refusalError)(nil); errors.As(err, &refusal) {
+		return refusal.code
+	}
+	return ""
+}
+
+// send sends a request, and returns the response whatever its status. The caller closes the body.
+func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, r.method, "http://"+cmp.Or(c.host, "localhost")+r.path, bytes.NewReader(r.body))
+	if err != nil {
+		return nil, err
+	}
+	if ctx.Value(untracedKey{}) != nil {
+		req.Header.Set("Traceparent", notSampled)
+	}
+	if len(r.body) > 0 {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	maps.Copy(req.Header, r.header)
+	if c.Token != "" {
+		req.Header.Set("dapr-api-token", c.Token)
+	}
+	if c.kept != nil {
+		return c.kept.Do(req)
+	}
+	return HTTPClient(c.Network, c.Address).Do(req)
+}
+
+// call sends a request and reads the response. It decodes the body into answer, unless that is nil.
+func (c Client) call(ctx context.Context, r request, answer any) (response, error) {
+	if !r.patient {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, AnswerTimeout, errNoAnswer)
+		defer cancel()
+	}
+	res, err := c.send(ctx, r)
+	if errors.Is(err, errNoAnswer) {
+		return response{}, errNoAnswer
+	}
+	if err != nil {
+		return response{}, err
+	}
+	defer res.Body.Close()
+	if res.StatusCode >= http.StatusMultipleChoices {
+		return response{}, r.explain(readRefusal(res))
+	}
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
+	if len(body) > maxAnswer {
+		return response{}, fmt.Errorf("the answer is larger than %d MiB; ask for less", maxAnswer>>20)
+	}
+	if err == nil && answer != nil && res.StatusCode != http.StatusNoContent {
+		err = json.Unmarshal(body, answer)
+	}
+	if err != nil {
+		return response{}, fmt.Errorf("read the sidecar's answer: %w", err)
+	}
+	return response{res.Header, body}, nil
+}
+
+var errNoAnswer = fmt.Errorf("the sidecar has not answered within %s", AnswerTimeout)
+
+// explain replaces a refusal whose fix is known.
+func (r request) explain(refusal *refusalError) error {
+	noRoute := refusal.status == http.StatusNotFound || refusal.status == http.StatusNotImplemented || refusal.status == http.StatusMethodNotAllowed
+	// These blocks answer with the same statuses about an instance, a topic or a broker.
+	fromBlock := refusal.code == workflowapi.CodeNotFound || strings.HasPrefix(refusal.code, "ERR_PUBSUB_")
+	switch {
+	case refusal.status == http.StatusUnauthorized:
+		return errors.New("the sidecar wants its API token: set DAPR_API_TOKEN")
+	case r.group == "" || !noRoute || fromBlock:
+		return refusal
+	}
+	return fmt.Errorf("the sidecar does not have this route: it is of an older version, or its API lists deny it (group %s)", r.group)
+}
+
+// readRefusal reads an error response. The message is the sidecar's, or else the status and the start of the body.
+func readRefusal(res *http.Response) *refusalError {
+	code, message := readFailure(res)
+	if code == "" {
+		message = "status " + res.Status + after(message)
+	}
+	return &refusalError{status: res.StatusCode, code: code, message: message}
+}
+
+// readFailure returns the code and the message of an error of the sidecar. Of another body, such as an app's, it
+// returns no code and the first 4 KiB.
+func readFailure(res *http.Response) (code, message string) {
+	body, _ := io.ReadAll(io.LimitReader(res.Body, maxRefusal)) // a part says more than the error of reading
+	var failure struct{ ErrorCode, Message string }
+	if json.Unmarshal(body, &failure) == nil && failure.ErrorCode != "" && failure.Message != "" {
+		return failure.ErrorCode, failure.Message
+	}
+	return "", strings.TrimSpace(string(body[:min(len(body), 4<<10)]))
+}
+
+// reason returns what a failed response says, after a colon.
+func reason(res *http.Response) string {
+	_, message := readFailure(res)
+	return after(message)
+}
+
+func after(text string) string {
+	if text == "" {
+		return ""
+	}
+	return ": " + text
+}
+
+func segments(parts ...string) string {
+	var path strings.Builder
+	for _, part := range parts {
+		path.WriteString("/" + url.PathEscape(part))
+	}
+	return path.String()
+}
