@@ -13,6 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -185,7 +186,7 @@ func checkControlPlane(ctx context.Context, s *snapshot) ([]Finding, error) {
 		found = append(found, warn("control planes run in the namespaces %s", few(namespaces)).
 			effect("they add sidecars to the same pods; only the first is checked here").fix("dapr uninstall -k -n NAMESPACE, for those that are not wanted"))
 	}
-	workloads, err := s.Client.Workloads(ctx, s.namespace, partOf)
+	workloads, err := s.Client.Workloads(ctx, s.namespace, chartlabel.ControlPlane)
 	if err != nil {
 		return found, err
 	}
@@ -222,9 +223,6 @@ func checkControlPlane(ctx context.Context, s *snapshot) ([]Finding, error) {
 func (s *snapshot) reinstall() string {
 	return fmt.Sprintf("dapr upgrade -k -n %s", s.namespace)
 }
-
-// partOf is the label selector of the control plane's Deployments and StatefulSets.
-const partOf = "app.kubernetes.io/part-of=dapr"
 
 func notReady(w kubernetes.Workload, troubles []kubernetes.Problem, namespace string) Finding {
 	var reasons []string

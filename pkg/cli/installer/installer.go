@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
@@ -28,7 +29,7 @@ const (
 	// release is the name of the Helm release.
 	release = "dapr"
 	// selector finds the Deployments and StatefulSets of the release.
-	selector = "app.kubernetes.io/part-of=dapr,app.kubernetes.io/instance=" + release
+	selector = chartlabel.ControlPlane + ",app.kubernetes.io/instance=" + release
 	// undoTimeout bounds the undoing of a failed operation, whose own time may be over.
 	undoTimeout = 2 * time.Minute
 )

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -79,7 +80,7 @@ func (c *Client) ControlPlane(ctx context.Context) ([]Service, error) {
 func (c *Client) withoutPods(ctx context.Context, running []Service) []Service {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	deployments, err := c.Clientset.AppsV1().Deployments("").List(ctx, metav1.ListOptions{LabelSelector: partOfDapr})
+	deployments, err := c.Clientset.AppsV1().Deployments("").List(ctx, metav1.ListOptions{LabelSelector: chartlabel.ControlPlane})
 	if err != nil {
 		return nil
 	}
@@ -135,9 +136,6 @@ func (c *Client) hasWebhook(ctx context.Context) bool {
 	_, err := c.Clientset.AdmissionregistrationV1().MutatingWebhookConfigurations().Get(ctx, "dapr-sidecar-injector", metav1.GetOptions{})
 	return err == nil
 }
-
-// partOfDapr selects the control plane's Deployments and StatefulSets.
-const partOfDapr = "app.kubernetes.io/part-of=dapr"
 
 func (s *Service) add(pod *corev1.Pod) {
 	s.Replicas++
