@@ -224,6 +224,8 @@ func (w workflowCourse) outcomeOf(s *workflows.Step, a *workflows.Attempt) (tone
 	switch timer := s.Kind == workflows.TimerStep; {
 	case a.Failed:
 		return "bad", "Failed"
+	case a.Cancelled:
+		return "idle", "Cancelled"
 	case a.End.IsZero() && w.Ended():
 		return "idle", "Not awaited"
 	case a.End.IsZero() && timer:

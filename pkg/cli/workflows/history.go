@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -66,7 +67,7 @@ func (e Event) MarshalJSON() ([]byte, error) {
 // History returns all events of an instance, the oldest first.
 func (a *App) History(ctx context.Context, id string) ([]Event, error) {
 	events := []Event{}
-	t := timeline{status: "PENDING", tasks: map[int32]Event{}}
+	t := timeline{tasks: map[int32]Event{}}
 	err := a.eachEvent(ctx, id, func(stored *protos.HistoryEvent) {
 		e := t.next(stored)
 		e.Namespace, e.AppID = a.Namespace, a.ID
@@ -100,10 +101,10 @@ func (a *App) eachEvent(ctx context.Context, id string, use func(*protos.History
 
 // timeline has what an event needs to know of those before it.
 type timeline struct {
-	play   int
-	status string
-	last   time.Time
-	tasks  map[int32]Event
+	play     int
+	progress workflowhistory.Progress
+	last     time.Time
+	tasks    map[int32]Event
 }
 
 func (t *timeline) next(stored *protos.HistoryEvent) Event {
@@ -123,11 +124,19 @@ func (t *timeline) next(stored *protos.HistoryEvent) Event {
 	} else {
 		t.follow(&e, stored)
 	}
-	e.Play, e.Status, e.Elapsed = t.play, t.status, rounded(e.Timestamp.Sub(since))
+	t.progress.Add(stored)
+	e.Play, e.Status, e.Elapsed = t.play, t.status(), rounded(e.Timestamp.Sub(since))
 	if e.Type != TurnBegins { // a turn is younger than the events that it handles, but comes before them
 		t.last = e.Timestamp
 	}
 	return e
+}
+
+func (t *timeline) status() string {
+	if t.progress.Terminated != nil && t.progress.Ended == nil { // the same commit has the end
+		return "TERMINATED"
+	}
+	return strings.TrimPrefix(t.progress.Status(nil).String(), "ORCHESTRATION_STATUS_")
 }
 
 func typeOf(stored *protos.HistoryEvent) string {
@@ -197,32 +206,24 @@ func (t *timeline) follow(e *Event, stored *protos.HistoryEvent) {
 	switch event := stored.GetEventType().(type) {
 	case *protos.HistoryEvent_WorkflowStarted:
 		t.play++
-		if t.status == "STALLED" {
-			t.status = "RUNNING"
-		}
 		e.detail("version", event.WorkflowStarted.GetVersion().GetName())
 		e.detail("patches", strings.Join(event.WorkflowStarted.GetVersion().GetPatches(), ","))
 	case *protos.HistoryEvent_ExecutionStarted:
 		started := event.ExecutionStarted
-		t.status, e.Name, e.ExecutionID = "RUNNING", started.GetName(), started.GetWorkflowInstance().GetExecutionId().GetValue()
+		e.Name, e.ExecutionID = started.GetName(), started.GetWorkflowInstance().GetExecutionId().GetValue()
 		e.detail("parent", started.GetParentInstance().GetWorkflowInstance().GetInstanceId())
 		e.data("input", started.GetInput())
 		e.attr("traceparent", started.GetParentTraceContext().GetTraceParent())
 	case *protos.HistoryEvent_ExecutionCompleted:
-		t.status = strings.TrimPrefix(event.ExecutionCompleted.GetWorkflowStatus().String(), "ORCHESTRATION_STATUS_")
 		e.data("output", event.ExecutionCompleted.GetResult())
 		e.failure(event.ExecutionCompleted.GetFailureDetails())
 	case *protos.HistoryEvent_ExecutionTerminated:
-		t.status = "TERMINATED"
 		e.data("output", event.ExecutionTerminated.GetInput())
 	case *protos.HistoryEvent_ExecutionSuspended:
-		t.status = "SUSPENDED"
 		e.detail("reason", event.ExecutionSuspended.GetInput().GetValue())
 	case *protos.HistoryEvent_ExecutionResumed:
-		t.status = "RUNNING"
 		e.detail("reason", event.ExecutionResumed.GetInput().GetValue())
 	case *protos.HistoryEvent_ExecutionStalled:
-		t.status = "STALLED"
 		e.detail("reason", event.ExecutionStalled.GetReason().String())
 		e.detail("description", event.ExecutionStalled.GetDescription())
 	case *protos.HistoryEvent_EventRaised:

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 )
 
 // The kinds of steps. The last two take no time.
@@ -49,6 +51,8 @@ type Attempt struct {
 	Instance string
 	Output   string
 	Failed   bool
+	// Cancelled says that a timer has ended without firing, as the time-out of a wait does when its event arrives.
+	Cancelled bool
 	// Error and StackTrace may be empty, also after a failure.
 	Error, StackTrace string
 }
@@ -68,11 +72,17 @@ type task struct{ kind, name, app, input string }
 
 type courseBuilder struct {
 	Course
+	steps  workflowhistory.Steps
 	open   map[int32]*Step
 	failed map[task][]*Step
 }
 
 func (b *courseBuilder) add(e *protos.HistoryEvent) {
+	if timer, cancelled := b.steps.Add(e); cancelled {
+		if s := b.end(e, timer.ID, ""); s != nil {
+			s.Last().Cancelled = true
+		}
+	}
 	switch event := e.GetEventType().(type) {
 	case *protos.HistoryEvent_ExecutionStarted:
 		if fields := strings.Split(event.ExecutionStarted.GetParentTraceContext().GetTraceParent(), "-"); len(fields) == 4 && fields[3] != "00" {

@@ -65,18 +65,18 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 		execution = executionOf(in.start)
 	}
 	r.execution = execution
-	awaited := execution == executionOf(in.book.started) && in.book.awaits(kind, id)
-	if awaited && in.book.ended == nil {
+	awaited := execution == executionOf(in.index.Started) && in.index.steps.Awaits(kind, id)
+	if awaited && in.index.Ended == nil {
 		if err := in.trustResult(r, result); err != nil {
 			return err
 		}
 	}
-	if _, known := in.book.steps[id]; r.tries == 0 && (!known || execution != executionOf(in.book.started)) {
+	if _, known := in.index.steps.Get(id); r.tries == 0 && (!known || execution != executionOf(in.index.Started)) {
 		if err := in.checkCurrent(); err != nil {
 			return err
 		}
 	}
-	if !awaited || in.book.ended != nil {
+	if !awaited || in.index.Ended != nil {
 		delete(in.activities, effectKey{execution, id, performing})
 		return nil
 	}
@@ -97,9 +97,9 @@ func (in *instance) checkCurrent() error {
 
 // noteSaved gives a request whose event is committed the new status, and forgets its activity.
 func (in *instance) noteSaved(r *request) {
-	r.status = in.book.status(in.rec.Inbox)
+	r.status = in.index.Status(in.rec.Inbox)
 	if s, ok := signalOf(r.event); ok { // the history lacks it if its turn has continued as new
-		in.book.outside[s] = true
+		in.index.signals[s] = true
 	}
 	if kind, id, _ := dedup.Of(r.event); kind == dedup.KindTask {
 		delete(in.activities, effectKey{r.execution, id, performing})
@@ -119,12 +119,12 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 		return err
 	}
 	switch {
-	case in.book.ended != nil || in.book.outside[s] || slices.ContainsFunc(in.rec.Inbox, repeats):
+	case in.index.Ended != nil || in.index.signals[s] || slices.ContainsFunc(in.rec.Inbox, repeats):
 		return nil
 	case slices.ContainsFunc(in.unsaved, func(other *request) bool { return repeats(other.event) }):
 		return errParked
-	case in.book.stalled == nil || in.suspended || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
-	case e.GetExecutionTerminated() != nil && in.book.stalled.GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED: // Dapr refuses only where a deployment would help
+	case in.index.Stall == nil || in.suspended || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
+	case e.GetExecutionTerminated() != nil && in.index.Stall.GetExecutionStalled().GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED: // Dapr refuses only where a deployment would help
 	case in.retryStalled:
 		return errParked
 	default:
@@ -137,7 +137,7 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 }
 
 func (in *instance) errStalled() error {
-	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or end it with `dapr workflow terminate %s`: %s", in.id, in.book.stalled.GetDescription())
+	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or end it with `dapr workflow terminate %s`: %s", in.id, in.index.Stall.GetExecutionStalled().GetDescription())
 }
 
 // create returns when an instance is committed. The answer has its status. unique keeps an instance that has ended.
@@ -175,12 +175,12 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 	case sameCreation(in.start, start) && !in.rec.Exists():
 		return errParked
 	case sameCreation(in.start, start):
-		r.status = in.book.status(in.rec.Inbox)
-		if in.book.ended != nil && start.GetExecutionStarted().GetParentInstance() != nil { // the parent has missed the result
+		r.status = in.index.Status(in.rec.Inbox)
+		if in.index.Ended != nil && start.GetExecutionStarted().GetParentInstance() != nil { // the parent has missed the result
 			in.report()
 		}
 		return nil
-	case in.book.ended == nil:
+	case in.index.Ended == nil:
 		return refuse(codes.AlreadyExists, "an active workflow with ID '%s' already exists", in.id)
 	case unique:
 		return refuse(codes.AlreadyExists, "a workflow with ID '%s' already exists: it has ended, but the request asks for a unique ID; use another one, or purge it", in.id)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -79,7 +80,7 @@ func (in *instance) load() error {
 	if rec == nil {
 		return err
 	}
-	in.rec, in.book, in.reviewed, in.unsure = rec, newLedger(rec.History), false, in.armed != ""
+	in.rec, in.index, in.reviewed, in.unsure = rec, newHistoryIndex(rec.History), false, in.armed != ""
 	in.unverified = in.e.Verify(rec, err)
 	in.survey()
 	d := in.doubt
@@ -95,19 +96,19 @@ func (in *instance) load() error {
 	}
 	switch {
 	case !rec.Exists():
-	case in.book.ended == nil && errors.Is(in.unverified, signing.ErrTampered):
+	case in.index.Ended == nil && errors.Is(in.unverified, signing.ErrTampered):
 		failure := signing.Failure(in.unverified)
 		in.unverified = nil
 		return in.fail(failure)
 	case in.unverified != nil:
-	case in.book.ended == nil && (err != nil || in.start == nil):
+	case in.index.Ended == nil && (err != nil || in.start == nil):
 		if err == nil {
 			err = fmt.Errorf("the record of workflow instance %s is damaged: it has no event ExecutionStarted; purge the instance", in.id)
 		}
 		return in.fail(lost(err))
-	case in.book.ended == nil && rec.Summary().FromDapr:
+	case in.index.Ended == nil && rec.Summary().FromDapr:
 		return in.recover(true)
-	case d != nil && (d.ended == nil || !proto.Equal(d.ended, in.book.ended)):
+	case d != nil && (d.ended == nil || !proto.Equal(d.ended, in.index.Ended)):
 		return in.resend()
 	}
 	return nil //nolint:nilerr // an instance that has ended, or is refused, stays as it is
@@ -115,7 +116,7 @@ func (in *instance) load() error {
 
 // survey looks through the events that wait for a turn.
 func (in *instance) survey() {
-	in.start, in.terminating, in.steered, in.suspended = in.book.started, false, false, in.book.suspended
+	in.start, in.terminating, in.steered, in.suspended = in.index.Started, false, false, in.index.Suspension != nil
 	for _, e := range in.waiting() {
 		in.noteWaiting(e)
 	}
@@ -131,7 +132,7 @@ func (in *instance) noteWaiting(e *event) {
 		in.start = e
 	}
 	in.terminating = in.terminating || e.GetExecutionTerminated() != nil
-	if steers(e) {
+	if isSuspendOrResume(e) {
 		in.steered, in.suspended = true, e.GetExecutionSuspended() != nil
 	}
 }
@@ -179,7 +180,7 @@ func (in *instance) commit(c change) error {
 	if err := in.sign(&c.Change, acknowledged); err != nil {
 		return err
 	}
-	if !in.rec.Exists() || c.Reset && in.book.ended != nil {
+	if !in.rec.Exists() || c.Reset && in.index.Ended != nil {
 		defer in.checkFirstCommit(time.Now())
 	}
 	started := in.start
@@ -191,7 +192,7 @@ func (in *instance) commit(c change) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(in.ctx), commitTimeout)
 	defer cancel()
-	old, oldHistory := in.book, in.rec.History
+	old, oldHistory := in.index, in.rec.History
 	if err := in.e.o.Records.Commit(ctx, in.rec, c.Change); err != nil {
 		if c.Reset && !permanent.FromStore(err) {
 			in.doubt = &doubt{execution: executionOf(started), taken: acknowledged}
@@ -203,11 +204,11 @@ func (in *instance) commit(c change) error {
 	in.pauses.Reset()
 	in.firings = 0
 	if c.Reset {
-		in.dropTimers(old.started, oldHistory, old.open())
-		in.book, in.due = newLedger(nil), false
+		in.dropTimers(old.Started, oldHistory, old.steps.Open())
+		in.index, in.due = newHistoryIndex(nil), false
 	}
-	from := in.book.length
-	cancelled := in.book.add(c.History)
+	from := len(in.rec.History) - len(c.History)
+	cancelled := in.index.extend(c.History)
 	in.unsaved = rest
 	for _, r := range acknowledged {
 		in.noteSaved(r)
@@ -222,7 +223,11 @@ func (in *instance) commit(c change) error {
 
 // needsTurnAfter reports whether a change leaves events for a turn. inbox has those that it keeps.
 func (in *instance) needsTurnAfter(c *record.Change, inbox []*event) bool {
-	return len(inbox)+len(c.Inbox) > 0 && !suspendedAfter(in.book.suspended && !c.Reset, c.History, inbox, c.Inbox)
+	var before workflowhistory.Progress
+	if !c.Reset {
+		before = in.index.Progress
+	}
+	return len(inbox)+len(c.Inbox) > 0 && before.After(c.History, inbox, c.Inbox).Suspension == nil
 }
 
 // checkFirstCommit follows the commit that begins an instance, whatever its outcome. If that was slow, another owner
@@ -242,16 +247,6 @@ func survives(e *event, ends bool) bool {
 
 func surviving(events []*event, ends bool) []*event {
 	return slices.DeleteFunc(slices.Clone(events), func(e *event) bool { return !survives(e, ends) })
-}
-
-// firstStart returns the ExecutionStarted of a record, or nil.
-func firstStart(history, inbox []*event) *event {
-	for _, events := range [][]*event{history, inbox} {
-		if i := slices.IndexFunc(events, func(e *event) bool { return e.GetExecutionStarted() != nil }); i >= 0 {
-			return events[i]
-		}
-	}
-	return nil
 }
 
 // prepare creates the reminders for the new events of an execution, and for an inbox that needs a turn. If the commit
@@ -286,20 +281,16 @@ func (in *instance) prepare(started *event, events []*event, hasInbox bool) erro
 	return in.schedule(started, reminders)
 }
 
-// afterCommit sends what the events from an index on ask for. cancelled are the ids of timers.
-func (in *instance) afterCommit(from int, cancelled []int32) {
+// afterCommit sends what the events from an index on ask for. timers are the indexes of the cancelled ones.
+func (in *instance) afterCommit(from int, timers []int) {
 	history, o := in.rec.History, in.e.o.Observer
 	if in.ctx.Err() != nil {
 		in.handOver()
 		return
 	}
-	var timers []int
-	for _, id := range cancelled {
-		timers = append(timers, in.book.steps[id].at)
-	}
 	for i := from; i < len(history); i++ {
 		e := history[i]
-		if _, ok := kindOf(e); ok && !in.book.steps[e.GetEventId()].done {
+		if kind, ok := workflowhistory.KindOf(e); ok && in.index.steps.Awaits(kind, e.GetEventId()) {
 			in.send(i, false)
 		} else if kind, id, ok := dedup.Of(e); ok && kind == dedup.KindChild {
 			in.stopEffect(effectKey{executionOf(in.start), id, creating})
@@ -309,7 +300,7 @@ func (in *instance) afterCommit(from int, cancelled []int32) {
 		}
 		if end := e.GetExecutionCompleted(); end != nil {
 			o.Ended(in.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
-			timers = append(timers, in.book.open()...)
+			timers = append(timers, in.index.steps.Open()...)
 			in.reviewed = true
 			in.sendEnd()
 		}
@@ -338,8 +329,8 @@ func (in *instance) fail(failure *protos.TaskFailureDetails) error {
 	in.dropTurn()
 	now := in.e.o.Clock.Now()
 	var events []*event
-	if in.book.started == nil && in.start != nil {
+	if in.index.Started == nil && in.start != nil {
 		events = append(events, turnStarted(now), in.start)
 	}
-	return in.commit(change{Change: record.Change{History: append(events, ending(in.book.nextID, failed, nil, failure, now))}})
+	return in.commit(change{Change: record.Change{History: append(events, ending(in.index.steps.NextID(), failed, nil, failure, now))}})
 }

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/answers"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 )
 
 // The types of the failures that the engine itself gives to an instance or to a child.
@@ -38,7 +38,7 @@ const (
 // question is a turn that a worker has answered.
 type question struct {
 	appID, namespace, id string
-	past                 *ledger
+	past                 *historyIndex
 	// events are the new ones. The first is WorkflowStarted.
 	events []*event
 	// started is the ExecutionStarted of past or of events.
@@ -103,7 +103,7 @@ func decide(q question, answer *protos.WorkflowResponse) verdict {
 
 // failure ends the instance after the events of a turn, because its answer is of no use.
 func (q question) failure(events []*event, why error) verdict {
-	return verdict{events: append(slices.Clip(events), ending(q.past.nextID, failed, nil, badAction(why), q.now))}
+	return verdict{events: append(slices.Clip(events), ending(q.past.steps.NextID(), failed, nil, badAction(why), q.now))}
 }
 
 func badAction(why error) *protos.TaskFailureDetails {
@@ -131,16 +131,16 @@ func (q question) apply(events []*event, actions []*protos.WorkflowAction, end *
 		if err != nil {
 			return nil, err
 		}
-		kind, _ := kindOf(e)
-		s, known := q.past.steps[a.GetId()]
-		if s.endless && !steps.Endless(e) {
+		kind, _ := workflowhistory.KindOf(e)
+		s, known := q.past.steps.Get(a.GetId())
+		if s.Endless && !workflowhistory.Endless(e) {
 			known = false
 		}
 		switch {
-		case known && s.kind != kind, i > 0 && actions[i-1].GetId() == a.GetId():
+		case known && s.Kind != kind, i > 0 && actions[i-1].GetId() == a.GetId():
 			return nil, fmt.Errorf("the worker has used the number %d for two different steps, so the workflow's code does not fit its history: "+
 				"keep the code deterministic, and change it only with a patch or a new version", a.GetId())
-		case !known || s.at < 0:
+		case !known || s.At < 0:
 			events = append(events, e)
 		}
 	}

@@ -53,7 +53,7 @@ func (t *turn) newDetached(v verdict) (all []*protos.WorkflowAction) {
 		if a.GetCreateDetachedWorkflow() == nil {
 			continue
 		}
-		if s, known := t.past.steps[a.GetId()]; recorded[a.GetId()] || v.restart != nil && (!known || s.endless) {
+		if s, known := t.past.steps.Get(a.GetId()); recorded[a.GetId()] || v.restart != nil && (!known || s.Endless) {
 			all = append(all, a)
 		}
 	}

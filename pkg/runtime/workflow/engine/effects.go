@@ -109,8 +109,8 @@ func (in *instance) stopEffect(key effectKey) *effect {
 
 // resend sends all that the history shows as unfinished, except timers.
 func (in *instance) resend() error {
-	open := in.book.open()
-	if in.book.terminated == nil && !in.condemned() {
+	open := in.index.steps.Open()
+	if in.index.Terminated == nil && !in.condemned() {
 		arrived := make(map[int32]bool)
 		for _, e := range in.waiting() {
 			if _, id, ok := dedup.Of(e); ok {
@@ -123,7 +123,7 @@ func (in *instance) resend() error {
 			}
 		}
 	}
-	if in.book.ended != nil {
+	if in.index.Ended != nil {
 		in.sendEnd()
 	}
 	in.reviewed = true
@@ -234,7 +234,7 @@ func childOf(parent string, step *event) address {
 // sendEnd tells the parent and the children of an instance that it has ended.
 func (in *instance) sendEnd() {
 	in.report()
-	how := in.book.terminated
+	how := in.index.Terminated
 	if how == nil {
 		return
 	}
@@ -243,7 +243,7 @@ func (in *instance) sendEnd() {
 	if !how.GetRecurse() {
 		return
 	}
-	for _, i := range in.book.open() {
+	for _, i := range in.index.steps.Open() {
 		step := in.rec.History[i]
 		if step.GetChildWorkflowInstanceCreated() == nil {
 			continue
@@ -268,7 +268,7 @@ func (in *instance) report() {
 	if parent == nil {
 		return
 	}
-	e, result, to := in.e, resultForParent(in.e.o.AppID, in.id, parent, in.book.ended), parent.GetWorkflowInstance()
+	e, result, to := in.e, resultForParent(in.e.o.AppID, in.id, parent, in.index.Ended), parent.GetWorkflowInstance()
 	input := signing.FirstInput(in.start.GetExecutionStarted())
 	in.launch(reportKey(in.start), nil, func(ctx context.Context) error {
 		if err := e.o.Signer.AttestChild(to.GetInstanceId(), input, result); err != nil {

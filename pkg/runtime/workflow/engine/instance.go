@@ -88,9 +88,9 @@ type instance struct {
 	// left is closed when the goroutine of a released instance is done.
 	left chan struct{}
 
-	// rec and book are nil until the record is loaded, and after a write whose outcome is unknown.
-	rec  *record.Instance
-	book *ledger
+	// rec and index are nil until the record is loaded, and after a write whose outcome is unknown.
+	rec   *record.Instance
+	index *historyIndex
 	// unverified is why the record has failed its verification, or nil.
 	unverified error
 	// start is the ExecutionStarted, which may wait for the first turn, or for its commit.
@@ -350,9 +350,9 @@ func (in *instance) setBack(err error) {
 		if in.doubt == nil {
 			in.doubt = &doubt{}
 		}
-		in.doubt.ended = in.book.ended
+		in.doubt.ended = in.index.Ended
 	}
-	in.rec, in.book, in.start, in.unsaved = nil, nil, nil, nil
+	in.rec, in.index, in.start, in.unsaved = nil, nil, nil, nil
 	if in.ctx.Err() != nil {
 		return
 	}

@@ -27,7 +27,7 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 				what += " again after: " + t.Error
 			}
 			s.Add(testhooks.Workflow, what)
-		} else if in.rec != nil && in.book.stalled != nil && in.book.ended == nil {
+		} else if in.rec != nil && in.index.Stall != nil && in.index.Ended == nil {
 			stalled(id)
 		}
 		if in.attended || in.start == nil {

@@ -67,7 +67,7 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 		if err := in.mayPurge(expected, o.Force); err != nil {
 			return err
 		}
-		unreported := in.book.ended == nil || in.effects[reportKey(in.start)] != nil
+		unreported := in.index.Ended == nil || in.effects[reportKey(in.start)] != nil
 		if unreported && expected.parent == "" && in.distrust() == nil { // a parent that purges its child goes too
 			if err := e.announcePurge(in.ctx, id, in.start); err != nil {
 				return err
@@ -97,9 +97,9 @@ func (in *instance) mayPurge(expected expectation, force bool) error {
 	switch {
 	case force:
 		return nil
-	case in.book.ended != nil:
+	case in.index.Ended != nil:
 		return in.settled()
-	case in.book.stalled != nil:
+	case in.index.Stall != nil:
 		return in.errStalled()
 	}
 	return refuse(codes.FailedPrecondition, "orchestration has not yet completed: terminate the instance %s first, or purge it by force", in.id)
@@ -119,11 +119,11 @@ func (in *instance) erase() error {
 	for key := range in.effects {
 		in.stopEffect(key)
 	}
-	if in.book.ended == nil { // those that it has not awaited go on after a regular end
+	if in.index.Ended == nil { // those that it has not awaited go on after a regular end
 		in.e.o.Activities.Cancel(in.id)
 	}
 	clear(in.activities)
-	in.book, in.unsaved, in.due, in.recovery = newLedger(nil), nil, false, recovery{}
+	in.index, in.unsaved, in.due, in.recovery = newHistoryIndex(nil), nil, false, recovery{}
 	in.survey()
 	in.commits++
 	in.e.dropAll(in.ctx, in.id)

@@ -48,7 +48,7 @@ func (in *instance) saveAlone(r *request) error {
 // saveFailure saves a failure, which the workflow can catch, in place of a result that was refused.
 func (in *instance) saveFailure(r *request, why error) (err error) {
 	kind, id, _ := dedup.Of(r.event)
-	signer, step := in.e.o.Signer, beginning(in.book, in.rec.History, id)
+	signer, step := in.e.o.Signer, in.index.beginning(in.rec.History, id)
 	failure := &protos.TaskFailureDetails{ErrorType: failureResultRefused, ErrorMessage: "the result cannot be stored: " + why.Error(), IsNonRetriable: true}
 	other := *r // r runs again after a temporary error
 	other.event = &event{EventId: -1, Timestamp: r.event.GetTimestamp(), Router: r.event.GetRouter()}

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -84,7 +85,7 @@ func timerName(started, timer *event) string {
 
 // appendTimer appends the reminder of an event, if that creates a timer which can fire.
 func appendTimer(all []reminder, started, e *event) []reminder {
-	if timer := e.GetTimerCreated(); timer != nil && !steps.Endless(e) {
+	if timer := e.GetTimerCreated(); timer != nil && !workflowhistory.Endless(e) {
 		return append(all, reminder{name: timerName(started, e), due: timer.GetFireAt().AsTime()})
 	}
 	return all
@@ -170,7 +171,7 @@ func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*p
 			needed[r.name] = step.GetEventId()
 		}
 	}
-	if started.GetExecutionStarted().GetScheduledStartTimestamp() != nil && slices.Contains(inbox, started) && steps.Suspension(inbox) == nil {
+	if started.GetExecutionStarted().GetScheduledStartTimestamp() != nil && slices.Contains(inbox, started) && workflowhistory.ProgressOf(inbox).Suspension == nil {
 		needed[startReminder(started).name] = -1
 	}
 	if len(needed) == 0 {
@@ -317,11 +318,11 @@ func (e *Engine) remind(ctx context.Context, c *host.Call) error {
 func (in *instance) timerOf(name string) (timer *event, over bool) {
 	number, _, _ := strings.Cut(strings.TrimPrefix(name, timerPrefix), "-")
 	id, err := strconv.ParseInt(number, 10, 32)
-	s, ok := in.book.steps[int32(id)]
-	if err != nil || !ok || s.kind != dedup.KindTimer || s.at < 0 || timerName(in.start, in.rec.History[s.at]) != name {
+	s, ok := in.index.steps.Get(int32(id))
+	if err != nil || !ok || s.Kind != dedup.KindTimer || s.At < 0 || timerName(in.start, in.rec.History[s.At]) != name {
 		return nil, false
 	}
-	return in.rec.History[s.at], s.done || in.book.ended != nil
+	return in.rec.History[s.At], s.Done || in.index.Ended != nil
 }
 
 // ownFiring handles a firing of the recovery reminder that finds the sidecar alive.
@@ -346,12 +347,12 @@ func (in *instance) recover(withTimers bool) error {
 	}
 	var reminders []reminder
 	switch {
-	case in.book.ended != nil && withTimers:
-		return in.schedule(in.start, in.appendRetention(nil, in.book.ended))
-	case in.book.ended != nil:
+	case in.index.Ended != nil && withTimers:
+		return in.schedule(in.start, in.appendRetention(nil, in.index.Ended))
+	case in.index.Ended != nil:
 		return in.resend()
 	case withTimers:
-		for _, i := range in.book.open() {
+		for _, i := range in.index.steps.Open() {
 			reminders = appendTimer(reminders, in.start, in.rec.History[i])
 		}
 	}
@@ -368,7 +369,7 @@ func (in *instance) recover(withTimers bool) error {
 
 // settled returns nil if an instance that has ended has nothing more to tell others, so that its record may go.
 func (in *instance) settled() error {
-	if !in.reviewed && (in.start.GetExecutionStarted().GetParentInstance() != nil || slices.ContainsFunc(in.book.open(), in.concernsOthers)) {
+	if !in.reviewed && (in.start.GetExecutionStarted().GetParentInstance() != nil || slices.ContainsFunc(in.index.steps.Open(), in.concernsOthers)) {
 		names, err := in.e.reminderNames(in.ctx, in.id)
 		if err != nil {
 			return err

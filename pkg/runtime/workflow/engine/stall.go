@@ -25,7 +25,7 @@ func (e *Engine) worthRepeating(a attempt) bool {
 
 // canRest reports whether an instance has nothing to do but to wait for the end of its stall.
 func (in *instance) canRest() bool {
-	return in.rec != nil && in.book.stalled != nil && !in.retryStalled && in.armed != "" && in.turn == nil &&
+	return in.rec != nil && in.index.Stall != nil && !in.retryStalled && in.armed != "" && in.turn == nil &&
 		len(in.backlog)+len(in.unsaved)+len(in.effects)+len(in.activities) == 0
 }
 

@@ -37,13 +37,13 @@ func (e *Engine) Verify(rec *record.Instance, damage error) error {
 	if _, err := s.VerifyPropagated(rec.Propagated); err != nil {
 		return err
 	}
-	var book *ledger
+	var index *historyIndex
 	for _, waiting := range rec.Inbox {
 		if kind, id, ok := dedup.Of(waiting); ok && kind != dedup.KindTimer {
-			if book == nil {
-				book = newLedger(rec.History)
+			if index == nil {
+				index = newHistoryIndex(rec.History)
 			}
-			if _, err := s.Admit(rec.ID, beginning(book, rec.History, id), proto.CloneOf(waiting), rec.ExternalCertificates); err != nil {
+			if _, err := s.Admit(rec.ID, index.beginning(rec.History, id), proto.CloneOf(waiting), rec.ExternalCertificates); err != nil {
 				return err
 			}
 		}
@@ -53,14 +53,6 @@ func (e *Engine) Verify(rec *record.Instance, damage error) error {
 
 func chainOf(rec *record.Instance) signing.Chain {
 	return signing.Chain{Signatures: rec.Signatures, Certificates: rec.Certificates}
-}
-
-// beginning returns the event that has begun a step, or nil.
-func beginning(book *ledger, history []*event, id int32) *event {
-	if s, ok := book.steps[id]; ok && s.at >= 0 {
-		return history[s.at]
-	}
-	return nil
 }
 
 func errUntrusted(id string, why error) error {
@@ -94,15 +86,15 @@ func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error)
 	if rec == nil || !rec.Exists() {
 		return record.Summary{}, err
 	}
-	s, book := rec.Summary(), newLedger(rec.History)
-	s.Start, s.End, s.CustomStatus, s.Status = firstStart(rec.History, rec.Inbox), book.ended, rec.CustomStatus, book.status(rec.Inbox)
+	s, index := rec.Summary(), newHistoryIndex(rec.History)
+	s.Start, s.End, s.CustomStatus, s.Status = firstStart(rec.History, rec.Inbox), index.Ended, rec.CustomStatus, index.Status(rec.Inbox)
 	s.FirstTurn = rec.FirstTurn()
 	return s, nil
 }
 
 // condemned reports whether the instance has failed because its history was changed.
 func (in *instance) condemned() bool {
-	return in.book.ended != nil && signing.Condemned(in.rec.History)
+	return in.index.Ended != nil && signing.Condemned(in.rec.History)
 }
 
 // distrust returns why the instance must be left as it is, or nil. Signing may have been turned on or off since the
@@ -131,7 +123,7 @@ func (in *instance) turnAway(why error) {
 		}
 		r.answered <- err
 	}
-	in.rec, in.book, in.start = nil, nil, nil
+	in.rec, in.index, in.start = nil, nil, nil
 }
 
 // sign adds the signature of its events to a change, and the certificates of the results and the history that come with it.
@@ -166,7 +158,7 @@ func (in *instance) sign(c *record.Change, acknowledged []*request) error {
 func (in *instance) trustResult(r *request, result *event) (err error) {
 	o := &in.e.o
 	_, id, _ := dedup.Of(result)
-	step := beginning(in.book, in.rec.History, id)
+	step := in.index.beginning(in.rec.History, id)
 	if caller := r.caller; caller != o.AppID && caller != step.GetRouter().GetTargetAppID() && in.e.checksCaller(caller) {
 		return refuse(codes.PermissionDenied, "the workflow instance %s has not called the app %.100q, and takes no result from it", in.id, caller)
 	}

@@ -27,7 +27,7 @@ type turn struct {
 	taken   int
 	request *protos.WorkflowRequest
 	// past follows the request's past events, and started is its ExecutionStarted.
-	past    *ledger
+	past    *historyIndex
 	started *event
 	// continued has the starts of the executions that have continued as new in this turn.
 	continued []*event
@@ -41,26 +41,26 @@ type turn struct {
 
 // wantsTurn reports whether events wait for a worker.
 func (in *instance) wantsTurn() bool {
-	if in.start == nil || in.book.ended != nil || in.suspended {
+	if in.start == nil || in.index.Ended != nil || in.suspended {
 		return false
 	}
-	return in.book.stalled != nil || len(in.rec.Inbox)+len(in.unsaved) > 0 && !in.startsLater(in.start)
+	return in.index.Stall != nil || len(in.rec.Inbox)+len(in.unsaved) > 0 && !in.startsLater(in.start)
 }
 
 // runnable reports whether the instance is to have a turn.
 func (in *instance) runnable() bool {
-	return in.wantsTurn() && (in.book.stalled == nil || in.retryStalled)
+	return in.wantsTurn() && (in.index.Stall == nil || in.retryStalled)
 }
 
 // startsLater reports whether an execution waits for its start time.
 func (in *instance) startsLater(started *event) bool {
 	at := started.GetExecutionStarted().GetScheduledStartTimestamp()
-	return at != nil && !in.due && started != in.book.started && at.AsTime().After(in.e.o.Clock.Now())
+	return at != nil && !in.due && started != in.index.Started && at.AsTime().After(in.e.o.Clock.Now())
 }
 
 // proceed takes the waiting events further: into the history, to a worker, or into the inbox.
 func (in *instance) proceed() error {
-	if active := in.start != nil && in.book.ended == nil; active && in.terminating {
+	if active := in.start != nil && in.index.Ended == nil; active && in.terminating {
 		return in.terminate()
 	} else if active && in.suspended {
 		if err := in.hold(); err != nil {
@@ -70,11 +70,11 @@ func (in *instance) proceed() error {
 	now := time.Now()
 	if in.turn == nil && in.runnable() && !now.Before(in.turnAfter) {
 		waiting := in.waiting()
-		news := in.book.news(waiting)
-		if len(news) == 0 && in.book.stalled == nil {
+		news := in.index.newEvents(waiting)
+		if len(news) == 0 && in.index.Stall == nil {
 			return in.commit(change{taken: len(waiting)})
 		}
-		t := &turn{began: now, taken: len(waiting), past: in.book, started: in.start}
+		t := &turn{began: now, taken: len(waiting), past: in.index, started: in.start}
 		t.ctx, t.cancel = context.WithCancel(in.ctx)
 		in.turn, in.turnAfter, in.tried = t, time.Time{}, attempt{in.e.o.Workers.Changes(), now}
 		in.pose(t, in.rec.History, news, in.rec.Propagated)
@@ -165,7 +165,7 @@ func (in *instance) restart(t *turn, events []*event) error {
 	if err := in.e.o.Signer.KeepFirstInput(t.started.GetExecutionStarted(), events[0].GetExecutionStarted()); err != nil {
 		return err
 	}
-	t.continued, t.started, t.past = append(t.continued, t.started), events[0], newLedger(nil)
+	t.continued, t.started, t.past = append(t.continued, t.started), events[0], newHistoryIndex(nil)
 	if len(t.continued) < maxRestarts {
 		in.pose(t, nil, events, received)
 		return nil
@@ -222,7 +222,7 @@ func (in *instance) stall(why *protos.ExecutionStalledEvent) error {
 	in.retryStalled = false
 	c := change{keep: true}
 	// The size in a description grows with the event that records it.
-	if last := in.book.stalled; last == nil || last.GetReason() != why.GetReason() ||
+	if last := in.index.Stall.GetExecutionStalled(); last == nil || last.GetReason() != why.GetReason() ||
 		why.GetReason() != protos.StalledReason_PAYLOAD_SIZE_EXCEEDED && last.GetDescription() != why.GetDescription() {
 		in.e.o.Log.Warn("a workflow instance is stalled, and goes on when the cause is removed", "instance", in.id, "reason", why.GetDescription())
 		e := eventAt(in.e.o.Clock.Now())
@@ -238,9 +238,9 @@ func (in *instance) stall(why *protos.ExecutionStalledEvent) error {
 func (in *instance) terminate() error {
 	in.dropTurn()
 	now, waiting := in.e.o.Clock.Now(), in.waiting()
-	news := in.book.news(waiting)
+	news := in.index.newEvents(waiting)
 	news = news[:slices.IndexFunc(news, func(e *event) bool { return e.GetExecutionTerminated() != nil })+1]
-	end := ending(in.book.nextID, terminated, news[len(news)-1].GetExecutionTerminated().GetInput(), nil, now)
+	end := ending(in.index.steps.NextID(), terminated, news[len(news)-1].GetExecutionTerminated().GetInput(), nil, now)
 	c := change{Change: record.Change{History: slices.Concat([]*event{turnStarted(now)}, news, []*event{end})}, taken: len(waiting)}
 	err := in.commit(c)
 	if !permanent.FromStore(err) || len(in.unsaved) > 0 {
@@ -252,11 +252,11 @@ func (in *instance) terminate() error {
 		ExecutionTerminated: &protos.ExecutionTerminatedEvent{Recurse: news[len(news)-1].GetExecutionTerminated().GetRecurse()},
 	}
 	c.History = []*event{turnStarted(now)}
-	if in.book.started == nil {
+	if in.index.Started == nil {
 		start := proto.CloneOf(in.start)
 		start.GetExecutionStarted().Input = nil
 		c.History = append(c.History, start)
 	}
-	c.History = append(c.History, stop, ending(in.book.nextID, terminated, nil, nil, now))
+	c.History = append(c.History, stop, ending(in.index.steps.NextID(), terminated, nil, nil, now))
 	return in.commit(c)
 }

@@ -141,11 +141,11 @@ func (e *Engine) await(ctx context.Context, id, condition string) (proto.Message
 			return errParked
 		}
 		giveUp = time.Time{}
-		if !reached(condition, in.book.status(in.rec.Inbox)) && (condition != untilSteered || in.steering()) {
+		if !reached(condition, in.index.Status(in.rec.Inbox)) && (condition != untilSteered || in.steering()) {
 			return errParked
 		}
 		s := in.rec.Summary()
-		s.Start, s.End, s.FirstTurn, s.CustomStatus = in.start, in.book.ended, in.rec.FirstTurn(), in.rec.CustomStatus
+		s.Start, s.End, s.FirstTurn, s.CustomStatus = in.start, in.index.Ended, in.rec.FirstTurn(), in.rec.CustomStatus
 		state = stateOf(s)
 		return nil
 	}})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -74,10 +75,11 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 		}
 		waits = append(waits, wait{Kind: "error", What: t.Error, Since: t.Since, Remedy: cmp.Or(t.Remedy, triesAgain)})
 	}
-	if slices.ContainsFunc(f.History, func(e *event) bool { return e.GetExecutionCompleted() != nil }) {
+	progress := workflowhistory.ProgressOf(f.History)
+	if progress.Ended != nil {
 		return waits, 0
 	}
-	waits = append(waits, f.ofInstance()...)
+	waits = append(waits, f.ofInstance(progress)...)
 
 	var others []wait
 	open := steps.Open(slices.Concat(f.History, f.Inbox))
@@ -95,7 +97,7 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 		}
 	}
 	waits = append(waits, others...)
-	if f.mayWaitUnrecorded(open) {
+	if progress.Stall == nil && f.mayWaitUnrecorded(open) {
 		waits = append(waits, wait{
 			Kind: "event", What: "perhaps an event whose name the SDK does not record", Since: timeOf(f.History[len(f.History)-1]),
 			Remedy: "look up the name in the workflow's code, then: " + command("raise-event", f.ID+"/NAME"),
@@ -106,10 +108,10 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 }
 
 // ofInstance returns the waits that belong to no step.
-func (f *Facts) ofInstance() (waits []wait) {
+func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 	if f.FromDapr {
 		waits = append(waits, wait{
-			Kind: "recovery", What: "its recovery: Dapr has left it, and its timers and activities were in Dapr's scheduler",
+			Kind: "recovery", What: "its recovery: it was migrated from Dapr, and its timers and activities were in Dapr's scheduler",
 			Since: lastTime(f.History, f.Inbox), Remedy: command("recover", f.ID),
 		})
 	}
@@ -118,14 +120,10 @@ func (f *Facts) ofInstance() (waits []wait) {
 			Kind: "worker", What: "a worker: no replica of the app has one connected", Remedy: "start the app with its workflow worker",
 		})
 	}
-	var last *event
-	suspension := steps.Suspension(f.History, f.Inbox) // before its first turn, an instance has only an inbox
-	if len(f.History) > 0 {
-		last = f.History[len(f.History)-1]
-	}
-	stalled := last.GetExecutionStalled()
+	// A suspension waits in the inbox before the first turn, and a resumption there is as good as done.
+	suspension, stalled := progress.After(f.Inbox).Suspension, progress.Stall.GetExecutionStalled()
 	if stalled != nil {
-		waits = append(waits, f.ofStall(stalled, timeOf(last)))
+		waits = append(waits, f.ofStall(stalled, timeOf(progress.Stall)))
 	}
 	if suspension != nil {
 		w := wait{Kind: "suspended", What: "being resumed", Since: timeOf(suspension), Remedy: command("resume", f.ID)}
@@ -269,7 +267,7 @@ func (f *Facts) lastFailure(executionID string) string {
 // mayWaitUnrecorded reports whether the instance may wait for an event of which the history shows nothing. Node's SDK
 // records no such wait, and gives its timers no origin.
 func (f *Facts) mayWaitUnrecorded(open []*event) bool {
-	if len(f.History) == 0 || len(f.Inbox) > 0 || f.History[len(f.History)-1].GetExecutionStalled() != nil {
+	if len(f.History) == 0 || len(f.Inbox) > 0 {
 		return false
 	}
 	return !slices.ContainsFunc(open, func(e *event) bool { return e.GetTimerCreated() == nil || e.GetTimerCreated().GetOrigin() != nil })

@@ -88,11 +88,15 @@ func TestWaits(t *testing.T) {
 		"another version": {history: []string{`workflowStarted{version{name:"v1"}}`, start, `executionStalled{reason:VERSION_NOT_AVAILABLE}`}, inbox: []string{`eventRaised{}`}, want: []string{
 			"stalled since 00:02: a worker with the version v1 of the workflow -> start a worker that registers that version" + terminate,
 		}},
+		"stalled and suspended": {history: []string{start, `executionSuspended{}`, `executionStalled{reason:PATCH_MISMATCH}`}, want: []string{
+			"stalled since 00:02: a worker whose patches fit the history -> start a worker with the code that has these patches in this order" + terminate,
+			"suspended since 00:01: being resumed -> dapr workflow resume a",
+		}},
 		"a large payload": {history: []string{`executionStalled{reason:PAYLOAD_SIZE_EXCEEDED description:"5 MiB"}`}, want: []string{
 			"stalled since 00:00: a larger limit for payloads: 5 MiB -> raise the limit that is named, such as --max-body-size of the sidecar" + terminate,
 		}},
-		"left by Dapr": {history: []string{start, task}, facts: explain.Facts{FromDapr: true}, want: []string{
-			"recovery since 00:01: its recovery: Dapr has left it, and its timers and activities were in Dapr's scheduler -> dapr workflow recover a", waitsForTask,
+		"migrated from Dapr": {history: []string{start, task}, facts: explain.Facts{FromDapr: true}, want: []string{
+			"recovery since 00:01: its recovery: it was migrated from Dapr, and its timers and activities were in Dapr's scheduler -> dapr workflow recover a", waitsForTask,
 		}},
 		"damaged": {history: []string{start, task}, facts: explain.Facts{Damage: errors.New("a row is missing")}, want: []string{
 			"error since 00:00: a row is missing -> restore the row from a backup, or delete the instance: dapr workflow purge a --force",

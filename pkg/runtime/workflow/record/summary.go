@@ -71,7 +71,7 @@ func asTurn(e *protos.HistoryEvent) *protos.HistoryEvent {
 
 // FirstTurn returns what Summary.FirstTurn would be.
 func (in *Instance) FirstTurn() *protos.HistoryEvent {
-	if i := slices.Index(in.History, in.progress.start); i > 0 {
+	if i := slices.Index(in.History, in.progress.Started); i > 0 {
 		return asTurn(in.History[i-1])
 	}
 	return nil
@@ -94,7 +94,7 @@ func (s *Store) summarize(ctx context.Context, id string) (Summary, error) {
 		return Summary{}, err
 	}
 	summary := in.Summary()
-	summary.Start, summary.End = in.progress.startEvent(in.Inbox), in.progress.end
+	summary.Start, summary.End = in.progress.Start(in.Inbox), in.progress.Ended
 	summary.FirstTurn, summary.CustomStatus, summary.Damage = in.FirstTurn(), in.CustomStatus, damage
 	return summary, nil
 }
@@ -117,7 +117,7 @@ func (s *Store) completeFromDapr(ctx context.Context, id string, m *metadata) er
 			}
 			p.add(i, decodeEvent(item.Data))
 		}
-		if p.start != nil && p.end != nil {
+		if p.Started != nil && p.Ended != nil {
 			p.summarize(m, nil)
 			return nil
 		}

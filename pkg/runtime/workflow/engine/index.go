@@ -1,0 +1,144 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+)
+
+type event = protos.HistoryEvent
+
+// historyIndex has what the engine needs to know of a history. It follows the history event by event, so that a turn
+// costs the same however long the history is.
+type historyIndex struct {
+	workflowhistory.Progress
+	steps   workflowhistory.Steps
+	version string
+	patches []string
+	// signals has the events that came from callers, which may repeat them.
+	signals map[signal]bool
+	bytes   int
+}
+
+// signal identifies an event from outside. The sidecar that takes it gives it a time of its own.
+type signal struct {
+	nanos int64
+	what  string
+}
+
+func signalOf(e *event) (s signal, ok bool) {
+	switch t := e.GetEventType().(type) {
+	case *protos.HistoryEvent_EventRaised:
+		s.what = t.EventRaised.GetName() + "\x00" + fingerprint(t.EventRaised.GetInput().GetValue())
+	case *protos.HistoryEvent_ExecutionSuspended:
+		s.what = "suspend"
+	case *protos.HistoryEvent_ExecutionResumed:
+		s.what = "resume"
+	default:
+		return s, false
+	}
+	s.nanos = e.GetTimestamp().AsTime().UnixNano()
+	return s, true
+}
+
+func newHistoryIndex(history []*event) *historyIndex {
+	x := &historyIndex{signals: make(map[signal]bool)}
+	x.extend(history)
+	return x
+}
+
+// extend follows more events. It returns the indexes in the history of the timers that they have cancelled.
+func (x *historyIndex) extend(events []*event) (cancelled []int) {
+	for _, e := range events {
+		x.Add(e)
+		if timer, ok := x.steps.Add(e); ok {
+			cancelled = append(cancelled, timer.At)
+		}
+		if s, ok := signalOf(e); ok {
+			x.signals[s] = true
+		}
+		if version := e.GetWorkflowStarted().GetVersion(); version != nil {
+			x.version, x.patches = cmp.Or(x.version, version.GetName()), appendNew(x.patches, version.GetPatches())
+		}
+		x.bytes += proto.Size(e)
+	}
+	return cancelled
+}
+
+// newEvents returns those of the waiting events that belong into the history: each result once, and only for an open step.
+//
+// Suspensions and resumptions follow only the start, so that a worker gets no event while it is suspended. Those that
+// change nothing are left out: SDKs lose what follows a second suspension, and Python's fails at a second resumption.
+func (x *historyIndex) newEvents(waiting []*event) []*event {
+	var first []*event
+	others, done, isSuspended := make([]*event, 0, len(waiting)), make(map[int32]bool), x.Suspension != nil
+	for _, e := range waiting {
+		if kind, id, ok := dedup.Of(e); ok {
+			if !x.steps.Awaits(kind, id) || done[id] {
+				continue
+			}
+			done[id] = true
+		} else if id, ok := x.steps.TimeoutOf(e, done); ok {
+			done[id] = true
+		} else if e.GetExecutionStarted() != nil {
+			if x.Started == nil {
+				first = append(first, e)
+			}
+			continue
+		} else if isSuspendOrResume(e) {
+			if suspends := e.GetExecutionSuspended() != nil; suspends != isSuspended {
+				first, isSuspended = append(first, e), suspends
+			}
+			continue
+		}
+		others = append(others, e)
+	}
+	return slices.Insert(others, 0, first...)
+}
+
+// beginning returns the event of the history that has begun a step, or nil.
+func (x *historyIndex) beginning(history []*event, id int32) *event {
+	if s, ok := x.steps.Get(id); ok && s.At >= 0 {
+		return history[s.At]
+	}
+	return nil
+}
+
+func isSuspendOrResume(e *event) bool {
+	return e.GetExecutionSuspended() != nil || e.GetExecutionResumed() != nil
+}
+
+// firstStart returns the ExecutionStarted of a record, or nil.
+func firstStart(history, inbox []*event) *event {
+	return workflowhistory.ProgressOf(history).Start(inbox)
+}
+
+const (
+	pending    = protos.OrchestrationStatus_ORCHESTRATION_STATUS_PENDING
+	running    = protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING
+	suspended  = protos.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED
+	stalled    = protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED
+	completed  = protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED
+	failed     = protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED
+	terminated = protos.OrchestrationStatus_ORCHESTRATION_STATUS_TERMINATED
+	continued  = protos.OrchestrationStatus_ORCHESTRATION_STATUS_CONTINUED_AS_NEW
+)
+
+func hasEnded(s protos.OrchestrationStatus) bool {
+	return s != pending && s != running && s != suspended && s != stalled
+}
+
+// appendNew appends the names that the list lacks.
+func appendNew(list, names []string) []string {
+	for _, name := range names {
+		if !slices.Contains(list, name) {
+			list = append(list, name)
+		}
+	}
+	return list
+}
