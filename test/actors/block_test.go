@@ -180,7 +180,7 @@ func TestActorErrorsNameTheFix(t *testing.T) {
 	_, err := s.InvokeActor(t.Context(), &runtimev1.InvokeActorRequest{ActorType: "Cart", Method: "add"})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 
-	alone := rig.StartSidecar(t, t.TempDir(), "alone", rig.Given{})
+	alone := rig.StartSidecar(t, "alone", rig.Given{})
 	alone.Call("POST", carts+"a/method/add", "").IsError(t, 500, "ERR_ACTOR_RUNTIME_NOT_FOUND", "--placement-host-address")
 	unscheduled := hostCarts(rig.NewMachine(t), &cartApp{config: cartTypes}, rig.Given{Args: []string{"--scheduler-host-address", ""}})
 	unscheduled.Call("POST", carts+"a/reminders/r", "{}").IsError(t, 500, "ERR_ACTOR_REMINDER_CREATE", "--scheduler-host-address")

@@ -40,11 +40,11 @@ func newChaosCluster(t *testing.T, store chaosStore) *chaosCluster {
 		host := &chaosHost{Node: rig.Node{Name: fmt.Sprintf("host-%d", i)}}
 		linked := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(database, func(address string) string { return c.Link(address, &host.Node) })
 		g := c.Join(&host.Node)
-		g.Program, g.Resources = store.sidecar, rig.ActorStore(store.name, store.setting, linked)
+		g.Home, g.Program, g.Resources = home, store.sidecar, rig.ActorStore(store.name, store.setting, linked)
 		host.Start = func() { // the app begins anew with its sidecar
 			host.app = &chaosApp{host: host.Name, sidecar: host.URL, client: c.Client, history: &c.history}
 			g.AppPort = rig.ServeApp(t, host.app.handler())
-			host.Process = rig.StartSidecar(t, home, "counters", g).Process
+			host.Process = rig.StartSidecar(t, "counters", g).Process
 		}
 		host.Start()
 		c.hosts = append(c.hosts, host)

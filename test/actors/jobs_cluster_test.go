@@ -31,7 +31,7 @@ func TestJobsFollowTheLeaderWithMTLS(t *testing.T) {
 	}, tls...), nil)
 
 	app, calls := jobApp(nil)
-	s := rig.StartSidecar(t, folder, "shop", rig.Given{AppPort: rig.ServeApp(t, app), Env: []string{sentry.Env}, Args: append(sentry.Args,
+	s := rig.StartSidecar(t, "shop", rig.Given{Home: folder, AppPort: rig.ServeApp(t, app), Env: []string{sentry.Env}, Args: append(sentry.Args,
 		"--scheduler-host-address", all[0].address+","+all[1].address+","+all[2].address, "--placement-host-address", "127.0.0.1:"+placementPort)})
 	described := func() string { return s.Call(http.MethodGet, "/v1.0/metadata", "").Body }
 	s.Await("placement has accepted the sidecar", func() bool { return strings.Contains(described(), "placement: connected") })

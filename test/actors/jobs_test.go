@@ -161,7 +161,7 @@ spec: {api: {denied: [{name: jobs, version: v1, protocol: grpc}, {name: jobs, ve
 func TestJobsRefuseWrongInputInBothAPIs(t *testing.T) {
 	t.Parallel()
 	m := rig.NewMachine(t)
-	s, alone := m.Start("shop", rig.Given{}), rig.StartSidecar(t, m.Home, "alone", rig.Given{})
+	s, alone := m.Start("shop", rig.Given{}), rig.StartSidecar(t, "alone", rig.Given{Home: m.Home})
 	scheduleJob(s, "taken", `{"schedule":"@daily"}`)
 	same := func(a rig.Answer, err error, httpStatus int, code codes.Code, errorCode, text string) {
 		t.Helper()

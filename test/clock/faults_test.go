@@ -316,7 +316,7 @@ func (a tested) privateRoutes(t *testing.T) {
 	}
 
 	// This sidecar has a store of the same name, but not the variable of the world.
-	plain := rig.StartSidecar(t, t.TempDir(), "plain", rig.Given{Resources: component("store", "state.in-memory")})
+	plain := rig.StartSidecar(t, "plain", rig.Given{Resources: component("store", "state.in-memory")})
 	after, err := a.api.Processes()
 	require.NoError(t, err)
 	assert.ElementsMatch(t, inside, after)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -45,14 +44,9 @@ func newWorld(t *testing.T) *world {
 	api, err := testapi.Create(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(api.Close)
-	m := &rig.Machine{T: t, Home: t.TempDir()}
-	m.Folder = localservice.Folder(filepath.Join(m.Home, ".dapr", "data"))
-	m.Service = rig.Spawn(t, m.Home, "controlplane", []string{"local", "--folder", m.Folder, "--placement-timeout", "1m"}, []string{api.Env()})
-	var service localservice.Service
-	m.Service.Await("the local service is ready", func() bool {
-		service, err = localservice.Read(m.Folder)
-		return err == nil && service.API != ""
-	})
+	m := rig.NewMachineWith(t, []string{api.Env()})
+	service, err := localservice.Read(m.Folder)
+	require.NoError(t, err)
 	_, err = service.Use(t.Context()) // without a user, it closes the stand-in
 	require.NoError(t, err)
 	port, redis := servers.FreePort(t), localservice.Server{}

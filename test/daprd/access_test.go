@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 const accessRules = `
@@ -37,9 +39,9 @@ func TestAccessRules(t *testing.T) {
 	t.Parallel()
 	args, env := newAuthority(t, "{}")
 	home := t.TempDir()
-	callee := start(t, "callee", given{home: home, env: env, args: append([]string{"--app-port", httpApp(t, echo)}, args...), config: accessRules})
-	callee.waitFor("/v1.0/healthz")
-	caller := start(t, "caller", given{home: home, env: env, args: args})
+	callee := start(t, "callee", rig.Given{Home: home, Env: env, Args: append([]string{"--app-port", httpApp(t, echo)}, args...), Config: accessRules})
+	callee.WaitFor("/v1.0/healthz")
+	caller := start(t, "caller", rig.Given{Home: home, Env: env, Args: args})
 	for path, status := range map[string]int{
 		"admin": 403, "admin/users": 403, "ADMIN": 403, "Admin/users": 403, "admin/open": 403,
 		"one": 403, "one/a": 403, "one/a/b": 200,
@@ -47,8 +49,8 @@ func TestAccessRules(t *testing.T) {
 		"stars/literal": 403, "twice": 200, "noverb": 200, "lower": 200, "slash": 200,
 		"public%23%2F..%2Fadmin": 403, "public%23": 403, "public%2Fa": 403, "public/a%20b/": 200,
 	} {
-		a := caller.call(http.MethodGet, "/v1.0/invoke/callee/method/"+path, "")
-		require.Equal(t, status, a.status, "%s: %s", path, a.body)
+		a := caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/"+path, "")
+		require.Equal(t, status, a.Status, "%s: %s", path, a.Body)
 	}
 
 	_, err := grpcClient{s: caller}.invoke("callee", invocation{verb: "GET", method: "admin/users"})
@@ -58,6 +60,6 @@ func TestAccessRules(t *testing.T) {
 	require.Contains(t, r.message, "failed to invoke, id: callee, err: access to GET admin/users is denied")
 
 	for _, rule := range []string{"operations[1] (/admin/open) is ignored", "operations[5] (/stars/literal) is ignored", "operations[7] (/twice) is ignored", "operations[8] (/noverb) has no effect"} {
-		callee.waitLogOnce(rule)
+		callee.WaitLogOnce(rule)
 	}
 }

@@ -27,13 +27,15 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // invokeBinding calls an output binding over HTTP and returns its data, or the message of
 // the error. The metadata has the form "name=value".
 func (s *sidecar) invokeBinding(name, operation, data string, meta ...string) (string, error) {
-	s.t.Helper()
+	s.T.Helper()
 	pairs := map[string]string{}
 	for _, m := range meta {
 		k, v, _ := strings.Cut(m, "=")
@@ -44,9 +46,9 @@ func (s *sidecar) invokeBinding(name, operation, data string, meta ...string) (s
 		body["data"] = json.RawMessage(data)
 	}
 	request, err := json.Marshal(body)
-	require.NoError(s.t, err)
+	require.NoError(s.T, err)
 	a, err := httpClient{s: s}.call(http.MethodPost, "/v1.0/bindings/"+name, string(request))
-	return a.body, err
+	return a.Body, err
 }
 
 func TestOutputBindings(t *testing.T) {
@@ -58,16 +60,16 @@ func TestOutputBindings(t *testing.T) {
 		echo(w, r)
 	}))
 	defer server.Close()
-	s := start(t, "a", given{resources: component("web", "bindings.http", "url="+server.URL) +
+	s := start(t, "a", rig.Given{Resources: component("web", "bindings.http", "url="+server.URL) +
 		component("events", "bindings.http", "url="+server.URL, "direction=input, output") +
 		component("in", "bindings.cron", "schedule=@yearly")})
 
-	a := s.call(http.MethodPut, "/v1.0/bindings/web", `{"operation":"post","data":{"n":12345678901234567890},"metadata":{"path":"/a b"}}`, "traceparent: 00-1-2-01")
-	require.Equal(t, http.StatusOK, a.status)
-	require.Equal(t, `POST /a%20b {"n":12345678901234567890}`, a.body, "numbers keep all digits")
-	require.Equal(t, "200", a.header.Get("metadata.statusCode"))
-	require.Equal(t, "00-1-2-01", a.header.Get("metadata.X-Trace"))
-	require.Empty(t, a.header.Get("metadata.X-Long"), "some clients refuse long headers")
+	a := s.Call(http.MethodPut, "/v1.0/bindings/web", `{"operation":"post","data":{"n":12345678901234567890},"metadata":{"path":"/a b"}}`, "traceparent: 00-1-2-01")
+	require.Equal(t, http.StatusOK, a.Status)
+	require.Equal(t, `POST /a%20b {"n":12345678901234567890}`, a.Body, "numbers keep all digits")
+	require.Equal(t, "200", a.Header.Get("metadata.statusCode"))
+	require.Equal(t, "00-1-2-01", a.Header.Get("metadata.X-Trace"))
+	require.Empty(t, a.Header.Get("metadata.X-Long"), "some clients refuse long headers")
 
 	var header metadata.MD
 	out, err := s.InvokeBinding(metadata.AppendToOutgoingContext(t.Context(), "traceparent", "00-3-4-01"),
@@ -81,10 +83,10 @@ func TestOutputBindings(t *testing.T) {
 	require.Equal(t, "00-3-4-01", out.GetMetadata()["X-Trace"])
 
 	// The status of the other server is visible, although the call has failed.
-	a = s.call(http.MethodPost, "/v1.0/bindings/web", `{"operation":"get","metadata":{"path":"/status/404"}}`)
-	require.Equal(t, http.StatusInternalServerError, a.status)
-	require.Equal(t, "404", a.header.Get("metadata.statusCode"))
-	require.JSONEq(t, `{"errorCode":"ERR_INVOKE_OUTPUT_BINDING","message":"error invoking output binding web: received status code 404"}`, a.body)
+	a = s.Call(http.MethodPost, "/v1.0/bindings/web", `{"operation":"get","metadata":{"path":"/status/404"}}`)
+	require.Equal(t, http.StatusInternalServerError, a.Status)
+	require.Equal(t, "404", a.Header.Get("metadata.statusCode"))
+	require.JSONEq(t, `{"errorCode":"ERR_INVOKE_OUTPUT_BINDING","message":"error invoking output binding web: received status code 404"}`, a.Body)
 	_, err = s.InvokeBinding(t.Context(), &runtimev1.InvokeBindingRequest{Name: "web", Operation: "get", Metadata: map[string]string{"path": "/status/404"}}, grpc.Header(&header))
 	require.Equal(t, codes.Internal, status.Code(err))
 	require.Equal(t, []string{"404"}, header.Get("metadata.statuscode"))
@@ -105,24 +107,24 @@ func TestOutputBindings(t *testing.T) {
 		require.Equal(t, want, status.Convert(err).Message())
 	}
 	for _, body := range []string{"", "[]", `{"operation":1}`, `{"operation":"post","data":"` + strings.Repeat("x", 4<<20) + `"}`} {
-		a := s.call(http.MethodPost, "/v1.0/bindings/web", body)
-		require.Equal(t, http.StatusBadRequest, a.status)
-		require.Contains(t, a.body, "ERR_MALFORMED_REQUEST")
+		a := s.Call(http.MethodPost, "/v1.0/bindings/web", body)
+		require.Equal(t, http.StatusBadRequest, a.Status)
+		require.Contains(t, a.Body, "ERR_MALFORMED_REQUEST")
 	}
-	metrics, err := request(s.client, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/metrics", s.MetricsPort), "")
+	metrics, err := rig.Request(s.Client, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/metrics", s.MetricsPort), "")
 	require.NoError(t, err)
-	require.Contains(t, metrics.body, `dapr_component_output_binding_count{app_id="a",component="web",namespace="",operation="get",success="false"} 2`)
-	require.NotContains(t, metrics.body, "fly", "callers must not create metrics")
+	require.Contains(t, metrics.Body, `dapr_component_output_binding_count{app_id="a",component="web",namespace="",operation="get",success="false"} 2`)
+	require.NotContains(t, metrics.Body, "fly", "callers must not create metrics")
 }
 
 func TestTheErrorOfAnOutputBindingHidesItsSecretURL(t *testing.T) {
 	t.Parallel()
 	url := "http://127.0.0.1:" + servers.FreePort(t) + "/hooks/s3cret"
-	s := start(t, "a", given{env: []string{"HOOK=" + url}, resources: component("vault", "secretstores.local.env") +
+	s := start(t, "a", rig.Given{Env: []string{"HOOK=" + url}, Resources: component("vault", "secretstores.local.env") +
 		component("hook", "bindings.http") + "  metadata:\n  - name: url\n    secretKeyRef: {name: HOOK}\nauth:\n  secretStore: vault\n"})
 	_, err := s.invokeBinding("hook", "post", "", "path=/x")
 	require.ErrorContains(t, err, `Post "***/x": dial tcp`)
-	require.NotContains(t, s.log.String(), "s3cret")
+	require.NotContains(t, s.Log(), "s3cret")
 }
 
 func TestAnOutputBindingWhoseServerNeverAnswers(t *testing.T) {
@@ -131,7 +133,7 @@ func TestAnOutputBindingWhoseServerNeverAnswers(t *testing.T) {
 	server := httptest.NewServer(g)
 	defer server.Close()
 	defer g.open()
-	s := start(t, "a", given{resources: component("web", "bindings.http", "url="+server.URL, "responseTimeout=6s") +
+	s := start(t, "a", rig.Given{Resources: component("web", "bindings.http", "url="+server.URL, "responseTimeout=6s") +
 		component("patient", "bindings.http", "url="+server.URL)})
 	patient := make(chan string)
 	go func() {
@@ -141,7 +143,7 @@ func TestAnOutputBindingWhoseServerNeverAnswers(t *testing.T) {
 	began := time.Now()
 	_, err := s.invokeBinding("web", "get", "")
 	require.ErrorContains(t, err, "deadline exceeded")
-	require.Less(t, time.Since(began), deadline)
+	require.Less(t, time.Since(began), rig.Deadline)
 	g.open()
 	require.Equal(t, "through the gate<nil>", <-patient)
 }
@@ -151,7 +153,7 @@ func TestLocalStorageStaysInItsFolder(t *testing.T) {
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "secret")
 	require.NoError(t, os.WriteFile(secret, []byte("s3cret"), 0o600))
-	s := start(t, "a", given{resources: component("files", "bindings.localstorage", "rootPath="+filepath.Join(dir, "files"))})
+	s := start(t, "a", rig.Given{Resources: component("files", "bindings.localstorage", "rootPath="+filepath.Join(dir, "files"))})
 	body, err := s.invokeBinding("files", "create", `"hello"`, "fileName=a/b.txt")
 	require.NoError(t, err)
 	require.JSONEq(t, `{"fileName":"a/b.txt"}`, body)
@@ -181,7 +183,7 @@ func TestOutputBindingsOfDatabases(t *testing.T) {
 	} {
 		t.Run(tt.typ, func(t *testing.T) {
 			t.Parallel()
-			s := start(t, "a", given{resources: tt.resources})
+			s := start(t, "a", rig.Given{Resources: tt.resources})
 			for _, sql := range []string{"CREATE TABLE orders (id INT, name VARCHAR(20))", "INSERT INTO orders VALUES (7, 'tea')"} {
 				_, err := s.invokeBinding("db", "exec", "", "sql="+sql)
 				require.NoError(t, err)
@@ -196,14 +198,14 @@ func TestOutputBindingsOfDatabases(t *testing.T) {
 	}
 	t.Run("bindings.redis", func(t *testing.T) {
 		t.Parallel()
-		s := start(t, "a", given{resources: component("db", "bindings.redis", "redisHost="+servers.Redis(t))})
+		s := start(t, "a", rig.Given{Resources: component("db", "bindings.redis", "redisHost="+servers.Redis(t))})
 		_, err := s.invokeBinding("db", "create", `{"n":1}`, "key=k")
 		require.NoError(t, err)
 		body, err := s.invokeBinding("db", "get", "", "key=k")
 		require.NoError(t, err)
 		require.JSONEq(t, `{"n":1}`, body)
-		a := s.call(http.MethodPost, "/v1.0/bindings/db", `{"operation":"delete","metadata":{"key":"k"}}`)
-		require.Equal(t, http.StatusNoContent, a.status)
+		a := s.Call(http.MethodPost, "/v1.0/bindings/db", `{"operation":"delete","metadata":{"key":"k"}}`)
+		require.Equal(t, http.StatusNoContent, a.Status)
 	})
 }
 
@@ -251,35 +253,35 @@ func (i *inbox) count(path string) int {
 func (i *inbox) waitFor(t *testing.T, path string, more int) {
 	t.Helper()
 	want := i.count(path) + more
-	eventually(t, "no events at "+path, func() bool { return i.count(path) >= want })
+	eventually.True(t, func() bool { return i.count(path) >= want }, "events arrive at %s", path)
 }
 
 func TestInputBindings(t *testing.T) {
 	t.Parallel()
 	var app inbox
-	s := start(t, "a", given{
-		resources: cron("plain") + cron("routed", "route=/post-only") + cron("unknown") + cron("unknown-but-declared", "direction=input"),
-		args:      []string{"--app-port", httpApp(t, app.ServeHTTP)},
+	s := start(t, "a", rig.Given{
+		Resources: cron("plain") + cron("routed", "route=/post-only") + cron("unknown") + cron("unknown-but-declared", "direction=input"),
+		Args:      []string{"--app-port", httpApp(t, app.ServeHTTP)},
 	})
 	for _, path := range []string{"/plain", "/post-only", "/unknown-but-declared"} {
 		app.waitFor(t, path, 2)
 	}
 	require.Zero(t, app.count("/unknown"))
-	s.waitLogOnce("the app gets no events of binding unknown: it answers OPTIONS /unknown with 404")
+	s.WaitLogOnce("the app gets no events of binding unknown: it answers OPTIONS /unknown with 404")
 	app.mu.Lock()
 	header := app.header
 	app.mu.Unlock()
 	require.NotEmpty(t, header.Get("readTimeUTC"), "the metadata of the event")
-	metrics, err := request(s.client, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/metrics", s.MetricsPort), "")
+	metrics, err := rig.Request(s.Client, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/metrics", s.MetricsPort), "")
 	require.NoError(t, err)
-	require.Contains(t, metrics.body, `dapr_component_input_binding_count{app_id="a",component="plain",namespace="",operation="",success="true"}`)
+	require.Contains(t, metrics.Body, `dapr_component_input_binding_count{app_id="a",component="plain",namespace="",operation="",success="true"}`)
 }
 
 // After a change of the component there must be one schedule: neither none nor two.
 func TestAChangedInputBindingReplacesTheOldOne(t *testing.T) {
 	t.Parallel()
 	var app inbox
-	s := start(t, "a", given{resources: cron("timer", "route=/old"), args: []string{"--app-port", httpApp(t, app.ServeHTTP)}})
+	s := start(t, "a", rig.Given{Resources: cron("timer", "route=/old"), Args: []string{"--app-port", httpApp(t, app.ServeHTTP)}})
 	app.waitFor(t, "/old", 1)
 	s.write("resources.yaml", cron("timer", "route=/new"))
 	app.waitFor(t, "/new", 1)
@@ -288,7 +290,7 @@ func TestAChangedInputBindingReplacesTheOldOne(t *testing.T) {
 	require.Equal(t, before, app.count("/old"))
 
 	s.write("resources.yaml", store("mem"))
-	s.waitLog("Component removed: timer")
+	s.WaitLog("Component removed: timer")
 	before = app.count("/new")
 	s.write("resources.yaml", cron("other"))
 	app.waitFor(t, "/other", 2)
@@ -300,16 +302,16 @@ func TestTheLastEventIsProcessedBeforeTheSidecarEnds(t *testing.T) {
 	var app inbox
 	g := newGate(t)
 	app.gate.Store(g)
-	s := start(t, "a", given{resources: cron("timer", "direction=input"), args: []string{"--app-port", httpApp(t, app.ServeHTTP)}})
-	eventually(t, "no event", func() bool { return g.inside.Load() > 0 })
-	s.signal(syscall.SIGTERM)
-	s.waitLog("Dapr is shutting down")
+	s := start(t, "a", rig.Given{Resources: cron("timer", "direction=input"), Args: []string{"--app-port", httpApp(t, app.ServeHTTP)}})
+	eventually.True(t, func() bool { return g.inside.Load() > 0 }, "an event arrives")
+	s.Signal(syscall.SIGTERM)
+	s.WaitLog("Dapr is shutting down")
 	running := g.inside.Load()
-	require.True(t, s.running())
+	require.True(t, s.Running())
 	g.open()
-	require.Zero(t, s.wait())
+	require.Zero(t, s.Wait())
 	require.GreaterOrEqual(t, app.count("/timer"), int(running))
-	require.Empty(t, s.lines("event failed"))
+	require.Empty(t, s.Lines("event failed"))
 }
 
 func TestEventsPauseWhileTheAppIsUnhealthy(t *testing.T) {
@@ -325,15 +327,15 @@ func TestEventsPauseWhileTheAppIsUnhealthy(t *testing.T) {
 		}
 		app.ServeHTTP(w, r)
 	})
-	s := start(t, "a", given{resources: cron("timer"), args: []string{
+	s := start(t, "a", rig.Given{Resources: cron("timer"), Args: []string{
 		"--app-port", port, "--enable-app-health-check", "--app-health-probe-interval", "1", "--app-health-probe-timeout", "900", "--app-health-threshold", "1",
 	}})
 	app.waitFor(t, "/timer", 1)
 	sick.Store(true)
-	eventually(t, "no second health check", func() bool { return refused.Load() >= 2 }) // so the first has taken effect
-	s.waitLog("app is not healthy")
+	eventually.True(t, func() bool { return refused.Load() >= 2 }, "there is a second health check") // so the first has taken effect
+	s.WaitLog("app is not healthy")
 	before, checks := app.count("/timer"), refused.Load()
-	eventually(t, "no health checks", func() bool { return refused.Load() >= checks+2 }) // one in each second
+	eventually.True(t, func() bool { return refused.Load() >= checks+2 }, "there are health checks") // one in each second
 	require.LessOrEqual(t, app.count("/timer"), before+1, "one event may have been on its way")
 	sick.Store(false)
 	app.waitFor(t, "/timer", 2)
@@ -376,17 +378,17 @@ func TestAGRPCAppAnswersAnEventWithStateAndCalls(t *testing.T) {
 			go app.Serve(l)
 			defer app.Stop()
 			path := "/" + concurrency.String()
-			s := start(t, "a", given{
-				resources: store("mem") + cron("timer") + cron("other") + component("one", "bindings.http", "url="+server.URL+path+"/1") + component("two", "bindings.http", "url="+server.URL+path+"/2"),
-				args:      []string{"--app-protocol", "grpc", "--app-port", portOf(l.Addr().String())},
+			s := start(t, "a", rig.Given{
+				Resources: store("mem") + cron("timer") + cron("other") + component("one", "bindings.http", "url="+server.URL+path+"/1") + component("two", "bindings.http", "url="+server.URL+path+"/2"),
+				Args:      []string{"--app-protocol", "grpc", "--app-port", portOf(l.Addr().String())},
 			})
 			calls.waitFor(t, path+"/1", 1)
-			s.waitLog("couldn't find output binding missing")
-			require.Equal(t, "v", s.call(http.MethodGet, "/v1.0/state/mem/k", "").body)
+			s.WaitLog("couldn't find output binding missing")
+			require.Equal(t, "v", s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Body)
 			if concurrency == runtimev1.BindingEventResponse_SEQUENTIAL {
 				require.Zero(t, calls.count(path+"/2"), "a failed call ends the sequence")
 			}
-			s.waitLogOnce("the app gets no events of binding other: its answer to ListInputBindings does not contain the name")
+			s.WaitLogOnce("the app gets no events of binding other: its answer to ListInputBindings does not contain the name")
 		})
 	}
 }
@@ -415,9 +417,9 @@ func TestMessagesOfBrokersArriveUntilTheAppHasProcessedThem(t *testing.T) {
 			t.Parallel()
 			events := make(chan string, 10_000)
 			var failed atomic.Bool
-			s := start(t, "a", given{
-				resources: component("orders", driver, metadata(t)...),
-				args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+			s := start(t, "a", rig.Given{
+				Resources: component("orders", driver, metadata(t)...),
+				Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 					if r.Method != http.MethodPost {
 						return
 					}
@@ -429,21 +431,21 @@ func TestMessagesOfBrokersArriveUntilTheAppHasProcessedThem(t *testing.T) {
 				})},
 			})
 			published := 0
-			eventually(t, "no event", func() bool { // MQTT has none from before the subscription
+			eventually.True(t, func() bool { // MQTT has none from before the subscription
 				published++
 				_, err := s.invokeBinding("orders", "create", strconv.Itoa(published))
 				require.NoError(t, err)
 				return len(events) > 0
-			})
+			}, "an event arrives")
 			first := <-events
-			eventually(t, "the failed event does not arrive again", func() bool {
+			eventually.True(t, func() bool {
 				select {
 				case event := <-events:
 					return event == first
 				default:
 					return false
 				}
-			})
+			}, "the failed event arrives again")
 		})
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // failing is an app that fails in the way that the path names.
@@ -61,7 +63,7 @@ spec:
 `, retries, timeout)
 	}
 	launchWith := func(id string, args ...string) *sidecar {
-		return launch(t, id, given{home: home, resources: policies("1m"), args: args})
+		return launch(t, id, rig.Given{Home: home, Resources: policies("1m"), Args: args})
 	}
 
 	last := map[string]*sidecar{
@@ -84,12 +86,12 @@ spec:
 			if err != nil {
 				return // the caller has left
 			}
-			out, err := http.NewRequestWithContext(r.Context(), r.Method, chain[i].base+"/v1.0/invoke/"+next+"/method"+r.URL.RequestURI(), bytes.NewReader(order))
+			out, err := http.NewRequestWithContext(r.Context(), r.Method, chain[i].URL+"/v1.0/invoke/"+next+"/method"+r.URL.RequestURI(), bytes.NewReader(order))
 			if err != nil {
 				panic(err)
 			}
 			out.Header.Set("Traceparent", r.Header.Get("Traceparent"))
-			res, err := chain[i].client.Do(out)
+			res, err := chain[i].Client.Do(out)
 			if err != nil {
 				if r.Context().Err() == nil {
 					t.Error(err)
@@ -106,18 +108,18 @@ spec:
 		chain[i] = launchWith("app"+strconv.Itoa(i), "--app-port", httpApp(t, relay))
 	}
 	for _, s := range chain {
-		s.meet().waitFor("/v1.0/healthz")
+		s.meet().WaitFor("/v1.0/healthz")
 	}
 	for _, s := range last {
-		s.meet().waitFor("/v1.0/healthz/outbound")
+		s.meet().WaitFor("/v1.0/healthz/outbound")
 	}
 
 	// call calls the last app through all others. It returns the status and the number of calls that have arrived.
 	call := func(t *testing.T, app, method string) (status, calls int) {
 		t.Helper()
 		before := last[app].calls("recv")
-		a := chain[0].call(http.MethodPost, "/v1.0/invoke/app1/method/"+method+"?"+app, "order")
-		return a.status, last[app].calls("recv") - before
+		a := chain[0].Call(http.MethodPost, "/v1.0/invoke/app1/method/"+method+"?"+app, "order")
+		return a.Status, last[app].calls("recv") - before
 	}
 	for name, way := range map[string]struct {
 		app, method string
@@ -170,11 +172,11 @@ func refusingPort(t *testing.T) string {
 
 // calls returns how many calls the sidecar has "sent" to others, or how many it has received from them ("recv").
 func (s *sidecar) calls(direction string) (n int) {
-	s.t.Helper()
+	s.T.Helper()
 	counter := regexp.MustCompile(`(?m)^dapr_runtime_service_invocation_req_` + direction + `_total{.*} (\d+)$`)
 	for _, m := range counter.FindAllStringSubmatch(s.metrics(), -1) {
 		calls, err := strconv.Atoi(m[1])
-		require.NoError(s.t, err)
+		require.NoError(s.T, err)
 		n += calls
 	}
 	return n

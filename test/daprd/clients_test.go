@@ -24,6 +24,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // client calls one API of a sidecar, HTTP or gRPC, in terms that both share. Its
@@ -114,25 +116,25 @@ type httpClient struct {
 
 func (httpClient) name() string { return "http" }
 
-func (c httpClient) call(method, path, body string, headers ...string) (answer, error) {
+func (c httpClient) call(method, path, body string, headers ...string) (rig.Answer, error) {
 	if c.token != "" {
 		headers = append(headers, "dapr-api-token: "+c.token)
 	}
-	a, err := c.s.try(method, path, body, headers...)
+	a, err := c.s.Try(method, path, body, headers...)
 	if err != nil {
 		return a, err
 	}
-	if a.status < 300 {
+	if a.Status < 300 {
 		return a, nil
 	}
-	r := &refusal{status: a.status, message: strings.TrimSpace(a.body)}
-	if strings.HasPrefix(a.header.Get("Content-Type"), "application/json") {
+	r := &refusal{status: a.Status, message: strings.TrimSpace(a.Body)}
+	if strings.HasPrefix(a.Header.Get("Content-Type"), "application/json") {
 		var body struct {
 			ErrorCode string `json:"errorCode"`
 			Message   string `json:"message"`
 			Details   []any  `json:"details"`
 		}
-		if err := json.Unmarshal([]byte(a.body), &body); err != nil {
+		if err := json.Unmarshal([]byte(a.Body), &body); err != nil {
 			return a, err
 		}
 		r.errCode, r.message, r.details = body.ErrorCode, body.Message, body.Details
@@ -149,8 +151,8 @@ func (c httpClient) get(store, key, consistency string) (item, error) {
 	if err != nil {
 		return item{}, err
 	}
-	i := item{key: key, value: a.body, tag: a.header.Get("ETag"), etag: a.header.Get("ETag") != ""}
-	i.ttl = a.header.Get("metadata.ttlExpireTime") != ""
+	i := item{key: key, value: a.Body, tag: a.Header.Get("ETag"), etag: a.Header.Get("ETag") != ""}
+	i.ttl = a.Header.Get("metadata.ttlExpireTime") != ""
 	return i, nil
 }
 
@@ -222,7 +224,7 @@ func (c httpClient) bulk(store string, keys ...string) ([]item, error) {
 		Data             json.RawMessage
 		Metadata         map[string]string
 	}
-	if err := json.Unmarshal([]byte(a.body), &body); err != nil {
+	if err := json.Unmarshal([]byte(a.Body), &body); err != nil {
 		return nil, err
 	}
 	items := []item{}
@@ -251,7 +253,7 @@ func (c httpClient) secret(store, key string) (m map[string]string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return m, json.Unmarshal([]byte(a.body), &m)
+	return m, json.Unmarshal([]byte(a.Body), &m)
 }
 
 func (c httpClient) secrets(store string) (m map[string]map[string]string, err error) {
@@ -259,17 +261,17 @@ func (c httpClient) secrets(store string) (m map[string]map[string]string, err e
 	if err != nil {
 		return nil, err
 	}
-	return m, json.Unmarshal([]byte(a.body), &m)
+	return m, json.Unmarshal([]byte(a.Body), &m)
 }
 
 func (c httpClient) encrypt(component, key, algorithm, text string) (string, error) {
 	a, err := c.call(http.MethodPut, "/v1.0-alpha1/crypto/"+component+"/encrypt", text, "dapr-key-name: "+key, "dapr-key-wrap-algorithm: "+algorithm)
-	return a.body, err
+	return a.Body, err
 }
 
 func (c httpClient) decrypt(component, key, document string) (string, error) {
 	a, err := c.call(http.MethodPut, "/v1.0-alpha1/crypto/"+component+"/decrypt", document, "dapr-key-name: "+key)
-	return a.body, err
+	return a.Body, err
 }
 
 func (c httpClient) sign(component, key, algorithm, digest string) (string, error) {
@@ -280,12 +282,12 @@ func (c httpClient) sign(component, key, algorithm, digest string) (string, erro
 		return "", err
 	}
 	var m struct{ Signature []byte }
-	return string(m.Signature), json.Unmarshal([]byte(a.body), &m)
+	return string(m.Signature), json.Unmarshal([]byte(a.Body), &m)
 }
 
 func (c httpClient) subtle(component, operation, request string) (string, error) {
 	a, err := c.call(http.MethodPost, "/v1.0-alpha1/subtlecrypto/"+component+"/"+strings.ToLower(operation), request)
-	return a.body, err
+	return a.Body, err
 }
 
 func (c httpClient) publish(pubsub, topic, data string) error {
@@ -304,7 +306,7 @@ func (c httpClient) publishBulk(pubsub, topic string, data ...string) error {
 
 func (c httpClient) bind(name, operation, data string) (string, error) {
 	a, err := c.call(http.MethodPost, "/v1.0/bindings/"+name, marshal(map[string]any{"operation": operation, "data": json.RawMessage(data)}))
-	return a.body, err
+	return a.Body, err
 }
 
 func (c httpClient) subscribe(store string) error {
@@ -318,7 +320,7 @@ func (c httpClient) metadata() (*runtimev1.GetMetadataResponse, error) {
 		return nil, err
 	}
 	m := new(runtimev1.GetMetadataResponse)
-	return m, protojson.Unmarshal([]byte(a.body), m)
+	return m, protojson.Unmarshal([]byte(a.Body), m)
 }
 
 func (c httpClient) setMetadata(key, value string) error {
@@ -342,10 +344,10 @@ func (c httpClient) invoke(app string, call invocation) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	r := reply{body: a.body, contentType: a.header.Get("Content-Type"), header: map[string]string{}}
-	for name := range a.header {
+	r := reply{body: a.Body, contentType: a.Header.Get("Content-Type"), header: map[string]string{}}
+	for name := range a.Header {
 		if strings.HasPrefix(name, "X-") {
-			r.header[name] = a.header.Get(name)
+			r.header[name] = a.Header.Get(name)
 		}
 	}
 	return r, nil
@@ -354,11 +356,11 @@ func (c httpClient) invoke(app string, call invocation) (reply, error) {
 // settings returns the items as "value" or "value, version 1".
 func (c httpClient) settings(store string, keys ...string) (map[string]string, error) {
 	a, err := c.call(http.MethodGet, "/v1.0/configuration/"+store+"?"+url.Values{"key": keys}.Encode(), "")
-	if err != nil || a.status == http.StatusNoContent {
+	if err != nil || a.Status == http.StatusNoContent {
 		return map[string]string{}, err
 	}
 	var body map[string]setting
-	err = json.Unmarshal([]byte(a.body), &body)
+	err = json.Unmarshal([]byte(a.Body), &body)
 	return texts(body), err
 }
 
@@ -396,8 +398,8 @@ func (c httpClient) lock(store, resource, owner string, seconds int32) (bool, er
 		return false, err
 	}
 	var body struct{ Success *bool }
-	if err := json.Unmarshal([]byte(a.body), &body); err != nil || body.Success == nil {
-		return false, fmt.Errorf("%s: %w", a.body, err)
+	if err := json.Unmarshal([]byte(a.Body), &body); err != nil || body.Success == nil {
+		return false, fmt.Errorf("%s: %w", a.Body, err)
 	}
 	return *body.Success, nil
 }
@@ -408,20 +410,20 @@ func (c httpClient) unlock(store, resource, owner string) (int32, error) {
 		return 0, err
 	}
 	var body struct{ Status *int32 }
-	if err := json.Unmarshal([]byte(a.body), &body); err != nil || body.Status == nil {
-		return 0, fmt.Errorf("%s: %w", a.body, err)
+	if err := json.Unmarshal([]byte(a.Body), &body); err != nil || body.Status == nil {
+		return 0, fmt.Errorf("%s: %w", a.Body, err)
 	}
 	return *body.Status, nil
 }
 
 func (c httpClient) converse(component, request string) (string, error) {
 	a, err := c.call(http.MethodPost, "/v1.0-alpha2/conversation/"+component+"/converse", request)
-	return a.body, err
+	return a.Body, err
 }
 
 func (c httpClient) converseAlpha1(component, request string) (string, error) {
 	a, err := c.call(http.MethodPost, "/v1.0-alpha1/conversation/"+component+"/converse", request)
-	return a.body, err
+	return a.Body, err
 }
 
 func (c httpClient) shutdown() error {
@@ -442,7 +444,7 @@ func (c grpcClient) ctx(header map[string]string) context.Context {
 	if c.token != "" {
 		md.Set("dapr-api-token", c.token)
 	}
-	return metadata.NewOutgoingContext(c.s.t.Context(), md)
+	return metadata.NewOutgoingContext(c.s.T.Context(), md)
 }
 
 // refused converts a gRPC status to a refusal.
@@ -623,7 +625,7 @@ func (c grpcClient) subtle(component, operation, request string) (string, error)
 		return "", err
 	}
 	in.Set(method.Input().Fields().ByName("component_name"), protoreflect.ValueOfString(component))
-	if err := c.s.conn.Invoke(c.ctx(nil), "/"+string(service.FullName())+"/"+string(method.Name()), in, out); err != nil {
+	if err := c.s.Conn.Invoke(c.ctx(nil), "/"+string(service.FullName())+"/"+string(method.Name()), in, out); err != nil {
 		return "", refused(err)
 	}
 	return asJSON(out)

@@ -15,6 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -59,21 +61,21 @@ func TestHTTPEndpointsWithKubernetesSecrets(t *testing.T) {
 	port := servers.FreePort(t)
 	c.operator(port)
 	s := c.sidecar(port, "--enable-mtls")
-	s.waitLog("HTTP server is running on port")
-	get := func(path string) answer {
-		a, err := request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+apiPort.FindStringSubmatch(s.log.String())[1]+path, "")
+	s.WaitLog("HTTP server is running on port")
+	get := func(path string) rig.Answer {
+		a, err := rig.Request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+apiPort.FindStringSubmatch(s.Log())[1]+path, "")
 		require.NoError(t, err)
 		return a
 	}
-	eventually(t, "the sidecar is not ready", func() bool { return get("/v1.0/healthz").status == http.StatusNoContent })
-	s.waitLog("All outstanding components processed")
+	eventually.True(t, func() bool { return get("/v1.0/healthz").Status == http.StatusNoContent }, "the sidecar is ready")
+	s.WaitLog("All outstanding components processed")
 
 	for name, e := range endpoints {
-		require.Contains(t, get("/v1.0/metadata").body, `{"name":"`+name+`"}`)
+		require.Contains(t, get("/v1.0/metadata").Body, `{"name":"`+name+`"}`)
 		a := get("/v1.0/invoke/" + name + "/method/hello")
-		require.Equal(t, e.status, a.status, "%s: %s", name, a.body)
-		require.Contains(t, a.body, e.body, name)
+		require.Equal(t, e.status, a.Status, "%s: %s", name, a.Body)
+		require.Contains(t, a.Body, e.body, name)
 	}
-	require.True(t, s.running())
-	require.NotContains(t, s.log.String(), "PRIVATE KEY")
+	require.True(t, s.Running())
+	require.NotContains(t, s.Log(), "PRIVATE KEY")
 }

@@ -24,14 +24,16 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/operator"
 	"github.com/hyperdapr/dapr/pkg/controlplane/sentry"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // controlPlane is a certificate authority and an operator, with a fake API
 // server.
 type controlPlane struct {
-	daprd      program // of the sidecars
+	daprd      string // of the sidecars
 	t          *testing.T
 	api        *kubeapitest.Server
 	kubeconfig string
@@ -47,7 +49,7 @@ func podToken(namespace, pod string) string {
 
 func startControlPlane(t *testing.T, sentryFlags ...string) *controlPlane {
 	t.Helper()
-	c := &controlPlane{daprd: daprdAlone, t: t, api: kubeapitest.Start(t), kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
+	c := &controlPlane{daprd: "daprd", t: t, api: kubeapitest.Start(t), kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
 	require.NoError(t, os.WriteFile(c.kubeconfig, fmt.Appendf(nil,
 		`{"clusters":[{"name":"c","cluster":{"server":%q}}],"contexts":[{"name":"c","context":{"cluster":"c"}}],"current-context":"c"}`, c.api.Config().Host), 0o600))
 	c.api.Answer(http.MethodPost, "/apis/authentication.k8s.io/v1/tokenreviews", func(w http.ResponseWriter, r *http.Request) {
@@ -77,13 +79,13 @@ func startControlPlane(t *testing.T, sentryFlags ...string) *controlPlane {
 	c.service(sentry.Main, regexp.MustCompile(`dapr-sentry is listening on .*:(\d+)"`), nil,
 		append(sentryFlags, "--mode", "kubernetes", "--trust-domain", "cluster.local", "--port", port, "--listen-address", "127.0.0.1")...)
 	secrets := kubeapi.Of[corev1.Secret](c.api.Client(), "", "v1", "secrets")
-	eventually(t, "there is no trust bundle", func() bool {
+	eventually.True(t, func() bool {
 		secret, err := secrets.Get(t.Context(), "dapr-system", "dapr-trust-bundle")
 		if err == nil {
 			c.anchors = secret.Data["ca.crt"]
 		}
 		return err == nil
-	})
+	}, "there is a trust bundle")
 	return c
 }
 
@@ -141,7 +143,7 @@ func (c *controlPlane) service(main mainFunc, listens *regexp.Regexp, env map[st
 			c.t.Log(log.String())
 		}
 	})
-	eventually(c.t, "a service does not listen", func() bool { return listens.MatchString(log.String()) })
+	eventually.True(c.t, func() bool { return listens.MatchString(log.String()) }, "the service listens")
 	return running{listens.FindStringSubmatch(log.String())[1], stop}
 }
 
@@ -161,9 +163,9 @@ func (c *controlPlane) operator(port string) running {
 }
 
 // sidecar starts the sidecar of the app a in the namespace shop. port is that of the operator.
-func (c *controlPlane) sidecar(port string, args ...string) *process {
+func (c *controlPlane) sidecar(port string, args ...string) *rig.Process {
 	c.t.Helper()
-	return c.daprd.spawn(c.t, c.t.TempDir(), append([]string{
+	return rig.Spawn(c.t, c.t.TempDir(), c.daprd, append([]string{
 		"--app-id", "a", "--mode", "kubernetes", "--control-plane-address", "127.0.0.1:" + port, "--sentry-address", c.sentry,
 		"--dapr-http-port", "0", "--dapr-grpc-port", "0", "--dapr-internal-grpc-port", "0", "--metrics-port", "0", "--dapr-public-port", "0",
 		"--dapr-listen-addresses", "127.0.0.1", "--disable-builtin-k8s-secret-store",
@@ -186,18 +188,18 @@ func TestResourcesOfAClusterThatChangeAreFollowed(t *testing.T) {
 	c.component("bank", "foreign")
 	c.component("shop", "theirs", "other")
 	s := c.sidecar(port, "--enable-mtls")
-	s.waitLog("HTTP server is running on port")
-	base := "http://127.0.0.1:" + apiPort.FindStringSubmatch(s.log.String())[1]
+	s.WaitLog("HTTP server is running on port")
+	base := "http://127.0.0.1:" + apiPort.FindStringSubmatch(s.Log())[1]
 	answers := func(store string, code int) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("%s does not answer with %d", store, code), func() bool {
+		eventually.True(t, func() bool {
 			res, err := http.Get(base + "/v1.0/state/" + store + "/k")
 			if err != nil {
 				return false
 			}
 			require.NoError(t, res.Body.Close())
 			return res.StatusCode == code
-		})
+		}, "%s answers with %d", store, code)
 	}
 	answers("mem", http.StatusNoContent)
 	answers("foreign", http.StatusBadRequest)
@@ -214,7 +216,7 @@ func TestResourcesOfAClusterThatChangeAreFollowed(t *testing.T) {
 	answers("mem", http.StatusNoContent)
 	c.operator(port)
 	answers("meanwhile", http.StatusNoContent)
-	require.True(t, s.running())
+	require.True(t, s.Running())
 }
 
 // In a cluster without mTLS, sidecars need a certificate for the operator only. One of the
@@ -232,14 +234,14 @@ func TestClusterWithoutMTLS(t *testing.T) {
 			map[string]any{"name": "consumerID", "value": "shop"},
 		}},
 	})
-	c.daprd = daprdWithAll
+	c.daprd = rig.DaprdWithAll
 	s := c.sidecar(port, "--dapr-internal-grpc-port", internal)
-	s.waitLog("dapr initialized")
-	res, err := http.Get("http://127.0.0.1:" + apiPort.FindStringSubmatch(s.log.String())[1] + "/v1.0/state/mem/k")
+	s.WaitLog("dapr initialized")
+	res, err := http.Get("http://127.0.0.1:" + apiPort.FindStringSubmatch(s.Log())[1] + "/v1.0/state/mem/k")
 	require.NoError(t, err)
 	require.NoError(t, res.Body.Close())
 	require.Equal(t, http.StatusNoContent, res.StatusCode, "the component of the operator")
-	require.Equal(t, "daprd-all", s.runs())
+	require.Equal(t, "daprd-all", runs(s))
 
 	// The port for other sidecars answers HTTP/2 in plain text.
 	conn, err := net.Dial("tcp", "127.0.0.1:"+internal)
@@ -248,7 +250,7 @@ func TestClusterWithoutMTLS(t *testing.T) {
 	_, err = conn.Write([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"))
 	require.NoError(t, err)
 	frame := make([]byte, 9)
-	require.NoError(t, conn.SetReadDeadline(time.Now().Add(deadline)))
+	require.NoError(t, conn.SetReadDeadline(time.Now().Add(rig.Deadline)))
 	_, err = io.ReadFull(conn, frame)
 	require.NoError(t, err)
 	require.EqualValues(t, 4, frame[3], "a SETTINGS frame")

@@ -12,17 +12,18 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // follow subscribes to all items of the store over gRPC.
 func (s *sidecar) follow(store string) grpc.ServerStreamingClient[runtimev1.SubscribeConfigurationResponse] {
-	s.t.Helper()
-	stream, err := s.SubscribeConfiguration(s.t.Context(), &runtimev1.SubscribeConfigurationRequest{StoreName: store})
-	require.NoError(s.t, err)
+	s.T.Helper()
+	stream, err := s.SubscribeConfiguration(s.T.Context(), &runtimev1.SubscribeConfigurationRequest{StoreName: store})
+	require.NoError(s.T, err)
 	first, err := stream.Recv()
-	require.NoError(s.t, err)
-	require.NotEmpty(s.t, first.GetId())
+	require.NoError(s.T, err)
+	require.NotEmpty(s.T, first.GetId())
 	return stream
 }
 
@@ -35,11 +36,11 @@ func TestSubscriptionsOutliveReloads(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		calls <- r.URL.Path + " " + string(body)
 	})
-	s := start(t, "a", given{resources: component("settings", "configuration.redis", "redisHost="+old), args: []string{"--app-port", app}})
+	s := start(t, "a", rig.Given{Resources: component("settings", "configuration.redis", "redisHost="+old), Args: []string{"--app-port", app}})
 	s.write("other.yaml", component("other", "configuration.redis", "redisHost="+old))
-	s.waitLog("Component loaded: other")
+	s.WaitLog("Component loaded: other")
 	stream, other := s.follow("settings"), s.follow("other")
-	require.Equal(t, http.StatusOK, s.call(http.MethodGet, "/v1.0/configuration/settings/subscribe?key=colour", "").status)
+	require.Equal(t, http.StatusOK, s.Call(http.MethodGet, "/v1.0/configuration/settings/subscribe?key=colour", "").Status)
 	changed := func(value string) {
 		t.Helper()
 		in, err := stream.Recv()
@@ -63,9 +64,9 @@ func TestSubscriptionsOutliveReloads(t *testing.T) {
 		}
 	}
 
-	s.signal(syscall.SIGTERM)
+	s.Signal(syscall.SIGTERM)
 	_, err := stream.Recv()
 	require.Equal(t, codes.Unavailable, status.Code(err), err)
-	require.Zero(t, s.wait())
+	require.Zero(t, s.Wait())
 	s.leftNothing()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modeltest"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 const retryModels = `---
@@ -31,9 +32,9 @@ func TestConversationWithModels(t *testing.T) {
 	model := func(name, typ, endpoint string) string {
 		return component(name, typ, "model="+modeltest.Model, "endpoint="+server.URL+endpoint) + "  - name: key\n    secretKeyRef: {name: MODEL_KEY}\nauth:\n  secretStore: env\n"
 	}
-	s := start(t, "a", given{
-		env: []string{"MODEL_KEY=" + modeltest.Key, "WRONG_KEY=sk-wrong-one"},
-		resources: component("env", "secretstores.local.env") + model("gpt", "conversation.openai", "/v1") + model("claude", "conversation.anthropic", "/anthropic/v1") +
+	s := start(t, "a", rig.Given{
+		Env: []string{"MODEL_KEY=" + modeltest.Key, "WRONG_KEY=sk-wrong-one"},
+		Resources: component("env", "secretstores.local.env") + model("gpt", "conversation.openai", "/v1") + model("claude", "conversation.anthropic", "/anthropic/v1") +
 			strings.ReplaceAll(model("stranger", "conversation.openai", "/v1"), "MODEL_KEY", "WRONG_KEY") + retryModels,
 	})
 	say := func(text string) string {
@@ -41,15 +42,15 @@ func TestConversationWithModels(t *testing.T) {
 	}
 	for _, name := range []string{"gpt", "claude"} {
 		path := "/v1.0-alpha2/conversation/" + name + "/converse"
-		a := s.call(http.MethodPost, path, say("hello"))
-		require.Equal(t, http.StatusOK, a.status, a.body)
-		require.Contains(t, a.body, `"content":"You said: hello"`)
+		a := s.Call(http.MethodPost, path, say("hello"))
+		require.Equal(t, http.StatusOK, a.Status, a.Body)
+		require.Contains(t, a.Body, `"content":"You said: hello"`)
 		require.Len(t, server.Requests, 1)
 		<-server.Requests
 
-		a = s.call(http.MethodPost, path, say(modeltest.Fail))
-		require.Equal(t, http.StatusInternalServerError, a.status, a.body)
-		require.Contains(t, a.body, "overloaded")
+		a = s.Call(http.MethodPost, path, say(modeltest.Fail))
+		require.Equal(t, http.StatusInternalServerError, a.Status, a.Body)
+		require.Contains(t, a.Body, "overloaded")
 		require.Len(t, server.Requests, 3, "a failure is repeated")
 		for range 3 {
 			<-server.Requests
@@ -62,11 +63,11 @@ func TestConversationWithModels(t *testing.T) {
 		}()
 		_, err := s.ConverseAlpha1(ctx, &runtimev1.ConversationRequest{Name: name, Inputs: []*runtimev1.ConversationInput{{Content: modeltest.Wait}}})
 		require.ErrorContains(t, err, "canceled")
-		next(t, server.Left)
+		rig.Next(t, server.Left)
 	}
-	a := s.call(http.MethodPost, "/v1.0-alpha2/conversation/stranger/converse", say("hello"))
-	require.Contains(t, a.body, `refused the key: check the setting \"key\" (status 401)`)
+	a := s.Call(http.MethodPost, "/v1.0-alpha2/conversation/stranger/converse", say("hello"))
+	require.Contains(t, a.Body, `refused the key: check the setting \"key\" (status 401)`)
 	for _, key := range []string{modeltest.Key, "sk-wrong-one"} {
-		require.NotContains(t, a.body+s.log.String(), key)
+		require.NotContains(t, a.Body+s.Log(), key)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // The sidecar needs little memory for a stream of any size, through both APIs.
@@ -22,14 +24,14 @@ func TestEncryptLargeStreams(t *testing.T) {
 	t.Parallel()
 	keys := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(keys, "aes"), bytes.Repeat([]byte{0xff}, 32), 0o600))
-	s := start(t, "a", given{program: plainDaprd, resources: component("keys", "crypto.dapr.localstorage", "path="+keys)})
+	s := start(t, "a", rig.Given{Program: rig.PlainDaprd, Resources: component("keys", "crypto.dapr.localstorage", "path="+keys)})
 	const size, chunk = 200 << 20, 1 << 20
 
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, s.base+"/v1.0-alpha1/crypto/keys/encrypt", io.LimitReader(zeros{}, size))
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, s.URL+"/v1.0-alpha1/crypto/keys/encrypt", io.LimitReader(zeros{}, size))
 	require.NoError(t, err)
 	req.Header.Set("dapr-key-name", "aes")
 	req.Header.Set("dapr-key-wrap-algorithm", "AES")
-	res, err := s.client.Do(req)
+	res, err := s.Client.Do(req)
 	require.NoError(t, err)
 	defer res.Body.Close()
 	require.Equal(t, http.StatusOK, res.StatusCode)
@@ -77,13 +79,13 @@ func (zeros) Read(p []byte) (int, error) {
 }
 
 // peakMemory returns the largest size that the process had, in bytes.
-func (p *process) peakMemory() int {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
-	require.NoError(p.t, err)
+func (s *sidecar) peakMemory() int {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Cmd.Process.Pid))
+	require.NoError(s.T, err)
 	_, rest, found := strings.Cut(string(status), "\nVmHWM:")
-	require.True(p.t, found)
+	require.True(s.T, found)
 	var kilobytes int
 	_, err = fmt.Sscanf(rest, "%d kB", &kilobytes)
-	require.NoError(p.t, err)
+	require.NoError(s.T, err)
 	return kilobytes << 10
 }

@@ -11,6 +11,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // An app answers 200, but its answer ends before its announced length. It gets the event again.
@@ -42,7 +45,7 @@ func cutAnswersToEvents(t *testing.T, padding int) {
 		default:
 		}
 	})
-	s := start(t, "a", given{args: []string{"--app-port", app}, resources: component("pubsub", "pubsub.in-memory") + component("tick", "bindings.cron", "schedule=@every 1s") + `---
+	s := start(t, "a", rig.Given{Args: []string{"--app-port", app}, Resources: component("pubsub", "pubsub.in-memory") + component("tick", "bindings.cron", "schedule=@every 1s") + `---
 apiVersion: dapr.io/v2alpha1
 kind: Subscription
 metadata: {name: single}
@@ -53,16 +56,16 @@ kind: Subscription
 metadata: {name: bulk}
 spec: {pubsubname: pubsub, topic: bulk, routes: {default: /bulk}, bulkSubscribe: {enabled: true, maxMessagesCount: 1}}
 `})
-	s.waitFor("/v1.0/healthz")
+	s.WaitFor("/v1.0/healthz")
 	for _, topic := range []string{"single", "bulk"} {
-		require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/"+topic, "x").status)
+		require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/"+topic, "x").Status)
 	}
 	for _, path := range []string{"/single", "/bulk"} {
-		next(t, arrived[path])
-		next(t, arrived[path])
+		rig.Next(t, arrived[path])
+		rig.Next(t, arrived[path])
 	}
-	eventually(t, "the event of the binding counts as processed", func() bool {
+	eventually.True(t, func() bool {
 		return regexp.MustCompile(`(?m)^dapr_component_input_binding_count{.*success="false".*} [1-9]`).MatchString(s.metrics())
-	})
+	}, "the event of the binding does not count as processed")
 	require.NotRegexp(t, `(?m)^dapr_component_input_binding_count{.*success="true".*} [1-9]`, s.metrics())
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // transportName answers calls of sidecars with itself.
@@ -35,7 +37,7 @@ func registerWitness(t *testing.T, home string) {
 	s := grpc.NewServer(append(peer.ServerOptions(), grpc.Creds(d.Credentials(nil)))...)
 	peer.Register(s, transportName("gRPC"), 1<<20, true)
 	go s.Serve(l)
-	entry, err := instances.Register(registry(home), instances.Instance{AppID: "witness", PID: os.Getpid(), Address: l.Addr().String(), Started: time.Now()})
+	entry, err := instances.Register(rig.Registry(home), instances.Instance{AppID: "witness", PID: os.Getpid(), Address: l.Addr().String(), Started: time.Now()})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		_ = entry.Close()
@@ -49,18 +51,18 @@ func TestSwitchForDirectConnections(t *testing.T) {
 	if !idleconn.Supported {
 		t.Skip("this system has no direct connections")
 	}
-	for name, g := range map[string]given{
+	for name, g := range map[string]rig.Given{
 		"default":  {},
-		"flag":     {args: []string{"--disable-direct-connections"}},
-		"variable": {env: []string{"DAPR_DISABLE_DIRECT_CONNECTIONS=true"}},
+		"flag":     {Args: []string{"--disable-direct-connections"}},
+		"variable": {Env: []string{"DAPR_DISABLE_DIRECT_CONNECTIONS=true"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g.home, g.args = t.TempDir(), append(g.args, "--app-port", httpApp(t, echo))
-			registerWitness(t, g.home)
+			g.Home, g.Args = t.TempDir(), append(g.Args, "--app-port", httpApp(t, echo))
+			registerWitness(t, g.Home)
 			s := start(t, "a", g)
-			s.waitFor("/v1.0/healthz")
-			outgoing := func() string { return s.call(http.MethodGet, "/v1.0/invoke/witness/method/m", "").body }
+			s.WaitFor("/v1.0/healthz")
+			outgoing := func() string { return s.Call(http.MethodGet, "/v1.0/invoke/witness/method/m", "").Body }
 			incoming := func() bool {
 				c := direct.NewClient(s.Address, s.Secret, insecure.NewCredentials(), 1<<20)
 				defer c.Close()
@@ -70,15 +72,15 @@ func TestSwitchForDirectConnections(t *testing.T) {
 			}
 			require.Equal(t, "gRPC", outgoing(), "the first call")
 			if name == "default" {
-				eventually(t, "the sidecar opens no direct connection", func() bool { return outgoing() == "direct" })
-				eventually(t, "the sidecar accepts no direct connection", incoming)
+				eventually.True(t, func() bool { return outgoing() == "direct" }, "the sidecar opens a direct connection")
+				eventually.True(t, incoming, "the sidecar accepts a direct connection")
 				return
 			}
 			require.False(t, incoming())
-			other := start(t, "b", given{home: g.home})
+			other := start(t, "b", rig.Given{Home: g.Home})
 			for range 3 {
 				require.Equal(t, "gRPC", outgoing())
-				require.Equal(t, http.StatusOK, other.call(http.MethodGet, "/v1.0/invoke/a/method/m", "").status)
+				require.Equal(t, http.StatusOK, other.Call(http.MethodGet, "/v1.0/invoke/a/method/m", "").Status)
 			}
 		})
 	}

@@ -21,6 +21,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -41,7 +43,7 @@ func TestTenSidecarsThatStartAtOnceFindEachOther(t *testing.T) {
 		ports = append(ports, named(t, id(n)))
 	}
 	for n := range count { // all are on their way before the first is waited for
-		sidecars[n] = launch(t, id(n), given{home: home, args: []string{"--app-port", ports[n]}})
+		sidecars[n] = launch(t, id(n), rig.Given{Home: home, Args: []string{"--app-port", ports[n]}})
 	}
 	for _, s := range sidecars {
 		s.meet()
@@ -50,9 +52,9 @@ func TestTenSidecarsThatStartAtOnceFindEachOther(t *testing.T) {
 	for _, s := range sidecars {
 		calls.Go(func() {
 			for n := range count {
-				a, err := s.try(http.MethodGet, "/v1.0/invoke/"+id(n)+"/method/x", "")
-				if err != nil || a.body != id(n) {
-					t.Errorf("%s calls %s: %v %v", s.id, id(n), a, err)
+				a, err := s.Try(http.MethodGet, "/v1.0/invoke/"+id(n)+"/method/x", "")
+				if err != nil || a.Body != id(n) {
+					t.Errorf("%s calls %s: %v %v", s.AppID, id(n), a, err)
 				}
 			}
 		})
@@ -63,36 +65,36 @@ func TestTenSidecarsThatStartAtOnceFindEachOther(t *testing.T) {
 func TestKilledAndRestartedSidecar(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
-	caller := start(t, "caller", given{home: home})
-	call := func() answer { return caller.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "") }
+	caller := start(t, "caller", rig.Given{Home: home})
+	call := func() rig.Answer { return caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "") }
 
-	first := start(t, "callee", given{home: home, args: []string{"--app-port", named(t, "first")}})
-	require.Equal(t, "first", call().body)
-	first.kill()
-	_, found := registered(t, home, first.cmd.Process.Pid)
+	first := start(t, "callee", rig.Given{Home: home, Args: []string{"--app-port", named(t, "first")}})
+	require.Equal(t, "first", call().Body)
+	first.Kill()
+	_, found := rig.Registered(t, home, first.Cmd.Process.Pid)
 	require.False(t, found)
 	first.leftNothing()
 	a := call()
-	require.Equal(t, http.StatusInternalServerError, a.status)
-	require.Contains(t, a.body, "callee")
+	require.Equal(t, http.StatusInternalServerError, a.Status)
+	require.Contains(t, a.Body, "callee")
 
-	second := start(t, "callee", given{home: home, args: []string{"--app-port", named(t, "second")}})
-	require.Equal(t, "second", call().body, "at once, although the first was remembered")
+	second := start(t, "callee", rig.Given{Home: home, Args: []string{"--app-port", named(t, "second")}})
+	require.Equal(t, "second", call().Body, "at once, although the first was remembered")
 	second.stop()
-	start(t, "callee", given{home: home, args: []string{"--app-port", named(t, "third")}})
-	require.Equal(t, "third", call().body)
+	start(t, "callee", rig.Given{Home: home, Args: []string{"--app-port", named(t, "third")}})
+	require.Equal(t, "third", call().Body)
 }
 
 func TestInstancesOfAnAppShareItsCalls(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	for _, name := range []string{"one", "two"} {
-		start(t, "callee", given{home: home, args: []string{"--app-port", named(t, name)}})
+		start(t, "callee", rig.Given{Home: home, Args: []string{"--app-port", named(t, name)}})
 	}
-	caller := start(t, "caller", given{home: home})
+	caller := start(t, "caller", rig.Given{Home: home})
 	seen := map[string]int{}
 	for range 20 {
-		seen[caller.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").body]++
+		seen[caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").Body]++
 	}
 	require.Equal(t, map[string]int{"one": 10, "two": 10}, seen)
 }
@@ -101,11 +103,11 @@ func TestNamespaces(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	for _, ns := range []string{"red", "blue"} {
-		start(t, "callee", given{home: home, env: []string{"NAMESPACE=" + ns}, args: []string{"--app-port", named(t, ns)}})
+		start(t, "callee", rig.Given{Home: home, Env: []string{"NAMESPACE=" + ns}, Args: []string{"--app-port", named(t, ns)}})
 	}
-	red := start(t, "caller", given{home: home, env: []string{"NAMESPACE=red"}})
-	require.Equal(t, "red", red.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").body)
-	require.Equal(t, "blue", red.call(http.MethodGet, "/v1.0/invoke/callee.blue/method/x", "").body)
+	red := start(t, "caller", rig.Given{Home: home, Env: []string{"NAMESPACE=red"}})
+	require.Equal(t, "red", red.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").Body)
+	require.Equal(t, "blue", red.Call(http.MethodGet, "/v1.0/invoke/callee.blue/method/x", "").Body)
 }
 
 func TestStartWithoutRegistry(t *testing.T) {
@@ -113,14 +115,14 @@ func TestStartWithoutRegistry(t *testing.T) {
 	home := t.TempDir()
 	require.NoError(t, os.WriteFile(home+"/.dapr", nil, 0o600)) // a file where a folder must be
 	port := servers.FreePort(t)
-	p := spawn(t, home, []string{"--app-id", "a", "--dapr-http-port", port, "--dapr-grpc-port", "0", "--metrics-port", "0", "--dapr-listen-addresses", "127.0.0.1"}, nil)
-	eventually(t, "the API does not answer", func() bool {
-		a, err := request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+port+"/v1.0/healthz", "")
-		return err == nil && a.status == http.StatusNoContent
-	})
-	p.waitLogOnce("other apps may not find it")
-	p.signal(syscall.SIGTERM)
-	require.Zero(t, p.wait())
+	p := rig.Spawn(t, home, "daprd", []string{"--app-id", "a", "--dapr-http-port", port, "--dapr-grpc-port", "0", "--metrics-port", "0", "--dapr-listen-addresses", "127.0.0.1"}, nil)
+	eventually.True(t, func() bool {
+		a, err := rig.Request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+port+"/v1.0/healthz", "")
+		return err == nil && a.Status == http.StatusNoContent
+	}, "the API answers")
+	p.WaitLogOnce("other apps may not find it")
+	p.Signal(syscall.SIGTERM)
+	require.Zero(t, p.Wait())
 }
 
 // anyUser lets sidecars of other users call a sidecar.
@@ -133,21 +135,21 @@ func TestSidecarsWithoutHOME(t *testing.T) {
 	require.NoError(t, err)
 	noHome := []string{"HOME=", "USERPROFILE="}
 	id := fmt.Sprintf("no-home-%d", os.Getpid())
-	start(t, id, given{home: account.HomeDir, env: noHome, args: []string{"--app-port", named(t, "found")}})
-	caller := start(t, id+"-caller", given{home: account.HomeDir, env: noHome})
-	require.Equal(t, "found", caller.call(http.MethodGet, "/v1.0/invoke/"+id+"/method/x", "").body)
+	start(t, id, rig.Given{Home: account.HomeDir, Env: noHome, Args: []string{"--app-port", named(t, "found")}})
+	caller := start(t, id+"-caller", rig.Given{Home: account.HomeDir, Env: noHome})
+	require.Equal(t, "found", caller.Call(http.MethodGet, "/v1.0/invoke/"+id+"/method/x", "").Body)
 }
 
 func TestSidecarsOfTwoUsers(t *testing.T) {
 	t.Parallel()
 	id := fmt.Sprintf("two-users-%d", os.Getpid())
-	start(t, id, given{env: []string{"NAMESPACE=other", anyUser}, args: []string{"--app-port", named(t, "found")}})
-	caller := start(t, id+"-caller", given{})
-	found := func() bool { return caller.call(http.MethodGet, "/v1.0/invoke/"+id+"/method/x", "").body == "found" }
+	start(t, id, rig.Given{Env: []string{"NAMESPACE=other", anyUser}, Args: []string{"--app-port", named(t, "found")}})
+	caller := start(t, id+"-caller", rig.Given{})
+	found := func() bool { return caller.Call(http.MethodGet, "/v1.0/invoke/"+id+"/method/x", "").Body == "found" }
 	if !found() && !multicastWorks(t) {
 		t.Skip("multicast does not work on this machine")
 	}
-	eventually(t, "the app is not found", found) // one search takes only a second
+	eventually.True(t, found, "the app is found") // one search takes only a second
 }
 
 // multicastWorks reports whether a multicast message reaches this machine itself.
@@ -173,9 +175,9 @@ func multicastWorks(t *testing.T) bool {
 func TestSameUserOnly(t *testing.T) {
 	t.Parallel()
 	caller, callee := pair(t, "--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{}))
-	require.Equal(t, http.StatusOK, caller.call(http.MethodPost, "/v1.0/invoke/callee/method/x", "").status)
+	require.Equal(t, http.StatusOK, caller.Call(http.MethodPost, "/v1.0/invoke/callee/method/x", "").Status)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "callee")
-	_, err := testgrpc.NewTestServiceClient(caller.conn).UnaryCall(ctx, &testgrpc.SimpleRequest{})
+	_, err := testgrpc.NewTestServiceClient(caller.Conn).UnaryCall(ctx, &testgrpc.SimpleRequest{})
 	require.NoError(t, err)
 
 	// A stranger knows the port but not the secret.
@@ -189,8 +191,8 @@ func TestSameUserOnly(t *testing.T) {
 	require.Equal(t, codes.Unauthenticated, status.Code(err))
 
 	require.NotEmpty(t, callee.Secret)
-	require.NotContains(t, callee.log.String()+caller.log.String(), callee.Secret)
-	require.NotContains(t, callee.call(http.MethodGet, "/v1.0/metadata", "").body, callee.Secret)
+	require.NotContains(t, callee.Log()+caller.Log(), callee.Secret)
+	require.NotContains(t, callee.Call(http.MethodGet, "/v1.0/metadata", "").Body, callee.Secret)
 }
 
 // The name resolutions of the Configuration stay selectable.
@@ -198,14 +200,14 @@ func TestMDNS(t *testing.T) {
 	t.Parallel()
 	config := configuration("  nameResolution:\n    component: mdns\n")
 	// A machine of its own each: nothing but mDNS joins them.
-	callee := start(t, "mdns-callee", given{config: config, args: []string{"--app-port", named(t, "found")}, env: []string{anyUser}})
-	caller := start(t, "mdns-caller", given{config: config})
-	require.NotEqual(t, callee.home, caller.home)
-	a := caller.call(http.MethodGet, "/v1.0/invoke/mdns-callee/method/x", "")
-	if a.status != http.StatusOK && strings.Contains(a.body, "couldn't find service") {
-		t.Skip("multicast does not work on this machine; the driver was opened: " + a.body)
+	callee := start(t, "mdns-callee", rig.Given{Config: config, Args: []string{"--app-port", named(t, "found")}, Env: []string{anyUser}})
+	caller := start(t, "mdns-caller", rig.Given{Config: config})
+	require.NotEqual(t, callee.Home, caller.Home)
+	a := caller.Call(http.MethodGet, "/v1.0/invoke/mdns-callee/method/x", "")
+	if a.Status != http.StatusOK && strings.Contains(a.Body, "couldn't find service") {
+		t.Skip("multicast does not work on this machine; the driver was opened: " + a.Body)
 	}
-	require.Equal(t, "found", a.body)
+	require.Equal(t, "found", a.Body)
 }
 
 func TestAnUnknownNameResolution(t *testing.T) {

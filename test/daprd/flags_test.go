@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -98,22 +99,22 @@ func TestAllFlagsTogether(t *testing.T) {
 			warnings = append(warnings, fmt.Sprintf("flag --%s is deprecated: use %s", f.name, f.deprecated))
 		}
 	}
-	s := begin(t, "given", given{home: home, config: configuration("  features: []\n"), args: args})
-	s.waitFor("/v1.0/healthz/outbound")
+	s := begin(t, "given", rig.Given{Home: home, Config: configuration("  features: []\n"), Args: args})
+	s.WaitFor("/v1.0/healthz/outbound")
 
 	for _, w := range warnings {
-		s.waitLogOnce(w)
+		s.WaitLogOnce(w)
 	}
-	others := slices.DeleteFunc(s.lines("level=warning"), func(line string) bool { return strings.Contains(line, "placement") })
+	others := slices.DeleteFunc(s.Lines("level=warning"), func(line string) bool { return strings.Contains(line, "placement") })
 	require.Len(t, others, len(warnings), "no other warnings")
-	a := s.call(http.MethodGet, "/v1.0/metadata", "")
-	require.Contains(t, a.body, `"protocol":"h2c"`, "--app-ssl leaves h2c as it is")
-	require.Contains(t, a.body, `"channelAddress":"localhost"`)
-	require.Contains(t, a.body, `"maxConcurrency":7`)
-	require.Contains(t, a.body, `"healthCheckPath":"/health"`)
-	require.Contains(t, a.body, `"healthProbeInterval":"4s"`)
-	require.Contains(t, a.body, `"healthProbeTimeout":"400ms"`)
-	require.Contains(t, a.body, `"healthThreshold":2`)
+	a := s.Call(http.MethodGet, "/v1.0/metadata", "")
+	require.Contains(t, a.Body, `"protocol":"h2c"`, "--app-ssl leaves h2c as it is")
+	require.Contains(t, a.Body, `"channelAddress":"localhost"`)
+	require.Contains(t, a.Body, `"maxConcurrency":7`)
+	require.Contains(t, a.Body, `"healthCheckPath":"/health"`)
+	require.Contains(t, a.Body, `"healthProbeInterval":"4s"`)
+	require.Contains(t, a.Body, `"healthProbeTimeout":"400ms"`)
+	require.Contains(t, a.Body, `"healthThreshold":2`)
 }
 
 // The help lists exactly these flags.
@@ -145,9 +146,9 @@ func TestVariablesWithoutEffect(t *testing.T) {
 	for _, n := range names {
 		env = append(env, n+"=value-of-it")
 	}
-	s := start(t, "a", given{env: env})
+	s := start(t, "a", rig.Given{Env: env})
 	for _, n := range names {
-		s.waitLogOnce("environment variable " + n)
+		s.WaitLogOnce("environment variable " + n)
 	}
-	require.NotContains(t, s.log.String(), "value-of-it")
+	require.NotContains(t, s.Log(), "value-of-it")
 }

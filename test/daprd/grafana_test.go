@@ -7,14 +7,17 @@ import (
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // waitSeries waits until each pattern matches the beginning of a line of the metrics.
 func (s *sidecar) waitSeries(patterns ...string) {
-	s.t.Helper()
+	s.T.Helper()
 	for _, pattern := range patterns {
 		line := regexp.MustCompile("(?m)^" + pattern)
-		eventually(s.t, "no series matches "+pattern, func() bool { return line.MatchString(s.metrics()) })
+		eventually.True(s.T, func() bool { return line.MatchString(s.metrics()) }, "a series matches %s", pattern)
 	}
 }
 
@@ -24,16 +27,16 @@ func TestTheSeriesOfDaprsSidecarDashboard(t *testing.T) {
 	t.Parallel()
 	args, env := newAuthority(t, "{workloadCertTTL: 8s, allowedClockSkew: 1m}")
 	home := t.TempDir()
-	rpc := start(t, "rpc", given{home: home, env: env, args: append([]string{"--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}, args...)})
-	web := start(t, "web", given{
-		home: home, env: env, args: append([]string{"--app-port", httpApp(t, echo)}, args...),
-		resources: store("mem") + component("typo", "state.rediss") + component("vault", "secretstores.local.file", "secretsFile="+home+"/none.json") + "  ignoreErrors: true\n",
+	rpc := start(t, "rpc", rig.Given{Home: home, Env: env, Args: append([]string{"--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}, args...)})
+	web := start(t, "web", rig.Given{
+		Home: home, Env: env, Args: append([]string{"--app-port", httpApp(t, echo)}, args...),
+		Resources: store("mem") + component("typo", "state.rediss") + component("vault", "secretstores.local.file", "secretsFile="+home+"/none.json") + "  ignoreErrors: true\n",
 	})
-	rpc.waitFor("/v1.0/healthz")
-	web.waitFor("/v1.0/healthz")
-	require.Equal(t, http.StatusOK, web.call(http.MethodPost, "/v1.0/invoke/rpc/method/hello", "hi").status)
-	require.Equal(t, http.StatusConflict, web.call(http.MethodPost, "/v1.0/invoke/rpc/method/fail", "").status)
-	require.Equal(t, http.StatusOK, rpc.call(http.MethodGet, "/v1.0/invoke/web/method/hello", "").status)
+	rpc.WaitFor("/v1.0/healthz")
+	web.WaitFor("/v1.0/healthz")
+	require.Equal(t, http.StatusOK, web.Call(http.MethodPost, "/v1.0/invoke/rpc/method/hello", "hi").Status)
+	require.Equal(t, http.StatusConflict, web.Call(http.MethodPost, "/v1.0/invoke/rpc/method/fail", "").Status)
+	require.Equal(t, http.StatusOK, rpc.Call(http.MethodGet, "/v1.0/invoke/web/method/hello", "").Status)
 	_, err := web.GetState(t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "k"})
 	require.NoError(t, err)
 
@@ -62,34 +65,34 @@ func TestTheSeriesOfDaprsSidecarDashboard(t *testing.T) {
 
 func TestMetricRules(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: store("eu-1") + store("eu-2"), config: configuration(`  metric:
+	s := start(t, "a", rig.Given{Resources: store("eu-1") + store("eu-2"), Config: configuration(`  metric:
     rules:
     - name: dapr_http_server_request_count
       labels: [{name: path, regex: {"/eu": "/eu-.+", "never": "("}}]
     - name: dapr_component_state_count
       labels: [{name: component, regex: {"${1}": "^(\\w+)-\\d$"}}]
 `)})
-	s.waitLog(`spec.metric.rules[0].labels[0].regex: the pattern for`)
-	s.call(http.MethodGet, "/v1.0/state/eu-1/k", "")
-	s.call(http.MethodGet, "/v1.0/state/eu-2/k", "")
+	s.WaitLog(`spec.metric.rules[0].labels[0].regex: the pattern for`)
+	s.Call(http.MethodGet, "/v1.0/state/eu-1/k", "")
+	s.Call(http.MethodGet, "/v1.0/state/eu-2/k", "")
 	s.waitSeries(
 		`dapr_http_server_request_count\{.*path="/v1.0/state/eu",.* 2$`, `dapr_http_server_latency_count\{.*path="/v1.0/state/eu-1",.* 1$`,
 		`dapr_component_state_count\{.*component="eu",.* 2$`, `dapr_component_state_latencies_count\{.*component="eu-2",.* 1$`,
 	)
 
-	replaceFile(t, s.config, configuration("  metrics: {rules: [{name: dapr_http_server_latency, labels: [{name: path, regex: {N: '\\d$'}}]}]}\n"))
+	replaceFile(t, s.ConfigFile, configuration("  metrics: {rules: [{name: dapr_http_server_latency, labels: [{name: path, regex: {N: '\\d$'}}]}]}\n"))
 	s.reload()
 	s.waitSeries(`dapr_component_state_count\{.*component="eu-2",.* 1$`)
-	s.call(http.MethodGet, "/v1.0/state/eu-1/k", "")
+	s.Call(http.MethodGet, "/v1.0/state/eu-1/k", "")
 	s.waitSeries(`dapr_http_server_request_count\{.*path="/v1.0/state/eu-1",.* 1$`, `dapr_http_server_latency_count\{.*path="/v1.0/state/eu-N",.* 1$`)
 }
 
 func TestHealthChecksOfTheAppAreCounted(t *testing.T) {
 	t.Parallel()
-	web := start(t, "web", given{args: []string{"--enable-app-health-check", "--app-port", httpApp(t, func(w http.ResponseWriter, _ *http.Request) {
+	web := start(t, "web", rig.Given{Args: []string{"--enable-app-health-check", "--app-port", httpApp(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	})}})
-	rpc := start(t, "rpc", given{args: []string{"--enable-app-health-check", "--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}})
+	rpc := start(t, "rpc", rig.Given{Args: []string{"--enable-app-health-check", "--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}})
 	for _, name := range []string{"completed_count", "roundtrip_latency_count"} {
 		web.waitSeries(`dapr_http_healthprobes_` + name + `\{app_id="web",status="204"\} [1-9]`)
 		rpc.waitSeries(`dapr_grpc_io_healthprobes_` + name + `\{app_id="rpc",grpc_client_status="OK"\} [1-9]`)

@@ -27,15 +27,17 @@ import (
 	testgrpc "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // pair starts the sidecar of an app, and another one to call it.
 func pair(t *testing.T, appArgs ...string) (caller, callee *sidecar) {
 	t.Helper()
 	home := t.TempDir()
-	callee = start(t, "callee", given{home: home, args: appArgs})
-	callee.waitFor("/v1.0/healthz")
-	return start(t, "caller", given{home: home}), callee
+	callee = start(t, "callee", rig.Given{Home: home, Args: appArgs})
+	callee.WaitFor("/v1.0/healthz")
+	return start(t, "caller", rig.Given{Home: home}), callee
 }
 
 func TestAppsOfEveryProtocol(t *testing.T) {
@@ -93,10 +95,10 @@ func TestRequestThatAnHTTPAppReceives(t *testing.T) {
 	}
 	call := func(s *sidecar, method, path string, headers ...string) seen {
 		t.Helper()
-		a := s.call(method, path, "", headers...)
-		require.Equal(t, http.StatusOK, a.status, a.body)
+		a := s.Call(method, path, "", headers...)
+		require.Equal(t, http.StatusOK, a.Status, a.Body)
 		var got seen
-		require.NoError(t, json.Unmarshal([]byte(a.body), &got))
+		require.NoError(t, json.Unmarshal([]byte(a.Body), &got))
 		return got
 	}
 	authorization := "Authorization: Basic ZGFwci1hcHAtaWQ6Y2FsbGVl" // dapr-app-id:callee
@@ -122,7 +124,7 @@ func TestRequestThatAnHTTPAppReceives(t *testing.T) {
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions} {
 		require.Equal(t, method, call(caller, method, "/v1.0/invoke/callee/method/a").Method)
 	}
-	require.Equal(t, http.StatusOK, caller.call(http.MethodHead, "/v1.0/invoke/callee/method/a", "").status)
+	require.Equal(t, http.StatusOK, caller.Call(http.MethodHead, "/v1.0/invoke/callee/method/a", "").Status)
 
 	got := call(caller, http.MethodGet, "/a", "dapr-app-id: callee", "X-Mine: 1", "dapr-mine: 2", "Connection: X-Hop", "X-Hop: 3", "HTTP2-Settings: AAMAAABk", "traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01").Header
 	require.Equal(t, "caller", got.Get("dapr-caller-app-id"))
@@ -143,7 +145,7 @@ func TestRequestThatAnHTTPAppReceives(t *testing.T) {
 
 func TestInvalidTargets(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{})
+	s := start(t, "a", rig.Given{})
 	for _, c := range []struct {
 		path   string
 		status int
@@ -155,10 +157,10 @@ func TestInvalidTargets(t *testing.T) {
 		{"/v1.0/invoke/a/method/x%0Ay", http.StatusInternalServerError, "contains the character"},
 		{"/v1.0/invoke/nobody/method/x", http.StatusInternalServerError, "failed to invoke, id: nobody, err: "},
 	} {
-		a := s.call(http.MethodGet, c.path, "")
-		require.Equal(t, c.status, a.status, c.path)
-		require.Contains(t, a.body, `"errorCode":"ERR_DIRECT_INVOKE"`)
-		require.Contains(t, a.body, c.text)
+		a := s.Call(http.MethodGet, c.path, "")
+		require.Equal(t, c.status, a.Status, c.path)
+		require.Contains(t, a.Body, `"errorCode":"ERR_DIRECT_INVOKE"`)
+		require.Contains(t, a.Body, c.text)
 	}
 }
 
@@ -183,7 +185,7 @@ func TestRequestAndResponseBodies(t *testing.T) {
 				if !announced {
 					reader = struct{ io.Reader }{reader}
 				}
-				res, err := s.client.Post(s.base+"/v1.0/invoke/callee/method/x", "application/octet-stream", reader)
+				res, err := s.Client.Post(s.URL+"/v1.0/invoke/callee/method/x", "application/octet-stream", reader)
 				require.NoError(t, err)
 				got, err := io.ReadAll(res.Body)
 				res.Body.Close()
@@ -217,10 +219,10 @@ func TestFullDuplex(t *testing.T) {
 	}))
 	for _, s := range []*sidecar{callee, caller} {
 		in, out := io.Pipe()
-		req, err := http.NewRequest(http.MethodPost, s.base+"/v1.0/invoke/callee/method/talk", in)
+		req, err := http.NewRequest(http.MethodPost, s.URL+"/v1.0/invoke/callee/method/talk", in)
 		require.NoError(t, err)
 		go fmt.Fprintln(out, "first") // Do returns after the first answer
-		res, err := s.client.Do(req)
+		res, err := s.Client.Do(req)
 		require.NoError(t, err)
 		answers := bufio.NewReader(res.Body)
 		for _, word := range []string{"first", "second", "third"} {
@@ -257,10 +259,10 @@ func TestServerSentEvents(t *testing.T) {
 		}
 	}))
 	for _, s := range []*sidecar{callee, caller} {
-		req, err := http.NewRequest(http.MethodGet, s.base+"/v1.0/invoke/callee/method/events", nil)
+		req, err := http.NewRequest(http.MethodGet, s.URL+"/v1.0/invoke/callee/method/events", nil)
 		require.NoError(t, err)
 		req.Header.Set("Accept", "text/event-stream")
-		res, err := s.client.Do(req)
+		res, err := s.Client.Do(req)
 		require.NoError(t, err)
 		require.Equal(t, "text/event-stream", res.Header.Get("Content-Type"))
 		require.Equal(t, "no-cache", res.Header.Get("Cache-Control"))
@@ -289,7 +291,7 @@ func TestAbortedResponse(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	for _, s := range []*sidecar{callee, caller} {
-		res, err := s.client.Get(s.base + "/v1.0/invoke/callee/method/x")
+		res, err := s.Client.Get(s.URL + "/v1.0/invoke/callee/method/x")
 		require.NoError(t, err)
 		_, err = io.ReadAll(res.Body)
 		res.Body.Close()
@@ -302,7 +304,7 @@ func TestEarlyAnswer(t *testing.T) {
 	t.Parallel()
 	caller, _ := pair(t) // the callee has no app, so it answers at once
 	for range 3 {
-		conn, err := net.Dial("tcp", strings.TrimPrefix(caller.base, "http://"))
+		conn, err := net.Dial("tcp", strings.TrimPrefix(caller.URL, "http://"))
 		require.NoError(t, err)
 		defer conn.Close()
 		began := time.Now()
@@ -326,7 +328,7 @@ func TestGRPCProxying(t *testing.T) {
 	app := &callbacks{}
 	caller, callee := pair(t, "--app-protocol", "grpc", "--app-port", grpcApp(t, app, grpc.MaxRecvMsgSize(8<<20)), "--max-body-size", "8Mi")
 	for _, s := range []*sidecar{callee, caller} {
-		client := testgrpc.NewTestServiceClient(s.conn)
+		client := testgrpc.NewTestServiceClient(s.Conn)
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "callee", "x-mine", "1", "x-mine-bin", "\x00\x01\xff")
 
 		var header, trailer metadata.MD
@@ -340,7 +342,7 @@ func TestGRPCProxying(t *testing.T) {
 		seen := *app.seen.Load()
 		require.Equal(t, []string{"1"}, seen.Get("x-mine"))
 		require.Equal(t, []string{"\x00\x01\xff"}, seen.Get("x-mine-bin"))
-		require.Equal(t, []string{s.id}, seen.Get("dapr-caller-app-id"))
+		require.Equal(t, []string{s.AppID}, seen.Get("dapr-caller-app-id"))
 
 		stream, err := client.FullDuplexCall(ctx)
 		require.NoError(t, err)
@@ -371,17 +373,17 @@ func TestLargeGRPCMessages(t *testing.T) {
 	t.Parallel()
 	home, large := t.TempDir(), []string{"--max-body-size", "8Mi"}
 	app := grpcApp(t, &callbacks{}, grpc.MaxRecvMsgSize(8<<20), grpc.MaxSendMsgSize(8<<20))
-	start(t, "callee", given{home: home, args: append([]string{"--app-protocol", "grpc", "--app-port", app}, large...)})
-	caller := start(t, "caller", given{home: home, args: large})
+	start(t, "callee", rig.Given{Home: home, Args: append([]string{"--app-protocol", "grpc", "--app-port", app}, large...)})
+	caller := start(t, "caller", rig.Given{Home: home, Args: large})
 	body := []byte(strings.Repeat("x", 6<<20))
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "callee")
-	res, err := testgrpc.NewTestServiceClient(caller.conn).UnaryCall(ctx, &testgrpc.SimpleRequest{Payload: &testgrpc.Payload{Body: body}}, grpc.MaxCallRecvMsgSize(8<<20))
+	res, err := testgrpc.NewTestServiceClient(caller.Conn).UnaryCall(ctx, &testgrpc.SimpleRequest{Payload: &testgrpc.Payload{Body: body}}, grpc.MaxCallRecvMsgSize(8<<20))
 	require.NoError(t, err)
 	require.Len(t, res.GetPayload().GetBody(), len(body))
 
-	a := caller.call(http.MethodPost, "/v1.0/invoke/callee/method/x", string(body))
-	require.Equal(t, http.StatusOK, a.status)
-	require.Greater(t, len(a.body), len(body))
+	a := caller.Call(http.MethodPost, "/v1.0/invoke/callee/method/x", string(body))
+	require.Equal(t, http.StatusOK, a.Status)
+	require.Greater(t, len(a.Body), len(body))
 }
 
 func TestHTTPEndpointsAndURLs(t *testing.T) {
@@ -397,7 +399,7 @@ func TestHTTPEndpointsAndURLs(t *testing.T) {
 	secrets, err := json.Marshal(map[string]string{"ca": string(ca), "key": "very-secret"})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(vault, secrets, 0o600))
-	s := start(t, "a", given{resources: component("vault", "secretstores.local.file", "secretsFile="+vault) + `---
+	s := start(t, "a", rig.Given{Resources: component("vault", "secretstores.local.file", "secretsFile="+vault) + `---
 apiVersion: dapr.io/v1alpha1
 kind: HTTPEndpoint
 metadata:
@@ -415,26 +417,26 @@ spec:
 auth:
   secretStore: vault
 `})
-	a := s.call(http.MethodPost, "/v1.0/invoke/shop/method/orders/7?a=b", "hello", "X-In: in", "Content-Type: text/plain")
-	require.Equal(t, http.StatusOK, a.status, a.body)
-	require.Equal(t, "POST /base/orders/7?a=b hello", a.body)
-	require.Equal(t, "in", a.header.Get("X-Out"))
+	a := s.Call(http.MethodPost, "/v1.0/invoke/shop/method/orders/7?a=b", "hello", "X-In: in", "Content-Type: text/plain")
+	require.Equal(t, http.StatusOK, a.Status, a.Body)
+	require.Equal(t, "POST /base/orders/7?a=b hello", a.Body)
+	require.Equal(t, "in", a.Header.Get("X-Out"))
 	require.Equal(t, "very-secret", seen.Get("X-Key"))
 	require.Equal(t, "seen", seen.Get("X-Plain"))
-	require.Equal(t, http.StatusTeapot, s.call(http.MethodGet, "/v1.0/invoke/"+url.PathEscape(plain)+"/method/status/418", "").status)
-	require.Contains(t, s.call(http.MethodGet, "/v1.0/metadata", "").body, `"httpEndpoints":[{"name":"shop"}]`)
-	require.NotContains(t, s.log.String(), "very-secret")
+	require.Equal(t, http.StatusTeapot, s.Call(http.MethodGet, "/v1.0/invoke/"+url.PathEscape(plain)+"/method/status/418", "").Status)
+	require.Contains(t, s.Call(http.MethodGet, "/v1.0/metadata", "").Body, `"httpEndpoints":[{"name":"shop"}]`)
+	require.NotContains(t, s.Log(), "very-secret")
 
 	for _, path := range []string{
 		"/v1.0/invoke/" + plain + "/method/a?b=c",
 		"/v1.0/invoke/" + url.PathEscape(plain) + "/method/a?b=c",
 	} {
-		require.Equal(t, "GET /a?b=c ", s.call(http.MethodGet, path, "").body, path)
+		require.Equal(t, "GET /a?b=c ", s.Call(http.MethodGet, path, "").Body, path)
 	}
-	require.Equal(t, "GET /a?b=c ", s.call(http.MethodGet, "/a?b=c", "", "dapr-app-id: "+plain).body)
-	a = s.call(http.MethodGet, "/v1.0/invoke/"+url.PathEscape(outside.URL)+"/method/a", "")
-	require.Equal(t, http.StatusInternalServerError, a.status, "the certificate is not trusted")
-	require.Contains(t, a.body, "certificate")
+	require.Equal(t, "GET /a?b=c ", s.Call(http.MethodGet, "/a?b=c", "", "dapr-app-id: "+plain).Body)
+	a = s.Call(http.MethodGet, "/v1.0/invoke/"+url.PathEscape(outside.URL)+"/method/a", "")
+	require.Equal(t, http.StatusInternalServerError, a.Status, "the certificate is not trusted")
+	require.Contains(t, a.Body, "certificate")
 }
 
 // A gRPC app receives the method with a leading slash if the caller wrote one.

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -20,25 +22,25 @@ const instanceNumber = "INSTANCE"
 func killedRedis(t *testing.T, home string) (resource string, restart func()) {
 	t.Helper()
 	port := servers.FreePort(t)
-	server := newVictim(t, "broker", func() *exec.Cmd {
+	server := newVictim(t, func() *exec.Cmd {
 		return exec.Command("redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", home, "--save", "", "--appendonly", "yes", "--appendfsync", "no")
 	})
-	return component("pubsub", "pubsub.redis", "redisHost=127.0.0.1:"+port, "processingTimeout=2s"), func() { server.restart(t) }
+	return component("pubsub", "pubsub.redis", "redisHost=127.0.0.1:"+port, "processingTimeout=2s"), server.restart
 }
 
 // localService starts "controlplane local". ready waits for the process that runs now.
 func localService(t *testing.T, home string) (service *victim, ready func() localservice.Service) {
 	t.Helper()
-	path := controlPlaneProgram.path(t)
+	path := rig.Program(t, "controlplane")
 	folder := filepath.Join(home, "local")
-	service = newVictim(t, "broker", func() *exec.Cmd {
+	service = newVictim(t, func() *exec.Cmd {
 		return exec.Command(path, "local", "--folder", folder)
 	})
 	return service, func() (s localservice.Service) {
-		eventually(t, "the local service does not start", func() bool {
+		eventually.True(t, func() bool {
 			data, err := os.ReadFile(filepath.Join(folder, "service.json"))
-			return err == nil && json.Unmarshal(data, &s) == nil && s.API != "" && s.PID == service.cmd.Process.Pid
-		})
+			return err == nil && json.Unmarshal(data, &s) == nil && s.API != "" && s.PID == service.Cmd.Process.Pid
+		}, "the local service starts")
 		return s
 	}
 }
@@ -48,7 +50,7 @@ func killedDefault(t *testing.T, home string) (resource string, restart func()) 
 	service, ready := localService(t, home)
 	s := ready()
 	return component("pubsub", "pubsub.jetstream", "natsURL=nats://"+s.Broker, "seedKey="+s.BrokerKey, "jwt=none", "streamName=topics", "ackWait=2s"), func() {
-		service.restart(t)
+		service.restart()
 		ready()
 	}
 }
@@ -59,13 +61,13 @@ func killedStandIn(t *testing.T, home string) (resource string, restart func()) 
 	port := servers.FreePort(t)
 	standIn := func() {
 		s := ready()
-		a, err := request(http.DefaultClient, http.MethodPut, "http://"+s.API+"/redis/"+port, "", "Authorization: Bearer "+s.Secret)
+		a, err := rig.Request(http.DefaultClient, http.MethodPut, "http://"+s.API+"/redis/"+port, "", "Authorization: Bearer "+s.Secret)
 		require.NoError(t, err)
-		require.Less(t, a.status, http.StatusMultipleChoices, a.body)
+		require.Less(t, a.Status, http.StatusMultipleChoices, a.Body)
 	}
 	standIn()
 	return component("pubsub", "pubsub.redis", "redisHost=127.0.0.1:"+port, "processingTimeout=2s"), func() {
-		service.restart(t)
+		service.restart()
 		standIn()
 	}
 }

@@ -21,7 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pluggable/pluggabletest"
-	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -78,44 +79,19 @@ func record(file, port string) error {
 
 // victim is a program that is killed and started again.
 type victim struct {
-	start  func() *exec.Cmd
-	cmd    *exec.Cmd
-	output logFile
-	// races is the variable of programs.WatchRaces.
-	races string
+	*rig.Process
+	start func() *exec.Cmd
 }
 
-func newVictim(t *testing.T, name string, start func() *exec.Cmd) *victim {
+func newVictim(t *testing.T, start func() *exec.Cmd) *victim {
 	t.Helper()
-	v := &victim{start: start, output: newLogFile(t), races: programs.WatchRaces(t)}
-	v.run(t)
-	t.Cleanup(func() {
-		v.kill()
-		if t.Failed() {
-			t.Logf("output of the %s:\n%s", name, v.output)
-		}
-	})
-	return v
+	return &victim{rig.Run(t, start()), start}
 }
 
-func (v *victim) restart(t *testing.T) {
-	t.Helper()
-	v.kill()
-	v.run(t)
-}
-
-func (v *victim) run(t *testing.T) {
-	t.Helper()
-	v.cmd = v.start()
-	v.cmd.Env = append(v.cmd.Environ(), v.races)
-	v.output.capture(v.cmd)
-	endWithParent(v.cmd)
-	require.NoError(t, v.cmd.Start())
-}
-
-func (v *victim) kill() {
-	_ = v.cmd.Process.Kill()
-	_ = v.cmd.Wait() // it was killed
+func (v *victim) restart() {
+	v.T.Helper()
+	v.Kill()
+	v.Process = rig.Run(v.T, v.start())
 }
 
 // killedBroker starts a broker. It returns the component, and a function that kills the broker and starts it again.
@@ -147,7 +123,7 @@ func killPrograms(t *testing.T, broker killedBroker, instances int, subscription
 	t.Helper()
 	home, file := t.TempDir(), filepath.Join(t.TempDir(), "events")
 	resource, restartBroker := broker(t, home)
-	path := daprdFor(resource).path(t)
+	path := rig.Program(t, daprdFor(resource))
 	var apps, sidecars []*victim
 	var apis []string
 	for i := range instances {
@@ -155,27 +131,27 @@ func killPrograms(t *testing.T, broker killedBroker, instances int, subscription
 		own := strings.ReplaceAll(resource, instanceNumber, strconv.Itoa(i))
 		require.NoError(t, os.WriteFile(filepath.Join(resources, "resources.yaml"), []byte(own+subscriptionYAML("t", "/t", subscription)), 0o600))
 		apis = append(apis, "http://"+net.JoinHostPort("127.0.0.1", api))
-		apps = append(apps, newVictim(t, "app", func() *exec.Cmd {
+		apps = append(apps, newVictim(t, func() *exec.Cmd {
 			cmd := exec.Command(os.Args[0])
 			cmd.Env = append(os.Environ(), recordTo+"="+file, "APP_PORT="+app)
 			return cmd
 		}))
-		sidecar := newVictim(t, "sidecar", func() *exec.Cmd {
+		sidecar := newVictim(t, func() *exec.Cmd {
 			cmd := exec.Command(path, "--app-id", "a", "--app-port", app, "--dapr-http-port", api, "--dapr-grpc-port", "0", "--metrics-port", "0",
 				"--dapr-listen-addresses", "127.0.0.1", "--dapr-internal-grpc-listen-address", "127.0.0.1", "--resources-path", resources)
 			cmd.Env = []string{"HOME=" + home, "DAPR_SAME_USER_ONLY=true"}
 			return cmd
 		})
 		sidecars = append(sidecars, sidecar)
-		within(t, time.Minute, "the app is not subscribed", func() bool { return strings.Contains(sidecar.output.String(), "app is subscribed") })
+		sidecar.WaitLog("app is subscribed")
 	}
 	victims := []struct {
 		name    string
 		restart func()
 	}{
 		{"broker", restartBroker},
-		{"app", func() { apps[rand.IntN(instances)].restart(t) }},
-		{"sidecar", func() { sidecars[rand.IntN(instances)].restart(t) }},
+		{"app", func() { apps[rand.IntN(instances)].restart() }},
+		{"sidecar", func() { sidecars[rand.IntN(instances)].restart() }},
 	}
 
 	events := *killedEvents / keys * keys
@@ -200,7 +176,7 @@ func killPrograms(t *testing.T, broker killedBroker, instances int, subscription
 	for i, n := range order { // the victims in a random order, at random moments
 		part := events / (len(order) + 1)
 		at := i*part + rand.IntN(part)
-		within(t, 2*time.Minute, "events do not arrive any more", func() bool { return arrived() >= at })
+		eventually.Within(t, 2*time.Minute, func() bool { return arrived() >= at }, "more events arrive")
 		v := victims[n%len(victims)]
 		v.restart()
 		t.Logf("killed the %s after %d events", v.name, at)
@@ -208,7 +184,7 @@ func killPrograms(t *testing.T, broker killedBroker, instances int, subscription
 
 	var numbers map[string]int // the next one of each key
 	duplicates := 0
-	within(t, 3*time.Minute, "events are lost", func() bool {
+	eventually.Within(t, 3*time.Minute, func() bool {
 		if arrived() < events {
 			return false
 		}
@@ -231,7 +207,7 @@ func killPrograms(t *testing.T, broker killedBroker, instances int, subscription
 			numbers[key] = max(numbers[key], number+1)
 		}
 		return len(seen) == events
-	})
+	}, "all events arrive")
 	t.Logf("%d events, %d duplicates, %d overtaken", events, duplicates, overtaken)
 	return overtaken
 }
@@ -254,11 +230,10 @@ func publishAll(t *testing.T, api string, number int) {
 		t.Error(err)
 		return
 	}
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		a, err := request(http.DefaultClient, http.MethodPost, api+"/v1.0/publish/bulk/pubsub/t", string(body))
-		if err == nil && a.status == http.StatusNoContent {
-			return
-		}
+	if !eventually.Holds(rig.Deadline, func() bool {
+		a, err := rig.Request(http.DefaultClient, http.MethodPost, api+"/v1.0/publish/bulk/pubsub/t", string(body))
+		return err == nil && a.Status == http.StatusNoContent
+	}) {
+		t.Error("the events cannot be published")
 	}
-	t.Error("the events cannot be published")
 }

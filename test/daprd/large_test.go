@@ -15,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 var bodySize = flag.Int64("body", 128, "the size of large bodies in MiB")
@@ -65,16 +67,16 @@ func checkLargeBody(body io.Reader) error {
 var residentMemory = regexp.MustCompile(`Vm(HWM|RSS):\s+(\d+) kB`)
 
 // memory returns the resident memory of the process in MiB, and the most that it had.
-func (p *process) memory() (now, peak int) {
-	p.t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
-	require.NoError(p.t, err)
+func (s *sidecar) memory() (now, peak int) {
+	s.T.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Cmd.Process.Pid))
+	require.NoError(s.T, err)
 	found := residentMemory.FindAllStringSubmatch(string(status), -1)
-	require.Len(p.t, found, 2)
+	require.Len(s.T, found, 2)
 	var values [2]int
 	for i, m := range found {
 		values[i], err = strconv.Atoi(m[2])
-		require.NoError(p.t, err)
+		require.NoError(s.T, err)
 	}
 	return values[1] >> 10, values[0] >> 10
 }
@@ -83,7 +85,7 @@ func (p *process) memory() (now, peak int) {
 func TestLargeBodiesNeedLittleMemory(t *testing.T) {
 	t.Parallel()
 	home, unlimited := t.TempDir(), []string{"--max-body-size", "-1"}
-	callee := start(t, "callee", given{program: plainDaprd, home: home, args: append(unlimited, "--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+	callee := start(t, "callee", rig.Given{Program: rig.PlainDaprd, Home: home, Args: append(unlimited, "--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 		var both errgroup.Group
 		if r.URL.Path != "/upload" {
 			_ = http.NewResponseController(w).EnableFullDuplex()
@@ -96,9 +98,9 @@ func TestLargeBodiesNeedLittleMemory(t *testing.T) {
 			t.Error(r.URL.Path, err)
 		}
 	}))})
-	caller := start(t, "caller", given{program: plainDaprd, home: home, args: unlimited})
+	caller := start(t, "caller", rig.Given{Program: rig.PlainDaprd, Home: home, Args: unlimited})
 	call := func(path string, body io.Reader, check func(io.Reader) error) error {
-		res, err := caller.client.Post(caller.base+"/v1.0/invoke/callee/method/"+path, "application/octet-stream", body)
+		res, err := caller.Client.Post(caller.URL+"/v1.0/invoke/callee/method/"+path, "application/octet-stream", body)
 		if err != nil {
 			return err
 		}
@@ -126,7 +128,7 @@ func TestLargeBodiesNeedLittleMemory(t *testing.T) {
 		require.NoError(t, g.Wait(), name)
 		for i, s := range sidecars {
 			now, peak := s.memory()
-			t.Logf("%s of %d MiB in both directions: the %s had %d MiB before, %d at most, %d now", name, *bodySize, s.id, before[i], peak, now)
+			t.Logf("%s of %d MiB in both directions: the %s had %d MiB before, %d at most, %d now", name, *bodySize, s.AppID, before[i], peak, now)
 			require.Less(t, peak, before[i]+32, "more MiB than the buffers need")
 		}
 	}

@@ -19,22 +19,23 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestUnixDomainSockets(t *testing.T) {
 	t.Parallel()
 	dir := shortDir(t)
-	s := start(t, "a", given{resources: store("mem"), args: []string{"--unix-domain-socket", dir, "--enable-metrics=false"}})
+	s := start(t, "a", rig.Given{Resources: store("mem"), Args: []string{"--unix-domain-socket", dir, "--enable-metrics=false"}})
 	require.Zero(t, s.HTTPPort)
 	require.Zero(t, s.GRPCPort)
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`).status)
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`).Status)
 	got, err := s.GetState(t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "k"})
 	require.NoError(t, err)
 	require.Equal(t, "1", string(got.GetData()))
 
 	// The only port is the one for other sidecars.
-	require.Equal(t, []string{portOf(s.Address)}, tcpPorts(t, s.cmd.Process.Pid))
+	require.Equal(t, []string{portOf(s.Address)}, tcpPorts(t, s.Cmd.Process.Pid))
 	entries, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	names := []string{}
@@ -50,12 +51,12 @@ func TestUnixDomainSockets(t *testing.T) {
 
 func TestSocketOfKilledSidecarIsReused(t *testing.T) {
 	t.Parallel()
-	g := given{home: t.TempDir(), args: []string{"--unix-domain-socket", shortDir(t)}}
-	start(t, "a", g).kill()
+	g := rig.Given{Home: t.TempDir(), Args: []string{"--unix-domain-socket", shortDir(t)}}
+	start(t, "a", g).Kill()
 	s := start(t, "a", g)
-	require.Equal(t, http.StatusOK, s.call(http.MethodGet, "/v1.0/metadata", "").status)
+	require.Equal(t, http.StatusOK, s.Call(http.MethodGet, "/v1.0/metadata", "").Status)
 
-	code, out := finished(t, g.home, append([]string{"--app-id", "a", "--metrics-port", "0"}, g.args...), nil)
+	code, out := finished(t, g.Home, append([]string{"--app-id", "a", "--metrics-port", "0"}, g.Args...), nil)
 	require.Equal(t, 1, code, "a socket that is in use is not taken over")
 	require.Contains(t, out, "dapr-a-http.socket")
 }
@@ -116,18 +117,18 @@ func tcpPorts(t *testing.T, pid int) []string {
 func TestThePublicPortServesHealthAndMetadataOnly(t *testing.T) {
 	t.Parallel()
 	port := servers.FreePort(t)
-	s := start(t, "a", given{resources: store("mem"), env: []string{"DAPR_API_TOKEN=t"}, args: []string{"--dapr-public-port", port, "--dapr-public-listen-address", "127.0.0.1"}})
+	s := start(t, "a", rig.Given{Resources: store("mem"), Env: []string{"DAPR_API_TOKEN=t"}, Args: []string{"--dapr-public-port", port, "--dapr-public-listen-address", "127.0.0.1"}})
 	for path, want := range map[string]int{
 		"/v1.0/healthz": 204, "/v1.0/healthz/outbound": 204, "/v1.0/metadata": 200, "/v1.0/state/mem/k": 404, "/v1.0/invoke/b/method/c": 404,
 	} {
-		a, err := request(s.client, http.MethodGet, "http://127.0.0.1:"+port+path, "")
+		a, err := rig.Request(s.Client, http.MethodGet, "http://127.0.0.1:"+port+path, "")
 		require.NoError(t, err)
-		require.Equal(t, want, a.status, path)
+		require.Equal(t, want, a.Status, path)
 	}
 	for path, method := range map[string]string{"/v1.0/shutdown": http.MethodPost, "/v1.0/metadata/colour": http.MethodPut} {
-		a, err := request(s.client, method, "http://127.0.0.1:"+port+path, "blue")
+		a, err := rig.Request(s.Client, method, "http://127.0.0.1:"+port+path, "blue")
 		require.NoError(t, err)
-		require.Equal(t, 404, a.status, path)
+		require.Equal(t, 404, a.Status, path)
 	}
 }
 
@@ -138,15 +139,15 @@ func TestHTTP2WithoutTLS(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{Protocols: h2c}}
 	defer client.CloseIdleConnections()
 
-	s := start(t, "a", given{})
-	res, err := client.Get(s.base + "/v1.0/metadata")
+	s := start(t, "a", rig.Given{})
+	res, err := client.Get(s.URL + "/v1.0/metadata")
 	require.NoError(t, err)
 	res.Body.Close()
 	require.Equal(t, 2, res.ProtoMajor)
 	require.Equal(t, 200, res.StatusCode)
 
-	s = start(t, "b", given{env: []string{"DAPR_HTTP_DISABLE_H2C=true"}})
-	res, err = client.Get(s.base + "/v1.0/metadata")
+	s = start(t, "b", rig.Given{Env: []string{"DAPR_HTTP_DISABLE_H2C=true"}})
+	res, err = client.Get(s.URL + "/v1.0/metadata")
 	if err == nil {
 		res.Body.Close()
 	}
@@ -166,19 +167,19 @@ func TestCORS(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := start(t, "a", given{resources: store("mem"), env: []string{"DAPR_API_TOKEN=t", anyUser}, args: []string{"--allowed-origins", c.origins}})
-			a := s.call(http.MethodOptions, "/v1.0/state/mem", "", preflight...)
-			require.Equal(t, c.allowed, a.header.Get("Access-Control-Allow-Origin"))
+			s := start(t, "a", rig.Given{Resources: store("mem"), Env: []string{"DAPR_API_TOKEN=t", anyUser}, Args: []string{"--allowed-origins", c.origins}})
+			a := s.Call(http.MethodOptions, "/v1.0/state/mem", "", preflight...)
+			require.Equal(t, c.allowed, a.Header.Get("Access-Control-Allow-Origin"))
 			if c.allowed == "" {
-				require.Empty(t, a.header.Get("Access-Control-Allow-Methods"))
+				require.Empty(t, a.Header.Get("Access-Control-Allow-Methods"))
 			} else {
-				require.Equal(t, http.StatusOK, a.status, "a browser asks without a token")
-				require.Contains(t, a.header.Get("Access-Control-Allow-Methods"), "PUT")
-				require.Equal(t, "x-mine", a.header.Get("Access-Control-Allow-Headers"))
+				require.Equal(t, http.StatusOK, a.Status, "a browser asks without a token")
+				require.Contains(t, a.Header.Get("Access-Control-Allow-Methods"), "PUT")
+				require.Equal(t, "x-mine", a.Header.Get("Access-Control-Allow-Headers"))
 			}
-			a = s.call(http.MethodGet, "/v1.0/state/mem/k", "", "Origin: https://page.example", "dapr-api-token: t")
-			require.Equal(t, http.StatusNoContent, a.status)
-			require.Equal(t, c.allowed, a.header.Get("Access-Control-Allow-Origin"))
+			a = s.Call(http.MethodGet, "/v1.0/state/mem/k", "", "Origin: https://page.example", "dapr-api-token: t")
+			require.Equal(t, http.StatusNoContent, a.Status)
+			require.Equal(t, c.allowed, a.Header.Get("Access-Control-Allow-Origin"))
 		})
 	}
 }
@@ -187,12 +188,12 @@ func TestHeaderLimit(t *testing.T) {
 	t.Parallel()
 	// net/http allows 4 KiB more than the limit.
 	header := func(size int) string { return "X-Long: " + strings.Repeat("x", size) }
-	s := start(t, "small", given{})
-	require.Equal(t, http.StatusOK, s.call(http.MethodGet, "/v1.0/metadata", "", header(3<<10)).status)
+	s := start(t, "small", rig.Given{})
+	require.Equal(t, http.StatusOK, s.Call(http.MethodGet, "/v1.0/metadata", "", header(3<<10)).Status)
 	single := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // a refused request closes its connection
-	a, err := request(single, http.MethodGet, s.base+"/v1.0/metadata", "", header(32<<10))
+	a, err := rig.Request(single, http.MethodGet, s.URL+"/v1.0/metadata", "", header(32<<10))
 	require.NoError(t, err)
-	require.Equal(t, http.StatusRequestHeaderFieldsTooLarge, a.status)
+	require.Equal(t, http.StatusRequestHeaderFieldsTooLarge, a.Status)
 	ask := func(s *sidecar, size int) error {
 		_, err := s.GetMetadata(metadata.AppendToOutgoingContext(t.Context(), "x-long", strings.Repeat("x", size)), &runtimev1.GetMetadataRequest{})
 		return err
@@ -200,33 +201,33 @@ func TestHeaderLimit(t *testing.T) {
 	require.NoError(t, ask(s, 3<<10))
 	require.Error(t, ask(s, 32<<10))
 
-	s = start(t, "large", given{args: []string{"--read-buffer-size", "64Ki"}})
-	require.Equal(t, http.StatusOK, s.call(http.MethodGet, "/v1.0/metadata", "", header(32<<10)).status)
+	s = start(t, "large", rig.Given{Args: []string{"--read-buffer-size", "64Ki"}})
+	require.Equal(t, http.StatusOK, s.Call(http.MethodGet, "/v1.0/metadata", "", header(32<<10)).Status)
 	require.NoError(t, ask(s, 32<<10))
 }
 
 func TestBodyLimit(t *testing.T) {
 	t.Parallel()
 	app := httpApp(t, echo)
-	s := start(t, "a", given{resources: store("mem"), args: []string{"--max-body-size", "1Mi", "--app-port", app}})
+	s := start(t, "a", rig.Given{Resources: store("mem"), Args: []string{"--max-body-size", "1Mi", "--app-port", app}})
 	value := func(size int) string { return `[{"key":"k","value":"` + strings.Repeat("x", size) + `"}]` }
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/mem", value(1<<20-100)).status)
-	a := s.call(http.MethodPost, "/v1.0/state/mem", value(1<<20))
-	require.Equal(t, http.StatusBadRequest, a.status)
-	require.Contains(t, a.body, "ERR_MALFORMED_REQUEST")
-	require.Contains(t, a.body, "stream too large")
-	a = s.call(http.MethodPut, "/v1.0/metadata/k", strings.Repeat("x", 1<<20+1))
-	require.Equal(t, http.StatusBadRequest, a.status)
-	require.Contains(t, a.body, "ERR_BODY_READ")
-	a = s.call(http.MethodPost, "/v1.0/invoke/a/method/x", strings.Repeat("x", 1<<20+1))
-	require.GreaterOrEqual(t, a.status, 400)
-	require.Contains(t, a.body, "stream too large")
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/state/mem", value(1<<20-100)).Status)
+	a := s.Call(http.MethodPost, "/v1.0/state/mem", value(1<<20))
+	require.Equal(t, http.StatusBadRequest, a.Status)
+	require.Contains(t, a.Body, "ERR_MALFORMED_REQUEST")
+	require.Contains(t, a.Body, "stream too large")
+	a = s.Call(http.MethodPut, "/v1.0/metadata/k", strings.Repeat("x", 1<<20+1))
+	require.Equal(t, http.StatusBadRequest, a.Status)
+	require.Contains(t, a.Body, "ERR_BODY_READ")
+	a = s.Call(http.MethodPost, "/v1.0/invoke/a/method/x", strings.Repeat("x", 1<<20+1))
+	require.GreaterOrEqual(t, a.Status, 400)
+	require.Contains(t, a.Body, "stream too large")
 
 	_, err := s.SetMetadata(t.Context(), &runtimev1.SetMetadataRequest{Key: "k", Value: strings.Repeat("x", 1<<20+1)})
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
 
-	s = start(t, "b", given{resources: store("mem"), args: []string{"--max-body-size", "-1"}})
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/mem", value(5<<20)).status, "no limit")
+	s = start(t, "b", rig.Given{Resources: store("mem"), Args: []string{"--max-body-size", "-1"}})
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/state/mem", value(5<<20)).Status, "no limit")
 	got, err := s.GetMetadata(t.Context(), &runtimev1.GetMetadataRequest{})
 	require.NoError(t, err)
 	require.Equal(t, "b", got.GetId())
@@ -237,22 +238,22 @@ func TestBodyLimit(t *testing.T) {
 // A request that breaks off must not count as complete.
 func TestARequestThatBreaksOff(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: store("mem")})
-	conn, err := net.Dial("tcp", strings.TrimPrefix(s.base, "http://"))
+	s := start(t, "a", rig.Given{Resources: store("mem")})
+	conn, err := net.Dial("tcp", strings.TrimPrefix(s.URL, "http://"))
 	require.NoError(t, err)
 	fmt.Fprint(conn, "POST /v1.0/state/mem HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n"+`[{"key":"k","value":1}]`)
 	require.NoError(t, conn.(*net.TCPConn).CloseWrite())
 	answer := new(bytes.Buffer)
 	_, _ = answer.ReadFrom(conn)
 	require.Contains(t, answer.String(), "400 Bad Request")
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/k", "").status)
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Status)
 }
 
 func TestProfiling(t *testing.T) {
 	t.Parallel()
 	port := servers.FreePort(t)
-	s := start(t, "a", given{args: []string{"--enable-profiling", "--profile-port", port}})
-	a, err := request(s.client, http.MethodGet, "http://127.0.0.1:"+port+"/debug/pprof/cmdline", "")
+	s := start(t, "a", rig.Given{Args: []string{"--enable-profiling", "--profile-port", port}})
+	a, err := rig.Request(s.Client, http.MethodGet, "http://127.0.0.1:"+port+"/debug/pprof/cmdline", "")
 	require.NoError(t, err)
-	require.Contains(t, a.body, "--enable-profiling")
+	require.Contains(t, a.Body, "--enable-profiling")
 }

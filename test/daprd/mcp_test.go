@@ -39,15 +39,15 @@ func TestMCPServersOfACluster(t *testing.T) {
 	add("program", map[string]any{"stdio": map[string]any{"command": "true"}})
 	add("late", map[string]any{"streamableHTTP": map[string]any{"url": url}})
 	s := c.sidecar(port, "--enable-mtls", "--sentry-request-jwt-audiences", "mcp://tools")
-	s.waitLog("in Kubernetes, a sidecar starts no program")
-	s.waitLog("dapr initialized")
+	s.WaitLog("in Kubernetes, a sidecar starts no program")
+	s.WaitLog("dapr initialized")
 
 	c.api.Add("/api/v1/namespaces/shop/secrets", &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "key"}, Data: map[string][]byte{"key": []byte("hunter2")}})
 	add("tools", map[string]any{"streamableHTTP": map[string]any{
 		"url": url, "headers": []any{map[string]any{"name": "X-Key", "secretKeyRef": map[string]any{"name": "key"}}},
 		"auth": map[string]any{"spiffe": map[string]any{"jwt": map[string]any{"header": "X-Identity", "audience": "mcp://tools"}}},
 	}})
-	s.waitLog("Component loaded: tools (MCPServer)")
+	s.WaitLog("Component loaded: tools (MCPServer)")
 	require.Equal(t, "hunter2", header.Load().Get("X-Key"))
 	jwt := strings.Split(header.Load().Get("X-Identity"), ".")
 	require.Len(t, jwt, 3)

@@ -20,6 +20,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // pipeline returns the part of a Configuration that lists middleware, each as "name type".
@@ -35,17 +38,17 @@ func pipeline(field string, handlers ...string) string {
 
 func TestRateLimit(t *testing.T) {
 	t.Parallel()
-	s := start(t, "shop", given{
-		resources: store("mem") + component("slow", "middleware.http.ratelimit", "maxRequestsPerSecond=0.01"),
-		config:    configuration(pipeline("httpPipeline", "slow ratelimit")),
+	s := start(t, "shop", rig.Given{
+		Resources: store("mem") + component("slow", "middleware.http.ratelimit", "maxRequestsPerSecond=0.01"),
+		Config:    configuration(pipeline("httpPipeline", "slow ratelimit")),
 	})
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/k", "").status)
-	refused := s.call(http.MethodGet, "/v1.0/state/mem/k", "")
-	require.Equal(t, http.StatusTooManyRequests, refused.status)
-	require.Equal(t, "You have reached maximum request limit.\n", refused.body)
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/other", "").status, "each path has its own limit")
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Status)
+	refused := s.Call(http.MethodGet, "/v1.0/state/mem/k", "")
+	require.Equal(t, http.StatusTooManyRequests, refused.Status)
+	require.Equal(t, "You have reached maximum request limit.\n", refused.Body)
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/other", "").Status, "each path has its own limit")
 	for range 3 {
-		require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/healthz", "").status, "health checks have none")
+		require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/healthz", "").Status, "health checks have none")
 	}
 	require.Contains(t, s.metrics(), `status="429"`)
 }
@@ -99,9 +102,9 @@ func TestBearer(t *testing.T) {
 	t.Parallel()
 	trusted, other := newIssuer(t), newIssuer(t)
 	other.url = trusted.url
-	s := start(t, "shop", given{
-		resources: store("mem") + component("login", "middleware.http.bearer", "issuer="+trusted.url, "audience=shop"),
-		config:    configuration(pipeline("httpPipeline", "login bearer")),
+	s := start(t, "shop", rig.Given{
+		Resources: store("mem") + component("login", "middleware.http.bearer", "issuer="+trusted.url, "audience=shop"),
+		Config:    configuration(pipeline("httpPipeline", "login bearer")),
 	})
 	for name, tt := range map[string]struct {
 		header string
@@ -114,9 +117,9 @@ func TestBearer(t *testing.T) {
 		"other audience": {trusted.token(t, "bank", time.Hour), http.StatusUnauthorized},
 		"other key":      {other.token(t, "shop", time.Hour), http.StatusUnauthorized},
 	} {
-		require.Equal(t, tt.want, s.call(http.MethodGet, "/v1.0/state/mem/k", "", tt.header).status, name)
+		require.Equal(t, tt.want, s.Call(http.MethodGet, "/v1.0/state/mem/k", "", tt.header).Status, name)
 	}
-	require.Equal(t, http.StatusUnauthorized, s.call(http.MethodGet, "/v1.0/metadata", "").status)
+	require.Equal(t, http.StatusUnauthorized, s.Call(http.MethodGet, "/v1.0/metadata", "").Status)
 }
 
 // What protects an app must not be skipped because it does not work.
@@ -130,20 +133,20 @@ func TestBrokenMiddlewareRefusesRequests(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := begin(t, "shop", given{resources: store("mem") + tt.resources, config: configuration(pipeline("httpPipeline", "login bearer"))})
-			var a answer
-			eventually(t, "no answer", func() bool {
+			s := begin(t, "shop", rig.Given{Resources: store("mem") + tt.resources, Config: configuration(pipeline("httpPipeline", "login bearer"))})
+			var a rig.Answer
+			eventually.True(t, func() bool {
 				var err error
-				a, err = s.try(http.MethodGet, "/v1.0/state/mem/k", "")
-				return err == nil && !strings.Contains(a.body, "starting")
-			})
-			require.Equal(t, http.StatusInternalServerError, a.status, a.body)
-			require.Contains(t, a.body, `"errorCode":"ERR_MIDDLEWARE_NOT_READY"`)
-			require.Contains(t, a.body, tt.reason)
-			s.waitLog("code=ERR_MIDDLEWARE_NOT_READY")
+				a, err = s.Try(http.MethodGet, "/v1.0/state/mem/k", "")
+				return err == nil && !strings.Contains(a.Body, "starting")
+			}, "there is an answer")
+			require.Equal(t, http.StatusInternalServerError, a.Status, a.Body)
+			require.Contains(t, a.Body, `"errorCode":"ERR_MIDDLEWARE_NOT_READY"`)
+			require.Contains(t, a.Body, tt.reason)
+			s.WaitLog("code=ERR_MIDDLEWARE_NOT_READY")
 			if name == "no component" {
-				s.waitLog("did you mean logni? Requests to the HTTP API fail")
-				s.waitFor("/v1.0/healthz/outbound") // a missing component never becomes ready
+				s.WaitLog("did you mean logni? Requests to the HTTP API fail")
+				s.WaitFor("/v1.0/healthz/outbound") // a missing component never becomes ready
 			}
 		})
 	}
@@ -164,28 +167,28 @@ func TestAliasesInOrder(t *testing.T) {
 		return component("first", "middleware.http.routeralias", "routes="+first) + component("second", "middleware.http.routeralias", "routes="+second) +
 			component("upper", "middleware.http.uppercase")
 	}
-	callee := start(t, "callee", given{
-		home: home, args: []string{"--app-port", httpApp(t, app)},
-		resources: aliases(`{"/hello": "/foobar", "/xyz": "/abc"}`, `{"/hello": "/xyz", "/foobar": "/abc"}`),
-		config:    configuration(pipeline("appHttpPipeline", "first routeralias", "second routeralias", "upper uppercase")),
+	callee := start(t, "callee", rig.Given{
+		Home: home, Args: []string{"--app-port", httpApp(t, app)},
+		Resources: aliases(`{"/hello": "/foobar", "/xyz": "/abc"}`, `{"/hello": "/xyz", "/foobar": "/abc"}`),
+		Config:    configuration(pipeline("appHttpPipeline", "first routeralias", "second routeralias", "upper uppercase")),
 	})
-	caller := start(t, "caller", given{
-		home:      home,
-		resources: aliases(`{"/shops/{shop}": "/one"}`, `{"/one": "/v1.0/invoke/callee/method/hello"}`),
-		config:    configuration(pipeline("httpPipeline", "first routeralias", "second routeralias")),
+	caller := start(t, "caller", rig.Given{
+		Home:      home,
+		Resources: aliases(`{"/shops/{shop}": "/one"}`, `{"/one": "/v1.0/invoke/callee/method/hello"}`),
+		Config:    configuration(pipeline("httpPipeline", "first routeralias", "second routeralias")),
 	})
-	require.Equal(t, "/abc?a=1&shop=7 STRAßE", caller.call(http.MethodPost, "/shops/7?a=1", "straße").body)
-	require.Equal(t, "/abc GRÜN", callee.call(http.MethodPost, "/v1.0/invoke/callee/method/hello", "grün").body, "also for calls of the own app")
-	require.Equal(t, "/other ", caller.call(http.MethodGet, "/v1.0/invoke/callee/method/other", "").body)
+	require.Equal(t, "/abc?a=1&shop=7 STRAßE", caller.Call(http.MethodPost, "/shops/7?a=1", "straße").Body)
+	require.Equal(t, "/abc GRÜN", callee.Call(http.MethodPost, "/v1.0/invoke/callee/method/hello", "grün").Body, "also for calls of the own app")
+	require.Equal(t, "/other ", caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/other", "").Body)
 }
 
 // Both directions of a call are streamed through both pipelines.
 func TestStreamsPassMiddleware(t *testing.T) {
 	t.Parallel()
-	s := start(t, "shop", given{
-		resources: component("check", "middleware.http.routerchecker", "rule=^/") + component("upper", "middleware.http.uppercase"),
-		config:    configuration(pipeline("httpPipeline", "check routerchecker") + pipeline("appHttpPipeline", "upper uppercase")),
-		args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+	s := start(t, "shop", rig.Given{
+		Resources: component("check", "middleware.http.routerchecker", "rule=^/") + component("upper", "middleware.http.uppercase"),
+		Config:    configuration(pipeline("httpPipeline", "check routerchecker") + pipeline("appHttpPipeline", "upper uppercase")),
+		Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 			control := http.NewResponseController(w)
 			_ = control.EnableFullDuplex()
 			in := bufio.NewReader(r.Body)
@@ -196,10 +199,10 @@ func TestStreamsPassMiddleware(t *testing.T) {
 		})},
 	})
 	body, lines := io.Pipe()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, s.base+"/v1.0/invoke/shop/method/echo", body)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, s.URL+"/v1.0/invoke/shop/method/echo", body)
 	require.NoError(t, err)
 	go func() { _, _ = io.WriteString(lines, "one\n") }()
-	resp, err := s.client.Do(req)
+	resp, err := s.Client.Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	answers := bufio.NewReader(resp.Body)
@@ -219,10 +222,10 @@ func TestStreamsPassMiddleware(t *testing.T) {
 func TestReloadMiddleware(t *testing.T) {
 	t.Parallel()
 	called, answer := make(chan struct{}), make(chan struct{})
-	s := start(t, "shop", given{
-		resources: component("upper", "middleware.http.uppercase"),
-		config:    configuration(pipeline("httpPipeline", "upper uppercase")),
-		args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+	s := start(t, "shop", rig.Given{
+		Resources: component("upper", "middleware.http.uppercase"),
+		Config:    configuration(pipeline("httpPipeline", "upper uppercase")),
+		Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/slow" {
 				called <- struct{}{}
 				<-answer
@@ -232,17 +235,17 @@ func TestReloadMiddleware(t *testing.T) {
 	})
 	slow := make(chan string, 1)
 	go func() {
-		a, err := s.try(http.MethodPost, "/v1.0/invoke/shop/method/slow", "a")
-		slow <- fmt.Sprint(a.body, err)
+		a, err := s.Try(http.MethodPost, "/v1.0/invoke/shop/method/slow", "a")
+		slow <- fmt.Sprint(a.Body, err)
 	}()
-	next(t, called)
-	replaceFile(t, s.config, configuration("  features: []\n"))
+	rig.Next(t, called)
+	replaceFile(t, s.ConfigFile, configuration("  features: []\n"))
 	s.reload()
-	eventually(t, "the old pipeline stays", func() bool {
-		return s.call(http.MethodPost, "/v1.0/invoke/shop/method/fast", "a").body == "a"
-	})
+	eventually.True(t, func() bool {
+		return s.Call(http.MethodPost, "/v1.0/invoke/shop/method/fast", "a").Body == "a"
+	}, "the new pipeline is in use")
 	close(answer)
-	require.Equal(t, "A<nil>", next(t, slow))
+	require.Equal(t, "A<nil>", rig.Next(t, slow))
 }
 
 // teapot is a WebAssembly module that answers every request with status 418.
@@ -263,21 +266,21 @@ default allow = false
 
 allow { startswith(input.request.path, "/v1.0/state/mem/public") }
 allow { input.request.headers["X-Role"] == "admin" }`
-	s := start(t, "shop", given{
-		resources: store("mem") + component("policy", "middleware.http.opa", "includedHeaders=x-role", "rego="+policy) +
+	s := start(t, "shop", rig.Given{
+		Resources: store("mem") + component("policy", "middleware.http.opa", "includedHeaders=x-role", "rego="+policy) +
 			component("teapot", "middleware.http.wasm", "url=file://"+module),
-		config: configuration(pipeline("httpPipeline", "policy opa")),
+		Config: configuration(pipeline("httpPipeline", "policy opa")),
 	})
-	require.Equal(t, "daprd-all", s.runs())
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/public", "").status)
-	require.Equal(t, http.StatusForbidden, s.call(http.MethodGet, "/v1.0/state/mem/private", "").status)
-	require.Equal(t, http.StatusForbidden, s.call(http.MethodGet, "/v1.0/state/mem/public/../private", "").status)
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/private", "", "X-Role: admin").status)
+	require.Equal(t, "daprd-all", runs(s.Process))
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/public", "").Status)
+	require.Equal(t, http.StatusForbidden, s.Call(http.MethodGet, "/v1.0/state/mem/private", "").Status)
+	require.Equal(t, http.StatusForbidden, s.Call(http.MethodGet, "/v1.0/state/mem/public/../private", "").Status)
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/private", "", "X-Role: admin").Status)
 
-	replaceFile(t, s.config, configuration(pipeline("httpPipeline", "policy opa", "teapot wasm")))
+	replaceFile(t, s.ConfigFile, configuration(pipeline("httpPipeline", "policy opa", "teapot wasm")))
 	s.reload()
-	eventually(t, "the new middleware takes no effect", func() bool {
-		return s.call(http.MethodGet, "/v1.0/state/mem/public", "").status == http.StatusTeapot
-	})
-	require.Equal(t, http.StatusForbidden, s.call(http.MethodGet, "/v1.0/state/mem/private", "").status)
+	eventually.True(t, func() bool {
+		return s.Call(http.MethodGet, "/v1.0/state/mem/public", "").Status == http.StatusTeapot
+	}, "the new middleware takes effect")
+	require.Equal(t, http.StatusForbidden, s.Call(http.MethodGet, "/v1.0/state/mem/private", "").Status)
 }

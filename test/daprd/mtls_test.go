@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/authority"
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // newAuthority starts a certificate authority and returns the flags and the environment for
@@ -36,9 +38,9 @@ func TestSidecarsProveWhoTheyAre(t *testing.T) {
 	t.Parallel()
 	args, env := newAuthority(t, "{}")
 	home := t.TempDir()
-	callee := start(t, "callee", given{
-		home: home, env: env, args: append([]string{"--app-port", httpApp(t, echo)}, args...),
-		config: `
+	callee := start(t, "callee", rig.Given{
+		Home: home, Env: env, Args: append([]string{"--app-port", httpApp(t, echo)}, args...),
+		Config: `
 apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: guarded}
@@ -54,10 +56,10 @@ spec:
         action: allow
 `,
 	})
-	callee.waitFor("/v1.0/healthz")
-	friend := start(t, "friend", given{home: home, env: env, args: args})
-	stranger := start(t, "stranger", given{home: home, env: env, args: args})
-	plain := start(t, "plain", given{home: home})
+	callee.WaitFor("/v1.0/healthz")
+	friend := start(t, "friend", rig.Given{Home: home, Env: env, Args: args})
+	stranger := start(t, "stranger", rig.Given{Home: home, Env: env, Args: args})
+	plain := start(t, "plain", rig.Given{Home: home})
 
 	for _, c := range []struct {
 		name   string
@@ -74,10 +76,10 @@ spec:
 		{"an app without a policy", stranger, http.MethodGet, "open/a", http.StatusForbidden, "denied"},
 		{"a caller without a certificate", plain, http.MethodGet, "open/a", http.StatusInternalServerError, "failed to invoke"},
 	} {
-		req, err := http.NewRequest(c.method, c.from.base+"/v1.0/invoke/callee/method/"+c.path, http.NoBody)
+		req, err := http.NewRequest(c.method, c.from.URL+"/v1.0/invoke/callee/method/"+c.path, http.NoBody)
 		require.NoError(t, err, c.name)
 		req.Header.Set("dapr-caller-app-id", "friend") // the certificate counts, not the header
-		res, err := c.from.client.Do(req)
+		res, err := c.from.Client.Do(req)
 		require.NoError(t, err, c.name)
 		body, err := io.ReadAll(res.Body)
 		require.NoError(t, err, c.name)
@@ -92,43 +94,43 @@ func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
 	const lifetime = 8 * time.Second
 	args, env := newAuthority(t, "{workloadCertTTL: "+lifetime.String()+", allowedClockSkew: 1m}")
 	home := t.TempDir()
-	callee := start(t, "callee", given{home: home, env: env, args: append([]string{"--app-port", httpApp(t, echo)}, args...)})
-	callee.waitFor("/v1.0/healthz")
+	callee := start(t, "callee", rig.Given{Home: home, Env: env, Args: append([]string{"--app-port", httpApp(t, echo)}, args...)})
+	callee.WaitFor("/v1.0/healthz")
 	began := time.Now()
 	call := func(from *sidecar) {
-		res, err := from.client.Post(from.base+"/v1.0/invoke/callee/method/echo", "text/plain", strings.NewReader("hello"))
+		res, err := from.Client.Post(from.URL+"/v1.0/invoke/callee/method/echo", "text/plain", strings.NewReader("hello"))
 		require.NoError(t, err)
 		body, err := io.ReadAll(res.Body)
 		require.NoError(t, err)
 		require.NoError(t, res.Body.Close())
 		require.Equal(t, http.StatusOK, res.StatusCode, string(body))
 	}
-	caller := start(t, "caller", given{home: home, env: env, args: args})
-	caller.waitFor("/v1.0/healthz")
+	caller := start(t, "caller", rig.Given{Home: home, Env: env, Args: args})
+	caller.WaitFor("/v1.0/healthz")
 	for time.Since(began) < lifetime+time.Second {
 		call(caller)
 		time.Sleep(20 * time.Millisecond) // other tests run at the same time
 	}
-	late := start(t, "late", given{home: home, env: env, args: args})
-	late.waitFor("/v1.0/healthz")
+	late := start(t, "late", rig.Given{Home: home, Env: env, Args: args})
+	late.WaitFor("/v1.0/healthz")
 	// A new connection checks the callee's certificate, whose renewal a stall can delay beyond its end.
-	eventually(t, "the callee has no valid certificate", func() bool {
-		return late.call(http.MethodGet, "/v1.0/invoke/callee/method/echo", "").status == http.StatusOK
-	})
+	eventually.True(t, func() bool {
+		return late.Call(http.MethodGet, "/v1.0/invoke/callee/method/echo", "").Status == http.StatusOK
+	}, "the callee has a valid certificate")
 }
 
 func TestAnUnreachableAuthorityIsNamed(t *testing.T) {
 	t.Parallel()
 	_, env := newAuthority(t, "{}")
 	home := t.TempDir()
-	s := spawn(t, home, []string{
+	s := rig.Spawn(t, home, "daprd", []string{
 		"--app-id", "a", "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--metrics-port", "0", "--enable-mtls", "--sentry-address", "127.0.0.1:1",
 	}, env)
-	s.waitLog("waiting for a certificate from the certificate authority at 127.0.0.1:1")
-	s.waitLog("connection refused")
+	s.WaitLog("waiting for a certificate from the certificate authority at 127.0.0.1:1")
+	s.WaitLog("connection refused")
 
 	// Until there is a certificate, nobody can take the sidecar for ready.
-	i, found := registered(t, home, s.cmd.Process.Pid)
+	i, found := rig.Registered(t, home, s.Cmd.Process.Pid)
 	require.True(t, found)
 	for _, port := range []int{i.HTTPPort, i.GRPCPort, i.MetricsPort} {
 		_, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))

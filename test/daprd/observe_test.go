@@ -15,16 +15,18 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // metrics returns the metrics of the sidecar.
 func (s *sidecar) metrics() string {
-	s.t.Helper()
-	a, err := request(s.client, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/", s.MetricsPort), "")
-	require.NoError(s.t, err)
-	require.Equal(s.t, http.StatusOK, a.status)
-	return a.body
+	s.T.Helper()
+	a, err := rig.Request(s.Client, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/", s.MetricsPort), "")
+	require.NoError(s.T, err)
+	require.Equal(s.T, http.StatusOK, a.Status)
+	return a.Body
 }
 
 func TestMetrics(t *testing.T) {
@@ -32,16 +34,16 @@ func TestMetrics(t *testing.T) {
 	home := t.TempDir()
 	vault := filepath.Join(t.TempDir(), "vault.json")
 	require.NoError(t, os.WriteFile(vault, []byte(`{"a":"b"}`), 0o600))
-	callee := start(t, "callee", given{home: home, args: []string{"--app-port", httpApp(t, echo)}})
-	s := start(t, "orders", given{
-		home: home, resources: store("mem") + component("vault", "secretstores.local.file", "secretsFile="+vault),
-		config: configuration("  metrics:\n    recordErrorCodes: true\n"),
+	callee := start(t, "callee", rig.Given{Home: home, Args: []string{"--app-port", httpApp(t, echo)}})
+	s := start(t, "orders", rig.Given{
+		Home: home, Resources: store("mem") + component("vault", "secretstores.local.file", "secretsFile="+vault),
+		Config: configuration("  metrics:\n    recordErrorCodes: true\n"),
 	})
-	s.call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`)
-	s.call(http.MethodGet, "/v1.0/state/mem/k", "")
-	s.call(http.MethodGet, "/v1.0/state/none/k", "")
-	s.call(http.MethodGet, "/v1.0/secrets/vault/a", "")
-	s.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "")
+	s.Call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`)
+	s.Call(http.MethodGet, "/v1.0/state/mem/k", "")
+	s.Call(http.MethodGet, "/v1.0/state/none/k", "")
+	s.Call(http.MethodGet, "/v1.0/secrets/vault/a", "")
+	s.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "")
 	_, err := s.GetState(t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "k"})
 	require.NoError(t, err)
 
@@ -77,7 +79,7 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 
-	quiet := start(t, "quiet", given{args: []string{"--enable-metrics=false"}})
+	quiet := start(t, "quiet", rig.Given{Args: []string{"--enable-metrics=false"}})
 	require.Zero(t, quiet.MetricsPort)
 }
 
@@ -86,12 +88,12 @@ type logLine map[string]any
 
 // json returns the lines of a log in JSON. A line that is not JSON fails the
 // test.
-func (p *process) json() []logLine {
-	p.t.Helper()
+func (s *sidecar) json() []logLine {
+	s.T.Helper()
 	var lines []logLine
-	for text := range strings.Lines(p.log.String()) {
+	for text := range strings.Lines(s.Log()) {
 		var line logLine
-		require.NoError(p.t, json.Unmarshal([]byte(text), &line), text)
+		require.NoError(s.T, json.Unmarshal([]byte(text), &line), text)
 		lines = append(lines, line)
 	}
 	return lines
@@ -99,13 +101,13 @@ func (p *process) json() []logLine {
 
 func TestLogsAsTextAndAsJSON(t *testing.T) {
 	t.Parallel()
-	s := start(t, "orders", given{})
-	s.waitLog("dapr initialized")
+	s := start(t, "orders", rig.Given{})
+	s.WaitLog("dapr initialized")
 	line := regexp.MustCompile(`^time="\d{4}-\d\d-\d\dT\S+" level=info msg="app id: orders" app_id=orders instance=\S+ scope=dapr\.runtime type=log ver=\S+$`)
-	require.Regexp(t, line, s.lines("app id: ")[0])
+	require.Regexp(t, line, s.Lines("app id: ")[0])
 
-	s = start(t, "orders", given{args: []string{"--log-as-json"}})
-	s.waitLog("dapr initialized")
+	s = start(t, "orders", rig.Given{Args: []string{"--log-as-json"}})
+	s.WaitLog("dapr initialized")
 	for _, l := range s.json() {
 		for _, key := range []string{"app_id", "instance", "level", "msg", "scope", "time", "type", "ver"} {
 			require.Contains(t, l, key)
@@ -114,20 +116,20 @@ func TestLogsAsTextAndAsJSON(t *testing.T) {
 		require.Equal(t, "log", l["type"])
 	}
 
-	s = start(t, "quiet", given{args: []string{"--log-level", "error"}})
-	require.Empty(t, s.log.String())
+	s = start(t, "quiet", rig.Given{Args: []string{"--log-level", "error"}})
+	require.Empty(t, s.Log())
 }
 
 func TestTheLogIsAppendedToAFile(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "daprd.log")
 	require.NoError(t, os.WriteFile(file, []byte("earlier\n"), 0o600))
-	s := start(t, "orders", given{args: []string{"--log-file", file}})
+	s := start(t, "orders", rig.Given{Args: []string{"--log-file", file}})
 	s.stop()
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)^earlier\n.*app id: orders.*Dapr runtime stopped`, string(text))
-	require.Empty(t, s.log.String())
+	require.Empty(t, s.Log())
 
 	code, message := finished(t, "", []string{"--app-id", "a", "--log-file", filepath.Join(file, "below")}, nil)
 	require.Equal(t, 1, code)
@@ -137,16 +139,16 @@ func TestTheLogIsAppendedToAFile(t *testing.T) {
 func TestAPILogging(t *testing.T) {
 	t.Parallel()
 	calls := func(s *sidecar) {
-		s.call(http.MethodGet, "/v1.0/state/mem/order-7", "", "User-Agent: my-app/1")
-		_, err := s.GetState(s.t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "order-7"})
-		require.NoError(s.t, err)
-		_, _ = s.GetState(s.t.Context(), &runtimev1.GetStateRequest{StoreName: "none", Key: "order-7"})
+		s.Call(http.MethodGet, "/v1.0/state/mem/order-7", "", "User-Agent: my-app/1")
+		_, err := s.GetState(s.T.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "order-7"})
+		require.NoError(s.T, err)
+		_, _ = s.GetState(s.T.Context(), &runtimev1.GetStateRequest{StoreName: "none", Key: "order-7"})
 	}
 	logged := func(s *sidecar, msg string) []logLine {
 		return slices.DeleteFunc(s.json(), func(l logLine) bool { return l["msg"] != msg })
 	}
 	start := func(config string, args ...string) *sidecar {
-		s := start(t, "a", given{resources: store("mem"), config: config, args: append(args, "--log-as-json")})
+		s := start(t, "a", rig.Given{Resources: store("mem"), Config: config, Args: append(args, "--log-as-json")})
 		calls(s)
 		s.stop() // the log line is written after the response
 		return s
@@ -229,33 +231,33 @@ spec:
 auth:
   secretStore: vault
 `
-	s := begin(t, "a", given{
-		resources: resources, env: []string{"DAPR_API_TOKEN=" + secret, "APP_API_TOKEN=" + secret},
-		args: []string{"--log-level", "debug", "--enable-api-logging", "--app-port", httpApp(t, echo)},
+	s := begin(t, "a", rig.Given{
+		Resources: resources, Env: []string{"DAPR_API_TOKEN=" + secret, "APP_API_TOKEN=" + secret},
+		Args: []string{"--log-level", "debug", "--enable-api-logging", "--app-port", httpApp(t, echo)},
 	})
-	eventually(t, "not every component has failed", func() bool {
-		a, err := s.try(http.MethodGet, "/v1.0/healthz", "")
-		return err == nil && strings.Count(a.body, "component ") >= len(down) && !strings.Contains(a.body, ": starting")
-	})
+	eventually.True(t, func() bool {
+		a, err := s.Try(http.MethodGet, "/v1.0/healthz", "")
+		return err == nil && strings.Count(a.Body, "component ") >= len(down) && !strings.Contains(a.Body, ": starting")
+	}, "every component has failed")
 	token := "dapr-api-token: " + secret
-	answers := []answer{
-		s.call(http.MethodGet, "/v1.0/healthz", ""),
-		s.call(http.MethodGet, "/v1.0/metadata", "", token),
-		s.call(http.MethodPost, "/v1.0/state/good", `[{"key":"k","value":1}]`, token),
-		s.call(http.MethodGet, "/v1.0/invoke/outside/method/x", "", token),
-		s.call(http.MethodGet, "/v1.0/invoke/a/method/x", "", token),
-		s.call(http.MethodGet, "/v1.0/secrets/vault/unknown", "", token),
-		s.call(http.MethodGet, "/v1.0/state/redis-down/k", "", token),
-		s.call(http.MethodGet, "/v1.0/state/pg-broken/k", "", token),
+	answers := []rig.Answer{
+		s.Call(http.MethodGet, "/v1.0/healthz", ""),
+		s.Call(http.MethodGet, "/v1.0/metadata", "", token),
+		s.Call(http.MethodPost, "/v1.0/state/good", `[{"key":"k","value":1}]`, token),
+		s.Call(http.MethodGet, "/v1.0/invoke/outside/method/x", "", token),
+		s.Call(http.MethodGet, "/v1.0/invoke/a/method/x", "", token),
+		s.Call(http.MethodGet, "/v1.0/secrets/vault/unknown", "", token),
+		s.Call(http.MethodGet, "/v1.0/state/redis-down/k", "", token),
+		s.Call(http.MethodGet, "/v1.0/state/pg-broken/k", "", token),
 	}
 	for _, a := range answers {
-		require.NotContains(t, a.body, secret)
-		require.NotContains(t, a.body, key)
+		require.NotContains(t, a.Body, secret)
+		require.NotContains(t, a.Body, key)
 	}
-	require.Contains(t, s.call(http.MethodGet, "/v1.0/secrets/vault/password", "", token).body, secret, "the app may read it")
+	require.Contains(t, s.Call(http.MethodGet, "/v1.0/secrets/vault/password", "", token).Body, secret, "the app may read it")
 	require.Contains(t, s.metrics(), `component="good"`)
 	require.NotContains(t, s.metrics(), secret)
 	s.stop()
-	require.NotContains(t, s.log.String(), secret)
-	require.NotContains(t, s.log.String(), key)
+	require.NotContains(t, s.Log(), secret)
+	require.NotContains(t, s.Log(), key)
 }

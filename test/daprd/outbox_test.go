@@ -12,6 +12,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -25,22 +27,22 @@ func TestOutbox(t *testing.T) {
 			events <- event
 		}
 	})
-	s := start(t, "shop", given{args: []string{"--app-port", port}, resources: component("pubsub", "pubsub.in-memory", "allowedTopics=saved,shopsaved-outbox") +
+	s := start(t, "shop", rig.Given{Args: []string{"--app-port", port}, Resources: component("pubsub", "pubsub.in-memory", "allowedTopics=saved,shopsaved-outbox") +
 		component("store", "state.in-memory", "outboxPublishPubsub=pubsub", "outboxPublishTopic=saved") +
 		component("second", "state.in-memory", "outboxPublishPubsub=pubsub", "outboxPublishTopic=saved", "outboxInternalTopic=hidden") +
 		component("wrong", "state.in-memory", "outboxPublishPubsub=pubsub", "outboxPublishTopic=other") +
 		"---\n" + subscriptionYAML("saved", "/saved", "")})
-	s.waitFor("/v1.0/healthz") // this broker forgets what comes before the subscriptions
-	transact := func(store, operations string) answer {
+	s.WaitFor("/v1.0/healthz") // this broker forgets what comes before the subscriptions
+	transact := func(store, operations string) rig.Answer {
 		t.Helper()
-		return s.call(http.MethodPost, "/v1.0/state/"+store+"/transaction", `{"operations":[`+operations+`]}`)
+		return s.Call(http.MethodPost, "/v1.0/state/"+store+"/transaction", `{"operations":[`+operations+`]}`)
 	}
 	upsert := func(key, value, more string) string {
 		return fmt.Sprintf(`{"operation":"upsert","request":{"key":%q,"value":%s%s}}`, key, value, more)
 	}
 
-	require.Equal(t, 204, transact("store", upsert("1", `"2"`, `,"metadata":{"own":"x","id":"no","cloudevent.type":"order"}`)).status)
-	event := next(t, events)
+	require.Equal(t, 204, transact("store", upsert("1", `"2"`, `,"metadata":{"own":"x","id":"no","cloudevent.type":"order"}`)).Status)
+	event := rig.Next(t, events)
 	require.Equal(t, "2", event["data"])
 	require.Contains(t, event["id"], "outbox-")
 	for field, want := range map[string]string{"own": "x", "type": "order", "source": "shop", "topic": "saved", "datacontenttype": "text/plain"} {
@@ -49,28 +51,28 @@ func TestOutbox(t *testing.T) {
 
 	// A projection is published, not saved. Deleted keys are not published.
 	require.Equal(t, 204, transact("store", upsert("2", `{"a":1}`, "")+","+upsert("2", `{"b":1}`, `,"contentType":"application/json","metadata":{"outbox.projection":"true"}`)+
-		`,{"operation":"delete","request":{"key":"1"}}`).status)
-	require.Equal(t, map[string]any{"b": 1.0}, next(t, events)["data"])
-	require.JSONEq(t, `{"a":1}`, s.call(http.MethodGet, "/v1.0/state/store/2", "").body)
-	require.Equal(t, 204, s.call(http.MethodGet, "/v1.0/state/store/1", "").status)
+		`,{"operation":"delete","request":{"key":"1"}}`).Status)
+	require.Equal(t, map[string]any{"b": 1.0}, rig.Next(t, events)["data"])
+	require.JSONEq(t, `{"a":1}`, s.Call(http.MethodGet, "/v1.0/state/store/2", "").Body)
+	require.Equal(t, 204, s.Call(http.MethodGet, "/v1.0/state/store/1", "").Status)
 
 	// If a transaction fails, or its events must not be published, nothing happens.
 	failed := transact("store", upsert("3", `1`, `,"metadata":{"outbox.projection":"true"}`))
-	require.Contains(t, failed.body, `no operation saves the key \"3\"`)
+	require.Contains(t, failed.Body, `no operation saves the key \"3\"`)
 	failed = transact("store", upsert("3", `1`, "")+","+upsert("2", `1`, `,"etag":"999"`))
-	require.Equal(t, 500, failed.status)
+	require.Equal(t, 500, failed.Status)
 	failed = transact("wrong", upsert("3", `1`, ""))
-	require.Contains(t, failed.body, "topic other is not allowed for app id shop")
+	require.Contains(t, failed.Body, "topic other is not allowed for app id shop")
 
 	// Messages that somebody else puts into the internal topic have no effect.
 	for _, forged := range []string{`{"id":"shop||2"}`, `{"id":"shop||2","specversion":"1.0","data":{"forged":true}}`, `5`} {
-		require.Equal(t, 204, s.call(http.MethodPost, "/v1.0/publish/pubsub/shopsaved-outbox?metadata.rawPayload=true", forged).status)
+		require.Equal(t, 204, s.Call(http.MethodPost, "/v1.0/publish/pubsub/shopsaved-outbox?metadata.rawPayload=true", forged).Status)
 	}
 	for _, store := range []string{"store", "second"} { // the second one has a topic that the app itself cannot use
-		require.Equal(t, 204, transact(store, upsert("4", `"last"`, "")).status)
-		require.Equal(t, "last", next(t, events)["data"])
+		require.Equal(t, 204, transact(store, upsert("4", `"last"`, "")).Status)
+		require.Equal(t, "last", rig.Next(t, events)["data"])
 	}
-	require.JSONEq(t, `{"a":1}`, s.call(http.MethodGet, "/v1.0/state/store/2", "").body)
+	require.JSONEq(t, `{"a":1}`, s.Call(http.MethodGet, "/v1.0/state/store/2", "").Body)
 }
 
 // Two projects have the same app ID and the same broker, but each has its own database.
@@ -80,8 +82,8 @@ func TestOutboxOfTwoProjects(t *testing.T) {
 	app := &counter{seen: map[string]int{}, path: map[string]int{}}
 	server := httptest.NewServer(app)
 	defer server.Close()
-	start(t, "stock", given{args: []string{"--app-port", portOf(server.URL)}, resources: broker + "---\n" + subscriptionYAML("saved", "/saved", "")})
-	project := given{resources: broker + component("store", "state.in-memory", "outboxPublishPubsub=pubsub", "outboxPublishTopic=saved")}
+	start(t, "stock", rig.Given{Args: []string{"--app-port", portOf(server.URL)}, Resources: broker + "---\n" + subscriptionYAML("saved", "/saved", "")})
+	project := rig.Given{Resources: broker + component("store", "state.in-memory", "outboxPublishPubsub=pubsub", "outboxPublishTopic=saved")}
 	first, second := start(t, "shop", project), start(t, "shop", project)
 	const count = 10
 	for n := range count {
@@ -90,13 +92,13 @@ func TestOutboxOfTwoProjects(t *testing.T) {
 			s = second
 		}
 		body := fmt.Sprintf(`{"operations":[{"operation":"upsert","request":{"key":"k","value":%d}}]}`, n)
-		require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/store/transaction", body).status)
+		require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/state/store/transaction", body).Status)
 	}
-	eventually(t, "an event is missing", func() bool {
+	eventually.True(t, func() bool {
 		events, _ := app.count()
 		return events == count
-	})
-	require.JSONEq(t, `{"keys":["k"]}`, second.call(http.MethodGet, "/v1.0-alpha1/state/store/keys", "").body)
+	}, "all events arrive")
+	require.JSONEq(t, `{"keys":["k"]}`, second.Call(http.MethodGet, "/v1.0-alpha1/state/store/keys", "").Body)
 }
 
 // fuse connects a sidecar to a server. It kills the sidecar when the server has answered a certain
@@ -155,7 +157,7 @@ func TestOutboxAfterKill(t *testing.T) {
 	app := &counter{seen: map[string]int{}, path: map[string]int{}}
 	server := httptest.NewServer(app)
 	defer server.Close()
-	start(t, "stock", given{args: []string{"--app-port", portOf(server.URL)}, resources: broker(redis) + "---\n" + subscriptionYAML("saved", "/saved", "")})
+	start(t, "stock", rig.Given{Args: []string{"--app-port", portOf(server.URL)}, Resources: broker(redis) + "---\n" + subscriptionYAML("saved", "/saved", "")})
 
 	client := goredis.NewClient(&goredis.Options{Addr: redis})
 	defer client.Close()
@@ -170,33 +172,33 @@ func TestOutboxAfterKill(t *testing.T) {
 
 	for n := range steps {
 		f := newFuse(t, redis)
-		s := start(t, "shop", given{resources: resources(f.address)})
-		f.kill = func() { _ = s.cmd.Process.Kill() }
+		s := start(t, "shop", rig.Given{Resources: resources(f.address)})
+		f.kill = func() { _ = s.Cmd.Process.Kill() }
 		f.left.Store(int64(n + 1))
-		_, _ = s.try(http.MethodPost, "/v1.0/state/store/transaction", fmt.Sprintf(`{"operations":[{"operation":"upsert","request":{"key":"%d","value":%d}}]}`, n, n))
-		eventually(t, "the sidecar neither ends nor publishes the event", func() bool {
+		_, _ = s.Try(http.MethodPost, "/v1.0/state/store/transaction", fmt.Sprintf(`{"operations":[{"operation":"upsert","request":{"key":"%d","value":%d}}]}`, n, n))
+		eventually.True(t, func() bool {
 			app.mu.Lock()
 			defer app.mu.Unlock()
-			return !s.running() || app.seen[value(n)] > 0 && decided()
-		})
-		s.kill()
+			return !s.Running() || app.seen[value(n)] > 0 && decided()
+		}, "the sidecar ends or publishes the event")
+		s.Kill()
 	}
 
-	s := start(t, "shop", given{resources: resources(redis)})
+	s := start(t, "shop", rig.Given{Resources: resources(redis)})
 	var saved []string
 	for n := range steps {
-		if s.call(http.MethodGet, fmt.Sprintf("/v1.0/state/store/%d", n), "").status == http.StatusOK {
+		if s.Call(http.MethodGet, fmt.Sprintf("/v1.0/state/store/%d", n), "").Status == http.StatusOK {
 			saved = append(saved, value(n))
 		}
 	}
 	t.Logf("saved: %s", saved)
 	require.NotEmpty(t, saved)
 	require.Less(t, len(saved), steps)
-	eventually(t, "an event is missing", func() bool {
+	eventually.True(t, func() bool {
 		events, _ := app.count()
 		return events >= len(saved)
-	})
-	eventually(t, "the sidecar does not decide about some events", decided)
+	}, "all events arrive")
+	eventually.True(t, decided, "the sidecar decides about all events")
 	app.mu.Lock()
 	defer app.mu.Unlock()
 	for _, value := range saved {

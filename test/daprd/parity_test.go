@@ -25,6 +25,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	_ "modernc.org/sqlite" // to read the database of a store
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -80,14 +82,14 @@ func newScene(t *testing.T) *scene {
     - {storeName: locked, defaultAccess: deny, allowedSecrets: [open]}
 `)
 	namespace := []string{"NAMESPACE=prod"}
-	start(t, "callee", given{home: home, env: namespace, args: []string{"--app-port", httpApp(t, echo)}})
-	s.full = begin(t, "full", given{home: home, resources: resources, config: scopes, env: namespace, args: []string{"--max-body-size", "64Ki"}})
-	eventually(t, "not all is open that can be", func() bool {
-		a, err := s.full.try(http.MethodGet, "/v1.0/healthz/outbound", "")
-		return err == nil && strings.Contains(a.body, "[component waiting: ") && !strings.Contains(a.body, "starting")
-	})
-	s.bare = start(t, "bare", given{})
-	s.guarded = start(t, "guarded", given{resources: store("mem"), env: []string{"DAPR_API_TOKEN=" + token}, config: configuration(`
+	start(t, "callee", rig.Given{Home: home, Env: namespace, Args: []string{"--app-port", httpApp(t, echo)}})
+	s.full = begin(t, "full", rig.Given{Home: home, Resources: resources, Config: scopes, Env: namespace, Args: []string{"--max-body-size", "64Ki"}})
+	eventually.True(t, func() bool {
+		a, err := s.full.Try(http.MethodGet, "/v1.0/healthz/outbound", "")
+		return err == nil && strings.Contains(a.Body, "[component waiting: ") && !strings.Contains(a.Body, "starting")
+	}, "all is open that can be")
+	s.bare = start(t, "bare", rig.Given{})
+	s.guarded = start(t, "guarded", rig.Given{Resources: store("mem"), Env: []string{"DAPR_API_TOKEN=" + token}, Config: configuration(`
   api:
     denied:
     - {name: state, version: v1}
@@ -622,7 +624,7 @@ func TestParity(t *testing.T) {
 	t.Run("every method is in the table", func(t *testing.T) {
 		const service = "/dapr.proto.runtime.v1.Dapr/"
 		called := map[string]bool{}
-		for _, match := range regexp.MustCompile(`API Called" .* method=([^ /]+|`+service+`\S+)`).FindAllStringSubmatch(s.full.log.String(), -1) {
+		for _, match := range regexp.MustCompile(`API Called" .* method=([^ /]+|`+service+`\S+)`).FindAllStringSubmatch(s.full.Log(), -1) {
 			called[match[1]] = true
 		}
 		methods := availableMethods(s.bare)
@@ -681,11 +683,11 @@ func TestShutdownThroughBothAPIs(t *testing.T) {
 		func(s *sidecar) client { return httpClient{s: s} },
 		func(s *sidecar) client { return grpcClient{s: s} },
 	} {
-		s := start(t, "a", given{})
+		s := start(t, "a", rig.Given{})
 		require.NoError(t, f(s).shutdown())
-		require.Zero(t, s.wait())
+		require.Zero(t, s.Wait())
 		s.leftNothing()
-		s.waitLogOnce("Dapr is shutting down")
+		s.WaitLogOnce("Dapr is shutting down")
 	}
 }
 

@@ -17,12 +17,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 func (s *sidecar) pauseKey() string {
-	entry, _ := registered(s.t, s.home, s.cmd.Process.Pid)
+	entry, _ := rig.Registered(s.T, s.Home, s.Cmd.Process.Pid)
 	p, ok := entry.Pause()
-	require.True(s.t, ok)
+	require.True(s.T, ok)
 	return instances.PauseHeader + ": " + p.Key
 }
 
@@ -30,24 +32,24 @@ func (s *sidecar) pauseKey() string {
 // finish, and checks that the sidecar has waited for that.
 func (s *sidecar) pause(query string) (until func(finish func())) {
 	const line = "the app is being stopped, and has"
-	key, before, done := s.pauseKey(), len(s.lines(line)), make(chan result, 1)
+	key, before, done := s.pauseKey(), len(s.Lines(line)), make(chan result, 1)
 	go func() {
-		a, err := s.try(http.MethodPut, instances.PausePath+"?wait=1h&"+query, "", key)
+		a, err := s.Try(http.MethodPut, instances.PausePath+"?wait=1h&"+query, "", key)
 		done <- result{a, err}
 	}()
-	eventually(s.t, "the pause does not begin", func() bool { return len(s.lines(line)) > before })
+	eventually.True(s.T, func() bool { return len(s.Lines(line)) > before }, "the pause begins")
 	return func(finish func()) {
-		s.waitFor("/v1.0/healthz/outbound")
-		require.Empty(s.t, done, "the app still works")
+		s.WaitFor("/v1.0/healthz/outbound")
+		require.Empty(s.T, done, "the app still works")
 		finish()
-		got := next(s.t, done)
-		require.NoError(s.t, got.err)
-		require.Equal(s.t, http.StatusNoContent, got.status, got.body)
+		got := rig.Next(s.T, done)
+		require.NoError(s.T, got.err)
+		require.Equal(s.T, http.StatusNoContent, got.Status, got.Body)
 	}
 }
 
 func (s *sidecar) resume() {
-	require.Equal(s.t, http.StatusNoContent, s.call(http.MethodDelete, instances.PausePath, "", s.pauseKey()).status)
+	require.Equal(s.T, http.StatusNoContent, s.Call(http.MethodDelete, instances.PausePath, "", s.pauseKey()).Status)
 }
 
 func TestAPauseWaitsForCallsAndRefusesNewOnes(t *testing.T) {
@@ -66,28 +68,28 @@ func TestAPauseWaitsForCallsAndRefusesNewOnes(t *testing.T) {
 					return h(ctx, in)
 				}))
 			}
-			callee := start(t, "callee", given{home: home, args: []string{"--app-protocol", protocol, "--app-port", port}})
-			caller := start(t, "caller", given{home: home})
+			callee := start(t, "callee", rig.Given{Home: home, Args: []string{"--app-protocol", protocol, "--app-port", port}})
+			caller := start(t, "caller", rig.Given{Home: home})
 			const path = "/v1.0/invoke/callee/method/slow"
 			running := []<-chan result{beside(callee, path), beside(caller, path)}
-			eventually(t, "the calls do not reach the app", func() bool { return g.inside.Load() == 2 })
+			eventually.True(t, func() bool { return g.inside.Load() == 2 }, "the calls reach the app")
 
 			until := callee.pause("stop=calls")
-			require.Contains(t, next(t, beside(callee, path)).body, "the app is not listening")
+			require.Contains(t, rig.Next(t, beside(callee, path)).Body, "the app is not listening")
 			until(g.open)
 			for _, r := range running {
-				require.Equal(t, http.StatusOK, next(t, r).status)
+				require.Equal(t, http.StatusOK, rig.Next(t, r).Status)
 			}
 			callee.resume()
-			require.Equal(t, http.StatusOK, caller.call(http.MethodGet, path, "").status)
+			require.Equal(t, http.StatusOK, caller.Call(http.MethodGet, path, "").Status)
 		})
 	}
 }
 
 func TestAPauseWaitsForAProxiedStream(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{args: []string{"--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}})
-	client, ctx := testgrpc.NewTestServiceClient(s.conn), metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "a")
+	s := start(t, "a", rig.Given{Args: []string{"--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}})
+	client, ctx := testgrpc.NewTestServiceClient(s.Conn), metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "a")
 	stream, err := client.FullDuplexCall(ctx)
 	require.NoError(t, err)
 	require.NoError(t, stream.Send(&testgrpc.StreamingOutputCallRequest{}))
@@ -112,21 +114,21 @@ func TestAPauseWaitsForTheEventOfAnInputBinding(t *testing.T) {
 			g.ServeHTTP(w, r)
 		}
 	})
-	s := start(t, "a", given{resources: cron("tick", "direction=input"), args: []string{"--app-port", port}})
-	eventually(t, "no event arrives", func() bool { return g.inside.Load() > 0 })
+	s := start(t, "a", rig.Given{Resources: cron("tick", "direction=input"), Args: []string{"--app-port", port}})
+	eventually.True(t, func() bool { return g.inside.Load() > 0 }, "an event arrives")
 	until := s.pause("stop=events")
-	require.Contains(t, s.call(http.MethodGet, "/v1.0/healthz", "").body, "the app is being stopped")
-	require.Equal(t, http.StatusOK, s.call(http.MethodGet, "/v1.0/invoke/a/method/other", "").status, "calls go on")
+	require.Contains(t, s.Call(http.MethodGet, "/v1.0/healthz", "").Body, "the app is being stopped")
+	require.Equal(t, http.StatusOK, s.Call(http.MethodGet, "/v1.0/invoke/a/method/other", "").Status, "calls go on")
 	until(g.open)
 
 	before := events.Load()
 	s.resume()
-	eventually(t, "the events do not begin again", func() bool { return events.Load() > before })
+	eventually.True(t, func() bool { return events.Load() > before }, "the events begin again")
 }
 
 func TestAPauseKeepsStreamingSubscriptionsOpen(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: component("pubsub", "pubsub.in-memory")})
+	s := start(t, "a", rig.Given{Resources: component("pubsub", "pubsub.in-memory")})
 	stream, err := s.SubscribeTopicEventsAlpha1(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, stream.Send(&runtimev1.SubscribeTopicEventsRequestAlpha1{SubscribeTopicEventsRequestType: &runtimev1.SubscribeTopicEventsRequestAlpha1_InitialRequest{
@@ -153,18 +155,18 @@ func TestAPauseKeepsStreamingSubscriptionsOpen(t *testing.T) {
 	s.pause("stop=calls")(answer)
 
 	publish("second")
-	s.waitLog("the app is not listening: it is being stopped")
+	s.WaitLog("the app is not listening: it is being stopped")
 	s.resume()
 	receive("second")()
 }
 
 func TestOnlyTheKeyAllowsAPause(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{env: []string{"DAPR_API_TOKEN=secret"}, config: configuration("  api: {allowed: [{name: metadata, version: v1, protocol: http}]}")})
+	s := start(t, "a", rig.Given{Env: []string{"DAPR_API_TOKEN=secret"}, Config: configuration("  api: {allowed: [{name: metadata, version: v1, protocol: http}]}")})
 	const token = "dapr-api-token: secret"
-	require.Equal(t, http.StatusForbidden, s.call(http.MethodPut, instances.PausePath+"?wait=0s", "", token).status)
-	require.Equal(t, http.StatusBadRequest, s.call(http.MethodPut, instances.PausePath+"?wait=soon", "", s.pauseKey()).status)
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodPut, instances.PausePath+"?wait=0s", "", s.pauseKey()).status)
-	require.NotContains(t, s.call(http.MethodGet, "/v1.0/metadata", "", token).body, "pause")
-	require.Contains(t, s.call(http.MethodPut, "/v1.0/metadata/dapr.io%2Fpause", "{}", token).body, "belongs to the sidecar")
+	require.Equal(t, http.StatusForbidden, s.Call(http.MethodPut, instances.PausePath+"?wait=0s", "", token).Status)
+	require.Equal(t, http.StatusBadRequest, s.Call(http.MethodPut, instances.PausePath+"?wait=soon", "", s.pauseKey()).Status)
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPut, instances.PausePath+"?wait=0s", "", s.pauseKey()).Status)
+	require.NotContains(t, s.Call(http.MethodGet, "/v1.0/metadata", "", token).Body, "pause")
+	require.Contains(t, s.Call(http.MethodPut, "/v1.0/metadata/dapr.io%2Fpause", "{}", token).Body, "belongs to the sidecar")
 }

@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pluggable/pluggabletest"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // servePlug serves a pluggable component in this process, and returns the environment of its sidecars.
@@ -60,10 +61,10 @@ func TestErrorsOfAPluggableStore(t *testing.T) {
 			}
 			return nil, failure.Load().Err()
 		}))
-	s := start(t, "a", given{
-		resources: component("mine", "state.memory"), env: servePlug(t, server), config: configuration("  metrics: {recordErrorCodes: true}\n"),
+	s := start(t, "a", rig.Given{
+		Resources: component("mine", "state.memory"), Env: servePlug(t, server), Config: configuration("  metrics: {recordErrorCodes: true}\n"),
 	})
-	s.waitFor("/v1.0/healthz")
+	s.WaitFor("/v1.0/healthz")
 	rich := func(httpStatus string) map[string]string {
 		return map[string]string{"kit_error": "true", "http_code": httpStatus, "tag": "DISK_FULL"}
 	}
@@ -86,14 +87,14 @@ func TestErrorsOfAPluggableStore(t *testing.T) {
 		},
 	} {
 		failure.Store(fullDisk(t, codes.DataLoss, rich(strconv.Itoa(506+i))))
-		a := s.call(c.method, c.path, c.body)
-		require.Equal(t, 506+i, a.status, a.body)
-		require.JSONEq(t, fmt.Sprintf(`{"errorCode": %q, "message": %q%s}`, c.code, c.message, c.more), a.body)
+		a := s.Call(c.method, c.path, c.body)
+		require.Equal(t, 506+i, a.Status, a.Body)
+		require.JSONEq(t, fmt.Sprintf(`{"errorCode": %q, "message": %q%s}`, c.code, c.message, c.more), a.Body)
 	}
-	metrics, err := request(s.client, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/", s.MetricsPort), "")
+	metrics, err := rig.Request(s.Client, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/", s.MetricsPort), "")
 	require.NoError(t, err)
 	for code, count := range map[string]int{"ERR_STATE_SAVE": 2, "ERR_STATE_GET": 1, "ERR_STATE_DELETE": 1} {
-		require.Regexp(t, fmt.Sprintf(`dapr_error_code_total\{.*category="state",error_code="%s"\} %d\n`, code, count), metrics.body)
+		require.Regexp(t, fmt.Sprintf(`dapr_error_code_total\{.*category="state",error_code="%s"\} %d\n`, code, count), metrics.Body)
 	}
 
 	ctx, two := t.Context(), []*commonv1.StateItem{{Key: "a"}, {Key: "b"}}
@@ -121,15 +122,15 @@ func TestErrorsOfAPluggableStore(t *testing.T) {
 
 	for _, unusable := range []string{"", "204", "1000", "many"} {
 		failure.Store(fullDisk(t, codes.ResourceExhausted, rich(unusable)))
-		require.Equal(t, http.StatusTooManyRequests, s.call(http.MethodGet, "/v1.0/state/mine/a", "").status, unusable)
+		require.Equal(t, http.StatusTooManyRequests, s.Call(http.MethodGet, "/v1.0/state/mine/a", "").Status, unusable)
 	}
 	failure.Store(fullDisk(t, codes.NotFound, nil))
-	require.Equal(t, http.StatusInternalServerError, s.call(http.MethodGet, "/v1.0/state/mine/a", "").status, "the error is not marked as rich")
+	require.Equal(t, http.StatusInternalServerError, s.Call(http.MethodGet, "/v1.0/state/mine/a", "").Status, "the error is not marked as rich")
 
 	conflict, err := fullDisk(t, codes.FailedPrecondition, rich("507")).WithDetails(&errdetails.BadRequest_FieldViolation{Field: "etag"})
 	require.NoError(t, err)
 	failure.Store(conflict)
-	require.Equal(t, http.StatusConflict, s.call(http.MethodPost, "/v1.0/state/mine", `[{"key": "a", "etag": "1"}]`).status)
+	require.Equal(t, http.StatusConflict, s.Call(http.MethodPost, "/v1.0/state/mine", `[{"key": "a", "etag": "1"}]`).Status)
 }
 
 // asker is an input binding that sends its events one by one, and keeps the acknowledgements.
@@ -186,14 +187,14 @@ func TestAnswersReachAPluggableBinding(t *testing.T) {
 			plug, server := &asker{events: []string{"apples", "pears"}, answers: make(chan *componentsv1.ReadRequest, 2)}, grpc.NewServer()
 			componentsv1.RegisterInputBindingServer(server, plug)
 			reflection.Register(server)
-			start(t, "a", given{
-				resources: component("stock", "bindings.memory", "direction=input"), env: servePlug(t, server),
-				args: []string{"--app-port", ports[protocol], "--app-protocol", protocol},
+			start(t, "a", rig.Given{
+				Resources: component("stock", "bindings.memory", "direction=input"), Env: servePlug(t, server),
+				Args: []string{"--app-port", ports[protocol], "--app-protocol", protocol},
 			})
-			answer := next(t, plug.answers)
+			answer := rig.Next(t, plug.answers)
 			require.Equal(t, "3 apples", string(answer.GetResponseData()))
 			require.Nil(t, answer.GetResponseError())
-			message := next(t, plug.answers).GetResponseError().GetMessage()
+			message := rig.Next(t, plug.answers).GetResponseError().GetMessage()
 			require.Contains(t, message, reason)
 			require.Less(t, len(message), 1200)
 		})

@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // plugSocket is the environment variable that makes the test program a pluggable component. It has the path of
@@ -23,7 +26,7 @@ const plugSocket = "TEST_SERVE_ON"
 
 // plug is a pluggable component that can be killed and started again. Its types end with ".memory".
 type plug struct {
-	*process
+	*rig.Process
 	folder, events string
 }
 
@@ -42,7 +45,7 @@ func (p *plug) run(t *testing.T) {
 	_ = os.Remove(socket) // a killed program leaves it
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = []string{plugSocket + "=" + socket, "EVENTS=" + p.events}
-	p.process = run(t, cmd)
+	p.Process = rig.Run(t, cmd)
 }
 
 func (p *plug) env() []string { return []string{"DAPR_COMPONENTS_SOCKETS_FOLDER=" + p.folder} }
@@ -50,26 +53,26 @@ func (p *plug) env() []string { return []string{"DAPR_COMPONENTS_SOCKETS_FOLDER=
 func TestPluggableComponentStartsLaterAndIsKilled(t *testing.T) {
 	t.Parallel()
 	p := newPlug(t)
-	s := begin(t, "a", given{resources: component("mine", "state.memory"), env: p.env()})
-	a := s.call(http.MethodGet, "/v1.0/state/mine/k", "")
-	require.Equal(t, http.StatusInternalServerError, a.status, a.body)
+	s := begin(t, "a", rig.Given{Resources: component("mine", "state.memory"), Env: p.env()})
+	a := s.Call(http.MethodGet, "/v1.0/state/mine/k", "")
+	require.Equal(t, http.StatusInternalServerError, a.Status, a.Body)
 	p.run(t)
-	s.waitFor("/v1.0/healthz")
+	s.WaitFor("/v1.0/healthz")
 	for range 3 {
-		a = s.call(http.MethodPost, "/v1.0/state/mine", `[{"key": "k", "value": 1}]`)
-		require.Equal(t, http.StatusNoContent, a.status, a.body)
-		require.Equal(t, "1", s.call(http.MethodGet, "/v1.0/state/mine/k", "").body)
+		a = s.Call(http.MethodPost, "/v1.0/state/mine", `[{"key": "k", "value": 1}]`)
+		require.Equal(t, http.StatusNoContent, a.Status, a.Body)
+		require.Equal(t, "1", s.Call(http.MethodGet, "/v1.0/state/mine/k", "").Body)
 
-		p.kill()
-		eventually(t, "the error does not say that the program has ended", func() bool {
-			a = s.call(http.MethodGet, "/v1.0/state/mine/k", "")
-			require.Equal(t, http.StatusInternalServerError, a.status, a.body)
-			return strings.Contains(a.body, "memory.sock: start the program of the pluggable component")
-		})
+		p.Kill()
+		eventually.True(t, func() bool {
+			a = s.Call(http.MethodGet, "/v1.0/state/mine/k", "")
+			require.Equal(t, http.StatusInternalServerError, a.Status, a.Body)
+			return strings.Contains(a.Body, "memory.sock: start the program of the pluggable component")
+		}, "the error says that the program has ended")
 		p.run(t)
-		eventually(t, "the component does not come back", func() bool {
-			return s.call(http.MethodGet, "/v1.0/state/mine/k", "").status == http.StatusNoContent
-		})
+		eventually.True(t, func() bool {
+			return s.Call(http.MethodGet, "/v1.0/state/mine/k", "").Status == http.StatusNoContent
+		}, "the component comes back")
 	}
 }
 
@@ -100,8 +103,8 @@ func TestPluggableComponentIsKilledWithEvents(t *testing.T) {
 	})
 	p := newPlug(t)
 	p.run(t)
-	s := start(t, "a", given{
-		resources: component("broker", "pubsub.memory") + component("in", "bindings.memory", "direction=input, output") + `---
+	s := start(t, "a", rig.Given{
+		Resources: component("broker", "pubsub.memory") + component("in", "bindings.memory", "direction=input, output") + `---
 apiVersion: dapr.io/v2alpha1
 kind: Subscription
 metadata:
@@ -111,7 +114,7 @@ spec:
   topic: topic
   routes: {default: /topic}
 `,
-		args: []string{"--app-port", port}, env: p.env(),
+		Args: []string{"--app-port", port}, Env: p.env(),
 	})
 	sent := make(chan struct{})
 	go func() {
@@ -122,7 +125,7 @@ spec:
 				{"/v1.0/bindings/in", fmt.Sprintf(`{"operation": "create", "data": %d}`, i)},
 			} {
 				for t.Context().Err() == nil {
-					if a, err := s.try(http.MethodPost, request[0], request[1], "Content-Type: text/plain"); err == nil && a.status < 300 {
+					if a, err := s.Try(http.MethodPost, request[0], request[1], "Content-Type: text/plain"); err == nil && a.Status < 300 {
 						break
 					}
 					time.Sleep(5 * time.Millisecond) // as an app would do
@@ -131,10 +134,10 @@ spec:
 		}
 	}()
 	for i := range kills {
-		eventually(t, "no events arrive", func() bool { return min(count("/topic"), count("/in")) > i*events/kills })
-		p.kill()
+		eventually.True(t, func() bool { return min(count("/topic"), count("/in")) > i*events/kills }, "events arrive")
+		p.Kill()
 		p.run(t)
 	}
-	next(t, sent)
-	eventually(t, "events are lost", func() bool { return count("/topic") == events && count("/in") == events })
+	rig.Next(t, sent)
+	eventually.True(t, func() bool { return count("/topic") == events && count("/in") == events }, "all events arrive")
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -23,11 +25,11 @@ func needsAll(t *testing.T, name string) string {
 }
 
 // runs returns the name of the program that the process runs now.
-func (p *process) runs() string {
-	p.t.Helper()
-	path, err := os.Readlink("/proc/" + strconv.Itoa(p.cmd.Process.Pid) + "/exe")
+func runs(p *rig.Process) string {
+	p.T.Helper()
+	path, err := os.Readlink("/proc/" + strconv.Itoa(p.Cmd.Process.Pid) + "/exe")
 	if err != nil {
-		p.t.Skip("this system does not show the program of a process: ", err)
+		p.T.Skip("this system does not show the program of a process: ", err)
 	}
 	return filepath.Base(path)
 }
@@ -36,26 +38,26 @@ func (p *process) runs() string {
 func TestProgram(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		given
+		rig.Given
 		want string
 	}{
-		"usual components": {given{resources: store("mem")}, "daprd"},
-		"another driver":   {given{resources: store("mem") + needsAll(t, "orders")}, "daprd-all"},
-		"an unknown type":  {given{resources: component("orders", "bindings.mqt3")}, "daprd"},
+		"usual components": {rig.Given{Resources: store("mem")}, "daprd"},
+		"another driver":   {rig.Given{Resources: store("mem") + needsAll(t, "orders")}, "daprd-all"},
+		"an unknown type":  {rig.Given{Resources: component("orders", "bindings.mqt3")}, "daprd"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			tt.program = daprdWithAll
-			s := start(t, "shop", tt.given)
-			require.Equal(t, tt.want, s.runs())
-			taken := s.lines("takes over this process")
+			tt.Program = rig.DaprdWithAll
+			s := start(t, "shop", tt.Given)
+			require.Equal(t, tt.want, runs(s.Process))
+			taken := s.Lines("takes over this process")
 			if tt.want == "daprd" {
 				require.Empty(t, taken)
 				return
 			}
 			require.Len(t, taken, 1)
 			require.Contains(t, taken[0], "component orders (bindings.mqtt3/v1) needs its driver")
-			require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/bindings/orders", `{"operation": "create", "data": "1"}`).status)
+			require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/bindings/orders", `{"operation": "create", "data": "1"}`).Status)
 		})
 	}
 }
@@ -66,26 +68,26 @@ func TestProgramTakesInheritedPorts(t *testing.T) {
 	l, err := freeport.Listen("127.0.0.1", 0, "")
 	require.NoError(t, err)
 	address := l.Addr().String()
-	cmd := commandWith(t, daprdWithAll.path(t), needsAll(t, "orders"), "--dapr-http-port", strconv.Itoa(freeport.Port(l)))
+	cmd := commandWith(t, rig.Program(t, rig.DaprdWithAll), needsAll(t, "orders"), "--dapr-http-port", strconv.Itoa(freeport.Port(l)))
 	release, err := freeport.Inherit(cmd, map[string]net.Listener{"http": l})
 	require.NoError(t, err)
-	p := run(t, cmd)
+	p := rig.Run(t, cmd)
 	release()
-	eventually(t, "the sidecar does not become ready", func() bool {
+	eventually.True(t, func() bool {
 		// The port is never closed, so each call waits until a server answers.
-		a, err := request(http.DefaultClient, http.MethodGet, "http://"+address+"/v1.0/healthz/outbound", "")
+		a, err := rig.Request(http.DefaultClient, http.MethodGet, "http://"+address+"/v1.0/healthz/outbound", "")
 		require.NoError(t, err)
-		return a.status == http.StatusNoContent
-	})
-	require.Equal(t, "daprd-all", p.runs())
+		return a.Status == http.StatusNoContent
+	}, "the sidecar is ready")
+	require.Equal(t, "daprd-all", runs(p))
 }
 
 func TestProgramIsMissing(t *testing.T) {
 	t.Parallel()
-	path := daprdAlone.path(t)
-	p := run(t, commandWith(t, path, needsAll(t, "orders")))
-	p.waitLog("dapr initialized")
-	wrong := p.lines("bindings.mqtt3")
+	path := rig.Program(t, "daprd")
+	p := rig.Run(t, commandWith(t, path, needsAll(t, "orders")))
+	p.WaitLog("dapr initialized")
+	wrong := p.Lines("bindings.mqtt3")
 	require.Len(t, wrong, 1)
 	require.Contains(t, wrong[0], "component orders: only the program daprd-all has a driver for type bindings.mqtt3, which is not installed: ")
 	require.Contains(t, wrong[0], path+"-all")
@@ -94,7 +96,7 @@ func TestProgramIsMissing(t *testing.T) {
 // A template can call every method of every type, so the linker would keep all of them.
 func TestProgramRunsNoTemplates(t *testing.T) {
 	t.Parallel()
-	data, err := os.ReadFile(plainDaprd.path(t))
+	data, err := os.ReadFile(rig.Program(t, rig.PlainDaprd))
 	require.NoError(t, err)
 	require.False(t, bytes.Contains(data, []byte("text/template.(*state).evalField")), "daprd is a third larger than it must be: go build -ldflags=-dumpdep ./cmd/daprd shows what calls this function")
 }
@@ -113,12 +115,12 @@ func commandWith(t *testing.T, program, resources string, args ...string) *exec.
 
 func TestProgramStaysOnReload(t *testing.T) {
 	t.Parallel()
-	s := start(t, "shop", given{resources: store("mem"), program: daprdWithAll})
+	s := start(t, "shop", rig.Given{Resources: store("mem"), Program: rig.DaprdWithAll})
 	s.write("orders.yaml", needsAll(t, "orders"))
 	s.reload()
-	wrong := s.lines("bindings.mqtt3")
+	wrong := s.Lines("bindings.mqtt3")
 	require.Len(t, wrong, 1)
 	require.Contains(t, wrong[0], "only the program daprd-all has a driver for type bindings.mqtt3; restart the app")
-	require.Equal(t, "daprd", s.runs())
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/k", "").status)
+	require.Equal(t, "daprd", runs(s.Process))
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Status)
 }

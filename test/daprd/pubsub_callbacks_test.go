@@ -14,6 +14,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // alpha has only the older name of the bulk callback, like the SDK for Node.js.
@@ -56,18 +58,18 @@ func TestOlderNameOfTheBulkCallback(t *testing.T) {
 	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{bulkTopic("t")}}
 	var missing atomic.Value
 	var refused atomic.Int32
-	s := start(t, "a", given{resources: component("pubsub", "pubsub.in-memory", "concurrencyMode=single"), args: app.runWithout(t, func(method string) bool {
+	s := start(t, "a", rig.Given{Resources: component("pubsub", "pubsub.in-memory", "concurrencyMode=single"), Args: app.runWithout(t, func(method string) bool {
 		if method == missing.Load() {
 			refused.Add(1)
 		}
 		return method == missing.Load()
 	})})
-	s.waitFor("/v1.0/healthz")
+	s.WaitFor("/v1.0/healthz")
 	// Then the app is replaced by one with only the current name.
 	for i, method := range []string{runtimev1.AppCallback_OnBulkTopicEvent_FullMethodName, runtimev1.AppCallbackAlpha_OnBulkTopicEventAlpha1_FullMethodName} {
 		missing.Store(method)
 		for _, data := range []string{"1", "2", "3"} {
-			require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", data).status)
+			require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", data).Status)
 			require.Equal(t, data, app.next(t).data)
 		}
 		require.EqualValues(t, i+1, refused.Load(), "the sidecar remembers the answer")
@@ -80,15 +82,15 @@ func TestUnimplementedAcknowledgesNothing(t *testing.T) {
 	single.DeadLetterTopic, bulk.DeadLetterTopic = "dead", "dead"
 	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{single, bulk}}
 	var implemented atomic.Bool
-	s := start(t, "a", given{resources: component("pubsub", "pubsub.in-memory"), args: app.runWithout(t, func(method string) bool {
+	s := start(t, "a", rig.Given{Resources: component("pubsub", "pubsub.in-memory"), Args: app.runWithout(t, func(method string) bool {
 		return method != runtimev1.AppCallback_ListTopicSubscriptions_FullMethodName && !implemented.Load()
 	})})
-	s.waitFor("/v1.0/healthz")
+	s.WaitFor("/v1.0/healthz")
 	for _, name := range []string{"single", "bulk"} {
-		require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/"+name, name).status)
+		require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/"+name, name).Status)
 	}
-	s.waitLog("the app does not implement the callback OnTopicEvent")
-	s.waitLog("the app does not implement the callback OnBulkTopicEvent or OnBulkTopicEventAlpha1")
+	s.WaitLog("the app does not implement the callback OnTopicEvent")
+	s.WaitLog("the app does not implement the callback OnBulkTopicEvent or OnBulkTopicEventAlpha1")
 	implemented.Store(true)
 	require.ElementsMatch(t, []string{"single", "bulk"}, []string{app.next(t).data, app.next(t).data})
 }
@@ -101,9 +103,9 @@ func TestEventsKeepTopicBytesAndBaggage(t *testing.T) {
 			all, raw := topic("sensor.*"), topic("raw.*")
 			raw.Metadata = map[string]string{"rawPayload": "true"}
 			app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{all, raw}}
-			s := start(t, "a", given{args: app.run(t, protocol), resources: component("pubsub", "pubsub.in-memory") +
+			s := start(t, "a", rig.Given{Args: app.run(t, protocol), Resources: component("pubsub", "pubsub.in-memory") +
 				component("store", "state.in-memory", "outboxPublishPubsub=pubsub", "outboxPublishTopic=sensor.outbox")})
-			s.waitFor("/v1.0/healthz")
+			s.WaitFor("/v1.0/healthz")
 			const data, baggage = "\x08\x96\x01\xff", "tenant=blue"
 			check := func(topic string) {
 				t.Helper()
@@ -112,8 +114,8 @@ func TestEventsKeepTopicBytesAndBaggage(t *testing.T) {
 			}
 			ctx := metadata.AppendToOutgoingContext(t.Context(), "baggage", baggage)
 			for name, rawPayload := range map[string]string{"sensor.kitchen": "false", "raw.kitchen": "true"} {
-				a := s.call(http.MethodPost, "/v1.0/publish/pubsub/"+name+"?metadata.rawPayload="+rawPayload, data, "Content-Type: image/png", "baggage: "+baggage)
-				require.Equal(t, http.StatusNoContent, a.status, a.body)
+				a := s.Call(http.MethodPost, "/v1.0/publish/pubsub/"+name+"?metadata.rawPayload="+rawPayload, data, "Content-Type: image/png", "baggage: "+baggage)
+				require.Equal(t, http.StatusNoContent, a.Status, a.Body)
 				check(name)
 				_, err := s.PublishEvent(ctx, &runtimev1.PublishEventRequest{
 					PubsubName: "pubsub", Topic: name, Data: []byte(data), DataContentType: "application/x-protobuf", Metadata: map[string]string{"rawPayload": rawPayload},

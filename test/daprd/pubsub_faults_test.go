@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -65,26 +67,26 @@ func TestNoEventIsLost(t *testing.T) {
 	}
 	server := serve()
 	defer func() { server.Close() }()
-	s := start(t, "a", given{args: []string{"--app-port", port}, resources: broker(10, "1m")})
+	s := start(t, "a", rig.Given{Args: []string{"--app-port", port}, Resources: broker(10, "1m")})
 	s.write("subscription.yaml", subscriptionYAML("t", "/first", ""))
-	s.waitLog("app is subscribed to the following topics: [[t]]")
+	s.WaitLog("app is subscribed to the following topics: [[t]]")
 
 	published := 0
 	publish := func(n int) {
 		t.Helper()
 		for range n {
-			eventually(t, "the broker does not come back", func() bool {
-				return s.call(http.MethodPost, "/v1.0/publish/pubsub/t", strconv.Itoa(published), "Content-Type: application/json").status == http.StatusNoContent
-			})
+			eventually.True(t, func() bool {
+				return s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", strconv.Itoa(published), "Content-Type: application/json").Status == http.StatusNoContent
+			}, "the broker comes back")
 			published++
 		}
 	}
 	all := func(what string) (twice int) {
 		t.Helper()
-		eventually(t, what+": an event is lost", func() bool {
+		eventually.True(t, func() bool {
 			events, _ := app.count()
 			return events == published
-		})
+		}, "%s: all events arrive", what)
 		_, deliveries := app.count()
 		return deliveries - published
 	}
@@ -105,13 +107,13 @@ func TestNoEventIsLost(t *testing.T) {
 	publish(100)
 	s.write("resources.yaml", broker(5, "1m"))
 	publish(100)
-	eventually(t, "the component is not replaced", func() bool { return len(s.lines("Component loaded: pubsub")) == 2 })
+	eventually.True(t, func() bool { return len(s.Lines("Component loaded: pubsub")) == 2 }, "the component is replaced")
 	publish(100)
 	require.Zero(t, all("another version of the component"), "events arrived twice")
 
 	// From here on, events may arrive twice, as they do if a stall outlasts the lease.
 	s.write("resources.yaml", broker(5, "1s"))
-	eventually(t, "the component is not replaced", func() bool { return len(s.lines("Component loaded: pubsub")) == 3 })
+	eventually.True(t, func() bool { return len(s.Lines("Component loaded: pubsub")) == 3 }, "the component is replaced")
 	publish(100)
 	server.CloseClientConnections()
 	server.Close() // the app ends
@@ -121,7 +123,7 @@ func TestNoEventIsLost(t *testing.T) {
 
 	publish(100)
 	redis.Pull()
-	require.Equal(t, http.StatusInternalServerError, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", `"lost"`).status)
+	require.Equal(t, http.StatusInternalServerError, s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", `"lost"`).Status)
 	redis.Plug()
 	publish(100)
 	t.Logf("%d events, %d of them twice after the app was away, %d in all", published, twice, all("the broker was away"))

@@ -20,6 +20,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -182,7 +184,7 @@ func (a *subscriber) next(t *testing.T) delivery {
 	select {
 	case d := <-a.events:
 		return d
-	case <-time.After(deadline):
+	case <-time.After(rig.Deadline):
 		t.Fatal("no event")
 		return delivery{}
 	}
@@ -211,13 +213,13 @@ func TestPublishAndSubscribe(t *testing.T) {
 	onEveryBroker(t, func(t *testing.T, protocol, resources string) {
 		t.Helper()
 		app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("listed")}}
-		s := start(t, "a", given{args: app.run(t, protocol), resources: resources + subscriptionYAML("declared", "/declared", "")})
-		s.waitFor("/v1.0/healthz")
-		s.waitLog("app is subscribed to the following topics: [[declared listed]] through pubsub=pubsub")
+		s := start(t, "a", rig.Given{Args: app.run(t, protocol), Resources: resources + subscriptionYAML("declared", "/declared", "")})
+		s.WaitFor("/v1.0/healthz")
+		s.WaitLog("app is subscribed to the following topics: [[declared listed]] through pubsub=pubsub")
 
 		const trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
-		a := s.call(http.MethodPost, "/v1.0/publish/pubsub/listed?metadata.key=k1", `{"id": 12345678901234567890}`, "Content-Type: application/json", "traceparent: "+trace)
-		require.Equal(t, http.StatusNoContent, a.status, a.body)
+		a := s.Call(http.MethodPost, "/v1.0/publish/pubsub/listed?metadata.key=k1", `{"id": 12345678901234567890}`, "Content-Type: application/json", "traceparent: "+trace)
+		require.Equal(t, http.StatusNoContent, a.Status, a.Body)
 		d := app.next(t)
 		require.Equal(t, "/listed", d.path)
 		require.Equal(t, "listed", d.topic)
@@ -261,11 +263,11 @@ func TestEventsAreSentAgainUntilTheAppHasThem(t *testing.T) {
 			answers = answers[1:]
 			return answer
 		}}
-		s := start(t, "a", given{args: app.run(t, protocol), resources: resources})
-		s.waitFor("/v1.0/healthz")
+		s := start(t, "a", rig.Given{Args: app.run(t, protocol), Resources: resources})
+		s.WaitFor("/v1.0/healthz")
 		seen := map[string]bool{}
 		for _, times := range []int{4, 1, 1} {
-			require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").status)
+			require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").Status)
 			first := app.next(t)
 			for range times - 1 {
 				require.Equal(t, first.id, app.next(t).id)
@@ -279,16 +281,16 @@ func TestEventsAreSentAgainUntilTheAppHasThem(t *testing.T) {
 func TestBlockShutdownEndsTheSubscriptions(t *testing.T) {
 	t.Parallel()
 	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}}
-	s := start(t, "a", given{args: append(app.run(t, "http"), "--dapr-block-shutdown-duration", "1h"), resources: component("pubsub", "pubsub.in-memory")})
-	s.waitFor("/v1.0/healthz")
+	s := start(t, "a", rig.Given{Args: append(app.run(t, "http"), "--dapr-block-shutdown-duration", "1h"), Resources: component("pubsub", "pubsub.in-memory")})
+	s.WaitFor("/v1.0/healthz")
 	publish := func() {
-		require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").status)
+		require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").Status)
 	}
 	publish()
 	app.next(t)
-	s.signal(syscall.SIGTERM)
-	s.waitLog("shutdown is blocked for 1h0m0s")
-	eventually(t, "the app still gets new events", func() bool {
+	s.Signal(syscall.SIGTERM)
+	s.WaitLog("shutdown is blocked for 1h0m0s")
+	eventually.True(t, func() bool {
 		publish()
 		select {
 		case <-app.events:
@@ -296,8 +298,8 @@ func TestBlockShutdownEndsTheSubscriptions(t *testing.T) {
 		case <-time.After(200 * time.Millisecond):
 			return true
 		}
-	})
-	s.kill()
+	}, "the app gets no more events")
+	s.Kill()
 }
 
 func TestTheGraceForEventsBeginsAfterTheBlock(t *testing.T) {
@@ -309,19 +311,19 @@ func TestTheGraceForEventsBeginsAfterTheBlock(t *testing.T) {
 		<-held.opened
 		return "SUCCESS"
 	}}
-	s := start(t, "a", given{
-		args:      append(app.run(t, "http"), "--dapr-block-shutdown-duration", "1h", "--dapr-graceful-shutdown-seconds", "1"),
-		resources: component("pubsub", "pubsub.in-memory"),
+	s := start(t, "a", rig.Given{
+		Args:      append(app.run(t, "http"), "--dapr-block-shutdown-duration", "1h", "--dapr-graceful-shutdown-seconds", "1"),
+		Resources: component("pubsub", "pubsub.in-memory"),
 	})
-	s.waitFor("/v1.0/healthz")
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").status)
-	next(t, arrived)
-	s.signal(syscall.SIGTERM)
-	s.waitLog("shutdown is blocked for 1h0m0s")
+	s.WaitFor("/v1.0/healthz")
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").Status)
+	rig.Next(t, arrived)
+	s.Signal(syscall.SIGTERM)
+	s.WaitLog("shutdown is blocked for 1h0m0s")
 	time.Sleep(2500 * time.Millisecond) // longer than the grace
 	held.open()
-	eventually(t, "the event has succeeded", func() bool { return strings.Contains(s.metrics(), `process_status="success"`) })
-	s.kill()
+	eventually.True(t, func() bool { return strings.Contains(s.metrics(), `process_status="success"`) }, "the event has not succeeded")
+	s.Kill()
 }
 
 func TestDeadLetters(t *testing.T) {
@@ -337,10 +339,10 @@ func TestDeadLetters(t *testing.T) {
 				}
 				return d.data
 			}}
-			s := start(t, protocol, given{args: app.run(t, protocol), resources: component("pubsub", "pubsub.in-memory")})
-			s.waitFor("/v1.0/healthz")
+			s := start(t, protocol, rig.Given{Args: app.run(t, protocol), Resources: component("pubsub", "pubsub.in-memory")})
+			s.WaitFor("/v1.0/healthz")
 			for _, answer := range []string{"DROP", "RETRY", "500"} {
-				require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/orders", answer).status)
+				require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/orders", answer).Status)
 				first, dead := app.next(t), app.next(t)
 				require.Equal(t, "/orders", first.path)
 				require.Equal(t, "/dead", dead.path)
@@ -366,14 +368,14 @@ func TestBulk(t *testing.T) {
 			}
 			return "SUCCESS"
 		}}
-		s := start(t, "a", given{args: app.run(t, protocol), resources: resources})
-		s.waitFor("/v1.0/healthz")
-		a := s.call(http.MethodPost, "/v1.0/publish/bulk/pubsub/t", `[
+		s := start(t, "a", rig.Given{Args: app.run(t, protocol), Resources: resources})
+		s.WaitFor("/v1.0/healthz")
+		a := s.Call(http.MethodPost, "/v1.0/publish/bulk/pubsub/t", `[
 			{"entryId": "1", "event": "one", "contentType": "text/plain"},
 			{"entryId": "2", "event": "two", "contentType": "text/plain"},
 			{"entryId": "3", "event": {"three": 3}, "contentType": "application/json"},
 			{"entryId": "4", "event": "AP8=", "contentType": "application/octet-stream", "metadata": {"cloudevent.id": "four"}}]`)
-		require.Equal(t, http.StatusNoContent, a.status, a.body)
+		require.Equal(t, http.StatusNoContent, a.Status, a.Body)
 		var got []string
 		for range 5 {
 			d := app.next(t)
@@ -392,7 +394,7 @@ func TestBulk(t *testing.T) {
 
 func TestStreams(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: component("pubsub", "pubsub.in-memory")}) // without an app
+	s := start(t, "a", rig.Given{Resources: component("pubsub", "pubsub.in-memory")}) // without an app
 	subscribe := func(pubsub, topic string) runtimev1.Dapr_SubscribeTopicEventsAlpha1Client {
 		stream, err := s.SubscribeTopicEventsAlpha1(t.Context())
 		require.NoError(t, err)
@@ -415,7 +417,7 @@ func TestStreams(t *testing.T) {
 		require.NoError(t, err)
 		require.NotNil(t, first.GetInitialResponse())
 	}
-	require.Contains(t, s.call(http.MethodGet, "/v1.0/metadata", "").body, `"type":"STREAMING"`)
+	require.Contains(t, s.Call(http.MethodGet, "/v1.0/metadata", "").Body, `"type":"STREAMING"`)
 	require.NoError(t, other.CloseSend())
 	_, err := other.Recv()
 	require.ErrorIs(t, err, io.EOF)
@@ -444,10 +446,10 @@ func TestStreams(t *testing.T) {
 
 	silent, err := s.SubscribeTopicEventsAlpha1(t.Context())
 	require.NoError(t, err)
-	s.signal(syscall.SIGTERM) // the open streams do not delay the end
+	s.Signal(syscall.SIGTERM) // the open streams do not delay the end
 	for _, c := range []runtimev1.Dapr_SubscribeTopicEventsAlpha1Client{stream, silent} {
 		_, err = c.Recv()
 		require.Equal(t, codes.Unavailable, status.Code(err))
 	}
-	require.Zero(t, s.wait())
+	require.Zero(t, s.Wait())
 }

@@ -16,12 +16,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -105,11 +106,11 @@ func (w *world) number() string {
 
 // call returns the body of the response. It fails if the status is not one of a success.
 func (w *world) call(method, path, body string) (string, error) {
-	a, err := request(http.DefaultClient, method, w.sidecar+path, body)
-	if err == nil && a.status >= 300 {
-		err = fmt.Errorf("%d %s", a.status, a.body)
+	a, err := rig.Request(http.DefaultClient, method, w.sidecar+path, body)
+	if err == nil && a.Status >= 300 {
+		err = fmt.Errorf("%d %s", a.Status, a.Body)
 	}
-	return a.body, err
+	return a.Body, err
 }
 
 func (w *world) reloadables() []reloadable {
@@ -160,15 +161,16 @@ func (w *world) reloadables() []reloadable {
 			if _, err := w.call(http.MethodPost, "/v1.0/publish/pubsub/orders", id); err != nil {
 				return "", err
 			}
-			for end := time.Now().Add(deadline); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+			var route string
+			if !eventually.Holds(rig.Deadline, func() bool {
 				w.mu.Lock()
-				route := w.routes[id]
-				w.mu.Unlock()
-				if route != "" {
-					return route, nil
-				}
+				defer w.mu.Unlock()
+				route = w.routes[id]
+				return route != ""
+			}) {
+				return "", fmt.Errorf("the event %s does not arrive", id)
 			}
-			return "", fmt.Errorf("the event %s does not arrive", id)
+			return route, nil
 		}, is("/events/*")},
 		{"HTTPEndpoint", other("HTTPEndpoint", "outside", "spec: {baseUrl: "+w.url+"/*}\n"), get("/v1.0/invoke/outside/method/x"), is("/*/x")},
 		{"middleware", func(version string) string {
@@ -222,8 +224,8 @@ func TestEveryKindReloadsUnderLoad(t *testing.T) {
 		for _, r := range all {
 			put(r, "old")
 		}
-		s := start(t, "a", given{args: []string{"--app-port", portOf(w.url), "--resources-path", resources, "--config", config}})
-		w.sidecar = s.base
+		s := start(t, "a", rig.Given{Args: []string{"--app-port", portOf(w.url), "--resources-path", resources, "--config", config}})
+		w.sidecar = s.URL
 		w.reloadUnderLoad(t, all, put)
 	})
 	t.Run("from the operator", func(t *testing.T) {
@@ -241,8 +243,8 @@ func TestEveryKindReloadsUnderLoad(t *testing.T) {
 			put(r, "old")
 		}
 		s := c.sidecar(port, "--config", "config", "--app-port", portOf(w.url))
-		s.waitLog("HTTP server is running on port")
-		w.sidecar = "http://127.0.0.1:" + apiPort.FindStringSubmatch(s.log.String())[1]
+		s.WaitLog("HTTP server is running on port")
+		w.sidecar = "http://127.0.0.1:" + apiPort.FindStringSubmatch(s.Log())[1]
 		w.reloadUnderLoad(t, all, put)
 	})
 }
@@ -254,10 +256,10 @@ func (w *world) reloadUnderLoad(t *testing.T, all []reloadable, put func(r reloa
 		for _, r := range all {
 			var got string
 			var err error
-			within(t, 2*deadline, r.name+" does not become "+version, func() bool {
+			eventually.Within(t, 2*rig.Deadline, func() bool {
 				got, err = r.call()
 				return err == nil && got == r.want(version)
-			})
+			}, "%s becomes %s", r.name, version)
 		}
 	}
 	becomes("old")
@@ -295,10 +297,10 @@ func (c *controlPlane) put(text string) {
 	require.NoError(c.t, json.Unmarshal(data, &object))
 	plural := strings.TrimSuffix(strings.ToLower(object.Kind), "y") + map[bool]string{true: "ies", false: "s"}[strings.HasSuffix(object.Kind, "y")]
 	url := c.api.Config().Host + "/apis/" + object.APIVersion + "/namespaces/shop/" + plural
-	a, err := request(http.DefaultClient, http.MethodPut, url+"/"+object.Metadata.Name, string(data))
-	if err == nil && a.status == http.StatusNotFound {
-		a, err = request(http.DefaultClient, http.MethodPost, url, string(data))
+	a, err := rig.Request(http.DefaultClient, http.MethodPut, url+"/"+object.Metadata.Name, string(data))
+	if err == nil && a.Status == http.StatusNotFound {
+		a, err = rig.Request(http.DefaultClient, http.MethodPost, url, string(data))
 	}
 	require.NoError(c.t, err)
-	require.Less(c.t, a.status, 300, a.body)
+	require.Less(c.t, a.Status, 300, a.Body)
 }

@@ -19,13 +19,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // write writes a file into the folder of resources.
 func (s *sidecar) write(name, text string) {
-	s.t.Helper()
-	replaceFile(s.t, filepath.Join(s.resources, name), text)
+	s.T.Helper()
+	replaceFile(s.T, filepath.Join(s.ResourcesFolder, name), text)
 }
 
 // replaceFile changes a file in one step, so that a sidecar never finds it empty.
@@ -37,48 +39,48 @@ func replaceFile(t *testing.T, path, text string) {
 
 // reload sends SIGHUP and waits until the sidecar has reloaded its files.
 func (s *sidecar) reload() {
-	s.t.Helper()
+	s.T.Helper()
 	const done = "Dapr has reloaded"
-	before := len(s.lines(done))
-	s.signal(syscall.SIGHUP)
-	eventually(s.t, "no reload", func() bool { return len(s.lines(done)) == before+1 })
+	before := len(s.Lines(done))
+	s.Signal(syscall.SIGHUP)
+	eventually.True(s.T, func() bool { return len(s.Lines(done)) == before+1 }, "the sidecar reloads")
 }
 
 func TestReloadReadsTheConfiguration(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: store("mem"), config: configuration("  api:\n    denied:\n    - {name: state}\n")})
-	require.Equal(t, http.StatusNotFound, s.call(http.MethodGet, "/v1.0/state/mem/k", "").status)
+	s := start(t, "a", rig.Given{Resources: store("mem"), Config: configuration("  api:\n    denied:\n    - {name: state}\n")})
+	require.Equal(t, http.StatusNotFound, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Status)
 	_, err := s.GetState(t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "k"})
 	require.Equal(t, codes.Unimplemented, status.Code(err))
-	s.call(http.MethodPut, "/v1.0/metadata/kept", "over reloads")
+	s.Call(http.MethodPut, "/v1.0/metadata/kept", "over reloads")
 
-	replaceFile(t, s.config, configuration("  features: []\n"))
+	replaceFile(t, s.ConfigFile, configuration("  features: []\n"))
 	s.reload()
-	eventually(t, "the new configuration takes no effect", func() bool {
-		a := s.call(http.MethodGet, "/v1.0/state/mem/k", "")
+	eventually.True(t, func() bool {
+		a := s.Call(http.MethodGet, "/v1.0/state/mem/k", "")
 		_, err := s.GetState(t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "k"})
-		return a.status == http.StatusNoContent && err == nil
-	})
-	require.Contains(t, s.call(http.MethodGet, "/v1.0/metadata", "").body, `"kept":"over reloads"`)
-	i, found := registered(t, s.home, s.cmd.Process.Pid)
+		return a.Status == http.StatusNoContent && err == nil
+	}, "the new configuration takes effect")
+	require.Contains(t, s.Call(http.MethodGet, "/v1.0/metadata", "").Body, `"kept":"over reloads"`)
+	i, found := rig.Registered(t, s.Home, s.Cmd.Process.Pid)
 	require.True(t, found)
 	require.Equal(t, s.HTTPPort, i.HTTPPort, "the ports stay")
 }
 
 func TestABrokenReloadKeepsTheOldConfiguration(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: store("mem"), config: configuration("  features: []\n")})
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":"kept"}]`).status)
-	replaceFile(t, s.config, configuration("  featurse: []\n"))
-	s.signal(syscall.SIGHUP)
-	s.waitLog("reload refused")
-	refused := s.lines("reload refused")[0]
+	s := start(t, "a", rig.Given{Resources: store("mem"), Config: configuration("  features: []\n")})
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":"kept"}]`).Status)
+	replaceFile(t, s.ConfigFile, configuration("  featurse: []\n"))
+	s.Signal(syscall.SIGHUP)
+	s.WaitLog("reload refused")
+	refused := s.Lines("reload refused")[0]
 	require.Contains(t, refused, "level=error")
-	require.Contains(t, refused, s.config+":6")
+	require.Contains(t, refused, s.ConfigFile+":6")
 	require.Contains(t, refused, "did you mean features?")
-	require.Equal(t, `"kept"`, s.call(http.MethodGet, "/v1.0/state/mem/k", "").body, "nothing was opened anew")
+	require.Equal(t, `"kept"`, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Body, "nothing was opened anew")
 
-	replaceFile(t, s.config, configuration("  features: []\n"))
+	replaceFile(t, s.ConfigFile, configuration("  features: []\n"))
 	s.reload()
 }
 
@@ -114,26 +116,26 @@ func (l *load) failures() []string {
 
 // gauge returns a metric without labels, such as go_goroutines.
 func (s *sidecar) gauge(name string) float64 {
-	s.t.Helper()
+	s.T.Helper()
 	for line := range strings.Lines(s.metrics()) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
 			n, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			require.NoError(s.t, err)
+			require.NoError(s.T, err)
 			return n
 		}
 	}
-	s.t.Fatal("no metric " + name)
+	s.T.Fatal("no metric " + name)
 	return 0
 }
 
 // counters returns all metrics that must never decrease, by name and labels.
 func (s *sidecar) counters() map[string]float64 {
-	s.t.Helper()
+	s.T.Helper()
 	all := make(map[string]float64)
 	for line := range strings.Lines(s.metrics()) {
 		if i := strings.LastIndexByte(line, ' '); strings.HasPrefix(line, "dapr_") && i > 0 {
 			n, err := strconv.ParseFloat(strings.TrimSpace(line[i:]), 64)
-			require.NoError(s.t, err)
+			require.NoError(s.T, err)
 			all[line[:i]] = n
 		}
 	}
@@ -158,15 +160,15 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 	config := func(i int) string {
 		return configuration(fmt.Sprintf("  logging:\n    apiLogging: {enabled: %v}\n  metrics:\n    http: {excludeVerbs: false, pathMatching: [/n%d]}\n", i%2 == 0, i))
 	}
-	s := start(t, "callee", given{
-		home: home, config: config(0), args: []string{"--app-port", app},
-		resources: component("db", "state.redis", "redisHost="+servers.Redis(t)),
+	s := start(t, "callee", rig.Given{
+		Home: home, Config: config(0), Args: []string{"--app-port", app},
+		Resources: component("db", "state.redis", "redisHost="+servers.Redis(t)),
 	})
-	s.waitFor("/v1.0/healthz")
-	caller := start(t, "caller", given{home: home})
-	expect := func(want int, a answer, err error) error {
-		if err == nil && a.status != want {
-			err = fmt.Errorf("%d %s", a.status, a.body)
+	s.WaitFor("/v1.0/healthz")
+	caller := start(t, "caller", rig.Given{Home: home})
+	expect := func(want int, a rig.Answer, err error) error {
+		if err == nil && a.Status != want {
+			err = fmt.Errorf("%d %s", a.Status, a.Body)
 		}
 		return err
 	}
@@ -174,11 +176,11 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 	everything := func(l *load) {
 		single := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 		l.run("save", func() error {
-			a, err := s.try(http.MethodPost, "/v1.0/state/db", `[{"key":"k","value":1}]`)
+			a, err := s.Try(http.MethodPost, "/v1.0/state/db", `[{"key":"k","value":1}]`)
 			return expect(204, a, err)
 		})
 		l.run("read on new connections", func() error {
-			a, err := request(single, http.MethodGet, s.base+"/v1.0/state/db/other", "")
+			a, err := rig.Request(single, http.MethodGet, s.URL+"/v1.0/state/db/other", "")
 			return expect(204, a, err)
 		})
 		l.run("gRPC", func() error {
@@ -186,7 +188,7 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 			return err
 		})
 		l.run("call from another sidecar", func() error {
-			a, err := caller.try(http.MethodPost, "/v1.0/invoke/callee/method/x", "hello")
+			a, err := caller.Try(http.MethodPost, "/v1.0/invoke/callee/method/x", "hello")
 			return expect(200, a, err)
 		})
 	}
@@ -197,7 +199,7 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 	}
 
 	// One stream stays open during all reloads.
-	res, err := http.Get(caller.base + "/v1.0/invoke/callee/method/ticks")
+	res, err := http.Get(caller.URL + "/v1.0/invoke/callee/method/ticks")
 	require.NoError(t, err)
 	defer res.Body.Close()
 	var ticks atomic.Int64
@@ -216,7 +218,7 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 
 	var warm load // opens the connections
 	everything(&warm)
-	eventually(t, "no calls go through", func() bool { return warm.done.Load() > 200 })
+	eventually.True(t, func() bool { return warm.done.Load() > 200 }, "calls go through")
 	finish(&warm)
 	goroutines, files := s.gauge("go_goroutines"), s.gauge("process_open_fds")
 
@@ -224,7 +226,7 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 	everything(&l)
 	before := s.counters()
 	for i := 1; i <= 50; i++ {
-		replaceFile(t, s.config, config(i))
+		replaceFile(t, s.ConfigFile, config(i))
 		s.reload()
 		after := s.counters()
 		for name, n := range before {
@@ -234,15 +236,15 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 	}
 	finish(&l)
 	count := ticks.Load()
-	eventually(t, "the stream stands still", func() bool { return ticks.Load() > count })
+	eventually.True(t, func() bool { return ticks.Load() > count }, "the stream goes on")
 	select {
 	case err := <-broken:
 		t.Fatal(err)
 	default:
 	}
-	eventually(t, "goroutines or files are left behind", func() bool {
+	eventually.True(t, func() bool {
 		return s.gauge("go_goroutines") <= goroutines+2 && s.gauge("process_open_fds") <= files+2
-	})
+	}, "no goroutines or files are left behind")
 	t.Logf("%d calls, %d lines of the stream; goroutines %v, then %v; files %v, then %v",
 		l.done.Load(), ticks.Load(), goroutines, s.gauge("go_goroutines"), files, s.gauge("process_open_fds"))
 }
@@ -251,28 +253,28 @@ func TestFiftyReloadsUnderLoad(t *testing.T) {
 func TestRunningRequestDuringReload(t *testing.T) {
 	t.Parallel()
 	g := newGate(t)
-	s := start(t, "a", given{resources: store("mem"), args: []string{"--app-port", httpApp(t, g.ServeHTTP)}})
-	s.waitFor("/v1.0/healthz")
+	s := start(t, "a", rig.Given{Resources: store("mem"), Args: []string{"--app-port", httpApp(t, g.ServeHTTP)}})
+	s.WaitFor("/v1.0/healthz")
 	running := beside(s, "/v1.0/invoke/a/method/slow")
-	eventually(t, "the call does not reach the app", func() bool { return g.inside.Load() == 1 })
+	eventually.True(t, func() bool { return g.inside.Load() == 1 }, "the call reaches the app")
 	s.reload()
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/k", "").status)
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Status)
 	s.reload()
 	g.open()
 	got := <-running
 	require.NoError(t, got.err)
-	require.Equal(t, "through the gate", got.body)
+	require.Equal(t, "through the gate", got.Body)
 }
 
 func TestReloadWithHealthChecks(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{args: []string{"--app-port", httpApp(t, echo), "--enable-app-health-check", "--app-health-probe-interval", "3600", "--app-health-probe-timeout", "60000"}})
-	s.waitLog("app is healthy")
+	s := start(t, "a", rig.Given{Args: []string{"--app-port", httpApp(t, echo), "--enable-app-health-check", "--app-health-probe-interval", "3600", "--app-health-probe-timeout", "60000"}})
+	s.WaitLog("app is healthy")
 	var l load
 	l.run("call", func() error {
-		a, err := s.try(http.MethodGet, "/v1.0/invoke/a/method/x", "")
-		if err == nil && a.status != http.StatusOK {
-			err = fmt.Errorf("%d %s", a.status, a.body)
+		a, err := s.Try(http.MethodGet, "/v1.0/invoke/a/method/x", "")
+		if err == nil && a.Status != http.StatusOK {
+			err = fmt.Errorf("%d %s", a.Status, a.Body)
 		}
 		return err
 	})
@@ -287,28 +289,28 @@ func TestReloadWithHealthChecks(t *testing.T) {
 // The sidecar notices changed files without a signal.
 func TestResourcesThatChangeAreFollowed(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: store("mem")})
+	s := start(t, "a", rig.Given{Resources: store("mem")})
 	s.write("more.yaml", store("more"))
-	eventually(t, "the new component does not open", func() bool {
-		return s.call(http.MethodGet, "/v1.0/state/more/k", "").status == http.StatusNoContent
-	})
+	eventually.True(t, func() bool {
+		return s.Call(http.MethodGet, "/v1.0/state/more/k", "").Status == http.StatusNoContent
+	}, "the new component opens")
 	s.write("broken.yaml", strings.Replace(store("broken"), "spec:", "spce:", 1))
-	s.waitLog("did you mean spec?")
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/more/k", "").status)
-	require.NoError(t, os.Remove(filepath.Join(s.resources, "broken.yaml")))
-	require.NoError(t, os.Remove(filepath.Join(s.resources, "more.yaml")))
-	eventually(t, "the removed component does not go", func() bool {
-		return s.call(http.MethodGet, "/v1.0/state/more/k", "").status == http.StatusBadRequest
-	})
+	s.WaitLog("did you mean spec?")
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/more/k", "").Status)
+	require.NoError(t, os.Remove(filepath.Join(s.ResourcesFolder, "broken.yaml")))
+	require.NoError(t, os.Remove(filepath.Join(s.ResourcesFolder, "more.yaml")))
+	eventually.True(t, func() bool {
+		return s.Call(http.MethodGet, "/v1.0/state/more/k", "").Status == http.StatusBadRequest
+	}, "the removed component is gone")
 
 	// A store that cannot be opened does not replace one that works.
 	s.write("resources.yaml", component("mem", "state.sqlite", "connectionString=/missing/folder/state.db"))
-	eventually(t, "the metadata does not say that the store is outdated", func() bool {
-		return strings.Contains(s.call(http.MethodGet, "/v1.0/metadata", "").body, `"outdated":"component mem: `)
-	})
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodGet, "/v1.0/state/mem/k", "").status)
+	eventually.True(t, func() bool {
+		return strings.Contains(s.Call(http.MethodGet, "/v1.0/metadata", "").Body, `"outdated":"component mem: `)
+	}, "the metadata says that the store is outdated")
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Status)
 	s.write("resources.yaml", store("mem"))
-	eventually(t, "the metadata still says that the store is outdated", func() bool {
-		return !strings.Contains(s.call(http.MethodGet, "/v1.0/metadata", "").body, "outdated")
-	})
+	eventually.True(t, func() bool {
+		return !strings.Contains(s.Call(http.MethodGet, "/v1.0/metadata", "").Body, "outdated")
+	}, "the metadata does not say that the store is outdated")
 }

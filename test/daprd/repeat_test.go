@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc"
 	testgrpc "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // bank is an app that tells the value of Dapr-Repeated of each payment. It answers no payment while hold is set.
@@ -49,8 +51,8 @@ func TestSidecarEndsDuringACall(t *testing.T) {
 	t.Parallel()
 	overHTTP := func(verb, body string) func(*sidecar) bool {
 		return func(s *sidecar) bool {
-			a, err := s.try(verb, "/v1.0/invoke/bank/method/pay", body)
-			return err == nil && a.status == http.StatusOK
+			a, err := s.Try(verb, "/v1.0/invoke/bank/method/pay", body)
+			return err == nil && a.Status == http.StatusOK
 		}
 	}
 	const policy = "apiVersion: dapr.io/v1alpha1\nkind: Resiliency\nmetadata: {name: r}\nspec: {policies: {retries: {DefaultAppRetryPolicy: {duration: 1ms, maxRetries: 1}}}}"
@@ -71,13 +73,13 @@ func TestSidecarEndsDuringACall(t *testing.T) {
 			return err == nil
 		}},
 		"proxy": {grpc: true, call: func(s *sidecar) bool {
-			_, err := testgrpc.NewTestServiceClient(s.conn).UnaryCall(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "bank"), &testgrpc.SimpleRequest{})
+			_, err := testgrpc.NewTestServiceClient(s.Conn).UnaryCall(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "bank"), &testgrpc.SimpleRequest{})
 			return err == nil
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := &bank{payments: make(chan string, 10)}
-			replica := given{home: t.TempDir(), args: []string{"--app-port", httpApp(t, b.ServeHTTP)}}
+			replica := rig.Given{Home: t.TempDir(), Args: []string{"--app-port", httpApp(t, b.ServeHTTP)}}
 			if tt.grpc {
 				l, err := net.Listen("tcp", "127.0.0.1:0")
 				require.NoError(t, err)
@@ -85,23 +87,23 @@ func TestSidecarEndsDuringACall(t *testing.T) {
 				testgrpc.RegisterTestServiceServer(server, b)
 				go server.Serve(l)
 				t.Cleanup(server.Stop)
-				replica.args = []string{"--app-protocol", "grpc", "--app-port", portOf(l.Addr().String())}
+				replica.Args = []string{"--app-protocol", "grpc", "--app-port", portOf(l.Addr().String())}
 			}
-			caller, victim := launch(t, "shop", given{home: replica.home, resources: tt.resources}), start(t, "bank", replica)
-			caller.meet().waitFor("/v1.0/healthz/outbound")
+			caller, victim := launch(t, "shop", rig.Given{Home: replica.Home, Resources: tt.resources}), start(t, "bank", replica)
+			caller.meet().WaitFor("/v1.0/healthz/outbound")
 			if !tt.first {
 				require.True(t, tt.call(caller))
-				require.Empty(t, next(t, b.payments))
+				require.Empty(t, rig.Next(t, b.payments))
 			}
 			b.hold.Store(true)
 			succeeded := make(chan bool, 1)
 			go func() { succeeded <- tt.call(caller) }()
-			require.Empty(t, next(t, b.payments))
+			require.Empty(t, rig.Next(t, b.payments))
 			start(t, "bank", replica)
-			victim.kill()
-			require.Equal(t, tt.repeated, next(t, succeeded))
+			victim.Kill()
+			require.Equal(t, tt.repeated, rig.Next(t, succeeded))
 			if tt.repeated {
-				require.Equal(t, "true", next(t, b.payments))
+				require.Equal(t, "true", rig.Next(t, b.payments))
 			}
 			require.Empty(t, b.payments)
 		})
@@ -112,16 +114,16 @@ func TestSidecarEndsDuringACall(t *testing.T) {
 func TestPostAfterARestart(t *testing.T) {
 	t.Parallel()
 	b := &bank{payments: make(chan string, 10)}
-	replica := given{home: t.TempDir(), args: []string{"--app-port", httpApp(t, b.ServeHTTP)}}
-	caller, callee := start(t, "shop", given{home: replica.home}), start(t, "bank", replica)
+	replica := rig.Given{Home: t.TempDir(), Args: []string{"--app-port", httpApp(t, b.ServeHTTP)}}
+	caller, callee := start(t, "shop", rig.Given{Home: replica.Home}), start(t, "bank", replica)
 	pay := func(size int) {
 		t.Helper()
-		a := caller.call(http.MethodPost, "/v1.0/invoke/bank/method/pay", strings.Repeat("5", size))
-		require.Equal(t, http.StatusOK, a.status, a.body)
-		require.Empty(t, next(t, b.payments))
+		a := caller.Call(http.MethodPost, "/v1.0/invoke/bank/method/pay", strings.Repeat("5", size))
+		require.Equal(t, http.StatusOK, a.Status, a.Body)
+		require.Empty(t, rig.Next(t, b.payments))
 		require.Empty(t, b.payments)
 	}
-	for _, end := range []func(*sidecar){(*sidecar).stop, func(s *sidecar) { s.kill() }} {
+	for _, end := range []func(*sidecar){(*sidecar).stop, func(s *sidecar) { s.Kill() }} {
 		for _, size := range []int{1, 100 << 10} {
 			pay(1)
 			pay(1) // over a direct connection

@@ -20,6 +20,9 @@ import (
 	testgrpc "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // badApp fails each call, at once or after a while.
@@ -76,13 +79,13 @@ func TestTableOfPolicies(t *testing.T) {
 	testgrpc.RegisterTestServiceServer(server, rpc)
 	go server.Serve(l)
 	t.Cleanup(server.Stop)
-	start(t, "web", given{home: home, args: []string{"--app-port", port}})
-	start(t, "rpc", given{home: home, args: []string{"--app-protocol", "grpc", "--app-port", portOf(l.Addr().String())}})
+	start(t, "web", rig.Given{Home: home, Args: []string{"--app-port", port}})
+	start(t, "rpc", rig.Given{Home: home, Args: []string{"--app-protocol", "grpc", "--app-port", portOf(l.Addr().String())}})
 
 	// The calls return the target's name in the metrics.
 	calls := map[string]func(s *sidecar) string{
 		"an app, over HTTP": func(s *sidecar) string {
-			s.call(http.MethodPost, "/v1.0/invoke/web/method/m", "x")
+			s.Call(http.MethodPost, "/v1.0/invoke/web/method/m", "x")
 			return "app_web"
 		},
 		"an app, with `InvokeService`": func(s *sidecar) string {
@@ -91,12 +94,12 @@ func TestTableOfPolicies(t *testing.T) {
 			return "app_web"
 		},
 		"an app, through the gRPC [proxy](service-invocation.md)": func(s *sidecar) string {
-			_, err := testgrpc.NewTestServiceClient(s.conn).UnaryCall(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "rpc"), &testgrpc.SimpleRequest{})
+			_, err := testgrpc.NewTestServiceClient(s.Conn).UnaryCall(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "rpc"), &testgrpc.SimpleRequest{})
 			require.Error(t, err)
 			return "app_rpc"
 		},
 		"an HTTP endpoint": func(s *sidecar) string {
-			s.call(http.MethodPost, "/v1.0/invoke/outside/method/m", "x")
+			s.Call(http.MethodPost, "/v1.0/invoke/outside/method/m", "x")
 			return "app_outside"
 		},
 		"a component": func(s *sidecar) string {
@@ -105,7 +108,7 @@ func TestTableOfPolicies(t *testing.T) {
 			return "binding_hook"
 		},
 		"your app, for an event": func(s *sidecar) string {
-			require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").status)
+			require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").Status)
 			return "pubsub_pubsub"
 		},
 	}
@@ -134,7 +137,7 @@ func TestTableOfPolicies(t *testing.T) {
 	}
 	url := "http://127.0.0.1:" + port
 	for i, policy := range policies {
-		s := start(t, "caller", given{home: home, args: []string{"--app-port", port}, resources: component("hook", "bindings.http", "url="+url) +
+		s := start(t, "caller", rig.Given{Home: home, Args: []string{"--app-port", port}, Resources: component("hook", "bindings.http", "url="+url) +
 			component("pubsub", "pubsub.in-memory") + `---
 apiVersion: dapr.io/v2alpha1
 kind: Subscription
@@ -151,7 +154,7 @@ kind: Resiliency
 metadata: {name: policies}
 spec: {policies: {` + policy.spec + `}}
 `})
-		s.waitFor("/v1.0/healthz")
+		s.WaitFor("/v1.0/healthz")
 		for row := range strings.Lines(text + "\n") {
 			cells := strings.Split(strings.Trim(row, "| \n"), " | ")
 			require.Len(t, cells, 1+len(policies))
@@ -163,7 +166,7 @@ spec: {policies: {` + policy.spec + `}}
 			app.cut.Store(0)
 			applies := policy.applies(s, calls[cells[0]])
 			if cells[1+i] == "yes" {
-				eventually(t, cells[0]+": no effect of "+policy.spec, applies)
+				eventually.True(t, applies, "%s: %s takes effect", cells[0], policy.spec)
 			} else {
 				require.False(t, applies(), cells[0])
 			}

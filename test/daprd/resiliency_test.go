@@ -9,6 +9,8 @@ import (
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 const policies = `
@@ -49,17 +51,17 @@ func TestDeclaredPolicies(t *testing.T) {
 		}
 	}
 	for _, id := range []string{"flaky", "slow", "broken"} {
-		callee := start(t, id, given{home: home, args: []string{"--app-port", httpApp(t, app)}})
-		callee.waitFor("/v1.0/healthz")
+		callee := start(t, id, rig.Given{Home: home, Args: []string{"--app-port", httpApp(t, app)}})
+		callee.WaitFor("/v1.0/healthz")
 	}
-	caller := start(t, "caller", given{home: home, resources: policies})
-	require.Contains(t, caller.call(http.MethodGet, "/v1.0/metadata", "").body, `"resiliencies":[{"name":"policies"}]`)
+	caller := start(t, "caller", rig.Given{Home: home, Resources: policies})
+	require.Contains(t, caller.Call(http.MethodGet, "/v1.0/metadata", "").Body, `"resiliencies":[{"name":"policies"}]`)
 
-	call := func(id, method, body string, status, attempts int) answer {
+	call := func(id, method, body string, status, attempts int) rig.Answer {
 		t.Helper()
 		calls.Store(0)
-		a := caller.call(http.MethodPost, "/v1.0/invoke/"+id+"/method/"+method, body)
-		require.Equal(t, status, a.status, a.body)
+		a := caller.Call(http.MethodPost, "/v1.0/invoke/"+id+"/method/"+method, body)
+		require.Equal(t, status, a.Status, a.Body)
 		require.EqualValues(t, attempts, calls.Load())
 		return a
 	}
@@ -70,15 +72,15 @@ func TestDeclaredPolicies(t *testing.T) {
 	for range 3 {
 		call("broken", "fails", "", http.StatusServiceUnavailable, 1)
 	}
-	require.Contains(t, call("broken", "fails", "", http.StatusInternalServerError, 0).body, "circuit breaker is open")
+	require.Contains(t, call("broken", "fails", "", http.StatusInternalServerError, 0).Body, "circuit breaker is open")
 	require.Contains(t, caller.metrics(), `dapr_resiliency_cb_state{app_id="caller",flow_direction="outbound",name="policies",namespace="",policy="circuitbreaker",status="open",target="app_broken"} 1`)
 
 	// An attempt may reach the app only after its time-out, or never. So this call is the last, and its time shows the attempts.
 	calls.Store(0)
 	began := time.Now()
-	a := caller.call(http.MethodPost, "/v1.0/invoke/slow/method/slow", "order")
-	require.Equal(t, http.StatusInternalServerError, a.status, a.body)
-	require.Contains(t, a.body, "no answer within 300ms")
+	a := caller.Call(http.MethodPost, "/v1.0/invoke/slow/method/slow", "order")
+	require.Equal(t, http.StatusInternalServerError, a.Status, a.Body)
+	require.Contains(t, a.Body, "no answer within 300ms")
 	require.GreaterOrEqual(t, time.Since(began), 3*300*time.Millisecond)
 	require.LessOrEqual(t, calls.Load(), int32(3))
 }
@@ -86,7 +88,7 @@ func TestDeclaredPolicies(t *testing.T) {
 func TestDeclaredRetriesOfEvents(t *testing.T) {
 	t.Parallel()
 	app := &subscriber{subscriptions: []*runtimev1.TopicSubscription{topic("t")}, answer: func(delivery) string { return "RETRY" }}
-	s := start(t, "a", given{args: app.run(t, "grpc"), resources: component("pubsub", "pubsub.in-memory") + `
+	s := start(t, "a", rig.Given{Args: app.run(t, "grpc"), Resources: component("pubsub", "pubsub.in-memory") + `
 ---
 apiVersion: dapr.io/v1alpha1
 kind: Resiliency
@@ -95,8 +97,8 @@ spec:
   policies: {retries: {twice: {policy: constant, duration: 1ms, maxRetries: 2}}}
   targets: {components: {pubsub: {inbound: {retry: twice}}}}
 `})
-	s.waitFor("/v1.0/healthz")
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").status)
-	s.waitLog("event dropped after all declared retries")
+	s.WaitFor("/v1.0/healthz")
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", "x").Status)
+	s.WaitLog("event dropped after all declared retries")
 	require.Len(t, app.events, 3)
 }

@@ -15,12 +15,14 @@ import (
 	testgrpc "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // result is the result of a call in another goroutine.
 type result struct {
-	answer
+	rig.Answer
 	err error
 }
 
@@ -28,7 +30,7 @@ type result struct {
 func beside(s *sidecar, path string) <-chan result {
 	done := make(chan result, 1)
 	go func() {
-		a, err := s.try(http.MethodGet, path, "")
+		a, err := s.Try(http.MethodGet, path, "")
 		done <- result{a, err}
 	}()
 	return done
@@ -38,31 +40,31 @@ func TestARunningRequestCompletesOnASignal(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		g, home := newGate(t), t.TempDir()
-		callee := start(t, "callee", given{home: home, args: []string{"--app-port", httpApp(t, g.ServeHTTP)}})
-		caller := start(t, "caller", given{home: home})
+		callee := start(t, "callee", rig.Given{Home: home, Args: []string{"--app-port", httpApp(t, g.ServeHTTP)}})
+		caller := start(t, "caller", rig.Given{Home: home})
 		running := []<-chan result{beside(callee, "/v1.0/invoke/callee/method/slow"), beside(caller, "/v1.0/invoke/callee/method/slow")}
-		eventually(t, "the calls do not reach the app", func() bool { return g.inside.Load() == 2 })
+		eventually.True(t, func() bool { return g.inside.Load() == 2 }, "the calls reach the app")
 
-		callee.signal(sig)
-		callee.waitLog("Dapr is shutting down")
-		eventually(t, "it still takes new calls", func() bool { return !open(callee.HTTPPort) })
-		require.True(t, callee.running(), "it waits for the calls")
+		callee.Signal(sig)
+		callee.WaitLog("Dapr is shutting down")
+		eventually.True(t, func() bool { return !open(callee.HTTPPort) }, "it takes no new calls")
+		require.True(t, callee.Running(), "it waits for the calls")
 		g.open()
 		for _, r := range running {
 			got := <-r
 			require.NoError(t, got.err)
-			require.Equal(t, http.StatusOK, got.status, got.body)
-			require.Equal(t, "through the gate", got.body)
+			require.Equal(t, http.StatusOK, got.Status, got.Body)
+			require.Equal(t, "through the gate", got.Body)
 		}
-		require.Zero(t, callee.wait())
+		require.Zero(t, callee.Wait())
 		callee.leftNothing()
 	}
 }
 
 func TestARunningGRPCStreamCompletesOnASignal(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{args: []string{"--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}})
-	stream, err := testgrpc.NewTestServiceClient(s.conn).FullDuplexCall(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "a"))
+	s := start(t, "a", rig.Given{Args: []string{"--app-protocol", "grpc", "--app-port", grpcApp(t, &callbacks{})}})
+	stream, err := testgrpc.NewTestServiceClient(s.Conn).FullDuplexCall(metadata.AppendToOutgoingContext(t.Context(), "dapr-app-id", "a"))
 	require.NoError(t, err)
 	talk := func() {
 		t.Helper()
@@ -71,39 +73,39 @@ func TestARunningGRPCStreamCompletesOnASignal(t *testing.T) {
 		require.NoError(t, err)
 	}
 	talk()
-	s.signal(syscall.SIGTERM)
-	s.waitLog("Dapr is shutting down")
+	s.Signal(syscall.SIGTERM)
+	s.WaitLog("Dapr is shutting down")
 	talk()
 	require.NoError(t, stream.CloseSend())
-	require.Zero(t, s.wait())
+	require.Zero(t, s.Wait())
 	s.leftNothing()
 }
 
 func TestTheGraceIsBounded(t *testing.T) {
 	t.Parallel()
 	g := newGate(t)
-	s := start(t, "a", given{args: []string{"--dapr-graceful-shutdown-seconds", "1", "--app-port", httpApp(t, g.ServeHTTP)}})
+	s := start(t, "a", rig.Given{Args: []string{"--dapr-graceful-shutdown-seconds", "1", "--app-port", httpApp(t, g.ServeHTTP)}})
 	running := beside(s, "/v1.0/invoke/a/method/slow")
-	eventually(t, "the call does not reach the app", func() bool { return g.inside.Load() == 1 })
+	eventually.True(t, func() bool { return g.inside.Load() == 1 }, "the call reaches the app")
 	began := time.Now()
-	s.signal(syscall.SIGTERM)
-	require.Equal(t, 1, s.wait(), "a call was cut off")
+	s.Signal(syscall.SIGTERM)
+	require.Equal(t, 1, s.Wait(), "a call was cut off")
 	require.GreaterOrEqual(t, time.Since(began), time.Second)
 	require.Error(t, (<-running).err)
-	require.NotEmpty(t, s.lines("cut off, because they took longer than the 1s"))
+	require.NotEmpty(t, s.Lines("cut off, because they took longer than the 1s"))
 	s.leftNothing()
 }
 
 func TestASecondSignalEndsAtOnce(t *testing.T) {
 	t.Parallel()
 	g := newGate(t)
-	s := start(t, "a", given{args: []string{"--dapr-graceful-shutdown-seconds", "60", "--app-port", httpApp(t, g.ServeHTTP)}})
+	s := start(t, "a", rig.Given{Args: []string{"--dapr-graceful-shutdown-seconds", "60", "--app-port", httpApp(t, g.ServeHTTP)}})
 	running := beside(s, "/v1.0/invoke/a/method/slow")
-	eventually(t, "the call does not reach the app", func() bool { return g.inside.Load() == 1 })
-	s.signal(syscall.SIGTERM)
-	s.waitLog("Dapr is shutting down")
-	s.signal(syscall.SIGTERM)
-	require.Equal(t, 1, s.wait())
+	eventually.True(t, func() bool { return g.inside.Load() == 1 }, "the call reaches the app")
+	s.Signal(syscall.SIGTERM)
+	s.WaitLog("Dapr is shutting down")
+	s.Signal(syscall.SIGTERM)
+	require.Equal(t, 1, s.Wait())
 	require.Error(t, (<-running).err)
 	s.leftNothing()
 }
@@ -113,7 +115,7 @@ func TestForcedShutdownThroughTheAPI(t *testing.T) {
 	for name, force := range map[string]func(*testing.T, *sidecar){
 		"HTTP": func(t *testing.T, s *sidecar) {
 			t.Helper()
-			require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/shutdown", "", "dapr-force-shutdown: true").status)
+			require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/shutdown", "", "dapr-force-shutdown: true").Status)
 		},
 		"gRPC": func(t *testing.T, s *sidecar) {
 			t.Helper()
@@ -124,11 +126,11 @@ func TestForcedShutdownThroughTheAPI(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g := newGate(t)
-			s := start(t, "a", given{args: []string{"--dapr-graceful-shutdown-seconds", "60", "--app-port", httpApp(t, g.ServeHTTP)}})
+			s := start(t, "a", rig.Given{Args: []string{"--dapr-graceful-shutdown-seconds", "60", "--app-port", httpApp(t, g.ServeHTTP)}})
 			running := beside(s, "/v1.0/invoke/a/method/slow")
-			eventually(t, "the call does not reach the app", func() bool { return g.inside.Load() == 1 })
+			eventually.True(t, func() bool { return g.inside.Load() == 1 }, "the call reaches the app")
 			force(t, s)
-			require.Equal(t, 1, s.wait())
+			require.Equal(t, 1, s.Wait())
 			require.Error(t, (<-running).err)
 			s.leftNothing()
 		})
@@ -137,19 +139,19 @@ func TestForcedShutdownThroughTheAPI(t *testing.T) {
 
 func TestBlockShutdownKeepsServing(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{resources: store("mem"), args: []string{"--dapr-block-shutdown-duration", "1h"}})
-	s.signal(syscall.SIGTERM)
-	s.waitLog("shutdown is blocked for 1h0m0s")
-	require.Equal(t, http.StatusNoContent, s.call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`).status)
+	s := start(t, "a", rig.Given{Resources: store("mem"), Args: []string{"--dapr-block-shutdown-duration", "1h"}})
+	s.Signal(syscall.SIGTERM)
+	s.WaitLog("shutdown is blocked for 1h0m0s")
+	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":1}]`).Status)
 	got, err := s.GetState(t.Context(), &runtimev1.GetStateRequest{StoreName: "mem", Key: "k"})
 	require.NoError(t, err)
 	require.Equal(t, "1", string(got.GetData()))
-	s.kill()
+	s.Kill()
 }
 
 func TestBlockShutdownEndsAfterItsDuration(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{args: []string{"--dapr-block-shutdown-duration", "1s"}})
+	s := start(t, "a", rig.Given{Args: []string{"--dapr-block-shutdown-duration", "1s"}})
 	began := time.Now()
 	s.stop()
 	require.GreaterOrEqual(t, time.Since(began), time.Second)
@@ -158,16 +160,16 @@ func TestBlockShutdownEndsAfterItsDuration(t *testing.T) {
 func TestBlockShutdownEndsWithTheAppsHealth(t *testing.T) {
 	t.Parallel()
 	app := &callbacks{}
-	s := start(t, "a", given{args: []string{
+	s := start(t, "a", rig.Given{Args: []string{
 		"--dapr-block-shutdown-duration", "1h", "--app-protocol", "grpc", "--app-port", grpcApp(t, app),
 		"--enable-app-health-check", "--app-health-probe-interval", "1", "--app-health-threshold", "1",
 	}})
-	s.waitLog("app is healthy")
-	s.signal(syscall.SIGTERM)
-	s.waitLog("shutdown is blocked for 1h0m0s")
+	s.WaitLog("app is healthy")
+	s.Signal(syscall.SIGTERM)
+	s.WaitLog("shutdown is blocked for 1h0m0s")
 	app.sick.Store(true)
-	require.Zero(t, s.wait())
-	require.NotEmpty(t, s.lines("app is not healthy"), "the sidecar has ended before that")
+	require.Zero(t, s.Wait())
+	require.NotEmpty(t, s.Lines("app is not healthy"), "the sidecar has ended before that")
 	s.leftNothing()
 }
 
@@ -181,11 +183,11 @@ func TestASignalWhileStarting(t *testing.T) {
 		component("gone", "state.postgresql", "connectionString=postgres://u@"+silent.Addr().String()+"/x", "timeout=1h")
 	resources = strings.ReplaceAll(resources, "spec:\n", "spec:\n  initTimeout: 1h\n") // only the signal ends the attempts
 	for n := range 5 {
-		s := launch(t, "a", given{resources: resources, args: []string{"--app-port", servers.FreePort(t)}})
-		s.waitLog("app id: a")
+		s := launch(t, "a", rig.Given{Resources: resources, Args: []string{"--app-port", servers.FreePort(t)}})
+		s.WaitLog("app id: a")
 		time.Sleep(time.Duration(n) * 20 * time.Millisecond) // at different moments
-		s.signal(syscall.SIGTERM)
-		require.Zero(t, s.wait(), fmt.Sprint("signal ", n))
+		s.Signal(syscall.SIGTERM)
+		require.Zero(t, s.Wait(), fmt.Sprint("signal ", n))
 		s.leftNothing()
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -29,10 +31,10 @@ func TestVersionAndBuildInfo(t *testing.T) {
 func TestWaitEndsWhenTheSidecarCanBeCalled(t *testing.T) {
 	t.Parallel()
 	port := servers.FreePort(t)
-	waiting := spawn(t, t.TempDir(), []string{"--wait", "--dapr-http-port", port}, nil)
-	start(t, "a", given{args: []string{"--dapr-http-port", port}})
-	require.Zero(t, waiting.wait())
-	require.Empty(t, waiting.log.String())
+	waiting := rig.Spawn(t, t.TempDir(), "daprd", []string{"--wait", "--dapr-http-port", port}, nil)
+	start(t, "a", rig.Given{Args: []string{"--dapr-http-port", port}})
+	require.Zero(t, waiting.Wait())
+	require.Empty(t, waiting.Log())
 }
 
 func TestInvalidCommandLine(t *testing.T) {
@@ -73,7 +75,7 @@ func TestBusyPort(t *testing.T) {
 			require.Contains(t, out, "port "+port+" is in use by daprd.test (pid "+strconv.Itoa(os.Getpid())+")")
 			require.Contains(t, out, "choose another port with "+flag)
 			require.Contains(t, out, "level=fatal")
-			entries, _ := os.ReadDir(registry(home))
+			entries, _ := os.ReadDir(rig.Registry(home))
 			require.Empty(t, entries, "a sidecar that could not start is not found")
 		})
 	}
@@ -92,11 +94,11 @@ func TestASecondSidecarTakesAnotherMetricsPort(t *testing.T) {
 		}
 	}
 	home := t.TempDir()
-	p := spawn(t, home, []string{"--app-id", "a", "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--metrics-listen-address", "127.0.0.1"}, nil)
-	eventually(t, "no registry entry", func() bool {
-		i, found := registered(t, home, p.cmd.Process.Pid)
+	p := rig.Spawn(t, home, "daprd", []string{"--app-id", "a", "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--metrics-listen-address", "127.0.0.1"}, nil)
+	eventually.True(t, func() bool {
+		i, found := rig.Registered(t, home, p.Cmd.Process.Pid)
 		return found && i.MetricsPort != 9090 && i.MetricsPort != 0
-	})
+	}, "there is a registry entry")
 }
 
 func TestBrokenResourcesAreAllReported(t *testing.T) {

@@ -15,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -22,7 +24,7 @@ import (
 var callRate = flag.Int("rate", 100, "calls per second while apps and sidecars are killed")
 
 // recovery is long by default for the same reason.
-var recovery = flag.Duration("recovery", deadline, "the most time until calls work again after a killed program is back")
+var recovery = flag.Duration("recovery", rig.Deadline, "the most time until calls work again after a killed program is back")
 
 // answerOn is the environment variable that makes the test program an app on the port. The app answers with
 // its port.
@@ -41,11 +43,11 @@ func answerWithPort(port string) error {
 // timedCall is a call with the times when it began and ended.
 type timedCall struct {
 	began, ended time.Time
-	answer       answer
+	answer       rig.Answer
 	err          error
 }
 
-func (c *timedCall) failed() bool { return c.err != nil || c.answer.status != http.StatusOK }
+func (c *timedCall) failed() bool { return c.err != nil || c.answer.Status != http.StatusOK }
 
 // callSteadily calls the app until stop, at a constant rate, however long the answers take.
 func callSteadily(client *http.Client, url string) (stop func() []*timedCall) {
@@ -64,7 +66,7 @@ func callSteadily(client *http.Client, url string) (stop func() []*timedCall) {
 			c := &timedCall{began: time.Now()}
 			all = append(all, c)
 			running.Go(func() {
-				c.answer, c.err = request(client, http.MethodPost, url, "order")
+				c.answer, c.err = rig.Request(client, http.MethodPost, url, "order")
 				c.ended = time.Now()
 			})
 		}
@@ -83,16 +85,16 @@ var usageMetrics = regexp.MustCompile(`(?m)^(go_goroutines|process_open_fds|go_m
 
 // usage needs the port of the sidecar's profiles.
 func (s *sidecar) usage(profiles string) usage {
-	s.t.Helper()
-	_, err := request(s.client, http.MethodGet, "http://127.0.0.1:"+profiles+"/debug/pprof/heap?gc=1", "")
-	require.NoError(s.t, err)
+	s.T.Helper()
+	_, err := rig.Request(s.Client, http.MethodGet, "http://127.0.0.1:"+profiles+"/debug/pprof/heap?gc=1", "")
+	require.NoError(s.T, err)
 	values := make(map[string]int)
 	for _, m := range usageMetrics.FindAllStringSubmatch(s.metrics(), -1) {
 		value, err := strconv.ParseFloat(m[2], 64)
-		require.NoError(s.t, err)
+		require.NoError(s.T, err)
 		values[m[1]] = int(value)
 	}
-	require.Len(s.t, values, 3)
+	require.Len(s.T, values, 3)
 	return usage{values["go_goroutines"], values["process_open_fds"], values["go_memstats_heap_inuse_bytes"]}
 }
 
@@ -125,37 +127,37 @@ func killWhileCalling(t *testing.T, victim string, replica bool) (checkUsage fun
 	t.Helper()
 	home, port, api := t.TempDir(), servers.FreePort(t), servers.FreePort(t)
 	profiles := make(map[*sidecar]string) // the ports
-	runApp := func(port string) *process {
+	runApp := func(port string) *rig.Process {
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), answerOn+"="+port)
-		app := run(t, cmd)
-		eventually(t, "the app does not start", func() bool {
-			_, err := request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+port, "")
+		app := rig.Run(t, cmd)
+		eventually.True(t, func() bool {
+			_, err := rig.Request(http.DefaultClient, http.MethodGet, "http://127.0.0.1:"+port, "")
 			return err == nil
-		})
+		}, "the app starts")
 		return app
 	}
 	runSidecar := func(id string, args ...string) *sidecar {
 		// A busy machine may need more than the three seconds of the built-in retries to start a program.
-		g := given{program: plainDaprd, home: home, resources: `
+		g := rig.Given{Program: rig.PlainDaprd, Home: home, Resources: `
 apiVersion: dapr.io/v1alpha1
 kind: Resiliency
 metadata: {name: patient}
 spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, duration: 1s, maxRetries: 60}}}}
 `}
 		profile := servers.FreePort(t)
-		g.args = append(args, "--enable-profiling", "--profile-port", profile)
+		g.Args = append(args, "--enable-profiling", "--profile-port", profile)
 		s := start(t, id, g)
-		s.waitFor("/v1.0/healthz")
+		s.WaitFor("/v1.0/healthz")
 		profiles[s] = profile
 		return s
 	}
-	programs := map[string]func() *process{
-		"app":    func() *process { return runApp(port) },
-		"callee": func() *process { return runSidecar("callee", "--app-port", port).process },
-		"caller": func() *process { return runSidecar("caller", "--dapr-http-port", api).process },
+	programs := map[string]func() *rig.Process{
+		"app":    func() *rig.Process { return runApp(port) },
+		"callee": func() *rig.Process { return runSidecar("callee", "--app-port", port).Process },
+		"caller": func() *rig.Process { return runSidecar("caller", "--dapr-http-port", api).Process },
 	}
-	running := make(map[string]*process)
+	running := make(map[string]*rig.Process)
 	for _, name := range []string{"app", "callee", "caller"} { // a sidecar waits for its app
 		running[name] = programs[name]()
 	}
@@ -176,7 +178,7 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 	client.CloseIdleConnections()
 	before := make(map[*sidecar]usage)
 	for s, port := range profiles {
-		if s.process != running[victim] {
+		if s.Process != running[victim] {
 			before[s] = s.usage(port)
 		}
 	}
@@ -184,7 +186,7 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 	stop = callSteadily(client, url)
 	time.Sleep(part)
 	killing := time.Now()
-	running[victim].kill()
+	running[victim].Kill()
 	killed := time.Now()
 	switch {
 	case replica:
@@ -222,11 +224,11 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 	return func() {
 		for s, was := range before {
 			var is usage
-			eventually(t, fmt.Sprintf("the %s uses more than before the kill of the %s", s.id, victim), func() bool {
+			eventually.True(t, func() bool {
 				is = s.usage(profiles[s])
 				return is.goroutines <= was.goroutines+10 && is.files <= was.files+5 && is.heap <= was.heap+4<<20
-			})
-			t.Logf("%s: %+v, before: %+v", s.id, is, was)
+			}, "the %s uses no more than before the kill of the %s", s.AppID, victim)
+			t.Logf("%s: %+v, before: %+v", s.AppID, is, was)
 		}
 	}
 }

@@ -19,6 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/zipkin"
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // collector receives spans, as Zipkin or an OpenTelemetry collector does.
@@ -71,7 +73,7 @@ func (c *collector) span(app, name string) zipkin.Span {
 // spanWith is span for one with a tag.
 func (c *collector) spanWith(app, name, tag, value string) (found zipkin.Span) {
 	c.t.Helper()
-	eventually(c.t, "no span "+name+" of "+app, func() bool {
+	eventually.True(c.t, func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		i := slices.IndexFunc(c.spans, func(s zipkin.Span) bool { return s.Service() == app && s.Name == name && s.Tags[tag] == value })
@@ -79,7 +81,7 @@ func (c *collector) spanWith(app, name, tag, value string) (found zipkin.Span) {
 			found = c.spans[i]
 		}
 		return i >= 0
-	})
+	}, "there is a span %s of %s", name, app)
 	return found
 }
 
@@ -91,54 +93,54 @@ func (c *collector) tracing() string {
 func TestTraceOfACall(t *testing.T) {
 	t.Parallel()
 	home, spans, seen := t.TempDir(), newCollector(t), make(chan string, 1)
-	start(t, "callee", given{home: home, config: spans.tracing(), args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+	start(t, "callee", rig.Given{Home: home, Config: spans.tracing(), Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 		seen <- r.Header.Get("Traceparent")
 		w.WriteHeader(http.StatusTeapot)
 	})}})
-	caller := start(t, "caller", given{home: home, config: spans.tracing()})
+	caller := start(t, "caller", rig.Given{Home: home, Config: spans.tracing()})
 
 	const trace = "4bf92f3577b34da6a3ce929d0e0e4736"
-	a := caller.call(http.MethodGet, "/v1.0/invoke/callee/method/tea", "", "Traceparent: 00-"+trace+"-00f067aa0ba902b7-01")
-	require.Equal(t, http.StatusTeapot, a.status)
+	a := caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/tea", "", "Traceparent: 00-"+trace+"-00f067aa0ba902b7-01")
+	require.Equal(t, http.StatusTeapot, a.Status)
 	from, to := spans.span("caller", "CallLocal/callee/tea"), spans.span("callee", "CallLocal/callee/tea")
 	require.Equal(t, []string{trace, "00f067aa0ba902b7", "CLIENT"}, []string{from.TraceID, from.ParentID, from.Kind})
 	require.Equal(t, []string{trace, from.ID, "SERVER"}, []string{to.TraceID, to.ParentID, to.Kind})
-	require.Equal(t, "00-"+trace+"-"+to.ID+"-01", next(t, seen))
+	require.Equal(t, "00-"+trace+"-"+to.ID+"-01", rig.Next(t, seen))
 	require.Equal(t, "Code(418): I'm a teapot", from.Tags[zipkin.ErrorTag])
 	require.Equal(t, "GET /v1.0/invoke/callee/method/tea", from.Tags["dapr.api"])
 
 	// A call without a trace begins one.
-	caller.call(http.MethodPost, "/v1.0/invoke/callee/method/new", "")
+	caller.Call(http.MethodPost, "/v1.0/invoke/callee/method/new", "")
 	from, to = spans.span("caller", "CallLocal/callee/new"), spans.span("callee", "CallLocal/callee/new")
 	require.Empty(t, from.ParentID)
 	require.NotEqual(t, trace, from.TraceID)
 	require.Equal(t, from.TraceID, to.TraceID)
-	require.Contains(t, next(t, seen), from.TraceID)
+	require.Contains(t, rig.Next(t, seen), from.TraceID)
 }
 
 func TestTheCalledAppGetsASpanOfItsOwnWithoutAnExporter(t *testing.T) {
 	t.Parallel()
 	home, config := t.TempDir(), configuration("  tracing:\n    samplingRate: \"1\"\n")
-	start(t, "callee", given{home: home, config: config, args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+	start(t, "callee", rig.Given{Home: home, Config: config, Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("Traceparent"))
 	})}})
-	caller := start(t, "caller", given{home: home, config: config})
+	caller := start(t, "caller", rig.Given{Home: home, Config: config})
 
 	const trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-"
 	const sent = trace + "00f067aa0ba902b7-01"
-	a := caller.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "", "Traceparent: "+sent, "Tracestate: a=b")
-	require.Equal(t, "a=b", a.header.Get("Tracestate"))
-	ofCaller, ofCallee := a.header.Get("Traceparent"), a.body
+	a := caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "", "Traceparent: "+sent, "Tracestate: a=b")
+	require.Equal(t, "a=b", a.Header.Get("Tracestate"))
+	ofCaller, ofCallee := a.Header.Get("Traceparent"), a.Body
 	require.Regexp(t, "^"+trace+"[0-9a-f]{16}-01$", ofCaller)
 	require.Regexp(t, "^"+trace+"[0-9a-f]{16}-01$", ofCallee)
 	require.NotContains(t, []string{sent, ofCaller}, ofCallee)
-	require.Regexp(t, "^00-[0-9a-f]{32}-[0-9a-f]{16}-01$", caller.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").body)
+	require.Regexp(t, "^00-[0-9a-f]{32}-[0-9a-f]{16}-01$", caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").Body)
 }
 
 func TestTraceOfAGRPCCall(t *testing.T) {
 	t.Parallel()
 	spans := newCollector(t)
-	s := start(t, "app", given{config: spans.tracing(), resources: store("mem")})
+	s := start(t, "app", rig.Given{Config: spans.tracing(), Resources: store("mem")})
 	const trace = "4bf92f3577b34da6a3ce929d0e0e4736"
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "traceparent", "00-"+trace+"-00f067aa0ba902b7-01", "tracestate", "a=b", "baggage", "user=7")
 	var header metadata.MD
@@ -156,33 +158,33 @@ func TestTraceOfAGRPCCall(t *testing.T) {
 func TestTraceOfAnEvent(t *testing.T) {
 	t.Parallel()
 	spans, seen := newCollector(t), make(chan string, 1)
-	s := start(t, "app", given{
-		config: spans.tracing(), resources: component("pubsub", "pubsub.in-memory") + subscriptionYAML("t", "/t", ""),
-		args: []string{"--app-port", httpApp(t, func(_ http.ResponseWriter, r *http.Request) {
+	s := start(t, "app", rig.Given{
+		Config: spans.tracing(), Resources: component("pubsub", "pubsub.in-memory") + subscriptionYAML("t", "/t", ""),
+		Args: []string{"--app-port", httpApp(t, func(_ http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/t" {
 				seen <- r.Header.Get("Traceparent")
 			}
 		})},
 	})
-	s.waitLog("app is subscribed")
-	s.call(http.MethodPost, "/v1.0/publish/pubsub/t", "1")
+	s.WaitLog("app is subscribed")
+	s.Call(http.MethodPost, "/v1.0/publish/pubsub/t", "1")
 	published, received := spans.span("app", "/v1.0/publish/pubsub/t"), spans.span("app", "pubsub/t")
 	require.Equal(t, []string{published.TraceID, published.ID, "CONSUMER"}, []string{received.TraceID, received.ParentID, received.Kind})
-	require.Contains(t, next(t, seen), received.ID)
+	require.Contains(t, rig.Next(t, seen), received.ID)
 	require.Equal(t, "t", published.Tags["messaging.destination.name"])
 }
 
 func TestTracesGoToACollector(t *testing.T) {
 	t.Parallel()
 	spans := newCollector(t)
-	s := start(t, "app", given{
-		env: []string{"TRACE_KEY=s3cret"}, resources: store("mem"),
-		config: configuration("  tracing:\n    samplingRate: \"1\"\n    otel:\n      protocol: http\n      isSecure: false\n      endpointAddress: " + strings.TrimPrefix(spans.URL, "http://") +
+	s := start(t, "app", rig.Given{
+		Env: []string{"TRACE_KEY=s3cret"}, Resources: store("mem"),
+		Config: configuration("  tracing:\n    samplingRate: \"1\"\n    otel:\n      protocol: http\n      isSecure: false\n      endpointAddress: " + strings.TrimPrefix(spans.URL, "http://") +
 			"\n      headers:\n      - name: api-key\n        envRef: TRACE_KEY\n"),
 	})
-	s.call(http.MethodGet, "/v1.0/state/mem/k", "")
+	s.Call(http.MethodGet, "/v1.0/state/mem/k", "")
 	require.Equal(t, "s3cret", spans.span("", "/v1.0/state/mem/k").Tags["key"])
-	require.NotContains(t, s.log.String(), "s3cret")
+	require.NotContains(t, s.Log(), "s3cret")
 }
 
 // Without tracing, the trace of the caller reaches the app unchanged. Without one, there is an ID for
@@ -190,27 +192,27 @@ func TestTracesGoToACollector(t *testing.T) {
 func TestTracingIsOff(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
-	start(t, "callee", given{home: home, args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+	start(t, "callee", rig.Given{Home: home, Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("Traceparent"))
 	})}})
-	caller := start(t, "caller", given{home: home})
+	caller := start(t, "caller", rig.Given{Home: home})
 	const parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
-	require.Equal(t, parent, caller.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "", "Traceparent: "+parent).body)
-	require.Regexp(t, "^00-[0-9a-f]{32}-[0-9a-f]{16}-00$", caller.call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").body)
+	require.Equal(t, parent, caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "", "Traceparent: "+parent).Body)
+	require.Regexp(t, "^00-[0-9a-f]{32}-[0-9a-f]{16}-00$", caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/x", "").Body)
 }
 
 func TestBaggage(t *testing.T) {
 	t.Parallel()
-	s := start(t, "app", given{args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
+	s := start(t, "app", rig.Given{Args: []string{"--app-port", httpApp(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("Baggage"))
 	})}})
-	a := s.call(http.MethodGet, "/v1.0/invoke/app/method/x", "", "Baggage: user=7,shop=north")
-	require.Equal(t, "user=7,shop=north", a.body)
-	require.Equal(t, a.body, a.header.Get("Baggage"))
+	a := s.Call(http.MethodGet, "/v1.0/invoke/app/method/x", "", "Baggage: user=7,shop=north")
+	require.Equal(t, "user=7,shop=north", a.Body)
+	require.Equal(t, a.Body, a.Header.Get("Baggage"))
 	for sent, want := range map[string]string{"nonsense": "", "": "", "user=7,,nonsense, shop=north": "user=7,shop=north"} {
-		a = s.call(http.MethodGet, "/v1.0/invoke/app/method/x", "", "Baggage: "+sent)
-		require.Equal(t, http.StatusOK, a.status, a.body)
-		require.Equal(t, want, a.body)
+		a = s.Call(http.MethodGet, "/v1.0/invoke/app/method/x", "", "Baggage: "+sent)
+		require.Equal(t, http.StatusOK, a.Status, a.Body)
+		require.Equal(t, want, a.Body)
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "baggage", sent)
 		resp, err := s.InvokeService(ctx, &runtimev1.InvokeServiceRequest{Id: "app", Message: &commonv1.InvokeRequest{Method: "x"}})
 		require.NoError(t, err)
@@ -222,18 +224,18 @@ func TestCollectorThatDoesNotAnswer(t *testing.T) {
 	t.Parallel()
 	spans := newCollector(t)
 	spans.Close()
-	s := start(t, "app", given{config: spans.tracing(), resources: store("mem")})
+	s := start(t, "app", rig.Given{Config: spans.tracing(), Resources: store("mem")})
 	for range 3 {
-		s.call(http.MethodGet, "/v1.0/state/mem/k", "")
-		s.waitLog("traces are lost")
+		s.Call(http.MethodGet, "/v1.0/state/mem/k", "")
+		s.WaitLog("traces are lost")
 	}
 	s.stop()
-	s.waitLogOnce("traces are lost")
+	s.WaitLogOnce("traces are lost")
 }
 
 func TestInvalidSamplingRate(t *testing.T) {
 	t.Parallel()
-	s := start(t, "a", given{config: configuration("  tracing:\n    samplingRate: \"100%\"\n")})
+	s := start(t, "a", rig.Given{Config: configuration("  tracing:\n    samplingRate: \"100%\"\n")})
 	s.stop()
-	s.waitLogOnce("is not a number from 0 (no traces) to 1 (all); nothing is traced")
+	s.WaitLogOnce("is not a number from 0 (no traces) to 1 (all); nothing is traced")
 }

@@ -16,6 +16,9 @@ import (
 
 	"github.com/gorilla/websocket"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // chat is an app that accepts WebSockets and the protocol "raw".
@@ -46,7 +49,7 @@ func (c *chat) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return
 		}
-		_ = conn.SetDeadline(time.Now().Add(deadline))
+		_ = conn.SetDeadline(time.Now().Add(rig.Deadline))
 		if r.URL.Path == "/other" {
 			fmt.Fprint(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n")
 			conn.Close()
@@ -74,41 +77,41 @@ func (c *chat) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // dial opens a WebSocket. It is nil after a refusal.
-func (s *sidecar) dial(path string, header http.Header) (*websocket.Conn, answer) {
-	s.t.Helper()
-	dialer := websocket.Dialer{Subprotocols: []string{"chat"}, HandshakeTimeout: deadline}
-	ws, res, err := dialer.Dial("ws"+strings.TrimPrefix(s.base, "http")+path, header)
-	require.NotNil(s.t, res, err)
+func (s *sidecar) dial(path string, header http.Header) (*websocket.Conn, rig.Answer) {
+	s.T.Helper()
+	dialer := websocket.Dialer{Subprotocols: []string{"chat"}, HandshakeTimeout: rig.Deadline}
+	ws, res, err := dialer.Dial("ws"+strings.TrimPrefix(s.URL, "http")+path, header)
+	require.NotNil(s.T, res, err)
 	body, _ := io.ReadAll(res.Body)
 	if ws != nil {
-		s.t.Cleanup(func() { ws.Close() })
-		require.NoError(s.t, ws.SetReadDeadline(time.Now().Add(deadline)))
+		s.T.Cleanup(func() { ws.Close() })
+		require.NoError(s.T, ws.SetReadDeadline(time.Now().Add(rig.Deadline)))
 	}
-	return ws, answer{res.StatusCode, res.Header, string(body)}
+	return ws, rig.Answer{Status: res.StatusCode, Header: res.Header, Body: string(body)}
 }
 
 // join opens a WebSocket that works.
 func (s *sidecar) join(path string, header http.Header) (*websocket.Conn, http.Header) {
-	s.t.Helper()
+	s.T.Helper()
 	ws, a := s.dial(path, header)
-	require.Equal(s.t, http.StatusSwitchingProtocols, a.status, "%s: %s", path, a.body)
-	require.Equal(s.t, "chat", ws.Subprotocol())
-	requireEcho(s.t, ws, []byte("hello"))
-	return ws, a.header
+	require.Equal(s.T, http.StatusSwitchingProtocols, a.Status, "%s: %s", path, a.Body)
+	require.Equal(s.T, "chat", ws.Subprotocol())
+	requireEcho(s.T, ws, []byte("hello"))
+	return ws, a.Header
 }
 
 // dialRaw changes to the protocol "raw". It sends "early " before the answer.
 func (s *sidecar) dialRaw(path string) *rawConn {
-	s.t.Helper()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(s.base, "http://"))
-	require.NoError(s.t, err)
-	s.t.Cleanup(func() { conn.Close() })
-	require.NoError(s.t, conn.SetDeadline(time.Now().Add(deadline)))
+	s.T.Helper()
+	conn, err := net.Dial("tcp", strings.TrimPrefix(s.URL, "http://"))
+	require.NoError(s.T, err)
+	s.T.Cleanup(func() { conn.Close() })
+	require.NoError(s.T, conn.SetDeadline(time.Now().Add(rig.Deadline)))
 	fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: localhost\r\nConnection: keep-alive, upgrade\r\nUpgrade: h2c, raw\r\nContent-Length: 0\r\n\r\nearly ", path)
 	in := bufio.NewReader(conn)
 	res, err := http.ReadResponse(in, nil)
-	require.NoError(s.t, err)
-	require.Equal(s.t, http.StatusSwitchingProtocols, res.StatusCode)
+	require.NoError(s.T, err)
+	require.Equal(s.T, http.StatusSwitchingProtocols, res.StatusCode)
 	return &rawConn{in, conn}
 }
 
@@ -131,9 +134,9 @@ func TestWebSocketsWithAccessRules(t *testing.T) {
 	args, env := newAuthority(t, "{}")
 	env = append(env, "DAPR_API_TOKEN=api", "APP_API_TOKEN=app")
 	home, app, token := t.TempDir(), newChat(), http.Header{"Dapr-Api-Token": {"api"}}
-	callee := start(t, "callee", given{home: home, env: env, config: accessRules, args: append([]string{"--app-port", httpApp(t, app.ServeHTTP), "--app-max-concurrency", "1"}, args...)})
-	callee.waitFor("/v1.0/healthz")
-	caller := start(t, "caller", given{home: home, env: env, args: args})
+	callee := start(t, "callee", rig.Given{Home: home, Env: env, Config: accessRules, Args: append([]string{"--app-port", httpApp(t, app.ServeHTTP), "--app-max-concurrency", "1"}, args...)})
+	callee.WaitFor("/v1.0/healthz")
+	caller := start(t, "caller", rig.Given{Home: home, Env: env, Args: args})
 
 	ws, header := caller.join("/v1.0/invoke/callee/method/a%20b/?room=1", token)
 	require.Equal(t, []string{"/a%20b/?room=1", "caller", "app"}, []string{header.Get("X-Seen"), header.Get("X-Caller"), header.Get("X-Token")})
@@ -143,16 +146,16 @@ func TestWebSocketsWithAccessRules(t *testing.T) {
 	own, _ := callee.join("/v1.0/invoke/callee/method/live", token)
 
 	_, a := caller.dial("/v1.0/invoke/callee/method/live", nil)
-	require.Equal(t, http.StatusUnauthorized, a.status)
+	require.Equal(t, http.StatusUnauthorized, a.Status)
 	_, a = caller.dial("/v1.0/invoke/callee/method/admin", token)
-	require.Equal(t, http.StatusForbidden, a.status, a.body)
+	require.Equal(t, http.StatusForbidden, a.Status, a.Body)
 	for _, from := range []*sidecar{caller, callee} {
 		_, a = from.dial("/v1.0/invoke/callee/method/members", token)
-		require.Equal(t, []any{http.StatusUnauthorized, "Bearer", "members only\n"}, []any{a.status, a.header.Get("WWW-Authenticate"), a.body})
+		require.Equal(t, []any{http.StatusUnauthorized, "Bearer", "members only\n"}, []any{a.Status, a.Header.Get("WWW-Authenticate"), a.Body})
 	}
 
 	require.NoError(t, ws.WriteMessage(websocket.CloseMessage, websocket.FormatCloseMessage(4000, "")))
-	require.True(t, websocket.IsCloseError(next(t, app.ended), 4000))
+	require.True(t, websocket.IsCloseError(rig.Next(t, app.ended), 4000))
 	_, _, err := ws.ReadMessage()
 	require.True(t, websocket.IsCloseError(err, 4000), "%v", err)
 
@@ -164,14 +167,14 @@ func TestWebSocketsWithAccessRules(t *testing.T) {
 func TestWebSocketsWithPoliciesAndMiddleware(t *testing.T) {
 	t.Parallel()
 	home, spans := t.TempDir(), newCollector(t)
-	callee := start(t, "callee", given{
-		home: home, args: []string{"--app-port", httpApp(t, newChat().ServeHTTP)},
-		resources: component("alias", "middleware.http.routeralias", `routes={"/live": "/room"}`),
-		config:    spans.tracing() + pipeline("appHttpPipeline", "alias routeralias"),
+	callee := start(t, "callee", rig.Given{
+		Home: home, Args: []string{"--app-port", httpApp(t, newChat().ServeHTTP)},
+		Resources: component("alias", "middleware.http.routeralias", `routes={"/live": "/room"}`),
+		Config:    spans.tracing() + pipeline("appHttpPipeline", "alias routeralias"),
 	})
-	caller := start(t, "caller", given{
-		home: home, config: spans.tracing() + pipeline("httpPipeline", "alias routeralias"),
-		resources: component("alias", "middleware.http.routeralias", `routes={"/chat": "/v1.0/invoke/callee/method/live"}`) + `---
+	caller := start(t, "caller", rig.Given{
+		Home: home, Config: spans.tracing() + pipeline("httpPipeline", "alias routeralias"),
+		Resources: component("alias", "middleware.http.routeralias", `routes={"/chat": "/v1.0/invoke/callee/method/live"}`) + `---
 apiVersion: dapr.io/v1alpha1
 kind: Resiliency
 metadata: {name: policies}
@@ -199,12 +202,12 @@ spec:
 
 	<-timeout
 	requireEcho(t, ws, []byte("after the time-out"))
-	replaceFile(t, callee.config, configuration("  features: []\n"))
+	replaceFile(t, callee.ConfigFile, configuration("  features: []\n"))
 	callee.reload()
-	eventually(t, "the old pipeline stays", func() bool {
+	eventually.True(t, func() bool {
 		_, header := caller.join("/chat", nil)
 		return header.Get("X-Seen") == "/live"
-	})
+	}, "the new pipeline is in use")
 	requireEcho(t, ws, []byte("after the reload"))
 	caller.stop()
 	requireCutOff(t, ws)
@@ -215,17 +218,17 @@ func TestUpgradesOfServersWithAndWithoutTLS(t *testing.T) {
 	app := newChat()
 	secure := tlsServer(t, app.ServeHTTP)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
-	s := start(t, "a", given{
-		args: []string{"--app-protocol", "https", "--app-port", portOf(secure.URL)},
-		resources: fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: HTTPEndpoint\nmetadata: {name: outside}\nspec:\n  baseUrl: %s\n  clientTLS:\n    rootCA: {value: %q}\n",
+	s := start(t, "a", rig.Given{
+		Args: []string{"--app-protocol", "https", "--app-port", portOf(secure.URL)},
+		Resources: fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: HTTPEndpoint\nmetadata: {name: outside}\nspec:\n  baseUrl: %s\n  clientTLS:\n    rootCA: {value: %q}\n",
 			secure.URL, ca),
 	})
 	for _, target := range []string{"a", "outside", "http://127.0.0.1:" + httpApp(t, app.ServeHTTP)} {
 		path := "/v1.0/invoke/" + target + "/method/live"
-		require.Equal(t, "plain ", s.call(http.MethodGet, path, "").body) // over HTTP/2, if the server has it
+		require.Equal(t, "plain ", s.Call(http.MethodGet, path, "").Body) // over HTTP/2, if the server has it
 		s.join(path, nil)
 		client := s.dialRaw(path)
-		requireHalfClose(t, client, "early ", next(t, app.raw), "hello ")
+		requireHalfClose(t, client, "early ", rig.Next(t, app.raw), "hello ")
 	}
 }
 
@@ -256,20 +259,20 @@ func TestOtherUpgrades(t *testing.T) {
 	const path = "/v1.0/invoke/callee/method/live"
 
 	client := caller.dialRaw(path)
-	requireHalfClose(t, client, "early ", next(t, app.raw), "hello ")
+	requireHalfClose(t, client, "early ", rig.Next(t, app.raw), "hello ")
 	client = caller.dialRaw(path)
-	requireHalfClose(t, next(t, app.raw), "hello ", client, "early ")
+	requireHalfClose(t, rig.Next(t, app.raw), "hello ", client, "early ")
 
 	for offer, want := range map[string]string{"h2c": "plain ", "TLS/1.2": "plain ", "unknown/2": "plain unknown/2"} {
-		require.Equal(t, want, caller.call(http.MethodPost, path, "body", "Connection: Upgrade", "Upgrade: "+offer).body)
+		require.Equal(t, want, caller.Call(http.MethodPost, path, "body", "Connection: Upgrade", "Upgrade: "+offer).Body)
 	}
-	a := caller.call(http.MethodGet, "/v1.0/invoke/callee/method/other", "", "Connection: Upgrade", "Upgrade: raw")
-	require.Equal(t, http.StatusInternalServerError, a.status)
-	require.Contains(t, a.body, "with an offered protocol (raw)")
+	a := caller.Call(http.MethodGet, "/v1.0/invoke/callee/method/other", "", "Connection: Upgrade", "Upgrade: raw")
+	require.Equal(t, http.StatusInternalServerError, a.Status)
+	require.Contains(t, a.Body, "with an offered protocol (raw)")
 
 	// A side that does not read stops the writer, but no other call, and loses nothing.
 	client = caller.dialRaw(path)
-	server := next(t, app.raw)
+	server := rig.Next(t, app.raw)
 	defer server.conn.Close()
 	for _, c := range []struct{ from, to *rawConn }{{server, client}, {client, server}} {
 		sent, chunk := len("hello "), make([]byte, 1<<20)
@@ -294,10 +297,10 @@ func TestAKilledSidecarEndsItsWebSockets(t *testing.T) {
 	app := newChat()
 	caller, callee := pair(t, "--app-port", httpApp(t, app.ServeHTTP))
 	caller.join("/v1.0/invoke/callee/method/live", nil)
-	caller.kill()
-	require.True(t, websocket.IsCloseError(next(t, app.ended), websocket.CloseAbnormalClosure))
+	caller.Kill()
+	require.True(t, websocket.IsCloseError(rig.Next(t, app.ended), websocket.CloseAbnormalClosure))
 
-	ws, _ := start(t, "other", given{home: callee.home}).join("/v1.0/invoke/callee/method/live", nil)
-	callee.kill()
+	ws, _ := start(t, "other", rig.Given{Home: callee.Home}).join("/v1.0/invoke/callee/method/live", nil)
+	callee.Kill()
 	requireCutOff(t, ws)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -144,11 +145,7 @@ func (c *Cluster) leader(replicas []*Node, metric string) (leader *Node) {
 // Await is more patient than eventually.True, because one wait can have several elections.
 func (c *Cluster) Await(what string, condition func() bool) {
 	c.T.Helper()
-	for start := time.Now(); !condition(); time.Sleep(50 * time.Millisecond) {
-		if time.Since(start) > 4*Deadline {
-			c.T.Fatalf("not true after %s: %s", 4*Deadline, what)
-		}
-	}
+	eventually.Within(c.T, 4*Deadline, condition, "%s", what)
 }
 
 // ActorStore returns a component for the state of actors, with a driver such as "redis" and one setting.

@@ -5,6 +5,6 @@ import (
 	"syscall"
 )
 
-// EndWithParent makes the process end when the test process ends for any
+// endWithParent makes the process end when the test process ends for any
 // reason.
-func EndWithParent(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+func endWithParent(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

@@ -4,5 +4,5 @@ package rig
 
 import "os/exec"
 
-// EndWithParent does nothing here: the cleanup of each test ends its processes.
-func EndWithParent(*exec.Cmd) {}
+// endWithParent does nothing here: the cleanup of each test ends its processes.
+func endWithParent(*exec.Cmd) {}

@@ -5,14 +5,10 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"net/http/httptest"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,10 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/eventually"
-	"github.com/hyperdapr/dapr/test/lockedbuffer"
-	"github.com/hyperdapr/dapr/test/programs"
+	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -43,16 +37,14 @@ var sides = []string{genuine, standIn}
 
 // world has the local service, a Redis server, a sidecar that uses both, and its app.
 type world struct {
-	races          string // the variable of programs.WatchRaces
-	t              *testing.T
-	random         *rand.Rand
-	bin, home      string
-	port, httpPort string // of the stand-in and of the sidecar
-	appPort        int
-	local, sidecar *exec.Cmd
-	log            lockedbuffer.Buffer
-	redis          map[string]*redis.Client // by side, for the database of the configuration
-	published      int
+	t         *testing.T
+	random    *rand.Rand
+	machine   *rig.Machine
+	sidecar   *rig.Sidecar
+	given     rig.Given
+	port      string                   // of the stand-in
+	redis     map[string]*redis.Client // by side, for the database of the configuration
+	published int
 
 	mu sync.Mutex
 	// attempts counts the deliveries of each event, by side and number.
@@ -89,15 +81,12 @@ func TestModel(t *testing.T) {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	bin, err := programs.Build("../..", "./cmd/daprd", "./cmd/controlplane")
-	require.NoError(t, err)
 	w := &world{
-		t: t, random: rand.New(rand.NewPCG(*seed, 0)), bin: bin, races: programs.WatchRaces(t), home: t.TempDir(), port: servers.FreePort(t), httpPort: servers.FreePort(t),
+		t: t, random: rand.New(rand.NewPCG(*seed, 0)), port: servers.FreePort(t),
 		redis: make(map[string]*redis.Client), attempts: make(map[string]int), configured: make(map[string]string),
 	}
-	app := httptest.NewServer(http.HandlerFunc(w.serveApp))
-	t.Cleanup(app.Close)
-	w.appPort = freeport.Port(app.Listener)
+	t.Logf("seed %d", *seed)
+	w.given.AppPort = rig.ServeApp(t, http.HandlerFunc(w.serveApp))
 	var components strings.Builder
 	// A call that times out on one side would make the sides differ.
 	components.WriteString("apiVersion: dapr.io/v1alpha1\nkind: Resiliency\nmetadata: {name: patient}\n" +
@@ -113,53 +102,25 @@ func newWorld(t *testing.T) *world {
 				"spec: {type: %[1]s.redis, version: v1, metadata: [{name: redisHost, value: %[3]q}, %s]}\n", block, side, address, settings)
 		}
 	}
-	require.NoError(t, os.Mkdir(filepath.Join(w.home, "resources"), 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(w.home, "resources", "all.yaml"), []byte(components.String()), 0o600))
-	t.Cleanup(func() {
-		end(w.sidecar, syscall.SIGKILL)
-		end(w.local, syscall.SIGKILL)
-		if t.Failed() {
-			t.Logf("seed %d\n%s", *seed, &w.log)
-		}
-	})
-	w.startLocal()
+	w.given.Resources = components.String()
+	w.machine = rig.NewMachine(t)
+	w.startStandIn()
 	w.startSidecar()
 	return w
 }
 
-func (w *world) start(program string, args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(w.bin, program), args...)
-	cmd.Env = []string{"HOME=" + w.home, w.races}
-	cmd.Stdout, cmd.Stderr = &w.log, &w.log
-	require.NoError(w.t, cmd.Start())
-	return cmd
-}
-
-func end(cmd *exec.Cmd, signal os.Signal) {
-	if cmd != nil {
-		_ = cmd.Process.Signal(signal)
-		_ = cmd.Wait()
-	}
-}
-
-func (w *world) startLocal() {
-	folder := filepath.Join(w.home, "local")
-	w.local = w.start("controlplane", "local", "--folder", folder)
-	var s localservice.Service
-	eventually.True(w.t, func() bool {
-		s, _ = localservice.Read(folder)
-		return s.PID == w.local.Process.Pid && s.API != ""
-	}, "the local service is ready")
+func (w *world) startStandIn() {
+	s, err := localservice.Read(w.machine.Folder)
+	require.NoError(w.t, err)
 	var server localservice.Server
-	_, err := s.Use(w.t.Context())
+	_, err = s.Use(w.t.Context())
 	require.NoError(w.t, err)
 	require.NoError(w.t, s.Call(w.t.Context(), http.MethodPut, "/redis/"+w.port, &server))
 	require.True(w.t, server.Started)
 }
 
 func (w *world) startSidecar() {
-	w.sidecar = w.start("daprd", "--app-id", "shop", "--app-port", strconv.Itoa(w.appPort), "--resources-path", filepath.Join(w.home, "resources"),
-		"--dapr-http-port", w.httpPort, "--dapr-grpc-port", "0", "--dapr-internal-grpc-port", "0", "--enable-metrics=false")
+	w.sidecar = rig.StartSidecar(w.t, "shop", w.given)
 	for _, side := range sides {
 		for _, path := range []string{"/v1.0/healthz", "/v1.0/configuration/configuration-?/subscribe"} {
 			eventually.True(w.t, func() bool {
@@ -174,10 +135,12 @@ func (w *world) startSidecar() {
 func (w *world) restart() {
 	both := w.random.IntN(3) == 0
 	if both {
-		end(w.sidecar, syscall.SIGKILL)
+		w.sidecar.Kill()
 	}
-	end(w.local, []os.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGKILL}[w.random.IntN(3)])
-	w.startLocal()
+	w.machine.Service.Signal([]os.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGKILL}[w.random.IntN(3)])
+	w.machine.Service.Wait()
+	w.machine.StartService()
+	w.startStandIn()
 	if both {
 		w.startSidecar()
 	}
@@ -233,17 +196,11 @@ func (w *world) allEventsProcessed() bool {
 
 // call returns the status, and the etag with the body. The side replaces the first ? of the path.
 func (w *world) call(side, method, path, body string) (status int, answer string) {
-	request, err := http.NewRequestWithContext(w.t.Context(), method, "http://127.0.0.1:"+w.httpPort+strings.Replace(path, "?", side, 1), strings.NewReader(body))
-	require.NoError(w.t, err)
-	request.Header.Set("Content-Type", "application/json")
-	response, err := http.DefaultClient.Do(request)
+	a, err := w.sidecar.Try(method, strings.Replace(path, "?", side, 1), body, "Content-Type: application/json")
 	if err != nil {
 		return http.StatusServiceUnavailable, err.Error()
 	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	require.NoError(w.t, err)
-	return response.StatusCode, response.Header.Get("ETag") + " " + strings.ReplaceAll(string(text), "-"+side, "-?")
+	return a.Status, a.Header.Get("ETag") + " " + strings.ReplaceAll(a.Body, "-"+side, "-?")
 }
 
 // both makes a call on each side, and compares the answers.

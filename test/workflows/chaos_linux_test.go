@@ -145,8 +145,8 @@ func newChaosCluster(t *testing.T) *chaosCluster {
 	for i := range 2 {
 		sidecar, worker := &rig.Node{Name: fmt.Sprintf("sidecar-%d", i)}, &rig.Node{Name: fmt.Sprintf("worker-%d", i)}
 		g := c.Join(sidecar)
-		g.Program, g.Resources = program, component
-		sidecar.Start = func() { sidecar.Process = rig.StartSidecar(t, home, "shop", g).Process }
+		g.Home, g.Program, g.Resources = home, program, component
+		sidecar.Start = func() { sidecar.Process = rig.StartSidecar(t, "shop", g).Process }
 		worker.Start = func() {
 			worker.Process = rig.Spawn(t, home, filepath.Join(built, "worker"), []string{sidecar.Address}, nil)
 		}

@@ -36,12 +36,13 @@ func TestKillBetweenEveryTwoWrites(t *testing.T) {
 	plan := flows.Plan{
 		{Chain: 1}, {Anew: true}, {FanOut: operations}, {Timer: time.Millisecond}, {Event: "approval"}, {Children: []flows.Plan{{{Chain: 1}}}},
 	}
-	c, home, sidecar := rig.NewCluster(t, 1), t.TempDir(), new(rig.Node)
+	c, sidecar := rig.NewCluster(t, 1), new(rig.Node)
 	gate := &killGate{runs: make(map[string]*killRun)}
 	g := c.Join(sidecar)
+	g.Home = t.TempDir()
 	g.Args[slices.Index(g.Args, "--scheduler-host-address")+1] = gate.scheduler(t, c.Schedulers[0].Address)
 	limitedStore(t, &g, operations, gate.store)
-	first := rig.StartSidecar(t, home, "shop", g)
+	first := rig.StartSidecar(t, "shop", g)
 	client := followPlans(first)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
@@ -76,7 +77,7 @@ func TestKillBetweenEveryTwoWrites(t *testing.T) {
 	first.Kill()
 	gate.open.Store(true)
 	killed := time.Now()
-	rig.StartSidecar(t, home, "shop", g)
+	rig.StartSidecar(t, "shop", g)
 	running.Wait()
 	t.Logf("all have ended %s after the kill", time.Since(killed).Round(time.Millisecond))
 }

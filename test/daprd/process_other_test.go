@@ -1,8 +1,0 @@
-//go:build !linux
-
-package daprd
-
-import "os/exec"
-
-// endWithParent does nothing here: the cleanup of each test ends its processes.
-func endWithParent(*exec.Cmd) {}
