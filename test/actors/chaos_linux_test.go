@@ -14,8 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -180,22 +179,20 @@ func (c *chaosCluster) progress() func() bool {
 
 // check waits for the reminders that are still to come, and compares the history with the store.
 func (c *chaosCluster) check() {
-	var problems []string
-	for start := time.Now(); time.Since(start) < 2*rig.Deadline; time.Sleep(200 * time.Millisecond) {
+	eventually.NoError(c.T, 2*rig.Deadline, func() error {
 		// A write that is accepted after the values were read would look lost.
 		before, promises := c.history.snapshot()
 		last, err := c.stored()
 		if err != nil {
-			problems = []string{err.Error()}
-			continue
+			return err
 		}
 		writes, _ := c.history.snapshot()
-		if problems = chaosCheck(writes, promises, last); len(problems) == 0 && slices.Equal(before, writes) {
-			c.T.Logf("%d increments and reminders were acknowledged, and %d writes attempted", len(promises), len(writes))
-			return
+		if problems := chaosCheck(writes, promises, last); len(problems) > 0 || !slices.Equal(before, writes) {
+			return fmt.Errorf("guarantees are broken, or the writes do not end: %q", problems)
 		}
-	}
-	require.Fail(c.T, "guarantees are broken, or the writes do not end", "%q", problems)
+		c.T.Logf("%d increments and reminders were acknowledged, and %d writes attempted", len(promises), len(writes))
+		return nil
+	})
 }
 
 // stored reads the values from the store, without the actors.

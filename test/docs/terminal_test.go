@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
@@ -71,18 +72,16 @@ var repeatable = regexp.MustCompile(`^(dapr (list|logs|status|trace|actor (list|
 func (w *terminal) run(t *testing.T, c command, exit string) {
 	t.Helper()
 	want := c.matcher(w.page.anyNumbers)
-	deadline := time.Now().Add(timeout)
-	for {
-		began := time.Now()
-		got, code := w.execute(t, c)
-		if code == exit && want.MatchString(got) {
-			return
-		}
-		if !repeatable.MatchString(c.text) || time.Now().After(deadline) {
-			require.Failf(t, "the output differs from the page", "%s: %s\nexit code %s, expected %s; output:\n%s\nexpected output:\n%s",
-				c.place, c.text, code, exit, got, strings.Join(c.output, "\n"))
-		}
-		time.Sleep(max(100*time.Millisecond, time.Since(began))) // leaves the processors to what it waits for
+	var got, code string
+	matches := false
+	eventually.Holds(timeout, func() bool {
+		got, code = w.execute(t, c)
+		matches = code == exit && want.MatchString(got)
+		return matches || !repeatable.MatchString(c.text)
+	})
+	if !matches {
+		require.Failf(t, "the output differs from the page", "%s: %s\nexit code %s, expected %s; output:\n%s\nexpected output:\n%s",
+			c.place, c.text, code, exit, got, strings.Join(c.output, "\n"))
 	}
 }
 
@@ -121,14 +120,13 @@ func (w *terminal) start(t *testing.T, c command) {
 		}
 	}
 	w.input(fmt.Sprintf("{ %s\n} </dev/null", w.page.toTest(c.text)))
-	for deadline := time.Now().Add(timeout); ; time.Sleep(20 * time.Millisecond) {
-		got := w.read()
-		missing := slices.IndexFunc(wanted, func(line *regexp.Regexp) bool { return !line.MatchString(got) })
-		if missing < 0 {
-			return
-		}
-		if time.Now().After(deadline) {
-			require.Failf(t, "the output differs from the page", "%s: %s\noutput:\n%s\nmissing:\n%s", c.place, c.text, got, wanted[missing])
-		}
+	var got string
+	var missing int
+	if !eventually.Holds(timeout, func() bool {
+		got = w.read()
+		missing = slices.IndexFunc(wanted, func(line *regexp.Regexp) bool { return !line.MatchString(got) })
+		return missing < 0
+	}) {
+		require.Failf(t, "the output differs from the page", "%s: %s\noutput:\n%s\nmissing:\n%s", c.place, c.text, got, wanted[missing])
 	}
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -34,21 +35,6 @@ type instance struct {
 	DaprdPID int
 	CLIPID   int
 	AppPID   int
-}
-
-// eventuallyTrue polls until the condition holds. Most conditions start a program, so it leaves most of
-// the time to the programs for which it waits.
-func eventuallyTrue(limit time.Duration, condition func() bool) bool {
-	for deadline := time.Now().Add(limit); ; {
-		began := time.Now()
-		if condition() {
-			return true
-		}
-		if time.Now().After(deadline) {
-			return false
-		}
-		time.Sleep(min(max(20*time.Millisecond, 5*time.Since(began)), 5*time.Second))
-	}
 }
 
 func dapr(ts *testscript.TestScript, args ...string) string {
@@ -88,7 +74,7 @@ func up(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) == 2 {
 		text = regexp.MustCompile("(?m)" + args[1])
 	}
-	if !eventuallyTrue(patience, func() bool {
+	if !eventually.Holds(patience, func() bool {
 		i, ok := find(ts, args[0])
 		return ok && i.CLIPID > 0 && (alone || i.AppPID > 0) &&
 			(text == nil || text.MatchString(dapr(ts, "logs", "-a", args[0])))
@@ -149,10 +135,10 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// eventually repeats a command until it succeeds, or with ! fails:
+// repeatCommand repeats a command until it succeeds, or with ! fails:
 // eventually COMMAND [ARG]...
-func eventually(ts *testscript.TestScript, neg bool, args []string) {
-	if !eventuallyTrue(patience, func() bool { return (ts.Exec(args[0], args[1:]...) == nil) != neg }) {
+func repeatCommand(ts *testscript.TestScript, neg bool, args []string) {
+	if !eventually.Holds(patience, func() bool { return (ts.Exec(args[0], args[1:]...) == nil) != neg }) {
 		ts.Fatalf("never: %s", strings.Join(args, " "))
 	}
 }
@@ -171,7 +157,7 @@ func nothingLeft(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	home := ts.Value(homeKey{}).(string)
 	var left []int
-	if !eventuallyTrue(limit, func() bool {
+	if !eventually.Holds(limit, func() bool {
 		left = processesOf(home)
 		if _, err := os.Stat(filepath.Join(home, ".dapr")); err == nil { // not uninstalled
 			left = slices.DeleteFunc(left, isLocalService)

@@ -65,7 +65,7 @@ func TestStories(t *testing.T) {
 			"noscreen":    noScreen,
 			"type":        typeText,
 			"hangup":      hangUp,
-			"eventually":  eventually,
+			"eventually":  repeatCommand,
 			"broker":      broker,
 			"alldrivers":  allDrivers,
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // broker uses the message broker that "dapr run" starts, or kills it:
@@ -30,7 +31,7 @@ func broker(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	if args[0] == "kill" {
 		ts.Check(syscall.Kill(s.PID, syscall.SIGKILL))
-		if !eventuallyTrue(patience, func() bool { return !slices.Contains(processesOf(ts.Getenv("HOME")), s.PID) }) {
+		if !eventually.Holds(patience, func() bool { return !slices.Contains(processesOf(ts.Getenv("HOME")), s.PID) }) {
 			ts.Fatalf("process %d still runs", s.PID)
 		}
 		return
@@ -64,7 +65,7 @@ func broker(ts *testscript.TestScript, neg bool, args []string) {
 func logService(ts *testscript.TestScript) {
 	folder := localservice.Folder(ts.Getenv("HOME") + "/.dapr/data")
 	if s, err := localservice.Read(folder); err == nil && localservice.Running(folder) && syscall.Kill(s.PID, syscall.SIGQUIT) == nil {
-		eventuallyTrue(patience, func() bool { return !localservice.Running(folder) })
+		eventually.Holds(patience, func() bool { return !localservice.Running(folder) })
 		text, _ := os.ReadFile(localservice.Log(folder))
 		ts.Logf("the local service:\n%s", text)
 	}

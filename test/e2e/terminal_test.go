@@ -13,6 +13,8 @@ import (
 	"github.com/creack/pty"
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/sys/unix"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // terminal is a terminal with a command in its foreground.
@@ -86,7 +88,7 @@ func screen(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: screen REGEXP")
 	}
 	t, text := current(ts), regexp.MustCompile("(?m)"+args[0])
-	if !eventuallyTrue(patience, func() bool { return text.MatchString(t.text()) }) {
+	if !eventually.Holds(patience, func() bool { return text.MatchString(t.text()) }) {
 		ts.Fatalf("the terminal never shows %s, but:\n%s", args[0], t.text())
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
@@ -183,12 +184,11 @@ func describe(path string, d fs.DirEntry) (string, error) {
 // waitForState waits until the machine has the state.
 func (m *machine) waitForState(t *testing.T, want state) {
 	t.Helper()
-	deadline := time.Now().Add(timeout)
-	got := m.state(t)
-	for !reflect.DeepEqual(want, got) && time.Now().Before(deadline) {
-		time.Sleep(100 * time.Millisecond)
+	var got state
+	eventually.Holds(timeout, func() bool {
 		got = m.state(t)
-	}
+		return reflect.DeepEqual(want, got)
+	})
 	require.Equal(t, want, got)
 }
 
@@ -233,7 +233,7 @@ func (m *machine) startApp(t *testing.T, args ...string) *session {
 // waitFor waits until the session has printed a text.
 func (s *session) waitFor(t *testing.T, text string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return strings.Contains(s.String(), text) }, timeout, 50*time.Millisecond, "%v: %s", s.cmd.Args, text)
+	eventually.True(t, func() bool { return strings.Contains(s.String(), text) }, "%v prints %q", s.cmd.Args, text)
 }
 
 // waitForExit waits until the session has ended successfully.

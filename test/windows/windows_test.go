@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
@@ -185,7 +186,7 @@ func freePort(t *testing.T) string {
 // waitFor waits until the output contains the text.
 func (s *started) waitFor(text string) {
 	s.t.Helper()
-	eventually(s.t, func() bool { return strings.Contains(s.output.String(), text) }, s.output.String)
+	eventually.True(s.t, func() bool { return strings.Contains(s.output.String(), text) }, "the output has %q:\n%s", text, &s.output)
 }
 
 func (s *started) waitForExit() {
@@ -194,16 +195,6 @@ func (s *started) waitForExit() {
 	case <-s.done:
 	case <-time.After(timeout):
 		s.t.Fatalf("dapr run does not end; its output:\n%s", s.output.String())
-	}
-}
-
-// eventually waits until the condition is true. Otherwise it fails with the text of details.
-func eventually(t *testing.T, condition func() bool, details func() string) {
-	t.Helper()
-	for deadline := time.Now().Add(timeout); !condition(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not true after %s: %s", timeout, details())
-		}
 	}
 }
 
@@ -230,10 +221,11 @@ func processes(t *testing.T, text string) []string {
 func nothingLeft(t *testing.T, text string) {
 	t.Helper()
 	var left []string
-	eventually(t, func() bool {
+	eventually.Holds(timeout, func() bool {
 		left = processes(t, text)
 		return len(left) == 0
-	}, func() string { return "still running: " + strings.Join(left, "\n") })
+	})
+	require.Empty(t, left, "still running")
 }
 
 // nothingLeftOf waits until all processes of an app have ended.

@@ -30,6 +30,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service/servicetest"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -207,9 +208,9 @@ func (r *running) health() string {
 	return fmt.Sprint(resp.StatusCode, " ", strings.TrimSpace(string(text)))
 }
 
-func (r *running) eventually(t *testing.T, want string) {
+func (r *running) waitHealth(t *testing.T, want string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return strings.Contains(r.health(), want) }, patience, 20*time.Millisecond, "the health never was %q", want)
+	eventually.True(t, func() bool { return strings.Contains(r.health(), want) }, "the health is %q", want)
 }
 
 // client trusts the anchors in the webhook configuration, like the API server.
@@ -227,7 +228,7 @@ func TestInjectorService(t *testing.T) {
 	a.components = `{"items":[{"metadata":{"name":"cache","annotations":{"dapr.io/component-container":"{\"image\":\"cache:1\"}"}},"scopes":["orders"]},{"metadata":{"name":"plain"}}]}`
 	a.replicaSet = `{"metadata":{"name":"orders-1","uid":"rs","ownerReferences":[{"apiVersion":"apps/v1","kind":"Deployment","name":"orders","uid":"d","controller":true}]}}`
 	r := start(t, a, c, nil)
-	r.eventually(t, "200 ok")
+	r.waitHealth(t, "200 ok")
 	require.Equal(t, c.Anchors, a.bundle())
 
 	pod := podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": "orders", "dapr.io/inject-pluggable-components": "true"})
@@ -260,7 +261,7 @@ func TestInjectorService(t *testing.T) {
 
 	// The webhook still answers for a while after the request to stop.
 	r.stop()
-	r.eventually(t, "stopping")
+	r.waitHealth(t, "stopping")
 	require.True(t, ask(t, client(a), url, question(t, controller, pod)).Response.Allowed)
 	r.release()
 	select {
@@ -276,16 +277,16 @@ func TestNotReadyWithoutRights(t *testing.T) {
 	a, c := newAPIServer(t), servicetest.StartCA(t)
 	a.refuses = true
 	r := start(t, a, c, nil)
-	r.eventually(t, "webhook configuration: it cannot patch")
+	r.waitHealth(t, "webhook configuration: it cannot patch")
 	require.Contains(t, r.out.String(), `msg="update webhook configuration dapr-sidecar-injector: it cannot patch; retrying"`)
 	a.set(func() { a.refuses = false })
-	r.eventually(t, "200 ok")
+	r.waitHealth(t, "200 ok")
 }
 
 func TestNotReadyWithoutCertificate(t *testing.T) {
 	a, c := newAPIServer(t), servicetest.StartCA(t)
 	r := start(t, a, c, map[string]string{"DAPR_SENTRY_ADDRESS": "127.0.0.1:1"})
-	r.eventually(t, "certificate: the certificate authority has not answered yet")
+	r.waitHealth(t, "certificate: the certificate authority has not answered yet")
 }
 
 // certificate returns a PEM block.

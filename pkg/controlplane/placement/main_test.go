@@ -32,6 +32,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service/servicetest"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -152,24 +153,19 @@ func get(port int, path string) string {
 	return fmt.Sprint(resp.StatusCode, " ", strings.TrimSpace(string(text)))
 }
 
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	require.Eventually(t, condition, patience, 20*time.Millisecond, what)
-}
-
 func (r *replica) ready(t *testing.T) {
 	t.Helper()
-	eventually(t, r.id+" is ready", func() bool { return get(r.healthz, "/healthz") == "200 ok" })
+	eventually.True(t, func() bool { return get(r.healthz, "/healthz") == "200 ok" }, "%s is ready", r.id)
 }
 
 // waitForMembership waits until r says that the other replica is a member of the group, or is not.
 func (r *replica) waitForMembership(t *testing.T, other *replica, member bool) {
 	t.Helper()
 	layer := &peerLayer{dial: new(net.Dialer).DialContext}
-	eventually(t, fmt.Sprintf("%s says that %s is a member: %t", r.id, other.id, member), func() bool {
+	eventually.True(t, func() bool {
 		a, err := sendProbe(layer, raft.ServerAddress(r.peerAddress()), probe{raft.ServerID(other.id)})
 		return err == nil && a == probeAnswer{Group: true, Member: member}
-	})
+	}, "%s says that %s is a member: %t", r.id, other.id, member)
 }
 
 func (r *replica) leads() bool {
@@ -181,7 +177,7 @@ func (r *replica) leads() bool {
 func leader(t *testing.T, replicas []*replica) *replica {
 	t.Helper()
 	var found *replica
-	eventually(t, "one replica leads", func() bool {
+	eventually.True(t, func() bool {
 		var all []*replica
 		for _, r := range replicas {
 			if r.leads() {
@@ -192,7 +188,7 @@ func leader(t *testing.T, replicas []*replica) *replica {
 			found = all[0]
 		}
 		return found != nil
-	})
+	}, "one replica leads")
 	return found
 }
 
@@ -281,15 +277,15 @@ func (c *client) ends() []error {
 
 func (c *client) waitFor(t *testing.T, actorType string, hosts ...string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s knows %v", c.host.GetId(), hosts), func() bool { return slices.Equal(c.hosts(actorType), hosts) })
+	eventually.True(t, func() bool { return slices.Equal(c.hosts(actorType), hosts) }, "%s knows %v", c.host.GetId(), hosts)
 }
 
 // waitForEnd waits until a stream has ended with an error that contains the text.
 func (c *client) waitForEnd(t *testing.T, text string) {
 	t.Helper()
-	eventually(t, "a stream ends with "+text, func() bool {
+	eventually.True(t, func() bool {
 		return slices.ContainsFunc(c.ends(), func(err error) bool { return strings.Contains(err.Error(), text) })
-	})
+	}, "a stream ends with %s", text)
 }
 
 // source returns the index of the replica that has sent exactly these hosts of Cart, or -1.
@@ -342,9 +338,9 @@ func TestOneReplica(t *testing.T) {
 	c.waitFor(t, "Cart", "a:50002", "b:50002")
 	leave()
 	require.Error(t, <-left)
-	eventually(t, "the guest is forgotten", func() bool {
+	eventually.True(t, func() bool {
 		return strings.Contains(get(r.metrics, "/metrics"), `dapr_placement_runtimes_total{host_namespace="shop"} 2`)
-	})
+	}, "the guest is forgotten")
 
 	r.stop(t)
 	require.Contains(t, r.text(), "Dapr placement stopped")
@@ -405,10 +401,10 @@ func TestThreeReplicasSurviveTheLossOfAnyOne(t *testing.T) {
 			// serving waits until all sidecars have their tables from one replica, which is not the lost one.
 			serving := func(lost int) (i int) {
 				t.Helper()
-				eventually(t, "one replica serves all sidecars", func() bool {
+				eventually.True(t, func() bool {
 					i = a.source("a:50002", "b:50002")
 					return i >= 0 && i != lost && b.source("a:50002", "b:50002") == i && other.source("c:50002") == i
-				})
+				}, "one replica serves all sidecars")
 				return i
 			}
 			l := serving(-1)
@@ -428,9 +424,9 @@ func TestThreeReplicasSurviveTheLossOfAnyOne(t *testing.T) {
 
 			// Without a majority there is no leader, and no replica is ready.
 			c.lose(replicas[l], t)
-			eventually(t, "not ready", func() bool {
+			eventually.True(t, func() bool {
 				return strings.HasPrefix(get(last.healthz, "/healthz"), "500 not ready: leader: no leader is elected") && !last.leads()
-			})
+			}, "not ready")
 			connect(t, insecure.NewCredentials(), a.host, last).start(t).waitForEnd(t, "is not a leader")
 		})
 	}
@@ -501,7 +497,7 @@ func TestIdentities(t *testing.T) {
 			return err
 		}
 		own := identity(t, authority, "dapr-system", security.Placement)
-		eventually(t, "placement gets an answer", func() bool { return ask(own) == nil })
+		eventually.True(t, func() bool { return ask(own) == nil }, "placement gets an answer")
 		for _, p := range []*security.Provider{a, identity(t, authority, "shop", security.Placement)} {
 			require.Error(t, ask(p), "%s", p.ID())
 		}
@@ -547,7 +543,7 @@ func TestMoreAndFewerReplicas(t *testing.T) {
 	restart(3)
 	restart(5)
 	for _, r := range replicas[3:] {
-		eventually(t, r.id+" takes part", func() bool { return strings.Contains(r.text(), "the leader is") })
+		eventually.True(t, func() bool { return strings.Contains(r.text(), "the leader is") }, "%s takes part", r.id)
 	}
 	l := leader(t, replicas)
 	var lost int
@@ -561,9 +557,9 @@ func TestMoreAndFewerReplicas(t *testing.T) {
 	a, _, _ := sidecars(t, replicas)
 	a.waitFor(t, "Cart", "a:50002", "b:50002")
 	l.kill(t) // but three of five cannot
-	eventually(t, "nobody leads", func() bool {
+	eventually.True(t, func() bool {
 		return !slices.ContainsFunc(replicas, func(r *replica) bool { return r.leads() })
-	})
+	}, "nobody leads")
 	for _, r := range replicas {
 		if r.cmd == nil || r == l {
 			r.start(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // fakeOwner fails to open a component as many times as failures says.
@@ -82,7 +83,7 @@ func newOpener() *Opener {
 
 func (b *fakeOwner) waitFor(t *testing.T, event string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return slices.Contains(b.events(), event) }, time.Minute, time.Millisecond, event)
+	eventually.True(t, func() bool { return slices.Contains(b.events(), event) }, "there is the event %q", event)
 }
 
 // start runs the opener and returns a function that stops it.

@@ -8,9 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 func componentYAML(name, typ, more string) string {
@@ -34,7 +35,7 @@ func homeWithDefaults(t *testing.T) string {
 
 func (r *running) waitLog(text string) {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool { return strings.Contains(r.log.String(), text) }, time.Minute, 5*time.Millisecond, text)
+	eventually.True(r.t, func() bool { return strings.Contains(r.log.String(), text) }, "the log has %q", text)
 }
 
 // requireWarnings reloads the sidecar. Then each text must be in the log once, and there must be no other warning.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
 )
 
@@ -107,10 +108,10 @@ func (r *running) call(method, path, body string) (int, string) {
 
 func (r *running) waitReady(path string) {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool {
+	eventually.True(r.t, func() bool {
 		code, _ := r.call("GET", path, "")
 		return code == http.StatusNoContent
-	}, time.Minute, 5*time.Millisecond, "%s does not become ready", path)
+	}, "%s is ready", path)
 }
 
 func TestTwoSidecarsInOneProcess(t *testing.T) {

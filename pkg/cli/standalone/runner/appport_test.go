@@ -38,10 +38,10 @@ func TestAnAppIsRunningWhenItListens(t *testing.T) {
 			o := testOptions(t.TempDir(), "app", "say", "starting", "await", gate, "listen", address, "wait")
 			o.AppPort = port
 			screen, signals, done := begin(o)
-			eventually(t, screen, "== APP == starting")
+			waitShown(t, screen, "== APP == starting")
 			require.Never(t, func() bool { return strings.Contains(screen.String(), running) }, 3*portInterval, 5*time.Millisecond)
 			require.NoError(t, os.WriteFile(gate, nil, 0o600))
-			eventually(t, screen, running)
+			waitShown(t, screen, running)
 			signals <- syscall.SIGINT
 			<-done
 		})
@@ -54,10 +54,10 @@ func TestAnAppThatListensOnAnotherPort(t *testing.T) {
 	o := testOptions(t.TempDir(), "app", "listen", "127.0.0.1:"+strconv.Itoa(other), "wait")
 	o.AppPort = port
 	screen, signals, done := begin(o)
-	eventually(t, screen, "warning: The app does not listen on port "+strconv.Itoa(port)+" yet")
+	waitShown(t, screen, "warning: The app does not listen on port "+strconv.Itoa(port)+" yet")
 	if runtime.GOOS == "linux" { // elsewhere the ports of a process are not known
 		// On a busy machine, the warning comes before the app listens. So ask for it again.
-		eventually(t, screen, "== APP == listening")
+		waitShown(t, screen, "== APP == listening")
 		list, err := apps.List(o.Layout)
 		require.NoError(t, err)
 		require.Len(t, list, 1)
@@ -91,8 +91,8 @@ func TestThePortOfAnotherProgram(t *testing.T) {
 	o := testOptions(t.TempDir(), "app", "say", "up", "wait")
 	o.AppPort = port
 	screen, signals, done := begin(o)
-	eventually(t, screen, " already listens on port "+strconv.Itoa(port)+", the port of the app: stop it, or choose another port with --app-port")
-	eventually(t, screen, "== APP == up")
+	waitShown(t, screen, " already listens on port "+strconv.Itoa(port)+", the port of the app: stop it, or choose another port with --app-port")
+	waitShown(t, screen, "== APP == up")
 	p := appPort{addresses: []string{l.Addr().String()}, port: port, taken: true}
 	_, p.holder, _ = freeport.Owner(port)
 	for range 3 {

@@ -66,13 +66,13 @@ func TestDetachDoesNotWaitForever(t *testing.T) {
 				assert.NoError(t, err)
 				close(done)
 			}()
-			eventually(t, &pipe, tt.output)
+			waitShown(t, &pipe, tt.output)
 			require.Eventually(t, func() bool { return len(timers) == tt.timers }, patience, 5*time.Millisecond)
 			require.True(t, b.isAwaited())
 			for range tt.timers {
 				require.True(t, (<-timers).Reset(0), "the timer still runs")
 			}
-			eventually(t, &pipe, string(gaveUp))
+			waitShown(t, &pipe, string(gaveUp))
 			require.Equal(t, gaveUp, copyStatus(&screen, &pipe))
 			require.Contains(t, screen.String(), "failure: The app shop is not ready after a minute: "+tt.reason+
 				". Nothing was stopped. To see the logs: dapr logs shop. To stop: dapr stop -f dapr.yaml\n")
@@ -102,7 +102,7 @@ func TestDetachStartsAnAppWhileTheOneBeforeItProvesItself(t *testing.T) {
 		assert.NoError(t, err)
 		close(done)
 	}()
-	eventually(t, &pipe, `Started Dapr with app id "cart"`)
+	waitShown(t, &pipe, `Started Dapr with app id "cart"`)
 	require.True(t, b.isAwaited())
 	signals <- syscall.SIGINT
 	<-done

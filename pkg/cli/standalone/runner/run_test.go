@@ -21,15 +21,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 const patience = time.Minute
 
-// eventually waits until the screen shows the text.
-func eventually(t *testing.T, screen *iostreams.Buffer, text string) {
+// waitShown waits until the screen shows the text.
+func waitShown(t *testing.T, screen *iostreams.Buffer, text string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return strings.Contains(screen.String(), text) }, patience, 5*time.Millisecond,
-		"never shown: %q\n%s", text, screen)
+	eventually.True(t, func() bool { return strings.Contains(screen.String(), text) }, "the screen shows %q:\n%s", text, screen)
 }
 
 type finished struct {
@@ -107,12 +107,12 @@ func TestASignalEndsTheRun(t *testing.T) {
 			o := testOptions(t.TempDir(), tt.appID, tt.app...)
 			o.Grace = tt.grace
 			screen, signals, done := begin(o)
-			eventually(t, screen, "You're up and running!")
+			waitShown(t, screen, "You're up and running!")
 			if tt.app != nil {
-				eventually(t, screen, "== APP == up")
+				waitShown(t, screen, "== APP == up")
 			}
 			if strings.Contains(name, "grandchild") {
-				eventually(t, screen, "spawned")
+				waitShown(t, screen, "spawned")
 			}
 			asked := time.Now()
 			for range tt.signals {
@@ -134,7 +134,7 @@ func TestASignalEndsTheRun(t *testing.T) {
 func TestAKilledSidecarEndsTheApp(t *testing.T) {
 	o := testOptions(t.TempDir(), "app", "say", "up", "wait")
 	screen, _, done := begin(o)
-	eventually(t, screen, "You're up and running!")
+	waitShown(t, screen, "You're up and running!")
 	running, err := apps.List(o.Layout)
 	require.NoError(t, err)
 	require.Len(t, running, 1)
@@ -181,10 +181,10 @@ func TestAnAppWaitsForItsProgram(t *testing.T) {
 	require.NoError(t, os.Symlink(o.Command[0], program))
 	o.Command[0], o.Watch = program, []string{program}
 	screen, signals, done := begin(o)
-	eventually(t, screen, "== APP == up")
+	waitShown(t, screen, "== APP == up")
 	require.NoError(t, os.Remove(program))
-	eventually(t, screen, "program: no such file or directory")
-	eventually(t, screen, "starts again when a file changes")
+	waitShown(t, screen, "program: no such file or directory")
+	waitShown(t, screen, "starts again when a file changes")
 	require.NoError(t, os.Symlink(testOptions(root, "app", "exit").Command[0], program))
 	require.Eventually(t, func() bool { return strings.Count(screen.String(), "== APP == up") == 2 }, patience, 5*time.Millisecond, screen)
 	signals <- syscall.SIGINT
@@ -204,7 +204,7 @@ func TestASidecarThatDiesAtOnceSaysWhy(t *testing.T) {
 func TestAStartCanBeInterrupted(t *testing.T) {
 	o := testOptions(t.TempDir(), "silent", "say", "never")
 	screen, signals, done := begin(o)
-	eventually(t, screen, "sidecar of silent")
+	waitShown(t, screen, "sidecar of silent")
 	signals <- syscall.SIGINT
 	got := <-done
 	require.NoError(t, got.err)
@@ -217,7 +217,7 @@ func TestListShowsTheRun(t *testing.T) {
 	o := testOptions(t.TempDir(), "", "say", "up", "wait")
 	o.AppID = ""
 	screen, _, done := begin(o)
-	eventually(t, screen, "You're up and running!")
+	waitShown(t, screen, "You're up and running!")
 	running, err := apps.List(o.Layout)
 	require.NoError(t, err)
 	require.Len(t, running, 1)

@@ -46,8 +46,8 @@ func TestTheWatchdogEndsTheRunOfAKilledCLI(t *testing.T) {
 	cli.Stdout, cli.Stderr = screen, screen
 	cli.WaitDelay = time.Second
 	require.NoError(t, cli.Start())
-	eventually(t, screen, "You're up and running!")
-	eventually(t, screen, "spawned")
+	waitShown(t, screen, "You're up and running!")
+	waitShown(t, screen, "spawned")
 	running, err := apps.List(o.Layout)
 	require.NoError(t, err)
 	require.Len(t, running, 1)
@@ -83,7 +83,7 @@ func TestStopWaitsUntilAllIsGone(t *testing.T) {
 	cli := exec.Command(self, append([]string{roleCLI, root, "app"}, o.Command[2:]...)...)
 	cli.Stdout, cli.Stderr = screen, screen
 	require.NoError(t, cli.Start())
-	eventually(t, screen, "You're up and running!")
+	waitShown(t, screen, "You're up and running!")
 	running, err := apps.List(o.Layout)
 	require.NoError(t, err)
 	require.Len(t, running, 1)

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	contrib "github.com/dapr/components-contrib/state"
 	"github.com/stretchr/testify/require"
@@ -26,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/inmemory"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // unswept is the store in memory without its removal of expired keys each second. That never ends if it meets Close,
@@ -211,16 +211,8 @@ func (s *sidecar) call(ctx context.Context, id, method string, header ...string)
 func (s *sidecar) start(ctx context.Context, at *sidecar, id, method string) <-chan error {
 	before, done := at.Counts()[0].Pending, make(chan error, 1)
 	go func() { done <- s.call(ctx, id, method) }()
-	eventually(s.cluster.tb, func() bool { return at.Counts()[0].Pending > before && at.Active(cart(id)) })
+	eventually.True(s.cluster.tb, func() bool { return at.Counts()[0].Pending > before && at.Active(cart(id)) }, "the call waits in the mailbox")
 	return done
-}
-
-// eventually also works with the clock of package synctest.
-func eventually(tb testing.TB, condition func() bool) {
-	tb.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(time.Millisecond) {
-		require.True(tb, time.Now().Before(deadline), "the condition was never true")
-	}
 }
 
 func rules(t *testing.T, spec string) *resiliency.Rules {

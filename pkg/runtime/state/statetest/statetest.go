@@ -230,15 +230,4 @@ func clip(b []byte) string {
 	return string(bytes.ToValidUTF8(b, []byte(".")))
 }
 
-// eventually waits until ok returns true. The test fails after a minute.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("after a minute, this is still not true: %s", what)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
 func long(n int) string { return strings.Repeat("long-", n/5) }

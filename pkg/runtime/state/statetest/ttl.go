@@ -7,6 +7,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/expiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 func ttl(seconds string) state.Condition {
@@ -86,7 +87,7 @@ func (s *suite) timeToLive(t *testing.T) {
 	etag := s.get(t, "ttl-created").ETag
 
 	for _, key := range expiring {
-		eventually(t, key+" is gone", func() bool { return len(s.get(t, key).Data) == 0 })
+		eventually.True(t, func() bool { return len(s.get(t, key).Data) == 0 }, "%s is gone", key)
 		wantMissing(t, s.get(t, key))
 	}
 	items, err := s.block.BulkGet(t.Context(), s.store, expiring, 0, nil)
