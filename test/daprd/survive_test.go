@@ -23,9 +23,6 @@ import (
 // callRate is not 500 by default, because other tests run at the same time.
 var callRate = flag.Int("rate", 100, "calls per second while apps and sidecars are killed")
 
-// recovery is long by default for the same reason.
-var recovery = flag.Duration("recovery", rig.Deadline, "the most time until calls work again after a killed program is back")
-
 // answerOn is the environment variable that makes the test program an app on the port. The app answers with
 // its port.
 const answerOn = "TEST_ANSWER_ON"
@@ -123,6 +120,12 @@ func TestCallsWhileProgramsAreKilled(t *testing.T) {
 	}
 }
 
+// retriesEvery returns a resource with the pause between two attempts to reach another sidecar.
+func retriesEvery(pause string) string {
+	return "apiVersion: dapr.io/v1alpha1\nkind: Resiliency\nmetadata: {name: retries}\n" +
+		"spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, duration: " + pause + ", maxRetries: 60}}}}\n"
+}
+
 func killWhileCalling(t *testing.T, victim string, replica bool) (checkUsage func()) {
 	t.Helper()
 	home, port, api := t.TempDir(), servers.FreePort(t), servers.FreePort(t)
@@ -139,12 +142,7 @@ func killWhileCalling(t *testing.T, victim string, replica bool) (checkUsage fun
 	}
 	runSidecar := func(id string, args ...string) *sidecar {
 		// A busy machine may need more than the three seconds of the built-in retries to start a program.
-		g := rig.Given{Program: rig.PlainDaprd, Home: home, Resources: `
-apiVersion: dapr.io/v1alpha1
-kind: Resiliency
-metadata: {name: patient}
-spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, duration: 1s, maxRetries: 60}}}}
-`}
+		g := rig.Given{Program: rig.PlainDaprd, Home: home, Resources: retriesEvery("1s")}
 		profile := servers.FreePort(t)
 		g.Args = append(args, "--enable-profiling", "--profile-port", profile)
 		s := start(t, id, g)
@@ -167,9 +165,21 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 		runSidecar("callee", "--app-port", other)
 	}
 
+	// The witness would wait an hour before a second attempt. So if its call succeeds, calls work again
+	// without any pause, however slow the machine is.
+	witness := start(t, "witness", rig.Given{Program: rig.PlainDaprd, Home: home, Resources: retriesEvery("1h")})
+	const route = "/v1.0/invoke/callee/method/x"
+	atFirstAttempt := func() {
+		a, err := rig.Request(&http.Client{Timeout: rig.Deadline}, http.MethodGet, witness.URL+route, "")
+		require.NoError(t, err, "the first attempt has failed")
+		require.Equal(t, http.StatusOK, a.Status, a.Body)
+	}
+	atFirstAttempt()
+	atFirstAttempt() // reaches the other replica
+
 	const part = 250 * time.Millisecond
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1000}}
-	url := "http://127.0.0.1:" + api + "/v1.0/invoke/callee/method/x"
+	url := "http://127.0.0.1:" + api + route
 	stop := callSteadily(client, url)
 	time.Sleep(part)
 	for _, c := range stop() {
@@ -188,14 +198,21 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 	killing := time.Now()
 	running[victim].Kill()
 	killed := time.Now()
+	if !replica && victim != "caller" {
+		go func() { _, _ = witness.Try(http.MethodGet, route, "") }() // it sees the failure, and waits until it is killed
+	}
 	switch {
 	case replica:
+		atFirstAttempt()
+		atFirstAttempt() // one of the two begins with the killed replica
 		time.Sleep(part)
 	case victim == "callee":
 		time.Sleep(1200 * time.Millisecond) // longer than a sidecar searches for an app that it does not know
 	}
 	programs[victim]()
 	works := time.Now() // when calls can succeed again
+	atFirstAttempt()
+	witness.Kill()
 	if replica {
 		works = killed
 	}
@@ -217,7 +234,7 @@ spec: {policies: {retries: {DaprBuiltInServiceRetries: {policy: constant, durati
 			recovered = c.ended
 		}
 	}
-	require.Less(t, recovered.Sub(works), *recovery)
+	require.NotZero(t, recovered, "no call has succeeded since")
 	t.Logf("%d of %d calls failed; calls worked again after %s", failed, len(calls), recovered.Sub(works))
 
 	client.CloseIdleConnections()
