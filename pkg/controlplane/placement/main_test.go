@@ -417,10 +417,26 @@ func TestThreeReplicasSurviveTheLossOfAnyOne(t *testing.T) {
 				lost.waitForMembership(t, lost, true) // it has the log again
 			}
 
-			follower, last := (l+1)%3, replicas[(l+2)%3]
-			c.lose(replicas[follower], t)
-			serving(follower)
-			replicas[l].ready(t)
+			// Sidecars do not notice the loss of a follower. A stall of the machine can cost the leader its
+			// majority, which ends the streams too. So there are more attempts; a fault would spoil them all.
+			ends := func() int { return len(a.ends()) + len(b.ends()) + len(other.ends()) }
+			for attempt := 1; ; attempt++ {
+				leading, follower := replicas[l], replicas[(l+1)%3]
+				before, logged := ends(), len(leading.text())
+				c.lose(follower, t)
+				eventually.True(t, func() bool {
+					return ends() > before || !leading.leads() || strings.Contains(leading.text()[logged:], "failed to contact")
+				}, "the leader has missed the follower for as long as its lease lasts")
+				if get(leading.healthz, "/healthz") == "200 ok" && leading.leads() && ends() == before {
+					break
+				}
+				require.Less(t, attempt, 10, "streams end whenever a follower is lost: %v", a.ends())
+				follower.start(t)
+				follower.ready(t)
+				follower.waitForMembership(t, follower, true)
+				l = serving(-1)
+			}
+			last := replicas[(l+2)%3]
 
 			// Without a majority there is no leader, and no replica is ready.
 			c.lose(replicas[l], t)
