@@ -170,10 +170,14 @@ func playApp(args []string) {
 		case "spawn":
 			// The rest is what the child does.
 			spawn(args)
-			args = []string{"wait"}
+			args = []string{"sleep"}
 		case "leave":
 			spawn(args)
 			args = nil
+		case "sleep":
+			// Unlike a Go program, these handle no signal. So the kernel decides the exit code when SIGTERM
+			// is sent, even if the process gets no CPU time before its grace is over.
+			exitOn(syscall.Exec("/bin/sh", []string{"sh", "-c", "echo asleep; exec sleep 3600"}, os.Environ()))
 		case "wait":
 			time.Sleep(time.Hour)
 		}

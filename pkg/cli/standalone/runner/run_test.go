@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -98,7 +99,7 @@ func TestASignalEndsTheRun(t *testing.T) {
 		"deaf app":                {"app", []string{"deaf", "say", "up", "wait"}, 1, 137, time.Second},
 		"deaf app, two signals":   {"app", []string{"deaf", "say", "up", "wait"}, 2, 137, long},
 		"deaf strayed grandchild": {"app", []string{"say", "up", "spawn", "deaf", "wait"}, 1, 0, time.Second},
-		"deaf sidecar":            {"stubborn-sidecar", []string{"say", "up", "wait"}, 1, 0, time.Second},
+		"deaf sidecar":            {"stubborn-sidecar", []string{"say", "up", "sleep"}, 1, 0, time.Second},
 		"no app":                  {"app", nil, 1, 0, long},
 	}
 	for name, tt := range tests {
@@ -111,8 +112,8 @@ func TestASignalEndsTheRun(t *testing.T) {
 			if tt.app != nil {
 				waitShown(t, screen, "== APP == up")
 			}
-			if strings.Contains(name, "grandchild") {
-				waitShown(t, screen, "spawned")
+			if slices.Contains(tt.app, "spawn") || slices.Contains(tt.app, "sleep") {
+				waitShown(t, screen, "== APP == asleep")
 			}
 			asked := time.Now()
 			for range tt.signals {
@@ -120,9 +121,7 @@ func TestASignalEndsTheRun(t *testing.T) {
 			}
 			got := <-done
 			require.NoError(t, got.err)
-			if tt.grace == long || got.code != 137 { // on a busy machine, a short grace is too short for any app
-				require.Equal(t, tt.code, got.code, screen)
-			}
+			require.Equal(t, tt.code, got.code, screen)
 			require.Less(t, time.Since(asked), enough)
 			require.Contains(t, screen.String(), "info: terminated signal received: shutting down")
 			requireNothingLeft(t, o.Layout)
