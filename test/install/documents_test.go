@@ -18,6 +18,7 @@ const page = "../../docs/install.md"
 
 // TestPage runs the commands in docs/install.md, with a local server instead of GitHub.
 func TestPage(t *testing.T) {
+	t.Parallel()
 	if !strings.Contains(archiveName, "amd64") {
 		t.Skip("the page's examples are for amd64")
 	}
@@ -56,6 +57,7 @@ func TestPage(t *testing.T) {
 }
 
 func TestInstallersHaveSameVariables(t *testing.T) {
+	t.Parallel()
 	variables := regexp.MustCompile(`DAPR_INSTALL_[A-Z_]+`)
 	var want []string
 	for _, file := range []string{script, powershell, page} {
@@ -73,6 +75,7 @@ func TestInstallersHaveSameVariables(t *testing.T) {
 }
 
 func TestWindowsPlatforms(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile(powershell)
 	require.NoError(t, err)
 	windows := regexp.MustCompile(`windows_\w+`)
@@ -88,6 +91,7 @@ func TestWindowsPlatforms(t *testing.T) {
 
 // PowerShell runs install.ps1 from a pipe, which some texts would break.
 func TestPowerShellText(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile(powershell)
 	require.NoError(t, err)
 	for i, b := range text {

@@ -48,6 +48,7 @@ func (p *user) installFails(t *testing.T, args ...string) string {
 }
 
 func TestWrongChecksum(t *testing.T) {
+	t.Parallel()
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
 			m := newMirror(t)
@@ -63,6 +64,7 @@ func TestWrongChecksum(t *testing.T) {
 }
 
 func TestNoChecksum(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	// Some networks answer every request with a login page.
 	m.handle("checksums.txt", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>Log in</html>\n") })
@@ -72,6 +74,7 @@ func TestNoChecksum(t *testing.T) {
 }
 
 func TestNoSuchVersion(t *testing.T) {
+	t.Parallel()
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
 			m := newMirror(t)
@@ -83,6 +86,7 @@ func TestNoSuchVersion(t *testing.T) {
 }
 
 func TestNoReleases(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	p.env = []string{"DAPR_INSTALL_BASE_URL=" + m.url + "/elsewhere"}
@@ -91,6 +95,7 @@ func TestNoReleases(t *testing.T) {
 }
 
 func TestNotAVersion(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	for _, version := range []string{"../../etc", "1.2.3 4", "-1", "v", "1.2.3\n"} {
@@ -103,6 +108,7 @@ func TestNotAVersion(t *testing.T) {
 }
 
 func TestUnknownPlatform(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ system, processor, want string }{
 		{"SunOS", "i86pc", "this platform is not supported: SunOS i86pc"},
 		{"Linux", "riscv64", "this platform is not supported: Linux riscv64"},
@@ -121,6 +127,7 @@ func TestUnknownPlatform(t *testing.T) {
 }
 
 func TestWindowsShell(t *testing.T) {
+	t.Parallel()
 	for _, system := range []string{"MINGW64_NT-10.0-22631", "MSYS_NT-10.0", "CYGWIN_NT-10.0"} {
 		m := newMirror(t)
 		p := newUser(t, m, "curl", "sha256sum")
@@ -132,6 +139,7 @@ func TestWindowsShell(t *testing.T) {
 }
 
 func TestMissingPrograms(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		programs []string
 		want     string
@@ -151,6 +159,7 @@ func TestMissingPrograms(t *testing.T) {
 }
 
 func TestNoNetwork(t *testing.T) {
+	t.Parallel()
 	address := "http://127.0.0.1:" + servers.FreePort(t)
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
@@ -165,6 +174,7 @@ func TestNoNetwork(t *testing.T) {
 }
 
 func TestInterruptedDownload(t *testing.T) {
+	t.Parallel()
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
 			m := newMirror(t)
@@ -213,6 +223,7 @@ func (p *user) startInstalling(t *testing.T, m *mirror, shell string) (*exec.Cmd
 }
 
 func TestSignalDuringDownload(t *testing.T) {
+	t.Parallel()
 	for _, shell := range shells {
 		for signal, code := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGHUP: 129, syscall.SIGQUIT: 131, syscall.SIGTERM: 143} {
 			t.Run(shell+" "+signal.String(), func(t *testing.T) {
@@ -232,6 +243,7 @@ func TestSignalDuringDownload(t *testing.T) {
 }
 
 func TestClosedOutput(t *testing.T) {
+	t.Parallel()
 	for _, shell := range shells {
 		t.Run(shell, func(t *testing.T) {
 			m := newMirror(t)
@@ -259,6 +271,7 @@ func TestClosedOutput(t *testing.T) {
 // An installer removes the temporary folders of killed installers, but not of running
 // ones.
 func TestKilled(t *testing.T) {
+	t.Parallel()
 	for _, shell := range shells {
 		t.Run(shell, func(t *testing.T) {
 			killed := newMirror(t)
@@ -289,6 +302,7 @@ func TestKilled(t *testing.T) {
 }
 
 func TestMoveFails(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	p.addProgram(t, "mv", "echo 'mv: Operation not permitted' >&2; exit 1")
@@ -297,6 +311,7 @@ func TestMoveFails(t *testing.T) {
 }
 
 func TestProgramDoesNotRun(t *testing.T) {
+	t.Parallel()
 	for name, program := range map[string][]byte{
 		"exits with an error":   []byte("#!/bin/sh\nexit 3\n"),
 		"for another processor": []byte("\x7fELF\x02\x01\x01 of another machine"),
@@ -311,6 +326,7 @@ func TestProgramDoesNotRun(t *testing.T) {
 }
 
 func TestNoArchive(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	publish(t, m.folder, "1.2.4", map[string][]byte{archiveName: []byte("not an archive")})
 	for _, name := range downloaders {
@@ -322,6 +338,7 @@ func TestNoArchive(t *testing.T) {
 }
 
 func TestDestinationIsAFolder(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	require.NoError(t, os.MkdirAll(filepath.Join(p.dir, "dapr", "mine"), 0o755))

@@ -63,6 +63,7 @@ func newBuilder(t *testing.T, programs ...string) *user {
 }
 
 func TestGitURL(t *testing.T) {
+	t.Parallel()
 	dir := smallRepository(t)
 	for ref, want := range map[string]string{
 		"": "1.2.3", "v1.2.2": "1.2.2", "1.2.2": "1.2.2", "fix/next": "1.3.0", git(t, dir, "rev-parse", "main~"): "1.2.2",
@@ -78,6 +79,7 @@ func TestGitURL(t *testing.T) {
 }
 
 func TestGitURLErrors(t *testing.T) {
+	t.Parallel()
 	url := "file://" + smallRepository(t)
 	for want, args := range map[string][]string{
 		"ERROR: could not clone " + url + "/missing":   {url + "/missing"},

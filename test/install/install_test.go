@@ -51,6 +51,7 @@ func installByCommand(t *testing.T, m *mirror, line string) (*user, string) {
 }
 
 func TestPipe(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	for _, line := range installCommands {
 		t.Run(line, func(t *testing.T) {
@@ -71,6 +72,7 @@ func TestPipe(t *testing.T) {
 }
 
 func TestOnlyBusybox(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newBusyboxUser(t, m)
 	_, err := p.install(t)
@@ -79,6 +81,7 @@ func TestOnlyBusybox(t *testing.T) {
 }
 
 func TestVersion(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	for _, tt := range []struct {
 		name     string
@@ -104,6 +107,7 @@ func TestVersion(t *testing.T) {
 }
 
 func TestChecksumPrograms(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	for _, program := range []string{"sha256sum", "shasum", "openssl"} {
 		t.Run(program, func(t *testing.T) {
@@ -118,6 +122,7 @@ func TestChecksumPrograms(t *testing.T) {
 // The installer ignores owner and mode in the archive, and replaces the old file instead
 // of writing to it.
 func TestReplacesOldVersion(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	p.installOld(t)
@@ -138,6 +143,7 @@ func TestReplacesOldVersion(t *testing.T) {
 }
 
 func TestAnotherDaprInPath(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	p.path += ":" + p.dir
@@ -146,7 +152,7 @@ func TestAnotherDaprInPath(t *testing.T) {
 	assert.NotContains(t, out, "PATH")
 
 	other := filepath.Join(t.TempDir(), "dapr")
-	require.NoError(t, os.WriteFile(other, fakeDapr("0.9.0", nil), 0o755))
+	writeProgram(t, other, fakeDapr("0.9.0", nil))
 	p.path = filepath.Dir(other) + ":" + p.path
 	out, err = p.install(t)
 	require.NoError(t, err)
@@ -154,6 +160,7 @@ func TestAnotherDaprInPath(t *testing.T) {
 }
 
 func TestLinkInPath(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	links := t.TempDir()
@@ -171,6 +178,7 @@ func TestLinkInPath(t *testing.T) {
 
 // TestPathAdvice runs the command that the installer suggests.
 func TestPathAdvice(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	for _, tt := range []struct{ shell, system, profile string }{
 		{"/bin/bash", "Linux", ".bashrc"},
@@ -205,6 +213,7 @@ func TestPathAdvice(t *testing.T) {
 
 // The installer replaces a link, not the file that the link points to.
 func TestLink(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	other := filepath.Join(t.TempDir(), "other")
@@ -228,6 +237,7 @@ func TestLink(t *testing.T) {
 }
 
 func TestReplacesRunningProgram(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	busybox, err := exec.LookPath("busybox")
@@ -235,7 +245,7 @@ func TestReplacesRunningProgram(t *testing.T) {
 	program, err := os.ReadFile(busybox)
 	require.NoError(t, err)
 	require.NoError(t, os.MkdirAll(p.dir, 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(p.dir, "dapr"), program, 0o755))
+	writeProgram(t, filepath.Join(p.dir, "dapr"), program)
 	running := &exec.Cmd{Path: filepath.Join(p.dir, "dapr"), Args: []string{"cat"}}
 	in, err := running.StdinPipe()
 	require.NoError(t, err)
@@ -250,6 +260,7 @@ func TestReplacesRunningProgram(t *testing.T) {
 }
 
 func TestPlatforms(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	files := make(map[string][]byte)
 	for _, platform := range builtPlatforms(t) {
@@ -290,6 +301,7 @@ func TestPlatforms(t *testing.T) {
 
 // An incomplete download of the script must not do anything.
 func TestIncompleteScript(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "curl", "sha256sum")
 	whole, err := os.ReadFile(script)
@@ -313,6 +325,7 @@ func TestIncompleteScript(t *testing.T) {
 }
 
 func TestHelp(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m)
 	out, err := p.install(t, "--help")

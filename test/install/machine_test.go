@@ -94,7 +94,7 @@ func newMachine(t *testing.T) *machine {
 		_ = cmd.Wait()
 	})
 	require.NoError(t, write.Close())
-	require.NoError(t, read.SetReadDeadline(time.Now().Add(30*time.Second)))
+	require.NoError(t, read.SetReadDeadline(time.Now().Add(timeout)))
 	var printed bytes.Buffer
 	for !strings.HasSuffix(printed.String(), "booted\n") {
 		chunk := make([]byte, 100)
@@ -251,6 +251,7 @@ func (s *session) waitForExit(t *testing.T) {
 
 // TestFreshMachine installs Dapr, runs apps, and uninstalls it.
 func TestFreshMachine(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	before := m.state(t)
 	assert.Len(t, regexp.MustCompile(`(?m)^ *\w+:`).FindAllString(m.run(t, "cat /proc/net/dev"), -1), 1, "loopback only")
@@ -300,6 +301,7 @@ $`, out)
 
 // The user has no entry in /etc/passwd and no permissions outside the home folder.
 func TestFreshMachineForAUser(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.run(t, "mkdir -p /home/ann && chown 1000:1000 /home/ann")
 	ann := m.user(1000, "HOME=/home/ann", "PATH=/home/ann/bin:/bin", "DAPR_INSTALL_DIR=/home/ann/bin", "DAPR_INSTALL_BASE_URL=http://127.0.0.1")
@@ -316,6 +318,7 @@ func TestFreshMachineForAUser(t *testing.T) {
 }
 
 func TestFreshMachineWithoutHome(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	m.run(t, installCommand)
 	before := m.state(t)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -30,15 +31,33 @@ func release(t *testing.T, folder string) {
 		require.NoError(t, os.WriteFile(filepath.Join(folder, "latest", "download", "checksums.txt"), sums, 0o644))
 		return
 	}
-	program, err := os.ReadFile("../../bin/dapr")
-	require.NoError(t, err, "run make build, or let RELEASE_DIR name a folder with "+archiveName)
-	data := archive(t, program)
+	data := builtArchive(t)
 	assert.Less(t, len(data), maxArchive)
 	publish(t, folder, "0.0.1", map[string][]byte{archiveName: data})
 }
 
+// built has the result of builtArchive, which takes seconds.
+var built struct {
+	sync.Mutex
+	archive []byte
+}
+
+// builtArchive returns a release archive with the program in bin.
+func builtArchive(t *testing.T) []byte {
+	t.Helper()
+	built.Lock()
+	defer built.Unlock()
+	if built.archive == nil {
+		program, err := os.ReadFile("../../bin/dapr")
+		require.NoError(t, err, "run make build, or let RELEASE_DIR name a folder with "+archiveName)
+		built.archive = archive(t, program)
+	}
+	return built.archive
+}
+
 // TestProgram installs the real program on this machine.
 func TestProgram(t *testing.T) {
+	t.Parallel()
 	m := &mirror{folder: t.TempDir()}
 	release(t, m.folder)
 	server := httptest.NewServer(m)

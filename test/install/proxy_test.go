@@ -64,6 +64,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // The host of the mirror has no address, so the installer must use the proxy.
 func TestProxy(t *testing.T) {
+	t.Parallel()
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
 			m := newMirror(t)
@@ -85,6 +86,7 @@ func TestProxy(t *testing.T) {
 }
 
 func TestNoProxy(t *testing.T) {
+	t.Parallel()
 	for _, name := range downloaders {
 		for no, direct := range map[string]bool{
 			"localhost": true, "elsewhere,localhost": true,
@@ -131,6 +133,7 @@ func (p *user) trustCertificate(t *testing.T, certificate string) {
 
 // The certificate of httptest is valid for example.com.
 func TestEncryptedProxy(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"curl", "wget"} {
 		for _, variable := range []string{"https_proxy", "HTTPS_PROXY"} {
 			t.Run(name+" "+variable, func(t *testing.T) {
@@ -150,6 +153,7 @@ func TestEncryptedProxy(t *testing.T) {
 }
 
 func TestUnknownCertificate(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"curl", "wget"} {
 		t.Run(name, func(t *testing.T) {
 			m := newMirror(t)
@@ -165,6 +169,7 @@ func TestUnknownCertificate(t *testing.T) {
 }
 
 func TestRedirectFromHTTPSToHTTP(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	plain := newMirror(t)
 	m.handle("checksums.txt", func(w http.ResponseWriter, r *http.Request) {
@@ -181,6 +186,7 @@ func TestRedirectFromHTTPSToHTTP(t *testing.T) {
 
 // GitHub redirects downloads to another server.
 func TestRedirect(t *testing.T) {
+	t.Parallel()
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
 			store, m := newMirror(t), newMirror(t)
@@ -199,6 +205,7 @@ func TestRedirect(t *testing.T) {
 
 // The installer uses a password in the address, but does not print it.
 func TestPassword(t *testing.T) {
+	t.Parallel()
 	for _, name := range downloaders {
 		t.Run(name, func(t *testing.T) {
 			m := newMirror(t)
@@ -232,6 +239,7 @@ func TestPassword(t *testing.T) {
 
 // The wget of busybox warns that it does not check certificates.
 func TestDownloaderWarns(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUser(t, m, "busybox", "sha256sum")
 	// Print the warning of busybox, whose TLS is too old for the test server.

@@ -167,6 +167,15 @@ func newBusyboxUser(t *testing.T, m *mirror) *user {
 	return p
 }
 
+// writeProgram writes an executable file. No process starts meanwhile: it would inherit the open file for a
+// moment, during which nobody can execute the file.
+func writeProgram(t *testing.T, file string, data []byte) {
+	t.Helper()
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	require.NoError(t, os.WriteFile(file, data, 0o755))
+}
+
 // installBusybox writes busybox and links for all its programs into a folder.
 func installBusybox(t *testing.T, dir string) {
 	t.Helper()
@@ -174,7 +183,7 @@ func installBusybox(t *testing.T, dir string) {
 	require.NoError(t, err, "run make deps")
 	data, err := os.ReadFile(busybox)
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "busybox"), data, 0o755))
+	writeProgram(t, filepath.Join(dir, "busybox"), data)
 	list, err := exec.Command(busybox, "--list").Output()
 	require.NoError(t, err)
 	for applet := range strings.FieldsSeq(string(list)) {
@@ -189,7 +198,7 @@ func (p *user) addProgram(t *testing.T, name, text string) {
 	t.Helper()
 	file := filepath.Join(p.path, name)
 	_ = os.Remove(file)
-	require.NoError(t, os.WriteFile(file, []byte("#!/bin/sh\n"+text+"\n"), 0o755))
+	writeProgram(t, file, []byte("#!/bin/sh\n"+text+"\n"))
 }
 
 // setPlatform changes the output of uname.
@@ -226,7 +235,7 @@ func (p *user) install(t *testing.T, args ...string) (string, error) {
 func (p *user) installOld(t *testing.T) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(p.dir, 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(p.dir, "dapr"), fakeDapr("1.0.0", nil), 0o755))
+	writeProgram(t, filepath.Join(p.dir, "dapr"), fakeDapr("1.0.0", nil))
 }
 
 // installed returns the output of the installed "dapr version", and checks that the

@@ -31,6 +31,7 @@ func newUnprivilegedUser(t *testing.T, m *mirror) *user {
 }
 
 func TestNoPermission(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUnprivilegedUser(t, m)
 	out := p.installFails(t)
@@ -40,6 +41,7 @@ func TestNoPermission(t *testing.T) {
 }
 
 func TestNoSudoForOwnFolder(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUnprivilegedUser(t, m)
 	require.NoError(t, os.Chown(p.dir, p.uid, p.uid))
@@ -59,6 +61,7 @@ func TestNoSudoForOwnFolder(t *testing.T) {
 
 // All users can run what root installs, even if the umask of root is strict.
 func TestUmaskOfRoot(t *testing.T) {
+	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("run this as root")
 	}
@@ -73,6 +76,7 @@ func TestUmaskOfRoot(t *testing.T) {
 
 // The installer uses sudo only where necessary. The program belongs to root.
 func TestSudo(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUnprivilegedUser(t, m)
 	rights := withRights(t, p)
@@ -98,6 +102,7 @@ $`, string(log))
 }
 
 func TestSudoFails(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p := newUnprivilegedUser(t, m)
 	p.addProgram(t, "sudo", "echo 'sudo: a password is required' >&2; exit 1")
@@ -118,7 +123,7 @@ func withRights(t *testing.T, p *user) string {
 	data, err := os.ReadFile(setpriv)
 	require.NoError(t, err)
 	copied := filepath.Join(dir, "setpriv")
-	require.NoError(t, os.WriteFile(copied, data, 0o755))
+	writeProgram(t, copied, data)
 	require.NoError(t, os.Chmod(copied, 0o755|os.ModeSetuid))
 	if p.command(t, copied, "--reuid", "0", "id").Run() != nil {
 		t.Skipf("the file system of %s does not support set-user-ID", dir)
@@ -127,6 +132,7 @@ func withRights(t *testing.T, p *user) string {
 }
 
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("run this as root")
 	}

@@ -45,6 +45,7 @@ func newSigner(t *testing.T, m *mirror, programs ...string) (u *user, sign func(
 }
 
 func TestSignature(t *testing.T) {
+	t.Parallel()
 	m := newMirror(t)
 	p, sign := newSigner(t, m, "curl", "sha256sum", "openssl")
 	out := p.installFails(t)
@@ -62,6 +63,7 @@ func TestSignature(t *testing.T) {
 }
 
 func TestSignatureWithoutOpenSSL(t *testing.T) {
+	t.Parallel()
 	p, _ := newSigner(t, newMirror(t), "curl", "sha256sum")
 	out, err := p.install(t)
 	require.NoError(t, err)
@@ -72,6 +74,7 @@ func TestSignatureWithoutOpenSSL(t *testing.T) {
 // install.ps1 takes the modulus from a fixed position of the key, because old versions of .NET
 // cannot read the key.
 func TestModulusInPowerShell(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile(powershell)
 	require.NoError(t, err)
 	require.True(t, bytes.Contains(text, []byte("$der[33..($der.Length - 6)]")))

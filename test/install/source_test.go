@@ -60,6 +60,7 @@ func TestSourceGitURL(t *testing.T) {
 }
 
 func TestSourceMakeInstall(t *testing.T) {
+	t.Parallel()
 	// "make test-release" has built the program, and TestSourceGitURL builds it with "make install".
 	if os.Getenv("RELEASE_DIR") != "" {
 		t.Skip("bin/dapr was not built")
