@@ -153,9 +153,14 @@ func (a tested) resetReal(t *testing.T) {
 	for _, topic := range []string{"events/paid", "bus/outer"} {
 		do(t, a.pay, "POST", "/v1.0/publish/"+topic, "1")
 	}
-	a.stuck(t, "outer of bus")
+	a.stuck(t, "paid of events")
 	a.reset(t)
+	var got []string
+	eventually.True(t, func() bool {
+		got = append(got, a.take()...)
+		return len(got) > 0
+	}, "the real broker delivers its event again")
 	a.quiet(t)
-	assert.Equal(t, []string{"pay outer 1"}, a.take())
+	assert.Equal(t, []string{"pay outer 1"}, append(got, a.take()...))
 	assert.Equal(t, "1", do(t, a.pay, "GET", "/v1.0/state/kept/k", ""))
 }

@@ -40,6 +40,8 @@ type broker struct {
 	hooks testhooks.Hooks
 	// natsURL tells the broker of a test run from others. It may be empty.
 	natsURL string
+	// virtualTime says that this is the broker of a test run, whose retries follow the clock of the test.
+	virtualTime bool
 	Behaviour
 }
 
@@ -59,6 +61,9 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 		events: outbound.FromComponent(b.o.Rules, spec, nil), secrets: spec.Hider(),
 		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 		hooks: b.o.Hooks, natsURL: Setting(properties, "natsURL"),
+	}
+	if br.hooks != nil {
+		br.chooseClock()
 	}
 	if d, ok := driver.(Declarer); ok {
 		br.Behaviour = d.Behaviour()

@@ -139,8 +139,8 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 		count, away = count+1, absence{}
 		pause := e.pause(f, declared, time.Since(start))
 		e.freePlace(true)
-		if c.tally != nil {
-			c.tally.pause(wanted, e, count, pause, err)
+		if c.broker.virtualTime {
+			c.tally.sleepVirtual(wanted, e, count, pause, err)
 			continue
 		}
 		if next == postpone {
@@ -149,7 +149,7 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 			}
 			e.warn("the broker cannot take a failed event back, so the sidecar keeps it", "error", c.broker.secrets.Err(err))
 		}
-		resiliency.Sleep(wanted, pause)
+		c.tally.sleepReal(wanted, e, count, pause, err)
 	}
 	return statusRetry
 }

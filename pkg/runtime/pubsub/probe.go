@@ -50,7 +50,7 @@ type tallied struct {
 	pause    *longPause // or nil
 }
 
-// longPause is the pause of an event that keeps failing.
+// longPause is the pause of an event that keeps failing. Its fields are set only on virtual time.
 type longPause struct {
 	until time.Time
 	end   context.CancelFunc
@@ -95,9 +95,19 @@ func (t *tally) add(e *event) {
 	})
 }
 
-// pause waits before the next attempt of an event. The broker does not get it back, because its pause would not
-// follow the clock.
-func (t *tally) pause(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
+// sleepReal waits before the next attempt of an event, in real time. Nothing that a test does ends the pause.
+func (t *tally) sleepReal(ctx context.Context, e *event, failures int, pause time.Duration, err error) {
+	t.change(func() {
+		held := t.events[e]
+		held.failures, held.err, held.pause = failures, err, new(longPause)
+	})
+	resiliency.Sleep(ctx, pause)
+	t.change(func() { t.events[e].pause = nil })
+}
+
+// sleepVirtual waits before the next attempt of an event, in virtual time. The broker does not get the event back,
+// because its redelivery would not follow the clock.
+func (t *tally) sleepVirtual(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
 	hooks := t.consumer.block.o.Hooks
 	t.change(func() { t.events[e].failures, t.events[e].err = failures, err })
 	if failures <= testhooks.QuickRetries {
@@ -147,6 +157,8 @@ func (t *tally) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Statu
 		s.Add(testhooks.Running, "the subscription to "+topic+" is not ready")
 	case err != nil:
 		s.Add(testhooks.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
+	case unsettled > len(t.events) && !c.broker.virtualTime: // a failed one may wait there for any time
+		s.Add(testhooks.Waiting, "events of "+topic+" wait at the broker")
 	case unsettled > len(t.events):
 		s.Add(testhooks.Running, "events of "+topic+" wait at the broker")
 	}
@@ -171,12 +183,12 @@ func (t *tally) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Statu
 
 func (e *tallied) failure() string { return fmt.Sprintf(" has failed %d times: %v", e.failures, e.err) }
 
-// endPauses ends the long pauses that are over, or all. It returns the keys of the ordered events that still pause,
+// endPauses ends the virtual pauses that are over, or all. It returns the keys of the ordered events that still pause,
 // and counts the events that neither pause nor wait for such an event. The caller holds the lock.
 func (t *tally) endPauses(all bool) (stuck map[string]bool, active int) {
 	now, stuck := t.consumer.block.o.Hooks.Now(), make(map[string]bool)
 	for _, held := range t.events {
-		if pause := held.pause; pause != nil && (all || !pause.until.After(now)) {
+		if pause := held.pause; pause != nil && t.consumer.broker.virtualTime && (all || !pause.until.After(now)) {
 			pause.end()
 			held.pause = nil
 		} else if pause != nil && held.ordered {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 type eraKey struct{}
@@ -17,6 +18,18 @@ type eraKey struct{}
 func Era(ctx context.Context) string {
 	era, _ := ctx.Value(eraKey{}).(string)
 	return era
+}
+
+// chooseClock puts the broker of a test run on virtual time. One that --real keeps is retried as it is outside a test,
+// because that is what the user wants to test.
+func (br *broker) chooseClock() {
+	if br.virtualTime = br.hooks.OwnsBroker(br.natsURL); br.virtualTime {
+		return
+	}
+	for _, target := range []*outbound.Target{br.target, br.events} {
+		shortened := target.Declared
+		target.Declared = func() *resiliency.Policies { return shortened().InRealTime() }
+	}
 }
 
 // publishTested publishes under "dapr test": it applies the faults and records the event. topic is the name that apps
@@ -45,8 +58,8 @@ func (e *event) duplicated(ctx context.Context, s *subscription) bool {
 
 var _ testhooks.Drainer = (*Block)(nil)
 
-// Drain implements testhooks.Drainer. It ends the pauses of failed events, and forgets the counts of dead letters. The
-// next attempt drops an event of the world's own broker. Those of other brokers go on to the app.
+// Drain implements testhooks.Drainer. It forgets the counts of dead letters, and ends the pauses of the failed events
+// of the run's own broker, so that their next attempt drops them. The events of other brokers go on to the app.
 func (b *Block) Drain(context.Context) (found int, err error) {
 	ts := &b.tallies
 	ts.mu.Lock()
@@ -57,7 +70,7 @@ func (b *Block) Drain(context.Context) (found int, err error) {
 		}
 		t.consumer.counted.Store(nil)
 		for _, held := range t.events {
-			if held.pause != nil {
+			if held.pause != nil && t.consumer.broker.virtualTime {
 				held.pause.end()
 				held.pause = nil
 			}

@@ -21,6 +21,17 @@ func (r *Rules) TestMode() *testapi.Mode {
 
 func (r *Rules) hooks() testhooks.Hooks { return testhooks.Or(r.Hooks, r.Test) }
 
+// InRealTime returns the policies with the declared pauses between retries, which "dapr test" otherwise shortens. p may
+// be nil.
+func (p *Policies) InRealTime() *Policies {
+	if p == nil || p.Retry == nil {
+		return p
+	}
+	policies, retry := *p, *p.Retry
+	retry.Wait, policies.Retry = p.matching.Wait, &retry
+	return &policies
+}
+
 // Drain implements testhooks.Drainer. It replaces all circuit breakers by closed ones.
 func (r *Rules) Drain(context.Context) (int, error) {
 	r.mu.Lock()
