@@ -27,14 +27,14 @@ var (
 	errRetry = errors.New("the app asks for the event again")
 	// errUnimplemented means that a gRPC app has no handler for the event. The next version may have one.
 	errUnimplemented = errors.New("the app does not implement the callback")
-	// errAbsent means that the app did not get the event, because it is not running, not healthy
+	// errAppUnavailable means that the app did not get the event, because it is not running, not healthy
 	// or busy.
-	errAbsent = errors.New("the app cannot be reached")
+	errAppUnavailable = errors.New("the app cannot be reached")
 )
 
-// absent reports whether the app did not get the event.
-func absent(err error) bool {
-	return errors.Is(err, errAbsent) || errors.Is(err, resiliency.ErrRefused)
+// appUnavailable reports whether the app did not get the event.
+func appUnavailable(err error) bool {
+	return errors.Is(err, errAppUnavailable) || errors.Is(err, resiliency.ErrRefused)
 }
 
 // maxAnswer is how much of the app's answer to a request can have statuses, in bytes.
@@ -48,7 +48,7 @@ func (b *Block) toApp(br *broker, s *subscription) *consumer {
 	switch {
 	case s.BulkSubscribe.Enabled:
 		q := b.newBatches(br, s)
-		c := b.newConsumer(br, s, q.pass)
+		c := b.newConsumer(br, s, q.send)
 		c.batches = q
 		return c
 	case b.o.App.Protocol().IsHTTP():
@@ -127,7 +127,7 @@ func unreachable(err error) error {
 		return fmt.Errorf("%w: raise the limit with --max-body-size", err)
 	}
 	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || errors.Is(err, app.ErrBusy) {
-		return fmt.Errorf("%w: %w", errAbsent, err)
+		return fmt.Errorf("%w: %w", errAppUnavailable, err)
 	}
 	return err
 }

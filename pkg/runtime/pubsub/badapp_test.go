@@ -104,7 +104,7 @@ func TestABulkRequestDoesNotWaitForEventsThatCannotArrive(t *testing.T) {
 		start := time.Now()
 		var group sync.WaitGroup
 		for range parallel {
-			group.Go(func() { assert.NoError(t, q.pass(t.Context(), new(subscription), "/", new(received))) })
+			group.Go(func() { assert.NoError(t, q.send(t.Context(), new(subscription), "/", new(received))) })
 		}
 		group.Wait()
 		require.Equal(t, []int{parallel}, sizes)
@@ -118,7 +118,7 @@ func TestABulkRequestInOrderHardlyWaits(t *testing.T) {
 		q := (&Block{o: Options{App: new(app.Channel)}}).newBatches(new(broker), s)
 		q.call = func(context.Context, *subscription, string, []*entry) error { return nil }
 		start := time.Now()
-		require.NoError(t, q.pass(t.Context(), s, "/", new(received)))
+		require.NoError(t, q.send(t.Context(), s, "/", new(received)))
 		require.Equal(t, orderedWait, time.Since(start))
 	})
 }
@@ -142,7 +142,7 @@ func TestEventsThatTheAppNeverGetsAreNoDeadLetters(t *testing.T) {
 			defer cancel()
 			return handle(ctx, t, c, `{"id":"1"}`)
 		}
-		for _, answer = range []error{errAbsent, errEnded, unreachable(app.ErrBusy), errUnimplemented} {
+		for _, answer = range []error{errAppUnavailable, errEnded, unreachable(app.ErrBusy), errUnimplemented} {
 			require.False(t, acknowledged())
 		}
 		require.Empty(t, f.published)

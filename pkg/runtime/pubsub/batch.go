@@ -33,7 +33,7 @@ type batches struct {
 	most int
 
 	mu      sync.Mutex
-	growing map[destination]*batch
+	pending map[destination]*batch
 }
 
 // destination is what the events of a batch share.
@@ -60,16 +60,16 @@ type entry struct {
 
 func (b *Block) newBatches(br *broker, s *subscription) *batches {
 	parallel, _ := br.parallel(s)
-	q := &batches{call: b.callHTTP, most: min(s.batchSize(), parallel, cmp.Or(br.Window, maxBatch)), growing: make(map[destination]*batch)}
+	q := &batches{call: b.callHTTP, most: min(s.batchSize(), parallel, cmp.Or(br.Window, maxBatch)), pending: make(map[destination]*batch)}
 	if !b.o.App.Protocol().IsHTTP() {
 		q.call = b.callGRPC
 	}
 	return q
 }
 
-// pass is a sender. The first event of a batch waits for others, then it calls the app for
+// send is a sender. The first event of a batch waits for others, then it calls the app for
 // all of them.
-func (q *batches) pass(ctx context.Context, s *subscription, path string, e *received) error {
+func (q *batches) send(ctx context.Context, s *subscription, path string, e *received) error {
 	item, to := &entry{id: uuid.NewString(), event: e}, destination{path, e.topic}
 	b, first := q.add(to, item)
 	if !first {
@@ -90,8 +90,8 @@ func (q *batches) pass(ctx context.Context, s *subscription, path string, e *rec
 	case <-ctx.Done():
 	}
 	q.mu.Lock()
-	if q.growing[to] == b {
-		delete(q.growing, to)
+	if q.pending[to] == b {
+		delete(q.pending, to)
 	}
 	q.mu.Unlock()
 	defer close(b.done)
@@ -103,26 +103,26 @@ func (q *batches) pass(ctx context.Context, s *subscription, path string, e *rec
 	return item.result
 }
 
-// add puts the event into the growing batch for the destination. first says that the event has
+// add puts the event into the pending batch for the destination. first says that the event has
 // begun a new batch.
 func (q *batches) add(to destination, e *entry) (b *batch, first bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	b = q.growing[to]
+	b = q.pending[to]
 	if b == nil {
 		b, first = &batch{full: make(chan struct{}), done: make(chan struct{})}, true
-		q.growing[to] = b
+		q.pending[to] = b
 	}
 	b.entries = append(b.entries, e)
 	if len(b.entries) >= q.most {
-		delete(q.growing, to)
+		delete(q.pending, to)
 		close(b.full)
 	}
 	return b, first
 }
 
-// settle sets the results of the entries. An event without a status is sent again.
-func settle(entries []*entry, statuses map[string]string) {
+// setResults sets the results of the entries. An event without a status is sent again.
+func setResults(entries []*entry, statuses map[string]string) {
 	for _, e := range entries {
 		if status := statuses[e.id]; status == "" {
 			e.result = errRetry
@@ -174,7 +174,7 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 	for _, s := range result.Statuses {
 		statuses[s.EntryID] = s.Status
 	}
-	settle(entries, statuses)
+	setResults(entries, statuses)
 	return nil
 }
 
@@ -197,7 +197,7 @@ func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entr
 	for _, s := range answer.GetStatuses() {
 		statuses[s.GetEntryId()] = s.GetStatus().String()
 	}
-	settle(entries, statuses)
+	setResults(entries, statuses)
 	return nil
 }
 

@@ -22,7 +22,7 @@ type Behaviour struct {
 	// that the user has declared.
 	Volatile bool
 	// Durable says that the broker surely keeps all events while the sidecar is not subscribed. So a sidecar whose
-	// app is away can leave them to the other instances.
+	// app is down can leave them to the other instances.
 	Durable bool
 	// IgnoresKnownIDs says that the broker drops a CloudEvent if its topic had one with the same source
 	// and ID. So those in a dead-letter topic get another ID, and the app can publish them to their

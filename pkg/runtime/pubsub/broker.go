@@ -103,16 +103,16 @@ func (br *broker) parallel(s *subscription) (least, most int) {
 		return least, least
 	}
 	if s.internal && br.SerialInternal {
-		return 1, maxPlaces
+		return 1, maxSlots
 	}
 	if s.orderedBy != nil {
-		least = max(least, maxPlaces)
+		least = max(least, maxSlots)
 	}
 	if s.BulkSubscribe.Enabled {
 		least = max(least, s.batchSize())
-		return least, max(2*least, maxPlaces)
+		return least, max(2*least, maxSlots)
 	}
-	return least, max(least, maxPlaces)
+	return least, max(least, maxSlots)
 }
 
 // declaredRetries returns the policy with which the user has said how often the app gets an event, or nil.
@@ -123,9 +123,9 @@ func (br *broker) declaredRetries() *resiliency.Policy {
 	return nil
 }
 
-// attempts returns the target for one attempt to send an event to the app. It has the declared time-out and
-// circuit breaker, but no retries: decide is in charge of those.
-func (br *broker) attempts(s *subscription) *outbound.Target {
+// deliveryTarget returns the target for one attempt to send an event to the app. It has the declared time-out
+// and circuit breaker, but no retries: decide is in charge of those.
+func (br *broker) deliveryTarget(s *subscription) *outbound.Target {
 	target := &outbound.Target{Final: func(err error) bool { return errors.Is(err, errDropped) }}
 	if s.orderedBy == nil {
 		target.Timeout = br.TimeLimit

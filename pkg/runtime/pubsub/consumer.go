@@ -39,20 +39,20 @@ type consumer struct {
 	// current can be replaced while events are processed.
 	current atomic.Pointer[subscription]
 
-	places *places
-	// room is the memory for events, in bytes. Each event counts as at least leastSize.
-	room      *semaphore.Weighted
-	leastSize int
-	// stuck counts the events that the sidecar has had for longer than blockedAfter.
-	stuck atomic.Int64
-	// tally is nil outside "dapr test".
-	tally *tally
+	slots *slots
+	// memory limits the size of the events in memory, in bytes. Each event counts as at least minSize.
+	memory  *semaphore.Weighted
+	minSize int
+	// overdue counts the events that the sidecar has had for longer than blockedAfter.
+	overdue atomic.Int64
+	// tracker is nil outside "dapr test".
+	tracker *tracker
 
 	// endSession ends the current subscription at the broker.
 	endSession atomic.Pointer[context.CancelCauseFunc]
 	// replaying is held during a replay of dead letters, and counted is their last count.
 	replaying *semaphore.Weighted
-	counted   atomic.Pointer[deadCount]
+	counted   atomic.Pointer[deadLetterCount]
 
 	// These keep a flood of failures out of the log.
 	warnings   *rate.Limiter
@@ -62,8 +62,8 @@ type consumer struct {
 func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer {
 	least, most := br.parallel(s)
 	c := &consumer{
-		block: b, broker: br, topic: s.Topic, send: send, places: newPlaces(least, most),
-		room: semaphore.NewWeighted(maxHeldBytes), leastSize: maxHeldBytes / max(maxHeld, most),
+		block: b, broker: br, topic: s.Topic, send: send, slots: newSlots(least, most),
+		memory: semaphore.NewWeighted(maxHeldBytes), minSize: maxHeldBytes / max(maxHeld, most),
 		warnings: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute}, replaying: semaphore.NewWeighted(1),
 	}
 	c.current.Store(s)
@@ -76,7 +76,7 @@ func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer 
 func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 	defer c.block.watchers.subscribe(topicName{c.broker.name, c.topic})()
 	defer c.block.running.add(c)()
-	defer c.keepTally()()
+	defer c.startTracking()()
 	for ctx.Err() == nil {
 		session, cancel := context.WithCancelCause(ctx)
 		c.endSession.Store(&cancel)
@@ -91,15 +91,15 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 			return err
 		})
 		if err == nil {
-			c.tally.setSubscribed(true)
-			err = c.broker.secrets.Err(c.pass(session, cancel, events))
-			c.tally.setSubscribed(false)
+			c.tracker.setSubscribed(true)
+			err = c.broker.secrets.Err(c.dispatch(session, cancel, events))
+			c.tracker.setSubscribed(false)
 			end()
 		}
 		cancel(nil)
 		switch {
 		case ctx.Err() != nil, errors.Is(context.Cause(session), errPurged):
-		case errors.Is(context.Cause(session), errAbsent):
+		case errors.Is(context.Cause(session), errAppUnavailable):
 			c.block.log.Warn("the app is away, so its events wait at the broker", "component", c.broker.name, "topic", c.topic)
 			_ = c.block.o.App.WaitListening(ctx) // fails only at the end
 		default:
@@ -109,13 +109,13 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 	}
 }
 
-// pass passes events to the app until there are no more, or until an error. It returns when no event is
+// dispatch sends events to the app until there are no more, or until an error. It returns when no event is
 // processed any more. Those that the app does not have by then are not acknowledged.
-func (c *consumer) pass(ctx context.Context, cancel context.CancelCauseFunc, events iter.Seq2[*Delivery, error]) error {
+func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc, events iter.Seq2[*Delivery, error]) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel(nil)
-	byKey := lanes{running: &running, waiting: make(map[string][]func())}
+	byKey := keyedQueues{running: &running, waiting: make(map[string][]func())}
 	for d, err := range events {
 		if err != nil {
 			return err
@@ -125,21 +125,21 @@ func (c *consumer) pass(ctx context.Context, cancel context.CancelCauseFunc, eve
 			return err
 		}
 		e.endSession = cancel
-		leave := c.admit(ctx, len(d.Data))
-		if leave == nil {
+		release := c.admit(ctx, len(d.Data))
+		if release == nil {
 			break
 		}
-		c.tally.add(e)
+		c.tracker.add(e)
 		process := func() {
-			defer c.tally.remove(e)
-			defer leave()
+			defer c.tracker.remove(e)
+			defer release()
 			e.process(ctx)
 		}
 		if by := c.current.Load().orderedBy; by != nil {
 			byKey.add(string(e.at(by...)), process)
 			continue
 		}
-		e.takePlace(ctx) // the next event stays at the broker until the app is ready for this one
+		e.acquireSlot(ctx) // the next event stays at the broker until the app is ready for this one
 		running.Go(process)
 	}
 	return nil
@@ -158,16 +158,16 @@ func (c *consumer) newEvent(d *Delivery) (*event, error) {
 	return &event{received: r, consumer: c, delivery: d}, nil
 }
 
-// admit waits until the sidecar has room for an event. It returns nil if ctx ends first.
-func (c *consumer) admit(ctx context.Context, size int) (leave func()) {
-	weight := int64(min(max(size, c.leastSize), maxHeldBytes))
-	if !c.room.TryAcquire(weight) {
-		// A sidecar that is only busy has room again soon.
+// admit waits until the sidecar has memory for an event. It returns nil if ctx ends first.
+func (c *consumer) admit(ctx context.Context, size int) (release func()) {
+	weight := int64(min(max(size, c.minSize), maxHeldBytes))
+	if !c.memory.TryAcquire(weight) {
+		// A sidecar that is only busy has memory again soon.
 		defer time.AfterFunc(blockedAfter, func() {
-			c.blocked(fmt.Sprintf("the sidecar keeps at most %d events or %d MiB of a topic, and all of them fail, are slow, or wait for such an event with the same %s",
+			c.logBlocked(fmt.Sprintf("the sidecar keeps at most %d events or %d MiB of a topic, and all of them fail, are slow, or wait for such an event with the same %s",
 				maxHeld, maxHeldBytes>>20, orderedByKey))
 		}).Stop()
-		if c.room.Acquire(ctx, weight) != nil {
+		if c.memory.Acquire(ctx, weight) != nil {
 			return nil
 		}
 	}
@@ -176,28 +176,28 @@ func (c *consumer) admit(ctx context.Context, size int) (leave func()) {
 		window, reason = 1, c.broker.OrderedReason
 	}
 	if window == 0 {
-		return func() { c.room.Release(weight) }
+		return func() { c.memory.Release(weight) }
 	}
 	late := time.AfterFunc(blockedAfter, func() {
-		if c.stuck.Add(1) >= int64(window) {
-			c.blocked(reason)
+		if c.overdue.Add(1) >= int64(window) {
+			c.logBlocked(reason)
 		}
 	})
 	return func() {
 		if !late.Stop() {
-			c.stuck.Add(-1)
+			c.overdue.Add(-1)
 		}
-		c.room.Release(weight)
+		c.memory.Release(weight)
 	}
 }
 
-// full says in the log that the app has all events that it may have at the same time.
-func (c *consumer) full() {
-	c.blocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s",
-		c.places.most, longestStall, cmp.Or(c.broker.ParallelSetting, "the sidecar")))
+// logSaturated says in the log that the app has all events that it may have at the same time.
+func (c *consumer) logSaturated() {
+	c.logBlocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s",
+		c.slots.most, longestStall, cmp.Or(c.broker.ParallelSetting, "the sidecar")))
 }
 
-func (c *consumer) blocked(reason string) {
+func (c *consumer) logBlocked(reason string) {
 	c.blockedLog.Do(func() {
 		c.block.log.Warn("the topic is blocked: "+reason, "component", c.broker.name, "topic", c.topic)
 	})

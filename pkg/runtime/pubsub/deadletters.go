@@ -22,8 +22,8 @@ const (
 	maxReplayed = 100
 	// recountAfter is when a count of dead letters begins again, because the broker may have removed old ones.
 	recountAfter = time.Minute
-	// placeTimeout is how long a replay waits while the app is busy with other events.
-	placeTimeout = time.Minute
+	// slotTimeout is how long a replay waits while the app is busy with other events.
+	slotTimeout = time.Minute
 )
 
 // deadLetters are those of a running subscription, for one request.
@@ -34,8 +34,8 @@ type deadLetters struct {
 	settled   *settled
 }
 
-// letter is a dead letter as the event that the app has failed.
-type letter struct {
+// deadLetterEvent is a dead letter as the event that the app has failed.
+type deadLetterEvent struct {
 	*received
 	stored *Stored
 	origin topicapi.Origin
@@ -43,8 +43,8 @@ type letter struct {
 	traceParent string
 }
 
-// deadCount is a count of dead letters that the next request continues.
-type deadCount struct {
+// deadLetterCount is a count of dead letters that the next request continues.
+type deadLetterCount struct {
 	topicapi.Count
 	of      string // the dead-letter topic and the record of settled ones
 	begun   time.Time
@@ -56,29 +56,29 @@ func (c *consumer) deadLetters(ctx context.Context, in Inspector) (*deadLetters,
 	if !c.broker.mayRead(d.s.DeadLetterTopic) {
 		return nil, errForbidden(c.broker.name, d.s.DeadLetterTopic, c.block.o.AppID)
 	}
-	note, err := in.Note(ctx, d.deadTopic(), d.noteName())
+	note, err := in.Note(ctx, d.deadLetterTopic(), d.noteName())
 	if err == nil {
 		d.settled, err = parseSettled(note)
 	}
 	return d, err
 }
 
-func (d *deadLetters) deadTopic() string { return d.broker.prefix + d.s.DeadLetterTopic }
-func (d *deadLetters) noteName() string  { return d.broker.consumerID + "||" + d.topic }
+func (d *deadLetters) deadLetterTopic() string { return d.broker.prefix + d.s.DeadLetterTopic }
+func (d *deadLetters) noteName() string        { return d.broker.consumerID + "||" + d.topic }
 
 // scan calls visit with the dead letters after a position until it returns false. It returns the position that it
 // has reached, and whether more can follow.
-func (d *deadLetters) scan(ctx context.Context, after Position, visit func(*letter) bool) (reached Position, more bool, err error) {
+func (d *deadLetters) scan(ctx context.Context, after Position, visit func(*deadLetterEvent) bool) (reached Position, more bool, err error) {
 	for scanned, again := 0, true; again; {
 		again = false
-		for stored, err := range d.inspector.Stored(ctx, d.deadTopic(), after) {
+		for stored, err := range d.inspector.Stored(ctx, d.deadLetterTopic(), after) {
 			if err != nil {
 				return after, false, err
 			}
 			if after, again = d.settled.end(stored.Position); again {
 				break
 			}
-			l, err := d.letter(stored)
+			l, err := d.decode(stored)
 			if err != nil {
 				return after, false, err
 			}
@@ -90,8 +90,8 @@ func (d *deadLetters) scan(ctx context.Context, after Position, visit func(*lett
 	return after, false, nil
 }
 
-// letter returns nil for an event that is known to come from elsewhere.
-func (d *deadLetters) letter(stored *Stored) (*letter, error) {
+// decode returns nil for an event that is known to come from elsewhere.
+func (d *deadLetters) decode(stored *Stored) (*deadLetterEvent, error) {
 	br, o := d.broker, originOf(stored.Metadata)
 	if o == nil {
 		o = &origin{Consumer: br.consumerID, Subscribed: d.topic, Topic: (&received{body: objectOf(stored.Data)}).text(contrib.TopicField)}
@@ -106,7 +106,7 @@ func (d *deadLetters) letter(stored *Stored) (*letter, error) {
 	m := *stored.NewMessage
 	m.Topic, m.Metadata = br.prefix+topic, maps.Clone(m.Metadata)
 	delete(m.Metadata, OriginKey)
-	if br.IgnoresKnownIDs && !d.s.raw { // bury has changed the ID
+	if br.IgnoresKnownIDs && !d.s.raw { // event.deadLetter has changed the ID
 		if id, ok := strings.CutSuffix((&received{body: objectOf(m.Data)}).id(), "-"+d.s.DeadLetterTopic); ok {
 			if restored, err := completeEnvelope(m.Data, nil, map[string]string{contrib.IDField: id}); err == nil {
 				m.Data = restored
@@ -114,16 +114,16 @@ func (d *deadLetters) letter(stored *Stored) (*letter, error) {
 		}
 	}
 	r, err := receive(&Delivery{NewMessage: &m, ID: cmp.Or(o.Delivery, stored.ID)}, br.name, topic, d.s.raw)
-	return &letter{r, stored, topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason}, o.TraceParent}, err
+	return &deadLetterEvent{r, stored, topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason}, o.TraceParent}, err
 }
 
 func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {
-	t := deadCount{of: d.s.DeadLetterTopic + " " + d.settled.note(), begun: time.Now()}
+	t := deadLetterCount{of: d.s.DeadLetterTopic + " " + d.settled.note(), begun: time.Now()}
 	if old := d.counted.Load(); old != nil && old.of == t.of && time.Since(old.begun) < recountAfter {
 		t = *old
 	}
 	var err error
-	t.scanned, t.AtLeast, err = d.scan(ctx, t.scanned, func(l *letter) bool {
+	t.scanned, t.AtLeast, err = d.scan(ctx, t.scanned, func(l *deadLetterEvent) bool {
 		if t.Events++; t.Events == 1 {
 			t.Oldest = l.stored.Time
 		}
@@ -136,7 +136,7 @@ func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {
 }
 
 func (d *deadLetters) peek(ctx context.Context, after Position, p *pager) error {
-	reached, more, err := d.scan(ctx, after, func(l *letter) bool {
+	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		e := l.describe(l.stored, l.traceParent)
 		e.Origin = &l.origin
 		return p.add(e)
@@ -154,7 +154,7 @@ func (d *deadLetters) checkUnambiguous(ctx context.Context, names []string) (err
 	positions, ids := make(map[string]bool), make(map[string]bool)
 	var after Position
 	for more := len(names) > 0; more && err == nil; {
-		after, more, err = d.scan(ctx, after, func(l *letter) bool {
+		after, more, err = d.scan(ctx, after, func(l *deadLetterEvent) bool {
 			position, id := l.stored.Position.String(), l.id()
 			if slices.Contains(names, position) {
 				positions[position] = true
@@ -178,7 +178,7 @@ func (d *deadLetters) checkUnambiguous(ctx context.Context, names []string) (err
 func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Position) (topicapi.Replayed, error) {
 	answer := topicapi.Replayed{Results: []topicapi.Result{}}
 	left := after // the last dead letter that stays one
-	reached, more, err := d.scan(ctx, after, func(l *letter) bool {
+	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		at := l.stored.Position
 		result := topicapi.Result{Position: at.String(), ID: l.id()}
 		byID := req.By != topicapi.ByPosition && slices.Contains(req.IDs, result.ID)
@@ -191,7 +191,7 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 		if !req.Discard {
 			failure = d.resend(ctx, l)
 		}
-		if absent(failure) {
+		if appUnavailable(failure) {
 			answer.Stopped = failure.Error()
 			return false
 		}
@@ -214,14 +214,14 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 }
 
 // resend makes one attempt, through the routes and within the limits of the subscription.
-func (d *deadLetters) resend(ctx context.Context, l *letter) error {
+func (d *deadLetters) resend(ctx context.Context, l *deadLetterEvent) error {
 	e := &event{received: l.received, consumer: d.consumer}
 	e.trace.Parent = cmp.Or(l.traceParent, e.trace.Parent)
-	waiting, cancel := context.WithTimeout(ctx, placeTimeout)
+	waiting, cancel := context.WithTimeout(ctx, slotTimeout)
 	defer cancel()
-	defer e.freePlace(false)
-	if !e.takePlace(waiting) {
-		return fmt.Errorf("%w: it has not finished its other events within %s", errAbsent, placeTimeout)
+	defer e.releaseSlot(false)
+	if !e.acquireSlot(waiting) {
+		return fmt.Errorf("%w: it has not finished its other events within %s", errAppUnavailable, slotTimeout)
 	}
 	s := *d.s
 	s.BulkSubscribe.MaxAwaitDurationMs = 1 // the next dead letter comes only after the answer
@@ -234,5 +234,5 @@ func (d *deadLetters) settle(ctx context.Context, after, last Position) error {
 	if err := d.settled.add(after, last); err != nil {
 		return err
 	}
-	return d.inspector.SetNote(ctx, d.deadTopic(), d.noteName(), d.settled.note())
+	return d.inspector.SetNote(ctx, d.deadLetterTopic(), d.noteName(), d.settled.note())
 }

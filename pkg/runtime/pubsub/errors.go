@@ -34,46 +34,46 @@ func errNotFound(name string) *apierror.Error {
 }
 
 func errNotReady(name string, reason error) *apierror.Error {
-	return about(name, "DAPR_PUBSUB_NOT_CONFIGURED", nil, apierror.New(codeNotConfigured, http.StatusInternalServerError, codes.FailedPrecondition,
+	return withDetails(name, "DAPR_PUBSUB_NOT_CONFIGURED", nil, apierror.New(codeNotConfigured, http.StatusInternalServerError, codes.FailedPrecondition,
 		"pubsub %s is not ready: %w", name, reason))
 }
 
 func errNoName() *apierror.Error {
-	return about("", "DAPR_PUBSUB_NAME_EMPTY", nil, apierror.New(codeNoName, http.StatusNotFound, codes.InvalidArgument, "pubsub name is empty"))
+	return withDetails("", "DAPR_PUBSUB_NAME_EMPTY", nil, apierror.New(codeNoName, http.StatusNotFound, codes.InvalidArgument, "pubsub name is empty"))
 }
 
 func errNoTopic(pubsub string) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_TOPIC_NAME_EMPTY", nil, apierror.New(codeNoTopic, http.StatusNotFound, codes.InvalidArgument,
+	return withDetails(pubsub, "DAPR_PUBSUB_TOPIC_NAME_EMPTY", nil, apierror.New(codeNoTopic, http.StatusNotFound, codes.InvalidArgument,
 		"topic is empty in pubsub %s", pubsub))
 }
 
 func errTopic(pubsub, topic string, rule error) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_TOPIC_NAME_INVALID", nil, apierror.New(codeTopic, http.StatusBadRequest, codes.InvalidArgument,
+	return withDetails(pubsub, "DAPR_PUBSUB_TOPIC_NAME_INVALID", nil, apierror.New(codeTopic, http.StatusBadRequest, codes.InvalidArgument,
 		"topic %.100q is not possible in pubsub %s: %w", topic, pubsub, rule))
 }
 
 func errForbidden(pubsub, topic, appID string) *apierror.Error {
 	e := apierror.New(codeForbidden, http.StatusForbidden, codes.PermissionDenied, "topic %s is not allowed for app id %s", topic, appID)
-	return about(pubsub, "DAPR_PUBSUB_FORBIDDEN", map[string]string{"appID": appID, "topic": topic, "error": brief(e)}, e)
+	return withDetails(pubsub, "DAPR_PUBSUB_FORBIDDEN", map[string]string{"appID": appID, "topic": topic, "error": truncated(e)}, e)
 }
 
 func errMetadata(pubsub, rawPayload string, err error) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_METADATA_DESERIALIZATION", map[string]string{"rawPayload": rawPayload, "error": brief(err)},
+	return withDetails(pubsub, "DAPR_PUBSUB_METADATA_DESERIALIZATION", map[string]string{"rawPayload": rawPayload, "error": truncated(err)},
 		apierror.New(codeMetadata, http.StatusBadRequest, codes.InvalidArgument, "failed deserializing metadata. Error: %w", err))
 }
 
 func errCloudEvent(pubsub, appID string, err error) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", map[string]string{"appID": appID, "error": brief(err)},
+	return withDetails(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", map[string]string{"appID": appID, "error": truncated(err)},
 		apierror.New(codeCloudEvent, http.StatusInternalServerError, codes.InvalidArgument, "cannot create cloudevent"))
 }
 
 func errTooDeep(pubsub string) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", nil, apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
+	return withDetails(pubsub, "DAPR_PUBSUB_CLOUD_EVENT_CREATION", nil, apierror.New(codeMalformed, http.StatusBadRequest, codes.InvalidArgument,
 		"the JSON is nested too deeply: a CloudEvent has at most %d levels; flatten the data, or publish it as text/plain", maxDepth))
 }
 
 func errPublish(pubsub, topic string, err error) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_PUBLISH_MESSAGE", map[string]string{"topic": topic, "error": brief(err)},
+	return withDetails(pubsub, "DAPR_PUBSUB_PUBLISH_MESSAGE", map[string]string{"topic": topic, "error": truncated(err)},
 		apierror.New(codePublish, http.StatusInternalServerError, codes.Internal,
 			"error when publish to topic %s in pubsub %s: %w", topic, pubsub, err))
 }
@@ -84,27 +84,27 @@ var (
 )
 
 func errEntries(pubsub, topic, appID string, err error) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_MARSHAL_EVENTS", map[string]string{"appID": appID, "topic": topic, "error": brief(err)},
+	return withDetails(pubsub, "DAPR_PUBSUB_MARSHAL_EVENTS", map[string]string{"appID": appID, "topic": topic, "error": truncated(err)},
 		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
 			"error marshaling events to bytes for topic %s pubsub %s. error: %w", topic, pubsub, err))
 }
 
 func errEnvelope(pubsub, topic, appID string, err error) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_MARSHAL_ENVELOPE", map[string]string{"appID": appID, "topic": topic, "error": brief(err)},
+	return withDetails(pubsub, "DAPR_PUBSUB_MARSHAL_ENVELOPE", map[string]string{"appID": appID, "topic": topic, "error": truncated(err)},
 		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
 			"error when marshalling cloud event envelope for topic %s pubsub %s: error: %w", topic, pubsub, err))
 }
 
 func errList(pubsub, topic, appID string, err error) *apierror.Error {
-	return about(pubsub, "DAPR_PUBSUB_UNMARSHAL_EVENTS", map[string]string{"appID": appID, "topic": topic, "error": brief(err)},
+	return withDetails(pubsub, "DAPR_PUBSUB_UNMARSHAL_EVENTS", map[string]string{"appID": appID, "topic": topic, "error": truncated(err)},
 		apierror.New(codeEvents, http.StatusBadRequest, codes.InvalidArgument,
 			"error when unmarshaling the request for topic %s pubsub %s: %w", topic, pubsub, err))
 }
 
-// about adds the reason and the component to the details.
-func about(pubsub, reason string, metadata map[string]string, e *apierror.Error) *apierror.Error {
-	return e.WithReason(reason, metadata).WithResource("pubsub", pubsub, "", brief(e))
+// withDetails adds the reason and the component to the details.
+func withDetails(pubsub, reason string, metadata map[string]string, e *apierror.Error) *apierror.Error {
+	return e.WithReason(reason, metadata).WithResource("pubsub", pubsub, "", truncated(e))
 }
 
-// brief returns the text of an error for a detail. gRPC sends details in a header, and many clients take only 8 KiB of these.
-func brief(err error) string { return fmt.Sprintf("%.500s", err) }
+// truncated returns the text of an error for a detail. gRPC sends details in a header, and many clients take only 8 KiB of these.
+func truncated(err error) string { return fmt.Sprintf("%.500s", err) }

@@ -23,8 +23,8 @@ type event struct {
 	*received
 	consumer *consumer
 	delivery *Delivery
-	// free frees the place of the event. It is nil while the event has none.
-	free func(failed bool)
+	// release frees the slot of the event. It is nil while the event has none.
+	release func(failed bool)
 	// endSession hands all events of the subscription back to the broker.
 	endSession context.CancelCauseFunc
 	// attempted is the traceparent of the last attempt, if that had a span.
@@ -41,29 +41,29 @@ const (
 // slowAnswer is when the log mentions that the app does not answer.
 const slowAnswer = 30 * time.Second
 
-// longAbsence is how long the sidecar keeps events for an app that does not listen.
-const longAbsence = 5 * time.Second
+// longOutage is how long the sidecar keeps events for an app that does not listen.
+const longOutage = 5 * time.Second
 
 var errExpired = errors.New("the event has expired")
 
-func (e *event) takePlace(ctx context.Context) bool {
-	if e.free == nil {
-		e.free = e.consumer.places.take(ctx, e.consumer.full)
+func (e *event) acquireSlot(ctx context.Context) bool {
+	if e.release == nil {
+		e.release = e.consumer.slots.acquire(ctx, e.consumer.logSaturated)
 	}
-	return e.free != nil && ctx.Err() == nil
+	return e.release != nil && ctx.Err() == nil
 }
 
-func (e *event) freePlace(failed bool) {
-	if e.free != nil {
-		e.free(failed)
-		e.free = nil
+func (e *event) releaseSlot(failed bool) {
+	if e.release != nil {
+		e.release(failed)
+		e.release = nil
 	}
 }
 
 // process acknowledges the event only if the app or the dead-letter topic has it, or if the app does not
 // want it. ctx ends with the subscription.
 func (e *event) process(ctx context.Context) {
-	defer e.freePlace(false)
+	defer e.releaseSlot(false)
 	c, wanted := e.consumer, ctx
 	if h := e.delivery.handler; h != nil {
 		var cancel context.CancelFunc
@@ -81,7 +81,7 @@ func (e *event) process(ctx context.Context) {
 	}
 	start := time.Now()
 	status := e.deliver(ctx, wanted)
-	e.freePlace(false)
+	e.releaseSlot(false)
 	c.block.metrics.receive(c.broker.name, c.topic, status, start)
 	if status == statusRetry {
 		return
@@ -102,9 +102,9 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 	if e.delivery.Failures == 0 {
 		c.block.watchers.received(topicName{c.broker.name, c.topic}, e.received)
 	}
-	var away absence
+	var outage appOutage
 	var again bool // the app has had the event, and a fault repeats it
-	for count := e.delivery.Failures; e.takePlace(wanted); {
+	for count := e.delivery.Failures; e.acquireSlot(wanted); {
 		s, start := c.current.Load(), time.Now()
 		if c.broker.hooks != nil && c.broker.hooks.Drops(c.broker.natsURL) {
 			return statusDrop
@@ -130,17 +130,17 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 		case drop:
 			return statusDrop
 		case deadLetter:
-			e.freePlace(true)
-			return e.bury(ctx, s, err)
+			e.releaseSlot(true)
+			return e.deadLetter(ctx, s, err)
 		case waitForApp:
-			e.waitForApp(wanted, &away, err)
+			e.waitForApp(wanted, &outage, err)
 			continue
 		}
-		count, away = count+1, absence{}
-		pause := e.pause(f, declared, time.Since(start))
-		e.freePlace(true)
+		count, outage = count+1, appOutage{}
+		pause := e.retryDelay(f, declared, time.Since(start))
+		e.releaseSlot(true)
 		if c.broker.virtualTime {
-			c.tally.sleepVirtual(wanted, e, count, pause, err)
+			c.tracker.sleepVirtual(wanted, e, count, pause, err)
 			continue
 		}
 		if next == postpone {
@@ -149,38 +149,38 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 			}
 			e.warn("the broker cannot take a failed event back, so the sidecar keeps it", "error", c.broker.secrets.Err(err))
 		}
-		c.tally.sleepReal(wanted, e, count, pause, err)
+		c.tracker.sleepReal(wanted, e, count, pause, err)
 	}
 	return statusRetry
 }
 
-// absence is a row of attempts that have not reached the app.
-type absence struct {
+// appOutage is a series of attempts that have not reached the app.
+type appOutage struct {
 	attempts int
 	since    time.Time
 }
 
-// waitForApp waits before the next attempt. The event keeps its place, so that no more events are read.
-func (e *event) waitForApp(ctx context.Context, away *absence, err error) {
-	if away.attempts++; away.attempts == 1 {
-		away.since = time.Now()
+// waitForApp waits before the next attempt. The event keeps its slot, so that no more events are read.
+func (e *event) waitForApp(ctx context.Context, outage *appOutage, err error) {
+	if outage.attempts++; outage.attempts == 1 {
+		outage.since = time.Now()
 	}
 	c := e.consumer
-	if c.broker.Durable && errors.Is(err, app.ErrNotListening) && time.Since(away.since) >= longAbsence {
-		e.endSession(errAbsent)
+	if c.broker.Durable && errors.Is(err, app.ErrNotListening) && time.Since(outage.since) >= longOutage {
+		e.endSession(errAppUnavailable)
 	}
-	c.places.absent.Add(1)
-	defer c.places.absent.Add(-1)
-	resiliency.Sleep(ctx, resiliency.Persistent.Wait(away.attempts))
+	c.slots.waitingForApp.Add(1)
+	defer c.slots.waitingForApp.Add(-1)
+	resiliency.Sleep(ctx, resiliency.Persistent.Wait(outage.attempts))
 }
 
-// pause returns the time until the next attempt.
-func (e *event) pause(f failure, declared bool, took time.Duration) time.Duration {
+// retryDelay returns the time until the next attempt.
+func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Duration {
 	policy := &resiliency.Persistent
 	if declared {
 		policy = f.declared
 	}
-	pause := max(policy.Wait(f.count), e.consumer.places.pace(took))
+	pause := max(policy.Wait(f.count), e.consumer.slots.minRetryDelay(took))
 	if policy.OnRetry != nil {
 		policy.OnRetry(f.err, pause)
 	}
@@ -249,15 +249,15 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 		sent.trace, e.attempted = Trace(link), link.Parent
 		defer func() { tracing.End(span, err) }()
 	}
-	target := c.broker.attempts(s)
+	target := c.broker.deliveryTarget(s)
 	if !s.internal {
 		target.Fault = outbound.Inject(c.broker.hooks, testhooks.Site{Name: e.topic})
 	}
 	return outbound.Do(running, target, 0, func(ctx context.Context) error { return c.send(ctx, s, path, &sent) })
 }
 
-// bury publishes the message to the dead-letter topic. It tries again until that works, or until ctx ends.
-func (e *event) bury(ctx context.Context, s *subscription, reason error) (status string) {
+// deadLetter publishes the message to the dead-letter topic. It tries again until that works, or until ctx ends.
+func (e *event) deadLetter(ctx context.Context, s *subscription, reason error) (status string) {
 	c, m := e.consumer, e.message
 	data := m.Data
 	if id := e.id(); c.broker.IgnoresKnownIDs && !s.raw && id != "" && e.text(contrib.SpecVersionField) != "" {

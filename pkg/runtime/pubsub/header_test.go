@@ -134,7 +134,7 @@ func TestWhatGRPCAppsGet(t *testing.T) {
 
 	q, ids := b.newBatches(plain(), onBus), make(map[string]bool)
 	for range 2 {
-		require.NoError(t, q.pass(t.Context(), onBus, path, e))
+		require.NoError(t, q.send(t.Context(), onBus, path, e))
 		got = <-calls
 		assert.Equal(t, map[string]string{"pubsubName": "bus"}, got.batch.GetMetadata())
 		assert.Equal(t, []string{someTrace}, got.md["traceparent"])
@@ -159,5 +159,5 @@ func TestWhatHTTPAppsGetInABatch(t *testing.T) {
 	}))
 	defer server.Close()
 	q := blockFor(t, app.HTTP, server.Listener).newBatches(plain(), onBus)
-	require.NoError(t, q.pass(t.Context(), onBus, "/", arrived(t, `{"traceparent":"`+someTrace+`"}`, nil)))
+	require.NoError(t, q.send(t.Context(), onBus, "/", arrived(t, `{"traceparent":"`+someTrace+`"}`, nil)))
 }

@@ -18,17 +18,17 @@ type metrics struct {
 	bulk, bulkEvents            *prometheus.CounterVec
 	bulkLatency                 *prometheus.HistogramVec
 	bulkTopics                  telemetry.Label
-	published                   telemetry.Cache[publication, series]
-	received                    telemetry.Cache[reception, series]
+	published                   telemetry.Cache[egressLabels, series]
+	received                    telemetry.Cache[ingressLabels, series]
 }
 
-type publication struct {
+type egressLabels struct {
 	component, topic string
 	success          bool
 }
 
-// reception is a received event. Its status is "success", "retry" or "drop".
-type reception struct{ component, topic, status string }
+// ingressLabels describe a received event. Its status is "success", "retry" or "drop".
+type ingressLabels struct{ component, topic, status string }
 
 type series struct {
 	count   prometheus.Counter
@@ -63,7 +63,7 @@ func newMetrics(m *telemetry.Metrics, namespace string) *metrics {
 }
 
 func (m *metrics) publish(component, topic string, start time.Time, err error) {
-	m.published.Get(publication{component, strings.ToValidUTF8(topic, "\uFFFD"), err == nil}, func(p publication) series {
+	m.published.Get(egressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), err == nil}, func(p egressLabels) series {
 		labels := []string{p.component, m.namespace, strconv.FormatBool(p.success), p.topic}
 		return series{m.egress.WithLabelValues(labels...), m.egressLatency.WithLabelValues(labels...)}
 	}).add(start)
@@ -85,7 +85,7 @@ func (m *metrics) publishBulk(component, topic string, start time.Time, events, 
 }
 
 func (m *metrics) receive(component, topic, status string, start time.Time) {
-	m.received.Get(reception{component, strings.ToValidUTF8(topic, "\uFFFD"), status}, func(r reception) series {
+	m.received.Get(ingressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), status}, func(r ingressLabels) series {
 		labels := []string{r.component, m.namespace, r.status, r.status, r.topic}
 		return series{m.ingress.WithLabelValues(labels...), m.ingressTimes.WithLabelValues(labels...)}
 	}).add(start)

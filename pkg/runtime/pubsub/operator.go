@@ -196,7 +196,7 @@ func (b *Block) peek(r *http.Request, br *broker, in Inspector) (any, error) {
 	case topicapi.DeadLetters:
 		var c *consumer
 		var d *deadLetters
-		if c, err = b.burier(br, topic); err == nil {
+		if c, err = b.deadLetterConsumer(br, topic); err == nil {
 			d, err = c.deadLetters(ctx, in)
 		}
 		if err == nil {
@@ -208,8 +208,8 @@ func (b *Block) peek(r *http.Request, br *broker, in Inspector) (any, error) {
 	return p.Page, err
 }
 
-// burier returns the consumer of a topic that has a dead-letter topic.
-func (b *Block) burier(br *broker, topic string) (*consumer, error) {
+// deadLetterConsumer returns the consumer of a topic that has a dead-letter topic.
+func (b *Block) deadLetterConsumer(br *broker, topic string) (*consumer, error) {
 	consumers := b.running.of(br)[topic]
 	if len(consumers) == 0 || consumers[0].current.Load().DeadLetterTopic == "" {
 		return nil, errOperator(http.StatusConflict, "the app has no running subscription with a deadLetterTopic to the topic %s of pubsub %s", topic, br.name)
@@ -232,7 +232,7 @@ func (b *Block) replay(r *http.Request, br *broker, in Inspector) (any, error) {
 	if req.By != "" && req.By != topicapi.ByID && req.By != topicapi.ByPosition {
 		return nil, errOperator(http.StatusBadRequest, "by is %.50q: use %s or %s", req.By, topicapi.ByID, topicapi.ByPosition)
 	}
-	c, err := b.burier(br, req.Topic)
+	c, err := b.deadLetterConsumer(br, req.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -263,7 +263,7 @@ func (b *Block) purge(r *http.Request, br *broker, in Inspector) (any, error) {
 	}
 	defer func() {
 		for _, c := range b.running.of(br)[req.Topic] {
-			c.letGo()
+			c.resubscribe()
 		}
 	}()
 	if req.OnlyHeld {

@@ -2,8 +2,8 @@ package pubsub
 
 import "sync"
 
-// lanes processes events with the same key one after the other, and others at the same time.
-type lanes struct {
+// keyedQueues processes events with the same key one after the other, and others at the same time.
+type keyedQueues struct {
 	running *sync.WaitGroup
 
 	mu sync.Mutex
@@ -13,7 +13,7 @@ type lanes struct {
 }
 
 // add returns before the event has been processed.
-func (l *lanes) add(key string, process func()) {
+func (l *keyedQueues) add(key string, process func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if waiting, busy := l.waiting[key]; busy {
@@ -29,7 +29,7 @@ func (l *lanes) add(key string, process func()) {
 }
 
 // next returns the next event with the key, or nil.
-func (l *lanes) next(key string) func() {
+func (l *keyedQueues) next(key string) func() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	waiting := l.waiting[key]

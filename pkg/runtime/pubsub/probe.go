@@ -22,24 +22,24 @@ type Unsettler interface {
 
 var _ testhooks.Prober = (*Block)(nil)
 
-// tallies has the tally of each running consumer under "dapr test".
-type tallies struct {
+// trackers has the tracker of each running consumer under "dapr test".
+type trackers struct {
 	mu    sync.Mutex
-	all   map[*tally]struct{}
+	all   map[*tracker]struct{}
 	count uint64
 }
 
-// tally has the events of a consumer. The methods that the consumer always calls do nothing if it is nil.
-type tally struct {
-	*tallies // its lock protects the tally
-	consumer *consumer
+// tracker has the events of a consumer. The methods that the consumer always calls do nothing if it is nil.
+type tracker struct {
+	*trackers // its lock protects the tracker
+	consumer  *consumer
 
 	subscribed bool
-	events     map[*event]*tallied
+	events     map[*event]*trackedEvent
 }
 
-// tallied describes an event, which itself belongs to another goroutine.
-type tallied struct {
+// trackedEvent describes an event, which itself belongs to another goroutine.
+type trackedEvent struct {
 	id string
 	// key is shared by the events that keep their order, if the subscription is ordered.
 	key     string
@@ -56,23 +56,23 @@ type longPause struct {
 	end   context.CancelFunc
 }
 
-// keepTally gives the consumer a tally under "dapr test".
-func (c *consumer) keepTally() (end func()) {
+// startTracking gives the consumer a tracker under "dapr test".
+func (c *consumer) startTracking() (end func()) {
 	if c.block.o.Hooks == nil {
 		return func() {}
 	}
-	ts := &c.block.tallies
-	c.tally = &tally{tallies: ts, consumer: c, events: make(map[*event]*tallied)}
+	ts := &c.block.trackers
+	c.tracker = &tracker{trackers: ts, consumer: c, events: make(map[*event]*trackedEvent)}
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if ts.all == nil {
-		ts.all = make(map[*tally]struct{})
+		ts.all = make(map[*tracker]struct{})
 	}
-	ts.all[c.tally] = struct{}{}
-	return func() { c.tally.change(func() { delete(ts.all, c.tally) }) }
+	ts.all[c.tracker] = struct{}{}
+	return func() { c.tracker.change(func() { delete(ts.all, c.tracker) }) }
 }
 
-func (t *tally) change(f func()) {
+func (t *tracker) change(f func()) {
 	if t == nil {
 		return
 	}
@@ -82,12 +82,12 @@ func (t *tally) change(f func()) {
 	f()
 }
 
-func (t *tally) setSubscribed(subscribed bool) { t.change(func() { t.subscribed = subscribed }) }
-func (t *tally) remove(e *event)               { t.change(func() { delete(t.events, e) }) }
+func (t *tracker) setSubscribed(subscribed bool) { t.change(func() { t.subscribed = subscribed }) }
+func (t *tracker) remove(e *event)               { t.change(func() { delete(t.events, e) }) }
 
-func (t *tally) add(e *event) {
+func (t *tracker) add(e *event) {
 	t.change(func() {
-		held := &tallied{id: e.id()}
+		held := &trackedEvent{id: e.id()}
 		if by := t.consumer.current.Load().orderedBy; by != nil {
 			held.key, held.ordered = string(e.at(by...)), true
 		}
@@ -96,7 +96,7 @@ func (t *tally) add(e *event) {
 }
 
 // sleepReal waits before the next attempt of an event, in real time. Nothing that a test does ends the pause.
-func (t *tally) sleepReal(ctx context.Context, e *event, failures int, pause time.Duration, err error) {
+func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, pause time.Duration, err error) {
 	t.change(func() {
 		held := t.events[e]
 		held.failures, held.err, held.pause = failures, err, new(longPause)
@@ -107,7 +107,7 @@ func (t *tally) sleepReal(ctx context.Context, e *event, failures int, pause tim
 
 // sleepVirtual waits before the next attempt of an event, in virtual time. The broker does not get the event back,
 // because its redelivery would not follow the clock.
-func (t *tally) sleepVirtual(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
+func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
 	hooks := t.consumer.block.o.Hooks
 	t.change(func() { t.events[e].failures, t.events[e].err = failures, err })
 	if failures <= testhooks.QuickRetries {
@@ -130,7 +130,7 @@ func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Statu
 	if app := b.o.App; app != nil && app.Health() != nil && !app.Health().Healthy() {
 		s.Add(testhooks.Waiting, "the app gets no events, because its health checks fail")
 	}
-	ts := &b.tallies
+	ts := &b.trackers
 	ts.mu.Lock()
 	all := slices.Collect(maps.Keys(ts.all))
 	ts.mu.Unlock()
@@ -142,7 +142,7 @@ func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Statu
 	s.Count += ts.count
 }
 
-func (t *tally) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
+func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
 	c := t.consumer
 	topic := fmt.Sprintf("the topic %s of %s", c.topic, c.broker.name)
 	var unsettled int
@@ -162,7 +162,7 @@ func (t *tally) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Statu
 	case unsettled > len(t.events):
 		s.Add(testhooks.Running, "events of "+topic+" wait at the broker")
 	}
-	stuck, active := t.endPauses(p.Retry)
+	pausedKeys, active := t.endPauses(p.Retry)
 	kind := testhooks.Running
 	if unsettled <= len(t.events) && c.batches.collected(active, p.Flush) {
 		kind = testhooks.Collected
@@ -173,7 +173,7 @@ func (t *tally) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Statu
 			s.Add(testhooks.Waiting, event+held.failure())
 		case held.err != nil:
 			s.Add(kind, event+held.failure())
-		case stuck[held.key]:
+		case pausedKeys[held.key]:
 			s.Add(testhooks.Waiting, event+" waits for an earlier one")
 		default:
 			s.Add(kind, event+" is not acknowledged")
@@ -181,43 +181,45 @@ func (t *tally) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Statu
 	}
 }
 
-func (e *tallied) failure() string { return fmt.Sprintf(" has failed %d times: %v", e.failures, e.err) }
+func (e *trackedEvent) failure() string {
+	return fmt.Sprintf(" has failed %d times: %v", e.failures, e.err)
+}
 
 // endPauses ends the virtual pauses that are over, or all. It returns the keys of the ordered events that still pause,
 // and counts the events that neither pause nor wait for such an event. The caller holds the lock.
-func (t *tally) endPauses(all bool) (stuck map[string]bool, active int) {
-	now, stuck := t.consumer.block.o.Hooks.Now(), make(map[string]bool)
+func (t *tracker) endPauses(all bool) (pausedKeys map[string]bool, active int) {
+	now, pausedKeys := t.consumer.block.o.Hooks.Now(), make(map[string]bool)
 	for _, held := range t.events {
 		if pause := held.pause; pause != nil && t.consumer.broker.virtualTime && (all || !pause.until.After(now)) {
 			pause.end()
 			held.pause = nil
 		} else if pause != nil && held.ordered {
-			stuck[held.key] = true
+			pausedKeys[held.key] = true
 		}
 	}
 	for _, held := range t.events {
-		if held.pause == nil && !stuck[held.key] {
+		if held.pause == nil && !pausedKeys[held.key] {
 			active++
 		}
 	}
-	return stuck, active
+	return pausedKeys, active
 }
 
-// collected reports whether the growing batches have so many events, and then sends them if flush is set. q may be nil.
+// collected reports whether the pending batches have so many events, and then sends them if flush is set. q may be nil.
 func (q *batches) collected(events int, flush bool) bool {
 	if q == nil {
 		return false
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, b := range q.growing {
+	for _, b := range q.pending {
 		events -= len(b.entries)
 	}
 	if events <= 0 && flush {
-		for _, b := range q.growing {
+		for _, b := range q.pending {
 			close(b.full)
 		}
-		clear(q.growing)
+		clear(q.pending)
 	}
 	return events <= 0
 }

@@ -148,7 +148,7 @@ func (b *Block) send(ctx context.Context, br *broker, req *contrib.PublishReques
 	if br.hooks == nil {
 		err = outbound.Do(ctx, br.target, 0, attempt)
 	} else {
-		err = br.publishTested(ctx, topic, req, attempt)
+		err = br.publishUnderTest(ctx, topic, req, attempt)
 	}
 	b.metrics.publish(br.name, topic, start, err)
 	if err == nil {

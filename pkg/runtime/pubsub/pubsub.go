@@ -72,9 +72,9 @@ type Block struct {
 	brokers       *component.Set[*broker]
 	subscriptions subscriptions
 	watchers      watchers
-	running       running
+	running       runningConsumers
 	warned        warnings
-	tallies       tallies
+	trackers      trackers
 	// onBulkTopicEvent remembers which name a gRPC app has for it.
 	onBulkTopicEvent *app.Renamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse]
 	// ending is closed when streams must end, because the sidecar ends.

@@ -21,21 +21,21 @@ func (b *Block) Receive(ctx context.Context) {
 		subscribed = b.o.Hooks.Begin("the subscriptions are not ready")
 		defer subscribed()
 	}
-	starting := b.starting(subscribed)
+	startup := b.newStartup(subscribed)
 	b.brokers.Follow(ctx, func(ctx context.Context, name string, br *broker) {
-		defer starting.done(name)
+		defer startup.done(name)
 		list() // only apps with a broker are asked
 		select {
 		case <-listed:
-			b.follow(ctx, br, func() { starting.done(name) })
+			b.reconcile(ctx, br, func() { startup.done(name) })
 		case <-ctx.Done():
 		}
 	})
 }
 
-// follow subscribes to the topics of one broker, and follows changes of the subscriptions.
+// reconcile subscribes to the topics of one broker, and follows changes of the subscriptions.
 // It calls ready when the first ones were tried.
-func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
+func (b *Block) reconcile(ctx context.Context, br *broker, ready func()) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	topics := make(map[string]*task)
@@ -46,7 +46,7 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 		var attempts sync.WaitGroup
 		wanted, changed := b.subscriptions.of(br.name)
 		maps.DeleteFunc(ended, func(_ string, c chan struct{}) bool { return closed(c) })
-		news := false
+		topicsChanged := false
 		for topic, t := range topics {
 			s := wanted[topic]
 			if s != nil && t.replace(s) {
@@ -56,13 +56,13 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 			t.cancel()
 			if s == nil {
 				delete(topics, topic)
-				news = true
+				topicsChanged = true
 			}
 		}
 		for topic, s := range wanted {
 			t := b.newTask(ctx, br, s)
 			topics[topic] = t
-			news = true
+			topicsChanged = true
 			if t.refused != "" {
 				b.log.Error(fmt.Sprintf("the app is not subscribed to topic %.300s through pubsub=%s: %s", topic, br.name, t.refused))
 				continue
@@ -82,7 +82,7 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 		}
 		// Users and tools publish when they see this line. Some brokers drop events that come before the
 		// subscription, so the line waits for the attempts. Lines keep the order of the changes.
-		if news || logged == nil {
+		if topicsChanged || logged == nil {
 			list, earlier, done := names(topics), logged, make(chan struct{})
 			logged = done
 			group.Go(func() {
@@ -91,7 +91,7 @@ func (b *Block) follow(ctx context.Context, br *broker, ready func()) {
 				if earlier != nil {
 					<-earlier
 				}
-				if news && ctx.Err() == nil {
+				if topicsChanged && ctx.Err() == nil {
 					b.log.Info(fmt.Sprintf("app is subscribed to the following topics: [%s] through pubsub=%s", list, br.name))
 				}
 				if earlier == nil {
@@ -186,16 +186,16 @@ func names(topics map[string]*task) []string {
 	return all
 }
 
-// starting tells the sidecar when the app is subscribed through all brokers that were open
+// startup tells the sidecar when the app is subscribed through all brokers that were open
 // at the start.
-type starting struct {
+type startup struct {
 	mu      sync.Mutex
 	brokers map[string]bool
 	ready   func()
 }
 
-func (b *Block) starting(subscribed func()) *starting {
-	s := &starting{brokers: make(map[string]bool), ready: sync.OnceFunc(func() {
+func (b *Block) newStartup(subscribed func()) *startup {
+	s := &startup{brokers: make(map[string]bool), ready: sync.OnceFunc(func() {
 		b.o.SetReady("")
 		subscribed()
 	})}
@@ -209,7 +209,7 @@ func (b *Block) starting(subscribed func()) *starting {
 	return s
 }
 
-func (s *starting) done(broker string) {
+func (s *startup) done(broker string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.brokers, broker)

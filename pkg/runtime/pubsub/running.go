@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// running are the consumers that are subscribed, or try to be.
-type running struct {
+// runningConsumers are the consumers that are subscribed, or try to be.
+type runningConsumers struct {
 	mu  sync.Mutex
 	all []*consumer
 }
 
-func (r *running) add(c *consumer) (remove func()) {
+func (r *runningConsumers) add(c *consumer) (remove func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.all = append(r.all, c)
@@ -24,7 +24,7 @@ func (r *running) add(c *consumer) (remove func()) {
 }
 
 // of returns the consumers of a broker by topic. Of several for one topic, those with a dead-letter topic are first.
-func (r *running) of(br *broker) map[string][]*consumer {
+func (r *runningConsumers) of(br *broker) map[string][]*consumer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	byTopic := make(map[string][]*consumer)
@@ -42,8 +42,8 @@ func (r *running) of(br *broker) map[string][]*consumer {
 
 var errPurged = errors.New("the waiting events were purged")
 
-// letGo subscribes again, and so drops the events in memory that the broker does not deliver again.
-func (c *consumer) letGo() {
+// resubscribe subscribes again, and so drops the events in memory that the broker does not deliver again.
+func (c *consumer) resubscribe() {
 	if end := c.endSession.Load(); end != nil {
 		(*end)(errPurged)
 	}

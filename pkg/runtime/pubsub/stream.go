@@ -24,35 +24,35 @@ type eventStream struct {
 
 	mu sync.Mutex
 	// waiting has the events that the client has not answered, by ID.
-	waiting map[string]*unanswered
+	waiting map[string]*pendingAck
 }
 
-// unanswered is an event that was sent to the client.
-type unanswered struct {
+// pendingAck is an event that was sent to the client.
+type pendingAck struct {
 	answer chan error
 	done   chan struct{}
 }
 
 // SubscribeTopicEventsAlpha1 implements the Dapr service.
 func (r rpc) SubscribeTopicEventsAlpha1(stream runtimev1.Dapr_SubscribeTopicEventsAlpha1Server) error {
-	first, err := r.block.first(stream)
+	first, err := r.block.receiveFirst(stream)
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	s, err := r.block.streamed(first.GetInitialRequest())
+	s, err := r.block.streamSubscription(first.GetInitialRequest())
 	if err != nil {
 		return err
 	}
-	return r.block.serve(&eventStream{Dapr_SubscribeTopicEventsAlpha1Server: stream, started: make(chan struct{}), waiting: make(map[string]*unanswered)}, s)
+	return r.block.serve(&eventStream{Dapr_SubscribeTopicEventsAlpha1Server: stream, started: make(chan struct{}), waiting: make(map[string]*pendingAck)}, s)
 }
 
 var errEnding = status.Error(codes.Unavailable, "the sidecar is shutting down")
 
-// first receives the first message of a stream.
-func (b *Block) first(stream runtimev1.Dapr_SubscribeTopicEventsAlpha1Server) (*runtimev1.SubscribeTopicEventsRequestAlpha1, error) {
+// receiveFirst receives the first message of a stream.
+func (b *Block) receiveFirst(stream runtimev1.Dapr_SubscribeTopicEventsAlpha1Server) (*runtimev1.SubscribeTopicEventsRequestAlpha1, error) {
 	var in *runtimev1.SubscribeTopicEventsRequestAlpha1
 	received := make(chan error, 1)
 	go func() {
@@ -68,8 +68,8 @@ func (b *Block) first(stream runtimev1.Dapr_SubscribeTopicEventsAlpha1Server) (*
 	}
 }
 
-// streamed returns the subscription that the client wants, if it may have it.
-func (b *Block) streamed(in *runtimev1.SubscribeTopicEventsRequestInitialAlpha1) (*subscription, error) {
+// streamSubscription returns the subscription that the client wants, if it may have it.
+func (b *Block) streamSubscription(in *runtimev1.SubscribeTopicEventsRequestInitialAlpha1) (*subscription, error) {
 	switch {
 	case in == nil:
 		return nil, status.Error(codes.InvalidArgument, "the first message must be the initial request")
@@ -119,7 +119,7 @@ func (b *Block) serve(stream *eventStream, s *subscription) error {
 		if name != s.PubsubName {
 			return
 		}
-		b.newConsumer(br, s, stream.pass).run(receiving, func(err error) {
+		b.newConsumer(br, s, stream.send).run(receiving, func(err error) {
 			if err == nil {
 				start()
 				return
@@ -151,16 +151,16 @@ func (s *eventStream) start() error {
 }
 
 // errEnded means that the client left without an answer.
-var errEnded = fmt.Errorf("%w: the stream has ended", errAbsent)
+var errEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
 
-// pass is a sender.
-func (s *eventStream) pass(ctx context.Context, sub *subscription, path string, e *received) error {
+// send is a sender.
+func (s *eventStream) send(ctx context.Context, sub *subscription, path string, e *received) error {
 	event := e.request(sub, path)
-	sent, err := s.expect(ctx, event.GetId())
+	sent, err := s.register(ctx, event.GetId())
 	if err != nil {
 		return err
 	}
-	defer s.forget(event.GetId(), sent)
+	defer s.unregister(event.GetId(), sent)
 	select {
 	case <-s.started:
 	case <-s.ended:
@@ -184,10 +184,10 @@ func (s *eventStream) pass(ctx context.Context, sub *subscription, path string, 
 	}
 }
 
-// expect waits until the client has no other event with the ID. Events from different sources can share it,
+// register waits until the client has no other event with the ID. Events from different sources can share it,
 // but an answer has only the ID.
-func (s *eventStream) expect(ctx context.Context, id string) (*unanswered, error) {
-	sent := &unanswered{answer: make(chan error, 1), done: make(chan struct{})}
+func (s *eventStream) register(ctx context.Context, id string) (*pendingAck, error) {
+	sent := &pendingAck{answer: make(chan error, 1), done: make(chan struct{})}
 	for {
 		s.mu.Lock()
 		other := s.waiting[id]
@@ -206,7 +206,7 @@ func (s *eventStream) expect(ctx context.Context, id string) (*unanswered, error
 	}
 }
 
-func (s *eventStream) forget(id string, sent *unanswered) {
+func (s *eventStream) unregister(id string, sent *pendingAck) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.waiting, id)

@@ -32,9 +32,9 @@ func (br *broker) chooseClock() {
 	}
 }
 
-// publishTested publishes under "dapr test": it applies the faults and records the event. topic is the name that apps
+// publishUnderTest publishes under "dapr test": it applies the faults and records the event. topic is the name that apps
 // use, and attempt calls the driver.
-func (br *broker) publishTested(ctx context.Context, topic string, req *contrib.PublishRequest, attempt func(context.Context) error) error {
+func (br *broker) publishUnderTest(ctx context.Context, topic string, req *contrib.PublishRequest, attempt func(context.Context) error) error {
 	target, start := *br.target, br.hooks.Now() // an event comes before those that it causes
 	target.Fault = outbound.Inject(br.hooks, testhooks.Site{Component: br.name, Name: topic})
 	err := outbound.Do(context.WithValue(ctx, eraKey{}, br.hooks.Era()), &target, 0, attempt)
@@ -61,7 +61,7 @@ var _ testhooks.Drainer = (*Block)(nil)
 // Drain implements testhooks.Drainer. It forgets the counts of dead letters, and ends the pauses of the failed events
 // of the run's own broker, so that their next attempt drops them. The events of other brokers go on to the app.
 func (b *Block) Drain(context.Context) (found int, err error) {
-	ts := &b.tallies
+	ts := &b.trackers
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for t := range ts.all {

@@ -85,7 +85,7 @@ func (l *watchers) subscribe(name topicName) (end func()) {
 // received shows an event that arrives for the app.
 func (l *watchers) received(name topicName, e *received) {
 	if all := l.all.Load(); all != nil {
-		show(*all, name, e.body)
+		broadcast(*all, name, e.body)
 	}
 }
 
@@ -104,12 +104,12 @@ func (l *watchers) published(name topicName, req *contrib.PublishRequest) {
 	}
 	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
 	if e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, name.pubsub, name.topic, raw); err == nil {
-		show(*all, name, e.body)
+		broadcast(*all, name, e.body)
 	}
 }
 
-// show gives the watchers of a topic a copy of an event, in one line. It never waits for them.
-func show(all []*watcher, name topicName, event []byte) {
+// broadcast gives the watchers of a topic a copy of an event, in one line. It never waits for them.
+func broadcast(all []*watcher, name topicName, event []byte) {
 	for _, w := range all {
 		if w.topicName != name {
 			continue

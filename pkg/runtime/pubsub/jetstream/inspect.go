@@ -113,15 +113,15 @@ func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Cou
 	count := topicapi.Count{Events: int64(info.NumPending) + int64(info.NumAckPending)}
 	if count.Events > 0 {
 		var first *pubsub.Stored
-		if first, err = next(ctx, stream, s.Topic, floor(info)); first != nil {
+		if first, err = next(ctx, stream, s.Topic, ackFloor(info)); first != nil {
 			count.Oldest = first.Time
 		}
 	}
 	return count, err
 }
 
-// floor returns the number up to which all events are acknowledged.
-func floor(info *jetstream.ConsumerInfo) uint64 {
+// ackFloor returns the number up to which all events are acknowledged.
+func ackFloor(info *jetstream.ConsumerInfo) uint64 {
 	if info.NumAckPending == 0 {
 		return info.Delivered.Stream
 	}
@@ -174,7 +174,7 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 			return
 		}
 		info := consumer.CachedInfo()
-		done, delivered := floor(info), info.Delivered.Stream
+		done, delivered := ackFloor(info), info.Delivered.Stream
 		known := slices.DeleteFunc(slices.Sorted(maps.Keys(d.unsettled(s))), func(n uint64) bool { return n <= done || n > delivered })
 		first, err := next(ctx, stream, s.Topic, done)
 		if first != nil && first.Position.Major <= delivered && !slices.Contains(known, first.Position.Major) {
@@ -247,7 +247,7 @@ func (d *driver) Purge(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
-	left, err := next(ctx, stream, topic, floor(info))
+	left, err := next(ctx, stream, topic, ackFloor(info))
 	if left != nil && left.Position.Major <= last {
 		return errors.New("some events are left, because another instance has them or they wait for a retry, and this server cannot reset the consumer: purge again, with one instance of the app")
 	}

@@ -40,13 +40,13 @@ type driver struct {
 	js   jetstream.JetStream
 	// sessions has each running *session as a key.
 	sessions sync.Map
-	// positions has a position for each topic that Unsettled was asked about.
-	positions sync.Map
+	// consumers has a consumerRef for each topic that Unsettled was asked about.
+	consumers sync.Map
 
 	mu sync.Mutex
 	// connection ends when the current connection breaks.
-	connection context.Context //nolint:containedctx // see above
-	lose       context.CancelFunc
+	connection       context.Context //nolint:containedctx // see above
+	cancelConnection context.CancelFunc
 }
 
 // New returns the driver.
@@ -58,7 +58,7 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
 	if d.settings, err = decode(m.Properties); err != nil {
 		return err
 	}
-	d.connection, d.lose = context.WithCancel(context.Background())
+	d.connection, d.cancelConnection = context.WithCancel(context.Background())
 	if d.conn, err = d.settings.connect(d.disconnected); err != nil {
 		return err
 	}
@@ -71,8 +71,8 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
 func (d *driver) disconnected() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.lose()
-	d.connection, d.lose = context.WithCancel(context.Background())
+	d.cancelConnection()
+	d.connection, d.cancelConnection = context.WithCancel(context.Background())
 }
 
 var errDisconnected = errors.New("the connection to the NATS server is lost")
@@ -121,7 +121,7 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 		b.Redelivery = pubsub.Never
 	case s.AckPolicy == "all":
 		b.Redelivery, b.Window, b.WindowReason = pubsub.Never, 1, "with the ackPolicy all, a later event would acknowledge a slow or failed one"
-	case !s.counts():
+	case !s.countsDeliveries():
 		b.Redelivery = pubsub.Uncounted
 	}
 	return b
@@ -191,7 +191,7 @@ func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, ha
 // Receive implements pubsub.Receiver.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
 	if d.settings.isForPull() {
-		s, err := d.begin(ctx, req.Topic)
+		s, err := d.newSession(ctx, req.Topic)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -71,9 +71,9 @@ func (s *settings) isForPull() bool {
 	return s.DurableName == "" && s.QueueGroupName == ""
 }
 
-// counts reports whether each declared retry can be a delivery of the server. With these settings, the server would
-// give up, or choose other pauses.
-func (s *settings) counts() bool { return s.MaxDeliver <= 0 && len(s.BackOff) == 0 }
+// countsDeliveries reports whether each declared retry can be a delivery of the server. With these settings,
+// the server would give up, or choose other pauses.
+func (s *settings) countsDeliveries() bool { return s.MaxDeliver <= 0 && len(s.BackOff) == 0 }
 
 func (s *settings) mode() contrib.ConcurrencyMode { return cmp.Or(s.ConcurrencyMode, s.Concurrency) }
 

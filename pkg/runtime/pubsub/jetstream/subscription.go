@@ -50,8 +50,8 @@ type session struct {
 	postponed map[uint64]string
 }
 
-// begin creates the consumer, unless it exists.
-func (d *driver) begin(ctx context.Context, topic string) (s *session, err error) {
+// newSession creates the consumer, unless it exists.
+func (d *driver) newSession(ctx context.Context, topic string) (s *session, err error) {
 	if !d.conn.IsConnected() { // requests would wait for their time-out
 		return nil, errDisconnected
 	}
@@ -80,7 +80,7 @@ func (d *driver) begin(ctx context.Context, topic string) (s *session, err error
 	// The app can have events for longer than ctx lasts.
 	alive, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stop = stop
-	s.running.Go(func() { s.renew(alive) })
+	s.running.Go(func() { s.keepInProgress(alive) })
 	if s.info.Config.MaxAckPending > 0 {
 		s.running.Go(func() { s.watch(alive) })
 	}
@@ -244,7 +244,7 @@ func (s *session) take(m jetstream.Msg) *held {
 			})
 		},
 	}}
-	if s.settings.counts() {
+	if s.settings.countsDeliveries() {
 		event.Failures = int(about.NumDelivered) - 1
 	}
 	return event
@@ -264,8 +264,8 @@ func deliveryID(number uint64, stored time.Time) string {
 	return strconv.FormatUint(number, 10) + " " + strconv.FormatInt(stored.UnixNano(), 10)
 }
 
-// renew tells the server again and again not to send the held events to anybody else.
-func (s *session) renew(ctx context.Context) {
+// keepInProgress tells the server again and again not to send the held events to anybody else.
+func (s *session) keepInProgress(ctx context.Context) {
 	for ; ctx.Err() == nil; resiliency.Sleep(ctx, cmp.Or(s.info.Config.AckWait, standardAckWait)/5) {
 		s.mu.Lock()
 		for _, m := range s.held {
@@ -277,18 +277,18 @@ func (s *session) renew(ctx context.Context) {
 
 // watch says in the log when the server sends no new events, because too many are not acknowledged.
 func (s *session) watch(ctx context.Context) {
-	floor := s.info.AckFloor.Stream
+	ackFloor := s.info.AckFloor.Stream
 	for resiliency.Sleep(ctx, watchInterval); ctx.Err() == nil; resiliency.Sleep(ctx, watchInterval) {
 		consumer, err := s.js.Consumer(ctx, s.info.Stream, s.info.Name)
 		if err != nil {
 			continue
 		}
 		info := consumer.CachedInfo()
-		if info.NumAckPending >= info.Config.MaxAckPending && info.NumPending > 0 && info.AckFloor.Stream == floor {
+		if info.NumAckPending >= info.Config.MaxAckPending && info.NumPending > 0 && info.AckFloor.Stream == ackFloor {
 			s.log.Warnf("the topic is blocked: %d events of %s fail or are slow, which is the limit maxAckPending", info.NumAckPending, s.topic)
 			resiliency.Sleep(ctx, time.Minute)
 		}
-		floor = info.AckFloor.Stream
+		ackFloor = info.AckFloor.Stream
 	}
 }
 

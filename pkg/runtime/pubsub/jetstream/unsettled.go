@@ -11,8 +11,8 @@ import (
 
 var _ pubsub.Unsettler = (*driver)(nil)
 
-// position names the app's consumer of a topic.
-type position struct {
+// consumerRef names the app's consumer of a topic.
+type consumerRef struct {
 	stream   jetstream.Stream
 	consumer string
 }
@@ -25,18 +25,18 @@ func (d *driver) Unsettled(ctx context.Context, topic string) (int, error) {
 	if !d.conn.IsConnected() { // requests would wait for their time-out
 		return 0, errDisconnected
 	}
-	at, err := d.positionOf(ctx, topic)
+	ref, err := d.consumerRefOf(ctx, topic)
 	if err != nil {
 		return 0, err
 	}
-	last, err := at.stream.GetLastMsgForSubject(ctx, topic)
+	last, err := ref.stream.GetLastMsgForSubject(ctx, topic)
 	if errors.Is(err, jetstream.ErrMsgNotFound) {
 		return 0, nil
 	}
 	if err != nil {
 		return 0, err
 	}
-	consumer, err := at.stream.Consumer(ctx, at.consumer)
+	consumer, err := ref.stream.Consumer(ctx, ref.consumer)
 	if err != nil {
 		return 0, err
 	}
@@ -48,21 +48,21 @@ func (d *driver) Unsettled(ctx context.Context, topic string) (int, error) {
 	return pending + info.NumAckPending, nil
 }
 
-func (d *driver) positionOf(ctx context.Context, topic string) (at position, err error) {
-	if known, ok := d.positions.Load(topic); ok {
-		return known.(position), nil
+func (d *driver) consumerRefOf(ctx context.Context, topic string) (ref consumerRef, err error) {
+	if known, ok := d.consumers.Load(topic); ok {
+		return known.(consumerRef), nil
 	}
 	name := d.settings.StreamName
 	if name == "" {
 		if name, err = d.js.StreamNameBySubject(ctx, topic); err != nil {
-			return at, err
+			return ref, err
 		}
 	}
-	if at.stream, err = d.js.Stream(ctx, name); err != nil {
-		return at, err
+	if ref.stream, err = d.js.Stream(ctx, name); err != nil {
+		return ref, err
 	}
-	if at.consumer, err = d.findConsumer(ctx, name, d.app, topic); err == nil {
-		d.positions.Store(topic, at)
+	if ref.consumer, err = d.findConsumer(ctx, name, d.app, topic); err == nil {
+		d.consumers.Store(topic, ref)
 	}
-	return at, err
+	return ref, err
 }

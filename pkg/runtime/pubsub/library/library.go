@@ -40,14 +40,14 @@ type Description struct {
 // Wrap returns the constructor of a driver that is a pubsub.Receiver and a pubsub.Declarer.
 func (d Description) Wrap(newDriver func(logger.Logger) contrib.PubSub) func(logger.Logger) contrib.PubSub {
 	return func(l logger.Logger) contrib.PubSub {
-		return &driver{PubSub: newDriver(l), description: d, another: func() contrib.PubSub { return newDriver(l) }}
+		return &driver{PubSub: newDriver(l), description: d, newDriver: func() contrib.PubSub { return newDriver(l) }}
 	}
 }
 
 type driver struct {
 	contrib.PubSub
 	description Description
-	another     func() contrib.PubSub
+	newDriver   func() contrib.PubSub
 	metadata    contrib.Metadata
 	behaviour   pubsub.Behaviour
 	// subscribing lets one subscription begin at a time. Drivers change maps, and policies at the broker,
@@ -56,10 +56,10 @@ type driver struct {
 }
 
 const (
-	// acknowledging is how long a driver may need to acknowledge an event over the network.
-	acknowledging = time.Second
-	// settle is how long it needs to notice the end of a subscription.
-	settle = 200 * time.Millisecond
+	// ackDelay is how long a driver may need to acknowledge an event over the network.
+	ackDelay = time.Second
+	// unsubscribeDelay is how long it needs to notice the end of a subscription.
+	unsubscribeDelay = 200 * time.Millisecond
 )
 
 // Init implements contrib.PubSub.
@@ -111,7 +111,7 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
 	subscriber, closeOwn := d.PubSub, func() {}
 	if d.description.OwnDriver {
-		subscriber = d.another()
+		subscriber = d.newDriver()
 		closeOwn = func() { component.CloseFailed(subscriber) }
 		if err := d.open(ctx, subscriber); err != nil {
 			closeOwn()
@@ -132,10 +132,10 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 		return nil, nil, err
 	}
 	return events, func() {
-		time.Sleep(settle) // for the handlers of the last events
-		time.Sleep(acknowledging - time.Since(time.Unix(0, returned.Load())))
+		time.Sleep(unsubscribeDelay) // for the handlers of the last events
+		time.Sleep(ackDelay - time.Since(time.Unix(0, returned.Load())))
 		unsubscribe()
-		time.Sleep(settle)
+		time.Sleep(unsubscribeDelay)
 		closeOwn()
 	}, nil
 }

@@ -25,12 +25,12 @@ const maxWaiting = 2000
 type link struct {
 	options client.ClientOptions
 	shared  bool
-	turn    chan struct{} // has a value while somebody uses conn
+	lock    chan struct{} // has a value while somebody uses conn
 	conn    *connection
 }
 
 func (d *driver) newLink(id string, clean bool) *link {
-	l := &link{options: d.options, shared: d.ClientID != "", turn: make(chan struct{}, 1)}
+	l := &link{options: d.options, shared: d.ClientID != "", lock: make(chan struct{}, 1)}
 	l.options.SetClientID(id).SetCleanSession(clean)
 	return l
 }
@@ -42,19 +42,19 @@ type connection struct {
 	shared bool
 	ended  context.Context //nolint:containedctx // it ends with the connection
 	end    context.CancelCauseFunc
-	room   chan struct{} // has a value for each event in inbox
+	slots  chan struct{} // has a value for each event in inbox
 
 	mu sync.Mutex
 	// inbox has the events that are not acknowledged, in order. The server sends those of a stored session at
 	// once, so they can come before their subscription.
-	inbox   []*letter
+	inbox   []*inboxMessage
 	changed chan struct{} // is closed and replaced when the inbox has new events
 }
 
-type letter struct {
+type inboxMessage struct {
 	client.Message
-	// taker is the topic of the subscription that has the event, or "".
-	taker string
+	// owner is the topic of the subscription that has the event, or "".
+	owner string
 	// done says that the app has the event, and that its acknowledgment waits for those of earlier ones.
 	done bool
 }
@@ -62,21 +62,21 @@ type letter struct {
 // connect returns the connection, and opens a new one if the last one has ended.
 func (l *link) connect(ctx context.Context) (*connection, error) {
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.lock <- struct{}{}:
+		defer func() { <-l.lock }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	if l.conn != nil && l.conn.ended.Err() == nil {
 		return l.conn, nil
 	}
-	c := &connection{shared: l.shared, room: make(chan struct{}, maxWaiting), changed: make(chan struct{})}
+	c := &connection{shared: l.shared, slots: make(chan struct{}, maxWaiting), changed: make(chan struct{})}
 	c.ended, c.end = context.WithCancelCause(context.Background())
 	o := l.options
 	o.SetConnectionLostHandler(func(_ client.Client, err error) {
 		c.end(fmt.Errorf("the MQTT server has closed the connection; it does so if another instance has the same client ID: %w", err))
 	})
-	o.SetDefaultPublishHandler(func(_ client.Client, m client.Message) { c.arrive(m) })
+	o.SetDefaultPublishHandler(func(_ client.Client, m client.Message) { c.onMessage(m) })
 	c.Client = client.NewClient(&o)
 	if err := c.wait(ctx, c.Connect()); err != nil {
 		c.end(err)
@@ -88,8 +88,8 @@ func (l *link) connect(ctx context.Context) (*connection, error) {
 }
 
 func (l *link) close() {
-	l.turn <- struct{}{}
-	defer func() { <-l.turn }()
+	l.lock <- struct{}{}
+	defer func() { <-l.lock }()
 	if c := l.conn; c != nil {
 		c.end(errors.New("the connection to the MQTT server is closed"))
 		// The server answers in order. With this answer, it has all acknowledgments.
@@ -124,31 +124,31 @@ func (c *connection) subscribe(ctx context.Context, topic string, qos byte) erro
 	return nil
 }
 
-func (c *connection) arrive(m client.Message) {
+func (c *connection) onMessage(m client.Message) {
 	select {
-	case c.room <- struct{}{}:
+	case c.slots <- struct{}{}:
 	case <-c.ended.Done():
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.inbox = append(c.inbox, &letter{Message: m})
-	c.wake()
+	c.inbox = append(c.inbox, &inboxMessage{Message: m})
+	c.notify()
 }
 
-// wake lets the subscriptions look at the inbox. The caller holds the lock.
-func (c *connection) wake() {
+// notify lets the subscriptions look at the inbox. The caller holds the lock.
+func (c *connection) notify() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
 // take returns the next event of a subscription, or nil and a channel that is closed when there may be one.
-func (c *connection) take(topic string) (*letter, <-chan struct{}) {
+func (c *connection) take(topic string) (*inboxMessage, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.inbox {
-		if m.taker == "" && (!c.shared || matches(topic, m.Topic())) {
-			m.taker = topic
+		if m.owner == "" && (!c.shared || matches(topic, m.Topic())) {
+			m.owner = topic
 			return m, nil
 		}
 	}
@@ -157,22 +157,22 @@ func (c *connection) take(topic string) (*letter, <-chan struct{}) {
 
 // acknowledge acknowledges an event. If inOrder is true, that waits for the earlier events of the subscription:
 // a server that gets acknowledgments in another order may send later events in another order, too.
-func (c *connection) acknowledge(m *letter, inOrder bool) error {
+func (c *connection) acknowledge(m *inboxMessage, inOrder bool) error {
 	if c.ended.Err() != nil {
 		return context.Cause(c.ended)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m.done = true
-	c.flush(m.taker, inOrder)
+	c.flush(m.owner, inOrder)
 	return nil
 }
 
 // flush sends the acknowledgments of a subscription. The caller holds the lock.
 func (c *connection) flush(topic string, inOrder bool) {
 	waiting := false
-	c.inbox = slices.DeleteFunc(c.inbox, func(m *letter) bool {
-		if m.taker != topic || waiting || c.ended.Err() != nil {
+	c.inbox = slices.DeleteFunc(c.inbox, func(m *inboxMessage) bool {
+		if m.owner != topic || waiting || c.ended.Err() != nil {
 			return false
 		}
 		if !m.done {
@@ -180,22 +180,22 @@ func (c *connection) flush(topic string, inOrder bool) {
 			return false
 		}
 		m.Ack()
-		<-c.room
+		<-c.slots
 		return true
 	})
 }
 
-// handBack keeps the events of a subscription for the next one. The server sends them again only to a new connection.
-func (c *connection) handBack(topic string) {
+// requeue keeps the events of a subscription for the next one. The server sends them again only to a new connection.
+func (c *connection) requeue(topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.flush(topic, false)
 	for _, m := range c.inbox {
-		if m.taker == topic {
-			m.taker = ""
+		if m.owner == topic {
+			m.owner = ""
 		}
 	}
-	c.wake()
+	c.notify()
 }
 
 func (c *connection) events(ctx context.Context, topic string, ordered bool) iter.Seq2[*pubsub.Delivery, error] {

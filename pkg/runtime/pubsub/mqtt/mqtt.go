@@ -174,7 +174,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 		return nil, nil, fmt.Errorf("subscribe to the topic %s: %w", req.Topic, err)
 	}
 	return conn.events(ctx, req.Topic, ordered), func() {
-		conn.handBack(req.Topic)
+		conn.requeue(req.Topic)
 		release()
 	}, nil
 }

@@ -21,8 +21,8 @@ import (
 // failing is by default more than the sidecar keeps in memory, and more than brokers leave unacknowledged.
 var failing = flag.Int("failing", 1200, "the number of events that always fail")
 
-// runApart runs the tests that have apps and topics of their own. They mostly wait, so they run at the same time.
-func (b *Broker) runApart(t *testing.T) {
+// runIsolated runs the tests that have apps and topics of their own. They mostly wait, so they run at the same time.
+func (b *Broker) runIsolated(t *testing.T) {
 	tests := map[string]func(*testing.T){
 		"failing events hold up no others":                    func(t *testing.T) { b.poison(t, "poison", "") },
 		"nor with declared retries":                           func(t *testing.T) { b.poison(t, "poison-declared", "{policy: constant, duration: 10ms}") },
@@ -33,16 +33,16 @@ func (b *Broker) runApart(t *testing.T) {
 		"a wildcard tells the topic, and gets no secret ones": b.wildcard,
 	}
 	if !b.Forgets && !b.Locks {
-		tests["a stop hands back what it has read ahead"] = b.ahead
+		tests["a stop hands back what it has read ahead"] = b.readAhead
 	}
 	if !b.Copies && !b.Slow {
 		tests["a second instance repeats nothing"] = func(t *testing.T) { b.replicas(t, "replicas", nil) }
 	}
 	if b.Durable {
-		tests["an instance without its app leaves the events to the others"] = b.away
+		tests["an instance without its app leaves the events to the others"] = b.appDown
 	}
 	if !b.Unordered && !b.Forgets {
-		tests["the order outlasts a subscription that goes and comes back"] = b.again
+		tests["the order outlasts a subscription that goes and comes back"] = b.resubscribe
 	}
 	if !b.Copies && !b.Unordered {
 		tests["nor with orderedBy"] = func(t *testing.T) { b.replicas(t, "replicas-ordered", map[string]string{"orderedBy": "id"}) }
@@ -90,8 +90,8 @@ func within(t *testing.T, limit time.Duration, failure string, condition func() 
 	}
 }
 
-// goodArrive publishes events that the app processes at once. They must arrive, or the log must say why not.
-func (f *fixture) goodArrive(t *testing.T, topic string, blocks bool, limit time.Duration) {
+// requireGoodEvents publishes events that the app processes at once. They must arrive, or the log must say why not.
+func (f *fixture) requireGoodEvents(t *testing.T, topic string, blocks bool, limit time.Duration) {
 	t.Helper()
 	const good = 20
 	start := time.Now()
@@ -113,7 +113,7 @@ func (b *Broker) poison(t *testing.T, topic, retry string) {
 	}
 	limit := 3*patience + time.Duration(bad)*5*time.Millisecond
 	f.send(t, topic, "bad", bad)
-	f.goodArrive(t, topic, b.Blocks, limit)
+	f.requireGoodEvents(t, topic, b.Blocks, limit)
 	within(t, limit, "failed events do not arrive again", func() bool {
 		events, deliveries := f.count("/"+topic, "bad")
 		return deliveries > events
@@ -131,7 +131,7 @@ func (b *Broker) hanging(t *testing.T) {
 	defer f.receive(t)()
 	defer close(done)
 	f.send(t, "hanging", "slow", 10)
-	f.goodArrive(t, "hanging", b.Blocks, 2*patience)
+	f.requireGoodEvents(t, "hanging", b.Blocks, 2*patience)
 }
 
 func (b *Broker) counted(t *testing.T) {
@@ -146,8 +146,8 @@ func (b *Broker) counted(t *testing.T) {
 	require.Equal(t, events*(1+retries), f.wait(t, "/counted", events))
 }
 
-// ahead stops an app that is busy, while many more events wait.
-func (b *Broker) ahead(t *testing.T) {
+// readAhead stops an app that is busy, while many more events wait.
+func (b *Broker) readAhead(t *testing.T) {
 	const events = 300
 	f, busy := startWith(t, "ahead", b.Component, "", to("ahead")), make(chan struct{})
 	f.fail = func(string, string) bool {
@@ -174,7 +174,7 @@ func (b *Broker) ahead(t *testing.T) {
 	require.Equal(t, events, f.wait(t, "/ahead", events), "events have arrived twice")
 }
 
-func (b *Broker) away(t *testing.T) {
+func (b *Broker) appDown(t *testing.T) {
 	const events = 100
 	gone, other := startWith(t, "away", b.Component, "", to("away")), startWith(t, "away", b.Component, "", to("away"))
 	defer gone.receive(t)()
@@ -188,8 +188,8 @@ func (b *Broker) away(t *testing.T) {
 	require.Equal(t, events, other.wait(t, "/away", events))
 }
 
-// again removes an ordered subscription and adds it again while the app works on its first event.
-func (b *Broker) again(t *testing.T) {
+// resubscribe removes an ordered subscription and adds it again while the app works on its first event.
+func (b *Broker) resubscribe(t *testing.T) {
 	s := to("again")
 	s.Metadata = map[string]string{"orderedBy": "type"}
 	f, busy := startWith(t, "again", b.Component, "", s), make(chan struct{})

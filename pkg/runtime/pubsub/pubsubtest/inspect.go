@@ -53,7 +53,7 @@ func (f *fixture) request(ctx context.Context, path string, body any) *httptest.
 	return w
 }
 
-func operate[T any](t *testing.T, f *fixture, path string, body any) (answer T) {
+func callOperator[T any](t *testing.T, f *fixture, path string, body any) (answer T) {
 	t.Helper()
 	w := f.request(t.Context(), path, body)
 	require.Equal(t, http.StatusOK, w.Code, w.Body.String())
@@ -65,7 +65,7 @@ func operate[T any](t *testing.T, f *fixture, path string, body any) (answer T) 
 func (f *fixture) peek(t *testing.T, query string) (events []topicapi.Event, ids []string) {
 	t.Helper()
 	for after := ""; ; {
-		page := operate[topicapi.Page](t, f, "/pubsub/events?limit=2&"+query+"&after="+after, nil)
+		page := callOperator[topicapi.Page](t, f, "/pubsub/events?limit=2&"+query+"&after="+after, nil)
 		require.LessOrEqual(t, len(page.Events), 2)
 		for _, e := range page.Events {
 			events, ids = append(events, e), append(ids, e.ID)
@@ -76,18 +76,18 @@ func (f *fixture) peek(t *testing.T, query string) (events []topicapi.Event, ids
 	}
 }
 
-// reaches waits until the app's only subscription has the numbers of events.
-func (f *fixture) reaches(t *testing.T, waiting, dead int64) {
+// awaitCounts waits until the app's only subscription has the numbers of events.
+func (f *fixture) awaitCounts(t *testing.T, waiting, dead int64) {
 	t.Helper()
 	within(t, time.Minute, "the numbers are not reached", func() bool {
-		all := operate[topicapi.Listing](t, f, "", nil).Subscriptions
+		all := callOperator[topicapi.Listing](t, f, "", nil).Subscriptions
 		return len(all) == 1 && all[0].Problem == "" && all[0].Waiting.Events == waiting && (all[0].DeadLetters == nil || all[0].DeadLetters.Events == dead)
 	})
 }
 
 func (f *fixture) replay(t *testing.T, req topicapi.Replay) (done, failed []string) {
 	t.Helper()
-	answer := operate[topicapi.Replayed](t, f, "/pubsub/replay", req)
+	answer := callOperator[topicapi.Replayed](t, f, "/pubsub/replay", req)
 	require.Empty(t, answer.Stopped+answer.Next)
 	for _, r := range answer.Results {
 		if r.Error == "" {
@@ -118,9 +118,9 @@ func waitAndPurge(t *testing.T, spec component.Spec) {
 		require.JSONEq(t, `"x"`, string(events[0].Data))
 		require.WithinDuration(t, time.Now(), events[0].Time, time.Hour)
 	}
-	require.EqualValues(t, 3, operate[topicapi.Purged](t, a, "/pubsub/purge", topicapi.Purge{Topic: topic}).Removed)
+	require.EqualValues(t, 3, callOperator[topicapi.Purged](t, a, "/pubsub/purge", topicapi.Purge{Topic: topic}).Removed)
 	waiting := make(map[string]int64)
-	for _, s := range operate[topicapi.Listing](t, b, "/pubsub", nil).Subscriptions {
+	for _, s := range callOperator[topicapi.Listing](t, b, "/pubsub", nil).Subscriptions {
 		if s.Topic == topic {
 			waiting[s.Consumer] = s.Waiting.Events
 			require.Equal(t, s.Waiting.Events == 0, s.Waiting.Oldest.IsZero())
@@ -134,7 +134,7 @@ func waitAndPurge(t *testing.T, spec component.Spec) {
 	a.receive(t)
 	b.receive(t)
 	b.wait(t, "/"+topic, 4)
-	a.reaches(t, 0, 0)
+	a.awaitCounts(t, 0, 0)
 	a.wait(t, "/"+topic, 1)
 }
 
@@ -147,11 +147,11 @@ func failAndPurge(t *testing.T, spec component.Spec) {
 		a.receive(t)
 		a.publish(t, topic, 5)
 		a.wait(t, "/"+topic, 5)
-		a.reaches(t, 2, 0)
+		a.awaitCounts(t, 2, 0)
 		_, ids := a.peek(t, "topic="+topic)
 		require.Equal(t, []string{topic + "1", topic + "3"}, ids)
-		require.EqualValues(t, 2, operate[topicapi.Purged](t, a, "/pubsub/purge", topicapi.Purge{Topic: topic}).Removed)
-		a.reaches(t, 0, 0)
+		require.EqualValues(t, 2, callOperator[topicapi.Purged](t, a, "/pubsub/purge", topicapi.Purge{Topic: topic}).Removed)
+		a.awaitCounts(t, 0, 0)
 		// This event has the key of a purged one, behind which it would wait in an ordered subscription.
 		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, pubsub.Event{Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": topic + "1", "cloudevent.source": "after"}}))
 		within(t, time.Minute, "the app gets no later events", func() bool {
@@ -174,9 +174,9 @@ func replay(t *testing.T, spec component.Spec) {
 		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, pubsub.Event{
 			Data: []byte("x"), Metadata: map[string]string{"cloudevent.id": id}, Trace: pubsub.Trace{Parent: "00-" + trace + "-00f067aa0ba902b7-01"},
 		}))
-		a.reaches(t, 0, int64(i+1))
+		a.awaitCounts(t, 0, int64(i+1))
 	}
-	b.reaches(t, 0, 1)
+	b.awaitCounts(t, 0, 1)
 	deliveries := b.wait(t, "/"+topic, 4)
 	events, ids := a.peek(t, "of=dead-letters&topic="+topic)
 	require.Equal(t, []string{"a", "b", "c", "d"}, ids)
@@ -194,15 +194,15 @@ func replay(t *testing.T, spec component.Spec) {
 	a = startWith(t, "first", spec, "", withDeadLetters(topic))
 	a.fail = func(_, id string) bool { return id == "c" }
 	a.receive(t)
-	a.reaches(t, 0, 2)
+	a.awaitCounts(t, 0, 2)
 	done, failed = a.replay(t, topicapi.Replay{Topic: topic})
 	require.Equal(t, [][]string{{"a"}, {"c"}}, [][]string{done, failed})
 	done, _ = a.replay(t, topicapi.Replay{Topic: topic, Discard: true})
 	require.Equal(t, []string{"c"}, done)
-	a.reaches(t, 0, 0)
+	a.awaitCounts(t, 0, 0)
 	require.Equal(t, 2, a.wait(t, "/"+topic, 2))
 
-	b.reaches(t, 0, 1)
+	b.awaitCounts(t, 0, 1)
 	require.Equal(t, deliveries, b.wait(t, "/"+topic, 4))
 	_, ids = b.peek(t, "of=stored&topic="+topic+"-dead")
 	require.Len(t, ids, 5, "subscribers of the dead-letter topic get them all")
@@ -214,14 +214,14 @@ func replayAmbiguous(t *testing.T, spec component.Spec) {
 	a := startWith(t, "twice", spec, "", withDeadLetters(topic))
 	a.fail = func(_, _ string) bool { return !fixed.Load() }
 	a.receive(t)
-	bury := func(id string, count int64) {
+	deadLetter := func(id string, count int64) {
 		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, pubsub.Event{Metadata: map[string]string{"cloudevent.id": id}}))
-		a.reaches(t, 0, count)
+		a.awaitCounts(t, 0, count)
 	}
-	bury("first", 1)
+	deadLetter("first", 1)
 	events, _ := a.peek(t, "of=dead-letters&topic="+topic)
 	both := []string{events[0].Position}
-	bury(both[0], 2)
+	deadLetter(both[0], 2)
 
 	w := a.request(t.Context(), "/pubsub/replay", topicapi.Replay{Topic: topic, IDs: both, Discard: true})
 	require.Equal(t, http.StatusConflict, w.Code)
@@ -232,7 +232,7 @@ func replayAmbiguous(t *testing.T, spec component.Spec) {
 	fixed.Store(true)
 	done, _ := a.replay(t, topicapi.Replay{Topic: topic, IDs: both, By: topicapi.ByPosition})
 	require.Equal(t, []string{"first"}, done)
-	a.reaches(t, 0, 1)
+	a.awaitCounts(t, 0, 1)
 }
 
 // replayOld stores dead letters as the first release does: with no more than the fields of the event.
@@ -251,7 +251,7 @@ func replayOld(t *testing.T, spec component.Spec) {
 		require.NoError(t, a.Publish(t.Context(), "pubsub", topic+"-dead", pubsub.Event{Data: []byte(event), Metadata: map[string]string{"rawPayload": "true"}}))
 	}
 	a.receive(t)
-	a.reaches(t, 0, 2)
+	a.awaitCounts(t, 0, 2)
 	events, ids := a.peek(t, "of=dead-letters&topic="+topic)
 	require.Equal(t, "mine", ids[0])
 	require.Equal(t, &topicapi.Origin{Topic: topic}, events[0].Origin)
@@ -277,7 +277,7 @@ func replayInterrupted(t *testing.T, spec component.Spec) {
 	}
 	a.receive(t)
 	a.publish(t, topic, 3)
-	a.reaches(t, 0, 3)
+	a.awaitCounts(t, 0, 3)
 	_, ids := a.peek(t, "of=dead-letters&topic="+topic)
 	fixed.Store(true)
 	a.request(ctx, "/pubsub/replay", topicapi.Replay{Topic: topic})
@@ -314,7 +314,7 @@ func refusals(t *testing.T, spec component.Spec) {
 		require.Contains(t, w.Body.String(), c.says)
 	}
 	var seen []string
-	for _, s := range operate[topicapi.Listing](t, a, "/pubsub", nil).Subscriptions {
+	for _, s := range callOperator[topicapi.Listing](t, a, "/pubsub", nil).Subscriptions {
 		seen = append(seen, s.Topic)
 	}
 	require.Equal(t, "look.s", strings.Join(seen, " "))

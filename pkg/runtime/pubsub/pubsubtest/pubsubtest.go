@@ -51,7 +51,7 @@ type Broker struct {
 	Hasty map[string]string
 	// Waits says that all events of an ordered subscription wait for a failed one.
 	Waits bool
-	// Durable says that an instance whose app is away hands its events back.
+	// Durable says that an instance whose app is down hands its events back.
 	Durable bool
 	// Unordered says that the broker refuses orderedBy.
 	Unordered bool
@@ -77,8 +77,8 @@ func Run(t *testing.T, b Broker) {
 	a := start(t, "app1", b.Component)
 	t.Run("each event arrives once", a.once)
 	t.Run("an event that waits for a slow app arrives once", a.slow)
-	t.Run("a failed event arrives again", a.again)
-	t.Run("a failed event goes to the dead-letter topic", a.dead)
+	t.Run("a failed event arrives again", a.redelivery)
+	t.Run("a failed event goes to the dead-letter topic", a.deadLetter)
 	t.Run("a bulk subscription gets each event", a.bulk)
 	topics := []string{"orders"}
 	if !b.Unordered {
@@ -86,7 +86,7 @@ func Run(t *testing.T, b Broker) {
 		topics = append(topics, "ordered")
 	}
 	for _, topic := range topics {
-		t.Run("an event that the app processes at the end does not arrive again: "+topic, func(t *testing.T) { a.last(t, topic) })
+		t.Run("an event that the app processes at the end does not arrive again: "+topic, func(t *testing.T) { a.inFlightAtEnd(t, topic) })
 	}
 	if !b.Forgets {
 		t.Run("events wait while the app is away", a.kept)
@@ -104,7 +104,7 @@ func Run(t *testing.T, b Broker) {
 			f.disconnected(t, b.Disconnect)
 		})
 	}
-	b.runApart(t)
+	b.runIsolated(t)
 }
 
 // fixture is an app with its block.
@@ -330,7 +330,7 @@ func (f *fixture) slow(t *testing.T) {
 	require.Equal(t, 11, f.wait(t, "/slow", 11))
 }
 
-func (f *fixture) again(t *testing.T) {
+func (f *fixture) redelivery(t *testing.T) {
 	failures := 2
 	f.fail = func(_, id string) bool {
 		f.mu.Lock()
@@ -355,7 +355,7 @@ func (f *fixture) again(t *testing.T) {
 	pause()
 }
 
-func (f *fixture) dead(t *testing.T) {
+func (f *fixture) deadLetter(t *testing.T) {
 	f.fail = func(path, _ string) bool { return path == "/failing" }
 	pause := f.receive(t)
 	f.publish(t, "failing", 10)
@@ -370,8 +370,8 @@ func (f *fixture) bulk(t *testing.T) {
 	pause()
 }
 
-// last ends the subscription while the app processes an event.
-func (f *fixture) last(t *testing.T, topic string) {
+// inFlightAtEnd ends the subscription while the app processes an event.
+func (f *fixture) inFlightAtEnd(t *testing.T, topic string) {
 	ending := make(chan struct{})
 	f.fail = func(_, id string) bool {
 		if id == "last-"+topic {

@@ -23,15 +23,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// picky is an app for HTTP and gRPC that drops the first two events that it gets.
-type picky struct {
+// droppingApp is an app for HTTP and gRPC that drops the first two events that it gets.
+type droppingApp struct {
 	runtimev1.UnimplementedAppCallbackServer
 
 	mu  sync.Mutex
 	got []string
 }
 
-func (p *picky) take(id, topic string, data []byte) runtimev1.TopicEventResponse_TopicEventResponseStatus {
+func (p *droppingApp) take(id, topic string, data []byte) runtimev1.TopicEventResponse_TopicEventResponseStatus {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.got = append(p.got, fmt.Sprintf("%s %s %s", id, topic, data)); len(p.got) <= 2 {
@@ -41,12 +41,12 @@ func (p *picky) take(id, topic string, data []byte) runtimev1.TopicEventResponse
 }
 
 // OnTopicEvent implements runtimev1.AppCallbackServer.
-func (p *picky) OnTopicEvent(_ context.Context, e *runtimev1.TopicEventRequest) (*runtimev1.TopicEventResponse, error) {
+func (p *droppingApp) OnTopicEvent(_ context.Context, e *runtimev1.TopicEventRequest) (*runtimev1.TopicEventResponse, error) {
 	return &runtimev1.TopicEventResponse{Status: p.take(e.GetId(), e.GetTopic(), e.GetData())}, nil
 }
 
 // ServeHTTP implements http.Handler. A bulk request must have one event.
-func (p *picky) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *droppingApp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	type event struct {
 		ID, Topic, Data string
 		Binary          []byte `json:"data_base64"`
@@ -71,7 +71,7 @@ func (p *picky) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, `{"statuses":[{"entryId":%q,"status":%q}]}`, body.Entries[0].EntryID, take(body.Entries[0].Event))
 }
 
-func (p *picky) serve(t *testing.T, protocol app.Protocol) app.Options {
+func (p *droppingApp) serve(t *testing.T, protocol app.Protocol) app.Options {
 	t.Helper()
 	server := httptest.NewUnstartedServer(p)
 	if protocol == app.GRPC {
@@ -89,7 +89,7 @@ func (p *picky) serve(t *testing.T, protocol app.Protocol) app.Options {
 // replayKinds checks that each kind of subscription gets a dead letter as it got the event.
 func replayKinds(t *testing.T, spec component.Spec) {
 	for _, kind := range []string{"grpc", "bulk", "raw"} {
-		topic, protocol, p := "look.k"+kind, app.HTTP, new(picky)
+		topic, protocol, p := "look.k"+kind, app.HTTP, new(droppingApp)
 		s, metadata := withDeadLetters(topic), map[string]string{}
 		switch kind {
 		case "grpc":
@@ -103,13 +103,13 @@ func replayKinds(t *testing.T, spec component.Spec) {
 		a.open(t, p.serve(t, protocol), kind, spec, "", s)
 		a.receive(t)
 		require.NoError(t, a.Publish(t.Context(), "pubsub", topic, pubsub.Event{Data: []byte("hat"), ContentType: "text/plain", Metadata: metadata}))
-		a.reaches(t, 0, 1)
+		a.awaitCounts(t, 0, 1)
 		done, failed := a.replay(t, topicapi.Replay{Topic: topic})
 		require.Empty(t, done, kind)
 		require.Len(t, failed, 1, kind)
 		done, _ = a.replay(t, topicapi.Replay{Topic: topic})
 		require.Equal(t, failed, done, kind)
-		a.reaches(t, 0, 0)
+		a.awaitCounts(t, 0, 0)
 
 		p.mu.Lock()
 		got := strings.Join(p.got, "\n") + "\n"

@@ -17,23 +17,23 @@ import (
 
 // This file says which instance of an app has which events.
 //
-// A session keeps its events while it gives a sign of life. When it ends, it moves them to the consumer
+// A session keeps its events while it sends heartbeats. When it ends, it moves them to the consumer
 // with the name of the group. That is also the consumer of all sidecars of Dapr, and of our first release.
-// Any session adopts the events of a silent session, and those that this consumer has had for longer than
+// Any session reclaims the events of an idle session, and those that this consumer has had for longer than
 // processingTimeout. An event that keeps failing goes there, too, once in a lease.
 
 const (
-	// longestLease is how long a session can be silent, unless processingTimeout is shorter.
+	// longestLease is how long a session can be idle, unless processingTimeout is shorter.
 	longestLease = 10 * time.Second
 	// forever stands for a processingTimeout of 0.
 	forever = 24 * time.Hour
 	// page is the number of events in one command.
 	page = 1000
-	// endTimeout is how long a session tries to hand its events back.
+	// endTimeout is how long a session tries to release its events.
 	endTimeout = 3 * time.Second
 )
 
-// lease returns how long the consumer can be silent before others get its events.
+// lease returns how long the consumer can be idle before others get its events.
 func (s *session) lease(consumer string) time.Duration {
 	timeout := cmp.Or(s.timeout, forever)
 	if consumer == s.group {
@@ -42,13 +42,13 @@ func (s *session) lease(consumer string) time.Duration {
 	return min(timeout, longestLease)
 }
 
-// renew waits, and then gives a sign of life: it claims its own events.
-func (s *session) renew(ctx context.Context) error {
+// heartbeat waits, and then claims the session's own events, which resets their idle time.
+func (s *session) heartbeat(ctx context.Context) error {
 	if !resiliency.Sleep(ctx, s.lease(s.name)/5) {
 		return ctx.Err()
 	}
-	s.renewing.Lock()
-	defer s.renewing.Unlock()
+	s.heartbeating.Lock()
+	defer s.heartbeating.Unlock()
 	var ids []string
 	if e, ok := s.postponed.Peek(); ok {
 		ids = append(ids, e.id)
@@ -94,27 +94,27 @@ func (s *session) claimAll(ctx context.Context, from, to string, idle time.Durat
 	}
 }
 
-// adoptFirst adopts the events that others have left. If they must stay in order, it waits until it knows of
+// reclaimAtStart reclaims the events that others have left. If they must stay in order, it waits until it knows of
 // all consumers whether they are alive.
-func (s *session) adoptFirst(ctx context.Context, ordered bool) error {
+func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 	s.mu.Lock()
-	left := s.left[s.topic]
-	delete(s.left, s.topic)
+	unreleased := s.unreleased[s.topic]
+	delete(s.unreleased, s.topic)
 	s.mu.Unlock()
-	for _, consumer := range left {
-		if err := s.handBack(ctx, consumer); err != nil {
+	for _, consumer := range unreleased {
+		if err := s.release(ctx, consumer); err != nil {
 			return err // the lease ends by itself
 		}
 	}
 	var all []entry
-	// A sign of life must be clearly younger than this session. Redis rounds times, and a killed sidecar's last
+	// A heartbeat must be clearly younger than this session. Redis rounds times, and a killed sidecar's last
 	// command can come late.
 	for start := time.Now().Add(100 * time.Millisecond); ; {
-		adopted, unsure, err := s.adopt(ctx, ordered, time.Since(start))
+		reclaimed, unsure, err := s.reclaim(ctx, ordered, time.Since(start))
 		if err != nil {
 			return err
 		}
-		if all = append(all, adopted...); !ordered || !unsure {
+		if all = append(all, reclaimed...); !ordered || !unsure {
 			break
 		}
 		if !resiliency.Sleep(ctx, s.wait) {
@@ -125,13 +125,13 @@ func (s *session) adoptFirst(ctx context.Context, ordered bool) error {
 	return nil
 }
 
-// adoptLater waits, and then adopts the events that others have left since.
-func (s *session) adoptLater(ctx context.Context) error {
+// reclaimLater waits, and then reclaims the events that others have left since.
+func (s *session) reclaimLater(ctx context.Context) error {
 	if !resiliency.Sleep(ctx, cmp.Or(s.interval, longestLease)) {
 		return ctx.Err()
 	}
-	adopted, _, err := s.adopt(ctx, false, 0)
-	s.queue(adopted)
+	reclaimed, _, err := s.reclaim(ctx, false, 0)
+	s.queue(reclaimed)
 	return err
 }
 
@@ -147,20 +147,20 @@ func (s *session) queue(all []entry) {
 	}
 }
 
-// adopt claims the events whose lease has ended. unsure says that other events had no sign of life in the
+// reclaim claims the events whose lease has ended. unsure says that other events had no heartbeat in the
 // recent time. If the topic waits for the result, no consumer has a long lease.
-func (s *session) adopt(ctx context.Context, waiting bool, recent time.Duration) (adopted []entry, unsure bool, err error) {
+func (s *session) reclaim(ctx context.Context, waiting bool, recent time.Duration) (reclaimed []entry, unsure bool, err error) {
 	others, err := s.others(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	for consumer, silent := range others {
+	for consumer, idle := range others {
 		lease := s.lease(consumer)
 		if waiting {
 			lease = min(lease, longestLease)
 		}
-		if silent < lease {
-			unsure = unsure || silent > recent
+		if idle < lease {
+			unsure = unsure || idle > recent
 			continue
 		}
 		failures := make(map[string]int)
@@ -175,16 +175,16 @@ func (s *session) adopt(ctx context.Context, waiting bool, recent time.Duration)
 			return nil, false, err
 		}
 		for _, id := range claimed {
-			adopted = append(adopted, entry{id: id, failures: failures[id]})
+			reclaimed = append(reclaimed, entry{id: id, failures: failures[id]})
 		}
 	}
-	return adopted, unsure, nil
+	return reclaimed, unsure, nil
 }
 
-// unknown is the silence of a consumer for whose events only their own idle time counts.
+// unknown is the idle time of a consumer for whose events only their own idle time counts.
 const unknown = time.Duration(1<<63 - 1)
 
-// others returns the other consumers that have events, and how long each has been silent.
+// others returns the other consumers that have events, and how long each has been idle.
 func (s *session) others(ctx context.Context) (map[string]time.Duration, error) {
 	summary, err := s.conn.XPending(ctx, s.topic, s.group).Result()
 	if err != nil {
@@ -218,14 +218,14 @@ return 0`
 	_ = s.conn.Eval(ctx, script, []string{s.topic}, s.group, consumer)
 }
 
-// handedBack returns the options of a claim after which any session may adopt an event at once.
-func (s *session) handedBack(failures int) []any {
+// releaseOptions returns the options of a claim after which any session may reclaim an event at once.
+func (s *session) releaseOptions(failures int) []any {
 	return []any{"IDLE", max(s.timeout, forever).Milliseconds(), "RETRYCOUNT", failures}
 }
 
-// handBack lets any session adopt the events of the consumer at once.
-func (s *session) handBack(ctx context.Context, consumer string) error {
-	_, err := s.claimAll(ctx, consumer, s.group, 0, func(redis.XPendingExt) bool { return true }, s.handedBack(0)...)
+// release lets any session reclaim the events of the consumer at once.
+func (s *session) release(ctx context.Context, consumer string) error {
+	_, err := s.claimAll(ctx, consumer, s.group, 0, func(redis.XPendingExt) bool { return true }, s.releaseOptions(0)...)
 	if err == nil {
 		s.remove(ctx, consumer)
 	}
@@ -236,10 +236,10 @@ func (s *session) end(ctx context.Context) {
 	defer s.client.Close()
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
-	if s.handBack(ctx, s.name) != nil {
+	if s.release(ctx, s.name) != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.left[s.topic] = append(s.left[s.topic], s.name)
+		s.unreleased[s.topic] = append(s.unreleased[s.topic], s.name)
 	}
 }
 

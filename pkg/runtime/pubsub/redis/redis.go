@@ -32,13 +32,13 @@ type driver struct {
 	inspection inspection
 
 	mu sync.Mutex
-	// left has, by topic, the consumers of sessions that could not hand their events back.
-	left map[string][]string
+	// unreleased has, by topic, the consumers of sessions that could not release their events.
+	unreleased map[string][]string
 }
 
 // New returns the driver.
 func New(l logger.Logger) contrib.PubSub {
-	return &driver{PubSub: library.NewRedisStreams(l), left: make(map[string][]string)}
+	return &driver{PubSub: library.NewRedisStreams(l), unreleased: make(map[string][]string)}
 }
 
 // Init connects to the server.

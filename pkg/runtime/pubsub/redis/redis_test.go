@@ -197,7 +197,7 @@ func TestAnEventThatKeepsFailingIsOfferedToAll(t *testing.T) {
 	publish(t, open(t, server, "1m"), "x")
 	for failures := range 3 {
 		d := open(t, server, lease.String())
-		d.interval = time.Hour // it adopts the event only when it begins
+		d.interval = time.Hour // it reclaims the event only when it begins
 		next, _ := subscribe(t, d, false)
 		event := next()
 		require.Equal(t, failures, event.Failures)
@@ -206,10 +206,10 @@ func TestAnEventThatKeepsFailingIsOfferedToAll(t *testing.T) {
 	}
 }
 
-// The session would own an event that it has forgotten, and nobody would adopt that while the session has others.
+// The session would own an event that it has forgotten, and nobody would reclaim that while the session has others.
 func TestASignOfLifeDoesNotTakeAnOfferedEventBack(t *testing.T) {
 	t.Parallel()
-	server, renewing := servers.Redis(t), make(chan struct{}, 1)
+	server, heartbeating := servers.Redis(t), make(chan struct{}, 1)
 	relay := servers.Relay(t, server, func(client, server net.Conn) {
 		go func() { _, _ = io.Copy(client, server); _ = client.Close() }()
 		go func() {
@@ -217,7 +217,7 @@ func TestASignOfLifeDoesNotTakeAnOfferedEventBack(t *testing.T) {
 			command := make([]byte, 4096)
 			for n, err := client.Read(command); err == nil; n, err = client.Read(command) {
 				if bytes.Contains(command[:n], []byte("XCLAIM")) && !bytes.Contains(command[:n], []byte("IDLE")) {
-					renewing <- struct{}{}
+					heartbeating <- struct{}{}
 					time.Sleep(200 * time.Millisecond) // the time in which the offer would overtake
 				}
 				_, _ = server.Write(command[:n])
@@ -226,7 +226,7 @@ func TestASignOfLifeDoesNotTakeAnOfferedEventBack(t *testing.T) {
 	})
 	d := open(t, relay, "1ms")
 	publish(t, d, "x")
-	s, err := d.begin(t.Context(), "t")
+	s, err := d.newSession(t.Context(), "t")
 	require.NoError(t, err)
 	defer s.client.Close()
 	events, err := s.readNew(t.Context())
@@ -234,8 +234,8 @@ func TestASignOfLifeDoesNotTakeAnOfferedEventBack(t *testing.T) {
 	require.NoError(t, events[0].Postpone(time.Millisecond))
 
 	renewed := make(chan error)
-	go func() { renewed <- s.renew(t.Context()) }()
-	<-renewing
+	go func() { renewed <- s.heartbeat(t.Context()) }()
+	<-heartbeating
 	_, err = s.readPostponed(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, <-renewed)

@@ -34,8 +34,8 @@ type session struct {
 
 	postponed *delay.Queue[entry]
 	held      sync.Map // the IDs of the events that the session has read, and that are not settled
-	// renewing is held during a sign of life, which would take back an event that is offered to others meanwhile.
-	renewing sync.Mutex
+	// heartbeating is held during a heartbeat, which would take back an event that is offered to others meanwhile.
+	heartbeating sync.Mutex
 }
 
 // entry is an event that waits in Redis.
@@ -48,7 +48,7 @@ type entry struct {
 
 // Receive implements pubsub.Receiver.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	s, err := d.begin(ctx, req.Topic)
+	s, err := d.newSession(ctx, req.Topic)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -85,15 +85,15 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 		all, err := s.readPostponed(ctx)
 		return send(ctx, all, err)
 	}
-	repeat(alive, s.renew)
+	repeat(alive, s.heartbeat)
 	catchUp := sync.OnceValue(func() error {
-		err := s.adoptFirst(ctx, ordered)
+		err := s.reclaimAtStart(ctx, ordered)
 		for ordered && err == nil && s.postponed.Len() > 0 {
 			err = again(ctx)
 		}
 		return err
 	})
-	for _, step := range []func(context.Context) error{again, s.adoptLater, func(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{again, s.reclaimLater, func(ctx context.Context) error {
 		all, err := s.readNew(ctx)
 		return send(ctx, all, err)
 	}} {
@@ -112,7 +112,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 	}, nil
 }
 
-func (d *driver) begin(ctx context.Context, topic string) (*session, error) {
+func (d *driver) newSession(ctx context.Context, topic string) (*session, error) {
 	err := d.PubSub.(interface {
 		CreateConsumerGroup(ctx context.Context, stream string) error
 	}).CreateConsumerGroup(ctx, topic)
@@ -167,9 +167,9 @@ func (s *session) readPostponed(ctx context.Context) ([]*pubsub.Delivery, error)
 		return nil, ctx.Err()
 	}
 	if e.failures > 0 && time.Since(e.since) > s.lease(s.name) { // the app of another instance may not fail
-		s.renewing.Lock()
-		defer s.renewing.Unlock()
-		_, err := s.claim(ctx, s.group, 0, []string{e.id}, s.handedBack(e.failures)...)
+		s.heartbeating.Lock()
+		defer s.heartbeating.Unlock()
+		_, err := s.claim(ctx, s.group, 0, []string{e.id}, s.releaseOptions(e.failures)...)
 		return nil, err
 	}
 	messages, err := s.conn.XClaim(ctx, &redis.XClaimArgs{Stream: s.topic, Group: s.group, Consumer: s.name, Messages: []string{e.id}}).Result()

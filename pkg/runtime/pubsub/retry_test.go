@@ -39,7 +39,7 @@ func TestDecide(t *testing.T) {
 		"expired":                               {failure{err: errExpired, count: 1}, drop, false},
 		"expired, with dead letters":            {failure{err: errExpired, count: 1, deadLetters: true}, deadLetter, false},
 		"no rule matches":                       {failure{err: errNoRoute, count: 1, deadLetters: true}, drop, false},
-		"the app is away":                       {failure{err: errAbsent, count: 3, declared: twice, deadLetters: true, volatile: true}, waitForApp, false},
+		"the app is away":                       {failure{err: errAppUnavailable, count: 3, declared: twice, deadLetters: true, volatile: true}, waitForApp, false},
 		"the circuit breaker is open":           {failure{err: resiliency.ErrRefused, count: 1, deadLetters: true}, waitForApp, false},
 		"no callback is no dead letter":         {failure{err: errUnimplemented, count: 1, deadLetters: true, redelivery: Counted}, postpone, false},
 		"no callback does not drop from memory": {failure{err: errUnimplemented, count: 3, declared: twice, redelivery: Counted, volatile: true}, postpone, false},

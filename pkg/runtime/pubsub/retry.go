@@ -41,7 +41,7 @@ const (
 func decide(f failure) (next action, declared bool) {
 	unwanted := errors.Is(f.err, errDropped) || errors.Is(f.err, errExpired)
 	switch {
-	case absent(f.err):
+	case appUnavailable(f.err):
 		return waitForApp, false
 	case errors.Is(f.err, errNoRoute), unwanted && !f.deadLetters:
 		return drop, false
