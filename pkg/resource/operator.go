@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +14,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // Operator reads the resources of a sidecar from the operator of a cluster. The
@@ -99,8 +100,8 @@ func (o *Operator) configuration(ctx context.Context) (*Configuration, error) {
 	return ParseConfiguration("operator", res.GetConfiguration())
 }
 
-// reconnectPause is the average pause before a broken stream is opened again.
-const reconnectPause = time.Second
+// reconnectPause is the longest pause before a broken stream is opened again.
+const reconnectPause = 1500 * time.Millisecond
 
 // Watch calls changed after a resource may have changed. It returns when ctx ends.
 // It also calls changed after each connect, because changes may have been missed
@@ -181,10 +182,8 @@ func follow[E any](ctx context.Context, changed func(*E), open func() (grpc.Serv
 		if status.Code(err) == codes.Unimplemented {
 			return // an older operator without updates for this kind
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Jitter(reconnectPause)) { // so that not all sidecars connect at once
 			return
-		case <-time.After(reconnectPause/2 + rand.N(reconnectPause)): // so that not all sidecars connect at once
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (p *Provider) renewals(ctx context.Context) error {
 	if err := p.o.Anchors.wait(ctx); err != nil {
 		return err
 	}
-	retries := backoff.Doubling{First: retryFirst, Longest: retryMost}
+	retries := backoff.Doubling{First: retryFirst, Longest: retryMost, Jitter: true}
 	for {
 		err := p.renew(ctx)
 		anchorsChanged := p.o.Anchors.Changed() // after renew, which may change the anchors itself
@@ -106,7 +106,7 @@ func (p *Provider) renewals(ctx context.Context) error {
 			return err
 		default:
 			p.o.Log.Error("requesting a certificate failed; retrying: " + err.Error())
-			wait = jitter(retries.Next())
+			wait = retries.Next()
 		}
 		if err := p.pause(ctx, wait, anchorsChanged); err != nil {
 			return err
@@ -133,7 +133,7 @@ func (p *Provider) pause(ctx context.Context, wait time.Duration, anchorsChanged
 		case <-anchorsChanged:
 			// The root certificate is being replaced, so request a certificate of the new one.
 			// Wait a random time, because all sidecars do this now.
-			until, anchorsChanged = p.now().Add(jitter(min(left, 2*retryMost))), nil
+			until, anchorsChanged = p.now().Add(backoff.Jitter(min(left, 2*retryMost))), nil
 		}
 	}
 }
@@ -165,11 +165,6 @@ func untilRenewal(i *identity) time.Duration {
 	}
 	left := time.Until(i.expires)
 	return time.Duration(float64(left) * (0.4 + 0.1*rand.Float64()))
-}
-
-// jitter returns a random duration between d/2 and d.
-func jitter(d time.Duration) time.Duration {
-	return d/2 + rand.N(d/2+1)
 }
 
 // refused reports whether the same request would fail again.

@@ -19,8 +19,10 @@ import (
 	"github.com/dapr/kit/crypto/pem"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
+	grpcbackoff "google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // Limits of the attempts in one call of request.
@@ -35,7 +37,7 @@ func (p *Provider) request(ctx context.Context) (*identity, error) {
 	conn, err := grpc.NewClient(p.o.SentryAddress,
 		grpc.WithTransportCredentials(credentials.NewTLS(anonymousConfig(p.o.Anchors, Exactly(p.o.Sentry)))),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: requestPause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
+			Backoff:           grpcbackoff.Config{BaseDelay: requestPause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 			MinConnectTimeout: requestTimeout,
 		}),
 		grpc.WithDisableServiceConfig(), grpc.WithNoProxy())
@@ -86,10 +88,8 @@ func (p *Provider) sign(ctx context.Context, ca sentryv1.CAClient, req *sentryv1
 			return resp, err
 		}
 		p.o.Log.Info("requesting a certificate failed; trying again", "error", err)
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Jitter(2*requestPause)) {
 			return nil, ctx.Err()
-		case <-time.After(jitter(2 * requestPause)):
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // change is the data of an event, which live.js applies to a part.
@@ -58,7 +60,7 @@ func (s *Server) repeat(ctx context.Context, r *request, p part, send func(chang
 		if first || html != last {
 			send(change{Part: p.name, HTML: html})
 		}
-		if last = html; p.every == 0 || !pause(ctx, p.every) {
+		if last = html; p.every == 0 || !backoff.Sleep(ctx, p.every) {
 			return
 		}
 	}
@@ -75,18 +77,8 @@ func (s *Server) follow(ctx context.Context, r *request, p part, send func(chang
 			return
 		}
 		send(change{Part: p.name, HTML: s.failure(r, err), Append: begun})
-		if !pause(ctx, refreshEvery) {
+		if !backoff.Sleep(ctx, refreshEvery) {
 			return
 		}
-	}
-}
-
-// pause waits, and reports whether ctx goes on.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

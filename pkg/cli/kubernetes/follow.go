@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
 
@@ -65,10 +66,8 @@ func (c *Client) FollowSidecars(ctx context.Context, namespace, id string, out i
 		if err != nil && first {
 			return fmt.Errorf("list pods: %w", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, followInterval) {
 			return nil
-		case <-time.After(followInterval):
 		}
 	}
 }

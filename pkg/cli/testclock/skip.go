@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
@@ -35,10 +36,7 @@ func (c *Clock) SkipTime(ctx context.Context, warn func(error)) {
 				warn(fmt.Errorf("time is not skipped for the workflows that clients wait for: %w", err))
 			}
 		}
-		select {
-		case <-time.After(lookEvery):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, lookEvery)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
@@ -75,9 +76,7 @@ func (w *world) addServer(kind string) (port int, err error) {
 func (w *world) openService(ctx context.Context) (err error) {
 	var s localservice.Service
 	for s.API == "" {
-		select {
-		case <-time.After(2 * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 2*time.Millisecond) {
 			return fmt.Errorf("wait for the local service: %w", context.Cause(ctx))
 		}
 		if s, err = localservice.Read(w.layout.LocalService()); err != nil {

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 )
@@ -105,10 +106,8 @@ func (l *lease) acquire(ctx context.Context) (since time.Time, ours bool) {
 			logged = err.Error()
 			l.log.Warn("acquiring the lease "+leaseName+" failed; retrying", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, l.times.retry) {
 			return since, false
-		case <-time.After(l.times.retry):
 		}
 	}
 }

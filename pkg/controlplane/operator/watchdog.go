@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -51,10 +52,8 @@ func (w *watchdog) run(ctx context.Context) error {
 			<-ctx.Done()
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, max(interval, time.Second)) {
 			return nil
-		case <-time.After(max(interval, time.Second)):
 		}
 	}
 }
@@ -99,10 +98,8 @@ func (w *watchdog) check(ctx context.Context) (checked bool, err error) {
 			if err := w.c.pods.Delete(ctx, pod.Namespace, pod.Name); err != nil && !apierrors.IsNotFound(err) {
 				return false, err
 			}
-			select {
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, pause) {
 				return false, nil
-			case <-time.After(pause):
 			}
 		}
 		if options.Continue = pods.Continue; options.Continue == "" {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // A replica without a raft log does not know whether the others already have a group. If it
@@ -66,10 +68,8 @@ func (c *candidate) bootstrap(ctx context.Context, self raft.ServerID) {
 		if _, leader := c.raft.LeaderWithID(); leader == "" {
 			c.probeOthers(self)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, probeInterval) {
 			return
-		case <-time.After(probeInterval):
 		}
 	}
 }

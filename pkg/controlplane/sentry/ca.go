@@ -14,6 +14,7 @@ import (
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/security/authority"
@@ -118,10 +119,8 @@ func (c *ca) run(ctx context.Context) error {
 				logged = text
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, c.interval) {
 			return nil
-		case <-time.After(c.interval):
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -184,7 +184,7 @@ func (b *Block) wanted() map[string]*declaration {
 
 // awaitStore hosts the types when their store has appeared, which a reload can cause.
 func (b *Block) awaitStore() {
-	for needed := true; needed && resiliency.Sleep(b.timers.ctx, storePoll); {
+	for needed := true; needed && backoff.Sleep(b.timers.ctx, storePoll); {
 		needed = b.lacksStore() && len(*b.declared.Load()) > 0
 	}
 	b.change(b.timers.ctx, func() { b.storeless.Store(false) })

@@ -15,12 +15,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/internal/optional"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -172,7 +172,7 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 	err := b.fire(ctx, host.Call{Actor: actor, Reminder: reminder})
 	if errors.Is(err, host.ErrFull) {
 		b.log.Warn("a firing of a reminder waits for room", "actor", actor.String(), "name", name, "error", err)
-		resiliency.Sleep(ctx, fullPause)
+		backoff.Sleep(ctx, fullPause)
 	}
 	for _, away := range []error{
 		host.ErrNotRun, host.ErrMoved, host.ErrCutOff, host.ErrFull, placementclient.ErrNoPlacement, placementclient.ErrMoving, placementclient.ErrNoHost,

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
@@ -188,10 +189,8 @@ func WaitOutbound(ctx context.Context, port int) error {
 		default:
 			last = errors.Join(fmt.Errorf("status %s", res.Status), res.Body.Close())
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("the sidecar on port %d is not ready after a minute: %w", port, last)
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
@@ -70,10 +71,8 @@ func (b *Block) Receive(ctx context.Context) {
 		})
 		<-present.Done()
 		absent()
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, absentPause) {
 			return
-		case <-time.After(absentPause):
 		}
 		if b.o.App.WaitListening(ctx) != nil {
 			return

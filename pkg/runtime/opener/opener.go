@@ -208,7 +208,7 @@ func (o *Opener) keepTrying(ctx context.Context, s, store *opening, failed chan<
 			return
 		}
 	}
-	pauses := backoff.Doubling{First: firstRetry, Longest: lastRetry}
+	pauses := backoff.Doubling{First: firstRetry, Longest: lastRetry, Jitter: true}
 	for {
 		err := s.Open(ctx)
 		if err != nil && ctx.Err() == nil && s.Owner != nil {
@@ -231,12 +231,10 @@ func (o *Opener) keepTrying(ctx context.Context, s, store *opening, failed chan<
 			o.notReady(s.Resource, err)
 			return
 		}
-		pause := pauses.Next()
+		pause := max(pauses.Next(), firstRetry).Round(time.Millisecond) // the log shows it
 		o.failed(s.Resource, err, pause)
 		firstTry()
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return
 		}
 	}

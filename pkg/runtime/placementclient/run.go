@@ -28,7 +28,7 @@ func (c *Client) Run(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	pauses := &backoff.Doubling{First: firstRetry, Longest: longestRetry}
+	pauses := &backoff.Doubling{First: firstRetry, Longest: longestRetry, Jitter: true}
 	c.searchingSince = time.Now()
 	for ctx.Err() == nil {
 		c.runLease(ctx, pauses)

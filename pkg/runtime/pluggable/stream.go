@@ -136,9 +136,7 @@ func receive[A, E any](ctx context.Context, l *link, start starter[A, E], handle
 			if err != nil && pause == 0 {
 				l.log.Warn("no events arrive; trying again", "error", err)
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, pause) {
 				return
 			}
 			pause = pauses.Next()

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
@@ -104,7 +105,7 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 			_ = c.block.o.App.WaitListening(ctx) // fails only at the end
 		default:
 			c.block.log.Error("cannot receive events; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
-			resiliency.Sleep(ctx, time.Second)
+			backoff.Sleep(ctx, backoff.Jitter(time.Second))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -171,7 +172,7 @@ func (e *event) waitForApp(ctx context.Context, outage *appOutage, err error) {
 	}
 	c.slots.waitingForApp.Add(1)
 	defer c.slots.waitingForApp.Add(-1)
-	resiliency.Sleep(ctx, resiliency.Persistent.Wait(outage.attempts))
+	backoff.Sleep(ctx, resiliency.Persistent.Wait(outage.attempts))
 }
 
 // retryDelay returns the time until the next attempt.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // Unsettler is implemented by drivers that know what is on its way to the app. Without it, "dapr test" waits only for
@@ -101,7 +101,7 @@ func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, pause t
 		held := t.events[e]
 		held.failures, held.err, held.pause = failures, err, new(longPause)
 	})
-	resiliency.Sleep(ctx, pause)
+	backoff.Sleep(ctx, pause)
 	t.change(func() { t.events[e].pause = nil })
 }
 
@@ -111,7 +111,7 @@ func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usua
 	hooks := t.consumer.block.o.Hooks
 	t.change(func() { t.events[e].failures, t.events[e].err = failures, err })
 	if failures <= testhooks.QuickRetries {
-		resiliency.Sleep(ctx, testhooks.Shorten(failures, usual))
+		backoff.Sleep(ctx, testhooks.Shorten(failures, usual))
 		return
 	}
 	ctx, end := context.WithCancel(ctx)

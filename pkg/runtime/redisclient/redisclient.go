@@ -18,6 +18,8 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 	library "github.com/dapr/components-contrib/common/component/redis"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // Client is a pool of connections. It is safe for concurrent use.
@@ -181,9 +183,7 @@ func (c *Client) WhileRefused(ctx context.Context, send func() error) error {
 		if cluster, ok := c.UniversalClient.(*redis.ClusterClient); ok {
 			cluster.ReloadState(ctx)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return err
 		}
 	}

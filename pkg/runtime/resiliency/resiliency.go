@@ -7,6 +7,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // Policy says when to retry a failed call. The zero value never retries.
@@ -82,7 +84,7 @@ func Do(ctx context.Context, p Policy, f func(context.Context) error, more ...Po
 		if next.OnRetry != nil {
 			next.OnRetry(err, pause)
 		}
-		if pause > 0 && !Sleep(ctx, pause) {
+		if pause > 0 && !backoff.Sleep(ctx, pause) {
 			return err
 		}
 	}
@@ -104,13 +106,6 @@ func (p *Policy) allows(retries int, err error) bool {
 }
 
 // Sleep waits for the time, and reports whether it has passed before ctx has ended.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+//
+// Deprecated: Use backoff.Sleep.
+func Sleep(ctx context.Context, d time.Duration) bool { return backoff.Sleep(ctx, d) }

@@ -110,7 +110,7 @@ func (c *Client) call(ctx context.Context, attempt func(context.Context, schedul
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var giveUp time.Time
-	pauses := backoff.Doubling{First: 2 * time.Millisecond, Longest: 200 * time.Millisecond}
+	pauses := backoff.Doubling{First: 2 * time.Millisecond, Longest: 200 * time.Millisecond, Jitter: true}
 	for {
 		h, err := c.pick()
 		if err == nil {

@@ -40,8 +40,7 @@ type host struct {
 
 // retryPauses are the pauses between attempts to open a stream.
 func retryPauses() backoff.Doubling {
-	first := 20*time.Millisecond + rand.N(20*time.Millisecond) // so that all sidecars do not come at once
-	return backoff.Doubling{First: first, Longest: 32 * first}
+	return backoff.Doubling{First: 40 * time.Millisecond, Longest: 1280 * time.Millisecond, Jitter: true}
 }
 
 // followHosts asks the addresses in turn for the hosts, until ctx ends. Meanwhile the known hosts stay in use.

@@ -40,7 +40,7 @@ func (c *Client) Acquire(ctx context.Context, key string, limit int) (release fu
 // hold repeats schedulerapi.Hold while no scheduler serves.
 func (c *Client) hold(ctx context.Context, p schedulerapi.Permit) (lost func(), err error) {
 	c.want()
-	pauses := backoff.Doubling{First: 10 * time.Millisecond, Longest: 200 * time.Millisecond}
+	pauses := backoff.Doubling{First: 10 * time.Millisecond, Longest: 200 * time.Millisecond, Jitter: true}
 	for ctx.Err() == nil {
 		if h, err := c.pick(); err == nil {
 			lost, err = schedulerapi.Hold(ctx, h.conn, p)

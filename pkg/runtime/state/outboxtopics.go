@@ -12,6 +12,8 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 	"github.com/google/uuid"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // Only a sidecar with the same database can find the marker of a transaction. But two projects can have the same app ID
@@ -133,7 +135,7 @@ func (b *Block) Work(ctx context.Context) {
 				receive(s.outbox.own(id))
 			} else {
 				b.log.Debug("cannot read the ID of the database for the outbox; trying again", "component", s.name, "error", err)
-				retry = time.After(time.Second)
+				retry = time.After(backoff.Jitter(time.Second))
 			}
 			select {
 			case <-retry:

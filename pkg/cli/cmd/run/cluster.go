@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
@@ -154,7 +155,7 @@ func (c *clusterApps) follow(ctx context.Context, pod kubernetes.App) error {
 		defer in.Close()
 		for o := (kubernetes.LogOptions{Follow: true, Tail: -1}); ; o.Since = time.Now() {
 			err := c.cluster.Logs(ctx, pod, pod.ID, in, o)
-			if err == nil || apierrors.IsNotFound(err) || !pause(ctx) {
+			if err == nil || apierrors.IsNotFound(err) || !backoff.Sleep(ctx, pollInterval) {
 				return nil // the container has ended, or the apps have
 			}
 			c.opts.Status.Warning("%v; trying again", err)
@@ -174,7 +175,7 @@ func (c *clusterApps) follow(ctx context.Context, pod kubernetes.App) error {
 }
 
 func (c *clusterApps) untilGone(ctx context.Context) error {
-	for answered := time.Now(); pause(ctx); {
+	for answered := time.Now(); backoff.Sleep(ctx, pollInterval); {
 		pods, err := c.cluster.Apps(ctx, runfile.Namespace)
 		if err != nil {
 			if ctx.Err() == nil && time.Since(answered) > outageTimeout {
@@ -191,16 +192,6 @@ func (c *clusterApps) untilGone(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// pause waits for pollInterval. It returns false if ctx ends first.
-func pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(pollInterval):
-		return true
-	}
 }
 
 func (c *clusterApps) delete(ctx context.Context) error {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -104,10 +105,8 @@ func follow(ctx context.Context, l layout.Layout, w io.Writer, r *logReader, app
 			_, err := r.copyTo(w) // the run may have ended since the copy above
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 )
 
@@ -44,10 +45,8 @@ func FollowRuns(ctx context.Context, l layout.Layout, w io.Writer, appID string,
 				return err
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // stopFileInterval is the time between two looks at a stop file.
@@ -20,10 +22,7 @@ func WatchStopFile(ctx context.Context, path string) (asked context.Context, don
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for asked.Err() == nil {
-			select {
-			case <-time.After(stopFileInterval):
-			case <-asked.Done():
-			}
+			backoff.Sleep(asked, stopFileInterval)
 			if info, err := os.Stat(path); err == nil && info.Size() > 0 {
 				ask()
 			}

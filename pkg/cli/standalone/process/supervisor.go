@@ -194,10 +194,8 @@ func Poll(ctx context.Context, deadline time.Time, check func() (done bool, err 
 		if left <= 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, min(pauses.Next(), left)) {
 			return nil
-		case <-time.After(min(pauses.Next(), left)):
 		}
 	}
 }

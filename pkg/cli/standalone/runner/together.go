@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -250,10 +250,7 @@ func (m *member) reaches(ctx context.Context, stage Stage) bool {
 			if m.run.healthy(ctx) {
 				return true
 			}
-			select {
-			case <-time.After(portInterval):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, portInterval)
 		}
 		return false
 	}

@@ -26,6 +26,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/diskspace"
@@ -266,9 +267,7 @@ func (c *Config) start(ctx context.Context) (*embed.Etcd, error) {
 			last = err.Error()
 			c.Log.Info("Waiting for other schedulers", "reason", err)
 		}
-		select {
-		case <-time.After(joinPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, joinPause) {
 			return nil, ctx.Err()
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -164,9 +165,7 @@ func (m *Member) promote(ctx context.Context) error {
 		if err != nil {
 			m.config.Wait(fmt.Errorf("this etcd member is catching up with the others: %w", err))
 		}
-		select {
-		case <-time.After(joinPause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, joinPause) {
 			return ctx.Err()
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	servererrors "go.etcd.io/etcd/server/v3/etcdserver/errors"
 	"go.etcd.io/etcd/server/v3/lease"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // etcd ends its process when its disk is full, and at its own quota it refuses even the keys of an election.
@@ -94,9 +96,7 @@ type janitor struct {
 func (m *Member) maintain(ctx context.Context) {
 	j := &janitor{Member: m, live: m.usage().used} // a compaction at once would delay the load of the jobs
 	for pause, last := time.Duration(0), ""; ; {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pause) {
 			return
 		}
 		began := time.Now()

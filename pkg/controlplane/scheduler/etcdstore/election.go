@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 const (
@@ -105,9 +107,7 @@ func (s *Store) Campaign(ctx context.Context, client *clientv3.Client, member Me
 			last = err.Error()
 			s.options.Log.Warn("This scheduler is out of the election, and keeps trying", "error", err)
 		}
-		select {
-		case <-time.After(beat):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, beat) {
 			return nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -53,9 +54,7 @@ func (r *replica) connect(ctx context.Context) (*clientv3.Client, error) {
 		if !warned && ctx.Err() == nil {
 			r.Log.Warn("Waiting for etcd", "error", err)
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Second) {
 			return nil, ctx.Err()
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 const (
@@ -88,7 +88,7 @@ func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool)
 	defer cancel()
 	go func() {
 		// A deactivation may call an actor that moves too. That call waits for the end of the round.
-		for wait := drain + stallTimeout; wait > 0 && resiliency.Sleep(ctx, wait); {
+		for wait := drain + stallTimeout; wait > 0 && backoff.Sleep(ctx, wait); {
 			h.mu.Lock()
 			wait = stallTimeout - time.Since(h.chores.lastMoved)
 			h.mu.Unlock()

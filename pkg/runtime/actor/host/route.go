@@ -10,6 +10,7 @@ import (
 
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
@@ -96,7 +97,7 @@ func (r *route) deliver(ctx context.Context) (*app.Response, error) {
 			return resp, nil
 		}
 		pause, again := r.next(err)
-		if !again || !resiliency.Sleep(ctx, pause) {
+		if !again || !backoff.Sleep(ctx, pause) {
 			return nil, err
 		}
 	}
@@ -177,7 +178,7 @@ func (h *Host) watch(ctx context.Context, a Actor, asked placementclient.Host, c
 	for ctx.Err() == nil {
 		now, err := h.o.Placement.Lookup(ctx, a.Type, a.ID)
 		gone := err == nil && now != asked || errors.Is(err, placementclient.ErrNoHost)
-		if resiliency.Sleep(ctx, watchEvery) && gone { // the answer may be on its way
+		if backoff.Sleep(ctx, watchEvery) && gone { // the answer may be on its way
 			cancel(errHostGone)
 		}
 	}

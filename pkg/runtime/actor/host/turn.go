@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -44,7 +45,7 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() {
-		if resiliency.Sleep(own, abandonedTurn) {
+		if backoff.Sleep(own, abandonedTurn) {
 			cancel(context.Cause(ctx))
 		}
 	})()

@@ -18,6 +18,8 @@ import (
 	kitstrings "github.com/dapr/kit/strings"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/time/rate"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 const (
@@ -114,10 +116,7 @@ func (r *rabbit) handle(ctx context.Context, event *bindings.ReadResponse) ([]by
 	r.blocked.Do(func() {
 		r.log.Warnf("the topic is blocked: an event of the queue %s fails, and RabbitMQ sends it again at once, so the queue waits for a second after each failure: %v", r.settings.QueueName, err)
 	})
-	select {
-	case <-time.After(time.Second):
-	case <-ctx.Done():
-	}
+	backoff.Sleep(ctx, time.Second)
 	return nil, err
 }
 

@@ -76,7 +76,7 @@ func Connect(ctx context.Context, endpoint resource.MCPEndpoint, o Options) (*Cl
 	c := &Client{endpoint: endpoint, o: o, calls: make(chan struct{}, maxCalls), connecting: make(chan struct{}, 1)}
 	ctx, cancel := limited(ctx, Timeout(endpoint))
 	defer cancel()
-	for pauses := (backoff.Doubling{First: firstPause, Longest: longestPause}); ; {
+	for pauses := (backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}); ; {
 		_, err := c.session(ctx)
 		if err == nil {
 			return c, nil
@@ -171,7 +171,7 @@ func (c *Client) Call(ctx context.Context, tool string, arguments json.RawMessag
 	}
 	ctx, cancel := limited(ctx, Timeout(c.endpoint))
 	defer cancel()
-	pauses, renewed := backoff.Doubling{First: firstPause, Longest: longestPause}, false
+	pauses, renewed := backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}, false
 	for {
 		result, err := c.attempt(ctx, tool, arguments, id)
 		kind := kindOf(err)

@@ -25,8 +25,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/time/rate"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 // driver has the consumers of this package, unless the settings are for those of the library.
@@ -230,7 +230,7 @@ func (d *driver) subscribeWithLibrary(ctx context.Context, req contrib.Subscribe
 					d.log.Warnf("the topic is blocked for a second by each failure: %s (topic %s)", namedConsumer, req.Topic)
 				})
 			}
-			resiliency.Sleep(ctx, time.Second) // the server sends the event again at once
+			backoff.Sleep(ctx, time.Second) // the server sends the event again at once
 		}
 		return err
 	})

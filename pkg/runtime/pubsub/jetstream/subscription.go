@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
 const (
@@ -174,7 +174,7 @@ func (s *session) unacknowledged(ctx context.Context) (all []*held, err error) {
 			return nil, err
 		}
 		if len(all) == n || all[n].number > s.info.Delivered.Stream {
-			if resiliency.Sleep(ctx, s.info.Config.AckWait+time.Second); ctx.Err() != nil {
+			if backoff.Sleep(ctx, s.info.Config.AckWait+time.Second); ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
 			err = fetch(pending)
@@ -266,7 +266,7 @@ func deliveryID(number uint64, stored time.Time) string {
 
 // keepInProgress tells the server again and again not to send the held events to anybody else.
 func (s *session) keepInProgress(ctx context.Context) {
-	for ; ctx.Err() == nil; resiliency.Sleep(ctx, cmp.Or(s.info.Config.AckWait, standardAckWait)/5) {
+	for ; ctx.Err() == nil; backoff.Sleep(ctx, cmp.Or(s.info.Config.AckWait, standardAckWait)/5) {
 		s.mu.Lock()
 		for _, m := range s.held {
 			_ = m.InProgress() // without a connection, the next one counts
@@ -278,7 +278,7 @@ func (s *session) keepInProgress(ctx context.Context) {
 // watch says in the log when the server sends no new events, because too many are not acknowledged.
 func (s *session) watch(ctx context.Context) {
 	ackFloor := s.info.AckFloor.Stream
-	for resiliency.Sleep(ctx, watchInterval); ctx.Err() == nil; resiliency.Sleep(ctx, watchInterval) {
+	for backoff.Sleep(ctx, watchInterval); ctx.Err() == nil; backoff.Sleep(ctx, watchInterval) {
 		consumer, err := s.js.Consumer(ctx, s.info.Stream, s.info.Name)
 		if err != nil {
 			continue
@@ -286,7 +286,7 @@ func (s *session) watch(ctx context.Context) {
 		info := consumer.CachedInfo()
 		if info.NumAckPending >= info.Config.MaxAckPending && info.NumPending > 0 && info.AckFloor.Stream == ackFloor {
 			s.log.Warnf("the topic is blocked: %d events of %s fail or are slow, which is the limit maxAckPending", info.NumAckPending, s.topic)
-			resiliency.Sleep(ctx, time.Minute)
+			backoff.Sleep(ctx, time.Minute)
 		}
 		ackFloor = info.AckFloor.Stream
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // This file says which instance of an app has which events.
@@ -44,7 +44,7 @@ func (s *session) lease(consumer string) time.Duration {
 
 // heartbeat waits, and then claims the session's own events, which resets their idle time.
 func (s *session) heartbeat(ctx context.Context) error {
-	if !resiliency.Sleep(ctx, s.lease(s.name)/5) {
+	if !backoff.Sleep(ctx, s.lease(s.name)/5) {
 		return ctx.Err()
 	}
 	s.heartbeating.Lock()
@@ -117,7 +117,7 @@ func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 		if all = append(all, reclaimed...); !ordered || !unsure {
 			break
 		}
-		if !resiliency.Sleep(ctx, s.wait) {
+		if !backoff.Sleep(ctx, s.wait) {
 			return ctx.Err()
 		}
 	}
@@ -127,7 +127,7 @@ func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 
 // reclaimLater waits, and then reclaims the events that others have left since.
 func (s *session) reclaimLater(ctx context.Context) error {
-	if !resiliency.Sleep(ctx, cmp.Or(s.interval, longestLease)) {
+	if !backoff.Sleep(ctx, cmp.Or(s.interval, longestLease)) {
 		return ctx.Err()
 	}
 	reclaimed, _, err := s.reclaim(ctx, false, 0)
