@@ -92,7 +92,8 @@ func (r *receiver) run(running context.Context) {
 			continue
 		}
 		names := slices.Sorted(maps.Keys(topics))
-		if err := r.group.Consume(ctx, names, &session{receiver: r, topics: topics}); err != nil && ctx.Err() == nil {
+		err := whileTopicIsNew(ctx, joinPatience, func() error { return r.group.Consume(ctx, names, &session{receiver: r, topics: topics}) })
+		if err != nil && ctx.Err() == nil {
 			r.log.Errorf("cannot receive from the topics %q; trying again: %v", names, err)
 		}
 		select { // the group has changed, or the connection is lost
