@@ -56,6 +56,34 @@ func TestSQLServerOnMock(t *testing.T) {
 	}
 }
 
+// The mock grants each lock at once. This test checks that a first-write is sent while its sidecar has the lock.
+func TestSQLServerLocksTheKeysOfFirstWrites(t *testing.T) {
+	t.Parallel()
+	for _, version := range []string{"v1", "v2"} {
+		mock := new(sqlServer)
+		c := newClient(t, spec("state.sqlserver", version, map[string]string{
+			"connectionString": "sqlserver://user:password@" + serveTCP(t, mock.serve) + "?database=state&encrypt=disable", "cleanupInterval": "0",
+		}))
+		first := func(key string) state.SaveRequest {
+			r := jsonValue(key, `1`)
+			r.Concurrency = "first-write"
+			return r
+		}
+		b, a, plain, tagged := first("B"), first("a"), jsonValue("c", `1`), first("d")
+		tagged.ETag = "00000000000007d1"
+
+		mock.takeSteps() // the stored procedure
+		require.NoError(t, c.save(plain, tagged))
+		require.Equal(t, []string{"write", "write"}, mock.takeSteps())
+		require.NoError(t, c.save(b))
+		require.Equal(t, []string{"lock b", "write", "unlock"}, mock.takeSteps())
+		require.NoError(t, c.transact(upsertOf(b, b.Condition), upsertOf(plain, plain.Condition), upsertOf(a, a.Condition)))
+		require.Equal(t, []string{"lock a", "lock b", "write", "write", "write", "unlock"}, mock.takeSteps())
+		require.ErrorContains(t, c.save(first("z")), "lock the key of a first-write")
+		require.Equal(t, []string{"lock z", "unlock"}, mock.takeSteps())
+	}
+}
+
 // wide returns the text in UTF-16, as SQL Server gets it.
 func wide(text string) []byte {
 	b, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune(text)))
@@ -79,10 +107,40 @@ func serveTCP(t *testing.T, serve func(net.Conn)) string {
 	return listener.Addr().String()
 }
 
-// sqlServer is a mock that speaks TDS, the protocol of SQL Server. It answers that each request has changed one row.
+// sqlServer is a mock that speaks TDS, the protocol of SQL Server. It answers that each request has changed one row,
+// but refuses the lock of the key z.
 type sqlServer struct {
 	mu       sync.Mutex
 	received []byte
+	steps    []string
+}
+
+// takeSteps returns the locks, writes and rollbacks since its last call. It knows keys of one letter.
+func (s *sqlServer) takeSteps() (steps []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	steps, s.steps = s.steps, nil
+	return steps
+}
+
+// record notes a packet, and returns its step or "".
+func (s *sqlServer) record(message byte, body []byte) (step string) {
+	const transaction, rollback, afterHeaders = 14, 8, 22
+	switch _, key, locks := bytes.Cut(body, wide("dapr:app||")); {
+	case locks && bytes.Contains(body, wide("sp_getapplock")):
+		step = "lock " + string(key[:1])
+	case bytes.Contains(body, wide("@FirstWrite")):
+		step = "write"
+	case message == transaction && body[afterHeaders] == rollback:
+		step = "unlock"
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.received = append(s.received, body...)
+	if step != "" {
+		s.steps = append(s.steps, step)
+	}
+	return step
 }
 
 // take returns the requests since its last call.
@@ -98,6 +156,7 @@ func (s *sqlServer) serve(conn net.Conn) {
 	var (
 		noEncryption = []byte{1, 0, 6, 0, 1, 0xff, 2}
 		loginAck     = []byte{0xad, 10, 0, 1, 0x74, 0, 0, 4, 0, 16, 0, 0, 0}
+		doneError    = []byte{0xfd, 0x02, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 		doneOneRow   = []byte{0xfd, 0x10, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0}
 	)
 	header := make([]byte, 8) // message, status, length (2), and four other bytes
@@ -109,11 +168,10 @@ func (s *sqlServer) serve(conn net.Conn) {
 		if _, err := io.ReadFull(conn, body); err != nil {
 			return
 		}
-		s.mu.Lock()
-		s.received = append(s.received, body...)
-		s.mu.Unlock()
 		answer := doneOneRow
-		switch {
+		switch step := s.record(header[0], body); {
+		case step == "lock z":
+			answer = doneError
 		case header[1]&lastPacket == 0:
 			continue
 		case header[0] == prelogin:

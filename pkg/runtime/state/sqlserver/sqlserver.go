@@ -1,12 +1,17 @@
-// Package sqlserver is the state store for SQL Server. It uses the drivers of components-contrib and fixes three bugs:
+// Package sqlserver is the state store for SQL Server. It uses the drivers of components-contrib and fixes four bugs:
 //
 //   - The server cut off a long key, so that the write changed another key.
 //   - Version v1 changed binary values.
 //   - A first-write with an old etag failed with an error that was no conflict.
+//   - Two first-writes of a key at the same moment could both succeed.
+//
+// It hides the KeysLike of v1, which skips a key after each page. v2 has none.
 package sqlserver
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"slices"
 	"strings"
 	"unicode/utf16"
@@ -32,6 +37,7 @@ type driver interface {
 type store struct {
 	driver
 
+	locks    *sql.DB
 	onlyText bool // the table has no column for binary values
 	settings struct {
 		KeyType   string
@@ -48,12 +54,25 @@ func NewV1(log logger.Logger) state.Store {
 func NewV2(log logger.Logger) state.Store { return &store{driver: v2.New(log).(driver)} }
 
 // Init implements state.Store.
-func (s *store) Init(ctx context.Context, md state.Metadata) error {
+func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
 	s.settings.KeyLength = 200 // the default of the driver
 	if err := kitmetadata.DecodeMetadata(md.Properties, &s.settings); err != nil {
 		return err
 	}
-	return s.driver.Init(ctx, md)
+	if err := s.driver.Init(ctx, md); err != nil {
+		return err
+	}
+	s.locks, err = connect(md.Properties)
+	return err
+}
+
+// Close closes the connections.
+func (s *store) Close() error {
+	err := s.driver.Close()
+	if s.locks != nil {
+		err = errors.Join(err, s.locks.Close())
+	}
+	return err
 }
 
 // CheckKey implements keyrule.Checker.
@@ -88,7 +107,7 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 
 // Set implements state.Store.
 func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
-	return s.driver.Set(ctx, s.prepare(*r))
+	return s.withLocks(ctx, func() error { return s.driver.Set(ctx, s.prepare(*r)) }, *r)
 }
 
 // BulkSet implements state.BulkStore.
@@ -104,7 +123,9 @@ func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 			operations[i] = *s.prepare(set)
 		}
 	}
-	return s.driver.Multi(ctx, &state.TransactionalStateRequest{Operations: operations, Metadata: r.Metadata})
+	return s.withLocks(ctx, func() error {
+		return s.driver.Multi(ctx, &state.TransactionalStateRequest{Operations: operations, Metadata: r.Metadata})
+	}, operations...)
 }
 
 // prepare returns the request for the driver.
