@@ -2,12 +2,14 @@ package raced
 
 import (
 	"database/sql"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -19,6 +21,19 @@ func TestMySQL(t *testing.T) {
 	statetest.Run(t, s)
 	statetest.RunDurable(t, s)
 	t.Run("tables that ignore trailing spaces", func(t *testing.T) { testPaddedTables(t, source) })
+	t.Run("a value over max_allowed_packet", func(t *testing.T) {
+		const limit = 16 << 20 // the default of MariaDB
+		b := open(t, s)
+		large := state.SaveRequest{Key: "large", Value: make([]byte, limit*3/4)}
+		for _, err := range []error{
+			saveText(t, b, "large", strconv.Quote(strings.Repeat("x", limit))),
+			b.Transact(t.Context(), "statestore", []state.Operation{{Type: "upsert", SaveRequest: large}}, nil),
+		} {
+			require.ErrorAs(t, err, new(*keyrule.Error))
+			require.ErrorContains(t, err, "max_allowed_packet of 16777216 bytes")
+		}
+		require.NoError(t, saveText(t, b, "large", strconv.Quote(strings.Repeat("x", 1<<20))))
+	})
 }
 
 func testPaddedTables(t *testing.T, source string) {

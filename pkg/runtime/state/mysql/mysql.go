@@ -96,9 +96,10 @@ func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 
 // Set implements state.Store.
 func (s *Store) Set(ctx context.Context, r *state.SetRequest) error {
-	return s.withKeys(ctx, func() error {
+	err := s.withKeys(ctx, func() error {
 		return s.insert(ctx, []any{r.Key}, func() error { return s.MySQL.Set(ctx, r) })
 	}, r.Key)
+	return s.explainSize(ctx, err, *r)
 }
 
 // Delete implements state.Store.
@@ -124,9 +125,10 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 	for i, o := range r.Operations {
 		keys[i] = o.GetKey()
 	}
-	return s.withKeys(ctx, func() error {
+	err := s.withKeys(ctx, func() error {
 		return s.insert(ctx, keys, func() error { return s.MySQL.Multi(ctx, r) })
 	}, keysOf(r.Operations)...)
+	return s.explainSize(ctx, err, r.Operations...)
 }
 
 // insert calls write. If a first-write fails because a key exists, insert deletes the
