@@ -14,8 +14,8 @@ import (
 
 func TestKafka(t *testing.T) {
 	t.Parallel()
-	address, disconnect := servers.Kafka(t, pubsubtest.Topics...)
+	address, disconnect := servers.ApacheKafka(t)
 	b := broker("pubsub.kafka", map[string]string{"brokers": address, "authType": "none", "initialOffset": "oldest"})
-	b.Disconnect, b.Blocks, b.FixedTopics = disconnect, true, true
+	b.Disconnect, b.Blocks = disconnect, true
 	pubsubtest.Run(t, b)
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -82,4 +83,44 @@ func Cassandra(tb testing.TB) string {
 	}, func(address string) error {
 		return talk(address, "\x04\x00\x00\x00\x05\x00\x00\x00\x00", "\x84\x00\x00\x00\x06") // OPTIONS and SUPPORTED
 	})
+}
+
+// kafkaSettings needs the port for clients, that of the controller, the address that clients are told, and a folder.
+// The broker's session is long enough for a busy machine.
+const kafkaSettings = `
+process.roles=broker,controller
+node.id=1
+listeners=PLAINTEXT://127.0.0.1:%s,CONTROLLER://127.0.0.1:%s
+advertised.listeners=PLAINTEXT://%s,CONTROLLER://127.0.0.1:%[2]s
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@127.0.0.1:%[2]s
+log.dirs=%[4]s
+num.partitions=2
+offsets.topic.num.partitions=1
+offsets.topic.replication.factor=1
+group.initial.rebalance.delay.ms=0
+log.cleaner.dedupe.buffer.size=2097152
+broker.session.timeout.ms=120000
+initial.broker.registration.timeout.ms=240000
+`
+
+// ApacheKafka starts a Kafka server, which creates each topic at its first use. It returns its address, host:port.
+// disconnect closes the connections of all clients. [Kafka] starts much faster.
+func ApacheKafka(tb testing.TB) (address string, disconnect func()) {
+	tb.Helper()
+	java, libraries := find(tb, "java"), jars(tb, "kafka")
+	var cable *Cable
+	start(tb, "", func(dir, port string) *exec.Cmd {
+		cable = NewCable(tb, "127.0.0.1:"+port)
+		settings := writeFile(tb, dir, "server.properties", fmt.Sprintf(kafkaSettings, port, FreePort(tb), cable.Address, filepath.Join(dir, "data")))
+		options := append(javaOptions(libraries, dir), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
+		run(tb, "", dir, java, slices.Concat(options, []string{"kafka.tools.StorageTool", "format", "--config", settings, "--cluster-id", "tests"})...)
+		return exec.Command(java, append(options, "kafka.Kafka", settings)...)
+	}, func(address string) error {
+		return talk(address, "\x00\x00\x00\x0a\x00\x12\x00\x00\x00\x00\x00\x01\x00\x00", "\x00\x00") // ApiVersions, and the length of its answer
+	})
+	return cable.Address, func() {
+		cable.Pull()
+		cable.Plug()
+	}
 }
