@@ -42,7 +42,7 @@ type Options struct {
 	// while it could receive them, or for a call, or for reminders. Otherwise it connects at once.
 	Needed func() bool
 	// Scope, if set, returns a text that keeps the app's reminders apart from those of other scopes, or "". The client
-	// calls it when it first needs reminders, until it succeeds. Reminders wait meanwhile.
+	// calls it when it first needs reminders, until it succeeds or fails with the code DataLoss. Reminders wait meanwhile.
 	Scope func(context.Context) (string, error)
 	// Streams is the number of streams on which each host sends firings.
 	Streams int

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
@@ -198,4 +199,20 @@ func TestACallWithoutASchedulerNamesIt(t *testing.T) {
 	err := c.Delete(t.Context(), &schedulerv1.DeleteJobRequest{})
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	require.ErrorContains(t, err, "the scheduler ("+m.address+") is not available: it has not answered yet")
+}
+
+func TestADamagedScopeIsNotAskedForAgain(t *testing.T) {
+	m := newMember(t)
+	m.hosts <- []string{m.address}
+	var asked atomic.Int32
+	c := run(t, schedulerclient.Options{Addresses: []string{m.address}, Patience: time.Minute, Scope: func(context.Context) (string, error) {
+		if asked.Add(1) == 1 {
+			return "", errors.New("the store is starting")
+		}
+		return "", status.Error(codes.DataLoss, "the key is damaged")
+	}}, nil)
+	reminder := schedulerapi.Key{Namespace: "ns", AppID: "app", ActorType: "Cart", ActorID: "1", Name: "r"}
+	err := c.Schedule(t.Context(), &schedulerv1.ScheduleJobRequest{Name: "r", Metadata: reminder.Metadata()})
+	require.Equal(t, codes.DataLoss, status.Code(err), err)
+	require.Never(t, func() bool { return asked.Load() > 2 }, 200*time.Millisecond, 10*time.Millisecond)
 }

@@ -36,7 +36,7 @@ func (s scope) add(actorType string) string {
 
 func (s scope) remove(actorType string) string { return strings.Replace(actorType, string(s), "", 1) }
 
-// findScope calls Options.Scope, once reminders are needed, until that succeeds or ctx ends.
+// findScope calls Options.Scope, once reminders are needed, until that succeeds, can never succeed, or ctx ends.
 func (c *Client) findScope(ctx context.Context) {
 	select {
 	case <-c.scopeWanted:
@@ -47,21 +47,25 @@ func (c *Client) findScope(ctx context.Context) {
 	for {
 		name, err := c.o.Scope(ctx)
 		c.change(func() { c.scope, c.noScope = scope(name), err })
+		if status.Code(err) == codes.DataLoss {
+			c.o.Log.Error("reminders and workflows do not work", "error", status.Convert(err).Message())
+			return
+		}
 		if err == nil || pauses.Wait(ctx) != nil {
 			return
 		}
 	}
 }
 
-// currentScope returns an error with the code Unavailable until the scope is known.
+// currentScope returns an error with the code Unavailable until the scope is known, or DataLoss if it never will be.
 func (c *Client) currentScope() (scope, error) {
 	c.wantScope()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.noScope != nil {
+	if c.noScope != nil && status.Code(c.noScope) != codes.DataLoss {
 		return "", status.Error(codes.Unavailable, c.noScope.Error())
 	}
-	return c.scope, nil
+	return c.scope, c.noScope
 }
 
 // scopedConn adds the scope to every request about reminders.

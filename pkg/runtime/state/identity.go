@@ -3,10 +3,11 @@ package state
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"strings"
 
 	contrib "github.com/dapr/components-contrib/state"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 )
@@ -19,7 +20,7 @@ const (
 
 // ActorStoreID returns letters and digits that tell the app's store for actors from its other ones, wherever the
 // database is and however the component reaches it. The first call writes them into the store. All stores in
-// memory have the same id.
+// memory have the same id. An error that a repetition cannot change has the gRPC code DataLoss.
 func (b *Block) ActorStoreID(ctx context.Context) (string, error) {
 	open, err := b.openForActors()
 	if err != nil {
@@ -44,7 +45,7 @@ func (b *Block) ActorStoreID(ctx context.Context) (string, error) {
 		return id, b.TransactActorKeys(ctx, identityType, identityActor, []Operation{{Type: "upsert", SaveRequest: write}})
 	}
 	if len(id) != identityLength || strings.Trim(id, "abcdefghijklmnopqrstuvwxyz234567") != "" {
-		return "", fmt.Errorf("the key %s is damaged: delete it", strings.Join([]string{b.appID, identityType, identityActor, identityKey}, separator))
+		return "", status.Errorf(codes.DataLoss, "the key %s is damaged: delete it, and restart the sidecar", strings.Join([]string{b.appID, identityType, identityActor, identityKey}, separator))
 	}
 	return id, nil
 }
