@@ -14,10 +14,17 @@ import (
 // restoreAttempts is how often AfterLoss tries for each connection to the scheduler.
 const restoreAttempts = 8
 
-// AfterLoss calls restore when the scheduler may lack the reminders of an actor type from before some time, until one
-// sidecar of the app has succeeded with that. It looks whenever the client begins to receive the type from a
-// scheduler, and returns when ctx ends. Call it once.
-func (c *Client) AfterLoss(ctx context.Context, actorType string, restore func(ctx context.Context, before time.Time) error) {
+// loss is the last loss of data that AfterLoss has seen.
+type loss struct {
+	created time.Time // of the new data
+	restore func(context.Context) error
+}
+
+// AfterLoss calls begin once when the scheduler may lack the reminders of an actor type from before some time, and then
+// its result until one sidecar of the app has succeeded with that. It looks whenever the client begins to receive the
+// type from a scheduler, and returns when ctx ends. Call it once.
+func (c *Client) AfterLoss(ctx context.Context, actorType string, begin func(before time.Time) (restore func(context.Context) error)) {
+	var last loss
 	for {
 		select {
 		case <-ctx.Done():
@@ -26,7 +33,7 @@ func (c *Client) AfterLoss(ctx context.Context, actorType string, restore func(c
 		}
 		pauses := backoff.Doubling{First: 500 * time.Millisecond, Longest: 30 * time.Second}
 		for attempt := 1; c.receives(actorType); attempt++ {
-			err := c.restoreIfLost(ctx, restore)
+			err := c.restoreIfLost(ctx, &last, begin)
 			if err != nil && attempt == restoreAttempts {
 				c.o.Log.Warn(`workflows may lack their timers, if the scheduler has lost data: run "dapr workflow recover --all"`, "error", err)
 			}
@@ -37,7 +44,7 @@ func (c *Client) AfterLoss(ctx context.Context, actorType string, restore func(c
 	}
 }
 
-func (c *Client) restoreIfLost(ctx context.Context, restore func(context.Context, time.Time) error) error {
+func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.Time) func(context.Context) error) error {
 	s, err := c.currentScope()
 	if err != nil {
 		return err
@@ -62,7 +69,10 @@ func (c *Client) restoreIfLost(ctx context.Context, restore func(context.Context
 	if err != nil || state.Recovered || before.IsZero() {
 		return err
 	}
-	if err := restore(ctx, before); err != nil {
+	if last.restore == nil || !last.created.Equal(state.Created) {
+		*last = loss{state.Created, begin(before)}
+	}
+	if err := last.restore(ctx); err != nil {
 		return err
 	}
 	return recovery.Done(ctx, h.conn, app, state.Created)

@@ -1,17 +1,22 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -35,9 +40,8 @@ func (b *Block) Work(ctx context.Context) {
 	}
 }
 
-// restore recovers the instances that were created before a time, and that may have had a reminder. One that fails
-// does not hold up the others.
-func (b *Block) restore(ctx context.Context, before time.Time) error {
+// restore returns a function that recovers the instances that were created before a time, and that may have had a reminder.
+func (b *Block) restore(before time.Time) func(context.Context) error {
 	q := record.Query{CreatedBefore: before, Limit: record.MaxLimit, Statuses: []protos.OrchestrationStatus{
 		protos.OrchestrationStatus_ORCHESTRATION_STATUS_PENDING, protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING,
 		protos.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED, protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED,
@@ -50,32 +54,64 @@ func (b *Block) restore(ctx context.Context, before time.Time) error {
 			q.Statuses = append(q.Statuses, ended)
 		}
 	}
+	return (&restoration{list: b.records.List, recover: b.engine.Recover, log: b.log, query: q}).attempt
+}
+
+// restoration is the progress of restore.
+type restoration struct {
+	list    func(context.Context, record.Query) (record.Page, error)
+	recover func(ctx context.Context, id string) error
+	log     *slog.Logger
+
+	query  record.Query // for the next page
+	listed bool
+
+	mu     sync.Mutex
+	failed []string // for the next attempt
+}
+
+// attempt does what the earlier ones have left. An instance that fails does not hold up the others.
+func (r *restoration) attempt(ctx context.Context) error {
 	var restoring errgroup.Group
 	restoring.SetLimit(parallelRestores)
 	var restored atomic.Int64
-	for more := true; more; more = q.Token != "" {
-		page, err := b.records.List(ctx, q)
-		if err != nil {
-			_ = restoring.Wait() // the next attempt repeats them
-			return err
+	start := func(id string) {
+		restoring.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
+			defer cancel()
+			switch err := r.recover(ctx, id); {
+			case err == nil || isNotFound(err):
+				restored.Add(1)
+			case permanent.FromInstance(err) || permanent.FromStore(err) || status.Code(err) == codes.FailedPrecondition:
+				r.log.Error("a workflow instance may lack its timers, and they cannot be restored", "instance", id, "error", err)
+			default:
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				r.failed = append(r.failed, id)
+				return fmt.Errorf("recover the workflow instance %s: %w", id, err)
+			}
+			return nil
+		})
+	}
+	again := r.failed
+	r.failed = nil
+	for _, id := range again {
+		start(id)
+	}
+	var err error
+	for !r.listed {
+		var page record.Page
+		if page, err = r.list(ctx, r.query); err != nil {
+			break
 		}
 		for _, instance := range page.Instances {
-			restoring.Go(func() error {
-				ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
-				defer cancel()
-				err := b.engine.Recover(ctx, instance.ID)
-				if err != nil && !isNotFound(err) {
-					return fmt.Errorf("recover the workflow instance %s: %w", instance.ID, err)
-				}
-				restored.Add(1)
-				return nil
-			})
+			start(instance.ID)
 		}
-		q.Token = page.Token
+		r.query.Token, r.listed = page.Token, page.Token == ""
 	}
-	err := restoring.Wait()
+	err = cmp.Or(err, restoring.Wait())
 	if n := restored.Load(); n > 0 {
-		b.log.Warn("the scheduler's data is newer than some workflow instances, so their timers and activities were restored from their histories", "instances", n)
+		r.log.Warn("the scheduler's data is newer than some workflow instances, so their timers and activities were restored from their histories", "instances", n)
 	}
 	return err
 }
