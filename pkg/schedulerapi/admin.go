@@ -91,6 +91,8 @@ type ListRequest struct {
 // A Page is a part of a listing.
 type Page struct {
 	Records []Record `json:"records"`
+	// Damaged has the keys of the jobs that Records lacks, because they cannot be read.
+	Damaged []string `json:"damaged,omitempty"`
 	// Next is empty on the last page.
 	Next string `json:"next,omitempty"`
 }

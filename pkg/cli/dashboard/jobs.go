@@ -87,7 +87,7 @@ func loadReminders(ctx context.Context, r *request) (any, error) {
 func (r *request) scheduler(ctx context.Context, note func(string)) (s schedules.Scheduler, stop func(), err error) {
 	conn, stop, err := r.Source.Scheduler(ctx)
 	if !tenant.Forbidden(err) {
-		return schedules.New(conn), stop, err
+		return schedules.New(conn).WithWarnings(note), stop, err
 	}
 	note(tenant.JobsNote)
 	s, err = tenant.Scheduler(ctx, r.Source.Cluster, r.Source.Namespace, r.Source.Token, func(err error) { note("Also left out: " + err.Error()) })

@@ -34,6 +34,28 @@ func New(conn grpc.ClientConnInterface) Scheduler {
 // Of returns a scheduler that is reached in another way than New does.
 func Of(admin schedulerapi.Admin) Scheduler { return Scheduler{admin} }
 
+// WithWarnings returns a Scheduler whose lists and exports call warn for each job that they leave out because it is damaged.
+func (s Scheduler) WithWarnings(warn func(text string)) Scheduler {
+	return Scheduler{warning{s.admin, warn}}
+}
+
+type warning struct {
+	schedulerapi.Admin
+	warn func(text string)
+}
+
+func (w warning) List(ctx context.Context, req schedulerapi.ListRequest) (schedulerapi.Page, error) {
+	page, err := w.Admin.List(ctx, req)
+	for _, stored := range page.Damaged {
+		if key, err := schedulerapi.ParseKey(stored); err == nil {
+			w.warn(fmt.Sprintf("Left out: the job %q in namespace %q is damaged; schedule it again, or delete it", Name(key), key.Namespace))
+		} else {
+			w.warn(fmt.Sprintf("Left out: the scheduler's storage has the key %.200q, which is not that of a job", stored))
+		}
+	}
+	return page, err
+}
+
 type limited struct{ grpc.ClientConnInterface }
 
 func (c limited) Invoke(ctx context.Context, method string, request, answer any, options ...grpc.CallOption) error {

@@ -2,6 +2,7 @@ package schedules_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/gob"
 	"slices"
 	"strings"
@@ -235,4 +236,26 @@ func FuzzParseName(f *testing.F) {
 			require.Equal(t, key, again)
 		}
 	})
+}
+
+// damaged is a scheduler that can read none of its jobs.
+type damaged struct{ schedulerapi.Admin }
+
+func (damaged) List(context.Context, schedulerapi.ListRequest) (schedulerapi.Page, error) {
+	return schedulerapi.Page{Damaged: []string{keysByName["app/shop/tidy"], "other"}}, nil
+}
+
+func TestListsAndExportsWarnOfDamagedJobs(t *testing.T) {
+	var warnings []string
+	s := schedules.Of(damaged{}).WithWarnings(func(text string) { warnings = append(warnings, text) })
+	_, err := s.List(t.Context(), "ns", schedules.App)
+	require.NoError(t, err)
+	_, err = s.Export(t.Context(), new(bytes.Buffer))
+	require.NoError(t, err)
+	_, err = s.ExportForDapr(t.Context(), new(bytes.Buffer))
+	require.NoError(t, err)
+	require.Equal(t, slices.Repeat([]string{
+		`Left out: the job "app/shop/tidy" in namespace "ns" is damaged; schedule it again, or delete it`,
+		`Left out: the scheduler's storage has the key "other", which is not that of a job`,
+	}, 3), warnings)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -35,13 +36,14 @@ func (a admin) List(ctx context.Context, req schedulerapi.ListRequest) (schedule
 	var last string
 	size := 0
 	for job := range e.scan(req.Prefix, req.After) {
-		if len(page.Records) == limit || size >= schedulerapi.MaxPageSize {
+		if len(page.Records) == limit || len(page.Damaged) == schedulerapi.MaxPageJobs || size >= schedulerapi.MaxPageSize {
 			page.Next = last
 			break
 		}
 		r, err := job.record()
 		if err != nil {
 			e.log.Error("A job is left out of a list", "error", err)
+			page.Damaged, last = append(page.Damaged, job.key), job.key
 			continue
 		}
 		if req.WithData {
@@ -51,7 +53,23 @@ func (a admin) List(ctx context.Context, req schedulerapi.ListRequest) (schedule
 		}
 		page.Records, last = append(page.Records, r), job.key
 	}
+	if req.After == "" {
+		page.Damaged = append(page.Damaged, e.unreadableKeys(req.Prefix)...)
+	}
 	return page, nil
+}
+
+// unreadableKeys returns those with a prefix, but no more than a page has.
+func (e *engine) unreadableKeys(prefix string) (keys []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for key := range e.unreadable {
+		if strings.HasPrefix(key, prefix) && len(keys) < schedulerapi.MaxPageJobs {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 func (a admin) Get(ctx context.Context, key schedulerapi.Key) (schedulerapi.Record, error) {

@@ -48,6 +48,8 @@ type engine struct {
 	probe  entry // for searches in jobs
 	memory int64
 	future queue // the jobs that are not due yet
+	// unreadable has the keys that the store has and jobs lacks, until they are written or deleted.
+	unreadable map[string]bool
 
 	routes     map[string]*route
 	streams    int
@@ -129,7 +131,7 @@ func unlessEnded(ctx context.Context, err error) error {
 }
 
 func (e *engine) load(ctx context.Context) error {
-	var unreadable int
+	unreadable := make(map[string]bool)
 	var example string
 	err := e.store.Load(ctx, func(key, value []byte) error {
 		job, err := decodeEntry(key, value)
@@ -140,7 +142,7 @@ func (e *engine) load(ctx context.Context) error {
 			_, err = schedulerapi.ParseKey(job.key)
 		}
 		if err != nil {
-			unreadable, example = unreadable+1, string(key)
+			unreadable[string(key)], example = true, string(key)
 		} else {
 			e.mu.Lock()
 			e.insert(job)
@@ -149,10 +151,13 @@ func (e *engine) load(ctx context.Context) error {
 		}
 		return ctx.Err()
 	})
-	if unreadable > 0 {
+	if len(unreadable) > 0 {
 		e.log.Error("Some stored jobs are damaged or are those of Dapr's scheduler. They stay in the store and do not fire. "+
-			`Move Dapr's jobs with its "dapr scheduler export" and our "dapr scheduler import"`, "jobs", unreadable, "example", example)
+			`Move Dapr's jobs with its "dapr scheduler export" and our "dapr scheduler import"`, "jobs", len(unreadable), "example", example)
 	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.unreadable = unreadable
 	return err
 }
 

@@ -27,17 +27,31 @@ func TestTheLastTimeOfDotNetCanBeExported(t *testing.T) {
 	require.Equal(t, 2, result.Imported)
 }
 
-func TestADamagedJobIsLeftOutOfLists(t *testing.T) {
+func TestAListNamesTheDamagedJobsThatItLeavesOut(t *testing.T) {
 	store := newStore()
 	w := start(t, store, scheduler.Options{})
 	w.schedule(job("damaged"), in("77h"))
 	w.schedule(job("whole"), in("1h"))
 	store, key := store.clone(), job("damaged").String()
 	store.values[key] = bytes.Replace(store.values[key], []byte("\x0377h"), []byte("\x7f77h"), 1)
+	store.values[job("cut").String()] = store.values[key][:5] // the load notices this one
 
 	w = start(t, store, scheduler.Options{})
 	require.Equal(t, []string{job("whole").String()}, w.keys())
 	list, err := w.ListJobs(t.Context(), &pb.ListJobsRequest{Metadata: job("").Metadata()})
 	require.NoError(t, err)
 	require.Len(t, list.GetJobs(), 1)
+
+	damaged := func(prefix string) []string {
+		page, err := w.Admin().List(t.Context(), schedulerapi.ListRequest{Prefix: prefix})
+		require.NoError(t, err)
+		return page.Damaged
+	}
+	require.ElementsMatch(t, []string{key, job("cut").String()}, damaged(""))
+	require.Empty(t, damaged(schedulerapi.Prefix(schedulerapi.Job, "elsewhere")))
+	deleted, err := w.Admin().Delete(t.Context(), schedulerapi.DeleteRequest{Keys: []schedulerapi.Key{job("damaged"), job("cut")}})
+	require.NoError(t, err)
+	require.Equal(t, 2, deleted)
+	require.Empty(t, damaged(""))
+	require.Len(t, store.clone().values, 1)
 }

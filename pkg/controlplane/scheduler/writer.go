@@ -242,9 +242,9 @@ func (e *engine) takeWrites(b *batch) {
 		old := e.find(w.key)
 		_, unstored := e.unstored[w.key]
 		growth := int64(w.job.size() - old.size())
-		w.existed = old != nil
+		w.existed = old != nil || e.unreadable[w.key]
 		switch {
-		case w.job == nil && old == nil && !unstored:
+		case w.job == nil && !w.existed && !unstored:
 			w.finish(nil)
 		case w.job != nil && old != nil && !w.overwrite:
 			w.finish(errExists)
@@ -307,6 +307,7 @@ func (e *engine) settle(b *batch, putErr, deleteErr error) {
 			w.finish(status.Error(codes.ResourceExhausted, err.Error()))
 			continue
 		}
+		delete(e.unreadable, w.key)
 		if w.job == nil {
 			e.remove(w.key)
 		} else {
