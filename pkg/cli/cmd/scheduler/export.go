@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
@@ -31,7 +30,7 @@ With --format dapr, Dapr's CLI can import the file. It then lacks the timers of 
 			if format != "json" && format != "dapr" {
 				return cmdutil.FlagErrorf("--format %q is not known: use json, or dapr for Dapr's CLI", format)
 			}
-			return opts.use(cmd.Context(), func(s schedules.Scheduler) error {
+			return opts.useDirectly(cmd.Context(), "an export", func(s schedules.Scheduler) error {
 				if format == "dapr" {
 					return opts.export(cmd.Context(), s.ExportForDapr, path)
 				}
@@ -86,10 +85,7 @@ names those jobs, and fails.`,
 			if err != nil {
 				return fmt.Errorf("--input-file %s: %w", path, err)
 			}
-			return opts.use(cmd.Context(), func(s schedules.Scheduler) error {
-				if opts.throughSidecars {
-					return fmt.Errorf("an import needs %w", tenant.ErrNeedsScheduler)
-				}
+			return opts.useDirectly(cmd.Context(), "an import", func(s schedules.Scheduler) error {
 				return opts.report(s.Import(cmd.Context(), backup, !keep))
 			})
 		},

@@ -4,6 +4,7 @@ package scheduler
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -71,6 +72,19 @@ of the kubeconfig's context. They reach the jobs and reminders of running apps.`
 
 // use calls do with the scheduler that the flags choose. It may change the default namespace before that.
 func (opts *options) use(ctx context.Context, do func(schedules.Scheduler) error) error {
+	return opts.useOr(ctx, do, func() error { return opts.useSidecars(ctx, do) })
+}
+
+// useDirectly is use for what no sidecar can do, such as "an export".
+func (opts *options) useDirectly(ctx context.Context, what string, do func(schedules.Scheduler) error) error {
+	return opts.useOr(ctx, do, func() error {
+		return fmt.Errorf("%s needs the rights to list pods and to create pods/portforward in the namespace %s, because it covers all namespaces; "+
+			"ask the cluster's administrator", what, opts.schedulerNamespace)
+	})
+}
+
+// useOr calls forbidden in place of do if the user may not reach the scheduler.
+func (opts *options) useOr(ctx context.Context, do func(schedules.Scheduler) error, forbidden func() error) error {
 	if opts.namespace == "" {
 		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
 	}
@@ -80,13 +94,13 @@ func (opts *options) use(ctx context.Context, do func(schedules.Scheduler) error
 	}
 	conn, stop, err := connect(ctx)
 	if tenant.Forbidden(err) {
-		return opts.useSidecars(ctx, do)
+		return forbidden()
 	}
 	if err != nil {
 		return err
 	}
 	defer stop()
-	return do(schedules.New(conn))
+	return do(schedules.New(conn).WithWarnings(func(text string) { opts.Status.Line(opts.IOStreams.ErrOut, cmdutil.Warning, text) }))
 }
 
 func (opts *options) useSidecars(ctx context.Context, do func(schedules.Scheduler) error) error {
