@@ -3,10 +3,10 @@ package resource
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/variables"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
@@ -24,24 +24,12 @@ func NewConfiguration() *Configuration {
 // field or list of a later document replaces the same field or list of an earlier
 // one. The error joins an *Error for each mistake. Harmless mistakes alone are no error; they are in
 // the Warnings of the result.
-func LoadConfiguration(files ...string) (*Configuration, error) { return loadConfiguration(nil, files) }
-
-// variable matches ${NAME} and $NAME.
-var variable = regexp.MustCompile(`\$(\{[A-Za-z_]\w*\}|[A-Za-z_]\w*)`)
-
-// withVariables replaces the references to environment variables in a file. One that is not set stays as it is
-// written: an empty value would silently turn a restriction off, and the text may be no reference at all.
-func withVariables(data []byte, lookupEnv func(string) (string, bool)) []byte {
-	return variable.ReplaceAllFunc(data, func(reference []byte) []byte {
-		if value, set := lookupEnv(strings.Trim(string(reference), "${}")); set {
-			return []byte(value)
-		}
-		return reference
-	})
+func LoadConfiguration(files ...string) (*Configuration, error) {
+	return LoadConfigurationWith(nil, files...)
 }
 
-// loadConfiguration is LoadConfiguration with environment variables, unless lookupEnv is nil.
-func loadConfiguration(lookupEnv func(string) (string, bool), files []string) (*Configuration, error) {
+// LoadConfigurationWith is LoadConfiguration with the values of ${NAME} and $NAME, unless lookupEnv is nil.
+func LoadConfigurationWith(lookupEnv func(string) (string, bool), files ...string) (*Configuration, error) {
 	merged := NewConfiguration()
 	var errs []error
 	for _, file := range files {
@@ -51,7 +39,7 @@ func loadConfiguration(lookupEnv func(string) (string, bool), files []string) (*
 			continue
 		}
 		if lookupEnv != nil {
-			data = withVariables(data, lookupEnv)
+			data = variables.Insert(data, lookupEnv)
 		}
 		errs = append(errs, merged.merge(file, data))
 	}

@@ -261,6 +261,10 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 		}, Error, "did you mean metadata?", "edit line 7 of ", false},
 		{"a mistake in the Configuration", "resources", func(m testMachine) { write(m.t, m.Layout.Config(), "spec: {tracig: {}}\n") },
 			Error, "did you mean tracing?", "edit line 1 of ", false},
+		{"a variable in the Configuration", "resources", func(m testMachine) {
+			m.Env = append(m.Env, "SECTION=tracig")
+			write(m.t, m.Layout.Config(), "spec:\n  ${SECTION}: {}\n")
+		}, Error, "did you mean tracing?", "edit line 2 of ", false},
 		{"an unknown category", "resources", func(m testMachine) {
 			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), yamlOf("s", "stat.redis", "[]"))
 		}, Error, `unknown category "stat"; did you mean state?`, "edit line 5 of ", false},

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
+	"github.com/hyperdapr/dapr/pkg/internal/variables"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
@@ -32,6 +33,8 @@ type file struct {
 	path   string
 	origin origin
 	done   bool
+	// env has the variables of the apps in run files whose Configuration this is. Those of the first app count.
+	env []string
 }
 
 // read reads the run files and the resources in the paths, and the files that the run files refer to.
@@ -128,9 +131,10 @@ func short(path string) string {
 }
 
 var (
-	hasApps    = regexp.MustCompile(`(?mi)(^|[{,])\s*["']?apps["']?\s*:`)
-	hasAppKeys = regexp.MustCompile(`(?i)\bappDirPath["']?\s*:|(?m:^apps:)(?s:.*)\bappID\s*:`)
-	hasGroup   = regexp.MustCompile(`(?i)apiVersion["']?\s*:\s*["']?dapr\.io/`)
+	hasApps          = regexp.MustCompile(`(?mi)(^|[{,])\s*["']?apps["']?\s*:`)
+	hasAppKeys       = regexp.MustCompile(`(?i)\bappDirPath["']?\s*:|(?m:^apps:)(?s:.*)\bappID\s*:`)
+	hasGroup         = regexp.MustCompile(`(?i)apiVersion["']?\s*:\s*["']?dapr\.io/`)
+	hasConfiguration = regexp.MustCompile(`\bkind["']?\s*:\s*["']?Configuration\b`)
 	// hasAction matches the action of a template outside of quotes and comments.
 	hasAction = regexp.MustCompile(`(?m)^[^"'#\n]*\{\{`)
 )
@@ -166,26 +170,36 @@ func (c *checker) readRunFile(f *file) {
 		}
 		c.uses = append(c.uses, use)
 		if app.Config != "" {
-			c.readConfiguration(c.note(short(app.Config), loaded))
+			c.readConfiguration(c.note(short(app.Config), loaded), app.Env)
 		}
 	}
 }
 
 // readConfiguration reads the Configuration of an app, which needs no kind.
-func (c *checker) readConfiguration(f *file) {
+func (c *checker) readConfiguration(f *file, env []string) {
 	if f.done {
 		return
 	}
-	text, _ := textfile.Read(f.path) // LoadConfiguration reports the error
+	f.env = slices.Concat(env, f.env)
+	text, _ := c.text(f) // LoadConfigurationWith reports the error
 	if found, _ := resource.Parse(f.path, text); len(resource.Select[*resource.Configuration](found)) > 0 {
 		return // readResources reads it, with the other resources of the file
 	}
 	f.done = true
 	c.result.Files++
-	config, err := resource.LoadConfiguration(f.path)
+	config, err := resource.LoadConfigurationWith(variables.In(c.env, f.env), f.path)
 	if c.add(f.path, err); config != nil {
 		c.resources = append(c.resources, config)
 	}
+}
+
+// text reads a file. Sidecars insert variables only into Configurations.
+func (c *checker) text(f *file) ([]byte, error) {
+	text, err := textfile.Read(f.path)
+	if hasConfiguration.Match(text) {
+		text = variables.Insert(text, variables.In(c.env, f.env))
+	}
+	return text, err
 }
 
 // readResources reads the files that are no run files. A file that does not name the group of Dapr can
@@ -201,7 +215,7 @@ func (c *checker) readResources() {
 		if f.done {
 			continue
 		}
-		text, readErr := textfile.Read(f.path)
+		text, readErr := c.text(f)
 		found, err := resource.Parse(f.path, text)
 		sure := f.origin >= loaded || len(found) > 0 || err != nil && hasGroup.Match(text)
 		if readErr != nil {

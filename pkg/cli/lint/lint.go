@@ -29,9 +29,13 @@ type Result struct {
 // neither resource files nor run files. It also reads the resources and the Configurations that run
 // files refer to. home is the folder that "~/" means in run files. The error says that a path cannot
 // be read.
-func Check(paths []string, home string) (*Result, error) {
+func Check(paths []string, home string) (*Result, error) { return CheckWith(nil, paths, home) }
+
+// CheckWith is Check for sidecars whose environment has these entries, NAME=VALUE, and those of their run files. It
+// inserts them into Configurations.
+func CheckWith(env, paths []string, home string) (*Result, error) {
 	c := checker{
-		home: home, byPlace: make(map[string]*file), walked: make(map[string]bool), realPaths: make(map[string]string),
+		env: env, home: home, byPlace: make(map[string]*file), walked: make(map[string]bool), realPaths: make(map[string]string),
 		byName: make(map[string][]resource.Resource), secrets: make(map[secretsKey]func(string) bool),
 	}
 	if err := c.read(paths); err != nil {
@@ -61,6 +65,7 @@ func Check(paths []string, home string) (*Result, error) {
 }
 
 type checker struct {
+	env       []string
 	home      string
 	result    Result
 	resources []resource.Resource

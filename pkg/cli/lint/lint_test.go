@@ -117,3 +117,16 @@ func TestPathDoesNotExist(t *testing.T) {
 	_, err := lint.Check([]string{"nothing"}, "")
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
+
+func TestAConfigurationGetsTheVariablesOfItsSidecar(t *testing.T) {
+	const spec = "spec:\n  tracing:\n    samplingRate: ${RATE}\n  metrics:\n    enabled: $METRICS\n"
+	for _, header := range []string{"", "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\n"} {
+		require.NotEmpty(t, check(t, map[string]string{
+			"config.yaml": header + spec,
+			"dapr.yaml":   "version: 1\napps:\n- {appID: shop, appDirPath: ., configFilePath: config.yaml, command: [x], env: {RATE: '0.5'}}\n",
+		}), "METRICS is not set")
+		result, err := lint.CheckWith([]string{"RATE=never", "METRICS=false"}, []string{"."}, "")
+		require.NoError(t, err)
+		require.Empty(t, result.Mistakes)
+	}
+}

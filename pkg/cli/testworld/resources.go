@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/internal/variables"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -57,7 +58,7 @@ func loadResources(ctx context.Context, apps []runner.RunOptions, wanted []strin
 				warn("%s", text)
 			}
 		}
-		if all.byApp[app.AppID], err = all.usable(loaded.Resources, app.Config); err != nil {
+		if all.byApp[app.AppID], err = all.usable(loaded.Resources, &app); err != nil {
 			return nil, err
 		}
 		for _, c := range resource.Select[*resource.Component](all.byApp[app.AppID]) {
@@ -81,12 +82,12 @@ func loadResources(ctx context.Context, apps []runner.RunOptions, wanted []strin
 	return all, nil
 }
 
-// usable returns the resources that have an effect with the Configuration in the file, which may be "". The sidecar
+// usable returns the resources that have an effect with the Configuration of an app. The sidecar
 // cannot apply its list of denied types, because it sees those of the replacements.
-func (r *resources) usable(all []resource.Resource, file string) (_ []resource.Resource, err error) {
+func (r *resources) usable(all []resource.Resource, app *runner.RunOptions) (_ []resource.Resource, err error) {
 	config := resource.NewConfiguration()
-	if file != "" {
-		if config, err = resource.LoadConfiguration(file); err != nil {
+	if app.Config != "" {
+		if config, err = resource.LoadConfigurationWith(variables.In(app.Env, app.Isolation.Env), app.Config); err != nil {
 			return nil, err
 		}
 	}

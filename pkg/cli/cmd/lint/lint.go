@@ -78,7 +78,7 @@ type mistake struct {
 
 func lintRun(opts *lintOptions) error {
 	home, _ := opts.Env.Home() // without a home, "~/" in a run file is a mistake
-	result, err := lint.Check(opts.paths, home)
+	result, err := lint.CheckWith(opts.Env, opts.paths, home)
 	if err != nil {
 		return err
 	}

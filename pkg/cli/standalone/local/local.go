@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
+	"github.com/hyperdapr/dapr/pkg/internal/variables"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -184,7 +185,7 @@ func (u *Use) standsIn(n need) bool {
 func (u *Use) Start(running context.Context) error {
 	config := resource.NewConfiguration()
 	if u.Config != "" {
-		if c, err := resource.LoadConfiguration(u.Config); err == nil { // the sidecar reports the error
+		if c, err := resource.LoadConfigurationWith(variables.In(u.Env), u.Config); err == nil { // the sidecar reports the error
 			config = c
 		}
 	}
