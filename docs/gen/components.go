@@ -102,7 +102,7 @@ var experiences = map[string]experience{
 	"pubsub.gcp.pubsub":              {"`pstest`", ""},
 	"pubsub.in-memory":               {local, "for one app and for tests. Loses its events when the sidecar stops, and when the component or the metadata of a subscription changes"},
 	"pubsub.jetstream":               {server, "NATS. `dapr init` installs it as `pubsub`, with a [broker on your machine](self-hosted.md#the-local-broker). On another server, make the stream for your topics first. NATS drops an event if its topic had one with the same `source` and `id` in the last two minutes. So events in a dead-letter topic have their own `id`"},
-	"pubsub.kafka":                   {"`kfake`", "a publish waits for the server to create its topic, and fails if it does not"},
+	"pubsub.kafka":                   {server, "a publish or a subscription waits for the server to create its topic, and fails if it does not"},
 	"pubsub.mqtt3":                   {server, "every instance of your app gets all events, and needs its own `consumerID`, such as `{podName}`. Each topic has a connection with the client ID `CONSUMERID-TOPIC`. With `clientID`, all topics share one connection with exactly that ID, as in Dapr. The sidecar does the same with the `consumerID` if the server refuses other IDs"},
 	"pubsub.pulsar":                  {mock, ""},
 	"pubsub.rabbitmq":                {server, "set `deletedWhenUnused: \"false\"`. Otherwise RabbitMQ deletes the queue while your app is away, with its events. `publisherConfirm` is `true` and `deliveryMode` is `2` unless you set them, so that no event is lost. Failed events wait in a second queue, `QUEUE.retry-HASH`. For it, the account needs the right to declare it and to write to `amq.default`"},
@@ -133,9 +133,9 @@ var experiences = map[string]experience{
 	"state.mysql":                {server, "keys are case-sensitive. In a table that Dapr has created, [they may not be](state.md#keys-in-the-database): the sidecar then logs a warning"},
 	"state.postgres":             {server, "PostgreSQL. Keys must not contain NUL"},
 	"state.postgresql":           {server, "PostgreSQL. Keys must not contain NUL"},
-	"state.redis":                {server + ": alone, with Sentinel, and as a cluster", "on a Redis Cluster, all keys of a transaction must be in the same hash slot, and keys cannot be listed. A write with strong consistency fails if [the replicas](state.md#wait-for-replicas) do not confirm it"},
+	"state.redis":                {server + ": alone, with Sentinel, and as a cluster", "on a Redis Cluster, all keys of a transaction must be in the same hash slot, and keys cannot be listed. A write with strong consistency fails if [the replicas](state.md#guarantees) do not confirm it"},
 	"state.sqlite":               {local, "`dapr init` installs it as `statestore`"},
-	"state.sqlserver":            {"a mock server that checks the writes and executes no SQL", "of two first-writes at the same moment, both can succeed, which also [affects actors](actor-guarantees.md). Keys cannot be listed. Keys must not end with a space. With the server's default collation, keys that differ only in case are the same key. v1 stores a value that is not UTF-8 in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
+	"state.sqlserver":            {"a mock server that checks the writes and executes no SQL", "first-writes take an application lock, which was checked only against the mock. Dapr's sidecars do not take it. Keys cannot be listed. Keys must not end with a space. With the server's default collation, keys that differ only in case are the same key. v1 stores a value that is not UTF-8 in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
 }
 
 // What the capabilities of state stores are called on the page.
