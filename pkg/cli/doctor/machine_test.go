@@ -347,13 +347,13 @@ func TestExamineIsCanceled(t *testing.T) {
 }
 
 func TestEveryCheckIsNamedOnceAndDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/doctor.md")
+	page, err := os.ReadFile("../../../docs/troubleshooting.md")
 	require.NoError(t, err)
-	machine, cluster, ok := strings.Cut(string(page), "\n## In a cluster\n")
+	machine, cluster, ok := strings.Cut(string(page), "\n### Checks in a cluster\n")
 	require.True(t, ok)
 	documented := func(name, in string, seen map[string]bool) {
 		require.False(t, seen[name], "two checks named %s", name)
-		require.Contains(t, in, "\n| `"+name+"` | ", "docs/doctor.md has no row for the check")
+		require.Regexp(t, "\n\\| [^|]*`"+name+"`", in, "no row of docs/troubleshooting.md lists the check")
 		seen[name] = true
 	}
 	seen := make(map[string]bool)
