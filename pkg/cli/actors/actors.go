@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -75,7 +76,7 @@ func typesOf(answers []sidecarapi.Actors) []string {
 }
 
 // IsInternal reports whether an actor type belongs to the sidecar, which runs workflows with it.
-func IsInternal(actorType string) bool { return strings.HasPrefix(actorType, "dapr.internal.") }
+func IsInternal(actorType string) bool { return reserved.Is(actorType) }
 
 func notHosted(actorType string, types []string) error {
 	if !IsInternal(actorType) {

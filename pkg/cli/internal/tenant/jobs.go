@@ -20,6 +20,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/optional"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -175,7 +177,7 @@ func (j jobs) findOne(ctx context.Context, key schedulerapi.Key) (record, error)
 // Failures of other sidecars do not matter for such a prefix.
 func (j jobs) find(ctx context.Context, prefix string) (*search, error) {
 	s := &search{prefix: prefix, records: make(map[string]record)}
-	if strings.HasPrefix(prefix, schedulerapi.Prefix(schedulerapi.Reminder, j.namespace)+"dapr.internal.") {
+	if strings.HasPrefix(prefix, schedulerapi.Prefix(schedulerapi.Reminder, j.namespace)+reserved.Prefix) {
 		return s, ErrWorkflows
 	}
 	list := j.listReminders
@@ -244,7 +246,7 @@ func (j jobs) listReminders(ctx context.Context, c sidecarapi.Client, app string
 		for i, r := range found {
 			records[i] = schedulerapi.Record{
 				Key: schedulerapi.Key{Namespace: j.namespace, ActorType: t.Type, ActorID: r.ActorID, Name: r.Name},
-				Job: &schedulerv1.Job{Schedule: optional(r.Period), DueTime: optional(r.DueTime), Ttl: optional(r.TTL)},
+				Job: &schedulerv1.Job{Schedule: optional.String(r.Period), DueTime: optional.String(r.DueTime), Ttl: optional.String(r.TTL)},
 			}
 		}
 		s.add(app, records)
@@ -275,11 +277,4 @@ func joined(errs []error) error {
 		return cmp.Or(errs...)
 	}
 	return fmt.Errorf("%w; %w", errs[0], joined(errs[1:]))
-}
-
-func optional(text string) *string {
-	if text == "" {
-		return nil
-	}
-	return &text
 }
