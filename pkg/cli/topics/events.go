@@ -38,8 +38,8 @@ type Page struct {
 
 // Peek reads events without consuming them.
 func Peek(ctx context.Context, all actors.Sidecars, q Query) (Page, error) {
-	s := look(ctx, all.Set, q.Selection)
-	p := Page{Of: cmp.Or(q.Of, s.usualSet())}
+	s := collect(ctx, all.Set, q.Selection)
+	p := Page{Of: cmp.Or(q.Of, s.defaultSet())}
 	var sub Subscriber
 	var err error
 	switch p.Of {
@@ -68,7 +68,7 @@ func Peek(ctx context.Context, all actors.Sidecars, q Query) (Page, error) {
 // Find returns the one subscriber of the selected topic, or with deadLetters the one whose dead letters are
 // selected. If there are several, the error names them.
 func Find(ctx context.Context, all actors.Sidecars, sel Selection, deadLetters bool) (Subscriber, error) {
-	s := look(ctx, all.Set, sel)
+	s := collect(ctx, all.Set, sel)
 	if s.err != nil && sel.AppID == "" { // the user may mean an app that has not answered
 		return Subscriber{}, errors.Join(errors.New("not all sidecars have answered, so choose the subscriber with --app-id"), s.err)
 	}
@@ -102,15 +102,15 @@ func (sub Subscriber) By(by string) Subscriber {
 // the ids or positions, or all if there are none. It returns what became of each, also with an error. It is an
 // error if the app has failed one, which then stays a dead letter.
 func (sub Subscriber) Replay(ctx context.Context, ids []string) ([]topicapi.Result, error) {
-	return sub.settle(ctx, topicapi.Replay{Topic: sub.Topic, IDs: ids, By: sub.by})
+	return sub.replayOrDiscard(ctx, topicapi.Replay{Topic: sub.Topic, IDs: ids, By: sub.by})
 }
 
 // Discard is Replay without sending the dead letters: they only cease to be listed.
 func (sub Subscriber) Discard(ctx context.Context, ids []string) ([]topicapi.Result, error) {
-	return sub.settle(ctx, topicapi.Replay{Topic: sub.Topic, IDs: ids, By: sub.by, Discard: true})
+	return sub.replayOrDiscard(ctx, topicapi.Replay{Topic: sub.Topic, IDs: ids, By: sub.by, Discard: true})
 }
 
-func (sub Subscriber) settle(ctx context.Context, req topicapi.Replay) ([]topicapi.Result, error) {
+func (sub Subscriber) replayOrDiscard(ctx context.Context, req topicapi.Replay) ([]topicapi.Result, error) {
 	results, err := sidecars.Ask(ctx, sub.via[0], func(c sidecarapi.Client) ([]topicapi.Result, error) {
 		results := []topicapi.Result{}
 		for {
@@ -155,7 +155,7 @@ func (sub Subscriber) Purge(ctx context.Context) (topicapi.Purged, error) {
 	return purged, err
 }
 
-func (s *survey) usualSet() string {
+func (s *inventory) defaultSet() string {
 	switch {
 	case len(s.ofTopic()) > 0, s.AppID != "" && len(s.subscribers) == 0:
 		return topicapi.Waiting
@@ -166,11 +166,11 @@ func (s *survey) usualSet() string {
 }
 
 // ofTopic leaves out the subscribers that have the selected topic only for their dead letters.
-func (s *survey) ofTopic() []Subscriber {
+func (s *inventory) ofTopic() []Subscriber {
 	return slices.DeleteFunc(slices.Clone(s.subscribers), func(sub Subscriber) bool { return sub.Topic != s.Topic })
 }
 
-func (s *survey) withDeadLetters() (Subscriber, error) {
+func (s *inventory) withDeadLetters() (Subscriber, error) {
 	// A subscriber that does not run may have the same dead-letter topic as one that does.
 	possible := slices.DeleteFunc(slices.Clone(s.subscribers), func(sub Subscriber) bool { return sub.Instances > 0 && sub.DeadLetterTopic == "" })
 	if len(possible) == 0 && len(s.subscribers) > 0 {
@@ -183,7 +183,7 @@ func (s *survey) withDeadLetters() (Subscriber, error) {
 	return sub, err
 }
 
-func (s *survey) one(subscribers []Subscriber) (Subscriber, error) {
+func (s *inventory) one(subscribers []Subscriber) (Subscriber, error) {
 	switch len(subscribers) {
 	case 0:
 		return Subscriber{}, cmp.Or(s.err, fmt.Errorf(`the topic %q has no such subscriber; "dapr topics" lists all`, s.Topic))
@@ -198,7 +198,7 @@ func (s *survey) one(subscribers []Subscriber) (Subscriber, error) {
 }
 
 // reader returns the sidecars that have the component of the topic.
-func (s *survey) reader() (Subscriber, error) {
+func (s *inventory) reader() (Subscriber, error) {
 	names := slices.Sorted(maps.Keys(s.brokers))
 	if len(s.subscribers) > 0 && s.subscribers[0].PubSub == s.subscribers[len(s.subscribers)-1].PubSub {
 		names = []string{s.subscribers[0].PubSub}

@@ -38,40 +38,40 @@ type Selection struct {
 // List returns the selected subscribers, sorted by component, topic and app. If some sidecars fail, it returns what
 // the others have, and an error.
 func List(ctx context.Context, all actors.Sidecars, sel Selection) ([]Subscriber, error) {
-	s := look(ctx, all.Set, sel)
+	s := collect(ctx, all.Set, sel)
 	return s.subscribers, s.err
 }
 
-// survey is what the sidecars have said about a selection.
-type survey struct {
+// inventory is what the sidecars have said about a selection.
+type inventory struct {
 	Selection
 	subscribers []Subscriber
 	// brokers has, for each selected component, the sidecars that have it.
-	brokers map[string][]access
+	brokers map[string][]brokerRef
 	err     error
 }
 
-// access is a component of one sidecar.
-type access struct {
+// brokerRef is a component of one sidecar.
+type brokerRef struct {
 	topicapi.Broker
 	via sidecars.Sidecar
 }
 
-func look(ctx context.Context, all sidecars.Set, sel Selection) *survey {
+func collect(ctx context.Context, all sidecars.Set, sel Selection) *inventory {
 	listings, err := sidecars.AskAll(ctx, all, func(c sidecarapi.Client) (topicapi.Listing, error) { return c.Topics(ctx, "", sel.Topic) })
-	s := &survey{Selection: sel, subscribers: []Subscriber{}, brokers: make(map[string][]access), err: err}
+	s := &inventory{Selection: sel, subscribers: []Subscriber{}, brokers: make(map[string][]brokerRef), err: err}
 	for i, l := range listings {
 		for _, sub := range l.Subscriptions {
 			s.addRunning(all[i], sub)
 		}
 		for _, b := range l.Brokers {
 			if sel.PubSub == "" || b.Name == sel.PubSub {
-				s.brokers[b.Name] = append(s.brokers[b.Name], access{b, all[i]})
+				s.brokers[b.Name] = append(s.brokers[b.Name], brokerRef{b, all[i]})
 			}
 		}
 	}
-	for _, accesses := range s.brokers {
-		s.addStopped(ctx, accesses)
+	for _, refs := range s.brokers {
+		s.addStopped(ctx, refs)
 	}
 	s.subscribers = slices.DeleteFunc(s.subscribers, func(sub Subscriber) bool {
 		return sub.Internal || sel.PubSub != "" && sub.PubSub != sel.PubSub || sel.AppID != "" && sub.AppID != sel.AppID
@@ -86,7 +86,7 @@ func (sub *Subscriber) is(other *topicapi.Subscription) bool {
 	return sub.PubSub == other.PubSub && sub.Topic == other.Topic && sub.Consumer == other.Consumer
 }
 
-func (s *survey) addRunning(via sidecars.Sidecar, sub topicapi.Subscription) {
+func (s *inventory) addRunning(via sidecars.Sidecar, sub topicapi.Subscription) {
 	i := slices.IndexFunc(s.subscribers, func(known Subscriber) bool { return known.AppID == via.AppID && known.is(&sub) })
 	if i < 0 {
 		i, s.subscribers = len(s.subscribers), append(s.subscribers, Subscriber{AppID: via.AppID, Subscription: sub})
@@ -96,11 +96,11 @@ func (s *survey) addRunning(via sidecars.Sidecar, sub topicapi.Subscription) {
 }
 
 // addStopped adds the subscribers that only the broker knows. One sidecar that sees all topics is enough for that.
-func (s *survey) addStopped(ctx context.Context, accesses []access) {
-	if i := slices.IndexFunc(accesses, func(a access) bool { return a.Inspectable && !a.Scoped }); i >= 0 {
-		accesses = accesses[i : i+1]
+func (s *inventory) addStopped(ctx context.Context, refs []brokerRef) {
+	if i := slices.IndexFunc(refs, func(a brokerRef) bool { return a.Inspectable && !a.Scoped }); i >= 0 {
+		refs = refs[i : i+1]
 	}
-	for _, a := range accesses {
+	for _, a := range refs {
 		if !a.Inspectable {
 			continue
 		}
