@@ -129,7 +129,7 @@ func (m *Mode) Begin(what string) (end func()) {
 func (m *Mode) status(ctx context.Context, p Probe, parts []Prober) *Status {
 	s := new(Status)
 	if m.clock.set(p.Offset); m.clock.offset.Load() > int64(p.Offset) { // other processes may still have the old time
-		s.Add(Workflow, "the clock jumps")
+		s.Add(Workflow, "the clock is advancing")
 		return s
 	}
 	m.clock.wake()
