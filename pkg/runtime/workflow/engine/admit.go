@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -26,19 +25,13 @@ const (
 // queue makes an event wait for a turn.
 func (in *instance) queue(r *request, e *event, patience time.Duration) error {
 	since := time.Now()
-	if in.turn != nil {
-		since = in.turn.began
+	if t := in.turns.current; t != nil {
+		since = t.began
 	}
 	r.event, r.saveBy = e, since.Add(patience)
-	if len(in.unsaved) == 0 || r.saveBy.Before(in.saveBy) {
-		in.saveBy = r.saveBy
-	}
-	in.unsaved = append(in.unsaved, r)
-	in.noteWaiting(e)
+	in.data.enqueue(r)
 	return errQueued
 }
-
-func (in *instance) exists() bool { return in.start != nil || in.rec.Exists() }
 
 // addEvent returns when an event is committed, or known to be of no use.
 func (e *Engine) addEvent(ctx context.Context, id string, expected expectation, added *event) error {
@@ -60,84 +53,63 @@ func (e *Engine) addEvent(ctx context.Context, id string, expected expectation, 
 
 // admitResult queues the result of an activity or a child, unless its step is over. execution may be empty.
 func (in *instance) admitResult(r *request, execution string, result *event) error {
+	d := in.data
 	kind, id, _ := dedup.Of(result)
 	if execution == "" {
-		execution = executionOf(in.start)
+		execution = executionOf(d.start)
 	}
 	r.execution = execution
-	awaited := execution == executionOf(in.index.Started) && in.index.steps.Awaits(kind, id)
-	if awaited && in.index.Ended == nil {
+	awaited := execution == executionOf(d.index.Started) && d.index.steps.Awaits(kind, id)
+	if awaited && d.index.Ended == nil {
 		if err := in.trustResult(r, result); err != nil {
 			return err
 		}
 	}
-	if _, known := in.index.steps.Get(id); r.tries == 0 && (!known || execution != executionOf(in.index.Started)) {
-		if err := in.checkCurrent(); err != nil {
+	if _, known := d.index.steps.Get(id); r.tries == 0 && (!known || execution != executionOf(d.index.Started)) {
+		if err := in.e.checkCurrent(in.ctx, d.rec); err != nil {
 			return err
 		}
 	}
-	if !awaited || in.index.Ended != nil {
-		delete(in.activities, effectKey{execution, id, performing})
+	if !awaited || d.index.Ended != nil {
+		in.outbox.forgetActivity(execution, id)
 		return nil
 	}
 	return in.queue(r, result, resultPatience)
 }
 
-// checkCurrent returns an error if a former owner has committed a turn since the record was loaded.
-func (in *instance) checkCurrent() error {
-	stored, err := in.e.o.Records.Get(in.ctx, in.id)
-	switch {
-	case errors.Is(err, record.ErrNotFound):
-		return nil
-	case err == nil && !stored.Updated.Equal(in.rec.Summary().Updated):
-		return record.ErrConflict
-	}
-	return err
-}
-
-// noteSaved gives a request whose event is committed the new status, and forgets its activity.
-func (in *instance) noteSaved(r *request) {
-	r.status = in.index.Status(in.rec.Inbox)
-	if s, ok := signalOf(r.event); ok { // the history lacks it if its turn has continued as new
-		in.index.signals[s] = true
-	}
-	if kind, id, _ := dedup.Of(r.event); kind == dedup.KindTask {
-		delete(in.activities, effectKey{r.execution, id, performing})
-	}
-}
-
 // admitSignal queues an event that is raised, or one that suspends, resumes or terminates.
 func (in *instance) admitSignal(r *request, expected expectation, e *event) error {
+	d := in.data
 	s, _ := signalOf(e)
 	repeats := func(other *event) bool {
 		return other.GetTimestamp().GetNanos() == e.GetTimestamp().GetNanos() && proto.Equal(other, e)
 	}
-	if !in.exists() || !expected.metBy(in.start) {
+	if !d.exists() || !expected.metBy(d.start) {
 		return errNotFound(in.id)
 	}
-	if err := in.e.allow(r.caller, operationOf(e), in.start); err != nil {
+	if err := in.e.allow(r.caller, operationOf(e), d.start); err != nil {
 		return err
 	}
 	switch {
-	case in.index.Ended != nil || in.index.signals[s] || slices.ContainsFunc(in.rec.Inbox, repeats):
+	case d.index.Ended != nil || d.index.signals[s] || slices.ContainsFunc(d.rec.Inbox, repeats):
 		return nil
-	case slices.ContainsFunc(in.unsaved, func(other *request) bool { return repeats(other.event) }):
+	case slices.ContainsFunc(d.unsaved, func(other *request) bool { return repeats(other.event) }):
 		return errParked
-	case in.index.Stall == nil || in.suspended || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
-	case e.GetExecutionTerminated() != nil && in.index.Stall.GetExecutionStalled().GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED: // Dapr refuses only where a deployment would help
-	case in.retryStalled:
+	case d.index.Stall == nil || d.suspended || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
+	case e.GetExecutionTerminated() != nil && d.index.Stall.GetExecutionStalled().GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED: // Dapr refuses only where a deployment would help
+	case in.state() != stateStalled: // the next turn decides
 		return errParked
 	default:
 		return in.errStalled()
 	}
-	if e.GetEventRaised() != nil && len(in.rec.Inbox)+len(in.unsaved) >= maxWaiting {
+	if e.GetEventRaised() != nil && d.countWaiting() >= maxWaiting {
 		return refuse(codes.ResourceExhausted, "%d events wait for the workflow instance %s already: raise fewer, or find out why it is slow or suspended", maxWaiting, in.id)
 	}
 	return in.queue(r, e, callerPatience)
 }
 
 func (in *instance) errStalled() error {
-	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or end it with `dapr workflow terminate %s`: %s", in.id, in.index.Stall.GetExecutionStalled().GetDescription())
+	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or end it with `dapr workflow terminate %s`: %s", in.id, in.data.index.Stall.GetExecutionStalled().GetDescription())
 }
 
 // create returns when an instance is committed. The answer has its status. unique keeps an instance that has ended.
@@ -168,19 +140,20 @@ func (e *Engine) create(ctx context.Context, id, caller string, req *protos.Crea
 }
 
 func (in *instance) admitStart(r *request, start *event, received *protos.PropagatedHistory, unique bool) error {
+	d := in.data
 	switch {
-	case !in.exists() && received == nil:
+	case !d.exists() && received == nil:
 		return in.queue(r, start, callerPatience)
-	case !in.exists():
-	case sameCreation(in.start, start) && !in.rec.Exists():
+	case !d.exists():
+	case sameCreation(d.start, start) && !d.rec.Exists():
 		return errParked
-	case sameCreation(in.start, start):
-		r.status = in.index.Status(in.rec.Inbox)
-		if in.index.Ended != nil && start.GetExecutionStarted().GetParentInstance() != nil { // the parent has missed the result
-			in.report()
+	case sameCreation(d.start, start):
+		r.status = d.status()
+		if d.index.Ended != nil && start.GetExecutionStarted().GetParentInstance() != nil { // the parent has missed the result
+			in.outbox.report()
 		}
 		return nil
-	case in.index.Ended == nil:
+	case d.index.Ended == nil:
 		return refuse(codes.AlreadyExists, "an active workflow with ID '%s' already exists", in.id)
 	case unique:
 		return refuse(codes.AlreadyExists, "a workflow with ID '%s' already exists: it has ended, but the request asks for a unique ID; use another one, or purge it", in.id)
@@ -188,12 +161,12 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 		if err := in.allowReuse(r.caller, start); err != nil {
 			return err
 		}
-		if err := in.settled(); err != nil {
+		if err := in.awaitOutbox(); err != nil {
 			return err
 		}
 	}
-	r.status, in.due = pending, false
-	return in.commit(change{Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received}, taken: len(in.rec.Inbox)})
+	r.status, d.startDue = pending, false
+	return in.committer.commit(change{Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received}, taken: len(d.rec.Inbox)})
 }
 
 // sameCreation reports whether a start event repeats the one that has created an instance.

@@ -3,148 +3,44 @@ package engine
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // commitTimeout limits a write. A move of the instance does not end it, because its outcome would be unknown.
 const commitTimeout = time.Minute
 
-// missingFor is how long a row of an unfinished instance must be missing to count as lost. A replica of the store may lag.
-const missingFor = 5 * time.Second
+// committer makes all writes of an instance: with commit, flush, flushEach and purge. After an error of one of them
+// that is not permanent, the record in memory may be stale, and the caller must unload it.
+type committer struct {
+	*scope
+	outbox   *outbox
+	recovery *recovery
+	data     *mutableState
 
-// doubt is what an instance remembers of a write that has failed, and may have been executed.
-type doubt struct {
+	// commits counts the writes, so that parked requests run again.
+	commits int
+	// unconfirmed is set from a failed write until the record is loaded again.
+	unconfirmed *unconfirmedWrite
+	// pauses grow with each failure since the last commit.
+	pauses backoff.Doubling
+}
+
+// unconfirmedWrite is what an instance remembers of a write that has failed, and may have been executed.
+type unconfirmedWrite struct {
 	// execution is set if the write began one. Its history would lack the events of taken, though it has used them.
 	execution string
 	taken     []*request
 	// ended is the ExecutionCompleted from before the write, or nil. If it is still there, the write has asked for nothing.
 	ended *event
-}
-
-// Load reads an instance from the store. It needs no owner. With a *record.DamagedError, it returns what is left.
-func (e *Engine) Load(ctx context.Context, id string) (*record.Instance, error) {
-	rec, err := e.readVerified(ctx, id)
-	if errors.Is(err, record.ErrNotFound) {
-		return nil, errNotFound(id)
-	}
-	return rec, err
-}
-
-// read is the one way from the store. Its results are those of record.Store.Load.
-func (e *Engine) read(ctx context.Context, id string) (*record.Instance, error) {
-	if !e.canExist(id) {
-		return record.Blank(id), record.ErrNotFound
-	}
-	giveUp := time.Now().Add(missingFor)
-	for pauses := (backoff.Doubling{First: firstPause, Longest: time.Second}); ; {
-		rec, err := e.o.Records.Load(ctx, id)
-		if damage, ok := errors.AsType[*record.DamagedError](err); !ok || !mayBeLate(damage, rec.Summary()) || time.Now().After(giveUp) {
-			return rec, err
-		}
-		if err := pauses.Wait(ctx); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// mayBeLate reports whether damage, which may be nil, is worth another read.
-func mayBeLate(damage *record.DamagedError, s record.Summary) bool {
-	return damage != nil && damage.Cause == nil && !hasEnded(s.Status)
-}
-
-func (e *Engine) canExist(id string) bool {
-	return host.CheckActor(host.Actor{Type: e.workflowType, ID: id}) == nil
-}
-
-func lost(damage error) *protos.TaskFailureDetails {
-	return &protos.TaskFailureDetails{ErrorType: FailureHistoryLost, ErrorMessage: damage.Error(), IsNonRetriable: true}
-}
-
-// load reads the record, and repairs what a failed write or Dapr has left.
-func (in *instance) load() error {
-	rec, err := in.e.read(in.ctx, in.id)
-	if rec == nil {
-		return err
-	}
-	in.rec, in.index, in.reviewed, in.unsure = rec, newHistoryIndex(rec.History), false, in.armed != ""
-	in.unverified = in.e.Verify(rec, err)
-	in.survey()
-	d := in.doubt
-	in.doubt = nil
-	if d != nil && d.execution != "" && d.execution == executionOf(in.start) {
-		in.backlog = slices.DeleteFunc(in.backlog, func(r *request) bool {
-			taken := slices.Contains(d.taken, r)
-			if taken {
-				r.answered <- nil
-			}
-			return taken
-		})
-	}
-	switch {
-	case !rec.Exists():
-	case in.index.Ended == nil && errors.Is(in.unverified, signing.ErrTampered):
-		failure := signing.Failure(in.unverified)
-		in.unverified = nil
-		return in.fail(failure)
-	case in.unverified != nil:
-	case in.index.Ended == nil && (err != nil || in.start == nil):
-		if err == nil {
-			err = fmt.Errorf("the record of workflow instance %s is damaged: it has no event ExecutionStarted; purge the instance", in.id)
-		}
-		return in.fail(lost(err))
-	case in.index.Ended == nil && rec.Summary().FromDapr:
-		return in.recover(true)
-	case d != nil && (d.ended == nil || !proto.Equal(d.ended, in.index.Ended)):
-		return in.resend()
-	}
-	return nil //nolint:nilerr // an instance that has ended, or is refused, stays as it is
-}
-
-// survey looks through the events that wait for a turn.
-func (in *instance) survey() {
-	in.start, in.terminating, in.steered, in.suspended = in.index.Started, false, false, in.index.Suspension != nil
-	for _, e := range in.waiting() {
-		in.noteWaiting(e)
-	}
-	for i, r := range in.unsaved {
-		if i == 0 || r.saveBy.Before(in.saveBy) {
-			in.saveBy = r.saveBy
-		}
-	}
-}
-
-func (in *instance) noteWaiting(e *event) {
-	if in.start == nil && e.GetExecutionStarted() != nil {
-		in.start = e
-	}
-	in.terminating = in.terminating || e.GetExecutionTerminated() != nil
-	if isSuspendOrResume(e) {
-		in.steered, in.suspended = true, e.GetExecutionSuspended() != nil
-	}
-}
-
-// waiting returns the events that no committed turn has taken, in the order of their arrival.
-func (in *instance) waiting() []*event {
-	all := make([]*event, 0, len(in.rec.Inbox)+len(in.unsaved))
-	all = append(all, in.rec.Inbox...)
-	for _, r := range in.unsaved {
-		all = append(all, r.event)
-	}
-	return all
 }
 
 // change is a step from one record to the next.
@@ -156,87 +52,42 @@ type change struct {
 	keep bool
 }
 
-// commit is the one way to the store. It first creates the reminders that the new record depends on. After the write,
-// it answers the requests whose events are safe, and sends what the new events ask for.
-func (in *instance) commit(c change) error {
-	fromInbox := min(c.taken, len(in.rec.Inbox))
-	acknowledged, rest := in.unsaved[:c.taken-fromInbox], in.unsaved[c.taken-fromInbox:]
-	c.DropInbox = fromInbox
-	inbox := in.rec.Inbox[fromInbox:]
-	ends := slices.ContainsFunc(c.History, func(e *event) bool { return e.GetExecutionCompleted() != nil })
-	if c.Reset || ends { // results belong to the execution that is over
-		c.DropInbox, c.Inbox, inbox = len(in.rec.Inbox), append(c.Inbox, surviving(inbox, ends)...), nil
-		c.keep = true
+// transaction is a change with all that follows from it for the waiting events.
+type transaction struct {
+	record.Change
+	// acknowledged are the requests whose events it stores or makes obsolete. Those in unsaved go on waiting.
+	acknowledged, unsaved []*request
+	// started is the ExecutionStarted of the new record.
+	started *event
+	// needsTurn says that it leaves events in the inbox which no suspension holds back.
+	needsTurn bool
+}
+
+// plan returns the transaction for a change.
+func plan(d *mutableState, c change) transaction {
+	fromInbox := min(c.taken, len(d.rec.Inbox))
+	tx := transaction{Change: c.Change, acknowledged: d.unsaved[:c.taken-fromInbox], unsaved: d.unsaved[c.taken-fromInbox:], started: d.start}
+	tx.DropInbox = fromInbox
+	inbox := d.rec.Inbox[fromInbox:]
+	ends := workflowhistory.ProgressOf(c.History).Ended != nil
+	over := c.Reset || ends
+	if over { // results belong to the execution that is over
+		tx.DropInbox, tx.Inbox, inbox = len(d.rec.Inbox), append(tx.Inbox, surviving(inbox, ends)...), nil
 	}
-	if c.keep {
-		for _, r := range rest {
-			if !c.Reset && !ends || survives(r.event, ends) {
-				c.Inbox = append(c.Inbox, r.event)
+	if c.keep || over {
+		for _, r := range tx.unsaved {
+			if !over || survives(r.event, ends) {
+				tx.Inbox = append(tx.Inbox, r.event)
 			}
 		}
-		acknowledged, rest = in.unsaved, nil
+		tx.acknowledged, tx.unsaved = d.unsaved, nil
 	}
-
-	if err := in.sign(&c.Change, acknowledged); err != nil {
-		return err
-	}
-	if !in.rec.Exists() || c.Reset && in.index.Ended != nil {
-		defer in.checkFirstCommit(time.Now())
-	}
-	started := in.start
+	before := d.index.Progress
 	if c.Reset {
-		started = firstStart(c.History, c.Inbox)
+		before, tx.started = workflowhistory.Progress{}, firstStart(tx.History, tx.Inbox)
 	}
-	if err := cmp.Or(in.prepare(started, c.History, in.needsTurnAfter(&c.Change, inbox)), in.ctx.Err()); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(in.ctx), commitTimeout)
-	defer cancel()
-	old, oldHistory := in.index, in.rec.History
-	if err := in.e.o.Records.Commit(ctx, in.rec, c.Change); err != nil {
-		if c.Reset && !permanent.FromStore(err) {
-			in.doubt = &doubt{execution: executionOf(started), taken: acknowledged}
-		}
-		return err
-	}
-
-	in.commits++
-	in.pauses.Reset()
-	in.firings = 0
-	if c.Reset {
-		in.dropTimers(old.Started, oldHistory, old.steps.Open())
-		in.index, in.due = newHistoryIndex(nil), false
-	}
-	from := len(in.rec.History) - len(c.History)
-	cancelled := in.index.extend(c.History)
-	in.unsaved = rest
-	for _, r := range acknowledged {
-		in.noteSaved(r)
-	}
-	in.survey()
-	in.afterCommit(from, cancelled)
-	for _, r := range acknowledged {
-		r.answered <- nil
-	}
-	return nil
-}
-
-// needsTurnAfter reports whether a change leaves events for a turn. inbox has those that it keeps.
-func (in *instance) needsTurnAfter(c *record.Change, inbox []*event) bool {
-	var before workflowhistory.Progress
-	if !c.Reset {
-		before = in.index.Progress
-	}
-	return len(inbox)+len(c.Inbox) > 0 && before.After(c.History, inbox, c.Inbox).Suspension == nil
-}
-
-// checkFirstCommit follows the commit that begins an instance, whatever its outcome. If that was slow, another owner
-// may have got its reminders in the meantime. That one has found no instance, and so has dropped them.
-func (in *instance) checkFirstCommit(began time.Time) {
-	if time.Since(began) > recoverEvery {
-		in.armed = ""
-		in.handOver()
-	}
+	tx.needsTurn = len(inbox)+len(tx.Inbox) > 0 && before.After(tx.History, inbox, tx.Inbox).Suspension == nil
+	return tx
 }
 
 // survives reports whether a waiting event goes on waiting when its execution continues as new, or ends.
@@ -249,88 +100,151 @@ func surviving(events []*event, ends bool) []*event {
 	return slices.DeleteFunc(slices.Clone(events), func(e *event) bool { return !survives(e, ends) })
 }
 
-// prepare creates the reminders for the new events of an execution, and for an inbox that needs a turn. If the commit
-// then fails, they fire and are ignored.
-func (in *instance) prepare(started *event, events []*event, hasInbox bool) error {
+// commit is the one way to the store. It first creates the reminders that the new record depends on. After the write,
+// it sends what the new events ask for, and answers the requests whose events are safe.
+func (c *committer) commit(next change) error {
+	d := c.data
+	tx := plan(d, next)
+	if err := sign(c.e.o.Signer, d, &tx); err != nil {
+		return err
+	}
+	if !d.rec.Exists() || tx.Reset && d.index.Ended != nil {
+		defer c.recovery.checkFirstCommit(time.Now())
+	}
+	if err := cmp.Or(c.createReminders(&tx), c.ctx.Err()); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), commitTimeout)
+	defer cancel()
+	oldHistory := d.rec.History
+	if err := c.e.o.Records.Commit(ctx, d.rec, tx.Change); err != nil {
+		if tx.Reset && !permanent.FromStore(err) {
+			c.unconfirmed = &unconfirmedWrite{execution: executionOf(tx.started), taken: tx.acknowledged}
+		}
+		return err
+	}
+
+	c.commits++
+	c.pauses.Reset()
+	c.recovery.noteCommit()
+	if tx.Reset {
+		c.e.dropTimers(c.id, d.index.Started, oldHistory, d.index.steps.Open())
+		d.clearHistory()
+	}
+	cancelled := d.index.extend(tx.History)
+	d.setUnsaved(tx.unsaved)
+	for _, r := range tx.acknowledged {
+		r.status = d.status()
+		if s, ok := signalOf(r.event); ok { // the history lacks it if its turn has continued as new
+			d.index.signals[s] = true
+		}
+		if kind, id, _ := dedup.Of(r.event); kind == dedup.KindTask {
+			c.outbox.forgetActivity(r.execution, id)
+		}
+	}
+	c.dispatch(len(d.rec.History)-len(tx.History), cancelled)
+	for _, r := range tx.acknowledged {
+		r.answered <- nil
+	}
+	return nil
+}
+
+// flush writes the unsaved events to the inbox.
+func (c *committer) flush() error { return c.commit(change{keep: true}) }
+
+// createReminders creates the reminders for the new events of a transaction, and for an inbox that needs a turn. If
+// the write then fails, they fire and are ignored.
+func (c *committer) createReminders(tx *transaction) error {
 	var reminders []reminder
 	needsRecovery := false
-	for _, e := range events {
+	for _, e := range tx.History {
 		switch t := e.GetEventType().(type) {
 		case *protos.HistoryEvent_TimerCreated:
-			reminders = appendTimer(reminders, started, e)
+			reminders = appendTimer(reminders, tx.started, e)
 		case *protos.HistoryEvent_TaskScheduled, *protos.HistoryEvent_ChildWorkflowInstanceCreated, *protos.HistoryEvent_EventSent:
 			needsRecovery = true
 		case *protos.HistoryEvent_ExecutionTerminated:
 			needsRecovery = needsRecovery || t.ExecutionTerminated.GetRecurse()
 		case *protos.HistoryEvent_ExecutionCompleted:
-			reminders = in.appendRetention(nil, e) // in place of the timers, which nothing awaits
-			needsRecovery = needsRecovery || started.GetExecutionStarted().GetParentInstance() != nil
+			reminders = c.e.retentionReminders(e) // in place of the timers, which nothing awaits
+			needsRecovery = needsRecovery || tx.started.GetExecutionStarted().GetParentInstance() != nil
 		}
 	}
 	switch {
-	case hasInbox && in.startsLater(started):
-		reminders = append(reminders, startReminder(started))
-	case hasInbox:
+	case tx.needsTurn && c.data.startsLater(tx.started, c.e.o.Clock):
+		reminders = append(reminders, startReminder(tx.started))
+	case tx.needsTurn:
 		needsRecovery = true
 	}
 	if needsRecovery {
-		if err := in.armForCommit(); err != nil {
+		if err := c.recovery.armForCommit(); err != nil {
 			return err
 		}
 	}
-	return in.schedule(started, reminders)
+	return c.e.schedule(c.ctx, c.id, tx.started, reminders)
 }
 
-// afterCommit sends what the events from an index on ask for. timers are the indexes of the cancelled ones.
-func (in *instance) afterCommit(from int, timers []int) {
-	history, o := in.rec.History, in.e.o.Observer
-	if in.ctx.Err() != nil {
-		in.handOver()
+// dispatch sends what the committed events from an index on ask for. timers are the indexes of the cancelled ones.
+func (c *committer) dispatch(from int, timers []int) {
+	d, history, o := c.data, c.data.rec.History, c.e.o.Observer
+	if c.ctx.Err() != nil {
+		c.recovery.handOver()
 		return
 	}
 	for i := from; i < len(history); i++ {
 		e := history[i]
-		if kind, ok := workflowhistory.KindOf(e); ok && in.index.steps.Awaits(kind, e.GetEventId()) {
-			in.send(i, false)
+		if kind, ok := workflowhistory.KindOf(e); ok && d.index.steps.Awaits(kind, e.GetEventId()) {
+			c.outbox.send(i, false)
 		} else if kind, id, ok := dedup.Of(e); ok && kind == dedup.KindChild {
-			in.stopEffect(effectKey{executionOf(in.start), id, creating})
+			c.outbox.cancel(workKey{executionOf(d.start), id, workCreateChild})
 		}
 		if e.GetExecutionStarted() != nil {
 			o.Began(e, history[from].GetTimestamp().AsTime())
 		}
 		if end := e.GetExecutionCompleted(); end != nil {
-			o.Ended(in.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
-			timers = append(timers, in.index.steps.Open()...)
-			in.reviewed = true
-			in.sendEnd()
+			o.Ended(d.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
+			timers = append(timers, d.index.steps.Open()...)
+			c.outbox.caughtUp = true
+			c.outbox.sendEnd()
 		}
 	}
-	in.dropTimers(in.start, history, timers)
+	c.e.dropTimers(c.id, d.start, history, timers)
 }
 
-// handOver tells the next owner of a commit that it may not have read.
-func (in *instance) handOver() {
-	e, id := in.e, in.id
-	e.working.Go(func() {
-		ctx, cancel := context.WithTimeout(e.life, commitTimeout)
-		defer cancel()
-		for pauses := (backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}); ctx.Err() == nil; {
-			if err := e.Recover(ctx, id); err == nil || isFinal(err) {
-				return
-			}
-			_ = pauses.Wait(ctx) // the loop checks ctx
-		}
-	})
-}
-
-// fail ends the instance without a worker. Its waiting events are lost, except for its start.
-func (in *instance) fail(failure *protos.TaskFailureDetails) error {
-	in.e.o.Log.Error("a workflow instance has failed", "instance", in.id, "error", failure.GetErrorMessage())
-	in.dropTurn()
-	now := in.e.o.Clock.Now()
-	var events []*event
-	if in.index.Started == nil && in.start != nil {
-		events = append(events, turnStarted(now), in.start)
+// purge deletes the instance, and gives up all its work. The caller has dropped the turn.
+func (c *committer) purge() error {
+	d := c.data
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), commitTimeout)
+	defer cancel()
+	if err := c.e.o.Records.Purge(ctx, d.rec); err != nil {
+		return err
 	}
-	return in.commit(change{Change: record.Change{History: append(events, ending(in.index.steps.NextID(), failed, nil, failure, now))}})
+	for _, r := range d.unsaved {
+		r.answered <- nil
+	}
+	c.outbox.reset()
+	c.recovery.forget()
+	d.clearHistory()
+	d.setUnsaved(nil)
+	c.commits++
+	c.e.dropAll(c.ctx, c.id)
+	return nil
 }
+
+// markUnconfirmed follows a failure, before the record is unloaded.
+func (c *committer) markUnconfirmed() {
+	if c.unconfirmed == nil {
+		c.unconfirmed = new(unconfirmedWrite)
+	}
+	c.unconfirmed.ended = c.data.index.Ended
+}
+
+// takeUnconfirmed returns the write whose outcome is unknown, or nil, and forgets it.
+func (c *committer) takeUnconfirmed() *unconfirmedWrite {
+	w := c.unconfirmed
+	c.unconfirmed = nil
+	return w
+}
+
+// nextRetry counts a failure, and returns the time for the next attempt.
+func (c *committer) nextRetry() time.Time { return time.Now().Add(c.pauses.Next()) }

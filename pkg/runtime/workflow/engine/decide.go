@@ -35,8 +35,8 @@ const (
 	failureResultRefused = "ResultRefused"
 )
 
-// question is a turn that a worker has answered.
-type question struct {
+// turnInput is what a worker has got in a turn, and what else decide needs.
+type turnInput struct {
 	appID, namespace, id string
 	past                 *historyIndex
 	// events are the new ones. The first is WorkflowStarted.
@@ -47,31 +47,31 @@ type question struct {
 	now     time.Time
 }
 
-// verdict is what follows from an answer. Exactly one of its fields is set.
-type verdict struct {
-	// events go to the end of the history. They include those of the question.
+// decision is what follows from an answer. Exactly one of its fields is set.
+type decision struct {
+	// events go to the end of the history. They include those of the input.
 	events []*event
-	// stall leaves the question open.
+	// stall leaves the events of the input waiting.
 	stall *protos.ExecutionStalledEvent
 	// restart has the first events of the next generation.
 	restart []*event
 }
 
-// decide turns a worker's answer into events.
-func decide(q question, answer *protos.WorkflowResponse) verdict {
+// decide turns a worker's answer into events. It does no I/O and changes nothing of the instance. It first checks that
+// the worker's code fits the history, and makes events only if it does.
+func decide(input turnInput, answer *protos.WorkflowResponse) decision {
 	actions := answer.GetActions()
 	for _, a := range actions {
 		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure.GetErrorType() == answers.Malformed {
-			return q.failure(q.events, errors.New(failure.GetErrorMessage()))
+			return input.failure(input.events, errors.New(failure.GetErrorMessage()))
 		}
-		if why := q.reportedStall(a); why != nil {
-			return verdict{stall: why}
+		if why := input.reportedStall(a); why != nil {
+			return decision{stall: why}
 		}
 	}
-	recorded, reported := q.past.patches, appendNew(nil, answer.GetVersion().GetPatches())
-	if len(reported) < len(recorded) || !slices.Equal(reported[:len(recorded)], recorded) {
-		return verdict{stall: stall(protos.StalledReason_PATCH_MISMATCH, "Patch mismatch. History patches: [%s], current patches: [%s]. ",
-			strings.Join(recorded, ", "), strings.Join(reported, ", "))}
+	recorded, reported := input.past.patches, appendNew(nil, answer.GetVersion().GetPatches())
+	if why := patchMismatch(recorded, reported); why != nil {
+		return decision{stall: why}
 	}
 
 	// Some workers answer in the order of a map.
@@ -86,24 +86,24 @@ func decide(q question, answer *protos.WorkflowResponse) verdict {
 		}
 	}
 	if end.GetCompleteWorkflow().GetWorkflowStatus() == continued {
-		return verdict{restart: q.restart(end.GetCompleteWorkflow())}
+		return decision{restart: input.restart(end.GetCompleteWorkflow())}
 	}
-	events := make([]*event, len(q.events), len(q.events)+len(actions))
-	copy(events, q.events)
+	events := make([]*event, len(input.events), len(input.events)+len(actions))
+	copy(events, input.events)
 	if added, v := reported[len(recorded):], answer.GetVersion(); len(added) > 0 || v.GetName() != "" {
-		events[0] = turnStarted(q.events[0].GetTimestamp().AsTime())
+		events[0] = turnStarted(input.events[0].GetTimestamp().AsTime())
 		events[0].GetWorkflowStarted().Version = &protos.WorkflowVersion{Patches: added, Name: v.Name}
 	}
-	all, err := q.apply(events, begun, end)
+	all, err := input.apply(events, begun, end)
 	if err != nil {
-		return q.failure(events, err)
+		return input.failure(events, err)
 	}
-	return verdict{events: all}
+	return decision{events: all}
 }
 
 // failure ends the instance after the events of a turn, because its answer is of no use.
-func (q question) failure(events []*event, why error) verdict {
-	return verdict{events: append(slices.Clip(events), ending(q.past.steps.NextID(), failed, nil, badAction(why), q.now))}
+func (input turnInput) failure(events []*event, why error) decision {
+	return decision{events: append(slices.Clip(events), ending(input.past.steps.NextID(), failed, nil, badAction(why), input.now))}
 }
 
 func badAction(why error) *protos.TaskFailureDetails {
@@ -112,27 +112,36 @@ func badAction(why error) *protos.TaskFailureDetails {
 
 // reportedStall returns the stall that an action asks for, or nil. The SDKs for Java and .NET ask by completing the
 // workflow as STALLED: the first for a version, the second with the details of a patch.
-func (q question) reportedStall(a *protos.WorkflowAction) *protos.ExecutionStalledEvent {
+func (input turnInput) reportedStall(a *protos.WorkflowAction) *protos.ExecutionStalledEvent {
 	switch end := a.GetCompleteWorkflow(); {
 	case end.GetWorkflowStatus() == stalled && end.GetFailureDetails().GetErrorType() == answers.TooLarge:
 		return tooLarge(errors.New(end.GetFailureDetails().GetErrorMessage()))
 	case end.GetWorkflowStatus() == stalled && end.GetDetails().GetValue() != "":
 		return stall(protos.StalledReason_PATCH_MISMATCH, "%.1000s", end.GetDetails().GetValue())
 	case end.GetWorkflowStatus() == stalled, a.GetWorkflowVersionNotAvailable() != nil:
-		return stall(protos.StalledReason_VERSION_NOT_AVAILABLE, "Version not available: %s", q.past.version)
+		return stall(protos.StalledReason_VERSION_NOT_AVAILABLE, "Version not available: %s", input.past.version)
 	}
 	return nil
 }
 
+// patchMismatch returns a stall unless the patches that a worker reports begin with those of the history.
+func patchMismatch(recorded, reported []string) *protos.ExecutionStalledEvent {
+	if len(reported) >= len(recorded) && slices.Equal(reported[:len(recorded)], recorded) {
+		return nil
+	}
+	return stall(protos.StalledReason_PATCH_MISMATCH, "Patch mismatch. History patches: [%s], current patches: [%s]. ",
+		strings.Join(recorded, ", "), strings.Join(reported, ", "))
+}
+
 // apply appends the events of actions. end may be nil.
-func (q question) apply(events []*event, actions []*protos.WorkflowAction, end *protos.WorkflowAction) ([]*event, error) {
+func (input turnInput) apply(events []*event, actions []*protos.WorkflowAction, end *protos.WorkflowAction) ([]*event, error) {
 	for i, a := range actions {
-		e, err := q.eventOf(a)
+		e, err := input.eventOf(a)
 		if err != nil {
 			return nil, err
 		}
 		kind, _ := workflowhistory.KindOf(e)
-		s, known := q.past.steps.Get(a.GetId())
+		s, known := input.past.steps.Get(a.GetId())
 		if s.Endless && !workflowhistory.Endless(e) {
 			known = false
 		}
@@ -150,14 +159,14 @@ func (q question) apply(events []*event, actions []*protos.WorkflowAction, end *
 	if s := end.GetCompleteWorkflow().GetWorkflowStatus(); !hasEnded(s) {
 		return nil, fmt.Errorf("the worker has ended the workflow with the status %s: use one that is final", s)
 	}
-	e, err := q.eventOf(end)
+	e, err := input.eventOf(end)
 	return append(events, e), err
 }
 
 // eventOf returns the event that records an action.
-func (q question) eventOf(a *protos.WorkflowAction) (*event, error) {
+func (input turnInput) eventOf(a *protos.WorkflowAction) (*event, error) {
 	if a.GetCreateDetachedWorkflow() != nil {
-		return q.detachedEvent(a)
+		return input.detachedEvent(a)
 	}
 	if sent := a.GetSendEvent(); sent != nil && sent.GetInstance() == nil {
 		return nil, fmt.Errorf("the worker sends the event %q to no instance: name one", sent.GetName())
@@ -166,13 +175,13 @@ func (q question) eventOf(a *protos.WorkflowAction) (*event, error) {
 		return nil, fmt.Errorf("the timer %d has no time between the years 1 and 9999", a.GetId())
 	}
 	// The applier looks through all events of its state, so it gets an empty one.
-	state := &protos.WorkflowRuntimeState{InstanceId: q.id, StartEvent: &protos.ExecutionStartedEvent{}}
-	_, err := runtimestate.NewApplier(q.appID, q.namespace).Actions(state, nil, []*protos.WorkflowAction{a}, q.trace, nil)
+	state := &protos.WorkflowRuntimeState{InstanceId: input.id, StartEvent: &protos.ExecutionStartedEvent{}}
+	_, err := runtimestate.NewApplier(input.appID, input.namespace).Actions(state, nil, []*protos.WorkflowAction{a}, input.trace, nil)
 	if err != nil || len(state.GetNewEvents()) != 1 {
 		return nil, fmt.Errorf("the action %d of the worker (%T) is not supported: use an older SDK, or a newer sidecar", a.GetId(), a.GetWorkflowActionType())
 	}
 	e := state.GetNewEvents()[0]
-	e.Timestamp = timestamppb.New(q.now)
+	e.Timestamp = timestamppb.New(input.now)
 	if child := a.GetCreateChildWorkflow(); child != nil { // the applier is older than the retries' link to their first attempt
 		more := new(added.CreateChildWorkflowAction)
 		if err := added.Read(child, more); err != nil {
@@ -184,13 +193,13 @@ func (q question) eventOf(a *protos.WorkflowAction) (*event, error) {
 }
 
 // restart returns the start of the next generation, and the events that the workflow takes along.
-func (q question) restart(end *protos.CompleteWorkflowAction) []*event {
-	old := q.started.GetExecutionStarted()
-	start := startEvent(q.now, &protos.ExecutionStartedEvent{
+func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
+	old := input.started.GetExecutionStarted()
+	start := startEvent(input.now, &protos.ExecutionStartedEvent{
 		Name: old.GetName(), Version: cmp.Or(end.GetNewVersion(), old.GetVersion()), Input: end.GetResult(), Tags: old.GetTags(),
-		WorkflowInstance: execution(q.id), ParentInstance: old.GetParentInstance(), ParentTraceContext: old.GetParentTraceContext(),
+		WorkflowInstance: execution(input.id), ParentInstance: old.GetParentInstance(), ParentTraceContext: old.GetParentTraceContext(),
 	})
-	start.Router = &protos.TaskRouter{SourceAppID: q.appID}
+	start.Router = &protos.TaskRouter{SourceAppID: input.appID}
 	events := []*event{start}
 	for _, e := range end.GetCarryoverEvents() {
 		if e.GetEventRaised() == nil {

@@ -17,13 +17,13 @@ import (
 // repeated gives it the same execution id, by which its owner knows the repetition.
 
 // detachedEvent returns the event that records the start of a detached workflow.
-func (q question) detachedEvent(a *protos.WorkflowAction) (*event, error) {
+func (input turnInput) detachedEvent(a *protos.WorkflowAction) (*event, error) {
 	d := a.GetCreateDetachedWorkflow()
 	if d.GetName() == "" || d.GetInstanceId() == "" {
 		return nil, fmt.Errorf("the action %d starts a detached workflow without a name or an instance id: give it both", a.GetId())
 	}
 	return &event{
-		EventId: a.GetId(), Timestamp: timestamppb.New(q.now), Router: detachedRouter(q.appID, a),
+		EventId: a.GetId(), Timestamp: timestamppb.New(input.now), Router: detachedRouter(input.appID, a),
 		EventType: &protos.HistoryEvent_DetachedWorkflowInstanceCreated{
 			DetachedWorkflowInstanceCreated: &protos.DetachedWorkflowInstanceCreatedEvent{InstanceId: d.GetInstanceId()},
 		},
@@ -41,10 +41,10 @@ func detachedRouter(appID string, a *protos.WorkflowAction) *protos.TaskRouter {
 	return router
 }
 
-// newDetached returns the actions of a turn's answer that start a detached workflow, if the verdict accepts them.
-func (t *turn) newDetached(v verdict) (all []*protos.WorkflowAction) {
+// newDetached returns the actions of a turn's answer that start a detached workflow, if the decision accepts them.
+func (t *turn) newDetached(d decision) (all []*protos.WorkflowAction) {
 	recorded := make(map[int32]bool)
-	for _, e := range v.events {
+	for _, e := range d.events {
 		if e.GetDetachedWorkflowInstanceCreated() != nil {
 			recorded[e.GetEventId()] = true
 		}
@@ -53,7 +53,7 @@ func (t *turn) newDetached(v verdict) (all []*protos.WorkflowAction) {
 		if a.GetCreateDetachedWorkflow() == nil {
 			continue
 		}
-		if s, known := t.past.steps.Get(a.GetId()); recorded[a.GetId()] || v.restart != nil && (!known || s.Endless) {
+		if s, known := t.past.steps.Get(a.GetId()); recorded[a.GetId()] || d.restart != nil && (!known || s.Endless) {
 			all = append(all, a)
 		}
 	}
@@ -61,24 +61,24 @@ func (t *turn) newDetached(v verdict) (all []*protos.WorkflowAction) {
 }
 
 // detach starts the detached workflows of a turn in the background, and reports whether the turn must wait for that.
-// It is answered again then, perhaps with an error.
-func (in *instance) detach(t *turn, v verdict) bool {
-	actions := t.newDetached(v)
+// handleAnswer then gets it again, perhaps with an error.
+func (r *turnRunner) detach(t *turn, d decision) bool {
+	actions := t.newDetached(d)
 	if len(actions) == 0 {
 		return false
 	}
-	e, trace := in.e, in.e.o.Observer.TraceContext(t.started)
+	e, trace := r.e, r.e.o.Observer.TraceContext(t.started)
 	// The executions that have continued as new in this turn get other ids if it is repeated.
-	origin := fmt.Sprint(e.o.AppID, " ", in.id, " ", executionOf(in.start), " ", len(t.continued))
-	t.answered, t.detached = false, true
+	origin := fmt.Sprint(e.o.AppID, " ", r.id, " ", executionOf(r.data.start), " ", len(t.continued))
+	t.state = turnStartingDetached
 	e.working.Go(func() {
 		var group errgroup.Group
 		group.SetLimit(maxSending)
 		for _, a := range actions {
-			group.Go(func() error { return e.startDetached(t.ctx, in.id, origin, a, trace) })
+			group.Go(func() error { return e.startDetached(t.ctx, r.id, origin, a, trace) })
 		}
 		err := group.Wait()
-		in.post(func() { t.answered, t.err = true, err })
+		r.mailbox.post(func() { t.state, t.err = turnDetachedStarted, err })
 	})
 	return true
 }

@@ -4,6 +4,8 @@
 // Placement gives each instance to one sidecar, and the exported methods call that one. There, an instance with work
 // has one goroutine, which takes whatever has arrived into the next turn. The store is the only truth: after a crash, a
 // reminder makes the next owner send again what the history shows as unfinished.
+//
+// docs/workflow-engine.md has the states, the course of a turn and the invariants. In the code, begin at instance.
 package engine
 
 import (
@@ -111,11 +113,12 @@ type Engine struct {
 	stop    context.CancelFunc
 	working sync.WaitGroup
 
-	mu        sync.Mutex // also protects the desk of each instance
+	mu        sync.Mutex // also protects the mailbox of each instance
 	instances map[string]*instance
-	resting   map[string]resting
-	idle      int
-	wakings   uint64
+	stalled   map[string]stalledInstance
+	// idle counts the mailboxes in mailboxIdle, and wakeups the notifications of all of them.
+	idle    int
+	wakeups uint64
 }
 
 var (
@@ -131,7 +134,7 @@ func New(o Options) *Engine {
 	}
 	e := &Engine{
 		o: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
-		resting: make(map[string]resting),
+		stalled: make(map[string]stalledInstance),
 	}
 	e.warnUntrusted.Interval, e.warnPurged.Interval = warnEvery, warnEvery
 	e.life, e.stop = context.WithCancel(context.Background())
@@ -154,18 +157,18 @@ func (e *Engine) Release(ctx context.Context, actorType string, gone func(id str
 	}
 	var leaving []*instance
 	e.mu.Lock()
-	maps.DeleteFunc(e.resting, func(id string, _ resting) bool { return gone(id) })
+	maps.DeleteFunc(e.stalled, func(id string, _ stalledInstance) bool { return gone(id) })
 	for id, in := range e.instances {
 		if gone(id) {
 			leaving = append(leaving, in)
-			in.wake()
+			in.mailbox.wake()
 			e.remove(in)
 		}
 	}
 	e.mu.Unlock()
 	for _, in := range leaving {
 		select {
-		case <-in.left:
+		case <-in.mailbox.drained:
 		case <-ctx.Done():
 		}
 	}
@@ -194,17 +197,16 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 			return host.ErrMoved
 		}
 		in = newInstance(e, id)
-		in.rouse()
+		e.restoreStalled(in)
 		e.instances[in.id] = in
 	}
-	in.mail = append(in.mail, r)
-	in.wake()
+	in.mailbox.put(r)
 	e.mu.Unlock()
 	select {
 	case err := <-r.answered:
 		return err
 	case <-ctx.Done():
-		in.post(nil)
+		in.mailbox.post(nil)
 		return ctx.Err()
 	}
 }
@@ -212,8 +214,7 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 // remove forgets an instance. The caller holds mu.
 func (e *Engine) remove(in *instance) {
 	delete(e.instances, in.id)
-	in.setIdle(false)
-	in.removed = true
+	in.mailbox.setState(mailboxClosed)
 	in.cancel()
 }
 

@@ -7,12 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dapr/durabletask-go/api/protos"
-
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 const (
@@ -26,289 +23,176 @@ const (
 	maxTries = 4
 )
 
-// These are results of request.do that its caller does not see.
-var (
-	errParked = errors.New("the request waits for a change of the instance")
-	errQueued = errors.New("the request waits for the commit of its event")
-)
-
-// request is a call of an instance.
-type request struct {
-	// do runs on the instance's goroutine, with the record loaded. Its result is the answer if it is nil or a refusal.
-	// After another error, it runs again.
-	do func(in *instance) error
-	// event is set when do has queued it.
-	event *event
-	// saveBy is when the event goes to the inbox, unless a turn has committed it.
-	saveBy time.Time
-	// caller is the app that sends a result, and attester the certificate chain of its attestation.
-	caller   string
-	attester []byte
-	// purges lets do run on a record that cannot be verified.
-	purges bool
-	// waits says that a client waits for the start or the end of the instance.
-	waits bool
-	// execution is the one that a result belongs to, and status the instance's after the commit of the event.
-	execution string
-	status    protos.OrchestrationStatus
-
-	tries     int
-	answered  chan error
-	abandoned <-chan struct{}
+func newBackoff() backoff.Doubling {
+	return backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
 }
 
-func (r *request) isAbandoned() bool {
-	select {
-	case <-r.abandoned:
-		return true
-	default:
-		return false
-	}
+// scope is what all parts of an instance share. It does not change.
+type scope struct {
+	e   *Engine
+	id  string
+	ctx context.Context //nolint:containedctx // ends when the instance is removed
 }
 
-// desk is how others reach an instance. Engine.mu protects it.
-type desk struct {
-	mail []*request
-	// notes are run by the instance's goroutine.
-	notes []func()
-	// woken says that the goroutine has something to look at, and attended that it exists.
-	woken, attended bool
-	idle, removed   bool
-	troubles        map[effectKey]*trouble
-	warned          time.Time
-}
-
-// instance is an instance that this sidecar owns, and has in memory. Only its goroutine uses the fields after left.
+// instance is a workflow instance that this sidecar owns, and has in memory. It runs the requests of its mailbox, and
+// moves from one state to the next (see instanceState).
+//
+// Each part owns its fields, and calls only the parts that are listed after it. None refers to the instance. Other
+// goroutines may use mailbox and troubles; all the rest belongs to the instance's goroutine.
 type instance struct {
-	e  *Engine
-	id string
-	desk
-	ctx    context.Context //nolint:containedctx // ends when the instance is removed
+	*scope
 	cancel context.CancelFunc
-	// left is closed when the goroutine of a released instance is done.
-	left chan struct{}
 
-	// rec and index are nil until the record is loaded, and after a write whose outcome is unknown.
-	rec   *record.Instance
-	index *historyIndex
-	// unverified is why the record has failed its verification, or nil.
-	unverified error
-	// start is the ExecutionStarted, which may wait for the first turn, or for its commit.
-	start *event
-	// commits counts the writes, so that parked requests run again.
-	commits int
+	turns     *turnRunner
+	committer *committer
+	outbox    *outbox
+	recovery  *recovery
+	data      *mutableState
+	mailbox   *mailbox
+	troubles  *troubleLog
 
-	backlog []*request // not yet run, or parked
-	// unsaved have queued events. These and the inbox before them wait for a turn.
-	unsaved []*request
-	saveBy  time.Time // the earliest of unsaved
-	// terminating says that an ExecutionTerminated waits, and due that the start time has come.
-	terminating, due bool
-	// steered says that a suspension or a resumption waits, and suspended what holds after all of them.
-	steered, suspended bool
-	// retryStalled lets a stalled instance try a turn.
-	retryStalled bool
-	tried        attempt
-	turn         *turn
-
-	recovery
-	// effects are on their way to other instances, and activities wait for their results.
-	effects    map[effectKey]*effect
-	activities map[effectKey]struct{}
-	sending    chan struct{} // limits the calls of effects
-
-	alarm       *time.Timer
-	pauses      backoff.Doubling
-	pausedUntil time.Time // nothing is done before
-	turnAfter   time.Time // no turn begins before
-	idleUntil   time.Time
-	// doubt is set from a failed write until the record is loaded again.
-	doubt *doubt
+	// backlog has the requests that have not run yet, or are parked.
+	backlog []*request
+	// reloadAt is the end of the pause after a failure of the store or the scheduler.
+	reloadAt time.Time
+	// idleUntil is when an instance without work leaves the memory, or zero.
+	idleUntil time.Time
 }
 
 func newInstance(e *Engine, id string) *instance {
-	in := &instance{
-		e: e, id: strings.Clone(id), left: make(chan struct{}), retryStalled: true, pauses: backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true},
-		effects: make(map[effectKey]*effect), activities: make(map[effectKey]struct{}),
+	ctx, cancel := context.WithCancel(e.life)
+	s := &scope{e: e, id: strings.Clone(id), ctx: ctx}
+	in := &instance{scope: s, cancel: cancel, recovery: &recovery{scope: s}, data: new(mutableState), troubles: &troubleLog{scope: s}}
+	in.mailbox = &mailbox{e: e, run: in.run, drained: make(chan struct{})}
+	in.outbox = &outbox{
+		scope: s, data: in.data, mailbox: in.mailbox, troubles: in.troubles,
+		messages: make(map[workKey]*message), activities: make(map[workKey]struct{}),
 	}
-	in.ctx, in.cancel = context.WithCancel(e.life)
+	in.committer = &committer{scope: s, outbox: in.outbox, recovery: in.recovery, data: in.data, pauses: newBackoff()}
+	in.turns = &turnRunner{
+		scope: s, committer: in.committer, recovery: in.recovery, data: in.data, mailbox: in.mailbox, troubles: in.troubles, retryStalled: true,
+	}
 	return in
 }
 
-// wake makes the instance's goroutine look at its desk. The caller holds Engine.mu.
-func (in *instance) wake() {
-	if in.attend() {
-		in.e.working.Go(in.work)
-	}
-}
-
-// attend is wake, but reports whether the caller must be that goroutine.
-func (in *instance) attend() bool {
-	if in.removed {
-		return false
-	}
-	in.setIdle(false)
-	in.e.wakings++
-	was := in.attended
-	in.woken, in.attended = true, true
-	return !was
-}
-
-// post wakes the instance, with a note that may be nil.
-func (in *instance) post(note func()) {
-	in.e.mu.Lock()
-	defer in.e.mu.Unlock()
-	if note != nil {
-		in.notes = append(in.notes, note)
-	}
-	in.wake()
-}
-
-func (in *instance) setIdle(idle bool) {
-	if idle && !in.idle {
-		in.e.idle++
-	} else if !idle && in.idle {
-		in.e.idle--
-	}
-	in.idle = idle
-}
-
-// work is the instance's goroutine. It asks the worker itself if there is nothing else to do, which saves a handover.
-func (in *instance) work() {
-	for t := in.drain(); t != nil && in.ask(t); {
+// run is the instance's goroutine. It calls the worker itself if there is nothing else to do, which saves a handover.
+func (in *instance) run() {
+	for t := in.drain(); t != nil && in.turns.send(t); {
 		t = in.drain()
 	}
 }
 
-// drain works until the desk is empty. It returns a turn that is to be sent to a worker, or nil.
-func (in *instance) drain() (unasked *turn) {
+// drain works until the mailbox is empty. It returns a turn that is to be sent to a worker, or nil.
+func (in *instance) drain() (unsent *turn) {
 	e := in.e
 	for {
 		e.mu.Lock()
-		if !in.woken {
-			in.leaveDesk()
+		if in.mailbox.state == mailboxRunning { // nothing has arrived
+			in.sleep()
 			e.mu.Unlock()
-			return unasked
+			return unsent
 		}
-		notes, removed := in.notes, in.removed
-		in.backlog = append(in.backlog, in.mail...)
-		in.mail, in.notes, in.woken = nil, nil, false
+		requests, callbacks, open := in.mailbox.take()
 		e.mu.Unlock()
 
-		if removed {
-			in.leave()
+		in.backlog = append(in.backlog, requests...)
+		if !open { // the callers go to the next owner
+			for _, r := range slices.Concat(in.data.unsaved, in.backlog) {
+				r.answered <- host.ErrMoved
+			}
+			in.mailbox.markDrained()
 			return nil
 		}
-		if t := unasked; t != nil {
-			unasked = nil
+		if t := unsent; t != nil {
 			e.working.Go(func() {
-				if in.ask(t) {
-					in.work()
+				if in.turns.send(t) {
+					in.run()
 				}
 			})
 		}
-		for _, note := range notes {
-			note()
+		for _, callback := range callbacks {
+			callback()
 		}
-		in.pass()
-		if t := in.turn; t != nil && !t.asked {
-			t.asked, unasked = true, t
-		}
+		in.process()
+		unsent = in.turns.takeUnsent()
 	}
 }
 
-// leave passes all requests of a released instance back, so that they go to its next owner.
-func (in *instance) leave() {
-	for _, r := range slices.Concat(in.unsaved, in.backlog) {
-		r.answered <- host.ErrMoved
-	}
-	if in.alarm != nil {
-		in.alarm.Stop()
-	}
-	close(in.left)
-}
-
-// leaveDesk ends the work of the goroutine, and sets the alarm for the next thing to do. The caller holds Engine.mu.
-func (in *instance) leaveDesk() {
-	in.attended = false
+// sleep ends the work of the goroutine. It sets the alarm for the next thing to do, or removes an instance that has
+// none. The caller holds Engine.mu.
+func (in *instance) sleep() {
+	in.mailbox.setState(mailboxAsleep)
 	var at time.Time
-	switch now := time.Now(); {
-	case in.rec == nil && (in.doubt != nil || len(in.backlog) > 0):
-		at = in.pausedUntil
-	case len(in.unsaved) > 0:
-		at = in.saveBy
-	case in.turn == nil && in.rec != nil && in.runnable():
-		at = in.turnAfter
-	case in.canRest():
-		in.rest()
-	case len(in.backlog) > 0 || in.turn != nil || in.busy():
-	case in.rec == nil || !in.rec.Exists() || in.e.idle >= maxIdle || !in.idleUntil.IsZero() && !now.Before(in.idleUntil):
+	switch state, now := in.state(), time.Now(); {
+	case in.needsLoad():
+		at = in.reloadAt
+	case len(in.data.unsaved) > 0:
+		at = in.data.saveBy
+	case state == stateReady:
+		at = in.turns.notBefore
+	case len(in.backlog) > 0 || in.outbox.busy():
+	case state == stateStalled && in.recovery.armed():
+		in.e.evictStalled(in)
+	case state.needsTurn():
+	case state == stateUnloaded || !in.data.rec.Exists() || in.e.idle >= maxIdle || !in.idleUntil.IsZero() && !now.Before(in.idleUntil):
 		in.e.remove(in)
 	default:
 		if in.idleUntil.IsZero() {
 			in.idleUntil = now.Add(linger)
 		}
 		at = in.idleUntil
-		in.setIdle(true)
+		in.mailbox.setState(mailboxIdle)
 	}
-	switch {
-	case at.IsZero() && in.alarm != nil:
-		in.alarm.Stop()
-	case at.IsZero():
-	case in.alarm == nil:
-		in.alarm = time.AfterFunc(time.Until(at), func() { in.post(nil) })
-	default:
-		in.alarm.Reset(time.Until(at))
-	}
+	in.mailbox.setAlarm(at)
 }
 
-// pass does all that can be done without waiting for others.
-func (in *instance) pass() {
+// process does all that can be done without waiting for others.
+func (in *instance) process() {
 	if len(in.backlog) > 0 {
 		in.idleUntil = time.Time{}
 	}
-	if in.rec == nil && (time.Now().Before(in.pausedUntil) || in.doubt == nil && len(in.backlog) == 0) {
+	if !in.data.loaded() && (time.Now().Before(in.reloadAt) || !in.needsLoad()) {
 		return
 	}
 	err := in.advance()
-	for permanent.FromStore(err) && len(in.unsaved) > 0 {
-		if err = in.saveEach(); err == nil {
+	for permanent.FromStore(err) && len(in.data.unsaved) > 0 {
+		in.turns.drop()
+		if err = in.committer.flushEach(); err == nil {
 			err = in.advance()
 		}
 	}
 	if err != nil {
-		in.setBack(err)
-		return
-	}
-	if in.rec != nil && in.turn == nil && !in.busy() {
-		in.disarm()
+		in.rollBack(err)
+	} else if in.data.loaded() && !in.needsRecovery() {
+		in.recovery.disarm()
 	}
 }
 
+// advance loads the record, handles a worker's answer, and then runs requests and transitions until none commits.
 func (in *instance) advance() error {
-	if in.rec == nil {
+	if !in.data.loaded() {
 		if err := in.load(); err != nil {
 			return err
 		}
 	}
-	if why := in.distrust(); why != nil {
-		in.turnAway(why)
+	if why := in.data.untrusted(in.e.o.Signer); why != nil {
+		in.rejectAll(why)
 		return nil
 	}
-	if err := in.conclude(); err != nil {
+	if err := in.turns.handleAnswer(); err != nil {
 		return err
 	}
-	for before := -1; before != in.commits; {
-		before = in.commits
+	for before := -1; before != in.committer.commits; {
+		before = in.committer.commits
 		if err := in.runBacklog(); err != nil {
 			return err
 		}
-		if err := in.proceed(); err != nil {
+		if err := in.transition(); err != nil {
 			return err
 		}
 	}
-	if in.turn == nil && in.turnAfter.IsZero() {
-		in.resolved(ownWork)
+	if in.turns.current == nil && in.turns.notBefore.IsZero() {
+		in.troubles.resolve(ownWork)
 	}
 	return nil
 }
@@ -334,25 +218,22 @@ func (in *instance) runBacklog() error {
 	return nil
 }
 
-// setBack forgets what is not committed, after a failure of the store or the scheduler. The requests run again
+// rollBack forgets what is not committed, after a failure of the store or the scheduler. The requests run again
 // after a pause.
-func (in *instance) setBack(err error) {
-	in.dropTurn()
-	in.backlog = slices.Concat(in.unsaved, in.backlog)
-	if in.rec == nil && permanent.FromStore(err) { // the store takes no key with this id
+func (in *instance) rollBack(err error) {
+	in.turns.drop()
+	in.backlog = slices.Concat(in.data.unsaved, in.backlog)
+	if in.data.loaded() {
+		in.committer.markUnconfirmed()
+		in.data.unload()
+	} else if permanent.FromStore(err) { // the store takes no key with this id
 		for _, r := range in.backlog {
 			r.answered <- refusalIfPermanent(err)
 		}
-		in.backlog, in.doubt = nil, nil
+		in.backlog = nil
+		in.committer.takeUnconfirmed()
 		return
 	}
-	if in.rec != nil {
-		if in.doubt == nil {
-			in.doubt = &doubt{}
-		}
-		in.doubt.ended = in.index.Ended
-	}
-	in.rec, in.index, in.start, in.unsaved = nil, nil, nil, nil
 	if in.ctx.Err() != nil {
 		return
 	}
@@ -363,11 +244,6 @@ func (in *instance) setBack(err error) {
 		r.answered <- err
 		return true
 	})
-	in.pausedUntil = time.Now().Add(in.pauses.Next())
-	in.troubled(ownWork, err)
-}
-
-// busy reports whether the instance has work that would be lost with the sidecar, and so needs its recovery reminder.
-func (in *instance) busy() bool {
-	return len(in.effects) > 0 || len(in.activities) > 0 || in.rec != nil && in.wantsTurn()
+	in.reloadAt = in.committer.nextRetry()
+	in.troubles.add(ownWork, err)
 }

@@ -58,23 +58,23 @@ func (e *Engine) Raise(ctx context.Context, req *protos.RaiseEventRequest) error
 func (e *Engine) Suspend(ctx context.Context, req *protos.SuspendRequest) error {
 	s := eventAt(e.stamp())
 	s.EventType = &protos.HistoryEvent_ExecutionSuspended{ExecutionSuspended: &protos.ExecutionSuspendedEvent{Input: unlessEmpty(req.GetReason())}}
-	return e.steer(ctx, req, req.GetInstanceId(), s)
+	return e.suspendOrResume(ctx, req, req.GetInstanceId(), s)
 }
 
 // Resume reverses Suspend.
 func (e *Engine) Resume(ctx context.Context, req *protos.ResumeRequest) error {
 	s := eventAt(e.stamp())
 	s.EventType = &protos.HistoryEvent_ExecutionResumed{ExecutionResumed: &protos.ExecutionResumedEvent{Input: unlessEmpty(req.GetReason())}}
-	return e.steer(ctx, req, req.GetInstanceId(), s)
+	return e.suspendOrResume(ctx, req, req.GetInstanceId(), s)
 }
 
-func (e *Engine) steer(ctx context.Context, req proto.Message, id string, s *event) error {
+func (e *Engine) suspendOrResume(ctx context.Context, req proto.Message, id string, s *event) error {
 	to, err := e.addressOf(req, id)
 	if err == nil {
 		err = e.call(ctx, to, methodAddEvent, s, nil)
 	}
 	if err == nil && to.appID == "" { // another app may not allow reading
-		_, err = e.wait(ctx, id, untilSteered)
+		_, err = e.wait(ctx, id, untilApplied)
 	}
 	return err
 }
@@ -110,7 +110,7 @@ func (e *Engine) terminate(ctx context.Context, req *protos.TerminateRequest, fo
 }
 
 // Recover sends again what the history of an instance shows as unfinished: timers, activities and children. For one
-// that has ended, it applies the retention policy. It is for instances that Dapr has left, and does no harm to others.
+// that has ended, it applies the retention policy. It is for instances migrated from Dapr, and does no harm to others.
 func (e *Engine) Recover(ctx context.Context, id string) error {
 	return e.call(ctx, address{id: id}, methodRecover, nil, nil)
 }

@@ -12,25 +12,26 @@ import (
 func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	s.Count += e.wakings
-	stalled := func(id string) {
+	s.Count += e.wakeups
+	addStalled := func(id string) {
 		s.Add(testhooks.Waiting, fmt.Sprintf("the workflow instance %s is stalled: the log of the sidecar says why", id))
 	}
-	for id := range e.resting {
-		stalled(id)
+	for id := range e.stalled {
+		addStalled(id)
 	}
 	for id, in := range e.instances {
 		// Without a goroutine, the fields of the instance do not change.
-		if in.attended || in.unfinished() {
+		hasGoroutine := in.mailbox.hasGoroutine()
+		if hasGoroutine || in.goesOnByItself() {
 			what := fmt.Sprintf("the workflow instance %s runs", id)
-			if t := in.troubles[ownWork]; t != nil {
-				what += " again after: " + t.Error
+			if err := in.troubles.lastError(ownWork); err != "" {
+				what += " again after: " + err
 			}
 			s.Add(testhooks.Workflow, what)
-		} else if in.rec != nil && in.index.Stall != nil && in.index.Ended == nil {
-			stalled(id)
+		} else if in.data.loaded() && in.data.status() == stalled {
+			addStalled(id)
 		}
-		if in.attended || in.start == nil {
+		if hasGoroutine || in.data.start == nil {
 			continue
 		}
 		for _, r := range in.backlog {
@@ -41,10 +42,10 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 	}
 }
 
-// unfinished reports whether the instance goes on without a timer, an event or the result of an activity.
-func (in *instance) unfinished() bool {
-	if in.rec == nil {
-		return in.doubt != nil || len(in.backlog) > 0
+// goesOnByItself reports whether the instance goes on without a timer, an event or the result of an activity.
+func (in *instance) goesOnByItself() bool {
+	if !in.data.loaded() {
+		return in.needsLoad()
 	}
-	return in.turn != nil || in.runnable() || len(in.unsaved)+len(in.effects) > 0
+	return in.state().runnable() || len(in.data.unsaved)+len(in.outbox.messages) > 0
 }

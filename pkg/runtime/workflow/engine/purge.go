@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
@@ -49,7 +50,7 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 	if o.Recursive {
 		var history []*event
 		err := e.submit(ctx, id, &request{purges: true, do: func(in *instance) error {
-			history = in.rec.History
+			history = in.data.rec.History
 			return in.mayPurge(expected, o.Force)
 		}})
 		if err == nil {
@@ -61,19 +62,19 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 	}
 	r := &request{purges: true}
 	r.do = func(in *instance) error {
-		if r.tries > 0 && !in.exists() { // the write that has failed was executed
-			return in.erase()
+		if r.tries > 0 && !in.data.exists() { // the write that has failed was executed
+			return in.purge()
 		}
 		if err := in.mayPurge(expected, o.Force); err != nil {
 			return err
 		}
-		unreported := in.index.Ended == nil || in.effects[reportKey(in.start)] != nil
-		if unreported && expected.parent == "" && in.distrust() == nil { // a parent that purges its child goes too
-			if err := e.announcePurge(in.ctx, id, in.start); err != nil {
+		unreported := in.data.index.Ended == nil || in.outbox.messages[reportKey(in.data.start)] != nil
+		if unreported && expected.parent == "" && in.data.untrusted(e.o.Signer) == nil { // a parent that purges its child goes too
+			if err := e.announcePurge(in.ctx, id, in.data.start); err != nil {
 				return err
 			}
 		}
-		return in.erase()
+		return in.purge()
 	}
 	if err := e.submit(ctx, id, r); err != nil {
 		return children, err
@@ -83,51 +84,58 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 
 func (in *instance) mayPurge(expected expectation, force bool) error {
 	switch {
-	case !in.exists():
-		if err := in.e.o.Records.Purge(in.ctx, in.rec); err != nil { // the rest of one that was interrupted
+	case !in.data.exists():
+		if err := in.e.o.Records.Purge(in.ctx, in.data.rec); err != nil { // the rest of one that was interrupted
 			return err
 		}
 		return errNotFound(in.id)
-	case !expected.metBy(in.start):
+	case !expected.metBy(in.data.start):
 		return errNotFound(in.id)
 	}
-	if err := in.e.allow(expected.caller, resource.WorkflowPurge, in.start); err != nil {
+	if err := in.e.allow(expected.caller, resource.WorkflowPurge, in.data.start); err != nil {
 		return err
 	}
 	switch {
 	case force:
 		return nil
-	case in.index.Ended != nil:
-		return in.settled()
-	case in.index.Stall != nil:
+	case in.data.index.Ended != nil:
+		return in.awaitOutbox()
+	case in.data.index.Stall != nil:
 		return in.errStalled()
 	}
 	return refuse(codes.FailedPrecondition, "orchestration has not yet completed: terminate the instance %s first, or purge it by force", in.id)
 }
 
-// erase deletes the instance, and gives up all its work.
-func (in *instance) erase() error {
-	in.dropTurn()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(in.ctx), commitTimeout)
-	defer cancel()
-	if err := in.e.o.Records.Purge(ctx, in.rec); err != nil {
-		return err
+// awaitOutbox returns nil if an instance that has ended has nothing more to tell others, so that its record may go.
+func (in *instance) awaitOutbox() error {
+	d := in.data
+	concernsOthers := func(i int) bool {
+		return d.rec.History[i].GetChildWorkflowInstanceCreated() != nil || d.rec.History[i].GetEventSent() != nil
 	}
-	for _, r := range in.unsaved {
-		r.answered <- nil
+	if !in.outbox.caughtUp && (d.start.GetExecutionStarted().GetParentInstance() != nil || slices.ContainsFunc(d.index.steps.Open(), concernsOthers)) {
+		names, err := in.e.reminderNames(in.ctx, in.id)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(names, isRecovery) {
+			if err := in.resend(); err != nil {
+				return err
+			}
+		}
+		in.outbox.caughtUp = true
 	}
-	for key := range in.effects {
-		in.stopEffect(key)
+	if len(in.outbox.messages) == 0 {
+		return nil
 	}
-	if in.index.Ended == nil { // those that it has not awaited go on after a regular end
-		in.e.o.Activities.Cancel(in.id)
+	if stuck := in.e.troublesOf(in.id); len(stuck) > 0 {
+		return refuse(codes.Aborted, "the workflow instance %s has ended, but cannot tell its parent or a child: try again later, or purge it by force: %s", in.id, stuck[0].Error)
 	}
-	clear(in.activities)
-	in.index, in.unsaved, in.due, in.recovery = newHistoryIndex(nil), nil, false, recovery{}
-	in.survey()
-	in.commits++
-	in.e.dropAll(in.ctx, in.id)
-	return nil
+	return errParked
+}
+
+func (in *instance) purge() error {
+	in.turns.drop()
+	return in.committer.purge()
 }
 
 // dropAll deletes all reminders of an instance. One that stays fires, finds nothing, and is gone.

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -22,28 +21,23 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// The names of reminders, or how they begin. Whoever owns an instance may be a former owner by the time that the
+// The names of reminders, or how they begin, beside reserved.RecoveryPrefix.
+// Whoever owns an instance may be a former owner by the time that the
 // scheduler hears from it. So a name is never used for two purposes, and no call can replace or delete another's reminder.
 const (
-	recoveryPrefix = reserved.RecoveryPrefix
-	timerPrefix    = "timer-"
-	startPrefix    = "start-"
-	retentionName  = "retention"
+	timerPrefix   = "timer-"
+	startPrefix   = "start-"
+	retentionName = "retention"
 )
 
 const (
-	// The recovery reminder fires every recoverEvery. After slowAfter firings without a commit, it slows down.
-	recoverEvery, slowRecoverEvery = 3 * time.Second, 30 * time.Second
-	slowAfter                      = 20
 	// refireAfter is the pause after a firing that has failed.
 	refireAfter = time.Second
 	// minRetention lets a caller that has started a short workflow begin to wait for its output.
@@ -51,18 +45,6 @@ const (
 	// maxScheduling limits the calls that one instance makes of the scheduler at once.
 	maxScheduling = 32
 )
-
-// recovery is the state of an instance's recovery reminder.
-type recovery struct {
-	// armed is the name of the reminder that this sidecar has created, or empty.
-	armed   string
-	slow    bool
-	firings int
-	// unsure says that the reminder is older than the loaded record, so that another owner may have deleted it.
-	unsure bool
-	// reviewed says that all that the history asks for has been sent from here.
-	reviewed bool
-}
 
 // reminder fires once.
 type reminder struct {
@@ -95,35 +77,32 @@ func startReminder(started *event) reminder {
 	return reminder{name: startPrefix + fingerprint(executionOf(started)), due: started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime()}
 }
 
-// appendRetention appends the reminder that purges an instance, if there is a policy for its end.
-func (in *instance) appendRetention(all []reminder, ended *event) []reminder {
-	if keep, ok := in.e.retention(ended); ok {
-		return append(all, reminder{name: retentionName, due: ended.GetTimestamp().AsTime().Add(max(keep, minRetention)), retention: true})
-	}
-	return all
-}
-
-func (e *Engine) retention(ended *event) (keep time.Duration, limited bool) {
+// retentionReminders returns the reminder that purges an instance, if there is a policy for its end.
+func (e *Engine) retentionReminders(ended *event) []reminder {
 	if e.o.Retention == nil {
-		return 0, false
+		return nil
 	}
-	return e.o.Retention(ended.GetExecutionCompleted().GetWorkflowStatus())
+	keep, limited := e.o.Retention(ended.GetExecutionCompleted().GetWorkflowStatus())
+	if !limited {
+		return nil
+	}
+	return []reminder{{name: retentionName, due: ended.GetTimestamp().AsTime().Add(max(keep, minRetention)), retention: true}}
 }
 
 // schedule creates reminders for an execution.
-func (in *instance) schedule(started *event, reminders []reminder) error {
+func (e *Engine) schedule(ctx context.Context, id string, started *event, reminders []reminder) error {
 	if len(reminders) == 0 {
 		return nil
 	}
-	group, ctx := errgroup.WithContext(in.ctx)
+	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxScheduling)
 	for _, r := range reminders {
-		job, actorType := &schedulerv1.Job{DueTime: new(r.due.UTC().Format(time.RFC3339Nano))}, in.e.workflowType
+		job, actorType := &schedulerv1.Job{DueTime: new(r.due.UTC().Format(time.RFC3339Nano))}, e.workflowType
 		if r.retention {
-			actorType = in.e.retentionType
+			actorType = e.retentionType
 			job.Data, _ = anypb.New(wrapperspb.String(executionOf(started))) // it came from a message
 		}
-		group.Go(func() error { return in.e.createReminder(ctx, actorType, in.id, r.name, job) })
+		group.Go(func() error { return e.createReminder(ctx, actorType, id, r.name, job) })
 	}
 	return group.Wait()
 }
@@ -159,8 +138,6 @@ func (e *Engine) reminderNames(ctx context.Context, id string) (names []string, 
 	}
 	return names, nil
 }
-
-func isRecovery(name string) bool { return strings.HasPrefix(name, recoveryPrefix) }
 
 // Unscheduled returns the ids of the events of an instance's open timers that have no reminder, and that of its
 // ExecutionStarted if the start time has none. With an error, it returns all that need one.
@@ -205,61 +182,14 @@ func (e *Engine) drop(id string, names ...string) {
 }
 
 // dropTimers deletes the reminders of the timers among the events with some indexes.
-func (in *instance) dropTimers(started *event, history []*event, indexes []int) {
+func (e *Engine) dropTimers(id string, started *event, history []*event, indexes []int) {
 	var names []string
 	for _, i := range indexes {
 		for _, r := range appendTimer(nil, started, history[i]) {
 			names = append(names, r.name)
 		}
 	}
-	in.e.drop(in.id, names...)
-}
-
-// arm creates the recovery reminder, unless this sidecar has done that.
-func (in *instance) arm() error {
-	if in.armed != "" {
-		return nil
-	}
-	name := recoveryPrefix + strings.ToLower(rand.Text()[:12])
-	if err := in.repeat(name, recoverEvery); err != nil {
-		return err
-	}
-	in.armed, in.slow, in.firings = name, false, 0
-	return nil
-}
-
-// armForCommit is arm, but replaces a reminder that may be gone. Another owner deletes one only after a write of its
-// own, so a commit cannot succeed without a reminder that is younger than the loaded record.
-func (in *instance) armForCommit() error {
-	old := in.armed
-	if !in.unsure || old == "" {
-		in.unsure = false
-		return in.arm()
-	}
-	in.armed = ""
-	if err := in.arm(); err != nil {
-		in.armed = old
-		return err
-	}
-	in.unsure = false
-	in.e.drop(in.id, old)
-	return nil
-}
-
-func (in *instance) repeat(name string, every time.Duration) error {
-	job := &schedulerv1.Job{Schedule: new("@every " + every.String())}
-	if in.e.o.ClockJumps {
-		schedulerapi.SetCollapse(job)
-	}
-	return in.e.createReminder(in.ctx, in.e.workflowType, in.id, name, job)
-}
-
-// disarm deletes the recovery reminder of an instance that only waits.
-func (in *instance) disarm() {
-	if in.armed != "" && in.ctx.Err() == nil {
-		in.e.drop(in.id, in.armed)
-		in.armed = ""
-	}
+	e.drop(id, names...)
 }
 
 // remind handles the firing of a reminder.
@@ -277,120 +207,57 @@ func (e *Engine) remind(ctx context.Context, c *host.Call) error {
 		}
 		return err
 	}
-	if e.staysResting(c.ID, name) {
+	if e.staysEvicted(c.ID, name) {
 		return nil
 	}
 	r := new(request)
-	r.do = func(in *instance) error {
-		if name == in.armed {
-			in.ownFiring()
-			return nil
-		}
-		if timer, over := in.timerOf(name); over {
-			return nil
-		} else if timer != nil {
-			fired := eventAt(e.o.Clock.Now())
-			fired.EventType = &protos.HistoryEvent_TimerFired{
-				TimerFired: &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: timer.GetTimerCreated().GetFireAt()},
-			}
-			return in.queue(r, fired, resultPatience)
-		}
-		if in.start != nil && name == startReminder(in.start).name {
-			in.due = true
-			return in.resend()
-		}
-		if !in.exists() {
-			e.o.Log.Warn("a reminder belongs to a workflow instance that is not in the state store: its start has failed, it was purged, or the store has lost it",
-				"instance", in.id, "reminder", name)
-		}
-		if err := in.recover(!isRecovery(name)); err != nil {
-			return err
-		}
-		if isRecovery(name) {
-			e.drop(in.id, name)
-		}
-		return nil
-	}
+	r.do = func(in *instance) error { return in.admitReminder(r, name) }
 	return e.submit(ctx, c.ID, r)
 }
 
+// admitReminder handles the firing of a reminder of WorkflowType. One that it does not know is a former owner's.
+func (in *instance) admitReminder(r *request, name string) error {
+	d := in.data
+	if name == in.recovery.reminder.name { // so this sidecar is alive
+		in.turns.reconsiderStall()
+		if in.recovery.noteFiring() && in.outbox.forgetLostActivities() {
+			in.outbox.sendUnfinished()
+		}
+		return nil
+	}
+	if timer, over := timerOf(d, name); over {
+		return nil
+	} else if timer != nil {
+		fired := eventAt(in.e.o.Clock.Now())
+		fired.EventType = &protos.HistoryEvent_TimerFired{
+			TimerFired: &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: timer.GetTimerCreated().GetFireAt()},
+		}
+		return in.queue(r, fired, resultPatience)
+	}
+	if d.start != nil && name == startReminder(d.start).name {
+		d.startDue = true
+		return in.resend()
+	}
+	if !d.exists() {
+		in.e.o.Log.Warn("a reminder belongs to a workflow instance that is not in the state store: its start has failed, it was purged, or the store has lost it",
+			"instance", in.id, "reminder", name)
+	}
+	if err := in.recover(!isRecovery(name)); err != nil {
+		return err
+	}
+	if isRecovery(name) {
+		in.e.drop(in.id, name)
+	}
+	return nil
+}
+
 // timerOf returns the event of the timer with a reminder's name, or nil. over says that the timer needs no firing.
-func (in *instance) timerOf(name string) (timer *event, over bool) {
+func timerOf(d *mutableState, name string) (timer *event, over bool) {
 	number, _, _ := strings.Cut(strings.TrimPrefix(name, timerPrefix), "-")
 	id, err := strconv.ParseInt(number, 10, 32)
-	s, ok := in.index.steps.Get(int32(id))
-	if err != nil || !ok || s.Kind != dedup.KindTimer || s.At < 0 || timerName(in.start, in.rec.History[s.At]) != name {
+	s, ok := d.index.steps.Get(int32(id))
+	if err != nil || !ok || s.Kind != dedup.KindTimer || s.At < 0 || timerName(d.start, d.rec.History[s.At]) != name {
 		return nil, false
 	}
-	return in.rec.History[s.At], s.Done || in.index.Ended != nil
-}
-
-// ownFiring handles a firing of the recovery reminder that finds the sidecar alive.
-func (in *instance) ownFiring() {
-	in.retryStalled = in.retryStalled || in.e.worthRepeating(in.tried)
-	if in.firings++; in.firings < slowAfter {
-		return
-	}
-	if !in.slow {
-		in.slow = in.repeat(in.armed, slowRecoverEvery) == nil
-	}
-	if len(in.activities) > 0 && len(in.e.o.Activities.Unfinished(in.id)) == 0 { // their results were given up
-		clear(in.activities)
-		_ = in.resend() // it is armed
-	}
-}
-
-// recover takes over from a former owner, which may be Dapr. It sends all that is unfinished.
-func (in *instance) recover(withTimers bool) error {
-	if !in.rec.Exists() {
-		return nil
-	}
-	var reminders []reminder
-	switch {
-	case in.index.Ended != nil && withTimers:
-		return in.schedule(in.start, in.appendRetention(nil, in.index.Ended))
-	case in.index.Ended != nil:
-		return in.resend()
-	case withTimers:
-		for _, i := range in.index.steps.Open() {
-			reminders = appendTimer(reminders, in.start, in.rec.History[i])
-		}
-	}
-	if err := in.schedule(in.start, reminders); err != nil {
-		return err
-	}
-	in.retryStalled = true
-	if err := in.resend(); err != nil {
-		return err
-	}
-	// The former owner may only be slow. This write keeps it from making one that nobody would follow up.
-	return in.commit(change{})
-}
-
-// settled returns nil if an instance that has ended has nothing more to tell others, so that its record may go.
-func (in *instance) settled() error {
-	if !in.reviewed && (in.start.GetExecutionStarted().GetParentInstance() != nil || slices.ContainsFunc(in.index.steps.Open(), in.concernsOthers)) {
-		names, err := in.e.reminderNames(in.ctx, in.id)
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(names, isRecovery) {
-			if err := in.resend(); err != nil {
-				return err
-			}
-		}
-		in.reviewed = true
-	}
-	if len(in.effects) == 0 {
-		return nil
-	}
-	if stuck := in.e.troublesOf(in.id); len(stuck) > 0 {
-		return refuse(codes.Aborted, "the workflow instance %s has ended, but cannot tell its parent or a child: try again later, or purge it by force: %s", in.id, stuck[0].Error)
-	}
-	return errParked
-}
-
-func (in *instance) concernsOthers(index int) bool {
-	e := in.rec.History[index]
-	return e.GetChildWorkflowInstanceCreated() != nil || e.GetEventSent() != nil
+	return d.rec.History[s.At], s.Done || d.index.Ended != nil
 }

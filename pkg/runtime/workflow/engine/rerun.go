@@ -49,9 +49,9 @@ func (e *Engine) rerun(ctx context.Context, id, caller string, req *protos.Rerun
 	}
 	return e.submit(ctx, id, &request{do: func(in *instance) error {
 		switch {
-		case !in.exists():
-			return in.commit(change{Change: record.Change{Reset: true, History: history, Propagated: source.Propagated}})
-		case executionOf(in.start) == executionOf(firstStart(history, nil)): // a write that has failed was executed
+		case !in.data.exists():
+			return in.committer.commit(change{Change: record.Change{Reset: true, History: history, Propagated: source.Propagated}})
+		case executionOf(in.data.start) == executionOf(firstStart(history, nil)): // a write that has failed was executed
 			return nil
 		}
 		return refusal{status.Convert(rerun.Exists(id))}

@@ -1,6 +1,10 @@
 package engine
 
-import "time"
+import (
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+)
 
 // A stalled instance tries a turn when the workers have changed, and otherwise once in retryStalledEvery, because a
 // worker can register code while it is connected.
@@ -12,45 +16,60 @@ type attempt struct {
 	at      time.Time
 }
 
-// resting is all that a sidecar remembers of a stalled instance between its turns.
-type resting struct {
-	recovery
-	tried attempt
+// stall records why the waiting events cannot be handled. They stay in the inbox.
+func (r *turnRunner) stall(why *protos.ExecutionStalledEvent) error {
+	r.retryStalled = false
+	c := change{keep: true}
+	// The size in a description grows with the event that records it.
+	if last := r.data.index.Stall.GetExecutionStalled(); last == nil || last.GetReason() != why.GetReason() ||
+		why.GetReason() != protos.StalledReason_PAYLOAD_SIZE_EXCEEDED && last.GetDescription() != why.GetDescription() {
+		r.e.o.Log.Warn("a workflow instance is stalled, and goes on when the cause is removed", "instance", r.id, "reason", why.GetDescription())
+		e := eventAt(r.e.o.Clock.Now())
+		e.EventType = &protos.HistoryEvent_ExecutionStalled{ExecutionStalled: why}
+		c.History = []*event{e}
+	} else if len(r.data.unsaved) == 0 {
+		return r.recovery.arm()
+	}
+	return r.committer.commit(c)
 }
+
+// reconsiderStall lets a stalled instance try another turn, if that might end otherwise.
+func (r *turnRunner) reconsiderStall() { r.retryStalled = r.retryStalled || r.e.worthRepeating(r.last) }
 
 // worthRepeating reports whether a turn that has stalled might end otherwise.
 func (e *Engine) worthRepeating(a attempt) bool {
 	return a.workers != e.o.Workers.Changes() || time.Since(a.at) >= retryStalledEvery
 }
 
-// canRest reports whether an instance has nothing to do but to wait for the end of its stall.
-func (in *instance) canRest() bool {
-	return in.rec != nil && in.index.Stall != nil && !in.retryStalled && in.armed != "" && in.turn == nil &&
-		len(in.backlog)+len(in.unsaved)+len(in.effects)+len(in.activities) == 0
+// stalledInstance is all that a sidecar remembers of a stalled instance between its turns.
+type stalledInstance struct {
+	reminder recoveryReminder
+	last     attempt
 }
 
-// rest drops a stalled instance from memory. The caller holds Engine.mu.
-func (in *instance) rest() {
-	in.e.remove(in)
-	in.e.resting[in.id] = resting{in.recovery, in.tried}
+// evictStalled drops an instance from memory that only waits for the end of its stall. The caller holds mu.
+func (e *Engine) evictStalled(in *instance) {
+	e.remove(in)
+	e.stalled[in.id] = stalledInstance{in.recovery.reminder, in.turns.last}
 }
 
-// rouse gives a new instance what the sidecar has remembered of it. The caller holds Engine.mu.
-func (in *instance) rouse() {
-	if r, ok := in.e.resting[in.id]; ok {
-		delete(in.e.resting, in.id)
-		in.recovery, in.tried, in.retryStalled = r.recovery, r.tried, in.e.worthRepeating(r.tried)
+// restoreStalled gives a new instance what evictStalled has kept of it. The caller holds mu.
+func (e *Engine) restoreStalled(in *instance) {
+	if s, ok := e.stalled[in.id]; ok {
+		delete(e.stalled, in.id)
+		in.recovery.reminder, in.turns.last, in.turns.retryStalled = s.reminder, s.last, e.worthRepeating(s.last)
 	}
 }
 
-// staysResting handles the firing of a reminder without a read of the store, if it can.
-func (e *Engine) staysResting(id, reminder string) bool {
+// staysEvicted handles the firing of a reminder without a read of the store, if it can.
+func (e *Engine) staysEvicted(id, reminder string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r, ok := e.resting[id]
-	if r.firings++; !ok || r.armed != reminder || !r.slow && r.firings >= slowAfter || e.worthRepeating(r.tried) {
+	s, ok := e.stalled[id]
+	r := &s.reminder
+	if r.firings++; !ok || r.name != reminder || !r.slow && r.firings >= slowAfter || e.worthRepeating(s.last) {
 		return false
 	}
-	e.resting[id] = r
+	e.stalled[id] = s
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -35,50 +36,74 @@ type trouble struct {
 	attempts int
 }
 
-// troubled records a failed attempt.
-func (in *instance) troubled(key effectKey, err error) {
-	e := in.e
-	e.mu.Lock()
-	t := in.troubles[key]
+// troubleLog has what an instance keeps trying. It is safe for concurrent use.
+type troubleLog struct {
+	*scope
+
+	mu     sync.Mutex
+	byKey  map[workKey]*trouble
+	warned time.Time
+}
+
+// add records a failed attempt.
+func (l *troubleLog) add(key workKey, err error) {
+	l.mu.Lock()
+	t := l.byKey[key]
 	if t == nil {
-		t = &trouble{Trouble: Trouble{Since: e.o.Clock.Now()}}
-		if key.verb != owning && key.verb != reporting {
+		t = &trouble{Trouble: Trouble{Since: l.e.o.Clock.Now()}}
+		if key.kind != workOwn && key.kind != workReportToParent {
 			t.EventID = &key.id
 		}
-		if in.troubles == nil {
-			in.troubles = make(map[effectKey]*trouble)
+		if l.byKey == nil {
+			l.byKey = make(map[workKey]*trouble)
 		}
-		in.troubles[key] = t
+		l.byKey[key] = t
 	}
 	t.Error = err.Error()
 	t.attempts++
-	warn := (t.attempts >= warnAfter || errors.Is(err, ErrNoWorker)) && time.Since(in.warned) > warnEvery && !in.removed
+	warn := (t.attempts >= warnAfter || errors.Is(err, ErrNoWorker)) && time.Since(l.warned) > warnEvery && l.ctx.Err() == nil
 	if warn {
-		in.warned = time.Now()
+		l.warned = time.Now()
 	}
-	e.mu.Unlock()
+	l.mu.Unlock()
 	if warn {
-		e.o.Log.Warn("a workflow instance cannot go on, and tries again", "instance", in.id, "error", err)
+		l.e.o.Log.Warn("a workflow instance cannot go on, and tries again", "instance", l.id, "error", err)
 	}
 }
 
-func (in *instance) resolved(key effectKey) {
-	in.e.mu.Lock()
-	defer in.e.mu.Unlock()
-	delete(in.troubles, key)
+func (l *troubleLog) resolve(key workKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.byKey, key)
+}
+
+// lastError returns that of some work, or "".
+func (l *troubleLog) lastError(key workKey) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t := l.byKey[key]; t != nil {
+		return t.Error
+	}
+	return ""
+}
+
+func (l *troubleLog) list() (all []Trouble) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, t := range l.byKey {
+		all = append(all, t.Trouble)
+	}
+	return all
 }
 
 // troublesOf returns the troubles of an instance that this sidecar has in memory.
 func (e *Engine) troublesOf(id string) []Trouble {
-	var all []Trouble
 	e.mu.Lock()
+	defer e.mu.Unlock()
 	if in := e.instances[id]; in != nil {
-		for _, t := range in.troubles {
-			all = append(all, t.Trouble)
-		}
+		return in.troubles.list()
 	}
-	e.mu.Unlock()
-	return all
+	return nil
 }
 
 // troubles answers methodTroubles. It does not wait for the instance, which may be stuck.

@@ -92,26 +92,12 @@ func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error)
 	return s, nil
 }
 
-// condemned reports whether the instance has failed because its history was changed.
-func (in *instance) condemned() bool {
-	return in.index.Ended != nil && signing.Condemned(in.rec.History)
-}
-
-// distrust returns why the instance must be left as it is, or nil. Signing may have been turned on or off since the
-// record was loaded.
-func (in *instance) distrust() error {
-	if in.unverified != nil || in.condemned() {
-		return in.unverified
-	}
-	return in.e.o.Signer.Fits(len(in.rec.History), len(in.rec.Signatures))
-}
-
-// turnAway refuses all requests but purges, and forgets the record, so that the next request verifies it again. The
+// rejectAll refuses all requests but purges, and forgets the record, so that the next request verifies it again. The
 // reminders stay, and bring the instance back.
-func (in *instance) turnAway(why error) {
-	in.dropTurn()
-	all := slices.Concat(in.unsaved, in.backlog)
-	in.unsaved, in.backlog, in.reviewed = nil, nil, true // nothing may be sent for this history
+func (in *instance) rejectAll(why error) {
+	in.turns.drop()
+	all := slices.Concat(in.data.unsaved, in.backlog)
+	in.data.unsaved, in.backlog, in.outbox.caughtUp = nil, nil, true // nothing may be sent for this history
 	for _, r := range all {
 		err := errParked
 		if r.purges {
@@ -123,34 +109,34 @@ func (in *instance) turnAway(why error) {
 		}
 		r.answered <- err
 	}
-	in.rec, in.index, in.start = nil, nil, nil
+	in.data.unload()
 }
 
-// sign adds the signature of its events to a change, and the certificates of the results and the history that come with it.
-func (in *instance) sign(c *record.Change, acknowledged []*request) error {
+// sign adds the signature of its events to a transaction, and the certificates of the results and the history that come with it.
+func sign(signer *signing.Signer, d *mutableState, tx *transaction) error {
 	var chain signing.Chain
 	var stored int
 	var known, foreign [][]byte
-	if !c.Reset {
-		chain, stored, known = chainOf(in.rec), len(in.rec.History), in.rec.ExternalCertificates
+	if !tx.Reset {
+		chain, stored, known = chainOf(d.rec), len(d.rec.History), d.rec.ExternalCertificates
 	}
-	if signing.Condemned(c.History) || !c.Reset && in.condemned() { // a signature would vouch for what is before it
+	if signing.Condemned(tx.History) || !tx.Reset && d.failedAsTampered() { // a signature would vouch for what is before it
 		return nil
 	}
-	added, encoded, err := in.e.o.Signer.Sign(chain, stored, c.History)
-	c.RawHistory, c.Signatures, c.Certificates = encoded, added.Signatures, added.Certificates
-	if err != nil || !in.e.o.Signer.On() {
+	added, encoded, err := signer.Sign(chain, stored, tx.History)
+	tx.RawHistory, tx.Signatures, tx.Certificates = encoded, added.Signatures, added.Certificates
+	if err != nil || !signer.On() {
 		return err
 	}
-	for _, chunk := range c.Propagated.GetChunks() {
+	for _, chunk := range tx.Propagated.GetChunks() {
 		foreign = append(foreign, chunk.GetSigningCertChains()...)
 	}
-	for _, r := range acknowledged {
-		if !c.Reset {
+	for _, r := range tx.acknowledged {
+		if !tx.Reset {
 			foreign = append(foreign, r.attester)
 		}
 	}
-	c.ExternalCertificates, err = signing.Foreign(known, foreign...)
+	tx.ExternalCertificates, err = signing.Foreign(known, foreign...)
 	return err
 }
 
@@ -158,7 +144,7 @@ func (in *instance) sign(c *record.Change, acknowledged []*request) error {
 func (in *instance) trustResult(r *request, result *event) (err error) {
 	o := &in.e.o
 	_, id, _ := dedup.Of(result)
-	step := in.index.beginning(in.rec.History, id)
+	step := in.data.index.beginning(in.data.rec.History, id)
 	if caller := r.caller; caller != o.AppID && caller != step.GetRouter().GetTargetAppID() && in.e.checksCaller(caller) {
 		return refuse(codes.PermissionDenied, "the workflow instance %s has not called the app %.100q, and takes no result from it", in.id, caller)
 	}
@@ -167,7 +153,7 @@ func (in *instance) trustResult(r *request, result *event) (err error) {
 	}
 	r.attester, err = o.Signer.Admit(in.id, step, result, nil)
 	if failure := signing.Failure(err); failure != nil {
-		return in.fail(failure)
+		return in.turns.fail(failure)
 	}
 	if err != nil {
 		return errUntrusted(in.id, err)
@@ -216,10 +202,10 @@ func (e *Engine) allowName(caller, operation, name string) error {
 
 // allowReuse keeps an app from deleting an instance of another workflow by starting one with its id.
 func (in *instance) allowReuse(caller string, start *event) error {
-	if in.start.GetExecutionStarted().GetName() == start.GetExecutionStarted().GetName() {
+	if in.data.start.GetExecutionStarted().GetName() == start.GetExecutionStarted().GetName() {
 		return nil
 	}
-	return in.e.allow(caller, resource.WorkflowPurge, in.start)
+	return in.e.allow(caller, resource.WorkflowPurge, in.data.start)
 }
 
 // operationOf returns the name that a WorkflowAccessPolicy has for sending an event.

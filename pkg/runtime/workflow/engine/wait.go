@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -32,8 +33,8 @@ const (
 const (
 	untilStarted = "started"
 	untilEnded   = "ended"
-	// untilSteered holds when no suspension or resumption waits for a turn that can come.
-	untilSteered = "steered"
+	// untilApplied holds when no suspension or resumption waits for a turn that can come.
+	untilApplied = "steered"
 )
 
 // Get describes an instance, with its input and output. It needs no owner. A damaged one has the status FAILED.
@@ -70,7 +71,7 @@ func stateOf(s record.Summary) *protos.WorkflowState {
 		}
 	}
 	if s.Damage != nil && end == nil {
-		state.WorkflowStatus, state.FailureDetails = failed, lost(s.Damage)
+		state.WorkflowStatus, state.FailureDetails = failed, historyLost(s.Damage)
 	}
 	return state
 }
@@ -99,11 +100,11 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case err == nil && (condition == untilSteered || reached(condition, stored.GetWorkflowStatus())):
+		case err == nil && (condition == untilApplied || reached(condition, stored.GetWorkflowStatus())):
 			return stored, nil
 		case err == nil:
 			giveUp = time.Time{}
-		case condition == untilSteered, errors.Is(err, state.ErrNoActorStore), status.Code(err) == codes.FailedPrecondition,
+		case condition == untilApplied, errors.Is(err, state.ErrNoActorStore), status.Code(err) == codes.FailedPrecondition,
 			status.Code(err) == codes.NotFound && time.Now().After(giveUp):
 			return nil, err
 		}
@@ -112,7 +113,7 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 }
 
 func (e *Engine) waitAtOwner(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
-	if condition != untilSteered { // the store cannot answer that one
+	if condition != untilApplied { // the store cannot answer that one
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, recheckEvery)
 		defer cancel()
@@ -130,22 +131,24 @@ func (e *Engine) await(ctx context.Context, id, condition string) (proto.Message
 	var state *protos.WorkflowState
 	var alarm *time.Timer
 	giveUp := time.Now().Add(appearWithin)
-	err := e.submit(ctx, id, &request{waits: condition != untilSteered, do: func(in *instance) error {
-		if !in.rec.Exists() {
+	err := e.submit(ctx, id, &request{waits: condition != untilApplied, do: func(in *instance) error {
+		d := in.data
+		if !d.rec.Exists() {
 			if !time.Now().Before(giveUp) {
 				return errNotFound(id)
 			}
 			if alarm == nil {
-				alarm = time.AfterFunc(appearWithin, func() { in.post(nil) })
+				alarm = time.AfterFunc(appearWithin, func() { in.mailbox.post(nil) })
 			}
 			return errParked
 		}
 		giveUp = time.Time{}
-		if !reached(condition, in.index.Status(in.rec.Inbox)) && (condition != untilSteered || in.steering()) {
+		resuming := func() bool { return in.state().runnable() && slices.ContainsFunc(d.rec.Inbox, isSuspendOrResume) }
+		if !reached(condition, d.status()) && (condition != untilApplied || resuming()) {
 			return errParked
 		}
-		s := in.rec.Summary()
-		s.Start, s.End, s.FirstTurn, s.CustomStatus = in.start, in.index.Ended, in.rec.FirstTurn(), in.rec.CustomStatus
+		s := d.rec.Summary()
+		s.Start, s.End, s.FirstTurn, s.CustomStatus = d.start, d.index.Ended, d.rec.FirstTurn(), d.rec.CustomStatus
 		state = stateOf(s)
 		return nil
 	}})

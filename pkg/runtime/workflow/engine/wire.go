@@ -192,7 +192,7 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 		})
 	case method == methodRecover:
 		return nil, e.submit(ctx, c.ID, &request{do: func(in *instance) error {
-			if !in.exists() {
+			if !in.data.exists() {
 				return errNotFound(in.id)
 			}
 			return in.recover(true)

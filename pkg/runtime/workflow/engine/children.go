@@ -1,0 +1,79 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// startChild creates the child of an event. If that is refused, the parent gets a failure as its result.
+func (e *Engine) startChild(ctx context.Context, id string, parent, step *event, propagated *protos.PropagatedHistory) error {
+	child, router := step.GetChildWorkflowInstanceCreated(), step.GetRouter()
+	start := startEvent(step.GetTimestamp().AsTime(), &protos.ExecutionStartedEvent{ // sameCreation needs the time of the step
+		Name: child.GetName(), Version: child.GetVersion(), Input: child.GetInput(), ParentTraceContext: child.GetParentTraceContext(),
+		WorkflowInstance: execution(child.GetInstanceId()),
+		ParentInstance: &protos.ParentInstanceInfo{
+			TaskScheduledId: step.GetEventId(), Name: wrapperspb.String(parent.GetExecutionStarted().GetName()), AppID: &e.o.AppID, AppNamespace: &e.o.Namespace,
+			WorkflowInstance: &protos.WorkflowInstance{InstanceId: id, ExecutionId: parent.GetExecutionStarted().GetWorkflowInstance().GetExecutionId()},
+		},
+	})
+	start.Router = router
+	err := e.startAt(ctx, child.GetInstanceId(), &protos.CreateWorkflowInstanceRequest{StartEvent: start, PropagatedHistory: propagated})
+	if !isFinal(err) {
+		return err
+	}
+	result := eventAt(e.o.Clock.Now())
+	result.Router = &protos.TaskRouter{SourceAppID: e.o.AppID}
+	result.EventType = &protos.HistoryEvent_ChildWorkflowInstanceFailed{ChildWorkflowInstanceFailed: &protos.ChildWorkflowInstanceFailedEvent{
+		TaskScheduledId: step.GetEventId(), FailureDetails: &protos.TaskFailureDetails{ErrorType: FailureNotStarted, ErrorMessage: status.Convert(err).Message()},
+	}}
+	if err := e.o.Signer.AttestChild(id, child.GetInput(), result); err != nil {
+		return err
+	}
+	return e.submitResult(ctx, id, executionOf(parent), result)
+}
+
+// startAt creates an instance in the app that the router of its start event names.
+func (e *Engine) startAt(ctx context.Context, id string, req *protos.CreateWorkflowInstanceRequest) error {
+	router := req.GetStartEvent().GetRouter()
+	if namespace := router.GetTargetAppNamespace(); namespace != "" && namespace != e.o.Namespace {
+		return refuse(codes.PermissionDenied, "the child is in the namespace %q, and workflows can call only their own, %q", namespace, e.o.Namespace)
+	}
+	return e.call(ctx, address{appID: router.GetTargetAppID(), id: id}, methodCreate, req, nil)
+}
+
+// submitResult gives an instance of this sidecar a result that the engine itself has made.
+func (e *Engine) submitResult(ctx context.Context, id, execution string, result *event) error {
+	r := &request{caller: e.o.AppID}
+	r.do = func(in *instance) error { return in.admitResult(r, execution, result) }
+	return e.submit(ctx, id, r)
+}
+
+// childOf returns the address of the child that an event has created. It does not reach another instance with that id.
+func childOf(parent string, step *event) address {
+	return address{appID: step.GetRouter().GetTargetAppID(), id: step.GetChildWorkflowInstanceCreated().GetInstanceId(), expectation: expectation{parent: parent}}
+}
+
+// resultForParent returns the event that tells a parent how its child has ended.
+func resultForParent(appID, id string, parent *protos.ParentInstanceInfo, ended *event) *event {
+	end := ended.GetExecutionCompleted()
+	e := &event{EventId: -1, Timestamp: ended.GetTimestamp(), Router: &protos.TaskRouter{SourceAppID: appID, TargetAppID: parent.AppID, TargetAppNamespace: parent.AppNamespace}}
+	if end.GetWorkflowStatus() == completed {
+		e.EventType = &protos.HistoryEvent_ChildWorkflowInstanceCompleted{
+			ChildWorkflowInstanceCompleted: &protos.ChildWorkflowInstanceCompletedEvent{TaskScheduledId: parent.GetTaskScheduledId(), Result: end.GetResult()},
+		}
+		return e
+	}
+	failure := end.GetFailureDetails()
+	if failure == nil {
+		failure = &protos.TaskFailureDetails{ErrorType: FailureTerminated, ErrorMessage: fmt.Sprintf("the child workflow %s was terminated", id)}
+	}
+	e.EventType = &protos.HistoryEvent_ChildWorkflowInstanceFailed{
+		ChildWorkflowInstanceFailed: &protos.ChildWorkflowInstanceFailedEvent{TaskScheduledId: parent.GetTaskScheduledId(), FailureDetails: failure},
+	}
+	return e
+}

@@ -1,0 +1,162 @@
+package engine
+
+import (
+	"errors"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+)
+
+// These are results of request.do that its caller does not see.
+var (
+	errParked = errors.New("the request waits for a change of the instance")
+	errQueued = errors.New("the request waits for the commit of its event")
+)
+
+// request is a call of an instance.
+type request struct {
+	// do runs on the instance's goroutine, with the record loaded. Its result is the answer if it is nil or a refusal.
+	// After another error, it runs again.
+	do func(in *instance) error
+	// event is set when do has queued it.
+	event *event
+	// saveBy is when the event goes to the inbox, unless a turn has committed it.
+	saveBy time.Time
+	// caller is the app that sends a result, and attester the certificate chain of its attestation.
+	caller   string
+	attester []byte
+	// purges lets do run on a record that cannot be verified.
+	purges bool
+	// waits says that a client waits for the start or the end of the instance.
+	waits bool
+	// execution is the one that a result belongs to, and status the instance's after the commit of the event.
+	execution string
+	status    protos.OrchestrationStatus
+
+	tries     int
+	answered  chan error
+	abandoned <-chan struct{}
+}
+
+func (r *request) isAbandoned() bool {
+	select {
+	case <-r.abandoned:
+		return true
+	default:
+		return false
+	}
+}
+
+// mailboxState says whether an instance has a goroutine. It has at most one.
+type mailboxState uint8
+
+const (
+	// mailboxAsleep has no goroutine. Whatever arrives starts one, and leads to mailboxNotified.
+	mailboxAsleep mailboxState = iota
+	// mailboxIdle is mailboxAsleep for an instance without work. It counts towards maxIdle.
+	mailboxIdle
+	// mailboxNotified has a goroutine, which has yet to take what has arrived. That leads to mailboxRunning.
+	mailboxNotified
+	// mailboxRunning has a goroutine, and nothing new. It leads to one of the other states.
+	mailboxRunning
+	// mailboxClosed is that of an instance that was removed. It starts no goroutine, and is final.
+	mailboxClosed
+)
+
+// mailbox is how other goroutines reach an instance, and starts the instance's own. Engine.mu protects it, so that an
+// instance is removed and its mailbox closed in one step. The caller of a method holds that lock, unless the method
+// says otherwise.
+type mailbox struct {
+	e *Engine
+	// run is the instance's goroutine.
+	run      func()
+	state    mailboxState
+	requests []*request
+	// callbacks bring the results of background work to the goroutine.
+	callbacks []func()
+	alarm     *time.Timer
+	// drained is closed when the goroutine of a released instance is done.
+	drained chan struct{}
+}
+
+func (m *mailbox) setState(s mailboxState) {
+	if m.state == mailboxIdle {
+		m.e.idle--
+	}
+	if m.state = s; s == mailboxIdle {
+		m.e.idle++
+	}
+}
+
+func (m *mailbox) hasGoroutine() bool { return m.state == mailboxNotified || m.state == mailboxRunning }
+
+// notify makes the goroutine look at the mailbox. It reports whether there is none, so that the caller must be it.
+func (m *mailbox) notify() bool {
+	if m.state == mailboxClosed {
+		return false
+	}
+	had := m.hasGoroutine()
+	m.e.wakeups++
+	m.setState(mailboxNotified)
+	return !had
+}
+
+// wake is notify, but starts the goroutine.
+func (m *mailbox) wake() {
+	if m.notify() {
+		m.e.working.Go(m.run)
+	}
+}
+
+// put adds a request.
+func (m *mailbox) put(r *request) {
+	m.requests = append(m.requests, r)
+	m.wake()
+}
+
+// post adds a callback, or only wakes the instance if that is nil. It takes the lock itself.
+func (m *mailbox) post(callback func()) {
+	m.e.mu.Lock()
+	defer m.e.mu.Unlock()
+	if callback != nil {
+		m.callbacks = append(m.callbacks, callback)
+	}
+	m.wake()
+}
+
+// postAndClaim is post for a caller that can go on as the instance's goroutine. It reports whether the caller must.
+func (m *mailbox) postAndClaim(callback func()) bool {
+	m.e.mu.Lock()
+	defer m.e.mu.Unlock()
+	m.callbacks = append(m.callbacks, callback)
+	return m.notify()
+}
+
+// take empties the mailbox. Unless it is open, the goroutine must answer the requests and call markDrained.
+func (m *mailbox) take() (requests []*request, callbacks []func(), open bool) {
+	requests, callbacks, open = m.requests, m.callbacks, m.state != mailboxClosed
+	m.requests, m.callbacks = nil, nil
+	if open {
+		m.setState(mailboxRunning)
+	}
+	return requests, callbacks, open
+}
+
+// setAlarm wakes the instance at a time, or never if that is zero. Only the goroutine calls it.
+func (m *mailbox) setAlarm(at time.Time) {
+	switch {
+	case at.IsZero() && m.alarm != nil:
+		m.alarm.Stop()
+	case at.IsZero():
+	case m.alarm == nil:
+		m.alarm = time.AfterFunc(time.Until(at), func() { m.post(nil) })
+	default:
+		m.alarm.Reset(time.Until(at))
+	}
+}
+
+// markDrained is the last call of the goroutine of a released instance. It needs no lock.
+func (m *mailbox) markDrained() {
+	m.setAlarm(time.Time{})
+	close(m.drained)
+}

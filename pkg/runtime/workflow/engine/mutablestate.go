@@ -1,0 +1,118 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"k8s.io/utils/clock"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+)
+
+// mutableState is an instance's record in memory, with the events that have arrived since its last commit. It does
+// no I/O. An event waits until a committed turn has taken it: first those of the record's inbox, then the unsaved ones.
+type mutableState struct {
+	// rec and index are nil until the record is loaded, and after a write whose outcome is unknown.
+	rec   *record.Instance
+	index *historyIndex
+	// unverified is why the record has failed its verification, or nil.
+	unverified error
+	// unsaved are the requests whose events are not in the store. Their callers have no answer yet.
+	unsaved []*request
+	// startDue says that the reminder of the start time has fired. It outlasts unload.
+	startDue bool
+
+	// The remaining fields follow from the history and the waiting events.
+
+	// start is the ExecutionStarted, which may wait for the first turn, or for its commit.
+	start *event
+	// saveBy is the earliest one of unsaved.
+	saveBy time.Time
+	// terminating says that an ExecutionTerminated waits.
+	terminating bool
+	// hasSuspendOrResume says that a suspension or a resumption waits, and suspended what holds after all of them.
+	hasSuspendOrResume, suspended bool
+}
+
+func (d *mutableState) loaded() bool { return d.rec != nil }
+
+// load takes a record that was read from the store.
+func (d *mutableState) load(rec *record.Instance, unverified error) {
+	d.rec, d.index, d.unverified = rec, newHistoryIndex(rec.History), unverified
+	d.setUnsaved(nil)
+}
+
+// unload forgets the record and the unsaved events.
+func (d *mutableState) unload() { *d = mutableState{startDue: d.startDue} }
+
+// clearHistory follows a write that has emptied the record's history. The caller then calls setUnsaved.
+func (d *mutableState) clearHistory() { d.index, d.startDue = newHistoryIndex(nil), false }
+
+// enqueue makes the event of a request wait for a turn.
+func (d *mutableState) enqueue(r *request) {
+	if len(d.unsaved) == 0 || r.saveBy.Before(d.saveBy) {
+		d.saveBy = r.saveBy
+	}
+	d.unsaved = append(d.unsaved, r)
+	d.noteWaiting(r.event)
+}
+
+// setUnsaved replaces the unsaved events, and derives again all that follows from the record and from them.
+func (d *mutableState) setUnsaved(requests []*request) {
+	d.start, d.terminating, d.hasSuspendOrResume, d.suspended = d.index.Started, false, false, d.index.Suspension != nil
+	for _, e := range d.rec.Inbox {
+		d.noteWaiting(e)
+	}
+	d.unsaved = nil
+	for _, r := range requests {
+		d.enqueue(r)
+	}
+}
+
+func (d *mutableState) noteWaiting(e *event) {
+	if d.start == nil && e.GetExecutionStarted() != nil {
+		d.start = e
+	}
+	d.terminating = d.terminating || e.GetExecutionTerminated() != nil
+	if isSuspendOrResume(e) {
+		d.hasSuspendOrResume, d.suspended = true, e.GetExecutionSuspended() != nil
+	}
+}
+
+func (d *mutableState) countWaiting() int { return len(d.rec.Inbox) + len(d.unsaved) }
+
+// waiting returns the events that no committed turn has taken, in the order of their arrival.
+func (d *mutableState) waiting() []*event {
+	all := append(make([]*event, 0, d.countWaiting()), d.rec.Inbox...)
+	for _, r := range d.unsaved {
+		all = append(all, r.event)
+	}
+	return all
+}
+
+// exists reports whether the instance is in the store, or its start waits for a commit.
+func (d *mutableState) exists() bool { return d.start != nil || d.rec.Exists() }
+
+// status returns the committed status.
+func (d *mutableState) status() protos.OrchestrationStatus { return d.index.Status(d.rec.Inbox) }
+
+// startsLater reports whether an execution waits for its start time.
+func (d *mutableState) startsLater(started *event, c clock.PassiveClock) bool {
+	at := started.GetExecutionStarted().GetScheduledStartTimestamp()
+	return at != nil && !d.startDue && started != d.index.Started && at.AsTime().After(c.Now())
+}
+
+// failedAsTampered reports whether the instance has failed because its history was changed.
+func (d *mutableState) failedAsTampered() bool {
+	return d.index.Ended != nil && signing.Condemned(d.rec.History)
+}
+
+// untrusted returns why the instance must be left as it is, or nil. Signing may have been turned on or off since the
+// record was loaded.
+func (d *mutableState) untrusted(s *signing.Signer) error {
+	if d.unverified != nil || d.failedAsTampered() {
+		return d.unverified
+	}
+	return s.Fits(len(d.rec.History), len(d.rec.Signatures))
+}

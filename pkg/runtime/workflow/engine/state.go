@@ -1,0 +1,96 @@
+package engine
+
+import "time"
+
+// instanceState says what an instance in memory does next. It is not stored, but follows from the record, the waiting events
+// and the turn, so that it is right after a reload and at the next owner. Unlike the status that clients see, it
+// includes the events that are not committed yet.
+//
+// The comment of each state has its own transitions. Besides those, a suspension leads from each active state to
+// stateSuspended and a termination to stateEnded, a purge leads to stateAbsent, and a failure of the store or the
+// scheduler to stateUnloaded.
+type instanceState uint8
+
+const (
+	// stateUnloaded has no record in memory. A request, or a write with an unknown outcome, loads it: to any state.
+	stateUnloaded instanceState = iota
+	// stateAbsent has no execution. A start leads to stateScheduled or stateReady, and a rerun to stateWaiting.
+	stateAbsent
+	// stateScheduled waits for its start time, whose reminder leads to stateReady.
+	stateScheduled
+	// stateReady has events for a worker. It leads to stateInTurn, after a pause if the last turn has failed.
+	stateReady
+	// stateInTurn waits for a worker's answer. That leads to stateWaiting, stateStalled or stateEnded, and to
+	// stateReady if the worker fails or more events have arrived.
+	stateInTurn
+	// stateWaiting has handled all events. A result, a timer or a raised event leads to stateReady.
+	stateWaiting
+	// stateStalled has events that the workers cannot handle. It leads to stateReady when another try may help.
+	stateStalled
+	// stateSuspended keeps its events from the workers, and a resumption leads to stateReady. A stalled instance that
+	// is suspended is in this state, although its status is STALLED: it takes events, and tries no turn.
+	stateSuspended
+	// stateEnded may still have to tell its parent and its children. A new start with its id leads to stateScheduled
+	// or stateReady.
+	stateEnded
+)
+
+// active reports whether there is an execution that has not ended.
+func (s instanceState) active() bool { return s != stateUnloaded && s != stateAbsent && s != stateEnded }
+
+// runnable reports whether a turn runs, or is about to.
+func (s instanceState) runnable() bool { return s == stateReady || s == stateInTurn }
+
+// needsTurn reports whether events wait for a worker.
+func (s instanceState) needsTurn() bool { return s.runnable() || s == stateStalled }
+
+func (in *instance) state() instanceState {
+	switch d := in.data; {
+	case !d.loaded():
+		return stateUnloaded
+	case d.index.Ended != nil:
+		return stateEnded
+	case d.start == nil:
+		return stateAbsent
+	case d.suspended:
+		return stateSuspended
+	case in.turns.current != nil:
+		return stateInTurn
+	case d.index.Stall != nil && in.turns.retryStalled:
+		return stateReady
+	case d.index.Stall != nil:
+		return stateStalled
+	case d.countWaiting() == 0:
+		return stateWaiting
+	case d.startsLater(d.start, in.e.o.Clock):
+		return stateScheduled
+	}
+	return stateReady
+}
+
+// transition takes the waiting events further: into the history, to a worker, or into the inbox. The transitions out
+// of stateInTurn are in turnRunner.handleAnswer.
+func (in *instance) transition() (err error) {
+	d, now := in.data, time.Now()
+	switch state := in.state(); {
+	case state.active() && d.terminating:
+		return in.turns.terminate()
+	case state == stateSuspended:
+		err = in.turns.suspend()
+	case state == stateReady && !now.Before(in.turns.notBefore):
+		err = in.turns.begin(now)
+	}
+	if err == nil && len(d.unsaved) > 0 && (in.turns.current == nil || !now.Before(d.saveBy)) {
+		return in.committer.flush()
+	}
+	return err
+}
+
+// needsLoad reports whether the instance is in stateUnloaded, and has a reason to leave it.
+func (in *instance) needsLoad() bool {
+	return !in.data.loaded() && (in.committer.unconfirmed != nil || len(in.backlog) > 0)
+}
+
+// needsRecovery reports whether the instance has work that would be lost with the sidecar, and so needs its recovery
+// reminder.
+func (in *instance) needsRecovery() bool { return in.outbox.busy() || in.state().needsTurn() }
