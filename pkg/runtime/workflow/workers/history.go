@@ -68,7 +68,13 @@ func withPast(req *protos.WorkflowRequest, past []*protos.HistoryEvent) *protos.
 }
 
 // encodeWhole returns the work item for a request, and the part of it that has the past events. It copies the events
-// that the last turn has encoded.
+// that the last turn has encoded, because proto.Marshal of the whole history takes most of the time of a long workflow.
+//
+// A sidecar that is built with the tag plainhistory uses proto.Marshal instead. docs/performance.md compares the two:
+//
+//	go build -tags grpcnotrace,plainhistory -o bin/other ./cmd/daprd
+//	go run ./test/bench -against bin/other -only 'workflow step' -duration 20s -turn 1s
+//	go run ./test/bench -daprd bin/other -only 'workflow history'
 func encodeWhole(req *protos.WorkflowRequest, old keptHistory, size int) (item, past []byte, err error) {
 	fresh := req.GetPastEvents()
 	const begin = 1 + binary.MaxVarintLen64 // room for the request's tag and length

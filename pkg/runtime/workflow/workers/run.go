@@ -62,9 +62,12 @@ func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*p
 	if err := p.assignTurn(ctx, it, old.worker); err != nil {
 		return nil, p.drop(it, err)
 	}
-	if it.worker == old.worker {
+	switch {
+	case it.worker == old.worker:
 		p.post(it, &protos.WorkItem{Request: &protos.WorkItem_WorkflowRequest{WorkflowRequest: delta(req, old.count)}})
-	} else {
+	case plainHistory:
+		p.post(it, &protos.WorkItem{Request: &protos.WorkItem_WorkflowRequest{WorkflowRequest: req}})
+	default:
 		encoded, past, err := encodeWhole(req, old, size)
 		now.encoded = weak.Make(&past)
 		p.postEncoded(it, encoded, err)

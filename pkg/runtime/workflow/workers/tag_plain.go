@@ -1,0 +1,5 @@
+//go:build plainhistory
+
+package workers
+
+const plainHistory = true
