@@ -57,7 +57,7 @@ func traced(r *http.Request) context.Context {
 
 // send calls a method of the management API about the app that the query names.
 func send[Request proto.Message, Response any](r *http.Request, req Request, call func(context.Context, Request) (*Response, error)) (*Response, error) {
-	if err := aim(req, httpapi.Query(r, "appID")); err != nil {
+	if err := setTargetApp(req, httpapi.Query(r, "appID")); err != nil {
 		return nil, err
 	}
 	return call(r.Context(), req)

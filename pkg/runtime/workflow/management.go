@@ -46,7 +46,7 @@ type management struct {
 // StartWorkflowBeta1 implements runtimev1.DaprServer.
 func (m management) StartWorkflowBeta1(ctx context.Context, in *runtimev1.StartWorkflowRequest) (*runtimev1.StartWorkflowResponse, error) {
 	req := &protos.CreateInstanceRequest{InstanceId: in.GetInstanceId(), Name: in.GetWorkflowName(), Input: payload(in.GetInput())}
-	err := cmp.Or(checkNewID(req.GetInstanceId()), checkText("name of the workflow", req.GetName()), checkText("input", req.GetInput().GetValue()), aimLike(req, in))
+	err := cmp.Or(checkNewID(req.GetInstanceId()), checkText("name of the workflow", req.GetName()), checkText("input", req.GetInput().GetValue()), copyTargetApp(req, in))
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func payload(data []byte) *wrapperspb.StringValue {
 // GetWorkflowBeta1 implements runtimev1.DaprServer. For an unknown instance, the answer has only the id.
 func (m management) GetWorkflowBeta1(ctx context.Context, in *runtimev1.GetWorkflowRequest) (*runtimev1.GetWorkflowResponse, error) {
 	req, res := &protos.GetInstanceRequest{InstanceId: in.GetInstanceId()}, &runtimev1.GetWorkflowResponse{InstanceId: in.GetInstanceId()}
-	if err := aimLike(req, in); err != nil {
+	if err := copyTargetApp(req, in); err != nil {
 		return nil, err
 	}
 	s, err := m.block.get(ctx, req)
@@ -123,7 +123,7 @@ func (m management) RaiseEventWorkflowBeta1(ctx context.Context, in *runtimev1.R
 
 // change runs the request of the SDKs' service that stands for one of the management API.
 func change[R instanceRequest](ctx context.Context, o operation, in proto.Message, req R, run func(context.Context, R) error) (*emptypb.Empty, error) {
-	if err := aimLike(req, in); err != nil {
+	if err := copyTargetApp(req, in); err != nil {
 		return nil, err
 	}
 	return new(emptypb.Empty), o.fail(req.GetInstanceId(), run(ctx, req))

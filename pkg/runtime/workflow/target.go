@@ -30,8 +30,8 @@ func checkAppID(id string) error {
 	return nil
 }
 
-// aim makes a request name an app, which may be empty.
-func aim(req proto.Message, app string) error {
+// setTargetApp makes a request name an app, which may be empty.
+func setTargetApp(req proto.Message, app string) error {
 	if app == "" {
 		return nil
 	}
@@ -41,11 +41,11 @@ func aim(req proto.Message, app string) error {
 	return added.SetTarget(req, app)
 }
 
-// aimLike makes a request of the SDKs' service name the app that one of the management API names.
-func aimLike(req, in proto.Message) error {
+// copyTargetApp makes a request of the SDKs' service name the app that one of the management API names.
+func copyTargetApp(req, in proto.Message) error {
 	app, _, err := added.Target(in)
 	if err != nil {
 		return err
 	}
-	return aim(req, app)
+	return setTargetApp(req, app)
 }

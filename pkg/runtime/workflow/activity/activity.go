@@ -216,7 +216,7 @@ func (r *Runner) Start(t Task) {
 	g.active++
 	r.working.Go(func() {
 		for s != nil {
-			s = r.pursue(g, s)
+			s = r.runUntilDelivered(g, s)
 		}
 	})
 }

@@ -28,8 +28,8 @@ const (
 	askTimeout = 10 * time.Second
 )
 
-// pursue repeats a task until its result is delivered, or it is no longer wanted. It returns the next task.
-func (r *Runner) pursue(g *group, s *start) *start {
+// runUntilDelivered repeats a task until its result is delivered, or it is no longer wanted. It returns the next task.
+func (r *Runner) runUntilDelivered(g *group, s *start) *start {
 	k, recovered := s.key(r.o.AppID), s.Recovered
 	pauses := backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
 	for {

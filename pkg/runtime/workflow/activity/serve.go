@@ -40,7 +40,7 @@ var (
 
 // Turn implements host.Handler for the calls of other sidecars.
 func (r *Runner) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
-	if c.Reminder != nil { // one that Dapr has left: the instance starts its activities again
+	if c.Reminder != nil { // one that was migrated from Dapr: the instance starts its activities again
 		return nil, nil
 	}
 	switch c.Request.Path {
@@ -153,16 +153,16 @@ func serveAnswer[M proto.Message](appID string, c *host.Call, res M, complete fu
 // CompleteActivity implements CompleteActivityTask. It passes the result to the replica that waits for it. The error has
 // the gRPC code NotFound if none does.
 func (r *Runner) CompleteActivity(ctx context.Context, res *protos.ActivityResponse) error {
-	return r.passOn(ctx, r.o.Workers.CompleteActivity(res), completeActivityMethod, res.GetCompletionToken(), res)
+	return r.forward(ctx, r.o.Workers.CompleteActivity(res), completeActivityMethod, res.GetCompletionToken(), res)
 }
 
 // CompleteWorkflow implements CompleteWorkflowTask and CompleteOrchestratorTask, like CompleteActivity.
 func (r *Runner) CompleteWorkflow(ctx context.Context, res *protos.WorkflowResponse) error {
-	return r.passOn(ctx, r.o.Workers.CompleteWorkflow(res), completeWorkflowMethod, res.GetCompletionToken(), res)
+	return r.forward(ctx, r.o.Workers.CompleteWorkflow(res), completeWorkflowMethod, res.GetCompletionToken(), res)
 }
 
-// passOn offers an answer to the other replicas, if this one has said that it does not know it.
-func (r *Runner) passOn(ctx context.Context, own error, method, token string, res proto.Message) error {
+// forward offers an answer to the other replicas, if this one has said that it does not know it.
+func (r *Runner) forward(ctx context.Context, own error, method, token string, res proto.Message) error {
 	if !errors.Is(own, workers.ErrUnknown) {
 		return own
 	}

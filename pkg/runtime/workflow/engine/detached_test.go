@@ -31,8 +31,8 @@ var spawning = map[string]task.Workflow{
 
 // spawns makes the worker start a detached workflow in each turn that ends the instance "a" with a status. The SDK
 // that we link cannot do that.
-func (w *world) spawns(ending protos.OrchestrationStatus, d *protos.CreateDetachedWorkflowAction, router *protos.TaskRouter) {
-	w.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+func (env *environment) spawns(ending protos.OrchestrationStatus, d *protos.CreateDetachedWorkflowAction, router *protos.TaskRouter) {
+	env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
 		if all := res.GetActions(); res.GetInstanceId() == "a" && len(all) == 1 && all[0].GetCompleteWorkflow().GetWorkflowStatus() == ending {
 			all[0].Id = 1
 			res.Actions = append(all, &protos.WorkflowAction{Router: router, WorkflowActionType: &protos.WorkflowAction_CreateDetachedWorkflow{CreateDetachedWorkflow: d}})
@@ -44,23 +44,23 @@ func (w *world) spawns(ending protos.OrchestrationStatus, d *protos.CreateDetach
 const whenCompleted = protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED
 
 func TestADetachedWorkflowIsOnItsOwn(t *testing.T) {
-	inWorld(t, spawning, func(t *testing.T, w *world) {
-		w.spawns(whenCompleted, &protos.CreateDetachedWorkflowAction{InstanceId: "d", Name: "await", Input: text("1"), Tags: map[string]string{"k": "v"}}, nil)
-		require.NoError(t, w.create("spawn", "a"))
-		require.Equal(t, `"spawned"`, w.output("a"))
-		require.Equal(t, "d", w.history("a")[2].GetDetachedWorkflowInstanceCreated().GetInstanceId())
-		n, err := w.engine().Purge(t.Context(), "a", engine.PurgeOptions{Recursive: true})
+	withEachSDK(t, spawning, func(t *testing.T, env *environment) {
+		env.spawns(whenCompleted, &protos.CreateDetachedWorkflowAction{InstanceId: "d", Name: "await", Input: text("1"), Tags: map[string]string{"k": "v"}}, nil)
+		require.NoError(t, env.create("spawn", "a"))
+		require.Equal(t, `"spawned"`, env.output("a"))
+		require.Equal(t, "d", env.history("a")[2].GetDetachedWorkflowInstanceCreated().GetInstanceId())
+		n, err := env.engine().Purge(t.Context(), "a", engine.PurgeOptions{Recursive: true})
 		require.NoError(t, err)
 		require.Equal(t, 1, n)
-		d := w.get("d")
+		d := env.get("d")
 		require.Equal(t, "1", d.GetInput().GetValue())
 		require.Equal(t, map[string]string{"k": "v"}, d.GetTags())
 		require.Nil(t, d.GetParentInstanceId())
 
-		require.NoError(t, w.create("spawn", "a"))
-		require.Equal(t, `"spawned"`, w.output("a"), "a refusal is not the starter's failure")
-		require.Equal(t, d.GetExecutionId().GetValue(), w.get("d").GetExecutionId().GetValue())
-		require.Equal(t, "RUNNING", w.status("d", time.Second))
+		require.NoError(t, env.create("spawn", "a"))
+		require.Equal(t, `"spawned"`, env.output("a"), "a refusal is not the starter's failure")
+		require.Equal(t, d.GetExecutionId().GetValue(), env.get("d").GetExecutionId().GetValue())
+		require.Equal(t, "RUNNING", env.status("d", time.Second))
 	})
 }
 
@@ -68,21 +68,21 @@ func TestADetachedWorkflowStartsOnceDespiteAnyFault(t *testing.T) {
 	for name, ending := range map[string]protos.OrchestrationStatus{"spawn": whenCompleted, "again": protos.OrchestrationStatus_ORCHESTRATION_STATUS_CONTINUED_AS_NEW} {
 		for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
 			for at, reached := 1, true; reached; at++ {
-				inWorld(t, spawning, func(t *testing.T, w *world) {
-					w.spawns(ending, &protos.CreateDetachedWorkflowAction{InstanceId: "d", Name: "job"}, nil)
+				withEachSDK(t, spawning, func(t *testing.T, env *environment) {
+					env.spawns(ending, &protos.CreateDetachedWorkflowAction{InstanceId: "d", Name: "job"}, nil)
 					later := &protos.CreateInstanceRequest{Name: name, InstanceId: "a", Input: text("true"), ScheduledStartTimestamp: inAMinute()}
-					require.NoError(t, w.engine().Create(t.Context(), later))
-					w.faultAt(w.nextWrite()+at-1, f, &reached)
+					require.NoError(t, env.engine().Create(t.Context(), later))
+					env.faultAt(env.nextWrite()+at-1, f, &reached)
 					executions := make(map[string]bool)
 					for range 200 {
 						time.Sleep(500 * time.Millisecond)
-						if d, err := w.engine().Get(t.Context(), "d"); err == nil {
+						if d, err := env.engine().Get(t.Context(), "d"); err == nil {
 							executions[d.GetExecutionId().GetValue()] = true
 						}
 					}
 					about := fmt.Sprintf("%s: fault %d at write %d", name, f, at)
-					require.Equal(t, `"spawned"`, w.output("a"), about)
-					require.Equal(t, "7", w.output("d"), about)
+					require.Equal(t, `"spawned"`, env.output("a"), about)
+					require.Equal(t, "7", env.output("d"), about)
 					require.Len(t, executions, 1, about)
 				})
 			}
@@ -91,30 +91,30 @@ func TestADetachedWorkflowStartsOnceDespiteAnyFault(t *testing.T) {
 }
 
 func TestATurnWaitsForTheAppOfItsDetachedWorkflow(t *testing.T) {
-	inWorld(t, spawning, func(t *testing.T, w *world) {
-		w.spawns(whenCompleted, &protos.CreateDetachedWorkflowAction{InstanceId: "d", Name: "job"}, &protos.TaskRouter{TargetAppID: new("bank")})
-		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "spawn", InstanceId: "a", ScheduledStartTimestamp: inAMinute()}))
-		require.Equal(t, "PENDING", w.status("a", 2*time.Minute))
-		_, err := w.engine().Get(t.Context(), "d")
+	withEachSDK(t, spawning, func(t *testing.T, env *environment) {
+		env.spawns(whenCompleted, &protos.CreateDetachedWorkflowAction{InstanceId: "d", Name: "job"}, &protos.TaskRouter{TargetAppID: new("bank")})
+		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "spawn", InstanceId: "a", ScheduledStartTimestamp: inAMinute()}))
+		require.Equal(t, "PENDING", env.status("a", 2*time.Minute))
+		_, err := env.engine().Get(t.Context(), "d")
 		require.Equal(t, codes.NotFound, status.Code(err), "it belongs to another app")
-		require.NoError(t, w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a"}))
-		require.Equal(t, "TERMINATED", w.status("a", time.Second))
+		require.NoError(t, env.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a"}))
+		require.Equal(t, "TERMINATED", env.status("a", time.Second))
 	})
 }
 
 func TestADetachedWorkflowNeedsAName(t *testing.T) {
-	inWorld(t, spawning, func(t *testing.T, w *world) {
-		w.spawns(whenCompleted, &protos.CreateDetachedWorkflowAction{InstanceId: "d"}, nil)
-		require.NoError(t, w.create("spawn", "a"))
-		require.Equal(t, "FAILED", w.status("a", time.Second))
-		require.Contains(t, w.get("a").GetFailureDetails().GetErrorMessage(), "without a name")
+	withEachSDK(t, spawning, func(t *testing.T, env *environment) {
+		env.spawns(whenCompleted, &protos.CreateDetachedWorkflowAction{InstanceId: "d"}, nil)
+		require.NoError(t, env.create("spawn", "a"))
+		require.Equal(t, "FAILED", env.status("a", time.Second))
+		require.Contains(t, env.get("a").GetFailureDetails().GetErrorMessage(), "without a name")
 	})
 }
 
 func TestARetriedChildKeepsItsLinkToTheFirstAttempt(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		const link = "\x07\x0a\x05first" // a RetryParentInstanceInfo with its length
-		w.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+		env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
 			for _, a := range res.GetActions() {
 				if child := a.GetCreateChildWorkflow(); child != nil {
 					child.ProtoReflect().SetUnknown(append([]byte{7<<3 | 2}, link...))
@@ -122,8 +122,8 @@ func TestARetriedChildKeepsItsLinkToTheFirstAttempt(t *testing.T) {
 			}
 			return nil
 		}
-		require.NoError(t, w.create("parent", "p"))
-		require.EqualValues(t, append([]byte{8<<3 | 2}, link...), w.history("p")[2].GetChildWorkflowInstanceCreated().ProtoReflect().GetUnknown())
+		require.NoError(t, env.create("parent", "p"))
+		require.EqualValues(t, append([]byte{8<<3 | 2}, link...), env.history("p")[2].GetChildWorkflowInstanceCreated().ProtoReflect().GetUnknown())
 	})
 }
 

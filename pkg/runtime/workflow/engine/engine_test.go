@@ -44,50 +44,50 @@ var simple = map[string]task.Workflow{
 }
 
 func TestAChainTakesATransactionForEachTurnAndOneReminder(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("chain", "a"))
-		assert.Equal(t, `"done"`, w.output("a"))
-		assert.Empty(t, w.reminders())
-		assert.Equal(t, 11, w.transactions)
-		assert.Equal(t, 1, w.creation)
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("chain", "a"))
+		assert.Equal(t, `"done"`, env.output("a"))
+		assert.Empty(t, env.reminders())
+		assert.Equal(t, 11, env.transactions)
+		assert.Equal(t, 1, env.creation)
 	})
 }
 
 func TestAFanOutTakesFewTurns(t *testing.T) {
-	inWorldOf(t, goSDK, map[string]task.Workflow{"fan": func(c *task.WorkflowContext) (any, error) {
+	withSDK(t, goSDK, map[string]task.Workflow{"fan": func(c *task.WorkflowContext) (any, error) {
 		var all []task.Task
 		for i := range 1500 {
 			all = append(all, echo(c, i))
 		}
 		return sum(all...)
-	}}, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("fan", "a"))
-		assert.Equal(t, strconv.Itoa(1499*1500/2), w.output("a"))
-		assert.Less(t, w.turns.Load(), int64(10))
+	}}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("fan", "a"))
+		assert.Equal(t, strconv.Itoa(1499*1500/2), env.output("a"))
+		assert.Less(t, env.turns.Load(), int64(10))
 	})
 }
 
 func TestAWaitingInstanceNeedsNoMemoryAndOnlyItsTimer(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{"await": await, "twice": func(c *task.WorkflowContext) (any, error) {
+	withEachSDK(t, map[string]task.Workflow{"await": await, "twice": func(c *task.WorkflowContext) (any, error) {
 		_, _ = sum(echo(c, 1))
 		_, _ = sum(c.WaitForSingleEvent("go", time.Hour))
 		return fmt.Sprint(c.WaitForSingleEvent("go", 2*time.Hour).Await(nil)), nil
-	}}, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("await", "a"))
-		require.NoError(t, w.create("twice", "b"))
+	}}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("await", "a"))
+		require.NoError(t, env.create("twice", "b"))
 		time.Sleep(time.Minute)
-		assert.Equal(t, []string{"b timer"}, w.reminders())
-		assert.Zero(t, w.engine().Count(workflowType))
+		assert.Equal(t, []string{"b timer"}, env.reminders())
+		assert.Zero(t, env.engine().Count(workflowType))
 
-		require.NoError(t, w.raise("b", "Go", 1))
-		assert.Equal(t, []string{"b timer"}, w.reminders())
-		assert.Equal(t, "RUNNING", w.status("b", 119*time.Minute))
-		assert.Equal(t, "COMPLETED", w.status("b", 2*time.Minute))
+		require.NoError(t, env.raise("b", "Go", 1))
+		assert.Equal(t, []string{"b timer"}, env.reminders())
+		assert.Equal(t, "RUNNING", env.status("b", 119*time.Minute))
+		assert.Equal(t, "COMPLETED", env.status("b", 2*time.Minute))
 	})
 }
 
 func TestEventsKeepTheirOrderThroughManyGenerations(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{"collect": func(c *task.WorkflowContext) (any, error) {
+	withEachSDK(t, map[string]task.Workflow{"collect": func(c *task.WorkflowContext) (any, error) {
 		var got []int
 		if err := c.GetInput(&got); err != nil || len(got) == 50 {
 			return got, err
@@ -95,32 +95,32 @@ func TestEventsKeepTheirOrderThroughManyGenerations(t *testing.T) {
 		n, err := sum(c.WaitForSingleEvent("n", time.Hour))
 		c.ContinueAsNew(append(got, n), task.WithKeepUnprocessedEvents())
 		return nil, err
-	}}, func(t *testing.T, w *world) {
+	}}, func(t *testing.T, env *environment) {
 		start := timestamppb.New(time.Now().Add(time.Hour))
-		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "collect", InstanceId: "a", ScheduledStartTimestamp: start}))
+		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "collect", InstanceId: "a", ScheduledStartTimestamp: start}))
 		var want []string
 		for i := range 50 {
-			require.NoError(t, w.raise("a", "n", i/2))
+			require.NoError(t, env.raise("a", "n", i/2))
 			want = append(want, strconv.Itoa(i/2))
 		}
-		assert.Equal(t, []string{"a start"}, w.reminders())
-		assert.Equal(t, "PENDING", w.status("a", 59*time.Minute))
-		assert.Equal(t, "COMPLETED", w.status("a", 2*time.Minute))
-		assert.Equal(t, "["+strings.Join(want, ",")+"]", w.output("a"))
-		assert.WithinRange(t, w.get("a").GetStartedAt().AsTime(), start.AsTime(), start.AsTime().Add(time.Second))
-		rec, err := w.engine().Load(t.Context(), "a")
+		assert.Equal(t, []string{"a start"}, env.reminders())
+		assert.Equal(t, "PENDING", env.status("a", 59*time.Minute))
+		assert.Equal(t, "COMPLETED", env.status("a", 2*time.Minute))
+		assert.Equal(t, "["+strings.Join(want, ",")+"]", env.output("a"))
+		assert.WithinRange(t, env.get("a").GetStartedAt().AsTime(), start.AsTime(), start.AsTime().Add(time.Second))
+		rec, err := env.engine().Load(t.Context(), "a")
 		require.NoError(t, err)
 		assert.Equal(t, uint64(4), rec.Generation, "one for each commit")
 	})
 }
 
 func TestAnIDIsFreeOnceItsInstanceHasEnded(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		var created atomic.Int32
 		var all sync.WaitGroup
 		for range 5 {
 			all.Go(func() {
-				if err := w.create("await", "kid"); err == nil {
+				if err := env.create("await", "kid"); err == nil {
 					created.Add(1)
 				} else {
 					assert.Equal(t, status.Error(codes.AlreadyExists, "an active workflow with ID 'kid' already exists"), err)
@@ -130,156 +130,156 @@ func TestAnIDIsFreeOnceItsInstanceHasEnded(t *testing.T) {
 		all.Wait()
 		assert.Equal(t, int32(1), created.Load())
 
-		require.NoError(t, w.create("parent", "p"))
-		assert.Contains(t, w.output("p"), "an active workflow with ID 'kid' already exists")
-		n, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true, Force: true})
+		require.NoError(t, env.create("parent", "p"))
+		assert.Contains(t, env.output("p"), "an active workflow with ID 'kid' already exists")
+		n, err := env.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true, Force: true})
 		require.NoError(t, err)
 		assert.Equal(t, 1, n, "an instance with the id of a child is no child")
 
-		require.NoError(t, w.raise("kid", "go", 1))
-		require.NoError(t, w.raise("kid", "go", 2))
-		require.NoError(t, w.create("await", "kid"))
-		require.NoError(t, w.raise("kid", "go", 3))
-		assert.Equal(t, "3", w.output("kid"))
+		require.NoError(t, env.raise("kid", "go", 1))
+		require.NoError(t, env.raise("kid", "go", 2))
+		require.NoError(t, env.create("await", "kid"))
+		require.NoError(t, env.raise("kid", "go", 3))
+		assert.Equal(t, "3", env.output("kid"))
 	})
 }
 
 func TestBadRequestsAreRefused(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		assert.Equal(t, codes.InvalidArgument, status.Code(w.create("", "a")))
-		assert.Equal(t, codes.InvalidArgument, status.Code(w.create("await", "a||b")))
-		assert.Equal(t, codes.InvalidArgument, status.Code(w.engine().Deliver(t.Context(), "", "a", "", &protos.HistoryEvent{})))
-		assert.Equal(t, codes.NotFound, status.Code(w.raise("a", "go", 1)))
-		_, err := w.engine().WaitEnded(t.Context(), "a")
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		assert.Equal(t, codes.InvalidArgument, status.Code(env.create("", "a")))
+		assert.Equal(t, codes.InvalidArgument, status.Code(env.create("await", "a||b")))
+		assert.Equal(t, codes.InvalidArgument, status.Code(env.engine().Deliver(t.Context(), "", "a", "", &protos.HistoryEvent{})))
+		assert.Equal(t, codes.NotFound, status.Code(env.raise("a", "go", 1)))
+		_, err := env.engine().WaitEnded(t.Context(), "a")
 		assert.Equal(t, codes.NotFound, status.Code(err))
-		assert.Empty(t, w.rows)
+		assert.Empty(t, env.rows)
 	})
 }
 
 func TestASuspendedInstanceKeepsItsEvents(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("await", "a"))
-		require.NoError(t, w.engine().Suspend(t.Context(), &protos.SuspendRequest{InstanceId: "a"}))
-		require.NoError(t, w.raise("a", "go", 5))
-		assert.Equal(t, "SUSPENDED", w.status("a", time.Hour))
-		require.NoError(t, w.engine().Resume(t.Context(), &protos.ResumeRequest{InstanceId: "a"}))
-		assert.Equal(t, "5", w.get("a").GetOutput().GetValue())
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("await", "a"))
+		require.NoError(t, env.engine().Suspend(t.Context(), &protos.SuspendRequest{InstanceId: "a"}))
+		require.NoError(t, env.raise("a", "go", 5))
+		assert.Equal(t, "SUSPENDED", env.status("a", time.Hour))
+		require.NoError(t, env.engine().Resume(t.Context(), &protos.ResumeRequest{InstanceId: "a"}))
+		assert.Equal(t, "5", env.get("a").GetOutput().GetValue())
 	})
 }
 
 func TestOneResumptionEndsRepeatedSuspensions(t *testing.T) {
 	for _, delay := range []time.Duration{0, time.Minute} { // before its start time, all calls go into one turn
-		inWorld(t, simple, func(t *testing.T, w *world) {
+		withEachSDK(t, simple, func(t *testing.T, env *environment) {
 			start := timestamppb.New(time.Now().Add(delay))
-			require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
+			require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
 			for range 2 {
-				require.NoError(t, w.engine().Suspend(t.Context(), &protos.SuspendRequest{InstanceId: "a"}))
+				require.NoError(t, env.engine().Suspend(t.Context(), &protos.SuspendRequest{InstanceId: "a"}))
 			}
-			require.NoError(t, w.raise("a", "go", 5))
-			require.NoError(t, w.engine().Resume(t.Context(), &protos.ResumeRequest{InstanceId: "a"}))
-			assert.Equal(t, "COMPLETED", w.status("a", time.Hour))
-			assert.Equal(t, "5", w.get("a").GetOutput().GetValue())
+			require.NoError(t, env.raise("a", "go", 5))
+			require.NoError(t, env.engine().Resume(t.Context(), &protos.ResumeRequest{InstanceId: "a"}))
+			assert.Equal(t, "COMPLETED", env.status("a", time.Hour))
+			assert.Equal(t, "5", env.get("a").GetOutput().GetValue())
 		})
 	}
 }
 
 func TestAWorkerThatHangsHoldsUpNeitherEventsNorTermination(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		var hangs atomic.Bool
-		w.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
+		env.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
 			if hangs.Load() {
 				<-ctx.Done()
 			}
 			return ctx.Err()
 		}
-		require.NoError(t, w.create("parent", "p"))
-		assert.Equal(t, "RUNNING", w.status("kid", time.Second))
+		require.NoError(t, env.create("parent", "p"))
+		assert.Equal(t, "RUNNING", env.status("kid", time.Second))
 		hangs.Store(true)
-		require.NoError(t, w.raise("p", "other", 1))
-		_, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{})
+		require.NoError(t, env.raise("p", "other", 1))
+		_, err := env.engine().Purge(t.Context(), "p", engine.PurgeOptions{})
 		assert.Equal(t, codes.FailedPrecondition, status.Code(err))
 
-		require.NoError(t, w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "p", Recursive: true, Output: text("why")}))
-		assert.Equal(t, "TERMINATED", w.status("p", 0))
-		assert.Equal(t, "why", w.output("p"))
-		assert.Equal(t, "TERMINATED", w.status("kid", time.Second))
-		assert.Empty(t, w.reminders())
+		require.NoError(t, env.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "p", Recursive: true, Output: text("why")}))
+		assert.Equal(t, "TERMINATED", env.status("p", 0))
+		assert.Equal(t, "why", env.output("p"))
+		assert.Equal(t, "TERMINATED", env.status("kid", time.Second))
+		assert.Empty(t, env.reminders())
 	})
 }
 
 func TestAParentHearsThatItsChildWasTerminated(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("parent", "p"))
-		_, err := w.engine().WaitStarted(t.Context(), "kid")
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("parent", "p"))
+		_, err := env.engine().WaitStarted(t.Context(), "kid")
 		require.NoError(t, err)
-		require.NoError(t, w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "kid"}))
-		assert.Contains(t, w.output("p"), "the child workflow kid was terminated")
+		require.NoError(t, env.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "kid"}))
+		assert.Contains(t, env.output("p"), "the child workflow kid was terminated")
 	})
 }
 
 func TestATurnIsRepeatedAfterItsWorkerHasGone(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		w.answer = func(context.Context, *protos.WorkflowResponse) error {
-			if w.turns.Load()%3 != 0 {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		env.answer = func(context.Context, *protos.WorkflowResponse) error {
+			if env.turns.Load()%3 != 0 {
 				return workers.ErrWorkerGone
 			}
 			return nil
 		}
-		require.NoError(t, w.create("chain", "a"))
-		assert.Equal(t, `"done"`, w.output("a"))
+		require.NoError(t, env.create("chain", "a"))
+		assert.Equal(t, `"done"`, env.output("a"))
 	})
 }
 
 func TestOnlyForcePurgesWithoutAWorker(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("parent", "p"))
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("parent", "p"))
 		time.Sleep(time.Minute)
-		w.noWorker.Store(true)
-		_, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true})
+		env.noWorker.Store(true)
+		_, err := env.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true})
 		require.ErrorIs(t, err, engine.ErrNoWorker)
-		n, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true, Force: true})
+		n, err := env.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true, Force: true})
 		require.NoError(t, err)
 		assert.Equal(t, 2, n)
-		assert.Empty(t, w.rows)
+		assert.Empty(t, env.rows)
 	})
 }
 
 func TestRetentionSparesTheNextInstanceWithTheID(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		w.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return time.Hour, true }
-		require.NoError(t, w.create("chain", "a"))
-		assert.Equal(t, "COMPLETED", w.status("a", 59*time.Minute))
-		require.NoError(t, w.create("await", "a"))
-		assert.Equal(t, "RUNNING", w.status("a", time.Hour))
-		require.NoError(t, w.raise("a", "go", 1))
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		env.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return time.Hour, true }
+		require.NoError(t, env.create("chain", "a"))
+		assert.Equal(t, "COMPLETED", env.status("a", 59*time.Minute))
+		require.NoError(t, env.create("await", "a"))
+		assert.Equal(t, "RUNNING", env.status("a", time.Hour))
+		require.NoError(t, env.raise("a", "go", 1))
 		time.Sleep(61 * time.Minute)
-		assert.Empty(t, w.reminders())
-		assert.Empty(t, w.rows)
+		assert.Empty(t, env.reminders())
+		assert.Empty(t, env.rows)
 	})
 }
 
 func TestTheCallerOfAShortWorkflowGetsItsOutputWithoutRetention(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		w.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return 0, true }
-		require.NoError(t, w.create("chain", "a"))
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		env.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return 0, true }
+		require.NoError(t, env.create("chain", "a"))
 		time.Sleep(500 * time.Millisecond)
-		assert.Equal(t, `"done"`, w.output("a"))
+		assert.Equal(t, `"done"`, env.output("a"))
 		time.Sleep(time.Second)
-		assert.Empty(t, w.reminders())
-		assert.Empty(t, w.rows)
+		assert.Empty(t, env.reminders())
+		assert.Empty(t, env.rows)
 	})
 }
 
 func TestARerunRepeatsOnlyTheLaterSteps(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("chain", "a"))
-		w.output("a")
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("chain", "a"))
+		env.output("a")
 		req := &protos.RerunWorkflowFromEventRequest{SourceInstanceID: "a", EventID: 8, NewInstanceID: new("b")}
-		id, err := w.engine().Rerun(t.Context(), req)
+		id, err := env.engine().Rerun(t.Context(), req)
 		require.NoError(t, err)
-		assert.Equal(t, `"done"`, w.output(id))
-		assert.Equal(t, []int{1, 2, 2}, []int{w.ran["7"], w.ran["8"], w.ran["9"]})
-		_, err = w.engine().Rerun(t.Context(), req)
+		assert.Equal(t, `"done"`, env.output(id))
+		assert.Equal(t, []int{1, 2, 2}, []int{env.ran["7"], env.ran["8"], env.ran["9"]})
+		_, err = env.engine().Rerun(t.Context(), req)
 		assert.Equal(t, codes.AlreadyExists, status.Code(err))
 	})
 }
@@ -293,74 +293,74 @@ func TestAStalledInstanceGoesOnWithTheRightCode(t *testing.T) {
 		"Patch mismatch. History patches: [first], current patches: []. ": {{"w": patched}, {"w": await}},
 		"Version not available: v1":                                       {{"w@v1": await}, {"w@v2": await}},
 	} {
-		inWorld(t, code[0], func(t *testing.T, w *world) {
-			require.NoError(t, w.create("w", "a"))
-			assert.Equal(t, strings.Contains(why, "v1"), w.get("a").GetVersion().GetValue() == "v1")
-			w.deploy(code[1])
-			require.NoError(t, w.raise("a", "go", 1))
-			w.restart()
-			assert.Equal(t, "STALLED", w.status("a", time.Hour))
-			history := w.history("a")
+		withEachSDK(t, code[0], func(t *testing.T, env *environment) {
+			require.NoError(t, env.create("w", "a"))
+			assert.Equal(t, strings.Contains(why, "v1"), env.get("a").GetVersion().GetValue() == "v1")
+			env.deploy(code[1])
+			require.NoError(t, env.raise("a", "go", 1))
+			env.restart()
+			assert.Equal(t, "STALLED", env.status("a", time.Hour))
+			history := env.history("a")
 			assert.Equal(t, why, history[len(history)-1].GetExecutionStalled().GetDescription())
 			assert.Nil(t, history[len(history)-2].GetExecutionStalled())
-			require.ErrorContains(t, w.raise("a", "go", 2), "stalled")
+			require.ErrorContains(t, env.raise("a", "go", 2), "stalled")
 
-			w.deploy(code[0])
-			assert.Equal(t, "COMPLETED", w.status("a", time.Minute))
-			assert.Equal(t, "1", w.output("a"))
-			assert.Empty(t, w.reminders())
+			env.deploy(code[0])
+			assert.Equal(t, "COMPLETED", env.status("a", time.Minute))
+			assert.Equal(t, "1", env.output("a"))
+			assert.Empty(t, env.reminders())
 		})
 	}
 }
 
 // stallOne leaves the instance "a" stalled, for lack of its version.
-func stallOne(t *testing.T, w *world) {
+func stallOne(t *testing.T, env *environment) {
 	t.Helper()
-	w.deploy(map[string]task.Workflow{"w@v1": await})
-	require.NoError(t, w.create("w", "a"))
-	w.deploy(map[string]task.Workflow{"w@v2": await})
-	require.NoError(t, w.raise("a", "go", 1))
-	require.Equal(t, "STALLED", w.status("a", 2*time.Minute))
+	env.deploy(map[string]task.Workflow{"w@v1": await})
+	require.NoError(t, env.create("w", "a"))
+	env.deploy(map[string]task.Workflow{"w@v2": await})
+	require.NoError(t, env.raise("a", "go", 1))
+	require.Equal(t, "STALLED", env.status("a", 2*time.Minute))
 }
 
-func TestAStalledInstanceRestsUntilTheWorkersChange(t *testing.T) {
-	inWorld(t, nil, func(t *testing.T, w *world) {
-		stallOne(t, w)
-		turns, reads := w.turns.Load(), w.reads.Load()
+func TestAStalledInstanceIsEvictedUntilTheWorkersChange(t *testing.T) {
+	withEachSDK(t, nil, func(t *testing.T, env *environment) {
+		stallOne(t, env)
+		turns, reads := env.turns.Load(), env.reads.Load()
 		time.Sleep(5 * time.Minute)
-		assert.Zero(t, w.engine().Count(workflowType))
-		assert.Equal(t, []int64{turns, reads}, []int64{w.turns.Load(), w.reads.Load()})
+		assert.Zero(t, env.engine().Count(workflowType))
+		assert.Equal(t, []int64{turns, reads}, []int64{env.turns.Load(), env.reads.Load()})
 		time.Sleep(time.Hour)
-		assert.InDelta(t, turns+6, w.turns.Load(), 1, "a worker may register a version later")
-		assert.Equal(t, []string{"a recover"}, w.reminders())
+		assert.InDelta(t, turns+6, env.turns.Load(), 1, "a worker may register a version later")
+		assert.Equal(t, []string{"a recover"}, env.reminders())
 
-		w.deploy(map[string]task.Workflow{"w@v1": await})
-		assert.Equal(t, "COMPLETED", w.status("a", 31*time.Second))
-		assert.Empty(t, w.reminders())
+		env.deploy(map[string]task.Workflow{"w@v1": await})
+		assert.Equal(t, "COMPLETED", env.status("a", 31*time.Second))
+		assert.Empty(t, env.reminders())
 	})
 }
 
 func TestOnlyForceTerminatesAnInstanceThatLacksItsVersion(t *testing.T) {
-	inWorld(t, nil, func(t *testing.T, w *world) {
-		stallOne(t, w)
+	withEachSDK(t, nil, func(t *testing.T, env *environment) {
+		stallOne(t, env)
 		req := &protos.TerminateRequest{InstanceId: "a", Output: text("why")}
-		require.ErrorContains(t, w.engine().Terminate(t.Context(), req), "workflow is stalled: remove the cause, or end it with `dapr workflow terminate a`")
-		require.NoError(t, w.engine().TerminateByForce(t.Context(), req))
-		assert.Equal(t, "TERMINATED", w.status("a", 0))
-		assert.Equal(t, "why", w.output("a"))
-		assert.Empty(t, w.reminders())
+		require.ErrorContains(t, env.engine().Terminate(t.Context(), req), "workflow is stalled: remove the cause, or end it with `dapr workflow terminate a`")
+		require.NoError(t, env.engine().TerminateByForce(t.Context(), req))
+		assert.Equal(t, "TERMINATED", env.status("a", 0))
+		assert.Equal(t, "why", env.output("a"))
+		assert.Empty(t, env.reminders())
 	})
 }
 
 func TestALargePayloadStalls(t *testing.T) {
 	for size, why := range map[int]string{maxPayload: "the activity echo has a payload", maxPayload * 2 / 3: "the history has a payload"} {
-		inWorld(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+		withEachSDK(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 			return nil, c.CallActivity("echo", task.WithActivityInput(strings.Repeat("x", size))).Await(nil)
-		}}, func(t *testing.T, w *world) {
-			require.NoError(t, w.create("w", "a"))
-			assert.Equal(t, "STALLED", w.status("a", 10*time.Second))
+		}}, func(t *testing.T, env *environment) {
+			require.NoError(t, env.create("w", "a"))
+			assert.Equal(t, "STALLED", env.status("a", 10*time.Second))
 			var stalls []string
-			for _, e := range w.history("a") {
+			for _, e := range env.history("a") {
 				if s := e.GetExecutionStalled(); s != nil {
 					stalls = append(stalls, s.GetDescription())
 				}
@@ -368,9 +368,9 @@ func TestALargePayloadStalls(t *testing.T) {
 			require.Len(t, stalls, 1)
 			assert.Contains(t, stalls[0], why)
 
-			require.ErrorContains(t, w.raise("a", "go", 1), "stalled")
-			require.NoError(t, w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a"}))
-			assert.Equal(t, "TERMINATED", w.status("a", 0))
+			require.ErrorContains(t, env.raise("a", "go", 1), "stalled")
+			require.NoError(t, env.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a"}))
+			assert.Equal(t, "TERMINATED", env.status("a", 0))
 		})
 	}
 }
@@ -385,16 +385,16 @@ func TestAnAnswerThatDoesNotFitFailsTheInstance(t *testing.T) {
 		"is not supported":                     {Id: 5},
 		"use one that is final":                {Id: 5, WorkflowActionType: &protos.WorkflowAction_CompleteWorkflow{CompleteWorkflow: &protos.CompleteWorkflowAction{}}},
 	} {
-		inWorld(t, simple, func(t *testing.T, w *world) {
-			w.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
-				if w.turns.Load() == 2 {
+		withEachSDK(t, simple, func(t *testing.T, env *environment) {
+			env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+				if env.turns.Load() == 2 {
 					res.Actions = append(res.Actions, action)
 				}
 				return nil
 			}
-			require.NoError(t, w.create("chain", "a"))
-			assert.Equal(t, "FAILED", w.status("a", time.Minute))
-			assert.Contains(t, w.get("a").GetFailureDetails().GetErrorMessage(), why)
+			require.NoError(t, env.create("chain", "a"))
+			assert.Equal(t, "FAILED", env.status("a", time.Minute))
+			assert.Contains(t, env.get("a").GetFailureDetails().GetErrorMessage(), why)
 		})
 	}
 }

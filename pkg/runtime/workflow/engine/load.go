@@ -58,7 +58,7 @@ func historyLost(damage error) *protos.TaskFailureDetails {
 	return &protos.TaskFailureDetails{ErrorType: FailureHistoryLost, ErrorMessage: damage.Error(), IsNonRetriable: true}
 }
 
-// load reads the record, and repairs what a failed write or Dapr has left.
+// load reads the record, and repairs it after a failed write or a migration from Dapr.
 func (in *instance) load() error {
 	rec, err := in.e.read(in.ctx, in.id)
 	if rec == nil {

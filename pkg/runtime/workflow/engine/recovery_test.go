@@ -70,26 +70,26 @@ func insist(t *testing.T, call func() error) {
 	t.Fatal("the call keeps failing")
 }
 
-// runEverything runs instances of "all" under the world's faults, and checks them afterwards.
-func runEverything(t *testing.T, w *world, instances int) {
+// runEverything runs instances of "all" under the environment's faults, and checks them afterwards.
+func runEverything(t *testing.T, env *environment, instances int) {
 	t.Helper()
 	for i := range instances {
-		insist(t, func() error { return w.create("all", strconv.Itoa(i)) })
+		insist(t, func() error { return env.create("all", strconv.Itoa(i)) })
 	}
 	for i := range instances {
-		insist(t, func() error { return w.raise(strconv.Itoa(i), "GO", 10000) })
+		insist(t, func() error { return env.raise(strconv.Itoa(i), "GO", 10000) })
 	}
 	time.Sleep(30 * time.Minute) // no call touches the instances, so only their reminders can move them
-	w.mu.Lock()
-	w.faults = nil
-	w.mu.Unlock()
+	env.mu.Lock()
+	env.faults = nil
+	env.mu.Unlock()
 	time.Sleep(2 * time.Hour)
 	for i := range instances {
 		id := strconv.Itoa(i)
-		require.Equal(t, "11111", w.get(id).GetOutput().GetValue(), id)
+		require.Equal(t, "11111", env.get(id).GetOutput().GetValue(), id)
 		for _, id := range []string{id, id + ":0002"} {
 			results := make(map[int32]int)
-			for _, e := range w.history(id) {
+			for _, e := range env.history(id) {
 				if _, step, ok := dedup.Of(e); ok {
 					results[step]++
 					require.Equal(t, 1, results[step], "the results of step %d of %s", step, id)
@@ -97,17 +97,17 @@ func runEverything(t *testing.T, w *world, instances int) {
 			}
 		}
 	}
-	assert.Empty(t, w.reminders())
-	assert.Zero(t, w.engine().Count(workflowType))
+	assert.Empty(t, env.reminders())
+	assert.Zero(t, env.engine().Count(workflowType))
 }
 
 func TestAnInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
 	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore} {
 		for at, reached := 1, true; reached; at++ {
 			t.Run(fmt.Sprint(f, "at", at), func(t *testing.T) {
-				inWorldOf(t, goSDK, everything, func(t *testing.T, w *world) {
-					w.faultAt(at, f, &reached)
-					runEverything(t, w, 1)
+				withSDK(t, goSDK, everything, func(t *testing.T, env *environment) {
+					env.faultAt(at, f, &reached)
+					runEverything(t, env, 1)
 				})
 			})
 		}
@@ -126,14 +126,14 @@ func TestAWaitOutlastsAPausedOwner(t *testing.T) {
 		},
 	}
 	for at, reached := 1, true; reached; at++ {
-		inWorld(t, workflows, func(t *testing.T, w *world) {
-			require.NoError(t, w.create("parent", "p"))
-			w.faultAt(w.nextWrite()+at-1, pausedBefore, &reached)
+		withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+			require.NoError(t, env.create("parent", "p"))
+			env.faultAt(env.nextWrite()+at-1, pausedBefore, &reached)
 			var raising sync.WaitGroup
 			defer raising.Wait()
-			raising.Go(func() { insist(t, func() error { return w.raise("p", "go", 1) }) })
+			raising.Go(func() { insist(t, func() error { return env.raise("p", "go", 1) }) })
 			time.Sleep(30 * time.Second)
-			assert.Equal(t, "1000", w.output("p"), "paused at write %d", at)
+			assert.Equal(t, "1000", env.output("p"), "paused at write %d", at)
 		})
 	}
 }
@@ -145,10 +145,10 @@ func TestAPausedOwnerThatWakesAndDiesLeavesAReminder(t *testing.T) {
 		return sum(echo(c, 7))
 	}}
 	for fatal := 1; fatal <= 4; fatal++ {
-		inWorld(t, workflows, func(t *testing.T, w *world) {
-			require.NoError(t, w.create("w", "a"))
-			commit, wakes, awake := w.nextWrite()+1, time.Now().Add(time.Minute), 0
-			w.faults = func(write int) fault {
+		withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+			require.NoError(t, env.create("w", "a"))
+			commit, wakes, awake := env.nextWrite()+1, time.Now().Add(time.Minute), 0
+			env.faults = func(write int) fault {
 				if write == commit {
 					return pausedBefore
 				}
@@ -159,8 +159,8 @@ func TestAPausedOwnerThatWakesAndDiesLeavesAReminder(t *testing.T) {
 				}
 				return none
 			}
-			insist(t, func() error { return w.raise("a", "go", 1) })
-			assert.Equal(t, "COMPLETED", w.status("a", time.Hour), "killed at write %d after the pause", fatal)
+			insist(t, func() error { return env.raise("a", "go", 1) })
+			assert.Equal(t, "COMPLETED", env.status("a", time.Hour), "killed at write %d after the pause", fatal)
 		})
 	}
 }
@@ -168,35 +168,35 @@ func TestAPausedOwnerThatWakesAndDiesLeavesAReminder(t *testing.T) {
 func TestInstancesSurviveRandomFaults(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-			inWorldOf(t, []sdk{goSDK, pythonSDK, javaSDK, dotnetSDK}[seed%4], everything, func(t *testing.T, w *world) {
+			withSDK(t, []sdk{goSDK, pythonSDK, javaSDK, dotnetSDK}[seed%4], everything, func(t *testing.T, env *environment) {
 				random := rand.New(rand.NewPCG(seed, 0))
-				w.faults = func(int) fault {
+				env.faults = func(int) fault {
 					if n := random.IntN(25); n <= int(killedAfter) {
 						return fault(n)
 					}
 					return none
 				}
-				runEverything(t, w, 4)
+				runEverything(t, env, 4)
 			})
 		})
 	}
 }
 
 func TestAnEventIsRecordedOnceIfTheAnswerOfTheStoreIsLost(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		start := timestamppb.New(time.Now().Add(time.Hour))
-		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
-		at, reached := w.nextWrite()+1, false // the reminder of the start comes first
-		w.faults = func(write int) fault {
-			if write == at || write < 0 && w.writes == at && !reached { // so is that of the read which checks the write
+		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
+		at, reached := env.nextWrite()+1, false // the reminder of the start comes first
+		env.faults = func(write int) fault {
+			if write == at || write < 0 && env.writes == at && !reached { // so is that of the read which checks the write
 				reached = write < 0
 				return answerLost
 			}
 			return none
 		}
-		require.NoError(t, w.raise("a", "go", 1))
+		require.NoError(t, env.raise("a", "go", 1))
 		require.True(t, reached)
-		rec, err := w.engine().Load(t.Context(), "a")
+		rec, err := env.engine().Load(t.Context(), "a")
 		require.NoError(t, err)
 		assert.Len(t, rec.Inbox, 2, "the start and the event")
 	})
@@ -221,18 +221,18 @@ func TestAnEventThatIsRepeatedBeforeItsCommitArrivesOnce(t *testing.T) {
 		},
 	}
 	for name := range workflows {
-		inWorld(t, workflows, func(t *testing.T, w *world) {
-			require.NoError(t, w.create(name, "a"))
+		withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+			require.NoError(t, env.create(name, "a"))
 			raised := &protos.HistoryEvent{EventId: -1, Timestamp: timestamppb.Now(), EventType: &protos.HistoryEvent_EventRaised{
 				EventRaised: &protos.EventRaisedEvent{Name: "go", Input: text("1")},
 			}}
 			var calls sync.WaitGroup
 			for range 2 {
-				calls.Go(func() { assert.NoError(t, w.engine().Deliver(t.Context(), "", "a", "", raised)) })
+				calls.Go(func() { assert.NoError(t, env.engine().Deliver(t.Context(), "", "a", "", raised)) })
 			}
 			calls.Wait()
-			require.NoError(t, w.raise("a", "go", 10))
-			assert.Equal(t, "11", w.output("a"), name)
+			require.NoError(t, env.raise("a", "go", 10))
+			assert.Equal(t, "11", env.output("a"), name)
 		})
 	}
 }
@@ -240,19 +240,19 @@ func TestAnEventThatIsRepeatedBeforeItsCommitArrivesOnce(t *testing.T) {
 func TestAParentHearsThatItsChildWasPurgedByForce(t *testing.T) {
 	for _, noWorker := range []bool{false, true} {
 		for at, reached := 1, true; reached; at++ {
-			inWorld(t, simple, func(t *testing.T, w *world) {
-				require.NoError(t, w.create("parent", "p"))
+			withEachSDK(t, simple, func(t *testing.T, env *environment) {
+				require.NoError(t, env.create("parent", "p"))
 				time.Sleep(time.Minute)
-				w.noWorker.Store(noWorker)
-				w.faultAt(w.nextWrite()+at-1, killedAfter, &reached)
-				_, _ = w.engine().Purge(t.Context(), "kid", engine.PurgeOptions{Force: true}) // its sidecar may be killed
+				env.noWorker.Store(noWorker)
+				env.faultAt(env.nextWrite()+at-1, killedAfter, &reached)
+				_, _ = env.engine().Purge(t.Context(), "kid", engine.PurgeOptions{Force: true}) // its sidecar may be killed
 				time.Sleep(time.Minute)
-				w.noWorker.Store(false)
+				env.noWorker.Store(false)
 				time.Sleep(time.Minute)
-				assert.Contains(t, w.get("p").GetOutput().GetValue(), "the child workflow kid was purged by force", "killed at write %d", at)
-				_, err := w.engine().Get(t.Context(), "kid")
+				assert.Contains(t, env.get("p").GetOutput().GetValue(), "the child workflow kid was purged by force", "killed at write %d", at)
+				_, err := env.engine().Get(t.Context(), "kid")
 				assert.Equal(t, codes.NotFound, status.Code(err))
-				assert.Empty(t, w.reminders())
+				assert.Empty(t, env.reminders())
 			})
 		}
 	}
@@ -269,16 +269,16 @@ func TestAParentGetsItsResultBeforeRetentionPurgesTheChild(t *testing.T) {
 		"child": everything["child"],
 	}
 	for at, reached := 1, true; reached; at++ {
-		inWorld(t, workflows, func(t *testing.T, w *world) {
-			w.retention = func(s protos.OrchestrationStatus) (time.Duration, bool) {
+		withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+			env.retention = func(s protos.OrchestrationStatus) (time.Duration, bool) {
 				return 0, s == protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED
 			}
-			w.faultAt(at, killedAfter, &reached)
-			insist(t, func() error { return w.create("parent", "p") })
-			require.Equal(t, "FAILED", w.status("p", time.Hour), "killed at write %d", at)
-			_, err := w.engine().Get(t.Context(), "p:0000")
+			env.faultAt(at, killedAfter, &reached)
+			insist(t, func() error { return env.create("parent", "p") })
+			require.Equal(t, "FAILED", env.status("p", time.Hour), "killed at write %d", at)
+			_, err := env.engine().Get(t.Context(), "p:0000")
 			require.Equal(t, codes.NotFound, status.Code(err), "killed at write %d", at)
-			require.Empty(t, w.reminders())
+			require.Empty(t, env.reminders())
 		})
 	}
 }
@@ -288,116 +288,116 @@ func TestAFailedWriteRepeatsNoWorkOfAnInstanceThatHasEnded(t *testing.T) {
 		echo(c, 7) // the history never gets its result
 		return "done", nil
 	}}
-	for name, replace := range map[string]func(*world) error{
-		"reuse": func(w *world) error { return w.create("await", "a") },
-		"purge": func(w *world) error {
-			_, err := w.engine().Purge(w.t.Context(), "a", engine.PurgeOptions{})
+	for name, replace := range map[string]func(*environment) error{
+		"reuse": func(env *environment) error { return env.create("await", "a") },
+		"purge": func(env *environment) error {
+			_, err := env.engine().Purge(env.t.Context(), "a", engine.PurgeOptions{})
 			return err
 		},
 	} {
 		for at, reached := 1, true; reached; at++ {
-			inWorld(t, workflows, func(t *testing.T, w *world) {
-				require.NoError(t, w.create("hasty", "a"))
+			withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+				require.NoError(t, env.create("hasty", "a"))
 				time.Sleep(time.Hour)
-				w.faultAt(w.nextWrite()+at-1, refused, &reached)
-				require.NoError(t, replace(w))
+				env.faultAt(env.nextWrite()+at-1, refused, &reached)
+				require.NoError(t, replace(env))
 				time.Sleep(time.Hour)
-				w.mu.Lock()
-				defer w.mu.Unlock()
-				assert.Equal(t, map[string]int{"7": 1}, w.ran, "%s, refused at write %d", name, at)
+				env.mu.Lock()
+				defer env.mu.Unlock()
+				assert.Equal(t, map[string]int{"7": 1}, env.ran, "%s, refused at write %d", name, at)
 			})
 		}
 	}
 }
 
-// leftByDapr stores an instance as Dapr does. Its events get the current time.
-func (w *world) leftByDapr(id string, history []*protos.HistoryEvent) {
-	w.t.Helper()
+// storeAsDapr stores an instance as Dapr does. Its events get the current time.
+func (env *environment) storeAsDapr(id string, history []*protos.HistoryEvent) {
+	env.t.Helper()
 	rows := map[string]proto.Message{"metadata": &protos.BackendWorkflowStateMetadata{HistoryLength: uint64(len(history)), Generation: 1}}
 	for i, e := range history {
 		e.Timestamp, rows[fmt.Sprintf("history-%06d", i)] = timestamppb.Now(), e
 	}
 	for key, m := range rows {
 		data, err := proto.Marshal(m)
-		require.NoError(w.t, err)
-		w.rows[id+"||"+key] = state.Item{Data: data, ETag: "dapr"}
+		require.NoError(env.t, err)
+		env.rows[id+"||"+key] = state.Item{Data: data, ETag: "dapr"}
 	}
 }
 
 // A child of an older Dapr does not say which execution of its parent has created it.
-func TestAChildThatDaprHasLeftAnswersOnlyItsOwnCall(t *testing.T) {
+func TestAChildMigratedFromDaprAnswersOnlyItsOwnCall(t *testing.T) {
 	workflows := map[string]task.Workflow{
 		"parent": func(c *task.WorkflowContext) (any, error) { return sum(c.CallChildWorkflow("child")) },
 		"child":  func(*task.WorkflowContext) (any, error) { return 2, nil },
 	}
 	for calledAfter, want := range map[time.Duration]string{0: "1", time.Minute: "2"} {
-		inWorld(t, workflows, func(t *testing.T, w *world) {
-			w.leftByDapr("kid", stepstest.History(t, `workflowStarted{}`,
+		withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+			env.storeAsDapr("kid", stepstest.History(t, `workflowStarted{}`,
 				`executionStarted{name:"child" parentInstance{workflowInstance{instanceId:"p"}}}`,
 				`executionCompleted{workflowStatus:ORCHESTRATION_STATUS_COMPLETED result{value:"1"}}`))
 			time.Sleep(calledAfter)
-			w.leftByDapr("p", stepstest.History(t, `workflowStarted{}`,
+			env.storeAsDapr("p", stepstest.History(t, `workflowStarted{}`,
 				`executionStarted{name:"parent" workflowInstance{instanceId:"p" executionId{value:"e"}}}`,
 				`eventId:0 childWorkflowInstanceCreated{name:"child" instanceId:"kid"}`))
 			time.Sleep(time.Hour)
-			require.NoError(t, w.engine().Recover(t.Context(), "p"))
-			assert.Equal(t, want, w.output("p"))
+			require.NoError(t, env.engine().Recover(t.Context(), "p"))
+			assert.Equal(t, want, env.output("p"))
 		})
 	}
 }
 
-func TestRecoverMovesOnWhatDaprHasLeft(t *testing.T) {
-	inWorld(t, everything, func(t *testing.T, w *world) {
-		w.leftByDapr("old", []*protos.HistoryEvent{
+func TestRecoverMovesOnAnInstanceMigratedFromDapr(t *testing.T) {
+	withEachSDK(t, everything, func(t *testing.T, env *environment) {
+		env.storeAsDapr("old", []*protos.HistoryEvent{
 			{EventId: -1, EventType: &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}},
 			{EventId: -1, EventType: &protos.HistoryEvent_ExecutionStarted{ExecutionStarted: &protos.ExecutionStartedEvent{Name: "child"}}},
 			{EventId: 0, EventType: &protos.HistoryEvent_TaskScheduled{TaskScheduled: &protos.TaskScheduledEvent{Name: "echo", Input: text("7")}}},
 			{EventId: 1, EventType: &protos.HistoryEvent_TimerCreated{TimerCreated: &protos.TimerCreatedEvent{FireAt: timestamppb.New(time.Now().Add(time.Hour))}}},
 		})
-		require.NoError(t, w.engine().Recover(t.Context(), "old"))
-		require.NoError(t, w.engine().Recover(t.Context(), "old"))
-		assert.Equal(t, "RUNNING", w.status("old", 59*time.Minute))
-		assert.Equal(t, "COMPLETED", w.status("old", 2*time.Minute))
-		assert.Equal(t, map[string]int{"7": 1}, w.ran)
-		assert.Equal(t, codes.NotFound, status.Code(w.engine().Recover(t.Context(), "unknown")))
+		require.NoError(t, env.engine().Recover(t.Context(), "old"))
+		require.NoError(t, env.engine().Recover(t.Context(), "old"))
+		assert.Equal(t, "RUNNING", env.status("old", 59*time.Minute))
+		assert.Equal(t, "COMPLETED", env.status("old", 2*time.Minute))
+		assert.Equal(t, map[string]int{"7": 1}, env.ran)
+		assert.Equal(t, codes.NotFound, status.Code(env.engine().Recover(t.Context(), "unknown")))
 	})
 }
 
 func TestALostHistoryFailsTheInstanceAndTellsItsParent(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{
+	withEachSDK(t, map[string]task.Workflow{
 		"parent": func(c *task.WorkflowContext) (any, error) {
 			return fmt.Sprint(c.CallChildWorkflow("sleep").Await(nil)), nil
 		},
 		"sleep": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(time.Hour)) },
-	}, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("parent", "p"))
+	}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("parent", "p"))
 		time.Sleep(time.Minute)
-		w.mu.Lock()
-		delete(w.rows, "p:0000||history-000002")
-		w.mu.Unlock()
-		assert.Contains(t, w.output("p"), "its row history-000002 in the state store is missing")
-		assert.Equal(t, engine.FailureHistoryLost, w.get("p:0000").GetFailureDetails().GetErrorType())
-		n, err := w.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true})
+		env.mu.Lock()
+		delete(env.rows, "p:0000||history-000002")
+		env.mu.Unlock()
+		assert.Contains(t, env.output("p"), "its row history-000002 in the state store is missing")
+		assert.Equal(t, engine.FailureHistoryLost, env.get("p:0000").GetFailureDetails().GetErrorType())
+		n, err := env.engine().Purge(t.Context(), "p", engine.PurgeOptions{Recursive: true})
 		require.NoError(t, err)
 		assert.Equal(t, 2, n)
-		assert.Empty(t, w.rows)
+		assert.Empty(t, env.rows)
 	})
 }
 
 func TestWhatKeepsFailingIsNamed(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{"far": func(c *task.WorkflowContext) (any, error) {
+	withEachSDK(t, map[string]task.Workflow{"far": func(c *task.WorkflowContext) (any, error) {
 		return sum(c.CallChildWorkflow("child", task.WithChildWorkflowAppID("absent")))
-	}}, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("far", "a"))
+	}}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("far", "a"))
 		time.Sleep(time.Hour)
-		troubles, err := w.engine().Troubles(t.Context(), "a")
+		troubles, err := env.engine().Troubles(t.Context(), "a")
 		require.NoError(t, err)
 		require.Len(t, troubles, 1)
 		assert.Equal(t, int32(0), *troubles[0].EventID)
 		assert.WithinDuration(t, time.Now().Add(-time.Hour), troubles[0].Since, time.Second)
 		assert.True(t, strings.HasPrefix(troubles[0].Error, "no workflow worker is connected to a sidecar of the app absent"), troubles[0].Error)
 
-		troubles, err = w.engine().Troubles(t.Context(), "hung")
+		troubles, err = env.engine().Troubles(t.Context(), "hung")
 		require.NoError(t, err)
 		assert.Equal(t, []engine.Trouble{{Error: "no answer", Remedy: "restart"}}, troubles)
 	})

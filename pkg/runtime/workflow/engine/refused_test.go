@@ -41,128 +41,128 @@ func TestAResultThatTheStoreRefusesFailsOnlyItsStep(t *testing.T) {
 	}}
 	for _, f := range []fault{refused, answerLost, killedAfter} {
 		for at, reached := 1, true; reached; at++ {
-			inWorldOf(t, goSDK, workflows, func(t *testing.T, w *world) {
-				w.maxRow.Store(maxRow)
-				w.faultAt(at, f, &reached)
-				insist(t, func() error { return w.create("w", "a") })
-				require.Equal(t, "COMPLETED", w.status("a", time.Hour), "fault %d at write %d", f, at)
-				assert.Regexp(t, `^"3 .*the result cannot be stored: .*`+overLimit, w.output("a"))
-				assert.Empty(t, w.reminders())
+			withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
+				env.maxRow.Store(maxRow)
+				env.faultAt(at, f, &reached)
+				insist(t, func() error { return env.create("w", "a") })
+				require.Equal(t, "COMPLETED", env.status("a", time.Hour), "fault %d at write %d", f, at)
+				assert.Regexp(t, `^"3 .*the result cannot be stored: .*`+overLimit, env.output("a"))
+				assert.Empty(t, env.reminders())
 			})
 		}
 	}
 }
 
 func TestTheResultOfAChildThatTheStoreRefusesFailsTheCall(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("parent", "p"))
-		w.maxRow.Store(maxRow)
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("parent", "p"))
+		env.maxRow.Store(maxRow)
 		result := stepstest.History(t, `childWorkflowInstanceCompleted{result{value:"`+tooLong+`"}}`)[0]
-		require.NoError(t, w.engine().Deliver(t.Context(), "", "p", "", result))
-		assert.Contains(t, w.output("p"), overLimit)
+		require.NoError(t, env.engine().Deliver(t.Context(), "", "p", "", result))
+		assert.Contains(t, env.output("p"), overLimit)
 	})
 }
 
 func TestARequestThatTheStoreRefusesChangesNothing(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		w.maxRow.Store(maxRow)
-		require.NoError(t, w.create("await", "a"))
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		env.maxRow.Store(maxRow)
+		require.NoError(t, env.create("await", "a"))
 		for why, errs := range map[string][]error{
 			overLimit: {
-				w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "b", Input: text(tooLong)}),
-				w.raise("a", "go", tooLong),
-				w.engine().Suspend(t.Context(), &protos.SuspendRequest{InstanceId: "a", Reason: text(tooLong)}),
-				w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a", Output: text(tooLong)}),
+				env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "b", Input: text(tooLong)}),
+				env.raise("a", "go", tooLong),
+				env.engine().Suspend(t.Context(), &protos.SuspendRequest{InstanceId: "a", Reason: text(tooLong)}),
+				env.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a", Output: text(tooLong)}),
 			},
-			"must not contain emoji": {w.create("await", "😀")},
+			"must not contain emoji": {env.create("await", "😀")},
 		} {
 			for _, err := range errs {
 				assert.Equal(t, codes.InvalidArgument, status.Code(err), err)
 				assert.ErrorContains(t, err, why)
 			}
 		}
-		assert.Equal(t, codes.NotFound, status.Code(w.raise("b", "go", 1)))
-		require.NoError(t, w.raise("a", "go", 1))
-		assert.Equal(t, "1", w.output("a"))
-		assert.Empty(t, w.reminders())
+		assert.Equal(t, codes.NotFound, status.Code(env.raise("b", "go", 1)))
+		require.NoError(t, env.raise("a", "go", 1))
+		assert.Equal(t, "1", env.output("a"))
+		assert.Empty(t, env.reminders())
 	})
 }
 
 func TestAnAnswerThatTheStoreRefusesStallsUntilTheLimitIsRaised(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{"w": func(*task.WorkflowContext) (any, error) { return tooLong, nil }}, func(t *testing.T, w *world) {
-		w.maxRow.Store(maxRow)
-		require.NoError(t, w.create("w", "a"))
-		assert.Equal(t, "STALLED", w.status("a", time.Hour))
-		assert.Contains(t, w.history("a")[0].GetExecutionStalled().GetDescription(), overLimit)
-		assert.Less(t, w.turns.Load(), int64(10))
-		w.maxRow.Store(0)
-		assert.Equal(t, "COMPLETED", w.status("a", time.Hour))
+	withEachSDK(t, map[string]task.Workflow{"w": func(*task.WorkflowContext) (any, error) { return tooLong, nil }}, func(t *testing.T, env *environment) {
+		env.maxRow.Store(maxRow)
+		require.NoError(t, env.create("w", "a"))
+		assert.Equal(t, "STALLED", env.status("a", time.Hour))
+		assert.Contains(t, env.history("a")[0].GetExecutionStalled().GetDescription(), overLimit)
+		assert.Less(t, env.turns.Load(), int64(10))
+		env.maxRow.Store(0)
+		assert.Equal(t, "COMPLETED", env.status("a", time.Hour))
 	})
 }
 
 func TestTerminateDropsThePayloadsThatTheStoreNoLongerTakes(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		later := timestamppb.New(time.Now().Add(time.Hour))
-		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", Input: text(tooLong), ScheduledStartTimestamp: later}))
-		require.NoError(t, w.raise("a", "go", tooLong))
-		w.maxRow.Store(maxRow)
-		require.NoError(t, w.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a"}))
-		assert.Equal(t, "TERMINATED", w.status("a", time.Second))
-		assert.Equal(t, "await", w.get("a").GetName())
+		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", Input: text(tooLong), ScheduledStartTimestamp: later}))
+		require.NoError(t, env.raise("a", "go", tooLong))
+		env.maxRow.Store(maxRow)
+		require.NoError(t, env.engine().Terminate(t.Context(), &protos.TerminateRequest{InstanceId: "a"}))
+		assert.Equal(t, "TERMINATED", env.status("a", time.Second))
+		assert.Equal(t, "await", env.get("a").GetName())
 	})
 }
 
 func TestATimerThatTheSchedulerRefusesFailsTheInstance(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(time.Hour)) }}, func(t *testing.T, w *world) {
-		w.sdk = func(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {
+	withEachSDK(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(time.Hour)) }}, func(t *testing.T, env *environment) {
+		env.sdk = func(past, news []*protos.HistoryEvent, replay replay) *protos.WorkflowResponse {
 			res := replay(past, news)
 			res.GetActions()[0].GetCreateTimer().FireAt = timestamppb.New(time.Date(2, 1, 1, 0, 0, 0, 0, time.UTC))
 			return res
 		}
-		require.NoError(t, w.create("w", "a"))
-		assert.Equal(t, "FAILED", w.status("a", time.Second))
-		assert.Contains(t, w.get("a").GetFailureDetails().GetErrorMessage(), "the time is too early")
+		require.NoError(t, env.create("w", "a"))
+		assert.Equal(t, "FAILED", env.status("a", time.Second))
+		assert.Contains(t, env.get("a").GetFailureDetails().GetErrorMessage(), "the time is too early")
 	})
 }
 
 func TestARowThatIsMissingForAMomentIsNotLost(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("await", "a"))
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("await", "a"))
 		time.Sleep(time.Minute)
 		for _, call := range []func(){
-			func() { assert.Equal(t, "RUNNING", w.status("a", 0)) },
-			func() { assert.NoError(t, w.raise("a", "go", 1)) },
+			func() { assert.Equal(t, "RUNNING", env.status("a", 0)) },
+			func() { assert.NoError(t, env.raise("a", "go", 1)) },
 		} {
-			w.lagging.Store(true)
-			time.AfterFunc(3*time.Second, func() { w.lagging.Store(false) })
+			env.lagging.Store(true)
+			time.AfterFunc(3*time.Second, func() { env.lagging.Store(false) })
 			call()
 		}
-		assert.Equal(t, "1", w.output("a"))
+		assert.Equal(t, "1", env.output("a"))
 	})
 }
 
 func TestUnscheduledNamesWhatRecoverCreatesAgain(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+	withEachSDK(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 		return sum(c.WaitForSingleEvent("go", -1), c.CreateTimer(time.Hour))
-	}}, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("w", "timer"))
-		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{
+	}}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "timer"))
+		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{
 			Name: "w", InstanceId: "start", ScheduledStartTimestamp: timestamppb.New(time.Now().Add(time.Hour)),
 		}))
 		for id, want := range map[string][]int32{"timer": {1}, "start": {-1}} {
 			unscheduled := func() []int32 {
-				rec, err := w.engine().Load(t.Context(), id)
+				rec, err := env.engine().Load(t.Context(), id)
 				require.NoError(t, err)
-				ids, err := w.engine().Unscheduled(t.Context(), id, rec.History, rec.Inbox)
+				ids, err := env.engine().Unscheduled(t.Context(), id, rec.History, rec.Inbox)
 				require.NoError(t, err)
 				return ids
 			}
 			assert.Empty(t, unscheduled())
-			w.mu.Lock()
-			w.dropJobs(func(k schedulerapi.Key) bool { return k.ActorID == id })
-			w.mu.Unlock()
+			env.mu.Lock()
+			env.dropJobs(func(k schedulerapi.Key) bool { return k.ActorID == id })
+			env.mu.Unlock()
 			assert.Equal(t, want, unscheduled())
-			require.NoError(t, w.engine().Recover(t.Context(), id))
+			require.NoError(t, env.engine().Recover(t.Context(), id))
 			assert.Empty(t, unscheduled())
 		}
 	})
@@ -191,8 +191,8 @@ func TestWithAnyPayloadsEveryInstanceEndsOrStallsAndCanBeRemoved(t *testing.T) {
 		},
 	}
 	for seed := range uint64(10) {
-		inWorldOf(t, goSDK, workflows, func(t *testing.T, w *world) {
-			w.maxRow.Store(maxRow)
+		withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
+			env.maxRow.Store(maxRow)
 			random := rand.New(rand.NewPCG(seed, 0))
 			size := func() int { return []int{1, 1, 1, maxRow - random.IntN(120), 2 * maxRow}[random.IntN(5)] }
 			var calls sync.WaitGroup
@@ -200,24 +200,24 @@ func TestWithAnyPayloadsEveryInstanceEndsOrStallsAndCanBeRemoved(t *testing.T) {
 				id, event := strconv.Itoa(i), letters(size())
 				input := fmt.Sprintf(`{"Input":%d,"Result":%d,"Status":%d,"ChildOutput":%d,"Output":%d}`, size(), size(), size(), size(), size())
 				calls.Go(func() {
-					assert.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "w", InstanceId: id, Input: text(input)}))
-					assert.Contains(t, []codes.Code{codes.OK, codes.InvalidArgument, codes.FailedPrecondition}, status.Code(w.raise(id, "go", `"`+event+`"`)))
+					assert.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "w", InstanceId: id, Input: text(input)}))
+					assert.Contains(t, []codes.Code{codes.OK, codes.InvalidArgument, codes.FailedPrecondition}, status.Code(env.raise(id, "go", `"`+event+`"`)))
 				})
 			}
 			calls.Wait()
 			time.Sleep(5 * time.Minute)
 			for i := range 10 {
 				id := strconv.Itoa(i)
-				if history := w.history(id); w.status(id, 0) != "COMPLETED" {
+				if history := env.history(id); env.status(id, 0) != "COMPLETED" {
 					require.Contains(t, history[len(history)-1].GetExecutionStalled().GetDescription(), overLimit, "seed %d, instance %s", seed, id)
-					require.NoError(t, w.engine().TerminateByForce(t.Context(), &protos.TerminateRequest{InstanceId: id, Recursive: true, Output: text(letters(size() % (maxRow - 100)))}))
-					require.Equal(t, "TERMINATED", w.status(id, time.Second), "seed %d, instance %s", seed, id)
+					require.NoError(t, env.engine().TerminateByForce(t.Context(), &protos.TerminateRequest{InstanceId: id, Recursive: true, Output: text(letters(size() % (maxRow - 100)))}))
+					require.Equal(t, "TERMINATED", env.status(id, time.Second), "seed %d, instance %s", seed, id)
 				}
-				_, err := w.engine().Purge(t.Context(), id, engine.PurgeOptions{Recursive: true, Force: true})
+				_, err := env.engine().Purge(t.Context(), id, engine.PurgeOptions{Recursive: true, Force: true})
 				require.NoError(t, err)
 			}
-			assert.Empty(t, w.reminders(), "seed %d", seed)
-			assert.Empty(t, w.rows, "seed %d", seed)
+			assert.Empty(t, env.reminders(), "seed %d", seed)
+			assert.Empty(t, env.rows, "seed %d", seed)
 		})
 	}
 }

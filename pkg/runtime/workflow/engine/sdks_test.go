@@ -79,16 +79,16 @@ func completion(s protos.OrchestrationStatus) []*protos.WorkflowAction {
 	return []*protos.WorkflowAction{{WorkflowActionType: &protos.WorkflowAction_CompleteWorkflow{CompleteWorkflow: &protos.CompleteWorkflowAction{WorkflowStatus: s}}}}
 }
 
-func (w *world) suspend(id string) error {
-	return w.engine().Suspend(w.t.Context(), &protos.SuspendRequest{InstanceId: id})
+func (env *environment) suspend(id string) error {
+	return env.engine().Suspend(env.t.Context(), &protos.SuspendRequest{InstanceId: id})
 }
 
-func (w *world) resume(id string) error {
-	return w.engine().Resume(w.t.Context(), &protos.ResumeRequest{InstanceId: id})
+func (env *environment) resume(id string) error {
+	return env.engine().Resume(env.t.Context(), &protos.ResumeRequest{InstanceId: id})
 }
 
-// steered has a workflow with a patch that waits for one of each kind of event, and then gives 1111.
-var steered = map[string]task.Workflow{
+// suspendable has a workflow with a patch that waits for one of each kind of event, and then gives 1111.
+var suspendable = map[string]task.Workflow{
 	"child": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(time.Second), echo(c, 10)) },
 	"w": func(c *task.WorkflowContext) (any, error) {
 		c.IsPatched("first")
@@ -102,140 +102,140 @@ var steered = map[string]task.Workflow{
 }
 
 func TestASuspensionHoldsBackEventsTimersAndResults(t *testing.T) {
-	inWorld(t, steered, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("w", "a"))
-		require.NoError(t, w.suspend("a"))
-		length := len(w.history("a"))
-		require.NoError(t, w.raise("a", "go", 100))
-		require.NoError(t, w.suspend("a"))
-		assert.Equal(t, "SUSPENDED", w.status("a", time.Hour))
-		assert.Len(t, w.history("a"), length)
-		assert.Equal(t, "waits", w.get("a").GetCustomStatus().GetValue())
-		assert.Empty(t, w.reminders())
-		assert.Zero(t, w.engine().Count(workflowType))
+	withEachSDK(t, suspendable, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "a"))
+		require.NoError(t, env.suspend("a"))
+		length := len(env.history("a"))
+		require.NoError(t, env.raise("a", "go", 100))
+		require.NoError(t, env.suspend("a"))
+		assert.Equal(t, "SUSPENDED", env.status("a", time.Hour))
+		assert.Len(t, env.history("a"), length)
+		assert.Equal(t, "waits", env.get("a").GetCustomStatus().GetValue())
+		assert.Empty(t, env.reminders())
+		assert.Zero(t, env.engine().Count(workflowType))
 
-		w.restart()
-		require.NoError(t, w.resume("a"))
-		assert.Equal(t, "RUNNING", w.status("a", 0))
-		assert.Equal(t, "1111", w.output("a"), "the event has come before its time-out")
+		env.restart()
+		require.NoError(t, env.resume("a"))
+		assert.Equal(t, "RUNNING", env.status("a", 0))
+		assert.Equal(t, "1111", env.output("a"), "the event has come before its time-out")
 	})
 }
 
 func TestASuspendedInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
 	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
 		for at, reached := 1, true; reached; at++ {
-			inWorldOf(t, dotnetSDK, steered, func(t *testing.T, w *world) {
-				require.NoError(t, w.create("w", "a"))
-				w.faultAt(w.nextWrite()+at-1, f, &reached)
-				insist(t, func() error { return w.suspend("a") })
-				insist(t, func() error { return w.raise("a", "go", 100) })
-				require.Equal(t, "SUSPENDED", w.status("a", time.Hour), "fault %d at write %d", f, at)
-				insist(t, func() error { return w.resume("a") })
-				require.Equal(t, "COMPLETED", w.status("a", time.Hour), "fault %d at write %d", f, at)
-				require.Equal(t, "1111", w.output("a"))
+			withSDK(t, dotnetSDK, suspendable, func(t *testing.T, env *environment) {
+				require.NoError(t, env.create("w", "a"))
+				env.faultAt(env.nextWrite()+at-1, f, &reached)
+				insist(t, func() error { return env.suspend("a") })
+				insist(t, func() error { return env.raise("a", "go", 100) })
+				require.Equal(t, "SUSPENDED", env.status("a", time.Hour), "fault %d at write %d", f, at)
+				insist(t, func() error { return env.resume("a") })
+				require.Equal(t, "COMPLETED", env.status("a", time.Hour), "fault %d at write %d", f, at)
+				require.Equal(t, "1111", env.output("a"))
 			})
 		}
 	}
 }
 
 func TestASuspensionNeedsNoAnswerOfAWorker(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		var hangs atomic.Bool
-		w.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
+		env.answer = func(ctx context.Context, _ *protos.WorkflowResponse) error {
 			if hangs.Load() {
 				<-ctx.Done()
 			}
 			return ctx.Err()
 		}
-		require.NoError(t, w.create("await", "a"))
+		require.NoError(t, env.create("await", "a"))
 		hangs.Store(true)
-		require.NoError(t, w.raise("a", "go", 5))
-		require.NoError(t, w.suspend("a"))
+		require.NoError(t, env.raise("a", "go", 5))
+		require.NoError(t, env.suspend("a"))
 		hangs.Store(false)
-		assert.Equal(t, "SUSPENDED", w.status("a", time.Hour))
-		require.NoError(t, w.resume("a"))
-		assert.Equal(t, "5", w.output("a"))
+		assert.Equal(t, "SUSPENDED", env.status("a", time.Hour))
+		require.NoError(t, env.resume("a"))
+		assert.Equal(t, "5", env.output("a"))
 	})
 }
 
 func TestASuspensionOutlastsContinueAsNew(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+	withEachSDK(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 		var round int
 		if err := c.GetInput(&round); err != nil || round == 50 {
 			return await(c)
 		}
 		c.ContinueAsNew(round+1, task.WithKeepUnprocessedEvents())
 		return nil, nil
-	}}, func(t *testing.T, w *world) {
+	}}, func(t *testing.T, env *environment) {
 		start := timestamppb.New(time.Now().Add(time.Minute))
-		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "w", InstanceId: "a", ScheduledStartTimestamp: start}))
+		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "w", InstanceId: "a", ScheduledStartTimestamp: start}))
 		time.Sleep(time.Minute + 30500*time.Microsecond) // a turn takes a millisecond
-		require.NoError(t, w.suspend("a"))
-		require.NoError(t, w.raise("a", "go", 5))
-		assert.Equal(t, "SUSPENDED", w.status("a", time.Hour))
-		assert.InDelta(t, 31, w.turns.Load(), 1)
-		require.NoError(t, w.resume("a"))
-		assert.Equal(t, "5", w.output("a"))
+		require.NoError(t, env.suspend("a"))
+		require.NoError(t, env.raise("a", "go", 5))
+		assert.Equal(t, "SUSPENDED", env.status("a", time.Hour))
+		assert.InDelta(t, 31, env.turns.Load(), 1)
+		require.NoError(t, env.resume("a"))
+		assert.Equal(t, "5", env.output("a"))
 	})
 }
 
 func TestAnInstanceThatIsSuspendedBeforeItsStartDoesNotBegin(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		start := timestamppb.New(time.Now().Add(time.Minute))
-		require.NoError(t, w.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
-		require.NoError(t, w.suspend("a"))
-		require.NoError(t, w.raise("a", "go", 5))
-		assert.Equal(t, "SUSPENDED", w.status("a", time.Hour))
-		assert.Zero(t, w.turns.Load())
-		assert.Empty(t, w.reminders())
-		require.NoError(t, w.resume("a"))
-		assert.Equal(t, "5", w.get("a").GetOutput().GetValue())
-		assert.WithinDuration(t, time.Now(), w.history("a")[0].GetTimestamp().AsTime(), time.Second, "the .NET SDK begins at this time")
+		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
+		require.NoError(t, env.suspend("a"))
+		require.NoError(t, env.raise("a", "go", 5))
+		assert.Equal(t, "SUSPENDED", env.status("a", time.Hour))
+		assert.Zero(t, env.turns.Load())
+		assert.Empty(t, env.reminders())
+		require.NoError(t, env.resume("a"))
+		assert.Equal(t, "5", env.get("a").GetOutput().GetValue())
+		assert.WithinDuration(t, time.Now(), env.history("a")[0].GetTimestamp().AsTime(), time.Second, "the .NET SDK begins at this time")
 	})
 }
 
 func TestResumingARunningInstanceChangesNothing(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("await", "a"))
-		require.NoError(t, w.resume("a"))
-		require.NoError(t, w.raise("a", "go", 5))
-		assert.Equal(t, "5", w.output("a"))
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("await", "a"))
+		require.NoError(t, env.resume("a"))
+		require.NoError(t, env.raise("a", "go", 5))
+		assert.Equal(t, "5", env.output("a"))
 	})
 }
 
 // Dapr and the first release write the events of a suspended instance to its history.
 func TestAResumptionReleasesTheEventsThatAreInTheHistory(t *testing.T) {
-	inWorld(t, simple, func(t *testing.T, w *world) {
-		w.leftByDapr("a", stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"await"}`,
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		env.storeAsDapr("a", stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"await"}`,
 			`workflowStarted{}`, `executionSuspended{}`, `workflowStarted{}`, `eventRaised{name:"go" input{value:"5"}}`))
-		require.NoError(t, w.resume("a"))
-		assert.Equal(t, "5", w.output("a"))
+		require.NoError(t, env.resume("a"))
+		assert.Equal(t, "5", env.output("a"))
 	})
 }
 
 func TestAWorkflowClearsItsCustomStatus(t *testing.T) {
-	inWorld(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+	withEachSDK(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 		c.SetCustomStatus("busy")
 		n, err := await(c)
 		c.SetCustomStatus("")
 		return n, err
-	}}, func(t *testing.T, w *world) {
-		require.NoError(t, w.create("w", "a"))
-		assert.Equal(t, "busy", w.get("a").GetCustomStatus().GetValue())
-		require.NoError(t, w.raise("a", "go", 1))
-		assert.Nil(t, w.get("a").GetCustomStatus())
+	}}, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("w", "a"))
+		assert.Equal(t, "busy", env.get("a").GetCustomStatus().GetValue())
+		require.NoError(t, env.raise("a", "go", 1))
+		assert.Nil(t, env.get("a").GetCustomStatus())
 	})
 }
 
 func TestAWorkerReportsAPatchMismatchItself(t *testing.T) {
-	inWorldOf(t, dotnetSDK, simple, func(t *testing.T, w *world) {
-		w.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
+	withSDK(t, dotnetSDK, simple, func(t *testing.T, env *environment) {
+		env.answer = func(_ context.Context, res *protos.WorkflowResponse) error {
 			res.Actions = completion(protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED)
 			res.Actions[0].GetCompleteWorkflow().Details = text("the patch is unknown")
 			return nil
 		}
-		require.NoError(t, w.create("await", "a"))
-		why := w.history("a")[0].GetExecutionStalled()
+		require.NoError(t, env.create("await", "a"))
+		why := env.history("a")[0].GetExecutionStalled()
 		assert.Equal(t, "PATCH_MISMATCH: the patch is unknown", why.GetReason().String()+": "+why.GetDescription())
 	})
 }
@@ -245,46 +245,46 @@ func TestANewStepTakesTheNumberOfAnEndlessTimer(t *testing.T) {
 		"activity": func(c *task.WorkflowContext) task.Task { return echo(c, 0) },
 		"timer":    func(c *task.WorkflowContext) task.Task { return c.CreateTimer(time.Hour) },
 	} {
-		inWorldOf(t, pythonSDK, map[string]task.Workflow{"w": await}, func(t *testing.T, w *world) {
-			require.NoError(t, w.create("w", "a"))
-			require.True(t, slices.ContainsFunc(w.history("a"), steps.Endless))
-			w.deploy(map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+		withSDK(t, pythonSDK, map[string]task.Workflow{"w": await}, func(t *testing.T, env *environment) {
+			require.NoError(t, env.create("w", "a"))
+			require.True(t, slices.ContainsFunc(env.history("a"), steps.Endless))
+			env.deploy(map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 				_, _ = sum(step(c))
 				return await(c)
 			}})
 			for range 2 { // the second must not end the step, as it would have ended the timer
-				require.NoError(t, w.raise("a", "go", 5))
+				require.NoError(t, env.raise("a", "go", 5))
 			}
-			assert.Equal(t, "COMPLETED", w.status("a", 2*time.Hour), name)
-			assert.Equal(t, "5", w.output("a"))
+			assert.Equal(t, "COMPLETED", env.status("a", 2*time.Hour), name)
+			assert.Equal(t, "5", env.output("a"))
 		})
 	}
 }
 
 // The .NET SDK derives GUIDs from the execution's id, or from the instance's if a turn has none.
 func TestEachExecutionKeepsTheSeedOfItsGUIDs(t *testing.T) {
-	inWorldOf(t, dotnetSDK, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
+	withSDK(t, dotnetSDK, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 		_, _ = await(c)
 		_, _ = await(c)
 		c.ContinueAsNew(nil)
 		return nil, nil
-	}}, func(t *testing.T, w *world) {
+	}}, func(t *testing.T, env *environment) {
 		var mu sync.Mutex
 		seeds := make(map[string][]string)
-		w.asked = func(req *protos.WorkflowRequest) {
+		env.asked = func(req *protos.WorkflowRequest) {
 			mu.Lock()
 			defer mu.Unlock()
 			seeds[req.GetInstanceId()] = append(seeds[req.GetInstanceId()], req.GetExecutionId().GetValue())
 		}
-		w.leftByDapr("moved", stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"w" workflowInstance{executionId{value:"e"}}}`))
-		require.NoError(t, w.create("w", "own"))
-		first := w.get("own").GetExecutionId().GetValue()
+		env.storeAsDapr("moved", stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"w" workflowInstance{executionId{value:"e"}}}`))
+		require.NoError(t, env.create("w", "own"))
+		first := env.get("own").GetExecutionId().GetValue()
 		for i := range 3 {
-			require.NoError(t, w.raise("moved", "go", i))
-			require.NoError(t, w.raise("own", "go", i))
-			w.restart()
+			require.NoError(t, env.raise("moved", "go", i))
+			require.NoError(t, env.raise("own", "go", i))
+			env.restart()
 		}
-		moved, own := w.get("moved").GetExecutionId().GetValue(), w.get("own").GetExecutionId().GetValue()
+		moved, own := env.get("moved").GetExecutionId().GetValue(), env.get("own").GetExecutionId().GetValue()
 		mu.Lock()
 		defer mu.Unlock()
 		assert.Equal(t, map[string][]string{"moved": {"", "", moved, moved}, "own": {first, first, first, own, own}}, seeds)

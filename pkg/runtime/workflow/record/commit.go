@@ -52,7 +52,7 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
-	if err := w.tidy(ctx); err != nil { // after a writer that was interrupted
+	if err := w.compact(ctx); err != nil { // after a writer that was interrupted
 		return err
 	}
 	next, progress := in.next(c, waiting)
@@ -86,7 +86,7 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	for t := signatures; t < tables; t++ {
 		*in.signing(t) = append(*in.signing(t), edits[t].rows...)
 	}
-	_ = w.tidy(ctx) // the change counts already, and the next writer tries again
+	_ = w.compact(ctx) // the change counts already, and the next writer tries again
 	return nil
 }
 
@@ -284,15 +284,15 @@ func (w *writer) purge(ctx context.Context) error {
 	for t, at := range in.meta.spans {
 		rest.spans[t].extent = at.extent
 	}
-	if in.meta.tidy() && !in.damaged {
+	if in.meta.isCompact() && !in.damaged {
 		deletes = w.withDeletes(&rest, deletes)
 	}
-	if !rest.tidy() {
+	if !rest.isCompact() {
 		if err := w.transact(ctx, &rest, deletes); err != nil {
 			return err
 		}
 		*in, deletes = Instance{ID: in.ID, stored: stored{meta: in.meta, row: in.row, etag: in.etag}}, nil
-		if err := w.tidy(ctx); err != nil {
+		if err := w.compact(ctx); err != nil {
 			return err
 		}
 	}

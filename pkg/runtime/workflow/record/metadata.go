@@ -92,8 +92,8 @@ var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
 
 func (m *metadata) exists() bool { return m.spans[history].length > 0 || m.spans[inbox].length > 0 }
 
-// tidy reports whether the store has the rows where Dapr expects them, and no others.
-func (m *metadata) tidy() bool {
+// isCompact reports whether the store has the rows where Dapr expects them, and no others.
+func (m *metadata) isCompact() bool {
 	for _, s := range m.spans {
 		if s.start > 0 || s.extent > s.length {
 			return false

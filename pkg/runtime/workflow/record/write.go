@@ -191,8 +191,8 @@ func (w *writer) stage(ctx context.Context, during metadata, rows, last []state.
 	return all, nil
 }
 
-// tidy moves each table to the start of its keys, and deletes the rows that are in no table.
-func (w *writer) tidy(ctx context.Context) error {
+// compact moves each table to the start of its keys, and deletes the rows that are in no table.
+func (w *writer) compact(ctx context.Context) error {
 	for t := range tables {
 		if err := w.moveDown(ctx, t); err != nil {
 			return err

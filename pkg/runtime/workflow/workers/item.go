@@ -39,19 +39,19 @@ type item struct {
 	done   chan struct{}
 	answer proto.Message
 	err    error
-	// vacated is made by whoever waits for the address, and closed when that is free.
-	vacated chan struct{}
+	// addressFreed is made by whoever waits for the address, and closed when that is free.
+	addressFreed chan struct{}
 }
 
-// hold returns a new item, which is among the held ones until it is assigned or dropped.
-func (p *Pool) hold(a address) (*item, error) {
+// newItem returns a new item, which is pending until it is assigned or dropped.
+func (p *Pool) newItem(a address) (*item, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.workers) == 0 {
 		return nil, ErrNoWorker
 	}
 	it := &item{address: a, taskID: a.task, since: p.o.Clock.Now(), token: p.newToken(), done: make(chan struct{}), release: func() {}}
-	p.held[it] = struct{}{}
+	p.pending[it] = struct{}{}
 	return it, nil
 }
 
@@ -59,19 +59,19 @@ func (p *Pool) hold(a address) (*item, error) {
 func (p *Pool) drop(it *item, err error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.held, it)
+	delete(p.pending, it)
 	it.release()
 	return err
 }
 
 // assign gives an item, whose address is free, to a worker. The caller holds mu.
 func (p *Pool) assign(it *item, w *worker) {
-	delete(p.held, it)
+	delete(p.pending, it)
 	it.worker, it.since = w, p.o.Clock.Now()
 	p.sent[it.address], w.items[it] = it, struct{}{}
 	if it.turn {
 		if w.turns++; w.turns == 1 {
-			w.heard = it.since
+			w.lastSeen = it.since
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (p *Pool) postEncoded(it *item, encoded []byte, err error) {
 	defer p.mu.Unlock()
 	w := it.worker
 	if err != nil {
-		p.settle(it, nil, fmt.Errorf("encode the work item: %w", err))
+		p.resolve(it, nil, fmt.Errorf("encode the work item: %w", err))
 		return
 	}
 	if w.items == nil {
@@ -97,7 +97,7 @@ func (p *Pool) postEncoded(it *item, encoded []byte, err error) {
 	encoded = protowire.AppendString(protowire.AppendTag(encoded, tokenField, protowire.BytesType), it.token)
 	it.size = len(encoded)
 	if err := p.checkReceivable(it); err != nil {
-		p.settle(it, nil, err)
+		p.resolve(it, nil, err)
 		return
 	}
 	w.unsent = append(w.unsent, encoded)
@@ -116,23 +116,23 @@ func (it *item) finish(answer proto.Message, err error) {
 	}
 }
 
-// vacate frees the address of an item. The caller holds mu.
-func (p *Pool) vacate(it *item) {
+// freeAddress frees the address of an item. The caller holds mu.
+func (p *Pool) freeAddress(it *item) {
 	if p.sent[it.address] == it {
 		delete(p.sent, it.address)
-		if it.vacated != nil {
-			close(it.vacated)
+		if it.addressFreed != nil {
+			close(it.addressFreed)
 		}
 	}
 }
 
-// settle ends an assigned item. The caller holds mu.
-func (p *Pool) settle(it *item, answer proto.Message, err error) {
+// resolve ends an assigned item. The caller holds mu.
+func (p *Pool) resolve(it *item, answer proto.Message, err error) {
 	delete(it.worker.items, it)
 	if it.turn {
 		it.worker.turns--
 	}
-	p.vacate(it)
+	p.freeAddress(it)
 	p.wake(1)
 	it.finish(answer, err)
 }
@@ -171,16 +171,16 @@ func (p *Pool) complete(a address, token string, answer proto.Message, err error
 	defer p.mu.Unlock()
 	it := p.sent[a]
 	if it == nil && a.turn && token == "" {
-		p.noteStray()
+		p.noteUnknownAnswer()
 	}
 	if it == nil || token != "" && token != it.token {
 		return false
 	}
-	it.worker.heard = p.o.Clock.Now()
+	it.worker.lastSeen = p.o.Clock.Now()
 	p.noteReceived(it)
 	if token != "" {
 		it.worker.returnsTokens = true
 	}
-	p.settle(it, answer, err)
+	p.resolve(it, answer, err)
 	return true
 }

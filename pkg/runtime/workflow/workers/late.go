@@ -17,13 +17,13 @@ const (
 	maxWarnings = 100
 )
 
-// awaitCalm holds back the turn of an instance whose last commit is older than the workers' connection. A worker may
+// awaitGracePeriod holds back the turn of an instance whose last commit is older than the workers' connection. A worker may
 // still have a turn from the sidecar's former process, and an answer without a token would pass for this one's.
-func (p *Pool) awaitCalm(ctx context.Context, committed time.Time) {
+func (p *Pool) awaitGracePeriod(ctx context.Context, committed time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for committed.Before(p.connected) && ctx.Err() == nil {
-		rest := p.calm.Sub(p.o.Clock.Now())
+		rest := p.graceUntil.Sub(p.o.Clock.Now())
 		if rest <= 0 {
 			return
 		}
@@ -34,10 +34,10 @@ func (p *Pool) awaitCalm(ctx context.Context, committed time.Time) {
 	}
 }
 
-// noteStray records the answer to a turn that this sidecar has not sent. More may follow. The caller holds mu.
-func (p *Pool) noteStray() {
-	if now := p.o.Clock.Now(); now.Before(p.calm) {
-		p.calm = p.connected.Add(min(now.Sub(p.connected)+lateAnswers, maxLateAnswers))
+// noteUnknownAnswer records the answer to a turn that this sidecar has not sent. More may follow. The caller holds mu.
+func (p *Pool) noteUnknownAnswer() {
+	if now := p.o.Clock.Now(); now.Before(p.graceUntil) {
+		p.graceUntil = p.connected.Add(min(now.Sub(p.connected)+lateAnswers, maxLateAnswers))
 	}
 }
 
@@ -86,7 +86,7 @@ func (p *Pool) Delayed(instanceID string) (Delay, bool) {
 	defer p.mu.Unlock()
 	a := address{instance: instanceID, turn: true}
 	turn := p.sent[a]
-	for it := range p.held {
+	for it := range p.pending {
 		if it.address == a {
 			turn = it
 		}

@@ -48,13 +48,13 @@ func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*p
 	if size > p.MaxPayload() {
 		return nil, &TooLargeError{What: "the history of the workflow", Size: size, Limit: p.MaxPayload()}
 	}
-	it, err := p.hold(address{instance: id, turn: true})
+	it, err := p.newItem(address{instance: id, turn: true})
 	if err != nil {
 		return nil, err
 	}
 	defer p.warnOf(it, started.GetName(), warnAfter).Stop()
 	if past := req.GetPastEvents(); len(past) > 0 {
-		p.awaitCalm(ctx, past[len(past)-1].GetTimestamp().AsTime())
+		p.awaitGracePeriod(ctx, past[len(past)-1].GetTimestamp().AsTime())
 	}
 	if err := p.admit(ctx, it, started.GetName()); err != nil {
 		return nil, p.drop(it, err)
@@ -102,13 +102,13 @@ func (p *Pool) assignTurn(ctx context.Context, it *item, preferred *worker) erro
 			p.assign(it, w)
 			return nil
 		case earlier.worker.returnsTokens:
-			p.settle(earlier, nil, ErrWorkerGone)
+			p.resolve(earlier, nil, ErrWorkerGone)
 		default:
-			if earlier.vacated == nil {
-				earlier.vacated = make(chan struct{})
+			if earlier.addressFreed == nil {
+				earlier.addressFreed = make(chan struct{})
 			}
 			p.wake(1) // the room is for another item
-			p.sleep(ctx, earlier.vacated)
+			p.sleep(ctx, earlier.addressFreed)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*p
 	if size := proto.Size(req); size > p.MaxPayload() {
 		return nil, &TooLargeError{What: fmt.Sprintf("the activity %q", req.GetName()), Size: size, Limit: p.MaxPayload()}
 	}
-	it, err := p.hold(address{instance: req.GetWorkflowInstance().GetInstanceId(), task: req.GetTaskId()})
+	it, err := p.newItem(address{instance: req.GetWorkflowInstance().GetInstanceId(), task: req.GetTaskId()})
 	if err != nil {
 		return nil, err
 	}

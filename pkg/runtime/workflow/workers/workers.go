@@ -95,10 +95,10 @@ type Pool struct {
 	next      int // where the search for a worker begins
 	lastToken uint64
 	sent      map[address]*item
-	held      map[*item]struct{} // not sent yet
-	crowded   []chan struct{}    // of the items that wait, because all workers are full
-	// connected is when the first of the workers came. Answers to turns from before that are expected until calm.
-	connected, calm time.Time
+	pending   map[*item]struct{} // not sent yet
+	waiters   []chan struct{}    // of the items that wait, because all workers are full
+	// connected is when the first of the workers came. Answers to turns from before that are expected until graceUntil.
+	connected, graceUntil time.Time
 	// breaks counts the streams in a row that have ended soon after a large item.
 	breaks    int
 	lastBreak time.Time
@@ -118,7 +118,7 @@ type worker struct {
 	maxItems      int
 	items         map[*item]struct{}
 	turns         int       // of the items
-	heard         time.Time // its last answer, or when it got a turn while it had none
+	lastSeen      time.Time // its last answer, or when it got a turn while it had none
 	unsent        [][]byte
 	hasUnsent     chan struct{}
 }
@@ -131,7 +131,7 @@ func New(o Options) *Pool {
 	}
 	p := &Pool{
 		o: o, tokenPrefix: rand.Text()[:10], kept: lru.New(maxKept), closed: make(chan struct{}),
-		sent: make(map[address]*item), held: make(map[*item]struct{}), warnings: rate.NewLimiter(1, maxWarnings),
+		sent: make(map[address]*item), pending: make(map[*item]struct{}), warnings: rate.NewLimiter(1, maxWarnings),
 	}
 	p.close = sync.OnceFunc(func() { close(p.closed) })
 	return p
@@ -202,11 +202,11 @@ func (p *Pool) add(w *worker) error {
 	}
 	if len(p.workers) == 0 {
 		p.connected = p.o.Clock.Now()
-		p.calm = p.connected.Add(lateAnswers)
+		p.graceUntil = p.connected.Add(lateAnswers)
 	}
 	p.workers = append(p.workers, w)
 	p.changes.Add(1)
-	p.wake(len(p.crowded))
+	p.wake(len(p.waiters))
 	return nil
 }
 
@@ -221,18 +221,18 @@ func (p *Pool) remove(w *worker) int {
 	for it := range w.items {
 		it.finish(nil, ErrWorkerGone)
 		if !it.turn || w.returnsTokens {
-			p.vacate(it)
+			p.freeAddress(it)
 			continue
 		}
 		// The process may live on, and its answer would pass for that of the next turn.
 		p.o.Clock.AfterFunc(lateAnswers, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			p.vacate(it)
+			p.freeAddress(it)
 		})
 	}
 	w.items, w.unsent = nil, nil
-	p.wake(len(p.crowded))
+	p.wake(len(p.waiters))
 	return unanswered
 }
 
@@ -286,10 +286,10 @@ func (p *Pool) await(ctx context.Context, preferred *worker) (*worker, error) {
 			return w, nil
 		}
 		room := make(chan struct{})
-		p.crowded = append(p.crowded, room)
+		p.waiters = append(p.waiters, room)
 		p.sleep(ctx, room)
 		if ctx.Err() != nil {
-			p.crowded = slices.DeleteFunc(p.crowded, func(other chan struct{}) bool { return other == room })
+			p.waiters = slices.DeleteFunc(p.waiters, func(other chan struct{}) bool { return other == room })
 		}
 	}
 	p.wake(1) // it may have been woken in place of another one
@@ -308,18 +308,18 @@ func (p *Pool) sleep(ctx context.Context, until <-chan struct{}) {
 
 // wake lets the first n callers of await look again. The caller holds mu.
 func (p *Pool) wake(n int) {
-	n = min(n, len(p.crowded))
-	for _, room := range p.crowded[:n] {
+	n = min(n, len(p.waiters))
+	for _, room := range p.waiters[:n] {
 		close(room)
 	}
-	p.crowded = p.crowded[n:]
+	p.waiters = p.waiters[n:]
 }
 
 // pick returns the worker for an item, or nil if all are full. That is the preferred one unless it is stuck,
 // and otherwise they take turns among the least busy. The caller holds mu.
 func (p *Pool) pick(preferred *worker) *worker {
 	now := p.o.Clock.Now()
-	stuck := func(w *worker) bool { return w.turns > 0 && now.Sub(w.heard) > stuckAfter }
+	stuck := func(w *worker) bool { return w.turns > 0 && now.Sub(w.lastSeen) > stuckAfter }
 	if preferred != nil && preferred.items != nil && len(preferred.items) < preferred.maxItems && !stuck(preferred) {
 		return preferred
 	}

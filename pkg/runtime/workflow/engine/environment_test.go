@@ -62,9 +62,9 @@ const (
 	pausedBefore
 )
 
-// world has a store, a scheduler, and one sidecar after the other, with a worker. Its time is that
+// environment has a store, a scheduler, and one sidecar after the other, with a worker. Its time is that
 // of package synctest.
-type world struct {
+type environment struct {
 	t        *testing.T
 	registry atomic.Pointer[task.TaskRegistry]
 	// These are set before the first instance.
@@ -104,49 +104,49 @@ type job struct {
 type sidecar struct {
 	*engine.Engine
 	record.Backend // for the methods that only lists use
-	w              *world
+	env            *environment
 	runner         *activity.Runner
 	dead           atomic.Bool
-	// pausedUntil needs world.mu. replaced is set once the sidecar has noticed that it owns nothing.
+	// pausedUntil needs environment.mu. replaced is set once the sidecar has noticed that it owns nothing.
 	pausedUntil time.Time
 	replaced    atomic.Bool
 }
 
-// inWorld runs a test with workflows and the activities "echo" and "fill", once with the worker of each SDK.
-func inWorld(t *testing.T, workflows map[string]task.Workflow, test func(t *testing.T, w *world)) {
+// withEachSDK runs a test with workflows and the activities "echo" and "fill", once with the worker of each SDK.
+func withEachSDK(t *testing.T, workflows map[string]task.Workflow, test func(t *testing.T, env *environment)) {
 	t.Helper()
 	for name, worker := range sdks {
-		t.Run(name, func(t *testing.T) { inWorldOf(t, worker, workflows, test) })
+		t.Run(name, func(t *testing.T) { withSDK(t, worker, workflows, test) })
 	}
 }
 
-func inWorldOf(t *testing.T, worker sdk, workflows map[string]task.Workflow, test func(t *testing.T, w *world)) {
+func withSDK(t *testing.T, worker sdk, workflows map[string]task.Workflow, test func(t *testing.T, env *environment)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, sdk: worker, rows: make(map[string]state.Item), jobs: make(map[schedulerapi.Key]*job), ran: make(map[string]int)}
-		w.deploy(workflows)
-		w.start()
-		defer w.close()
-		test(t, w)
+		env := &environment{t: t, sdk: worker, rows: make(map[string]state.Item), jobs: make(map[schedulerapi.Key]*job), ran: make(map[string]int)}
+		env.deploy(workflows)
+		env.start()
+		defer env.close()
+		test(t, env)
 	})
 }
 
-func (w *world) deploy(workflows map[string]task.Workflow) {
+func (env *environment) deploy(workflows map[string]task.Workflow) {
 	r := task.NewTaskRegistry()
 	for name, code := range workflows {
 		if name, version, ok := strings.Cut(name, "@"); ok {
-			require.NoError(w.t, r.AddVersionedWorkflowN(name, version, true, code))
+			require.NoError(env.t, r.AddVersionedWorkflowN(name, version, true, code))
 		} else {
-			require.NoError(w.t, r.AddWorkflowN(name, code))
+			require.NoError(env.t, r.AddWorkflowN(name, code))
 		}
 	}
-	w.registry.Store(r)
-	w.deployed.Add(1)
+	env.registry.Store(r)
+	env.deployed.Add(1)
 }
 
 // start begins a sidecar. The caller holds mu, or is alone.
-func (w *world) start() {
-	s := &sidecar{w: w}
+func (env *environment) start() {
+	s := &sidecar{env: env}
 	s.runner = activity.New(activity.Options{
 		AppID: "shop", Workers: s, Placement: placement{s},
 		Deliver: func(ctx context.Context, appID, id, execution string, result *protos.HistoryEvent) error {
@@ -155,34 +155,34 @@ func (w *world) start() {
 	})
 	s.Engine = engine.New(engine.Options{
 		AppID: "shop", Records: record.New(s, workflowType, record.Options{}), Workers: s, Activities: s.runner, Actors: s, Placement: placement{s}, Scheduler: scheduler{s},
-		Access: w.policies,
+		Access: env.policies,
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {
-			if w.retention == nil {
+			if env.retention == nil {
 				return 0, false
 			}
-			return w.retention(status)
+			return env.retention(status)
 		},
 	})
-	w.sidecars = append(w.sidecars, s)
-	w.current.Store(s)
+	env.sidecars = append(env.sidecars, s)
+	env.current.Store(s)
 }
 
 // kill cuts a sidecar off, and starts the next. The caller holds mu.
 func (s *sidecar) kill() {
 	s.dead.Store(true)
 	go s.close()
-	if s == s.w.current.Load() {
-		s.w.start()
+	if s == s.env.current.Load() {
+		s.env.start()
 	}
 }
 
 // pause lets the next sidecar take over. This one notices that a second after it has woken. The caller holds mu.
 func (s *sidecar) pause() {
 	s.pausedUntil = time.Now().Add(time.Minute)
-	s.w.start()
+	s.env.start()
 	time.AfterFunc(time.Minute+time.Second, func() {
 		s.replaced.Store(true)
-		s.Release(context.WithoutCancel(s.w.t.Context()), workflowType, func(string) bool { return true })
+		s.Release(context.WithoutCancel(s.env.t.Context()), workflowType, func(string) bool { return true })
 	})
 }
 
@@ -191,23 +191,23 @@ func (s *sidecar) close() {
 	s.runner.Close()
 }
 
-func (w *world) restart() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.current.Load().kill()
+func (env *environment) restart() {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	env.current.Load().kill()
 }
 
-func (w *world) close() {
-	w.mu.Lock()
-	for _, j := range w.jobs {
+func (env *environment) close() {
+	env.mu.Lock()
+	for _, j := range env.jobs {
 		j.timer.Stop()
 	}
-	clear(w.jobs)
-	all := w.sidecars
+	clear(env.jobs)
+	all := env.sidecars
 	for _, s := range all {
 		s.dead.Store(true)
 	}
-	w.mu.Unlock()
+	env.mu.Unlock()
 	for _, s := range all {
 		s.close()
 	}
@@ -215,11 +215,11 @@ func (w *world) close() {
 }
 
 // faultAt gives one write a fault. reached says whether there was such a write.
-func (w *world) faultAt(at int, f fault, reached *bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (env *environment) faultAt(at int, f fault, reached *bool) {
+	env.mu.Lock()
+	defer env.mu.Unlock()
 	*reached = false
-	w.faults = func(write int) fault {
+	env.faults = func(write int) fault {
 		if write != at {
 			return none
 		}
@@ -229,35 +229,35 @@ func (w *world) faultAt(at int, f fault, reached *bool) {
 }
 
 // nextWrite returns the number of the next write, once all is at rest.
-func (w *world) nextWrite() int {
+func (env *environment) nextWrite() int {
 	synctest.Wait()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.writes + 1
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return env.writes + 1
 }
 
 // write runs a change of the store or the scheduler, with its fault.
 func (s *sidecar) write(change func() error) error {
-	w := s.w
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	env := s.env
+	env.mu.Lock()
+	defer env.mu.Unlock()
 	if s.dead.Load() {
 		return errDead
 	}
 	f := none
-	if w.writes++; w.faults != nil {
-		f = w.faults(w.writes)
+	if env.writes++; env.faults != nil {
+		f = env.faults(env.writes)
 	}
 	if f == pausedBefore {
-		if s == w.current.Load() {
+		if s == env.current.Load() {
 			s.pause()
 		}
 		f = none
 	}
 	if rest := time.Until(s.pausedUntil); rest > 0 {
-		w.mu.Unlock()
+		env.mu.Unlock()
 		time.Sleep(rest)
-		w.mu.Lock()
+		env.mu.Lock()
 	}
 	var err error
 	if f != refused && f != killedBefore {
@@ -282,44 +282,44 @@ func (s *sidecar) GetActorKey(ctx context.Context, actorType, id, key string) (s
 }
 
 func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) ([]state.Item, error) {
-	s.w.mu.Lock()
-	defer s.w.mu.Unlock()
-	s.w.reads.Add(1)
+	s.env.mu.Lock()
+	defer s.env.mu.Unlock()
+	s.env.reads.Add(1)
 	items := make([]state.Item, len(keys))
 	if s.dead.Load() {
 		return items, errDead
 	}
-	if s.w.faults != nil && s.w.faults(-1) != none {
+	if s.env.faults != nil && s.env.faults(-1) != none {
 		return items, errInjected
 	}
 	for i, key := range keys {
 		if strings.Contains(id, "😀") { // as Cosmos DB
 			return items, keyrule.Errorf("a key must not contain emoji")
 		}
-		if !s.w.lagging.Load() || !strings.HasPrefix(key, "history-") {
-			items[i] = s.w.rows[id+"||"+key]
+		if !s.env.lagging.Load() || !strings.HasPrefix(key, "history-") {
+			items[i] = s.env.rows[id+"||"+key]
 		}
 	}
 	return items, nil
 }
 
 func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations []state.Operation) error {
-	w := s.w
+	env := s.env
 	return s.write(func() error {
 		for _, o := range operations {
-			if limit := int(w.maxRow.Load()); limit > 0 && len(o.Value) > limit {
+			if limit := int(env.maxRow.Load()); limit > 0 && len(o.Value) > limit {
 				return keyrule.Errorf("a value must have at most %d bytes", limit)
 			}
-			if (o.ETag != "" || o.Concurrency == contrib.FirstWrite) && o.ETag != w.rows[id+"||"+o.Key].ETag {
+			if (o.ETag != "" || o.Concurrency == contrib.FirstWrite) && o.ETag != env.rows[id+"||"+o.Key].ETag {
 				return contrib.NewETagError(contrib.ETagMismatch, nil)
 			}
 		}
-		w.transactions++
+		env.transactions++
 		for _, o := range operations {
 			if o.Type == "delete" {
-				delete(w.rows, id+"||"+o.Key)
+				delete(env.rows, id+"||"+o.Key)
 			} else {
-				w.rows[id+"||"+o.Key] = state.Item{Data: o.Value, ETag: strconv.Itoa(w.transactions)}
+				env.rows[id+"||"+o.Key] = state.Item{Data: o.Value, ETag: strconv.Itoa(env.transactions)}
 			}
 		}
 		return nil
@@ -336,24 +336,24 @@ func (s *sidecar) Delayed(id string) (workers.Delay, bool) {
 	return workers.Delay{Why: "no answer", Remedy: "restart"}, id == "hung"
 }
 
-func (s *sidecar) Changes() uint64 { return s.w.deployed.Load() }
+func (s *sidecar) Changes() uint64 { return s.env.deployed.Load() }
 
 func (s *sidecar) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
 	if size := proto.Size(req); size > maxPayload {
 		return nil, &workers.TooLargeError{What: "the history", Size: size, Limit: maxPayload}
 	}
 	time.Sleep(time.Millisecond)
-	s.w.turns.Add(1)
-	if s.w.asked != nil {
-		s.w.asked(req)
+	s.env.turns.Add(1)
+	if s.env.asked != nil {
+		s.env.asked(req)
 	}
-	res := s.w.sdk(req.GetPastEvents(), req.GetNewEvents(), func(past, news []*protos.HistoryEvent) *protos.WorkflowResponse {
-		res, err := task.NewTaskExecutor(s.w.registry.Load()).ExecuteWorkflow(ctx, api.InstanceID(req.GetInstanceId()), past, news, backend.ExecuteOptions{})
-		assert.NoError(s.w.t, err)
+	res := s.env.sdk(req.GetPastEvents(), req.GetNewEvents(), func(past, news []*protos.HistoryEvent) *protos.WorkflowResponse {
+		res, err := task.NewTaskExecutor(s.env.registry.Load()).ExecuteWorkflow(ctx, api.InstanceID(req.GetInstanceId()), past, news, backend.ExecuteOptions{})
+		assert.NoError(s.env.t, err)
 		return res
 	})
-	if s.w.answer != nil {
-		return res, s.w.answer(ctx, res)
+	if s.env.answer != nil {
+		return res, s.env.answer(ctx, res)
 	}
 	return res, nil
 }
@@ -362,9 +362,9 @@ func (s *sidecar) RunActivity(_ context.Context, req *protos.ActivityRequest) (*
 	if s.dead.Load() {
 		return nil, errDead
 	}
-	s.w.mu.Lock()
-	s.w.ran[req.GetInput().GetValue()]++
-	s.w.mu.Unlock()
+	s.env.mu.Lock()
+	s.env.ran[req.GetInput().GetValue()]++
+	s.env.mu.Unlock()
 	time.Sleep(10 * time.Millisecond)
 	if n, err := strconv.Atoi(req.GetInput().GetValue()); err == nil && req.GetName() == "fill" {
 		return &protos.ActivityResponse{Result: text(strconv.Quote(strings.Repeat("x", n)))}, nil
@@ -382,10 +382,10 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 	switch {
 	case s.dead.Load():
 		return nil, errDead
-	case s.w.noWorker.Load() || !strings.Contains(c.Type, ".shop."):
+	case s.env.noWorker.Load() || !strings.Contains(c.Type, ".shop."):
 		return nil, placementclient.ErrNoHost
 	case s.replaced.Load():
-		return s.w.current.Load().Call(ctx, c)
+		return s.env.current.Load().Call(ctx, c)
 	}
 	c.Caller.AppID = "shop"
 	return s.Turn(ctx, &c)
@@ -394,7 +394,7 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 type placement struct{ *sidecar }
 
 func (p placement) Lookup(context.Context, string, string) (placementclient.Host, error) {
-	if p.w.noWorker.Load() {
+	if p.env.noWorker.Load() {
 		return placementclient.Host{}, placementclient.ErrNoHost
 	}
 	return placementclient.Host{Local: true}, nil
@@ -415,7 +415,7 @@ func keyOf(name string, m *schedulerv1.JobMetadata) schedulerapi.Key {
 }
 
 func (s scheduler) Schedule(_ context.Context, req *schedulerv1.ScheduleJobRequest) error {
-	w, key, j := s.w, keyOf(req.GetName(), req.GetMetadata()), &job{Job: req.GetJob()}
+	env, key, j := s.env, keyOf(req.GetName(), req.GetMetadata()), &job{Job: req.GetJob()}
 	every, _ := time.ParseDuration(strings.TrimPrefix(j.GetSchedule(), "@every "))
 	due, err := time.Parse(time.RFC3339Nano, j.GetDueTime())
 	if err != nil {
@@ -425,21 +425,21 @@ func (s scheduler) Schedule(_ context.Context, req *schedulerv1.ScheduleJobReque
 		return status.Error(codes.InvalidArgument, "the time is too early")
 	}
 	return s.write(func() error {
-		w.creation++
-		w.dropJobs(func(k schedulerapi.Key) bool { return k == key })
-		w.jobs[key] = j
+		env.creation++
+		env.dropJobs(func(k schedulerapi.Key) bool { return k == key })
+		env.jobs[key] = j
 		j.timer = time.AfterFunc(time.Until(due), func() {
-			_, err := w.current.Load().Call(context.WithoutCancel(w.t.Context()), host.Call{
+			_, err := env.current.Load().Call(context.WithoutCancel(env.t.Context()), host.Call{
 				Actor: host.Actor{Type: key.ActorType, ID: key.ActorID}, Reminder: &internalsv1.Reminder{Name: key.Name, Data: j.GetData()},
 			})
-			w.mu.Lock()
-			defer w.mu.Unlock()
+			env.mu.Lock()
+			defer env.mu.Unlock()
 			switch {
-			case w.jobs[key] != j:
+			case env.jobs[key] != j:
 			case every > 0 || err != nil:
 				j.timer.Reset(max(every, time.Second))
 			default:
-				delete(w.jobs, key)
+				delete(env.jobs, key)
 			}
 		})
 		return nil
@@ -447,8 +447,8 @@ func (s scheduler) Schedule(_ context.Context, req *schedulerv1.ScheduleJobReque
 }
 
 // dropJobs needs mu.
-func (w *world) dropJobs(match func(schedulerapi.Key) bool) {
-	maps.DeleteFunc(w.jobs, func(k schedulerapi.Key, j *job) bool {
+func (env *environment) dropJobs(match func(schedulerapi.Key) bool) {
+	maps.DeleteFunc(env.jobs, func(k schedulerapi.Key, j *job) bool {
 		if match(k) {
 			j.timer.Stop()
 		}
@@ -457,9 +457,9 @@ func (w *world) dropJobs(match func(schedulerapi.Key) bool) {
 }
 
 func (s scheduler) List(_ context.Context, req *schedulerv1.ListJobsRequest) (all []*schedulerv1.NamedJob, _ error) {
-	s.w.mu.Lock()
-	defer s.w.mu.Unlock()
-	for k := range s.w.jobs {
+	s.env.mu.Lock()
+	defer s.env.mu.Unlock()
+	for k := range s.env.jobs {
 		if k == keyOf(k.Name, req.GetMetadata()) {
 			all = append(all, &schedulerv1.NamedJob{Name: k.Name})
 		}
@@ -469,25 +469,25 @@ func (s scheduler) List(_ context.Context, req *schedulerv1.ListJobsRequest) (al
 
 func (s scheduler) Delete(_ context.Context, req *schedulerv1.DeleteJobRequest) error {
 	return s.write(func() error {
-		s.w.dropJobs(func(k schedulerapi.Key) bool { return k == keyOf(req.GetName(), req.GetMetadata()) })
+		s.env.dropJobs(func(k schedulerapi.Key) bool { return k == keyOf(req.GetName(), req.GetMetadata()) })
 		return nil
 	})
 }
 
 func (s scheduler) DeleteByMetadata(_ context.Context, req *schedulerv1.DeleteByMetadataRequest) error {
 	return s.write(func() error {
-		s.w.dropJobs(func(k schedulerapi.Key) bool { return k == keyOf(k.Name, req.GetMetadata()) })
+		s.env.dropJobs(func(k schedulerapi.Key) bool { return k == keyOf(k.Name, req.GetMetadata()) })
 		return nil
 	})
 }
 
 // reminders returns the names of all reminders, without what makes them unique.
-func (w *world) reminders() []string {
+func (env *environment) reminders() []string {
 	synctest.Wait()
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	env.mu.Lock()
+	defer env.mu.Unlock()
 	var names []string
-	for k := range w.jobs {
+	for k := range env.jobs {
 		kind, _, _ := strings.Cut(k.Name, "-")
 		names = append(names, k.ActorID+" "+kind)
 	}
@@ -495,44 +495,44 @@ func (w *world) reminders() []string {
 	return names
 }
 
-func (w *world) engine() *engine.Engine { return w.current.Load().Engine }
+func (env *environment) engine() *engine.Engine { return env.current.Load().Engine }
 
-func (w *world) create(name, id string) error {
-	return w.engine().Create(w.t.Context(), &protos.CreateInstanceRequest{Name: name, InstanceId: id})
+func (env *environment) create(name, id string) error {
+	return env.engine().Create(env.t.Context(), &protos.CreateInstanceRequest{Name: name, InstanceId: id})
 }
 
-func (w *world) raise(id, name string, data any) error {
-	return w.engine().Raise(w.t.Context(), &protos.RaiseEventRequest{InstanceId: id, Name: name, Input: wrapperspb.String(fmt.Sprint(data))})
+func (env *environment) raise(id, name string, data any) error {
+	return env.engine().Raise(env.t.Context(), &protos.RaiseEventRequest{InstanceId: id, Name: name, Input: wrapperspb.String(fmt.Sprint(data))})
 }
 
-func (w *world) get(id string) *protos.WorkflowState {
-	w.t.Helper()
-	s, err := w.engine().Get(w.t.Context(), id)
-	require.NoError(w.t, err)
+func (env *environment) get(id string) *protos.WorkflowState {
+	env.t.Helper()
+	s, err := env.engine().Get(env.t.Context(), id)
+	require.NoError(env.t, err)
 	return s
 }
 
 // status returns that of an instance after some time.
-func (w *world) status(id string, after time.Duration) string {
-	w.t.Helper()
+func (env *environment) status(id string, after time.Duration) string {
+	env.t.Helper()
 	time.Sleep(after)
-	return strings.TrimPrefix(w.get(id).GetWorkflowStatus().String(), "ORCHESTRATION_STATUS_")
+	return strings.TrimPrefix(env.get(id).GetWorkflowStatus().String(), "ORCHESTRATION_STATUS_")
 }
 
 // output waits for the end of an instance.
-func (w *world) output(id string) string {
-	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 24*time.Hour)
+func (env *environment) output(id string) string {
+	env.t.Helper()
+	ctx, cancel := context.WithTimeout(env.t.Context(), 24*time.Hour)
 	defer cancel()
-	s, err := w.engine().WaitEnded(ctx, id)
-	require.NoError(w.t, err)
-	require.Nil(w.t, s.GetFailureDetails())
+	s, err := env.engine().WaitEnded(ctx, id)
+	require.NoError(env.t, err)
+	require.Nil(env.t, s.GetFailureDetails())
 	return s.GetOutput().GetValue()
 }
 
-func (w *world) history(id string) []*protos.HistoryEvent {
-	w.t.Helper()
-	rec, err := w.engine().Load(w.t.Context(), id)
-	require.NoError(w.t, err)
+func (env *environment) history(id string) []*protos.HistoryEvent {
+	env.t.Helper()
+	rec, err := env.engine().Load(env.t.Context(), id)
+	require.NoError(env.t, err)
 	return rec.History
 }
