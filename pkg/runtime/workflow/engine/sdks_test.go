@@ -213,6 +213,25 @@ func TestAResumptionReleasesTheEventsThatAreInTheHistory(t *testing.T) {
 	})
 }
 
+// Dapr gives a suspension to the worker, so that its turn can stall.
+func TestAStalledInstanceThatIsSuspendedIsStalledAndWaitsForItsResumption(t *testing.T) {
+	withEachSDK(t, simple, func(t *testing.T, env *environment) {
+		env.storeAsDapr("a", stepstest.History(t, `workflowStarted{}`, `executionStarted{name:"await"}`,
+			`workflowStarted{}`, `executionSuspended{}`, `executionStalled{}`))
+		assert.Equal(t, "STALLED", env.status("a", 0))
+		require.NoError(t, env.raise("a", "go", 5))
+		assert.Equal(t, "STALLED", env.status("a", time.Hour))
+		atOwner, err := env.engine().WaitStarted(t.Context(), "a")
+		require.NoError(t, err)
+		assert.Equal(t, protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED, atOwner.GetWorkflowStatus())
+		assert.Zero(t, env.turns.Load())
+		assert.Empty(t, env.reminders())
+
+		require.NoError(t, env.resume("a"))
+		assert.Equal(t, "5", env.output("a"))
+	})
+}
+
 func TestAWorkflowClearsItsCustomStatus(t *testing.T) {
 	withEachSDK(t, map[string]task.Workflow{"w": func(c *task.WorkflowContext) (any, error) {
 		c.SetCustomStatus("busy")
