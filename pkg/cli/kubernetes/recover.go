@@ -49,7 +49,7 @@ func (c *Client) promote(ctx context.Context, pod *corev1.Pod) error {
 	case codes.OK:
 		return nil
 	case codes.Unimplemented:
-		return errors.New(`its release cannot do this; follow "The embedded etcd" in docs/scheduler.md`)
+		return errors.New(`its release cannot do this; follow "The embedded etcd" in docs/control-plane.md`)
 	default:
 		return errors.New(answer.Message())
 	}

@@ -4,7 +4,7 @@
 // wakes up to look for blocked calls. In a program that passes on small messages, this takes a tenth of the
 // CPU time or more. But Go's sockets never block, so this package makes the same calls without the scheduler.
 //
-// The build tag plainsockets turns this off, for the benchmark in docs/performance.md.
+// The build tag plainsockets turns this off, for the benchmark in test/bench/README.md.
 package socket
 
 import "net"

@@ -2,7 +2,7 @@
 // other over gRPC and over direct connections.
 //
 // It does so without the generated types, which saves more than a tenth of the CPU time of a call.
-// docs/performance.md has the benchmark. The tests compare the results with those of the generated types.
+// test/bench/README.md has the benchmark. The tests compare the results with those of the generated types.
 package wire
 
 import (
