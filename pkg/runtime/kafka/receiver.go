@@ -12,6 +12,8 @@ import (
 	client "github.com/dapr/components-contrib/common/component/kafka"
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/retry"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // subscription passes the messages of one or more topics to the building block.
@@ -96,10 +98,7 @@ func (r *receiver) run(running context.Context) {
 		if err != nil && ctx.Err() == nil {
 			r.log.Errorf("cannot receive from the topics %q; trying again: %v", names, err)
 		}
-		select { // the group has changed, or the connection is lost
-		case <-time.After(r.pause):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, r.pause) // the group has changed, or the connection is lost
 		cancel()
 	}
 }

@@ -31,7 +31,7 @@ func (c *Client) AfterLoss(ctx context.Context, actorType string, begin func(bef
 			return
 		case <-c.opened:
 		}
-		pauses := backoff.Doubling{First: 500 * time.Millisecond, Longest: 30 * time.Second}
+		pauses := backoff.Doubling{First: 500 * time.Millisecond, Longest: 30 * time.Second, Jitter: true}
 		for attempt := 1; c.receives(actorType); attempt++ {
 			err := c.restoreIfLost(ctx, &last, begin)
 			if err != nil && attempt == restoreAttempts {

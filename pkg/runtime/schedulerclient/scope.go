@@ -43,7 +43,7 @@ func (c *Client) findScope(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	pauses := backoff.Doubling{First: 10 * time.Millisecond, Longest: time.Second}
+	pauses := backoff.Doubling{First: 10 * time.Millisecond, Longest: time.Second, Jitter: true}
 	for {
 		name, err := c.o.Scope(ctx)
 		c.change(func() { c.scope, c.noScope = scope(name), err })

@@ -252,10 +252,7 @@ func (u *Use) keepServices(ctx, running context.Context, needs []need, wait func
 	pauses := backoff.Doubling{First: localPause, Longest: longestLocalPause}
 	for warned := false; ; earliest = time.Now().Add(pauses.Next()) {
 		wait()
-		select {
-		case <-time.After(time.Until(earliest)):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, time.Until(earliest))
 		if ctx.Err() != nil || running.Err() != nil || !layout.Exists(u.Layout.LocalService()) { // the user has deleted it
 			return
 		}

@@ -20,6 +20,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 	client "github.com/go-sql-driver/mysql"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 // Store is a MySQL state store.
@@ -160,9 +162,7 @@ func again(ctx context.Context, write func() error) error {
 		if attempt == attempts || !is(err, deadlock, autoIncrementBusy) {
 			return err
 		}
-		select {
-		case <-time.After(time.Duration(attempt) * time.Millisecond):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Jitter(time.Duration(attempt)*time.Millisecond)) {
 			return err
 		}
 	}
