@@ -18,10 +18,12 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
@@ -276,12 +278,25 @@ func TestSchedulerDeletesTheJobsOfADeletedNamespace(t *testing.T) {
 	} {
 		require.NoError(t, s.schedule(key, "1h", 0))
 	}
+	conn, err := grpc.NewClient(s.address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	require.NoError(t, err)
+	defer conn.Close()
+	recovery := func(method, request string) string {
+		answer := new(wrapperspb.BytesValue)
+		require.NoError(t, conn.Invoke(t.Context(), "/dapr.scheduler.recovery.v1.Recovery/"+method, wrapperspb.Bytes([]byte(request)), answer))
+		return string(answer.GetValue())
+	}
+	const app = `{"namespace":"shop","appID":"a"}`
+	recovery("Done", strings.TrimSuffix(app, "}")+","+recovery("Check", app)[1:]) // with the time of the data
+	require.Contains(t, recovery("Check", app), `"recovered":true`)
+
 	namespaces := kubeapi.Of[metav1.PartialObjectMetadata](cluster.Client(), "", "v1", "namespaces")
 	eventually.True(t, func() bool { // again and again, because the watch may not have begun
 		cluster.Add("/api/v1/namespaces", metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
 		require.NoError(t, namespaces.Delete(t.Context(), "", "shop"))
 		return slices.Equal(s.names(), []string{"stays"})
 	}, "only the other namespace has a job")
+	require.Contains(t, recovery("Check", app), `"recovered":false`, "the note about the app is gone too")
 }
 
 func kubeconfigOf(t *testing.T, cluster *kubeapitest.Server) string {

@@ -6,6 +6,8 @@ package recovery
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,6 +19,12 @@ import (
 )
 
 const service = "dapr.scheduler.recovery.v1.Recovery"
+
+const (
+	// maxScopes is how many scopes of an app are remembered, and maxScope the most bytes of one.
+	maxScopes = 16
+	maxScope  = 64
+)
 
 // CreatedNote is the note with the time at which the data was created, or recovered from one replica. The data of
 // releases without notes does not have it.
@@ -79,22 +87,39 @@ type handlers struct {
 	authorize func(ctx context.Context, namespace, appID string) error
 }
 
-// key returns the key of the note about an app, if the caller may act as it.
-func (h handlers) key(ctx context.Context, app App) (string, error) {
-	key := schedulerapi.Key{Namespace: app.Namespace, AppID: app.AppID, Name: "recovered" + app.Scope}
+// NotesOf returns how the keys of the notes about a namespace's apps begin.
+func NotesOf(namespace string) string { return schedulerapi.Prefix(schedulerapi.Job, namespace) }
+
+// appNote is the one note about an app, in JSON: the scopes that have recovered from the data of that time.
+type appNote struct {
+	Created time.Time `json:"created"`
+	Scopes  []string  `json:"scopes"`
+}
+
+// read returns the note about an app and its key, if the caller may act as the app.
+func (h handlers) read(ctx context.Context, app App) (note appNote, _ string, _ error) {
+	key := schedulerapi.Key{Namespace: app.Namespace, AppID: app.AppID, Name: "recovered-v1"}
 	if err := key.Validate(); err != nil {
-		return "", status.Error(codes.InvalidArgument, err.Error())
+		return note, "", status.Error(codes.InvalidArgument, err.Error())
+	}
+	if len(app.Scope) > maxScope {
+		return note, "", status.Errorf(codes.InvalidArgument, "the scope has %d bytes, and the limit is %d", len(app.Scope), maxScope)
 	}
 	if h.authorize != nil {
 		if err := h.authorize(ctx, app.Namespace, app.AppID); err != nil {
-			return "", status.Error(codes.PermissionDenied, status.Convert(err).Message())
+			return note, "", status.Error(codes.PermissionDenied, status.Convert(err).Message())
 		}
 	}
-	return key.String(), nil
+	text, err := h.notes.Note(ctx, key.String())
+	if err != nil {
+		return note, "", status.Error(codes.Unavailable, err.Error())
+	}
+	_ = json.Unmarshal([]byte(text), &note) // without a note that can be read, the app recovers
+	return note, key.String(), nil
 }
 
 func (h handlers) check(ctx context.Context, app App) (State, error) {
-	key, err := h.key(ctx, app)
+	note, _, err := h.read(ctx, app)
 	if err != nil {
 		return State{}, err
 	}
@@ -102,20 +127,27 @@ func (h handlers) check(ctx context.Context, app App) (State, error) {
 	if err != nil {
 		return State{}, status.Error(codes.Unavailable, err.Error())
 	}
-	recovered, err := h.notes.Note(ctx, key)
-	if err != nil {
-		return State{}, status.Error(codes.Unavailable, err.Error())
-	}
 	at, _ := time.Parse(time.RFC3339Nano, created) // zero without the note
-	return State{Created: at, Recovered: recovered == at.Format(time.RFC3339Nano)}, nil
+	return State{Created: at, Recovered: note.Created.Equal(at) && slices.Contains(note.Scopes, app.Scope)}, nil
 }
 
+// done may forget a scope: the oldest one, or one that is reported at the same moment. That scope recovers once more.
 func (h handlers) done(ctx context.Context, req done) (struct{}, error) {
-	key, err := h.key(ctx, req.App)
+	note, key, err := h.read(ctx, req.App)
 	if err != nil {
 		return struct{}{}, err
 	}
-	if err := h.notes.SetNote(ctx, key, req.Created.UTC().Format(time.RFC3339Nano)); err != nil {
+	if !note.Created.Equal(req.Created) {
+		note = appNote{Created: req.Created}
+	}
+	if !slices.Contains(note.Scopes, req.Scope) {
+		note.Scopes = append(note.Scopes[max(len(note.Scopes)+1-maxScopes, 0):], req.Scope)
+	}
+	text, err := json.Marshal(note)
+	if err != nil {
+		return struct{}{}, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if err := h.notes.SetNote(ctx, key, string(text)); err != nil {
 		return struct{}{}, status.Error(codes.Unavailable, err.Error())
 	}
 	return struct{}{}, nil

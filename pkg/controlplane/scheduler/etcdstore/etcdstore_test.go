@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
+	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
@@ -289,4 +290,38 @@ func TestARestartEndsTheAlarmSoThatJobsCanBeDeleted(t *testing.T) {
 	require.ErrorIs(t, c.Apply(t.Context(), put("k", 1)), scheduler.ErrFull)
 	require.NoError(t, c.Apply(t.Context(), all))
 	eventually.True(t, func() bool { return c.Apply(t.Context(), put("k", 1)) == nil }, "there is room")
+}
+
+func TestOnlyTheFirstForcedStartInARowMarksTheDataAsNew(t *testing.T) {
+	t.Parallel()
+	m, _ := startEtcd(t, etcdmember.Config{})
+	require.NoError(t, etcdstore.New("test/", etcdstore.Candidate{}, etcdstore.Options{}).MarkForced(t.Context(), m.Client, true))
+	c := stand(t, "a", m.Client, m)
+	next(t, c.leads)
+	marks := func(forced bool) bool {
+		before, err := c.Note(t.Context(), recovery.CreatedNote)
+		require.NoError(t, err)
+		require.NoError(t, c.MarkForced(t.Context(), m.Client, forced))
+		after, err := c.Note(t.Context(), recovery.CreatedNote)
+		require.NoError(t, err)
+		return before != after
+	}
+	assert.Equal(t, []bool{false, false, true, false}, []bool{marks(true), marks(false), marks(true), marks(true)})
+}
+
+func TestTheNotesOfANamespaceCanBeDeleted(t *testing.T) {
+	t.Parallel()
+	m, _ := startEtcd(t, etcdmember.Config{})
+	c := stand(t, "a", m.Client, m)
+	next(t, c.leads)
+	stays := map[string]bool{recovery.NotesOf("shop") + "a": false, recovery.NotesOf("shop-2") + "a": true, recovery.CreatedNote: true}
+	for key := range stays {
+		require.NoError(t, c.SetNote(t.Context(), key, "text"))
+	}
+	require.NoError(t, c.DeleteNotes(t.Context(), recovery.NotesOf("shop")))
+	for key, want := range stays {
+		text, err := c.Note(t.Context(), key)
+		require.NoError(t, err)
+		assert.Equal(t, want, text != "", key)
+	}
 }

@@ -10,7 +10,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 )
 
-const noteKeys = "notes/"
+const (
+	noteKeys = "notes/"
+	// forcedNote exists from the first start with a forced new cluster until the next normal one.
+	forcedNote = "forced"
+)
 
 var _ recovery.Notes = (*Store)(nil)
 
@@ -44,6 +48,38 @@ func (s *Store) SetNote(ctx context.Context, key, value string) error {
 		return fmt.Errorf("write to etcd: %w", err)
 	}
 	return nil
+}
+
+// DeleteNotes deletes the notes whose keys have a prefix. It works while this scheduler leads.
+func (s *Store) DeleteNotes(ctx context.Context, prefix string) error {
+	session := s.leading.Load()
+	if session == nil {
+		return scheduler.ErrNotLeader
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if _, err := session.client.Delete(ctx, s.prefix+noteKeys+prefix, clientv3.WithPrefix()); err != nil {
+		return fmt.Errorf("write to etcd: %w", err)
+	}
+	return nil
+}
+
+// MarkForced is MarkNew for the first of several starts in a row that force a new cluster. The later ones lose nothing,
+// because such a cluster takes no members. Call it before Campaign, at every start.
+func (s *Store) MarkForced(ctx context.Context, client *clientv3.Client, forced bool) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	key := s.prefix + noteKeys + forcedNote
+	change := clientv3.OpDelete(key)
+	if forced {
+		if err := s.claim(ctx, client); err != nil { // in empty data, the notes would look like another program's keys
+			return err
+		}
+		first := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
+		change = clientv3.OpTxn([]clientv3.Cmp{first}, []clientv3.Op{clientv3.OpPut(key, "true"), s.createdNow()}, nil)
+	}
+	_, err := client.Do(ctx, change)
+	return err
 }
 
 // MarkNew notes that the data may lack jobs from before now. Call it before Campaign.

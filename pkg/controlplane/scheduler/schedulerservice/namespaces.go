@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
+	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 )
 
 // rememberDeleted is how long a replica keeps a deleted namespace in mind, in case it takes over from a leader that
@@ -26,7 +27,7 @@ func (o *options) connectCluster() (*kubeapi.Client, error) {
 	return kubeapi.New(config)
 }
 
-// watchNamespaces deletes the jobs of deleted namespaces until ctx ends.
+// watchNamespaces deletes the jobs and notes of deleted namespaces until ctx ends.
 //
 // It acts only on a deletion that it has seen. A namespace that is merely missing may be that of a sidecar outside
 // the cluster, or of jobs that were imported before their apps.
@@ -66,7 +67,7 @@ func (r *replica) watchNamespaces(ctx context.Context) error {
 			return nil
 		}
 		for name := range deleted {
-			if r.router.current.Load().isLocal() && r.engine.DeleteNamespace(ctx, name) == nil {
+			if r.router.current.Load().isLocal() && r.store.DeleteNotes(ctx, recovery.NotesOf(name)) == nil && r.engine.DeleteNamespace(ctx, name) == nil {
 				r.Log.Info(fmt.Sprintf("Deleted the jobs and reminders of namespace %q, which was deleted", name))
 				delete(deleted, name)
 			}

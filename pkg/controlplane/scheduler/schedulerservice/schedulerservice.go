@@ -181,10 +181,12 @@ func (r *replica) campaign(ctx context.Context) error {
 	config := o.member
 	config.Identity, config.Log, config.Wait, config.Promotions = r.identity, r.Log, r.router.wait, r.promotions
 	return etcdmember.Run(ctx, config, func(ctx context.Context, m *etcdmember.Member) error {
-		if m.Promoted || o.tuning.forceNew {
-			if err := r.store.MarkNew(ctx, m.Client); err != nil {
-				r.Log.Warn(`The sidecars cannot learn that timers may be missing: run "dapr workflow recover --all" for each app`, "error", err)
-			}
+		err := r.store.MarkForced(ctx, m.Client, o.tuning.forceNew)
+		if m.Promoted {
+			err = r.store.MarkNew(ctx, m.Client)
+		}
+		if err != nil && (m.Promoted || o.tuning.forceNew) { // otherwise the next member that starts tries it
+			r.Log.Warn(`The sidecars cannot learn that timers may be missing: run "dapr workflow recover --all" for each app`, "error", err)
 		}
 		return r.store.Campaign(ctx, m.Client, m, r.lead)
 	})
