@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -105,7 +106,15 @@ func TestAdminOfOneNamespace(t *testing.T) {
 	cart, neighbour := start("shop", "cart", ""), start("bank", "cart", "")
 	locked := start("shop", "locked", `{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: c},
   spec: {api: {denied: [{name: jobs, version: v1, protocol: http}]}}}`)
-	server := httptest.NewServer(oneNamespace{"cart": cart, "locked": locked})
+	var mayListResources atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if mayListResources.Load() && path.Dir(r.URL.Path) == "/apis/dapr.io/v1alpha1/namespaces/shop" {
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, `{"apiVersion":"dapr.io/v1alpha1","kind":"List","items":[{"kind":"Any","metadata":{"namespace":"shop","name":"mine"}}]}`)
+			return
+		}
+		oneNamespace{"cart": cart, "locked": locked}.ServeHTTP(w, r)
+	}))
 	defer server.Close()
 	kubeconfig := filepath.Join(t.TempDir(), "config")
 	require.NoError(t, os.WriteFile(kubeconfig, fmt.Appendf(nil, `{apiVersion: v1, kind: Config, current-context: c,
@@ -131,6 +140,13 @@ func TestAdminOfOneNamespace(t *testing.T) {
 
 	says(true, "list", "the apps of the namespace shop", "shop +cart")
 	says(false, "list -A", "you may not")
+	mayListResources.Store(true)
+	says(true, "components", "those of the namespace shop", "shop +mine")
+	says(true, "configurations", "those of the namespace shop", "shop +mine")
+	says(false, "components -A", "you may not")
+	says(false, "components --namespace bank", "give your own namespace with --namespace")
+	mayListResources.Store(false)
+	says(true, "version", "Control plane version: unknown", `Versions of the sidecars in the namespace shop: \S+\n`)
 	says(true, "status", "cart +cart-1 +True +Connected +Connected")
 	says(false, "status -n bank", "give your own namespace with --namespace")
 	says(true, "doctor -o json", "only the namespace shop is checked", "would get one in the namespace shop", "2 sidecars connected to placement, and 2",
@@ -145,7 +161,7 @@ func TestAdminOfOneNamespace(t *testing.T) {
 	says(false, "scheduler delete app/cart/a -n bank", "you may not")
 	says(false, "scheduler delete-all workflow", "workflows need the right")
 	says(false, "scheduler list --filter workflow", "workflows need the right")
-	says(false, "scheduler export -o -", "an export needs the right")
+	says(false, "scheduler export -o -", "an export needs the rights to list pods and to create pods/portforward in the namespace dapr-system")
 	says(false, "scheduler delete-all all", "nothing was deleted: app locked")
 
 	require.Regexp(t, `(?s)the progress of jobs.*Also left out: app locked.*>b c<.*locked-actor / ann`, dashboardPage(t, command("dashboard --port 0"), "jobs?_wait=1"))

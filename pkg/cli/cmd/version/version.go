@@ -2,9 +2,11 @@
 package version
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -134,14 +137,17 @@ type versions struct {
 	ControlPlane string `json:"Control plane version,omitempty"`
 }
 
-// controlPlane returns the version of the control plane, or "n/a" if there is none,
-// and a warning if the CLI does not support it.
+// controlPlane returns the version of the control plane, "n/a" if there is none, or "unknown" if the user
+// may not see it, and a warning if the CLI does not support it.
 func (opts *versionOptions) controlPlane(ctx context.Context) (found, warning string, err error) {
 	cluster, err := kube.Connect(opts.Factory)
 	if err != nil {
 		return "", "", err
 	}
 	services, err := cluster.ControlPlane(ctx)
+	if tenant.Forbidden(err) {
+		return "unknown", "", opts.tellSidecars(ctx, cluster)
+	}
 	if err != nil {
 		return "", "", err
 	}
@@ -149,4 +155,22 @@ func (opts *versionOptions) controlPlane(ctx context.Context) (found, warning st
 		return "n/a", "", nil
 	}
 	return strings.Join(kubernetes.Versions(services), ", "), kubernetes.SkewWarning(services, version.Version()), nil
+}
+
+// tellSidecars prints what the admin of one namespace can know in place of the control plane's version.
+func (opts *versionOptions) tellSidecars(ctx context.Context, cluster *kubernetes.Client) error {
+	sidecars, err := tenant.Sidecars(ctx, cluster, cluster.Namespace(), opts.Env.Get("DAPR_API_TOKEN"))
+	if err != nil && !tenant.Forbidden(err) {
+		return err
+	}
+	var found []string
+	for _, s := range sidecars {
+		if s.Version != "" {
+			found = append(found, s.Version)
+		}
+	}
+	slices.Sort(found)
+	opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Info, "You may not see the control plane. Versions of the sidecars in the namespace %s: %s",
+		cluster.Namespace(), cmp.Or(strings.Join(slices.Compact(found), ", "), "none could be asked"))
+	return nil
 }
