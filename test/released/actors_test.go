@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,8 +15,8 @@ import (
 
 func TestTheDefaultStoreServesActors(t *testing.T) {
 	t.Parallel()
-	if *record {
-		return // the released programs have no actors
+	if *record == firstRelease {
+		return
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/dapr/config", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"entities":["cart"]}`) })
@@ -25,7 +26,7 @@ func TestTheDefaultStoreServesActors(t *testing.T) {
 	port := app.URL[strings.LastIndexByte(app.URL, ':')+1:]
 
 	m := newMachine(t)
-	m.unpack() // without another "dapr init"
+	m.unpack(filepath.Join("testdata", firstRelease, homeFixture)) // without another "dapr init"
 	const cart = "/v1.0/actors/cart/1"
 	s := m.run("till", "--app-port", port)
 	s.call(http.MethodPut, cart+"/method/add", "")

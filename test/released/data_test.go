@@ -21,12 +21,16 @@ import (
 
 func TestStoredDataOpensWhole(t *testing.T) {
 	t.Parallel()
-	if *record {
+	if *record != "" {
 		writeData(t)
-		return // the released stand-in for Redis does not pass this test
 	}
-	m := newMachine(t)
-	m.unpack()
+	if *record != firstRelease { // its stand-in for Redis does not pass this test
+		eachFixture(t, homeFixture, checkData)
+	}
+}
+
+func checkData(m *machine) {
+	t := m.t
 	var n noted
 	require.NoError(t, json.Unmarshal([]byte(m.read("noted.json")), &n))
 	config, anchors := m.read(".dapr/config.yaml"), m.read(".dapr/data/local/authority/ca.crt")

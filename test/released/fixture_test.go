@@ -5,6 +5,7 @@ package released
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"database/sql"
@@ -16,7 +17,9 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/minio/highwayhash"
@@ -24,10 +27,25 @@ import (
 	_ "modernc.org/sqlite"
 )
 
-// fixture is the home folder of a user of the released programs. It is an archive, because it has
+// eachFixture calls check with the fixture of this name from each released commit, or from the one that is recorded.
+//
+// A fixture is the home folder of a user of the released programs. It is an archive, because it has
 // names that Windows and Go modules do not allow. In its YAML files and its names, placeholders stand for
 // the folder itself and for ports.
-const fixture = "testdata/home.tar.gz"
+func eachFixture(t *testing.T, name string, check func(*machine)) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join("testdata", cmp.Or(*record, "*"), name))
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) {
+			t.Parallel()
+			m := newMachine(t)
+			m.unpack(file)
+			check(m)
+		})
+	}
+}
 
 // places returns the values of this machine, each followed by its placeholder.
 func (m *machine) places() []string {
@@ -36,31 +54,38 @@ func (m *machine) places() []string {
 	}
 }
 
-// pack writes the fixture, without programs, and without logs that name the machine.
-func (m *machine) pack() {
+// pack writes a fixture, without programs, and without logs that name the machine.
+func (m *machine) pack(fixture string) {
+	ended := m.service()
+	ended.PID, ended.API = 0, "" // on another machine, they would name a stranger
+	require.NoError(m.t, ended.Write(m.path(".dapr/data/local")))
 	var archive bytes.Buffer
 	zipped := gzip.NewWriter(&archive)
 	w := tar.NewWriter(zipped)
 	neutral := strings.NewReplacer(m.places()...)
 	require.NoError(m.t, fs.WalkDir(os.DirFS(m.home), ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || path.Dir(name) == ".dapr/bin" || path.Ext(name) == ".log" && !strings.Contains(name, "greeter") {
+		isLog := path.Ext(name) == ".log" || path.Dir(name) == ".dapr/logs"
+		if err != nil || d.IsDir() || path.Dir(name) == ".dapr/bin" || isLog && !strings.Contains(name, "greeter") {
 			return err
 		}
 		data := m.read(name)
-		if path.Ext(name) == ".yaml" {
+		switch path.Ext(name) {
+		case ".yaml":
 			data = neutral.Replace(data)
+		case ".wal": // etcd reserves 64 MB. A page of zeros is enough to end the last record and the log.
+			data = data[:min(len(data), len(strings.TrimRight(data, "\x00"))+4096)]
 		}
-		require.NotContains(m.t, data, m.home, "%s names the home folder", name)
+		require.False(m.t, strings.Contains(data, m.home), "%s names the home folder", name)
 		require.NoError(m.t, w.WriteHeader(&tar.Header{Name: neutral.Replace(name), Size: int64(len(data)), Mode: 0o600, ModTime: time.Now()}))
 		_, err = io.WriteString(w, data)
 		return err
 	}))
-	require.NoError(m.t, errors.Join(w.Close(), zipped.Close(), os.WriteFile(fixture, archive.Bytes(), 0o644)))
+	require.NoError(m.t, errors.Join(w.Close(), zipped.Close(), os.WriteFile(filepath.Join("testdata", *record, fixture), archive.Bytes(), 0o644)))
 }
 
-// unpack fills the home folder from the fixture, as if the released programs had just ended there.
-func (m *machine) unpack() {
-	archive, err := os.ReadFile(fixture)
+// unpack fills the home folder from the file of a fixture, as if the released programs had just ended there.
+func (m *machine) unpack(file string) {
+	archive, err := os.ReadFile(file)
 	require.NoError(m.t, err)
 	zipped, err := gzip.NewReader(bytes.NewReader(archive))
 	require.NoError(m.t, err)

@@ -1,20 +1,24 @@
 #!/bin/sh
-# Writes testdata with the programs of the released commit, and runs the tests against these programs.
+# Records what a released commit serves and stores, and runs the tests against its programs.
 #
-#   test/released/record.sh [FOLDER]
+#   test/released/record.sh COMMIT [FOLDER]
 #
-# FOLDER has the programs, as "make build" writes them. Without it, the script builds them.
-# Run it to record more, never to make a failing test pass.
+# FOLDER has the programs of the commit, as "make build" writes them. Without it, the script builds them.
+# It replaces testdata/COMMIT and goapi/testdata/COMMIT.txt, and adds to the lists in testdata.
+# Run it for a new release or to record more, never to make a failing test pass.
 set -eu
-commit=0c7786f
+commit=${1:?name a released commit, such as 718692ba}
+shift
 here=$(cd "$(dirname "$0")" && pwd)
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
-git -C "$here/../.." archive $commit | tar -x -C "$source"
+git -C "$here/../.." archive "$commit" | tar -x -C "$source"
 if [ $# -eq 0 ]; then
-	make -C "$source" build COMMIT=$commit
+	make -C "$source" build COMMIT="$commit"
 	set -- "$source/bin"
 fi
 programs=$(cd "$1" && pwd)
 cd "$here"
-go test -count=1 . -record -programs "$programs" -source "$source"
+mkdir -p "testdata/$commit"
+go test -vet=off -count=1 ./goapi -run TestReleasedCodeCompiles -record "$commit" -source "$source"
+go test -vet=off -count=1 . -record "$commit" -programs "$programs" -source "$source"

@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package released tests two promises to users of the released version: the data that its programs
-// wrote opens whole, and what they served is still served. record.sh writes testdata.
+// Package released tests two promises to users of the released versions: the data that their programs
+// wrote opens whole, and what they served is still served. record.sh writes testdata: a folder of
+// data for each released commit, and lists with what any of them served.
 package released
 
 import (
@@ -31,10 +32,13 @@ import (
 )
 
 var (
-	record = flag.Bool("record", false, "write testdata first; see record.sh")
+	record = flag.String("record", "", "write testdata for this commit first; see record.sh")
 	given  = flag.String("programs", "", "folder of the programs under test (default: build them)")
 	source = flag.String("source", "../..", "root of their source")
 )
+
+// firstRelease has no jobs, actors or workflows.
+const firstRelease = "0c7786f"
 
 var programFolder = sync.OnceValues(func() (string, error) {
 	if *given != "" {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -31,21 +32,27 @@ import (
 // in testdata.
 func TestEverythingIsStillServed(t *testing.T) {
 	t.Parallel()
-	for name, list := range map[string]func(*machine) []string{
-		"flags": flags, "routes": routes, "methods": methods, "output": output,
-		"fields": fields, "chart": chartValues,
-	} {
+	lists := map[string]func(*machine) []string{
+		"flags": flags, "routes": routes, "methods": methods, "output": output, "fields": fields, "chart": chartValues,
+	}
+	if *record != firstRelease {
+		lists["durable-output"] = durableOutput
+	}
+	for name, list := range lists {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file, today := filepath.Join("testdata", name+".txt"), slices.Compact(slices.Sorted(slices.Values(list(newMachine(t)))))
-			if *record {
-				require.NoError(t, os.WriteFile(file, []byte(strings.Join(today, "\n")+"\n"), 0o644))
-			}
 			text, err := os.ReadFile(file)
+			released := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+			if *record != "" {
+				both := slices.Compact(slices.Sorted(slices.Values(append(released, today...))))
+				require.NoError(t, os.WriteFile(file, []byte(strings.Join(both, "\n")+"\n"), 0o644))
+				return
+			}
 			require.NoError(t, err)
-			for line := range strings.SplitSeq(strings.TrimSuffix(string(text), "\n"), "\n") {
+			for _, line := range released {
 				if _, found := slices.BinarySearch(today, line); !found {
-					t.Errorf("the released version has this, and today's has not: %s", line)
+					t.Errorf("a released version has this, and today's has not: %s", line)
 				}
 			}
 		})
@@ -82,6 +89,9 @@ func flags(m *machine) (all []string) {
 	for _, program := range []string{"dapr", "daprd", "controlplane operator", "controlplane injector", "controlplane sentry", "controlplane placement", "controlplane local"} {
 		visit(program)
 	}
+	if *record != firstRelease {
+		visit("controlplane scheduler")
+	}
 	// No list shows these.
 	visit("dapr mtls renew-cert")
 	visit("dapr mtls rnc")
@@ -102,7 +112,20 @@ const paths = `/v1.0/healthz /v1.0/healthz/outbound /v1.0/metadata /v1.0/metadat
 	/v1.0-alpha1/subtlecrypto/NAME/getkey /v1.0-alpha1/subtlecrypto/NAME/encrypt /v1.0-alpha1/subtlecrypto/NAME/decrypt
 	/v1.0-alpha1/subtlecrypto/NAME/wrapkey /v1.0-alpha1/subtlecrypto/NAME/unwrapkey /v1.0-alpha1/subtlecrypto/NAME/sign
 	/v1.0-alpha1/subtlecrypto/NAME/verify /v1.0-alpha1/conversation/NAME/converse /v1.0-alpha2/conversation/NAME/converse
-	/v1.0/shutdown`
+	/v1.0/state/STORE/KEY/REST /v1.0-alpha1/state/STORE/bytes /v1.0/secrets/STORE/KEY/REST /v1.0/metadata/KEY/REST
+	/v1.0-alpha1/topics /v1.0-alpha1/topics/PUBSUB /v1.0-alpha1/topics/PUBSUB/events /v1.0-alpha1/topics/PUBSUB/replay /v1.0-alpha1/topics/PUBSUB/purge
+	/v1.0/jobs /v1.0/jobs/NAME /v1.0-alpha1/jobs /v1.0-alpha1/jobs/NAME
+	/v1.0/actors/TYPE/ID/method/NAME /v1.0/actors/TYPE/ID/state /v1.0/actors/TYPE/ID/state/KEY /v1.0/actors/TYPE/ID/reminders/NAME
+	/v1.0/actors/TYPE/ID/timers/NAME /v1.0-alpha1/actors /v1.0-alpha1/actors/TYPE/ID /v1.0-alpha1/actors/TYPE/ID/state /v1.0-alpha1/actors/TYPE/reminders
+	/v1.0-alpha1/workflow-instances /v1.0-alpha1/workflow-instances/ID /v1.0-alpha1/workflow-instances/ID/history
+	/v1.0-alpha1/workflow-instances/ID/explain /v1.0-alpha1/workflow-instances/ID/suspend
+	/v1.0/workflows/dapr/NAME/start /v1.0/workflows/dapr/ID /v1.0/workflows/dapr/ID/raiseEvent/NAME /v1.0/workflows/dapr/ID/pause
+	/v1.0/workflows/dapr/ID/resume /v1.0/workflows/dapr/ID/terminate /v1.0/workflows/dapr/ID/purge
+	/v1.0-beta1/workflows/dapr/NAME/start /v1.0-beta1/workflows/dapr/ID /v1.0-beta1/workflows/dapr/ID/raiseEvent/NAME /v1.0-beta1/workflows/dapr/ID/pause
+	/v1.0-beta1/workflows/dapr/ID/resume /v1.0-beta1/workflows/dapr/ID/terminate /v1.0-beta1/workflows/dapr/ID/purge
+	/v1.0-alpha1/workflows/dapr/NAME/start /v1.0-alpha1/workflows/dapr/ID /v1.0-alpha1/workflows/dapr/ID/raiseEvent/NAME /v1.0-alpha1/workflows/dapr/ID/pause
+	/v1.0-alpha1/workflows/dapr/ID/resume /v1.0-alpha1/workflows/dapr/ID/terminate /v1.0-alpha1/workflows/dapr/ID/purge
+	/v1.0-alpha1/pause /v1.0/shutdown`
 
 // bare starts a sidecar without components, whose log names the operation of each request.
 func (m *machine) bare() *sidecar {
@@ -142,18 +165,21 @@ func methods(m *machine) (all []string) {
 	require.NoError(m.t, err)
 	defer conn.Close()
 	var names []string
-	for _, s := range runtimev1.Dapr_ServiceDesc.Streams {
-		names = append(names, s.StreamName)
-	}
-	for _, u := range runtimev1.Dapr_ServiceDesc.Methods {
-		if u.MethodName != "Shutdown" {
-			names = append(names, u.MethodName)
+	for _, service := range []grpc.ServiceDesc{runtimev1.Dapr_ServiceDesc, protos.TaskHubSidecarService_ServiceDesc} {
+		for _, s := range service.Streams {
+			if s.StreamName != "GetWorkItems" { // it never answers; the worker of durableApp calls it
+				names = append(names, "/"+service.ServiceName+"/"+s.StreamName)
+			}
+		}
+		for _, u := range service.Methods {
+			if u.MethodName != "Shutdown" {
+				names = append(names, "/"+service.ServiceName+"/"+u.MethodName)
+			}
 		}
 	}
 	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
 	defer cancel()
-	for _, name := range append(names, "Shutdown") {
-		method := "/" + runtimev1.Dapr_ServiceDesc.ServiceName + "/" + name
+	for _, method := range append(names, runtimev1.Dapr_Shutdown_FullMethodName) {
 		code := status.Code(conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}))
 		assert.NotContains(m.t, []codes.Code{codes.Unavailable, codes.DeadlineExceeded}, code, method)
 		if code != codes.Unimplemented {
@@ -166,11 +192,7 @@ func methods(m *machine) (all []string) {
 // output lists the fields of JSON that programs print and answer, with their types, and the variables
 // that an app gets.
 func output(m *machine) (all []string) {
-	add := func(name, text string) {
-		var value any
-		require.NoError(m.t, json.NewDecoder(strings.NewReader(text)).Decode(&value), "%s: %s", name, text)
-		all = append(all, jsonFields(name+": ", value)...)
-	}
+	add := func(name, text string) { all = append(all, m.fieldsOf(name, text)...) }
 	m.initialise()
 	app := newSubscriber(m.t, "", "pubsub/orders")
 	s := m.run("shop", "--app-port", app.port, "--app-max-concurrency", "9", "--log-as-json")
@@ -207,6 +229,13 @@ func output(m *machine) (all []string) {
 		all = append(all, "the environment of an app: "+name[1])
 	}
 	return all
+}
+
+// fieldsOf lists the fields of the first JSON value in the text, each after the name.
+func (m *machine) fieldsOf(name, text string) []string {
+	var value any
+	require.NoError(m.t, json.NewDecoder(strings.NewReader(text)).Decode(&value), "%s: %s", name, text)
+	return jsonFields(name+": ", value)
 }
 
 func jsonFields(path string, value any) (all []string) {

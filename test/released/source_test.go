@@ -62,7 +62,7 @@ func fields(m *machine) (all []string) {
 		all = append(all, "component type: "+name[1])
 	}
 	m.goFiles(func(folder string, file *ast.File) {
-		if path.Dir(folder) == "pkg/cli/standalone" { // the released version has them in one package
+		if path.Dir(folder) == "pkg/cli/standalone" { // the first release has them in one package
 			folder = path.Dir(folder)
 		}
 		for node := range ast.Preorder(file) {

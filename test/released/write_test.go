@@ -15,6 +15,9 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
+// homeFixture has state, events, an outbox, traces, logs and a certificate authority.
+const homeFixture = "home.tar.gz"
+
 // The app shop subscribes to all of these topics, and the app Audit_2 to the first.
 var topics = []topic{"pubsub/orders", "pubsub/Orders", "pubsub/eu.Orders.paid", "pubsub/a=2eb:c", "redisbus/orders", "redisbus/eu.Orders.paid"}
 
@@ -115,14 +118,11 @@ func writeData(t *testing.T) {
 	n.Spans = m.spans()
 	require.NotEmpty(t, n.Spans)
 	m.stopService()
-	ended := m.service()
-	ended.PID, ended.API = 0, "" // on another machine, they would name a stranger
-	require.NoError(t, ended.Write(m.path(".dapr/data/local")))
 
 	text, err := json.MarshalIndent(n, "", " ")
 	require.NoError(t, err)
 	m.write("noted.json", string(text))
-	m.pack()
+	m.pack(homeFixture)
 }
 
 func stateOf(a answer) stateAnswer {
