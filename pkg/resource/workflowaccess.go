@@ -87,7 +87,7 @@ type ActivityGrant struct {
 	// Name is the name of an activity, or a pattern such as "refund-*".
 	Name string `json:"name"`
 	// Requires are events that the caller's signed, propagated history must have, in this order.
-	Requires []RequiredEvent `json:"requires,omitempty"`
+	Requires *[]RequiredEvent `json:"requires,omitempty"` // a pointer keeps the type comparable
 }
 
 // RequiredEvent is an event in a propagated history.
@@ -166,7 +166,9 @@ func (r WorkflowAccessRule) validate(d *decoder, field string) {
 	for i, grant := range r.Activities {
 		at := fmt.Sprintf("%s.activities[%d]", field, i)
 		validatePattern(d, at+".name", grant.Name)
-		validateRequires(d, at+".requires", grant.Requires)
+		if grant.Requires != nil {
+			validateRequires(d, at+".requires", *grant.Requires)
+		}
 	}
 	if len(r.Workflows)+len(r.Activities) == 0 && !d.misspelled {
 		d.problem(field, allowsNothing)

@@ -34,8 +34,6 @@ var conflicts = []string{
 	"since 0c7786f: Localservice_Service: old is comparable, new is not",
 	// The constant only names a feature of a store, for statetest.Run.
 	`since 0c7786f: Runtime_state_statetest_AnyKeys: value changed from "keys with spaces and other characters than ASCII" to "keys with spaces, slashes and other characters than ASCII"`,
-	// TODO: make the field Requires a pointer, which needs a change in workflow/access.
-	"since 718692ba: Resource_ActivityGrant: old is comparable, new is not",
 }
 
 func TestReleasedCodeCompiles(t *testing.T) {

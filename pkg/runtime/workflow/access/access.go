@@ -161,7 +161,9 @@ func (p *Policies) Activity(caller, name string) error { return p.ActivityAfter(
 func (p *Policies) ActivityAfter(caller, name string, history *protos.PropagatedHistory) error {
 	shows := evidence(history)
 	return p.decide(caller, "activity", resource.WorkflowSchedule, name, func(rule resource.WorkflowAccessRule) bool {
-		return slices.ContainsFunc(rule.Activities, func(g resource.ActivityGrant) bool { return matches(g.Name, name) && shows(g.Requires) })
+		return slices.ContainsFunc(rule.Activities, func(g resource.ActivityGrant) bool {
+			return matches(g.Name, name) && (g.Requires == nil || shows(*g.Requires))
+		})
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 
 func requiresEvents(rule resource.WorkflowAccessRule) bool {
 	return slices.ContainsFunc(rule.Workflows, func(g resource.WorkflowGrant) bool { return len(g.Requires) > 0 }) ||
-		slices.ContainsFunc(rule.Activities, func(g resource.ActivityGrant) bool { return len(g.Requires) > 0 })
+		slices.ContainsFunc(rule.Activities, func(g resource.ActivityGrant) bool { return g.Requires != nil && len(*g.Requires) > 0 })
 }
 
 // evidence returns a function that reports whether a history, which may be nil, has events in an order. Others may lie
