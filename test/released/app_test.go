@@ -23,8 +23,13 @@ import (
 	"github.com/hyperdapr/dapr/test/flows"
 )
 
-// delay is the time for which jobs and timers wait. The recording ends earlier.
-const delay = 40 * time.Second
+// delay returns the time for which new jobs and timers wait. Those of a fixture are due soon after its recording.
+func delay() time.Duration {
+	if *record != "" {
+		return 40 * time.Second
+	}
+	return time.Hour
+}
 
 // The two versions of a durableApp.
 const (
@@ -127,7 +132,7 @@ func order(ctx *task.WorkflowContext) (any, error) {
 	var err error
 	switch kind {
 	case "timer":
-		second, err = "timer", ctx.CreateTimer(delay).Await(nil)
+		second, err = "timer", ctx.CreateTimer(delay()).Await(nil)
 	case "event":
 		err = ctx.WaitForSingleEvent("go", -1).Await(&second)
 	case "activity":

@@ -59,7 +59,7 @@ func (a *durableApp) begin() {
 	a.mu.Unlock()
 	a.replay("c")
 
-	a.call(http.MethodPut, actor+"/reminders/once", fmt.Sprintf(`{"dueTime":%q,"data":"tea"}`, delay))
+	a.call(http.MethodPut, actor+"/reminders/once", fmt.Sprintf(`{"dueTime":%q,"data":"tea"}`, delay()))
 	a.call(http.MethodPut, actor+"/reminders/later", `{"dueTime":"2100-01-01T00:00:00Z","period":"R5/PT1H","data":"ü €"}`)
 	for name, job := range map[string]string{
 		"once":     `{"dueTime":"DELAY","data":{"order":7}}`,
@@ -67,7 +67,7 @@ func (a *durableApp) begin() {
 		"retried":  `{"dueTime":"0s","failurePolicy":{"constant":{"interval":"DELAY"}},"data":3}`,
 		"later":    `{"dueTime":"2100-01-01T00:00:00Z","schedule":"CRON_TZ=Europe/Berlin 0 30 3 * * *","repeats":9,"collapseMissed":true,"data":"ü €"}`,
 	} {
-		a.call(http.MethodPost, "/v1.0/jobs/"+name, strings.ReplaceAll(job, "DELAY", delay.String()))
+		a.call(http.MethodPost, "/v1.0/jobs/"+name, strings.ReplaceAll(job, "DELAY", delay().String()))
 	}
 	running := map[string]string{"timer": "timer", "event": "event", "activity": "activity", "parent": "child", "suspended": "event"}
 	for id, kind := range running {
@@ -113,7 +113,7 @@ func writeDurable(t *testing.T) {
 	}
 	m.output("dapr", "scheduler", "export", "--output-file", "jobs.backup")
 	stop()
-	require.Less(t, time.Since(began), delay, "timers may have fired: record on a machine that is less busy")
+	require.Less(t, time.Since(began), delay(), "timers may have fired: record on a machine that is less busy")
 	require.Contains(t, m.read(".dapr/data/statestore.db"), "shop||shop||1||__dapr_owner")
 	text, err := json.MarshalIndent(answers, "", " ")
 	require.NoError(t, err)
@@ -223,6 +223,9 @@ func durableOutput(m *machine) (all []string) {
 	a.begin()
 	a.raise("child", "raised")
 	a.awaitInstance("parent", "COMPLETED", `"before,before,raised"`)
+	eventually.True(m.t, func() bool {
+		return strings.Contains(m.output("dapr", "scheduler", "get", "app/shop/repeated", "--output", "json"), "lastTrigger")
+	}, "the scheduler counts the first firing")
 	for _, path := range []string{
 		"/v1.0/jobs/later", "/v1.0/actors/shop/1/reminders/later", "/v1.0/workflows/dapr/done", "/v1.0-alpha1/actors", "/v1.0-alpha1/topics",
 		instances, instances + "/parent", instances + "/parent/history",
