@@ -61,18 +61,31 @@ func fields(m *machine) (all []string) {
 	for _, name := range regexp.MustCompile(`Type: +"([^"]+)"`).FindAllStringSubmatch(m.sourceFile("pkg/catalog/components.go"), -1) {
 		all = append(all, "component type: "+name[1])
 	}
+	tags, imports := make(map[string][]string), make(map[string][]string)
 	m.goFiles(func(folder string, file *ast.File) {
 		if path.Dir(folder) == "pkg/cli/standalone" { // the first release has them in one package
 			folder = path.Dir(folder)
 		}
+		for _, i := range file.Imports {
+			if _, rest, ok := strings.Cut(strings.Trim(i.Path.Value, `"`), "/pkg/cli/internal/"); ok {
+				imports[folder] = append(imports[folder], "pkg/cli/internal/"+rest)
+			}
+		}
 		for node := range ast.Preorder(file) {
 			if f, ok := node.(*ast.Field); ok && f.Tag != nil && strings.HasPrefix(folder, "pkg/cli/") {
 				if name, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ","); name != "" && name != "-" {
-					all = append(all, folder+": "+name)
+					all, tags[folder] = append(all, folder+": "+name), append(tags[folder], name)
 				}
 			}
 		}
 	})
+	for folder, internal := range imports { // a type may move inward
+		for _, from := range internal {
+			for _, name := range tags[from] {
+				all = append(all, folder+": "+name)
+			}
+		}
+	}
 	return all
 }
 
