@@ -58,7 +58,7 @@ func loadActors(ctx context.Context, r *request) (any, error) {
 	if len(l.Types) == 0 {
 		return nil, cmp.Or[error](failed, &notice{
 			Icon: "actors", Title: "No app hosts actors",
-			Text:    "An app names its actor types in its answer to /dapr/config, and needs a state store with actorStateStore. This shows the stores:",
+			Text:    "An app declares its actor types in its response to /dapr/config, and needs a state store with actorStateStore. This command lists the stores:",
 			Command: r.PlainCommand("components"),
 		})
 	}
@@ -96,7 +96,7 @@ func (r *request) actorCommand(name string, more []string, flags ...string) stri
 
 func loadActorState(ctx context.Context, r *request) (any, error) {
 	if r.Get("type") == "" || r.Get("id") == "" {
-		return nil, &notice{Icon: "actors", Title: "The address names no actor", Link: "actors", Label: "Choose one"}
+		return nil, &notice{Icon: "actors", Title: "No actor selected", Link: "actors", Label: "Choose an actor"}
 	}
 	sidecars, err := r.sidecars(ctx, r.Get("app"))
 	if err != nil {
@@ -113,7 +113,7 @@ func loadActorState(ctx context.Context, r *request) (any, error) {
 func planActorCall(r *request) (plan, error) {
 	method := r.Get("method")
 	if method == "" {
-		return plan{}, errors.New("give the name of the method")
+		return plan{}, errors.New("enter a method name")
 	}
 	return plan{
 		Title: "Call " + method, Command: r.actorCommand("invoke", []string{method}, "--data", r.Get("data")),
@@ -124,7 +124,7 @@ func planActorCall(r *request) (plan, error) {
 			}
 			start := time.Now()
 			answer, err := sidecars.Invoke(ctx, r.Get("type"), r.Get("id"), method, []byte(r.Get("data")))
-			return outcome{Message: fmt.Sprintf("The actor has answered in %s.", duration(time.Since(start))), Output: answer}, err
+			return outcome{Message: fmt.Sprintf("The actor responded in %s.", duration(time.Since(start))), Output: answer}, err
 		},
 	}, nil
 }
@@ -132,7 +132,7 @@ func planActorCall(r *request) (plan, error) {
 func planDeactivate(r *request) (plan, error) {
 	return plan{
 		Title: "Deactivate " + r.Get("id"), Command: r.actorCommand("deactivate", nil),
-		Warning: "The actor loses its timers and what it has not saved. Its state and reminders stay, and the next call activates it again.",
+		Warning: "The actor loses its unsaved in-memory data. Its state, reminders and timers are kept, and the next call activates it again.",
 		run: func(ctx context.Context) (outcome, error) {
 			sidecars, err := r.sidecars(ctx, r.Get("app"))
 			if err != nil {
@@ -142,7 +142,7 @@ func planDeactivate(r *request) (plan, error) {
 			if host == nil {
 				return outcome{Message: "The actor was not active."}, err
 			}
-			return outcome{Message: fmt.Sprintf("%s (%s) has deactivated the actor.", host.AppID, host.Name)}, nil
+			return outcome{Message: fmt.Sprintf("%s (%s) deactivated the actor.", host.AppID, host.Name)}, nil
 		},
 	}, nil
 }

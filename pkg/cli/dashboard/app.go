@@ -35,7 +35,7 @@ type appTraffic struct {
 func (s *Server) loadTraffic(ctx context.Context, r *request) (any, error) {
 	id := r.Get("id")
 	if id == "" {
-		return nil, &notice{Icon: "app", Title: "The address names no app", Link: "./", Label: "Choose one in the overview"}
+		return nil, &notice{Icon: "app", Title: "No app selected", Link: "./", Label: "Choose an app"}
 	}
 	found, err := s.monitor.Read(ctx, r.Source, id)
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *Server) loadFacts(ctx context.Context, r *request) (any, error) {
 func planInvoke(r *request) (plan, error) {
 	call := sidecarapi.Call{AppID: r.Get("id"), Method: r.Get("method"), Verb: cmp.Or(r.Get("verb"), http.MethodPost), Data: []byte(r.Get("data"))}
 	if call.Method == "" {
-		return plan{}, errors.New("give the method: a path of the app, such as orders")
+		return plan{}, errors.New("enter a method: a path of the app, such as orders")
 	}
 	args := []string{"invoke", "--app-id", call.AppID, "--method", call.Method, "--verb", call.Verb}
 	if len(call.Data) > 0 {
@@ -98,9 +98,9 @@ func planInvoke(r *request) (plan, error) {
 		}
 		defer answer.Close()
 		body, err := io.ReadAll(io.LimitReader(answer, maxShown))
-		o := outcome{Message: fmt.Sprintf("%s has answered in %s.", call.AppID, duration(time.Since(start))), Output: body}
+		o := outcome{Message: fmt.Sprintf("%s responded in %s.", call.AppID, duration(time.Since(start))), Output: body}
 		if len(body) == maxShown {
-			o.Message += " This is the beginning of the answer; the command prints all of it."
+			o.Message += " The response is truncated; the command prints it in full."
 		}
 		return o, err
 	}
@@ -113,9 +113,9 @@ func (r *request) onlyNamespace() sidecarapi.Namespace {
 }
 
 func planRestart(r *request) (plan, error) {
-	id, done := r.Get("id"), outcome{Message: r.Get("id") + " has started again."}
+	id, done := r.Get("id"), outcome{Message: r.Get("id") + " restarted."}
 	p := plan{
-		Title: "Restart " + id, Warning: "The app ends and starts again, and loses what it has in memory.", Command: r.Command("restart", id),
+		Title: "Restart " + id, Warning: "The app restarts and loses its in-memory data.", Command: r.Command("restart", id),
 		run: func(ctx context.Context) (outcome, error) {
 			return done, apps.RestartIn(ctx, r.Source.Layout, r.onlyNamespace(), id)
 		},
@@ -135,10 +135,10 @@ func planStop(r *request) (plan, error) {
 	}
 	id := r.Get("id")
 	return plan{
-		Title: "Stop " + id, Warning: "The app finishes its running work, and ends with its sidecar. Calls of it fail until you start it again.",
+		Title: "Stop " + id, Warning: "The app finishes its in-flight work and stops with its sidecar. Calls to it fail until you start it again.",
 		Command: r.Command("stop", id),
 		run: func(ctx context.Context) (outcome, error) {
-			return outcome{Message: id + " has stopped."}, apps.StopIn(ctx, r.Source.Layout, r.onlyNamespace(), id)
+			return outcome{Message: id + " stopped."}, apps.StopIn(ctx, r.Source.Layout, r.onlyNamespace(), id)
 		},
 	}, nil
 }

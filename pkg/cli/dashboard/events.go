@@ -74,7 +74,7 @@ func loadTopics(ctx context.Context, r *request) (any, error) {
 	if sel.Topic == "" {
 		if len(all) == 0 {
 			return nil, cmp.Or[error](failed, &notice{
-				Icon: "events", Title: "No app subscribes to a topic", Text: "An app subscribes in its answer to /dapr/subscribe, or with a Subscription resource.",
+				Icon: "events", Title: "No app subscribes to a topic", Text: "An app subscribes in its response to /dapr/subscribe, or with a Subscription resource.",
 			})
 		}
 		l.Subscribers, l.Next = pageOf(r, all)
@@ -109,7 +109,7 @@ func planPublish(r *request) (plan, error) {
 	call := sidecarapi.Call{AppID: r.Get("app"), Data: []byte(r.Get("data"))}
 	event := sidecarapi.Event{Pubsub: r.Get("pubsub"), Topic: r.Get("topic")}
 	if call.AppID == "" || event.Pubsub == "" || event.Topic == "" {
-		return plan{}, errors.New("give the app that publishes, the pub/sub component and the topic")
+		return plan{}, errors.New("enter the publisher, the pub/sub component and the topic")
 	}
 	if !json.Valid(call.Data) {
 		return plan{}, errors.New("the data is not JSON: put plain text in double quotes")
@@ -129,7 +129,7 @@ func planPublish(r *request) (plan, error) {
 			return outcome{}, err
 		}
 		defer stop()
-		return outcome{Message: "The broker has the event."}, client.Publish(ctx, event, call.Data)
+		return outcome{Message: "The event was published."}, client.Publish(ctx, event, call.Data)
 	}
 	return p, nil
 }
@@ -138,7 +138,7 @@ func planPublish(r *request) (plan, error) {
 func (r *request) onSubscriber(deadLetters bool, change func(context.Context, topics.Subscriber) (string, error)) func(context.Context) (outcome, error) {
 	return func(ctx context.Context) (o outcome, err error) {
 		if r.Get("topic") == "" {
-			return o, errors.New("give the topic")
+			return o, errors.New("enter a topic")
 		}
 		sidecars, err := r.sidecars(ctx, "")
 		if err != nil {
@@ -157,11 +157,11 @@ func planReplay(r *request) (plan, error) {
 	positions := nonEmpty(r.Get("position"))
 	p := plan{Title: "Replay the dead letter", Command: r.lettersCommand("replay", positions)}
 	if len(positions) == 0 {
-		p.Title, p.Warning = "Replay all dead letters", r.Get("app")+" gets each of them again, the oldest first."
+		p.Title, p.Warning = "Replay all dead letters", r.Get("app")+" receives all dead letters again, oldest first."
 	}
 	p.run = r.onSubscriber(true, func(ctx context.Context, sub topics.Subscriber) (string, error) {
 		results, err := sub.By(topicapi.ByPosition).Replay(ctx, positions)
-		return fmt.Sprintf("%s has processed %s.", sub.AppID, quantity.Count(len(results), "dead letter")), err
+		return fmt.Sprintf("%s processed %s.", sub.AppID, quantity.Count(len(results), "dead letter")), err
 	})
 	return p, nil
 }
@@ -169,7 +169,7 @@ func planReplay(r *request) (plan, error) {
 func planPurge(r *request) (plan, error) {
 	if r.Get("of") != topicapi.DeadLetters {
 		return plan{
-			Title: "Purge the waiting events", Warning: r.Get("app") + " will never get them. Other subscribers keep theirs.",
+			Title: "Purge the waiting events", Warning: r.Get("app") + " will never receive these events. Other subscribers are not affected.",
 			Command: r.topicsCommand("purge", r.selection()),
 			run: r.onSubscriber(false, func(ctx context.Context, sub topics.Subscriber) (string, error) {
 				purged, err := sub.Purge(ctx)
@@ -182,7 +182,7 @@ func planPurge(r *request) (plan, error) {
 		}, nil
 	}
 	positions := nonEmpty(r.Get("position"))
-	p := plan{Title: "Discard the dead letter", Warning: "What you discard cannot be replayed.", Command: r.lettersCommand("purge --dead-letters", positions)}
+	p := plan{Title: "Discard the dead letter", Warning: "Discarded dead letters cannot be replayed.", Command: r.lettersCommand("purge --dead-letters", positions)}
 	if len(positions) == 0 {
 		p.Title = "Discard all dead letters"
 	}

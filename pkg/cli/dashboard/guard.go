@@ -24,7 +24,7 @@ func (s *Server) fromThisPage(w http.ResponseWriter, r *http.Request) bool {
 	h.Set("Cache-Control", "no-store")
 
 	if !ownHost(r) {
-		http.Error(w, `The dashboard does not answer to this host name. Open the address that "dapr dashboard" has printed.`, http.StatusForbidden)
+		http.Error(w, `The dashboard does not accept this host name. Open the URL that "dapr dashboard" printed.`, http.StatusForbidden)
 		return false
 	}
 	origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
@@ -34,7 +34,7 @@ func (s *Server) fromThisPage(w http.ResponseWriter, r *http.Request) bool {
 		foreign = foreign || r.Method != http.MethodGet || r.Header.Get("Sec-Fetch-Dest") != "document"
 	}
 	if foreign {
-		http.Error(w, "The dashboard takes no requests from other sites.", http.StatusForbidden)
+		http.Error(w, "The dashboard does not accept cross-site requests.", http.StatusForbidden)
 	}
 	return !foreign
 }
@@ -71,8 +71,8 @@ func (s *Server) admitted(w http.ResponseWriter, r *http.Request) bool {
 		}
 	}
 	s.refuse(w, http.StatusUnauthorized, notice{
-		Icon: "lock", Title: "This browser needs the token",
-		Text: "Open the address that this command has printed. It has a new token at each start.", Command: "dapr dashboard",
+		Icon: "lock", Title: "Access token required",
+		Text: "Open the URL that this command printed. The token changes at each start.", Command: "dapr dashboard",
 	})
 	return false
 }

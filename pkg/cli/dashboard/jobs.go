@@ -49,7 +49,7 @@ func newJob(j schedules.Job) job {
 func loadJobs(ctx context.Context, r *request) (any, error) {
 	prefixes, err := schedules.Prefixes(r.Source.Namespace, cmp.Or(r.Get("filter"), schedules.All))
 	if err != nil {
-		return nil, &notice{Icon: "search", Title: "This filter cannot be read", Text: err.Error()}
+		return nil, &notice{Icon: "search", Title: "Invalid filter", Text: err.Error()}
 	}
 	slices.Reverse(prefixes) // the few jobs of apps come before the many reminders
 	l, err := r.jobs(ctx, prefixes, r.Get("page"))
@@ -58,14 +58,14 @@ func loadJobs(ctx context.Context, r *request) (any, error) {
 			return nil, r.PastTheEnd()
 		}
 		if r.Get("filter") != "" {
-			return nil, &notice{Icon: "search", Title: "No job or reminder matches", Text: strings.Join(l.Notes, ". "), Link: "jobs", Label: "Show all"}
+			return nil, &notice{Icon: "search", Title: "No matching jobs or reminders", Text: strings.Join(l.Notes, ". "), Link: "jobs", Label: "Show all"}
 		}
 		if len(l.Notes) > 0 {
-			return nil, &notice{Icon: "clock", Title: "No job or reminder was found", Text: strings.Join(l.Notes, ". ")}
+			return nil, &notice{Icon: "clock", Title: "No jobs or reminders found", Text: strings.Join(l.Notes, ". ")}
 		}
 		return nil, &notice{
 			Icon: "clock", Title: "Nothing is scheduled",
-			Text: "An app schedules a job with POST /v1.0-alpha1/jobs/NAME. The reminders of actors and the timers of workflows appear here, too.",
+			Text: "An app schedules a job with POST /v1.0-alpha1/jobs/NAME. Actor reminders and workflow timers appear here, too.",
 		}
 	}
 	kind, _, _ := strings.Cut(r.Get("filter"), "/")
@@ -77,7 +77,7 @@ func loadJobs(ctx context.Context, r *request) (any, error) {
 func loadReminders(ctx context.Context, r *request) (any, error) {
 	l, err := r.jobs(ctx, []string{schedulerapi.Prefix(schedulerapi.Reminder, r.Source.Namespace, r.Get("type"), r.Get("id"))}, "")
 	if err == nil && len(l.Jobs) == 0 {
-		return nil, &notice{Icon: "clock", Title: "This actor has no reminders", Text: "Those that it registers appear here, with their next firing."}
+		return nil, &notice{Icon: "clock", Title: "This actor has no reminders", Text: "Reminders that it registers appear here, with their next run."}
 	}
 	l.Next, l.Command = "", r.actorCommand("reminders", nil)
 	return l, err
@@ -113,7 +113,7 @@ func planDeleteJob(r *request) (plan, error) {
 	key, err := schedules.ParseName(r.Source.Namespace, name)
 	p := plan{Title: "Delete " + key.Name, Warning: "It will not fire again.", Command: r.Command("scheduler", "delete", name)}
 	if strings.HasPrefix(name, schedules.Workflow+"/") || strings.HasPrefix(name, schedules.Activity+"/") {
-		p.Warning += ` Its workflow then waits until "dapr workflow recover" sets it again.`
+		p.Warning += ` Its workflow then waits until "dapr workflow recover" recreates it.`
 	}
 	p.run = func(ctx context.Context) (outcome, error) {
 		s, stop, err := r.scheduler(ctx, func(string) {})
@@ -123,9 +123,9 @@ func planDeleteJob(r *request) (plan, error) {
 		defer stop()
 		existed, err := s.Delete(ctx, key)
 		if !existed {
-			return outcome{Message: "It was gone already."}, err
+			return outcome{Message: "It was already deleted."}, err
 		}
-		return outcome{Message: name + " is deleted."}, nil
+		return outcome{Message: name + " was deleted."}, nil
 	}
 	return p, err
 }

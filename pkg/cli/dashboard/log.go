@@ -169,7 +169,7 @@ func followLog(ctx context.Context, r *request, send func(any)) error {
 	if r.Get("at") != "" {
 		at, err := time.Parse(time.RFC3339Nano, r.Get("at"))
 		if err != nil {
-			return &notice{Icon: "logs", Title: "The address has no valid time", Text: "Give one such as 2026-01-31T12:00:00Z."}
+			return &notice{Icon: "logs", Title: "Invalid timestamp in the URL", Text: "Use a timestamp such as 2026-01-31T12:00:00Z."}
 		}
 		if !filter.inCluster {
 			return sendMoment(r, at, send)
@@ -192,7 +192,7 @@ func followLog(ctx context.Context, r *request, send func(any)) error {
 			if err == nil {
 				return nil
 			}
-			return &notice{Icon: "logs", Title: "There is no log", Text: `Only apps of "dapr run" and pods have one (` + err.Error() + ")."}
+			return &notice{Icon: "logs", Title: "No logs", Text: `Logs exist only for pods and for apps started with "dapr run" (` + err.Error() + ")."}
 		case <-tick.C:
 		}
 		if batch := filter.take(); first || len(batch.Lines) > 0 {
@@ -205,7 +205,7 @@ func followLog(ctx context.Context, r *request, send func(any)) error {
 func sendMoment(r *request, at time.Time, send func(any)) error {
 	moment, err := logs.At(r.Source.Layout, r.Get("id"), at, linesBefore, linesAfter, maxLine)
 	if err != nil {
-		return &notice{Icon: "logs", Title: "There is no log of this time", Text: `Only apps of "dapr run" have one, and old logs are removed (` + err.Error() + ")."}
+		return &notice{Icon: "logs", Title: "No logs for this time", Text: `Logs exist only for apps started with "dapr run", and old logs are removed (` + err.Error() + ")."}
 	}
 	shown := func(lines []string) []logLine {
 		var f logFilter

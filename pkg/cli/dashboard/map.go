@@ -98,10 +98,10 @@ func describeNode(n mapNode, apps []appRow, letters int) mapNode {
 		if i := slices.IndexFunc(apps, func(a appRow) bool { return a.ID == n.Name }); i >= 0 {
 			n.Note, n.Tone = apps[i].Health.Label, apps[i].Health.Tone
 		} else if strings.ContainsAny(n.Name, ".:") { // an app of another namespace, or a URL
-			n.Link, n.Note, n.Tone = "", "Elsewhere", ""
+			n.Link, n.Note, n.Tone = "", "External", ""
 		}
 	case traffic.KindTopic:
-		n.Icon, n.Link, n.Note = "events", link("events", "pubsub", n.Pubsub, "topic", n.Name), "Topic of "+n.Pubsub
+		n.Icon, n.Link, n.Note = "events", link("events", "pubsub", n.Pubsub, "topic", n.Name), "Topic in "+n.Pubsub
 	case traffic.KindStore:
 		n.Icon, n.Link, n.Note = "state", link("state", "store", n.Name), "State store"
 	default:

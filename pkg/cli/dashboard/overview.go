@@ -38,9 +38,9 @@ func healthOf(s traffic.Sidecar) health {
 	case !s.Asked:
 		return health{"", "Checking", ""}
 	case s.Silent != "":
-		return health{"bad", "No answer", s.Silent}
+		return health{"bad", "Unreachable", s.Silent}
 	case len(s.Closed) > 0:
-		return health{"warn", "Degraded", "Not open: " + strings.Join(s.Closed, ", ") + `. "dapr components" says why.`}
+		return health{"warn", "Degraded", "Not loaded: " + strings.Join(s.Closed, ", ") + `. "dapr components" shows the reason.`}
 	case s.Unready != "":
 		return health{"warn", "Not ready", s.Unready}
 	}
@@ -122,7 +122,7 @@ func examine(ctx context.Context, r *request) *findings {
 		}
 	}
 	if ctx.Err() != nil {
-		f.Problems = append(f.Problems, doctor.Finding{Check: "doctor", Level: doctor.Warning, Found: "not all checks have ended in time", Fix: r.PlainCommand("doctor")})
+		f.Problems = append(f.Problems, doctor.Finding{Check: "doctor", Level: doctor.Warning, Found: "some checks timed out", Fix: r.PlainCommand("doctor")})
 	}
 	return f
 }

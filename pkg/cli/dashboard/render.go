@@ -147,7 +147,7 @@ func formatted(value any) template.HTML {
 	if len(data) > maxShown || json.Indent(&indented, unescaped(bytes.TrimSpace(data)), "", "  ") != nil || indented.Len() > 4*maxShown {
 		out.WriteString(template.HTMLEscapeString(printable.Text(string(data[:min(len(data), maxShown)]))))
 		if len(data) > maxShown {
-			fmt.Fprintf(&out, "\n<i>… and %s more bytes. The command shows all.</i>", number(len(data)-maxShown))
+			fmt.Fprintf(&out, "\n<i>… and %s more bytes. The command prints the full value.</i>", number(len(data)-maxShown))
 		}
 		return template.HTML(out.String() + "</pre>")
 	}

@@ -139,7 +139,7 @@ func (r *request) Pager(next string) template.HTML {
 
 // PastTheEnd is the notice of a later page that has no rows.
 func (r *request) PastTheEnd() *notice {
-	return &notice{Icon: "check", Title: "The list ends before this page", Link: r.With(), Label: "First page"}
+	return &notice{Icon: "check", Title: "No more results", Link: r.With(), Label: "First page"}
 }
 
 // pageOf returns the page that the request asks for of a list in memory, and the argument of Pager.
@@ -179,7 +179,7 @@ func (r *request) noApps() *notice {
 	}
 	return &notice{
 		Icon: "app", Title: "No app is running",
-		Text:    `Start one with its sidecar, and it appears here. "dapr dashboard --kept" opens the data of apps that have ended.`,
+		Text:    `Start one with its sidecar, and it appears here. "dapr dashboard --kept" opens the data of stopped apps.`,
 		Command: r.PlainCommand("run", "--app-id", "myapp", "--app-port", "3000", "--", "node", "app.js"),
 	}
 }

@@ -61,7 +61,7 @@ func New(src source.Source, o Options) *Server {
 	s := &Server{source: src, options: o, mux: http.NewServeMux(), token: rand.Text(), ticket: rand.Text(), session: rand.Text()}
 	s.parseTemplates()
 	s.mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
-		s.refuse(w, http.StatusNotFound, notice{Title: "There is no such view", Text: "Check the address, or begin at the overview.", Link: "/", Label: "Overview"})
+		s.refuse(w, http.StatusNotFound, notice{Title: "Page not found", Text: "Check the URL, or go to the overview.", Link: "/", Label: "Overview"})
 	})
 	s.mux.HandleFunc("GET /namespace", chooseNamespace)
 

@@ -175,7 +175,7 @@ func TestSecretsStayInTheServer(t *testing.T) {
 	s := newTestServer(t, Options{})
 	s.source.Token = "swordfish"
 	register(t, s, 1, mockSidecar)
-	for target, shown := range map[string]string{"/?_wait=1": "7 in all", "/app?id=app-00&_wait=1": "events?pubsub=p&amp;topic=t"} {
+	for target, shown := range map[string]string{"/?_wait=1": "7 total", "/app?id=app-00&_wait=1": "events?pubsub=p&amp;topic=t"} {
 		var body string
 		require.Eventually(t, func() bool {
 			body = call(s, target, nil).Body.String()

@@ -94,13 +94,13 @@ func loadKeys(ctx context.Context, r *request) (any, error) {
 
 func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err error) {
 	if l.Stores, err = app.Stores(ctx); err == nil && len(l.Stores) == 0 {
-		return &notice{Icon: "state", Title: app.ID + " has no state store", Text: "Add a component of a type state.*, with this app in its scopes.", Command: r.PlainCommand("components")}
+		return &notice{Icon: "state", Title: app.ID + " has no state store", Text: "Add a component of type state.*, with this app in its scopes.", Command: r.PlainCommand("components")}
 	}
 	if l.Store == "" && len(l.Stores) > 0 {
 		l.Store = l.Stores[max(slices.Index(l.Stores, "statestore"), 0)]
 	}
 	if err == nil && !slices.Contains(l.Stores, l.Store) { // the filter keeps the store when the app changes
-		return &notice{Icon: "state", Title: app.ID + " has no open store named " + l.Store, Text: "Choose another store, or check the scopes of the component.", Command: r.PlainCommand("components")}
+		return &notice{Icon: "state", Title: app.ID + " has not loaded a store named " + l.Store, Text: "Choose another store, or check the scopes of the component.", Command: r.PlainCommand("components")}
 	}
 	store, err := app.Store(ctx, l.Store)
 	if err != nil {
@@ -140,7 +140,7 @@ func loadKey(ctx context.Context, r *request) (any, error) {
 	})
 	if errors.Is(err, states.ErrNotFound) {
 		return nil, &notice{
-			Icon: "state", Title: "This key has no value", Text: "It was deleted, has expired, or was never set. You can add it below the list.",
+			Icon: "state", Title: "Key not found", Text: "It was deleted, has expired, or was never set. You can add it below the list.",
 			Link: link("state", "app", r.Get("app"), "store", r.Get("store")), Label: "Show all keys",
 		}
 	}
@@ -212,13 +212,13 @@ func planSet(r *request) (p plan, err error) {
 	}
 	p = plan{Title: "Save " + w.Key, Command: r.stateCommand(name, []string{string(w.Data)}, "--etag", w.ETag, "--ttl", ttl)}
 	if w.ETag == "" && !w.Create {
-		p.Warning = "There is no etag, so this replaces the value even if it has changed since you read it."
+		p.Warning = "There is no ETag, so this replaces the value even if it has changed since you read it."
 		if ttl == "" {
-			p.Warning += " If the key has an expiry that the store does not report, it loses that."
+			p.Warning += " If the key has a TTL that the store does not report, the TTL is lost."
 		}
 	}
 	p.run = func(ctx context.Context) (outcome, error) {
-		done := outcome{Message: "The key has the new value.", Next: link("key", "app", r.Get("app"), "store", r.Get("store"), "id", w.Key)}
+		done := outcome{Message: "The value was saved.", Next: link("key", "app", r.Get("app"), "store", r.Get("store"), "id", w.Key)}
 		err := r.withStore(ctx, r.Get("app"), func(store states.Store) error { return store.Set(ctx, w) })
 		if err != nil {
 			return outcome{}, err
@@ -230,10 +230,10 @@ func planSet(r *request) (p plan, err error) {
 
 func planDelete(r *request) (plan, error) {
 	return plan{
-		Title: "Delete " + r.Get("id"), Warning: "The value is lost. This cannot be undone.", Command: r.stateCommand("delete", nil, "--etag", r.Get("etag")),
+		Title: "Delete " + r.Get("id"), Warning: "This deletes the value, and cannot be undone.", Command: r.stateCommand("delete", nil, "--etag", r.Get("etag")),
 		run: func(ctx context.Context) (outcome, error) {
 			err := r.withStore(ctx, r.Get("app"), func(store states.Store) error { return store.Delete(ctx, r.Get("id"), r.Get("etag")) })
-			return outcome{Message: "The key is deleted.", Next: link("state", "app", r.Get("app"), "store", r.Get("store"), "prefix", r.Get("prefix"))}, err
+			return outcome{Message: "The key was deleted.", Next: link("state", "app", r.Get("app"), "store", r.Get("store"), "prefix", r.Get("prefix"))}, err
 		},
 	}, nil
 }

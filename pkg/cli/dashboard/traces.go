@@ -255,7 +255,7 @@ func (r *request) noTraces(err error, q local.TraceQuery) error {
 	switch {
 	case errors.Is(err, source.ErrNoZipkin):
 		return &notice{
-			Icon: "traces", Title: "No Zipkin of this cluster gets the traces of this namespace",
+			Icon: "traces", Title: "This namespace sends no traces to a Zipkin in the cluster",
 			Text: "Run Zipkin behind a Service. In the Configuration of the apps, set spec.tracing.samplingRate, and spec.tracing.zipkin.endpointAddress " +
 				"to an address such as http://zipkin.default:9411/api/v2/spans. This command lists the Configurations:",
 			Command: r.Command("configurations"),
@@ -265,10 +265,10 @@ func (r *request) noTraces(err error, q local.TraceQuery) error {
 	case !q.Until.IsZero():
 		return r.PastTheEnd()
 	case q.AppID != "" || q.Failed || q.Longer > 0:
-		return &notice{Icon: "search", Title: "No trace matches", Text: "New ones appear here a few seconds after their request.", Link: "traces", Label: "Show all traces"}
+		return &notice{Icon: "search", Title: "No matching traces", Text: "New traces appear here a few seconds after their request.", Link: "traces", Label: "Show all traces"}
 	}
 	return &notice{
-		Icon: "traces", Title: "There are no traces yet", Text: "Apps make them when they call each other, use state or publish events. Call one:",
+		Icon: "traces", Title: "No traces yet", Text: "Traces are recorded when apps call each other, use state or publish events. Invoke an app:",
 		Command: r.PlainCommand("invoke", "--app-id", "myapp", "--method", "orders"),
 	}
 }
@@ -278,7 +278,7 @@ var traceID = regexp.MustCompile(`^[0-9a-f]{1,32}$`)
 // loadTrace opens the span that the query names by "span", or by "instance" and "task", or else the cause of a failure.
 func loadTrace(ctx context.Context, r *request) (any, error) {
 	id := strings.ToLower(strings.TrimSpace(r.Get("id")))
-	missing := &notice{Icon: "traces", Title: "This is not the ID of a trace", Text: "An ID has up to 32 hexadecimal digits.", Link: "traces", Label: "Show all traces"}
+	missing := &notice{Icon: "traces", Title: "Invalid trace ID", Text: "A trace ID has up to 32 hexadecimal digits.", Link: "traces", Label: "Show all traces"}
 	if !traceID.MatchString(id) {
 		return nil, missing
 	}
@@ -286,12 +286,12 @@ func loadTrace(ctx context.Context, r *request) (any, error) {
 	if errors.Is(err, source.ErrNoZipkin) {
 		return nil, r.noTraces(err, local.TraceQuery{})
 	} else if len(spans) == 0 {
-		missing.Title, missing.Text = "This trace is not here", "Spans arrive a few seconds after their request, if they are sampled."
+		missing.Title, missing.Text = "Trace not found", "Spans arrive a few seconds after their request, if they are sampled."
 		if !r.Source.InCluster() {
 			missing.Text += " This machine keeps them for a day."
 		}
 		if err != nil && !errors.Is(err, local.ErrNoTraces) {
-			missing.Text += " The answer was: " + err.Error()
+			missing.Text += " The response was: " + err.Error()
 		}
 		return nil, missing
 	}

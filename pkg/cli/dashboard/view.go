@@ -187,7 +187,7 @@ func (p *page) Part(name string) template.HTML { return p.server.render("part", 
 func (s *Server) load(ctx context.Context, r *request, p part) (html template.HTML) {
 	defer func() { // net/http recovers only the goroutine of the request
 		if cause := recover(); cause != nil {
-			html = s.failure(r, fmt.Errorf("this is a bug of the dashboard: %v", cause))
+			html = s.failure(r, fmt.Errorf("this is a bug in the dashboard: %v", cause))
 		}
 	}()
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)

@@ -108,7 +108,7 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 	q := workflowapi.Query{Name: r.Get("name"), Statuses: strings.Fields(r.Get("status")), Limit: pageSize, Token: r.Get("page")}
 	if age := r.Get("age"); age != "" {
 		if q.CreatedAfter, err = workflows.ParseAge(age, time.Now()); err != nil {
-			return nil, fmt.Errorf("the age %q: %w", age, err)
+			return nil, fmt.Errorf("invalid age %q: %w", age, err)
 		}
 	}
 	page, err := list(ctx, l.App, q)
@@ -248,7 +248,7 @@ func workflowData(r *request) (*string, error) {
 	}
 	data, err := workflows.ParseData(r.Get("data"))
 	if err != nil {
-		return nil, fmt.Errorf("the data: %w", err)
+		return nil, fmt.Errorf("invalid data: %w", err)
 	}
 	return &data, nil
 }
@@ -256,7 +256,7 @@ func workflowData(r *request) (*string, error) {
 func planStart(r *request) (plan, error) {
 	req := workflowapi.StartRequest{Name: r.Get("name"), ID: r.Get("id")}
 	if req.Name == "" {
-		return plan{}, errors.New("give the name of the workflow")
+		return plan{}, errors.New("enter a workflow name")
 	}
 	p := plan{Title: "Start " + req.Name, Command: r.Command(arguments("workflow run", []string{req.Name},
 		"--app-id", r.Get("app"), "--instance-id", req.ID, "--input", r.Get("data"))...)}
@@ -266,7 +266,7 @@ func planStart(r *request) (plan, error) {
 	p.run = func(ctx context.Context) (outcome, error) {
 		return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (outcome, error) {
 			id, err := app.Start(ctx, req)
-			return outcome{Message: "The instance " + id + " has started.", Next: link("workflow", "app", app.ID, "id", id)}, err
+			return outcome{Message: "The instance " + id + " started.", Next: link("workflow", "app", app.ID, "id", id)}, err
 		})
 	}
 	var err error
@@ -284,27 +284,27 @@ func planChange(r *request, action string) (p plan, err error) {
 	switch action {
 	case workflowapi.Raise:
 		if c.Event = r.Get("event"); c.Event == "" {
-			return p, errors.New("give the name of the event")
+			return p, errors.New("enter an event name")
 		}
-		p.Title, done.Message = "Raise "+c.Event, "The instance "+id+" has the event."
+		p.Title, done.Message = "Raise "+c.Event, "The event was sent to "+id+"."
 		operand, flags = id+"/"+c.Event, append(flags, "--input", r.Get("data"))
 	case workflowapi.Suspend:
-		p.Title, done.Message = "Suspend "+id, "Running activities go on. Their results, events and timers wait until you resume it."
+		p.Title, done.Message = "Suspend "+id, "Running activities continue. Their results, events and timers wait until you resume the instance."
 	case workflowapi.Resume:
-		p.Title, done.Message = "Resume "+id, "The instance goes on."
+		p.Title, done.Message = "Resume "+id, "The instance was resumed."
 	case workflowapi.Terminate:
-		p.Title, done.Message = "Terminate "+id, "The instance has ended."
-		p.Warning = "The instance and its children end at once. No more of their code runs, so they undo nothing."
+		p.Title, done.Message = "Terminate "+id, "The instance was terminated."
+		p.Warning = "The instance and its child workflows stop immediately. No more of their code runs, including compensation."
 	case workflowapi.Purge:
-		p.Title, done = "Purge "+id, outcome{Message: "The instance is deleted.", Next: link("workflows", "app", r.Get("app"))}
-		p.Warning = "This deletes the instance with its history and its children, and cannot be undone."
+		p.Title, done = "Purge "+id, outcome{Message: "The instance was purged.", Next: link("workflows", "app", r.Get("app"))}
+		p.Warning = "This deletes the instance with its history and its child workflows, and cannot be undone."
 	case workflowapi.Rerun:
 		from, err := strconv.ParseUint(r.Get("from"), 10, 32)
 		if err != nil {
-			return p, fmt.Errorf("%q is not the event id of a task", r.Get("from"))
+			return p, fmt.Errorf("%q is not the event ID of a task", r.Get("from"))
 		}
 		c.EventID, flags = uint32(from), append(flags, "--event-id", r.Get("from"))
-		p.Title, p.Warning = "Rerun "+id, fmt.Sprintf("A new instance runs task %d and all after it again, with their effects.", from)
+		p.Title, p.Warning = "Rerun "+id, fmt.Sprintf("A new instance repeats task %d and all later tasks, including their side effects.", from)
 	}
 	p.Command = r.Command(arguments("workflow "+action, []string{operand}, flags...)...)
 	p.run = func(ctx context.Context) (outcome, error) {
@@ -313,7 +313,7 @@ func planChange(r *request, action string) (p plan, err error) {
 			if result.Skipped != "" {
 				return outcome{Message: "There was nothing to do: " + result.Skipped + "."}, nil
 			} else if result.NewID != "" {
-				return outcome{Message: "The instance " + result.NewID + " has started.", Next: link("workflow", "app", app.ID, "id", result.NewID)}, nil
+				return outcome{Message: "The instance " + result.NewID + " started.", Next: link("workflow", "app", app.ID, "id", result.NewID)}, nil
 			}
 			return done, result.Err
 		})

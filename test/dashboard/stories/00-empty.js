@@ -6,7 +6,7 @@ export default async ({ page, url, open, check }) => {
   assert.ok(!page.url().includes("token"), "the token has left the address bar");
   await page.context().clearCookies();
   await open("");
-  await page.getByText("This browser needs the token").waitFor();
+  await page.getByText("Access token required").waitFor();
   await page.goto(url);
 
   await open("");
@@ -14,7 +14,7 @@ export default async ({ page, url, open, check }) => {
   await check("overview-empty");
 
   await page.keyboard.press("Tab");
-  assert.equal(await page.locator(":focus").innerText(), "Skip to the content");
+  assert.equal(await page.locator(":focus").innerText(), "Skip to content");
   await page.getByRole("button", { name: "theme" }).press("Enter");
   await open("app?id=shop");
   assert.equal(await page.locator("html").getAttribute("data-theme"), "dark");
@@ -22,6 +22,6 @@ export default async ({ page, url, open, check }) => {
 
   await open("app?id=shop");
   await page.getByText("shop is not running").waitFor();
-  await page.getByText("There is no log").waitFor();
+  await page.getByText("No logs", { exact: true }).waitFor();
   await check("app-empty");
 };

@@ -2,9 +2,9 @@
 
 export default async ({ page, open, check }) => {
   for (const [view, text] of [
-    ["traces", "There are no traces yet"],
-    ["trace?id=xyz", "This is not the ID of a trace"],
-    ["trace?id=abc", "This trace is not here"],
+    ["traces", "No traces yet"],
+    ["trace?id=xyz", "Invalid trace ID"],
+    ["trace?id=abc", "Trace not found"],
     ["events", "No app is running"],
     ["state", "No app is running"],
     ["actors", "No app is running"],

@@ -10,10 +10,10 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
 
   await setStock(4);
   await open("events?pubsub=pubsub&topic=web-orders");
-  await page.getByText("No event is waiting").waitFor();
+  await page.getByText("No waiting events").waitFor();
   await page.getByLabel("Data").fill('{"id": "w1", "item": "hat", "count": 50}');
   await page.getByRole("button", { name: "Publish" }).click();
-  await dialog.getByText("The broker has the event").waitFor();
+  await dialog.getByText("The event was published").waitFor();
   await close();
 
   await menu("Overview");
@@ -40,7 +40,7 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
   await page.locator(".value", { hasText: "5" }).waitFor();
   await page.getByLabel("New value").fill("100");
   await page.getByRole("button", { name: "Save" }).click();
-  await dialog.getByText("The key has the new value").waitFor();
+  await dialog.getByText("The value was saved").waitFor();
   assert.match(await dialog.locator(".command").innerText(), /^dapr state set stock-hat 100 --app-id shop --store statestore --etag \S/);
   await close();
   await page.locator(".value", { hasText: "100" }).waitFor();
@@ -52,9 +52,9 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
   const letter = page.locator(".event", { hasText: '"w1"' });
   assert.equal(await letter.getByRole("link", { name: "Trace" }).getAttribute("href"), `trace?id=${trace}`);
   await letter.getByRole("button", { name: "Replay" }).click();
-  await dialog.getByText("shop has processed 1 dead letter").waitFor();
+  await dialog.getByText("shop processed 1 dead letter").waitFor();
   await close();
-  await page.getByText("There are no dead letters").waitFor();
+  await page.getByText("No dead letters").waitFor();
 
   await open("workflows?app=shop");
   await page.getByRole("row", { name: /Running w1 order needs the event approval/ }).waitFor();
@@ -96,5 +96,5 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
   await page.getByRole("row", { name: "stock-hat 100" }).getByRole("button", { name: "Delete" }).click();
   await dialog.getByRole("button", { name: "Confirm" }).click();
   await close();
-  await page.getByText("No key begins with this").waitFor();
+  await page.getByText("No keys match this prefix").waitFor();
 };

@@ -49,7 +49,7 @@ export default async ({ page, home, open, check, dapr, start, until }) => {
   await post("state/statestore", names(52).map((key) => ({ key, value: 1 })));
   await walk("state?app=many", rows, names(52));
   await open("state?app=many&store=other");
-  await page.getByText("many has no open store named other").waitFor();
+  await page.getByText("many has not loaded a store named other").waitFor();
 
   await until("the actor type is hosted", () => dapr("actor", "list", "cart").then(() => true, () => false));
   for (const id of names(52)) await post(`actors/cart/${id}/method/wake`, 1);
@@ -71,8 +71,8 @@ export default async ({ page, home, open, check, dapr, start, until }) => {
   await page.getByRole("dialog").getByRole("button", { name: "Confirm" }).click();
   await page.getByRole("dialog").getByText("Removed 22 waiting events").waitFor();
   await page.getByRole("dialog").getByRole("link", { name: "Close" }).click();
-  await page.getByText("The list ends before this page").waitFor();
+  await page.getByText("No more results").waitFor();
   await page.getByRole("link", { name: "First page" }).click();
-  await page.getByText("No event is waiting").waitFor();
+  await page.getByText("No waiting events").waitFor();
   await stop();
 };

@@ -14,7 +14,7 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   await open("app?id=shop");
   await page.getByLabel("Method").fill("orders");
   await page.getByLabel("Body").fill(JSON.stringify({ id: "h1", item: hostile }));
-  await page.getByRole("button", { name: "Call" }).click();
+  await page.getByRole("button", { name: "Invoke" }).click();
   await dialog.getByText("Thank you!").waitFor();
   assert.match(await dialog.locator(".command").innerText(), /^dapr invoke --app-id shop --method orders --verb POST --data \$'/);
   await check("app-called");
@@ -55,7 +55,7 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   const before = await pid();
   await page.getByRole("button", { name: "Restart" }).click();
   await dialog.getByRole("button", { name: "Confirm" }).click();
-  await dialog.getByText("noisy has started again").waitFor();
+  await dialog.getByText("noisy restarted").waitFor();
   await page.keyboard.press("Escape");
   assert.notEqual(await pid(), before);
 
@@ -67,7 +67,7 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   assert.match(await dapr("list"), /noisy/);
   await page.getByRole("button", { name: "Stop" }).click();
   await dialog.getByRole("button", { name: "Confirm" }).click();
-  await dialog.getByText("noisy has stopped").waitFor();
+  await dialog.getByText("noisy stopped").waitFor();
   await dialog.getByRole("link", { name: "Close" }).click();
   await page.getByText("noisy is not running").waitFor();
 };

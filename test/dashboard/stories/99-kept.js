@@ -10,12 +10,12 @@ export default async ({ page, open, dapr, start, until }) => {
   await page.goto(url);
   await open(new URL("app?id=payment", url).href);
   await page.locator(".log").getByText("Order kept costs 20").first().waitFor();
-  await page.getByRole("row", { name: /statestore state\..* Open/ }).waitFor();
-  assert.ok(await page.getByRole("button", { name: "Call" }).isDisabled());
+  await page.getByRole("row", { name: /statestore state\..* Loaded/ }).waitFor();
+  assert.ok(await page.getByRole("button", { name: "Invoke" }).isDisabled());
   const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "payment");
   assert.equal((await (await fetch(`http://127.0.0.1:${httpPort}/v1.0/state/statestore/kept`)).json()).total, 20);
 
   await stop();
-  await page.getByText("The dashboard does not answer").waitFor();
+  await page.getByText("The dashboard is not responding").waitFor();
   assert.doesNotMatch(await dapr("list"), /payment/);
 };

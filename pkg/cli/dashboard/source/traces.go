@@ -71,7 +71,7 @@ func (s Source) askZipkin(ctx context.Context, path string, query url.Values, re
 			err = json.NewDecoder(io.LimitReader(body, maxTraces)).Decode(result)
 		}
 		if err != nil {
-			return fmt.Errorf("ask Zipkin at the Service %s/%s, which the Configuration %s names: %w", z.namespace, z.name, c.Name, err)
+			return fmt.Errorf("query Zipkin at the Service %s/%s, which the Configuration %s names: %w", z.namespace, z.name, c.Name, err)
 		}
 		return nil
 	}
