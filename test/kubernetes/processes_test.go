@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // processes returns the names of a pod's processes by their pid on this machine,
@@ -38,40 +40,42 @@ func (c cluster) processes(t *testing.T, p pod) map[int]string {
 	return found
 }
 
-// memoryLimit is the most resident memory that the idle control plane may use, in kB.
-const memoryLimit = 100_000
+// These are the most resident memory that the idle control plane may use, in kB.
+const (
+	// ownLimit is for the heaps and stacks of all services. It does not depend on the page cache.
+	ownLimit = 50_000
+	// totalLimit also has the pages of their program. Each process counts its share of a page, so a
+	// program that the services did not share would count five times.
+	totalLimit = 100_000
+)
 
-// idleMemory measures the resident memory of the control plane. Its services share the pages of
-// one program, which count once.
+// idleMemory measures the resident memory of the control plane.
 func idleMemory(t *testing.T, c cluster) {
-	// Memory needed at the start is released after a while.
 	var figures string
-	look := func() error {
-		sum, program := 0, 0
+	// Memory needed at the start is released after a while.
+	eventually.NoError(t, time.Minute, func() error {
+		own, total := 0, 0
 		figures = ""
 		for _, p := range c.podsIn(t, "dapr-system", "app.kubernetes.io/part-of=dapr") {
 			for pid, name := range c.processes(t, p) {
-				kB := memory(t, pid, "RssAnon")
-				sum += kB
-				program = max(program, memory(t, pid, "RssFile"))
-				figures += fmt.Sprintf("%s %d kB\n", name, kB)
+				anonymous, share := memory(t, pid, "Anonymous"), memory(t, pid, "Pss")
+				own, total = own+anonymous, total+share
+				figures += fmt.Sprintf("%s %d kB, with its share of the program %d kB\n", name, anonymous, share)
 			}
 		}
-		sum += program
-		figures += fmt.Sprintf("their program %d kB, all %d kB", program, sum)
-		if strings.Count(figures, "\n") < 5 || sum > memoryLimit {
-			return fmt.Errorf("the limit for five services is %d kB:\n%s", memoryLimit, figures)
+		figures += fmt.Sprintf("all %d kB, with the program %d kB", own, total)
+		if strings.Count(figures, "\n") < 5 || own > ownLimit || total > totalLimit {
+			return fmt.Errorf("the limits for five services are %d kB, and %d kB with the program:\n%s", ownLimit, totalLimit, figures)
 		}
 		return nil
-	}
-	eventually(t, time.Minute, look)
+	})
 	t.Log(figures)
 }
 
-// memory returns a figure from the status of a process, in kB.
+// memory returns a figure from the smaps_rollup of a process, in kB.
 func memory(t *testing.T, pid int, figure string) int {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	require.NoError(t, err)
 	_, rest, found := strings.Cut(string(status), "\n"+figure+":")
 	require.True(t, found, string(status))

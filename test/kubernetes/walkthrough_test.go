@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // TestWalkthrough follows docs/kubernetes.md from the installation to the removal.
@@ -173,7 +175,7 @@ func apps(t *testing.T, c cluster, folder, route string) {
 	node := c.waitForPod(t, "app=node", "2/2")
 	t.Logf("the pod was 2/2 after %s", time.Since(start).Round(100*time.Millisecond))
 	for pid, name := range c.processes(t, node) {
-		t.Logf("%s %d kB", name, memory(t, pid, "VmRSS"))
+		t.Logf("%s %d kB", name, memory(t, pid, "Rss"))
 	}
 	c.kubectl(t, "apply", "-f", filepath.Join(folder, "python.yaml"))
 	c.kubectl(t, "rollout", "status", "deployment/pythonapp", "--timeout=120s")
@@ -206,7 +208,7 @@ func (c cluster) order(t *testing.T) (int, error) {
 func (c cluster) waitForOrders(t *testing.T) int {
 	t.Helper()
 	var seen []int
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		id, err := c.order(t)
 		switch {
 		case err != nil:
@@ -229,17 +231,17 @@ func (c cluster) waitForOrders(t *testing.T) int {
 
 func stateSurvives(t *testing.T, c cluster) {
 	c.kubectl(t, "scale", "deployment/pythonapp", "--replicas=0")
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if n := len(c.pods(t, "app=python")); n > 0 {
 			return fmt.Errorf("%d pods of the Python app", n)
 		}
 		return nil
 	})
 	var before int
-	eventually(t, time.Minute, func() (err error) { before, err = c.order(t); return err })
+	eventually.NoError(t, time.Minute, func() (err error) { before, err = c.order(t); return err })
 	c.kubectl(t, "delete", "pod", "-l", "app=node", "--wait=true", "--timeout=90s")
 	c.waitForPod(t, "app=node", "2/2")
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		after, err := c.order(t)
 		if err == nil && after < before { // the last call of the Python app may still have been running
 			return fmt.Errorf("the order was %d before both apps ended, and is %d now", before, after)
@@ -297,7 +299,7 @@ func deniedMethod(t *testing.T, c cluster) {
 	c.kubectl(t, "apply", "-f", "testdata/guarded.yaml")
 	c.kubectl(t, "apply", "-f", guarded)
 	c.kubectl(t, "rollout", "status", "deployment/nodeapp", "--timeout=120s")
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		log := c.kubectl(t, "logs", "-l", "app=python", "-c", "python", "--tail=1")
 		if !strings.Contains(log, "was refused: 403") {
 			return fmt.Errorf("the Python app says: %s", log)
@@ -320,7 +322,7 @@ func withoutFailures(t *testing.T, c cluster, do func(*testing.T, cluster)) {
 	python := c.waitForPod(t, "app=python", "2/2").Metadata.Name
 	node := c.waitForPod(t, "app=node", "2/2").Metadata.Name
 	var begin int
-	eventually(t, time.Minute, func() (err error) { begin, err = c.order(t); return err })
+	eventually.NoError(t, time.Minute, func() (err error) { begin, err = c.order(t); return err })
 	since := time.Now().UTC().Format(time.RFC3339)
 
 	l.during(t, func() { do(t, c) })
@@ -361,7 +363,7 @@ func userErrors(t *testing.T, c cluster) {
 	require.Contains(t, out, `dapr.io/app-id "my.app" must not contain a dot`)
 
 	c.kubectl(t, "apply", "-f", "testdata/lost.yaml")
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		log, err := c.tryKubectl(t, "logs", "lost", "-c", "daprd")
 		if err != nil || !strings.Contains(log, "lostsecret") || !strings.Contains(log, "no-such-secret") {
 			return fmt.Errorf("the log of the sidecar does not name the component and the secret: %s (%w)", log, err)
