@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // mirror is the registry's address on the node. Container runtimes accept plain HTTP
@@ -26,14 +28,14 @@ func TestAirGapped(t *testing.T) {
 	c := startedCluster(t)
 	probe := c.loadProbe(t)
 	registry := c.startInNode(t, probe, "registry", "127.0.0.1:5000")
-	eventually(t, time.Minute, func() error { return registry.says("listening on 127.0.0.1:5000") })
+	eventually.NoError(t, time.Minute, func() error { return registry.says("listening on 127.0.0.1:5000") })
 	require.NotContains(t, c.images(t), "dapr", "no test has loaded the image yet")
 
 	// The machine that pushes may be another one than the one that installs.
 	out, err := c.run(t, filepath.Join(c.dir, "in-node"), c.cli, "image", "push", mirror)
 	t.Logf("$ dapr image push %s\n%s", mirror, out)
 	require.NoError(t, err, out)
-	eventually(t, time.Minute, func() error { return registry.says("PUT /v2/mirror/dapr/manifests/") })
+	eventually.NoError(t, time.Minute, func() error { return registry.says("PUT /v2/mirror/dapr/manifests/") })
 
 	c.dapr(t, "init", "-k", "--wait", "--timeout", "120", "--image-registry", mirror)
 	used := c.kubectl(t, "get", "pods", "-n", "dapr-system", "-o", "jsonpath={range .items[*].spec.containers[*]}{.image}{\"\\n\"}{end}")

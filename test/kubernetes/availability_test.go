@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // TestHighAvailability kills replicas of every service, replaces certificates and
@@ -22,14 +24,14 @@ func TestHighAvailability(t *testing.T) {
 	// renewals.
 	c.dapr(t, "init", "-k", "--wait", "--timeout", "120", "--enable-ha",
 		"--set", "global.mtls.workloadCertTTL=40s", "--set", "dapr_operator.watchInterval=2s")
-	eventually(t, time.Minute, func() error { return c.threeReady(t) })
+	eventually.NoError(t, time.Minute, func() error { return c.threeReady(t) })
 	stateStore(t, c)
 	c.waitForInjector(t)
 	c.kubectl(t, "apply", "-f", sample("node"))
 	c.waitForPod(t, "app=node", "2/2")
 	l := c.startLoad(t)
 	c.startProbe(t) // it hosts actors, and knows only the current root certificate
-	eventually(t, time.Minute, func() error { return c.placed(t, 0) })
+	eventually.NoError(t, time.Minute, func() error { return c.placed(t, 0) })
 	c.runSteps(t, []step{
 		{name: "a process of each is killed", do: l.step(crash)},
 		{name: "a pod of each is deleted", do: l.step(deletion)},
@@ -84,7 +86,7 @@ func (c cluster) reportsLead(t *testing.T, gauge string) func(pod) (bool, error)
 func (c cluster) leader(t *testing.T, service string, leads func(pod) (bool, error)) pod {
 	t.Helper()
 	var leading []pod
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		leading = nil
 		for _, p := range c.replicas(t, service) {
 			is, err := leads(p)
@@ -120,7 +122,7 @@ func crash(t *testing.T, c cluster) {
 		t.Logf("killed the process of %s: %s", service, p.Metadata.Name)
 	}
 	for service, before := range killed {
-		eventually(t, time.Minute, func() error {
+		eventually.NoError(t, time.Minute, func() error {
 			for _, p := range c.replicas(t, service) {
 				if p.Metadata.Name == before.Metadata.Name && p.Status.ContainerStatuses[0].RestartCount > before.Status.ContainerStatuses[0].RestartCount {
 					return nil
@@ -129,9 +131,9 @@ func crash(t *testing.T, c cluster) {
 			return fmt.Errorf("%s was not restarted", before.Metadata.Name)
 		})
 	}
-	eventually(t, 60*time.Second, func() error { return c.threeReady(t) })
+	eventually.NoError(t, 60*time.Second, func() error { return c.threeReady(t) })
 	c.leaders(t)
-	eventually(t, time.Minute, func() error { return c.placed(t, tables) })
+	eventually.NoError(t, time.Minute, func() error { return c.placed(t, tables) })
 }
 
 // deletion deletes pods, and deploys an app meanwhile.
@@ -143,7 +145,7 @@ func deletion(t *testing.T, c cluster) {
 	}
 	t.Log(c.kubectl(t, args...))
 	c.kubectl(t, "apply", "-f", "testdata/newcomer.yaml")
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if len(c.pods(t, "app=newcomer")) != 1 {
 			return fmt.Errorf("there is no pod of the new app yet")
 		}
@@ -153,10 +155,10 @@ func deletion(t *testing.T, c cluster) {
 	require.Equal(t, first, c.waitForPod(t, "app=newcomer", "2/2").Metadata.Name, "the first pod got a sidecar")
 	require.Contains(t, c.kubectl(t, "logs", first, "-c", "daprd"), "spiffe://public/ns/default/newcomer", "the sidecar has a certificate")
 
-	eventually(t, 60*time.Second, func() error { return c.threeReady(t) })
+	eventually.NoError(t, 60*time.Second, func() error { return c.threeReady(t) })
 	leader := c.leaders(t)["dapr-operator"]
 	require.NotEqual(t, deleted["dapr-operator"].Metadata.Name, leader.Metadata.Name, "another one leads")
-	eventually(t, time.Minute, func() error { return c.placed(t, tables) })
+	eventually.NoError(t, time.Minute, func() error { return c.placed(t, tables) })
 	c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml")
 }
 
@@ -170,7 +172,7 @@ func replacedRoot(t *testing.T, c cluster) {
 	anchors := c.kubectl(t, "get", "configmap", "dapr-trust-bundle", "-n", "dapr-system", "-o", `jsonpath={.data.ca\.crt}`)
 	require.Equal(t, 2, strings.Count(anchors, "BEGIN CERTIFICATE"), "the old root and the new one")
 	for _, address := range []string{sidecar, caller.Status.PodIP + ":50002"} {
-		eventually(t, time.Minute, func() error {
+		eventually.NoError(t, time.Minute, func() error {
 			if c.probe(t, "issuer", address) == old {
 				return fmt.Errorf("the certificate of %s is still that of the old issuer", address)
 			}
@@ -185,7 +187,7 @@ func replacedRoot(t *testing.T, c cluster) {
 func watchdogRestarts(t *testing.T, c cluster) {
 	c.kubectl(t, "scale", "deployment/dapr-sidecar-injector", "-n", "dapr-system", "--replicas=0")
 	// A terminating injector still answers.
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if left := c.kubectl(t, "get", "pods", "-n", "dapr-system", "-l", "app=dapr-sidecar-injector", "-o", "name"); left != "" {
 			return fmt.Errorf("there still is %s", left)
 		}

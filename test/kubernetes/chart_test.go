@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // TestChart installs the chart without the dapr command. It leaves the cluster as it
@@ -54,7 +56,7 @@ func (c cluster) checkInjection(t *testing.T) {
 // a log, and kubectl fails if that pod ends meanwhile.
 func (c cluster) waitForSentryLog(t *testing.T, asJSON bool) {
 	t.Helper()
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		log, err := c.tryKubectl(t, "logs", "-n", "dapr-system", "-l", "app=dapr-sentry", "--tail=-1")
 		if err != nil || strings.Contains(log, `"level":"info"`) != asJSON {
 			return fmt.Errorf("JSON is expected: %t, but the log is: %s", asJSON, log)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // ofCounters runs a dapr command for the app counters, which must succeed, and returns its output.
@@ -35,7 +37,7 @@ func topicCommands(t *testing.T, c cluster) {
 	waitForDeadLetters := func(n int) {
 		t.Helper()
 		row := regexp.MustCompile(fmt.Sprintf(`events +orders +counters +2 +0 +%d +failed`, n))
-		eventually(t, time.Minute, func() error {
+		eventually.NoError(t, time.Minute, func() error {
 			if out, err := c.run(t, c.cli, "topics", "-k"); err != nil || !row.MatchString(out) {
 				return fmt.Errorf("no row %s in:\n%s", row, out)
 			}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // dashboard shows the app counters, with what the steps before have left, and refuses to call it.
@@ -42,7 +44,7 @@ func dashboard(t *testing.T, c cluster) {
 	browser := &http.Client{Jar: jar, Transport: &http.Transport{}}
 	shows := func(link string, texts ...string) {
 		t.Helper()
-		eventually(t, 2*time.Minute, func() error {
+		eventually.NoError(t, 2*time.Minute, func() error {
 			res, err := browser.Get(link)
 			if err != nil {
 				return err

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // finding is one finding of "dapr doctor -k -o json".
@@ -63,7 +65,7 @@ func (c cluster) doctor(t *testing.T, args ...string) findings {
 func (c cluster) waitForFinding(t *testing.T, check, level, text string) finding {
 	t.Helper()
 	var seen finding
-	eventually(t, 90*time.Second, func() error {
+	eventually.NoError(t, 90*time.Second, func() error {
 		all := c.doctor(t)
 		for _, f := range all.of(check) {
 			if (level == "" || f.Level == level) && strings.Contains(f.Found, text) {
@@ -80,7 +82,7 @@ func (c cluster) waitForFinding(t *testing.T, check, level, text string) finding
 // waitHealthy waits until there are no errors and warnings.
 func (c cluster) waitHealthy(t *testing.T) {
 	t.Helper()
-	eventually(t, 2*time.Minute, func() error {
+	eventually.NoError(t, 2*time.Minute, func() error {
 		for _, f := range c.doctor(t) {
 			if f.Level == "error" || f.Level == "warning" {
 				return fmt.Errorf("%s %s: %s", f.Level, f.Check, f.Found)
@@ -98,12 +100,12 @@ func (c cluster) applyFix(t *testing.T, f finding) {
 	c.kubectl(t, args[1:]...)
 }
 
-// TestDoctor breaks the cluster in several ways, checks that "dapr doctor -k" finds
-// each problem, and repairs it with the suggested command. It leaves the cluster as it
-// was.
-func TestDoctor(t *testing.T) {
+// TestDevelopment uses one installation for development. It runs the apps of a run file. Then it breaks
+// the cluster in several ways, checks that "dapr doctor -k" finds each problem, and repairs it with the
+// suggested command. It leaves the cluster as it was.
+func TestDevelopment(t *testing.T) {
 	c := startedCluster(t)
-	c.loadRuntime(t)
+	images(t, c)
 	app := newFiles(t)
 	app.add(filepath.Join(c.bin, "testapp"), "/testapp")
 	app.add("../../LICENSE", "/app/LICENSE") // creates the working directory
@@ -116,13 +118,15 @@ func TestDoctor(t *testing.T) {
 	// Not t.Cleanup: the test's context is cancelled before cleanups run.
 	defer func() {
 		_, _ = c.tryKubectl(t, "delete", "-f", "testdata/doctor.yaml", "-f", "testdata/dangling.yaml", "--ignore-not-found")
-		c.dapr(t, "uninstall", "-k", "--all", "--yes")
+		c.dapr(t, "uninstall", "-k", "--dev", "--all", "--yes")
 		c.nothingLeft(t)
 	}()
-	c.dapr(t, "init", "-k", "--wait", "--timeout", "240")
+	c.dapr(t, "init", "-k", "--wait", "--timeout", "240", "--dev")
 	c.waitHealthy(t)
 	t.Log(c.dapr(t, "doctor", "-k"))
+	c.waitForInjector(t)
 
+	c.runSteps(t, runFileSteps(t))
 	c.runSteps(t, []step{
 		{name: "the injector is down", do: injectorDown},
 		{name: "definitions were changed", do: changedDefinitions},
@@ -149,7 +153,7 @@ func injectorDown(t *testing.T, c cluster) {
 	c.waitForFinding(t, "webhook", "error", "has no caBundle")
 
 	c.applyFix(t, scaled)
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if bad := append(c.doctor(t).of("webhook"), c.doctor(t).of("injection")...); len(bad) > 0 {
 			return fmt.Errorf("%+v", bad)
 		}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 const podToken = "/token/token"
@@ -91,7 +93,7 @@ func stolenIdentity(t *testing.T, c cluster) {
 	c.probeIsRefused(t, `spiffe://public/ns/default/probe may not read resources of the namespace "dapr-system"`, "resources", "dapr-system")
 
 	// The placement service does so too.
-	eventually(t, time.Minute, func() error { return c.placed(t, 0) })
+	eventually.NoError(t, time.Minute, func() error { return c.placed(t, 0) })
 	c.probeIsRefused(t, `the certificate is for app "probe", but the report is for app "nodeapp"`, "actors", "nodeapp")
 
 	// And so does the sidecar of another app.

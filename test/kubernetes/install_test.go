@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // otherNamespace exists before the control plane, and enforces the restricted pod
@@ -94,7 +96,7 @@ func oldSubscriptions(t *testing.T, c cluster) {
 		"spec: {pubsubname: pubsub, topic: orders, route: /orders}\n"), 0o600))
 	store(true)
 	// The API server takes a moment to store in another version.
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if out, err := c.tryKubectl(t, "create", "-f", file); err != nil {
 			return errors.New(out)
 		}
@@ -171,7 +173,7 @@ func uninstallAll(t *testing.T, c cluster) {
 	out = c.dapr(t, "uninstall", "-k", "-n", otherNamespace, "--all", "--dev", "--dry-run")
 	require.Contains(t, out, "Would delete the CustomResourceDefinition components.dapr.io and its resources (1)")
 	c.dapr(t, "uninstall", "-k", "-n", otherNamespace, "--dev", "--all")
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		_, err := c.tryKubectl(t, "wait", "--for=delete", "persistentvolumeclaims", "--all", "-n", otherNamespace, "--timeout=1s")
 		return err
 	})

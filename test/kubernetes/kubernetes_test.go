@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // cluster is the cluster started by test/cluster/run.sh.
@@ -163,18 +165,6 @@ func (c cluster) loadRuntime(t *testing.T) {
 	c.load(t, archive)
 }
 
-// eventually repeats check until it returns nil.
-func eventually(t *testing.T, within time.Duration, check func() error) {
-	t.Helper()
-	var err error
-	for end := time.Now().Add(within); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if err = check(); err == nil {
-			return
-		}
-	}
-	require.NoError(t, err, "not within %s", within)
-}
-
 // pod holds the fields of a pod that the tests read.
 type pod struct {
 	Metadata struct {
@@ -252,7 +242,7 @@ func (c cluster) waitForPod(t *testing.T, selector, ready string) pod {
 			t.Log(c.explain(t, found))
 		}
 	}()
-	eventually(t, 90*time.Second, func() error {
+	eventually.NoError(t, 90*time.Second, func() error {
 		all := c.pods(t, selector)
 		if len(all) != 1 {
 			return fmt.Errorf("%d pods with %s", len(all), selector)
@@ -281,7 +271,7 @@ func (c cluster) explain(t *testing.T, p pod) string {
 // only some time after it is ready, when kube-proxy has noticed.
 func (c cluster) waitForInjector(t *testing.T) {
 	t.Helper()
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		out, err := c.tryKubectl(t, "create", "--dry-run=server", "-f", "testdata/trial.yaml", "-o", "yaml")
 		if err != nil || !strings.Contains(out, "name: daprd\n") {
 			return fmt.Errorf("a new pod gets no sidecar: %s", out)

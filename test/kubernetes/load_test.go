@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // load is an app that calls the Node app without a pause.
@@ -50,7 +52,7 @@ func (l load) calls(t *testing.T) (all, failed int, slowest string) {
 func (l load) waitForCalls(t *testing.T) {
 	t.Helper()
 	before, _, _ := l.calls(t)
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if now, _, _ := l.calls(t); now < before+40 {
 			return fmt.Errorf("%d calls, and %d before", now, before)
 		}

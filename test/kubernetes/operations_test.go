@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // TestOperations makes the mistakes of an operator, and checks that they do not take apps
@@ -83,13 +85,13 @@ func reachReplicas(t *testing.T, c cluster) {
 	cmd.Env, cmd.Stdout, cmd.Stderr = c.env, logs, logs
 	require.NoError(t, cmd.Start())
 	for _, p := range c.pods(t, "app=node") {
-		eventually(t, time.Minute, func() error { return logs.says(p.Metadata.Name + ": ") })
+		eventually.NoError(t, time.Minute, func() error { return logs.says(p.Metadata.Name + ": ") })
 	}
 	// A new pod is followed too.
 	c.kubectl(t, "delete", "pod", c.pods(t, "app=node")[0].Metadata.Name)
 	c.kubectl(t, "rollout", "status", "deployment/nodeapp", "--timeout=60s")
 	for _, p := range c.pods(t, "app=node") {
-		eventually(t, time.Minute, func() error { return logs.says(p.Metadata.Name + ": ") })
+		eventually.NoError(t, time.Minute, func() error { return logs.says(p.Metadata.Name + ": ") })
 	}
 	stop()
 	_ = cmd.Wait() // it was killed
@@ -122,7 +124,7 @@ func (c cluster) callFromNewPod(t *testing.T) {
 func (c cluster) removeNewcomer(t *testing.T) {
 	t.Helper()
 	c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml")
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if left := c.pods(t, "app=newcomer"); len(left) > 0 {
 			return fmt.Errorf("%s is not being deleted", left[0].Metadata.Name)
 		}
@@ -138,7 +140,7 @@ func deletedTrustBundle(t *testing.T, c cluster) {
 	require.NoError(t, err)
 	c.kubectl(t, "delete", "secret", "dapr-trust-bundle", "-n", "dapr-system")
 	// Sentry restores the Secret by itself.
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if now, err := roots(); err != nil || now != before {
 			return fmt.Errorf("the root certificates are not the old ones: %q, %w", now, err)
 		}

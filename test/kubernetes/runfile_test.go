@@ -12,23 +12,20 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
-// TestRunFile runs two apps from one file, and stops them with Ctrl-C and with "dapr
-// stop". It leaves the cluster as it was.
-func TestRunFile(t *testing.T) {
-	c := startedCluster(t)
-	images(t, c)
+// runFileSteps run two apps from one file, and stop them with Ctrl-C and with "dapr stop". They need
+// an installation with --dev.
+func runFileSteps(t *testing.T) []step {
+	t.Helper()
 	file := writeRunFile(t, "localhost/hello-python:1")
-	c.dapr(t, "init", "-k", "--wait", "--timeout", "120", "--dev")
-	c.waitForInjector(t)
-	c.runSteps(t, []step{
-		{name: "Ctrl-C stops them", do: func(t *testing.T, c cluster) { ctrlC(t, c, file) }},
+	return []step{
+		{name: "Ctrl-C stops the apps of a run file", do: func(t *testing.T, c cluster) { ctrlC(t, c, file) }},
 		{name: "dapr stop stops them", do: func(t *testing.T, c cluster) { anotherTerminal(t, c, file) }},
 		{name: "no app remains when one cannot start", do: oneCannotStart},
-	})
-	c.dapr(t, "uninstall", "-k", "--dev", "--all")
-	c.nothingLeft(t)
+	}
 }
 
 // writeRunFile writes a run file with both apps and returns its path.
@@ -79,7 +76,7 @@ func (screen *background) waitRunning(t *testing.T, ended <-chan error) {
 	for _, text := range []string{
 		"You're up and running!", "== APP - nodeapp == Successfully persisted state.\n", "== APP - pythonapp == Sent order ",
 	} {
-		eventually(t, 2*time.Minute, func() error {
+		eventually.NoError(t, 2*time.Minute, func() error {
 			select {
 			case err := <-ended:
 				require.Fail(t, "it has ended", "%v\n%s", err, screen.text())
@@ -105,7 +102,7 @@ func (c cluster) waitStopped(t *testing.T, screen *background, ended <-chan erro
 
 func (c cluster) noApps(t *testing.T) {
 	t.Helper()
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		out := c.kubectl(t, "get", "deployments,pods,services", "-l", "app in (nodeapp, pythonapp)", "-o", "name")
 		if out != "" {
 			return fmt.Errorf("left: %s", out)

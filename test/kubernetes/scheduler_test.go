@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 const scheduler = "dapr-scheduler-server"
@@ -85,7 +87,7 @@ func (l load) reminded(do func(*testing.T, cluster)) func(*testing.T, cluster) {
 func (l load) waitForReminders(t *testing.T) {
 	t.Helper()
 	before := l.clock(t, "get")
-	eventually(t, 90*time.Second, func() error {
+	eventually.NoError(t, 90*time.Second, func() error {
 		if now := l.clock(t, "get"); now < before+2 {
 			return fmt.Errorf("the reminder has fired %d times, and %d times before", now, before)
 		}
@@ -129,7 +131,7 @@ func rollingUpdate(t *testing.T, c cluster) {
 	for _, p := range c.pods(t, "app=counters") {
 		require.NotContains(t, []string{old[0].Metadata.UID, old[1].Metadata.UID}, p.Metadata.UID)
 	}
-	eventually(t, time.Minute, func() error {
+	eventually.NoError(t, time.Minute, func() error {
 		if pods := strings.Fields(c.kubectl(t, "get", "pods", "-l", "app=counters", "-o", "name")); len(pods) != 2 {
 			return fmt.Errorf("an old host still runs: %s", pods)
 		}
@@ -186,7 +188,7 @@ func oneVolumeLost(t *testing.T, c cluster) {
 
 func twoVolumesLost(t *testing.T, c cluster) {
 	loseVolumes(t, c, "0", "1")
-	eventually(t, 2*time.Minute, func() error { // until the names of the new pods resolve
+	eventually.NoError(t, 2*time.Minute, func() error { // until the names of the new pods resolve
 		out, err := c.run(t, c.cli, "scheduler", "recover", "-k", "--timeout", "120")
 		if err != nil {
 			require.Contains(t, out, "nothing was changed")

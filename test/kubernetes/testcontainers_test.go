@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 // TestTestcontainers runs the image as the Testcontainers modules do. The cluster is only its container engine.
@@ -39,7 +41,7 @@ func TestTestcontainers(t *testing.T) {
 			{"state/kvstore", `[{"key": "k", "value": "saved"}]`, "state/kvstore/k", `"saved"`},
 			{"jobs/j", `{"dueTime": "1h", "data": "planned", "overwrite": true}`, "jobs/j", `"planned"`},
 		} {
-			eventually(t, time.Minute, func() error {
+			eventually.NoError(t, time.Minute, func() error {
 				out, err := c.run(t, filepath.Join(c.dir, "in-node"), "curl", "-sS", "--fail-with-body", "--max-time", "10", "-d", call.body, api+call.path)
 				if err != nil {
 					return fmt.Errorf("%s: %w: %s", call.path, err, out)
