@@ -13,8 +13,6 @@ build() { # FOLDER [VARIABLE=VALUE]...
 	local folder=$work/$1
 	shift
 	git clone --quiet --no-hardlinks . "$folder"
-	mkdir "$folder/.cache"
-	ln -s "$PWD/.cache/bin" "$folder/.cache/bin" # the build tools
 	if ! env "$@" make -C "$folder" release-snapshot TARGET="$target" >"$folder.log" 2>&1; then
 		cat "$folder.log" >&2
 		exit 1
