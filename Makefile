@@ -55,7 +55,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test test-with-race test-without-race fuzz test-kubernetes lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows site test-site screenshot
+.PHONY: help deps build payload image check test test-compile test-with-race test-without-race fuzz test-kubernetes test-first-cluster test-second-cluster lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -93,12 +93,15 @@ check: ## test and lint what depends on the changes since BASE (main); SLOW=1 ad
 	@.ci/deps lint
 	@$(RUN) ./test/check -base '$(BASE)' -linter $(LINT) $(if $(SLOW),-slow)
 
-# Tests build the programs. Compile their packages first, so that this does not count as the time of a test.
-test: ## run all tests that need no cluster, with the race detector
-	@.ci/deps test
-	$(SETTINGS) go list $(LESS_GC) -buildvcs=false -export ./cmd/... >/dev/null
-	CGO_ENABLED=1 go list $(LESS_GC) -buildvcs=false -race -export ./cmd/daprd ./cmd/controlplane >/dev/null
+test: test-compile ## run all tests that need no cluster, with the race detector
 	@$(MAKE) --no-print-directory --keep-going -j1 test-with-race test-without-race
+
+# Compile the tests and the programs that they build first, so that no test shares the cores with a compiler.
+test-compile:
+	@.ci/deps test
+	@echo 'compiling the tests'
+	@$(SETTINGS) go list $(LESS_GC) -buildvcs=false -export -test ./cmd/... $(WITHOUT_RACE) >/dev/null
+	@CGO_ENABLED=1 go list $(LESS_GC) -buildvcs=false -race -export -test ./cmd/daprd ./cmd/controlplane $(WITH_RACE) >/dev/null
 
 test-with-race:
 	CGO_ENABLED=1 go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 14m $(WITH_RACE)
@@ -109,10 +112,19 @@ test-without-race:
 fuzz: ## run every fuzz test for FUZZTIME (1m)
 	@.ci/fuzz
 
-test-kubernetes: ## run the tests that need a cluster, in a one-node cluster (root)
+# These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
+CLUSTERS     ?= 2
+FIRST_HALF   := ^Test(AirGapped|HighAvailability|Chart|Installation|Actors)$$
+CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 36m -v ./test/kubernetes
+test-kubernetes: build ## run the tests that need a cluster, in two one-node clusters (root)
 	@.ci/deps cluster apps
-	@$(MAKE) --no-print-directory build
-	$(SETTINGS) test/cluster/run.sh $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 36m -v ./test/kubernetes
+	@$(MAKE) --no-print-directory --keep-going --output-sync -j$(CLUSTERS) test-first-cluster test-second-cluster
+
+test-first-cluster:
+	$(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -run '$(FIRST_HALF)'
+
+test-second-cluster:
+	$(SETTINGS) test/cluster/run.sh sh -c 'test/cluster/smoke.sh && "$$@"' sh $(CLUSTER_TEST) -skip '$(FIRST_HALF)'
 
 test-windows: payload-windows_amd64 ## test the programs for Windows with wine, on Linux
 	@.ci/deps windows
@@ -165,6 +177,6 @@ test-site: site ## test the website in a browser
 	$(TEST) -tags site ./test/site
 
 clean: ## remove all built files, but not the tools
-	rm -rf bin dist site .cache/cluster .cache/demo .cache/programs embed/payload/*_*
+	rm -rf bin dist site .cache/demo .cache/programs embed/payload/*_*
 
 include install/release.mk

@@ -27,10 +27,9 @@ install: build ## install dapr, which contains the runtime, into PREFIX/bin (/us
 		{ echo 'could not install dapr into $(BINDIR): set PREFIX to a folder of your own, such as ~/.local, or add SUDO=sudo' >&2; exit 1; }
 	@echo 'dapr was installed into $(BINDIR)'
 
-test-release: ## install dapr in every way, also from RELEASE_DIR, and use it (root)
+test-release: $(if $(RELEASE_DIR),,build) ## install dapr in every way, also from RELEASE_DIR, and use it (root)
 	@.ci/deps test
-	@[ -n "$(RELEASE_DIR)" ] || $(MAKE) --no-print-directory build
-	RELEASE_DIR=$(abspath $(RELEASE_DIR)) $(SETTINGS) $(TEST) -tags release,$(TAG) -timeout 14m -run '^(TestProgram$$|TestFreshMachine|TestSource)' -v ./test/install
+	RELEASE_DIR=$(abspath $(RELEASE_DIR)) $(SETTINGS) $(TEST) -tags release,$(TAG) -parallel 3 -timeout 14m -run '^(TestProgram$$|TestFreshMachine|TestSource)' -v ./test/install
 
 release: ## publish a release of the current tag (see docs/releasing.md)
 	@test $(VERSION) != edge || { echo "the current commit has no tag: create one, such as v1.2.3 (see docs/releasing.md)" >&2; exit 1; }
