@@ -60,12 +60,12 @@ func dashboard(t *testing.T, c cluster) {
 		})
 	}
 	shows(address[0]+"&_wait=1", "Read-only", `href="app?id=counters"`)
-	shows(address[1]+"app?id=counters&_wait=1", "Healthy", "counters-", "state.", "a second")
+	shows(address[1]+"app?id=counters&_wait=1", "Healthy", "counters-", "state.", "per second")
 	shows(address[1]+"state?app=counters&prefix=note-&_wait=1", ">note-1<", "first note")
 	shows(address[1]+"events?_wait=1", ">orders<", "in failed")
 	shows(address[1]+"actors?_wait=1", ">counter<", ">clock<")
 	shows(address[1]+"jobs?filter=actor/counter&_wait=1", ">tick<", "counter / clock")
-	shows(address[1]+"workflows?app=counters&_wait=1", ">order-0-", " in all<")
+	shows(address[1]+"workflows?app=counters&_wait=1", ">order-0-", " total<")
 	shows(address[1]+"ns/kube-system/?_wait=1", "No pod in the namespace kube-system has a sidecar")
 
 	res, err := browser.PostForm(address[1]+"app-invoke?id=counters", url.Values{"method": {"healthz"}})
