@@ -70,7 +70,7 @@ func withPast(req *protos.WorkflowRequest, past []*protos.HistoryEvent) *protos.
 // encodeWhole returns the work item for a request, and the part of it that has the past events. It copies the events
 // that the last turn has encoded, because proto.Marshal of the whole history takes most of the time of a long workflow.
 //
-// A sidecar that is built with the tag plainhistory uses proto.Marshal instead. docs/performance.md compares the two:
+// A sidecar that is built with the tag plainhistory uses proto.Marshal instead. test/bench/README.md compares the two:
 //
 //	go build -tags grpcnotrace,plainhistory -o bin/other ./cmd/daprd
 //	go run ./test/bench -against bin/other -only 'workflow step' -duration 20s -turn 1s
