@@ -16,9 +16,13 @@ Variables:
                              BASE/download/vVERSION/checksums.txt.sig, if releases are signed
                              BASE/download/vVERSION/dapr_windows_ARCH.zip
                              BASE/latest/download/... with the same files of the latest release
+    DAPR_INSTALL_PUBLIC_KEY      key that must have signed the release, as PEM text (default:
+                                 the key that the script of a signed release contains)
+    DAPR_INSTALL_SKIP_SIGNATURE  1 installs a release without verifying its signature
     HTTP_PROXY, HTTPS_PROXY and NO_PROXY. The default is the proxy of the system.
 
-The script checks the checksum and runs the program once before it replaces an older dapr.
+The script verifies the signature and the checksum, and runs the program once, before it
+replaces an older dapr.
 #>
 param([string]$Version)
 
@@ -33,7 +37,8 @@ param([string]$Version)
     # "make release" sets the key if it signs the release: RSA, DER in base64.
     $publicKey = ''
 
-    function Get-ReleaseFile([string]$Uri, [string]$Path) {
+    # Writes no file if an optional one does not exist.
+    function Get-ReleaseFile([string]$Uri, [string]$Path, [switch]$Optional) {
         $request = @{ Uri = $Uri; OutFile = $Path; UseBasicParsing = $true; Headers = $headers }
         if ($PSVersionTable.PSVersion.Major -lt 6) { Add-Proxy $request }
         try {
@@ -41,9 +46,10 @@ param([string]$Version)
         } catch {
             $hint = 'Check the network. Set HTTPS_PROXY for a proxy, or DAPR_INSTALL_BASE_URL for a mirror.'
             $response = $_.Exception.PSObject.Properties['Response']
-            if ($response -and $response.Value -and [int]$response.Value.StatusCode -eq 404) {
-                $hint = "There is no such file. $base lists all versions and platforms."
-            }
+            $status = 0
+            if ($response -and $response.Value) { $status = [int]$response.Value.StatusCode }
+            if ($Optional -and $status -in 403, 404) { return } # S3 answers 403 for a missing file
+            if ($status -eq 404) { $hint = "There is no such file. $base lists all versions and platforms." }
             throw "Could not download ${Uri}: $($_.Exception.Message) $hint"
         }
     }
@@ -71,12 +77,16 @@ param([string]$Version)
     # Checks who made checksums.txt. .NET Framework cannot read the key, so get the modulus from
     # its position in the DER form.
     function Test-Signature([string]$Path) {
-        $der = [Convert]::FromBase64String($publicKey)
-        $parameters = New-Object Security.Cryptography.RSAParameters
-        $parameters.Modulus = [byte[]]$der[33..($der.Length - 6)]
-        $parameters.Exponent = [byte[]](1, 0, 1)
         $rsa = New-Object Security.Cryptography.RSACryptoServiceProvider
-        $rsa.ImportParameters($parameters)
+        try {
+            $der = [Convert]::FromBase64String(($publicKey -replace '-----[A-Z ]+-----'))
+            $parameters = New-Object Security.Cryptography.RSAParameters
+            $parameters.Modulus = [byte[]]$der[33..($der.Length - 6)]
+            $parameters.Exponent = [byte[]](1, 0, 1)
+            $rsa.ImportParameters($parameters)
+        } catch {
+            throw 'DAPR_INSTALL_PUBLIC_KEY is not a public key: set it to the text of a PEM file.'
+        }
         $rsa.VerifyData([IO.File]::ReadAllBytes($Path), 'SHA256', [IO.File]::ReadAllBytes("$Path.sig"))
     }
 
@@ -92,6 +102,10 @@ param([string]$Version)
     if (-not $Version) { $Version = 'latest' }
     $Version = $Version -replace '^v', ''
     if ($Version -notmatch '^[0-9A-Za-z][0-9A-Za-z.+-]*\z') { throw "`"$Version`" is not a version such as 1.2.3" }
+
+    if ($env:DAPR_INSTALL_PUBLIC_KEY) { $publicKey = $env:DAPR_INSTALL_PUBLIC_KEY }
+    $skipSignature = "$env:DAPR_INSTALL_SKIP_SIGNATURE"
+    if ($skipSignature -notin '', '0', 'false', '1', 'true') { throw 'DAPR_INSTALL_SKIP_SIGNATURE must be 1 or 0.' }
 
     $base = $env:DAPR_INSTALL_BASE_URL
     if (-not $base) { $base = "$repository/releases" }
@@ -148,7 +162,16 @@ param([string]$Version)
         Write-Host "Downloading $from/$file"
         $checksums = Join-Path $stage 'checksums.txt'
         Get-ReleaseFile "$from/checksums.txt" $checksums
-        if ($publicKey) {
+        if ($skipSignature -in '1', 'true') {
+            Write-Host 'The signature was not verified, because DAPR_INSTALL_SKIP_SIGNATURE is set'
+        } elseif (-not $publicKey) {
+            Get-ReleaseFile "$from/checksums.txt.sig" "$checksums.sig" -Optional
+            if (Test-Path -LiteralPath "$checksums.sig") {
+                throw 'The release is signed, but this script has no key to verify it; nothing was installed. ' +
+                    'Use the install.ps1 of the release, or set DAPR_INSTALL_PUBLIC_KEY. ' +
+                    'To install without verifying the signature, set DAPR_INSTALL_SKIP_SIGNATURE=1.'
+            }
+        } else {
             Get-ReleaseFile "$from/checksums.txt.sig" "$checksums.sig"
             if (-not (Test-Signature $checksums)) {
                 throw "Wrong signature of $from/checksums.txt; nothing was installed. " +

@@ -13,11 +13,15 @@
 #                            BASE/download/vVERSION/checksums.txt.sig, if releases are signed
 #                            BASE/download/vVERSION/dapr_OS_ARCH.tar.gz
 #                            BASE/latest/download/... with the same files of the latest release
+#   DAPR_INSTALL_PUBLIC_KEY      key that must have signed the release, as PEM text (default:
+#                                the key that the script of a signed release contains)
+#   DAPR_INSTALL_SKIP_SIGNATURE  1 installs a release without verifying its signature
 #   http_proxy, https_proxy and no_proxy, in lower or upper case
 #
 # The script needs curl or wget, tar, and sha256sum, shasum or openssl. busybox has all of
-# them. The script checks the checksum and runs the program once before it replaces an older
-# dapr. With a git URL, it needs git, make and Go instead.
+# them. For a signed release, it needs openssl. The script verifies the signature and the
+# checksum, and runs the program once, before it replaces an older dapr. With a git URL, it
+# needs git, make and Go instead.
 
 set -eu
 
@@ -35,9 +39,11 @@ Installs the program dapr: the release VERSION, or the latest one. With a git UR
 builds dapr from the tag, branch or commit REF, or from the default branch. That needs
 git, make and Go.
 
-  DAPR_INSTALL_DIR       folder for the program (default: /usr/local/bin)
-  DAPR_INSTALL_VERSION   release to install, unless an argument names one
-  DAPR_INSTALL_BASE_URL  address of the releases (default: $repository/releases)
+  DAPR_INSTALL_DIR             folder for the program (default: /usr/local/bin)
+  DAPR_INSTALL_VERSION         release to install, unless an argument names one
+  DAPR_INSTALL_BASE_URL        address of the releases (default: $repository/releases)
+  DAPR_INSTALL_PUBLIC_KEY      key that must have signed the release, as PEM text
+  DAPR_INSTALL_SKIP_SIGNATURE  1 installs a release without verifying its signature
 END
 }
 
@@ -78,8 +84,9 @@ platform() {
 	say "${kernel}_$processor"
 }
 
-# fetch downloads a file of the release into the folder stage.
-fetch() { # NAME
+# fetch downloads a file of the release into the folder stage. It returns 1 if an optional file
+# does not exist.
+fetch() { # NAME [optional]
 	code=0 url=$base/$release/$1 shown=$public/$release/$1
 	case $downloader in
 	curl)
@@ -99,6 +106,13 @@ fetch() { # NAME
 		esac
 		;;
 	esac
+	if [ $# = 2 ]; then
+		# S3 answers 403 for a missing file. curl has exit codes for file:// and ftp://.
+		case "$downloader:$code $messages " in
+		*:0\ *) ;;
+		curl:37\ * | curl:78\ * | *\ 40[34][!0-9]*) return 1 ;;
+		esac
+	fi
 	[ -z "$messages" ] || printf '%s\n' "$messages" >&2
 	[ $code != 0 ] || return 0
 	has_room || full
@@ -149,15 +163,29 @@ full() {
 		"free some space, or set DAPR_INSTALL_DIR to a folder on another disk"
 }
 
-# verify_signature checks who made checksums.txt. The installer of a signed release has a key.
+# verify_signature checks who made checksums.txt. Only the user can waive it for a signed release.
 verify_signature() {
-	[ -n "$public_key" ] || return 0
-	if ! have openssl; then
-		say "The signature was not verified, because openssl is not installed"
+	case ${DAPR_INSTALL_SKIP_SIGNATURE:-0} in
+	0 | false) ;;
+	1 | true)
+		say "The signature was not verified, because DAPR_INSTALL_SKIP_SIGNATURE is set"
 		return
+		;;
+	*) fail "DAPR_INSTALL_SKIP_SIGNATURE must be 1 or 0" ;;
+	esac
+	key=${DAPR_INSTALL_PUBLIC_KEY:-$public_key}
+	waive="to install without verifying the signature, set DAPR_INSTALL_SKIP_SIGNATURE=1"
+	if [ -z "$key" ]; then
+		fetch checksums.txt.sig optional || return 0
+		fail "the release is signed, but this script has no key to verify it; nothing was installed" \
+			"use the install.sh of the release, or set DAPR_INSTALL_PUBLIC_KEY" "$waive"
 	fi
+	have openssl || fail "cannot verify the signature of the release without openssl; nothing was installed" \
+		"install openssl" "$waive"
+	say "$key" | awk '!/-----/ { sub(/\r/, ""); printf "%s", $1 }' | openssl base64 -A -d |
+		openssl pkey -pubin -inform DER -out "$stage/key.pem" 2>/dev/null ||
+		fail "DAPR_INSTALL_PUBLIC_KEY is not a public key: set it to the text of a PEM file"
 	fetch checksums.txt.sig
-	say "$public_key" | openssl base64 -A -d | openssl pkey -pubin -inform DER -out "$stage/key.pem"
 	openssl dgst -sha256 -verify "$stage/key.pem" -signature "$stage/checksums.txt.sig" "$stage/checksums.txt" >/dev/null 2>&1 ||
 		fail "wrong signature of $public/$release/checksums.txt; nothing was installed" \
 			"the file was changed, or belongs to a release with another key: use the install.sh of that release"

@@ -71,7 +71,7 @@ func TestInstallersHaveSameVariables(t *testing.T) {
 		}
 		assert.Equal(t, want, found, file)
 	}
-	assert.Len(t, want, 3)
+	assert.Len(t, want, 5)
 }
 
 func TestWindowsPlatforms(t *testing.T) {

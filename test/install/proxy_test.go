@@ -78,6 +78,7 @@ func TestProxy(t *testing.T) {
 				assert.Equal(t, output123, p.installed(t))
 				assert.Equal(t, []string{
 					"GET http://releases.invalid/latest/download/checksums.txt",
+					"GET http://releases.invalid/latest/download/checksums.txt.sig",
 					"GET http://releases.invalid/latest/download/" + archiveName,
 				}, px.seen)
 			}
@@ -146,7 +147,7 @@ func TestEncryptedProxy(t *testing.T) {
 				_, err := p.install(t)
 				require.NoError(t, err)
 				assert.Equal(t, output123, p.installed(t))
-				assert.Equal(t, []string{"CONNECT example.com:443", "CONNECT example.com:443"}, px.seen)
+				assert.Equal(t, []string{"CONNECT example.com:443", "CONNECT example.com:443", "CONNECT example.com:443"}, px.seen)
 			})
 		}
 	}
