@@ -1,0 +1,138 @@
+# Publishes a tag. docs/releasing.md says what the repository needs for this.
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions: {}
+
+concurrency: release
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+    permissions:
+      contents: read
+
+  # This job runs the build tools, so it may not ask for the identity with which "sign" signs.
+  publish:
+    needs: test
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    environment: release
+    permissions:
+      contents: write # the release
+      packages: write # the image and the chart
+    outputs:
+      checksums: ${{ steps.published.outputs.checksums }}
+      image: ${{ steps.published.outputs.image }}
+      chart: ${{ steps.published.outputs.chart }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # the version comes from the tags
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: "1.26"
+          check-latest: true # govulncheck refuses an outdated standard library
+          cache: false # other workflows write the cache
+      - name: Make room for the builds of six platforms
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
+      - run: .ci/deps release
+      - name: Build and publish
+        env:
+          GITHUB_TOKEN: ${{ github.token }}
+          PACKAGES_TOKEN: ${{ secrets.PACKAGES_TOKEN }}
+          KEY: ${{ secrets.SIGNING_KEY }}
+        run: |
+          key=$RUNNER_TEMP/release.pem
+          (umask 077 && printenv KEY >"$key")
+          unset KEY
+          if ! openssl pkey -in "$key" -pubout | cmp -s - install/release.pub; then
+            echo '::error::The secret SIGNING_KEY must be the private key of install/release.pub. See docs/releasing.md.'
+            exit 1
+          fi
+          printenv GITHUB_TOKEN | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
+          make release VERSION="${GITHUB_REF_NAME#v}" SIGNING_KEY="$key"
+      - name: Note what was published
+        id: published
+        run: |
+          checksums=$(sha256sum dist/checksums.txt) image=$(cat bin/image.ref) chart=$(cat bin/chart.ref)
+          printf '%s\n' "checksums=${checksums%% *}" "image=$image" "chart=$chart" >>"$GITHUB_OUTPUT"
+
+  sign:
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      id-token: write # the identity in the keyless signatures
+      attestations: write # the provenance
+      contents: write # the signature of the files
+      packages: write # the signatures of the image and the chart
+    env:
+      CHECKSUMS: ${{ needs.publish.outputs.checksums }}
+      IMAGE: ${{ needs.publish.outputs.image }}
+      CHART: ${{ needs.publish.outputs.chart }}
+    steps:
+      - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+      - name: Sign the files, the image and the chart
+        id: signed
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          gh release download "$GITHUB_REF_NAME" --pattern checksums.txt
+          echo "$CHECKSUMS  checksums.txt" | sha256sum --check
+          cosign sign-blob --yes --bundle checksums.txt.sigstore.json checksums.txt
+          gh release upload --clobber "$GITHUB_REF_NAME" checksums.txt.sigstore.json
+
+          printenv GH_TOKEN | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
+          cosign sign --yes --recursive "$IMAGE"
+          cosign sign --yes "$CHART"
+          printf '%s\n' "image=${IMAGE%@*}" "image-digest=${IMAGE#*@}" "chart=${CHART%@*}" "chart-digest=${CHART#*@}" >>"$GITHUB_OUTPUT"
+      - name: Attest the provenance of the files
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-checksums: checksums.txt
+      - name: Attest the provenance of the image
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-name: ${{ steps.signed.outputs.image }}
+          subject-digest: ${{ steps.signed.outputs.image-digest }}
+          push-to-registry: true
+          create-storage-record: false
+      - name: Attest the provenance of the chart
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-name: ${{ steps.signed.outputs.chart }}
+          subject-digest: ${{ steps.signed.outputs.chart-digest }}
+          push-to-registry: true
+          create-storage-record: false
+
+  # Installs the published release as a user's workflow does.
+  install:
+    needs: publish
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    permissions:
+      contents: read
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel, windows-2025, windows-11-arm]
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: ./install
+        with:
+          version: ${{ github.ref_name }}
+          base-url: ${{ github.server_url }}/${{ github.repository }}/releases
+      - run: .github/smoke.sh
