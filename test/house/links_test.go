@@ -45,11 +45,9 @@ func TestProgramsNeverLink(t *testing.T) {
 }
 
 // Every command imports cmdutil, and so does the test of every command.
-func TestCmdutilImportsNoKubernetesClient(t *testing.T) {
+func TestCmdutilImportsNoHelm(t *testing.T) {
 	out, err := goList("-deps", "./pkg/cli/cmdutil")
 	require.NoError(t, err)
 	require.Contains(t, string(out), "github.com/spf13/cobra")
-	for _, heavy := range []string{"helm.sh/helm", "k8s.io/client-go"} {
-		require.NotContains(t, string(out), heavy, "it makes every command slow to build; put what needs it into pkg/cli/cmdutil/kube")
-	}
+	require.NotContains(t, string(out), "helm.sh/helm", "it makes every command slow to build; put what needs it into pkg/cli/installer")
 }

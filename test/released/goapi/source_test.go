@@ -27,9 +27,6 @@ import (
 
 const module = "github.com/" + version.Owner + "/dapr/"
 
-// deprecatedTag gives cmdutil.Factory.Cluster its released type.
-const deprecatedTag = "kubeclient"
-
 // public reports whether an import path is that of a package that the promise covers.
 func public(path string) bool {
 	return strings.HasPrefix(path, module+"pkg/") && !strings.Contains(path+"/", "/internal/")
@@ -79,7 +76,7 @@ func (l *loader) parse(root, path string) {
 		return
 	}
 	platform := build.Default
-	platform.GOARCH, platform.CgoEnabled, platform.BuildTags = "amd64", false, []string{deprecatedTag}
+	platform.GOARCH, platform.CgoEnabled = "amd64", false
 	p, err := platform.ImportDir(filepath.Join(root, folder), 0)
 	if _, empty := errors.AsType[*build.NoGoError](err); empty || p.IsCommand() {
 		return
@@ -100,7 +97,7 @@ func runGo(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("go", args...)
 	var stderr strings.Builder
-	cmd.Env, cmd.Stderr = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath -tags=grpcnotrace,"+deprecatedTag), &stderr
+	cmd.Env, cmd.Stderr = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath -tags=grpcnotrace"), &stderr
 	out, err := cmd.Output()
 	require.NoError(t, err, "go %s: %s", args[0], &stderr)
 	return string(out)
