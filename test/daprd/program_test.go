@@ -91,6 +91,7 @@ func TestProgramIsMissing(t *testing.T) {
 	require.Len(t, wrong, 1)
 	require.Contains(t, wrong[0], "component orders: only the program daprd-all has a driver for type bindings.mqtt3, which is not installed: ")
 	require.Contains(t, wrong[0], path+"-all")
+	require.Regexp(t, `install it with .?"dapr init`, wrong[0])
 }
 
 // A template can call every method of every type, so the linker would keep all of them.

@@ -125,10 +125,10 @@ func (f *Factory) Daprd(ctx context.Context, l layout.Layout, info func(format s
 		return "", err
 	}
 	if !install.Initialised(l) {
-		if _, err := install.Init(ctx, l, source, install.InitOptions{}); err != nil {
+		if _, err := install.Init(ctx, l, source, install.InitOptions{CommonDrivers: true}); err != nil {
 			return "", err
 		}
-		info("Installed the runtime in %s, as \"dapr init\" does", l.Root)
+		info("Installed the runtime in %s", l.Root)
 	}
 	return install.FindDaprd(ctx, l, source)
 }

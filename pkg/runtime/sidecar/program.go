@@ -70,7 +70,7 @@ func findAll() (string, error) {
 // adviseAll adds to an error of component.ErrOnlyInAll what the user can do.
 func adviseAll(err error) error {
 	if _, missing := findAll(); missing != nil {
-		return fmt.Errorf("%w, which is not installed: %w", err, missing)
+		return fmt.Errorf(`%w, which is not installed: %w; install it with "dapr init" or copy it beside daprd, and restart the app`, err, missing)
 	}
 	return fmt.Errorf("%w; restart the app to use it, because a running sidecar cannot change its program", err)
 }

@@ -61,7 +61,7 @@ func Inspect(l layout.Layout, s Source) (*Inspection, error) {
 		path := l.Program(name)
 		made, installed := inv.find(l.Relative(path))
 		i := slices.IndexFunc(carried.Programs, func(p embed.Program) bool { return p.Name == name })
-		if !installed && i < 0 && !layout.Exists(path) {
+		if !installed && i < 0 && !layout.Exists(path) || inv.Version != "" && isDeferred(l, inv, name) {
 			continue
 		}
 		p := Program{Name: name, Path: path}
@@ -87,7 +87,7 @@ func Inspect(l layout.Layout, s Source) (*Inspection, error) {
 
 // Repair installs the CLI's programs in place of all that differ from them.
 func Repair(ctx context.Context, l layout.Layout, s Source) (*InitReport, error) {
-	return install(ctx, l, s, nil, true)
+	return install(ctx, installer{layout: l, source: s, verify: true}, nil)
 }
 
 // VerifyPayload checks the programs inside the CLI and returns their number.

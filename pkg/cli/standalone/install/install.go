@@ -63,6 +63,9 @@ type InitReport struct {
 type InitOptions struct {
 	// Slim leaves out the default components.
 	Slim bool
+	// CommonDrivers leaves out daprd-all, the largest program, unless it has been installed
+	// before. AddAllDrivers installs it later.
+	CommonDrivers bool
 }
 
 // Init installs the runtime: the programs, the default resources and the folders that they
@@ -73,15 +76,14 @@ func Init(ctx context.Context, l layout.Layout, s Source, opts InitOptions) (*In
 	if opts.Slim {
 		templates = []string{configFile}
 	}
-	return install(ctx, l, s, templates, false)
+	return install(ctx, installer{layout: l, source: s, allDrivers: !opts.CommonDrivers}, templates)
 }
 
 func installLock(l layout.Layout) string { return filepath.Join(l.Root, "init.lock") }
 
 // install installs the CLI's programs and those of the templates whose files are missing.
-// verify makes it compare the content of the installed programs, which is slower than
-// relying on the inventory.
-func install(ctx context.Context, l layout.Layout, s Source, templates []string, verify bool) (_ *InitReport, err error) {
+func install(ctx context.Context, in installer, templates []string) (_ *InitReport, err error) {
+	l := in.layout
 	existed := layout.Exists(l.Root)
 	// Several "dapr run" may install the runtime at the same time.
 	release, err := filelock.Acquire(installLock(l))
@@ -95,7 +97,6 @@ func install(ctx context.Context, l layout.Layout, s Source, templates []string,
 		}
 	}()
 
-	in := installer{layout: l, source: s, verify: verify}
 	if in.inventory, err = readInventory(l); err != nil {
 		return nil, err
 	}
@@ -114,9 +115,14 @@ func install(ctx context.Context, l layout.Layout, s Source, templates []string,
 
 // installer is one run of install.
 type installer struct {
-	layout    layout.Layout
-	source    Source
-	verify    bool
+	layout layout.Layout
+	source Source
+	// verify compares the content of the installed programs, which is slower than relying on
+	// the inventory.
+	verify bool
+	// allDrivers installs daprd-all even if it is deferred.
+	allDrivers bool
+
 	inventory inventory
 	report    InitReport
 	// undo has a function for each step, which rollback calls in reverse order.
@@ -206,10 +212,14 @@ func (in *installer) installPrograms(ctx context.Context, m *embed.Manifest) err
 	}
 	var wanted []embed.Program
 	for _, p := range m.Programs {
+		if !in.allDrivers && isDeferred(l, in.inventory, p.Name) {
+			continue
+		}
 		if !isInstalled(l, in.inventory, p) || in.verify && !hasContent(l, p) {
 			wanted = append(wanted, p)
 		}
 	}
+	slices.SortStableFunc(wanted, func(a, b embed.Program) int { return slices.Index(programs, a.Name) - slices.Index(programs, b.Name) })
 	unpacked := make([]string, len(wanted))
 	group, ctx := errgroup.WithContext(ctx)
 	for i, p := range wanted {

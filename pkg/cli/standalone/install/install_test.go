@@ -328,6 +328,41 @@ func TestFindDaprdOfTheRightVersion(t *testing.T) {
 	require.NotContains(t, files, "components/statestore.yaml")
 }
 
+func TestAllDriversAreInstalledWhenNeeded(t *testing.T) {
+	source := func(version string) Source {
+		s := testSource(t, version)
+		s.Payload = embedtest.Payload(t, version, map[string]string{layout.Daprd: version, layout.DaprdAll: "all " + version})
+		return s
+	}
+	all := "bin/" + layout.ExecutableName(layout.DaprdAll)
+	l := newLayout(t)
+	_, err := Init(t.Context(), l, source("1.0.0"), InitOptions{CommonDrivers: true})
+	require.NoError(t, err)
+	daprd, err := FindDaprd(t.Context(), l, source("1.1.0"))
+	require.NoError(t, err)
+	require.NotContains(t, tree(t, l.Root), all, "neither the first run nor an upgrade installs it")
+	found, err := Inspect(l, source("1.1.0"))
+	require.NoError(t, err)
+	require.Equal(t, []Program{{Name: layout.Daprd, Path: daprd, Condition: Current}}, found.Programs, "nothing is missing")
+
+	require.NoError(t, AddAllDrivers(t.Context(), daprd, source("1.1.0")))
+	require.Equal(t, "all 1.1.0", tree(t, l.Root)[all])
+	_, err = FindDaprd(t.Context(), l, source("1.2.0"))
+	require.NoError(t, err)
+	require.Equal(t, "all 1.2.0", tree(t, l.Root)[all], "from then on it has the version of daprd")
+
+	l = newLayout(t)
+	for _, common := range []bool{true, false} {
+		_, err = Init(t.Context(), l, source("1.0.0"), InitOptions{CommonDrivers: common})
+		require.NoError(t, err)
+		require.Equal(t, !common, layout.Exists(l.DaprdAll()))
+	}
+
+	other := t.TempDir()
+	require.NoError(t, AddAllDrivers(t.Context(), filepath.Join(other, "bin", layout.ExecutableName(layout.Daprd)), source("1.0.0")))
+	require.Empty(t, tree(t, other), "a daprd that Init has not installed")
+}
+
 func TestRemoval(t *testing.T) {
 	tests := map[string]struct {
 		before  []string // files of the user

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
@@ -62,10 +63,32 @@ func findDaprd(ctx context.Context, l layout.Layout, s Source) (string, error) {
 	if inv, err := readInventory(l); err == nil && isCurrent(l, inv, manifest) {
 		return l.Daprd(), nil
 	}
-	if _, err := install(ctx, l, s, nil, false); err != nil {
+	if _, err := install(ctx, installer{layout: l, source: s, allDrivers: !Initialised(l)}, nil); err != nil {
 		return "", err
 	}
 	return l.Daprd(), nil
+}
+
+// AddAllDrivers installs daprd-all beside a daprd that FindDaprd has returned, if Init has left
+// it out.
+func AddAllDrivers(ctx context.Context, daprd string, s Source) error {
+	l := layout.Layout{Root: filepath.Dir(filepath.Dir(daprd))}
+	if daprd != l.Daprd() || !Initialised(l) || layout.Exists(l.DaprdAll()) {
+		return nil
+	}
+	m, err := s.manifest()
+	if m == nil || !slices.ContainsFunc(m.Programs, func(p embed.Program) bool { return p.Name == layout.DaprdAll }) {
+		return err
+	}
+	_, err = install(ctx, installer{layout: l, source: s, allDrivers: true}, nil)
+	return err
+}
+
+// isDeferred reports whether a program is daprd-all, and has not been needed yet. Once it is
+// there, it is always replaced together with daprd, which must not start one of another version.
+func isDeferred(l layout.Layout, inv inventory, name string) bool {
+	_, installed := inv.find(l.Relative(l.DaprdAll()))
+	return name == layout.DaprdAll && !installed && !layout.Exists(l.DaprdAll())
 }
 
 func (s Source) findWithoutPayload(l layout.Layout) (string, error) {
@@ -131,7 +154,7 @@ func (s Source) Open(name string) (io.ReadCloser, error) {
 // hashes in the inventory, not the content.
 func isCurrent(l layout.Layout, inv inventory, m *embed.Manifest) bool {
 	for _, p := range m.Programs {
-		if !isInstalled(l, inv, p) {
+		if !isInstalled(l, inv, p) && !isDeferred(l, inv, p.Name) {
 			return false
 		}
 	}

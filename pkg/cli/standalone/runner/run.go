@@ -175,6 +175,9 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 	if err := r.offerHosting(ctx); err != nil {
 		return false, err
 	}
+	if err := r.installDrivers(ctx); err != nil {
+		return false, err
+	}
 	if err := r.startSidecar(); err != nil {
 		return false, err
 	}
