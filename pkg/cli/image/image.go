@@ -83,7 +83,9 @@ func Architectures(index v1.ImageIndex) ([]string, error) {
 	}
 	var all []string
 	for _, m := range manifest.Manifests {
-		all = append(all, m.Platform.Architecture)
+		if m.Platform != nil && m.Platform.OS == "linux" { // attestations have none
+			all = append(all, m.Platform.Architecture)
+		}
 	}
 	return all, nil
 }

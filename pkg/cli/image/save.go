@@ -14,8 +14,13 @@ import (
 
 // Save writes the image as an archive for container engines: an OCI layout, plus the
 // manifest.json that old Docker releases need.
-func Save(w io.Writer, ref name.Tag, index v1.ImageIndex) error {
-	a := archive{tar: tar.NewWriter(w), written: make(map[v1.Hash]bool)}
+func Save(w io.Writer, ref name.Tag, index v1.ImageIndex) error { return SavePinned(w, ref, index, "") }
+
+// SavePinned is like Save, and gives the image the second name REPOSITORY@digest, unless digest is
+// empty. containerd finds an imported image only by its names, and pods ask for the image of a
+// release by its digest. index may have only some of that image's platforms.
+func SavePinned(w io.Writer, ref name.Tag, index v1.ImageIndex, digest string) error {
+	a := archive{tar: tar.NewWriter(w), written: make(map[v1.Hash]bool), pinned: digest}
 	manifest, err := index.IndexManifest()
 	if err != nil {
 		return err
@@ -41,11 +46,16 @@ func Save(w io.Writer, ref name.Tag, index v1.ImageIndex) error {
 	return a.tar.Close()
 }
 
+// nameAnnotation has the name that containerd gives to an imported image.
+const nameAnnotation = "io.containerd.image.name"
+
 // archive writes an OCI layout as a tar file.
 type archive struct {
 	tar     *tar.Writer
 	written map[v1.Hash]bool
 	docker  any
+	// pinned is the digest in the second name of the image, or "".
+	pinned string
 }
 
 func (a *archive) image(img v1.Image) error {
@@ -111,22 +121,21 @@ func (a *archive) indexFiles(ref name.Tag, index v1.ImageIndex) error {
 	if err != nil {
 		return err
 	}
+	named := v1.Descriptor{
+		MediaType: types.OCIImageIndex, Digest: digest, Size: size,
+		Annotations: map[string]string{nameAnnotation: fullName(ref), "org.opencontainers.image.ref.name": ref.TagStr()},
+	}
+	names := []v1.Descriptor{named}
+	if a.pinned != "" {
+		named.Annotations = map[string]string{nameAnnotation: strings.TrimSuffix(fullName(ref), ":"+ref.TagStr()) + "@" + a.pinned}
+		names = append(names, named)
+	}
 	for _, f := range []struct {
 		name    string
 		content any
 	}{
 		{"oci-layout", map[string]string{"imageLayoutVersion": "1.0.0"}},
-		{"index.json", v1.IndexManifest{
-			SchemaVersion: 2,
-			MediaType:     types.OCIImageIndex,
-			Manifests: []v1.Descriptor{{
-				MediaType: types.OCIImageIndex, Digest: digest, Size: size,
-				Annotations: map[string]string{
-					"io.containerd.image.name":          fullName(ref),
-					"org.opencontainers.image.ref.name": ref.TagStr(),
-				},
-			}},
-		}},
+		{"index.json", v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex, Manifests: names}},
 		{"manifest.json", a.docker},
 	} {
 		content, err := json.Marshal(f.content)

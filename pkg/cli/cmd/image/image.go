@@ -18,6 +18,8 @@ import (
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/released"
 )
 
 type imageOptions struct {
@@ -28,6 +30,9 @@ type imageOptions struct {
 	registry  string
 	plainHTTP bool
 	binDir    string
+	from      string
+	// released is the image of this program's release, as NAME:TAG@DIGEST, or "".
+	released string
 }
 
 // NewCmdImage returns the command "dapr image" with its subcommands.
@@ -35,16 +40,20 @@ func NewCmdImage(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "image",
 		Short: "Build the runtime's container image",
-		Long: `Build the container image of the runtime, with the sidecar and the services of
-the control plane. The programs are inside dapr itself: nothing is downloaded, and
-no container engine is needed.
+		Long: `Save or push the container image of the runtime, with the sidecar and the services
+of the control plane. No container engine is needed.
 
-Every released dapr contains the programs for Linux on amd64 and arm64. Use
---bin-dir for programs of your own: a folder that holds them, or that has the
-subfolders linux_amd64 and linux_arm64, as "make cross" creates them. The same
-programs always give the same image.`,
+A dapr that was built from source, and a released dapr for Linux, contain the
+programs for Linux on their own processor. They build the image without a network.
+A released dapr for macOS or Windows downloads the image of its release.
+
+--from takes the image from dapr_image.tar, a file of each release with the image
+for amd64 and arm64. --bin-dir takes programs of your own: a folder that holds them,
+or that has the subfolders linux_amd64 and linux_arm64, as "make cross" creates them.
+The same programs always give the same image.`,
 		Example: `  dapr image save dapr.tar
-  dapr image push registry.example.com/team`,
+  dapr image push registry.example.com/team
+  dapr image push registry.example.com/team --from dapr_image.tar`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -53,8 +62,9 @@ programs always give the same image.`,
 }
 
 // NewCmdSave returns the command "dapr image save".
-func NewCmdSave(f *cmdutil.Factory) *cobra.Command {
-	opts := newOptions(f)
+func NewCmdSave(f *cmdutil.Factory) *cobra.Command { return newCmdSave(newOptions(f)) }
+
+func newCmdSave(opts *imageOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Write the image to a file",
@@ -68,17 +78,18 @@ load", "podman load", "nerdctl load" or "ctr images import".`,
 		Args: oneArg("FILE", "the file to write, or - for standard output"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opts.file = args[0]
-			return saveRun(cmd.Context(), opts)
+			return opts.withImage(cmd.Context(), opts.save)
 		},
 	}
 	cmd.Flags().StringVar(&opts.registry, "registry", image.DefaultRegistry, "Registry with path, for the image's name")
-	opts.binDirFlag(cmd)
+	opts.sourceFlags(cmd)
 	return cmd
 }
 
 // NewCmdPush returns the command "dapr image push".
-func NewCmdPush(f *cmdutil.Factory) *cobra.Command {
-	opts := newOptions(f)
+func NewCmdPush(f *cmdutil.Factory) *cobra.Command { return newCmdPush(newOptions(f)) }
+
+func newCmdPush(opts *imageOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "push REGISTRY",
 		Short: "Push the image to a registry",
@@ -92,21 +103,23 @@ from this registry, also into a cluster without access to the internet.`,
 		Args: oneArg("REGISTRY", "host and path, such as registry.example.com/team"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opts.registry = args[0]
-			return pushRun(cmd.Context(), opts)
+			return opts.withImage(cmd.Context(), opts.push)
 		},
 	}
 	cmd.Flags().BoolVar(&opts.plainHTTP, "insecure", false, "Connect to the registry without TLS")
-	opts.binDirFlag(cmd)
+	opts.sourceFlags(cmd)
 	return cmd
 }
 
 func newOptions(f *cmdutil.Factory) *imageOptions {
-	return &imageOptions{Factory: f}
+	return &imageOptions{Factory: f, released: released.Image()}
 }
 
-func (opts *imageOptions) binDirFlag(cmd *cobra.Command) {
+func (opts *imageOptions) sourceFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&opts.binDir, "bin-dir", "", "Folder with the programs for Linux (default: those inside this dapr)")
 	_ = cmd.MarkFlagDirname("bin-dir") // fails only for an undefined flag
+	cmd.Flags().StringVar(&opts.from, "from", "", "File with the finished image, such as dapr_image.tar of this release")
+	cmd.MarkFlagsMutuallyExclusive("bin-dir", "from")
 }
 
 func oneArg(name, meaning string) cobra.PositionalArgs {
@@ -118,29 +131,99 @@ func oneArg(name, meaning string) cobra.PositionalArgs {
 	}
 }
 
-func saveRun(_ context.Context, opts *imageOptions) error {
-	ref, index, err := opts.build()
+// withImage calls use with the image and its name.
+func (opts *imageOptions) withImage(ctx context.Context, use func(context.Context, name.Tag, v1.ImageIndex) error) error {
+	ref, err := image.Reference(opts.registry, opts.plainHTTP)
 	if err != nil {
 		return err
 	}
-	if opts.file == "-" {
-		if err := image.Save(opts.IOStreams.Out, ref, index); err != nil {
+	programs, err := opts.programs()
+	if err != nil {
+		return err
+	}
+	if len(programs) > 0 {
+		index, err := image.Build(programs)
+		if err != nil {
 			return err
 		}
+		return use(ctx, ref, index)
+	}
+	dir, err := os.MkdirTemp("", "dapr-image-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	index, err := opts.copy(ctx, dir)
+	if err != nil {
+		return err
+	}
+	return use(ctx, ref, index)
+}
+
+// copy copies the image of --from, or else that of the release, into dir.
+func (opts *imageOptions) copy(ctx context.Context, dir string) (v1.ImageIndex, error) {
+	if opts.from != "" {
+		f, err := os.Open(opts.from)
+		if err != nil {
+			return nil, fmt.Errorf("--from: %w", err)
+		}
+		defer f.Close()
+		index, err := imagecopy.Unpack(f, dir)
+		if err != nil {
+			return nil, fmt.Errorf("--from %s: %w", opts.from, err)
+		}
+		return index, nil
+	}
+	done := func(error) {}
+	if opts.file != "-" { // else the output is for the image
+		done = opts.Status.Spin("Downloading " + opts.released)
+	}
+	index, err := imagecopy.Download(ctx, opts.released, dir)
+	done(err)
+	if err != nil {
+		return nil, fmt.Errorf("download %s: %w; without access to that registry, pass the release's dapr_image.tar with --from", opts.released, err)
+	}
+	return index, nil
+}
+
+func (opts *imageOptions) save(_ context.Context, ref name.Tag, index v1.ImageIndex) error {
+	digest, err := index.Digest()
+	if err != nil {
+		return err
+	}
+	// The programs inside a released dapr give the release's image, for one of its processors.
+	_, pinned, _ := strings.Cut(opts.released, "@")
+	if (opts.binDir != "" || opts.from != "") && digest.String() != pinned {
+		pinned = ""
+	}
+	write := func(w io.Writer) error { return image.SavePinned(w, ref, index, pinned) }
+	if opts.file == "-" {
+		if err := write(opts.IOStreams.Out); err != nil {
+			return err
+		}
+		opts.warnOfPin(opts.IOStreams.ErrOut, ref, pinned)
 		return opts.warnOfMissing(opts.IOStreams.ErrOut, index)
 	}
 	done := opts.Status.Spin("Writing " + opts.file)
-	err = saveFile(opts.file, ref, index)
+	err = saveFile(opts.file, write)
 	done(err)
 	if err != nil {
 		return err
 	}
+	opts.warnOfPin(opts.IOStreams.Out, ref, pinned)
 	return opts.report("Wrote", ref, index)
+}
+
+// warnOfPin warns of another image that has the name of the release's, which "dapr init -k" would not use.
+func (opts *imageOptions) warnOfPin(w io.Writer, ref name.Tag, pinned string) {
+	if pinned == "" && strings.HasPrefix(opts.released, ref.String()+"@") {
+		opts.Status.Line(w, cmdutil.Warning, "This image differs from that of the release. To use it, install with --set global.pinnedImage=")
+	}
 }
 
 // saveFile writes to a temporary file first, so that a failure leaves an older image
 // as it was.
-func saveFile(path string, ref name.Tag, index v1.ImageIndex) (err error) {
+func saveFile(path string, write func(io.Writer) error) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".tmp*")
 	if err != nil {
 		return err
@@ -150,7 +233,7 @@ func saveFile(path string, ref name.Tag, index v1.ImageIndex) (err error) {
 			err = errors.Join(err, os.Remove(f.Name()))
 		}
 	}()
-	if err := image.Save(f, ref, index); err != nil {
+	if err := write(f); err != nil {
 		return errors.Join(err, f.Close())
 	}
 	if err := f.Chmod(0o644); err != nil {
@@ -162,13 +245,9 @@ func saveFile(path string, ref name.Tag, index v1.ImageIndex) (err error) {
 	return os.Rename(f.Name(), path)
 }
 
-func pushRun(ctx context.Context, opts *imageOptions) error {
-	ref, index, err := opts.build()
-	if err != nil {
-		return err
-	}
+func (opts *imageOptions) push(ctx context.Context, ref name.Tag, index v1.ImageIndex) error {
 	done := opts.Status.Spin("Pushing " + ref.String())
-	err = image.Push(ctx, ref, index)
+	err := image.Push(ctx, ref, index)
 	done(err)
 	if err != nil {
 		return err
@@ -176,21 +255,11 @@ func pushRun(ctx context.Context, opts *imageOptions) error {
 	return opts.report("Pushed", ref, index)
 }
 
-// build makes the image. It prints nothing, because the output may be for the image.
-func (opts *imageOptions) build() (name.Tag, v1.ImageIndex, error) {
-	ref, err := image.Reference(opts.registry, opts.plainHTTP)
-	if err != nil {
-		return ref, nil, err
-	}
-	programs, err := opts.programs()
-	if err != nil {
-		return ref, nil, err
-	}
-	index, err := image.Build(programs)
-	return ref, index, err
-}
-
+// programs returns the programs to build the image from, or none if a finished image is copied.
 func (opts *imageOptions) programs() ([]image.Programs, error) {
+	if opts.from != "" {
+		return nil, nil
+	}
 	if opts.binDir != "" {
 		all, err := image.In(opts.binDir)
 		if err != nil {
@@ -202,7 +271,7 @@ func (opts *imageOptions) programs() ([]image.Programs, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(source.LinuxPayloads) == 0 {
+	if len(source.LinuxPayloads) == 0 && opts.released == "" {
 		return []image.Programs{source.Open}, nil
 	}
 	all := make([]image.Programs, 0, len(source.LinuxPayloads))
@@ -237,9 +306,12 @@ func (opts *imageOptions) warnOfMissing(w io.Writer, index v1.ImageIndex) error 
 		if slices.Contains(architectures, wanted) {
 			continue
 		}
-		why := "this dapr was built without programs for it; use a released dapr, or --bin-dir"
-		if opts.binDir != "" {
+		why := "this dapr was built without programs for it; use --from with a release's dapr_image.tar, or --bin-dir"
+		switch {
+		case opts.binDir != "":
 			why = "there are no programs for it in " + filepath.Join(opts.binDir, "linux_"+wanted)
+		case opts.from != "":
+			why = "there is no image for it in " + opts.from
 		}
 		opts.Status.Line(w, cmdutil.Warning, fmt.Sprintf("The image does not run on %s nodes: %s", wanted, why))
 	}

@@ -4,10 +4,18 @@ import (
 	"bytes"
 	"debug/elf"
 	"encoding/binary"
+	"io"
 	"io/fs"
+	"log"
+	"net/http/httptest"
+	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
+	"github.com/google/go-containerregistry/pkg/registry"
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/embed/embedtest"
@@ -52,9 +60,71 @@ func TestImageHasAllLinuxPrograms(t *testing.T) {
 
 	out, _ = save(t, file, amd64)
 	require.Contains(t, out, "Wrote ghcr.io/hyperdapr/dapr:edge for linux/amd64\n")
-	require.Contains(t, out, "The image does not run on arm64 nodes: this dapr was built without programs for it; use a released dapr, or --bin-dir\n")
+	require.Contains(t, out, "The image does not run on arm64 nodes: this dapr was built without programs for it; use --from with a release's dapr_image.tar, or --bin-dir\n")
 
 	out, errOut := save(t, "-", arm64)
 	require.NotContains(t, out, "does not run on", "the output is the archive's alone")
 	require.Contains(t, errOut, "The image does not run on amd64 nodes: ")
+}
+
+// cli is a dapr for macOS, or one for Linux if it carries programs.
+type cli struct {
+	released string
+	carried  []fs.FS
+}
+
+func (c cli) run(t *testing.T, command func(*imageOptions) *cobra.Command, args ...string) (string, error) {
+	t.Helper()
+	streams, _, out, _ := iostreams.Test()
+	f := cmdutil.NewFactory(nil, streams)
+	f.Source = func() (install.Source, error) { return install.Source{LinuxPayloads: c.carried}, nil }
+	cmd := command(&imageOptions{Factory: f, released: c.released})
+	cmd.SetArgs(args)
+	cmd.SilenceUsage, cmd.SilenceErrors = true, true
+	err := cmd.ExecuteContext(t.Context())
+	return out.String(), err
+}
+
+func TestImageOfARelease(t *testing.T) {
+	t.Setenv("DOCKER_CONFIG", t.TempDir())
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	defer server.Close()
+	host := strings.TrimPrefix(server.URL, "http://")
+	both := []fs.FS{carried(t, elf.EM_X86_64), carried(t, elf.EM_AARCH64)}
+	out, err := cli{carried: both}.run(t, newCmdPush, host+"/released")
+	require.NoError(t, err)
+	digest := regexp.MustCompile(`sha256:\w+`).FindString(out)
+	mac := cli{released: host + "/released/dapr:edge@" + digest}
+	byDigest := `"io.containerd.image.name":"` + host + "/released/dapr@" + digest
+
+	out, err = mac.run(t, newCmdPush, host+"/mirror")
+	require.NoError(t, err)
+	require.Contains(t, out, "/mirror/dapr:edge for linux/amd64 and linux/arm64\n")
+	require.Contains(t, out, "Digest: "+digest)
+
+	archive, err := mac.run(t, newCmdSave, "-", "--registry", host+"/released")
+	require.NoError(t, err)
+	require.Contains(t, archive, byDigest)
+	file := filepath.Join(t.TempDir(), "dapr_image.tar")
+	require.NoError(t, os.WriteFile(file, []byte(archive), 0o600))
+
+	offline := cli{released: host + "/gone/dapr:edge@" + digest}
+	_, err = offline.run(t, newCmdPush, host+"/other")
+	require.ErrorContains(t, err, "pass the release's dapr_image.tar with --from")
+	out, err = offline.run(t, newCmdPush, host+"/other", "--from", file)
+	require.NoError(t, err)
+	require.Contains(t, out, "Digest: "+digest)
+
+	linux := cli{released: mac.released, carried: both[:1]}
+	own, err := linux.run(t, newCmdSave, "-", "--registry", host+"/released")
+	require.NoError(t, err)
+	require.Contains(t, own, byDigest, "pods find the imported image")
+	out, err = linux.run(t, newCmdPush, host+"/other", "--from", file)
+	require.NoError(t, err)
+	require.Contains(t, out, "Digest: "+digest, "--from comes before the programs")
+
+	require.NoError(t, os.WriteFile(file, []byte(own), 0o600))
+	out, err = mac.run(t, newCmdSave, file, "--from", file, "--registry", host+"/released")
+	require.NoError(t, err)
+	require.Contains(t, out, "--set global.pinnedImage=")
 }
