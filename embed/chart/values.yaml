@@ -8,6 +8,9 @@ global:
   registry: ghcr.io/hyperdapr
   # "dapr init" and "dapr upgrade" set this to their own version.
   tag: edge
+  # NAME:TAG@DIGEST. Wherever the image is NAME:TAG, the cluster pulls it by this digest. A
+  # release sets it to its own image. Set it to "" for nodes that know the image only by its tag.
+  pinnedImage: ""
   imagePullPolicy: IfNotPresent
   # The name of a Secret, or a list of names.
   imagePullSecrets: ""

@@ -20,10 +20,10 @@ import (
 )
 
 // write runs the command and returns the archive.
-func write(t *testing.T, version string) []byte {
+func write(t *testing.T, version string, flags ...string) []byte {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "dapr_chart.tgz")
-	require.NoError(t, run([]string{"-version", version, "-time", "2026-01-31T12:00:00+01:00", "-out", out}, io.Discard))
+	require.NoError(t, run(append(flags, "-version", version, "-time", "2026-01-31T12:00:00+01:00", "-out", out), io.Discard))
 	data, err := os.ReadFile(out)
 	require.NoError(t, err)
 	return data
@@ -72,6 +72,13 @@ func TestVersion(t *testing.T) {
 	require.Equal(t, want.Manifest, got.Manifest)
 }
 
+func TestImageIsPinned(t *testing.T) {
+	image := "ghcr.io/hyperdapr/dapr:1.2.3@sha256:" + strings.Repeat("a", 64)
+	chart, err := helm.Load(unpack(t, write(t, "1.2.3", "-image", image)), "1.2.3")
+	require.NoError(t, err)
+	require.Equal(t, image, chart.Defaults().Text("global", "pinnedImage"))
+}
+
 func TestSameInputSameArchive(t *testing.T) {
 	first, again := write(t, "1.2.3"), write(t, "1.2.3")
 	require.Equal(t, first, again)
@@ -79,7 +86,7 @@ func TestSameInputSameArchive(t *testing.T) {
 
 func TestChartWithOtherVersion(t *testing.T) {
 	chart := fstest.MapFS{"Chart.yaml": {Data: []byte("version: 0.0.0-edge\nappVersion: other\n")}}
-	require.ErrorContains(t, pack(io.Discard, chart, "1.2.3", time.Now()), `Chart.yaml has no line "appVersion: edge"`)
+	require.ErrorContains(t, pack(io.Discard, chart, "1.2.3", "", time.Now()), `Chart.yaml has no line "appVersion: edge"`)
 }
 
 func TestInvalidFlags(t *testing.T) {

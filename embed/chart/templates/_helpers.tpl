@@ -9,7 +9,10 @@ the sub-chart, "service" the short name of the service, such as "operator", and
 {{- if contains "/" .image.name -}}
 {{ .image.name }}
 {{- else -}}
-{{ .root.Values.global.registry }}/{{ .image.name }}:{{ .root.Values.global.tag }}
+{{- $global := .root.Values.global -}}
+{{- $name := printf "%s/%s:%s" $global.registry .image.name $global.tag -}}
+{{- $pinned := $global.pinnedImage | default "" -}}
+{{ hasPrefix (print $name "@") $pinned | ternary $pinned $name }}
 {{- end -}}
 {{- end -}}
 

@@ -25,11 +25,13 @@ type Chart struct {
 	// defaults are the values of the chart and its sub-charts.
 	defaults Values
 	schema   schema
+	// globals replace global values of the chart's files.
+	globals map[string]any
 }
 
 // Load reads a chart, and sets the version of it and its sub-charts.
 func Load(files fs.FS, version string) (*Chart, error) {
-	c := &Chart{version: version}
+	c := &Chart{version: version, globals: make(map[string]any)}
 	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -64,7 +66,17 @@ func (c *Chart) parse() (*chart.Chart, error) {
 		return nil, fmt.Errorf("read chart: %w", err)
 	}
 	setVersion(parsed, c.version)
+	for name, value := range c.globals {
+		Values(parsed.Values).Put(value, "global", name)
+	}
 	return parsed, nil
+}
+
+// SetGlobal changes the default of the value global.NAME. Unlike the values of a request, a
+// default does not outlast the next upgrade.
+func (c *Chart) SetGlobal(name string, value any) {
+	c.globals[name] = value
+	c.defaults.Put(value, "global", name)
 }
 
 func setVersion(c *chart.Chart, version string) {

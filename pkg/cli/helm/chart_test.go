@@ -70,6 +70,7 @@ func TestDefaultRendering(t *testing.T) {
 var changes = []string{
 	"global.registry=registry.example.com/mirror",
 	"global.tag=1.2.3",
+	"global.pinnedImage=ghcr.io/hyperdapr/dapr:edge@sha256:" + strings.Repeat("0", 64),
 	"global.imagePullPolicy=Always",
 	"global.imagePullSecrets=login",
 	"global.imagePullSecrets={login,other}",
