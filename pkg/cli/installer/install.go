@@ -33,7 +33,7 @@ type InstallOptions struct {
 // If the cluster has no volume for the scheduler, it warns and installs the rest.
 // Errors have the type *helm.ValuesError for invalid values,
 // *kubernetes.MissingPermissionsError for missing permissions, and
-// *kubernetes.NotReadyError for pods that do not start.
+// *kubernetes.NotReadyError for pods that do not start in time.
 func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Reporter) error {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
@@ -45,10 +45,14 @@ func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Rep
 	if err != nil {
 		return err
 	}
+	images, err := c.checkImages(ctx, request, rendered)
+	if err != nil {
+		return err
+	}
 	if volumes.lacking != "" {
 		request.Values.Put(true, awaitsStorage...)
 	}
-	warnings := append(rendered.Warnings(), volumes.warnings()...)
+	warnings := slices.Concat(rendered.Warnings(), volumes.warnings(), images.warnings)
 	for _, warning := range warnings {
 		report.Warning("%s", warning)
 	}
@@ -60,7 +64,7 @@ func (c *ControlPlane) Install(ctx context.Context, o InstallOptions, report Rep
 		return err
 	}
 	undo := &cleanup{cluster: c.Cluster, namespace: o.Namespace, volumes: volumes}
-	if err := c.install(ctx, o, request, warnings, undo, report); err != nil {
+	if err := c.install(ctx, o, request, images, warnings, undo, report); err != nil {
 		return undo.after(ctx, volumes.explain(ctx, err), report)
 	}
 	if !o.Wait && strings.Contains(rendered.Manifest, "name: "+injector+"\n") {
@@ -166,7 +170,7 @@ func inNamespace(definitions []*unstructured.Unstructured, namespace string) []*
 
 // install creates the release, and records in undo what it created. warned are the warnings
 // that the user has seen.
-func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request helm.Request, warned []string, undo *cleanup, report Reporter) error {
+func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request helm.Request, images imagePlan, warned []string, undo *cleanup, report Reporter) error {
 	runner, err := c.Helm(o.Namespace)
 	if err != nil {
 		return err
@@ -201,9 +205,11 @@ func (c *ControlPlane) install(ctx context.Context, o InstallOptions, request he
 		report.Info("The existing certificate authority in the namespace %s stays in use, so that running sidecars trust new ones", o.Namespace)
 	}
 	if o.Wait {
-		if err := c.Cluster.WaitReady(ctx, o.Namespace, selector, progress(report)); err != nil {
+		if err := c.waitReady(ctx, o.Namespace, images, report); err != nil {
 			return err
 		}
+	} else {
+		c.images.watchFirstPull(ctx, o.Namespace, report)
 	}
 	if o.Dev {
 		return c.addDev(ctx, report)

@@ -83,6 +83,8 @@ type ControlPlane struct {
 	Version string
 	// Now returns the current time.
 	Now func() time.Time
+
+	images imageSource
 }
 
 // New returns the control plane of a cluster.
@@ -96,10 +98,18 @@ func New(cluster *kubernetes.Client) *ControlPlane {
 		Find:    func(name string) ([]*helm.Release, error) { return helm.Find(cluster.Getter(), name) },
 		Version: version.Version(),
 		Now:     time.Now,
+		images:  newImageSource(cluster),
 	}
 }
 
-func (c *ControlPlane) chart() (*helm.Chart, error) { return helm.Load(embed.Chart(), c.Version) }
+func (c *ControlPlane) chart() (*helm.Chart, error) {
+	chart, err := helm.Load(embed.Chart(), c.Version)
+	if err != nil {
+		return nil, err
+	}
+	chart.SetGlobal("pinnedImage", c.images.pinned)
+	return chart, nil
+}
 
 // versionLabel is the standard label for an object's version.
 const versionLabel = "app.kubernetes.io/version"

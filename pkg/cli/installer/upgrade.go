@@ -55,6 +55,7 @@ type UpgradePlan struct {
 	crds     []*unstructured.Unstructured
 	timeout  time.Duration
 	volumes  volumes
+	images   imagePlan
 	// grown is the request for a second step, which adds members to the scheduler, or nil.
 	grown *helm.Request
 	// sidecar is the image for the sidecars of new pods.
@@ -96,6 +97,9 @@ func (c *ControlPlane) PlanUpgrade(ctx context.Context, o UpgradeOptions) (*Upgr
 	if err != nil {
 		return nil, err
 	}
+	if next, err = c.planImages(ctx, p, next); err != nil {
+		return nil, err
+	}
 	if err := p.compare(p.previous, next); err != nil {
 		return nil, err
 	}
@@ -105,7 +109,7 @@ func (c *ControlPlane) PlanUpgrade(ctx context.Context, o UpgradeOptions) (*Upgr
 	if err := c.findMissing(ctx, p, next); err != nil {
 		return nil, err
 	}
-	p.Warnings = append(next.Warnings(), p.volumes.warnings()...)
+	p.Warnings = slices.Concat(next.Warnings(), p.volumes.warnings(), p.images.warnings)
 	p.From, p.To = p.previous.Version, c.Version
 	p.Downgrade = older(p.To, p.From)
 	if p.Downgrade {
@@ -291,7 +295,7 @@ func (c *ControlPlane) upgrade(ctx context.Context, p *UpgradePlan, report Repor
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return c.Cluster.WaitReady(ctx, p.Namespace, selector, progress(report))
+	return c.waitReady(ctx, p.Namespace, p.images, report)
 }
 
 // recreating runs change, which lets Helm change the release. Before that it deletes

@@ -42,8 +42,10 @@ again at any time. A newer dapr upgrades the programs.
 
 With --kubernetes, install the control plane in a Kubernetes cluster: the
 CustomResourceDefinitions, and a Helm release named "dapr". The cluster pulls one
-image, REGISTRY/dapr:VERSION. If the installation fails, everything that it created
-is removed, except for the CustomResourceDefinitions.`,
+image, REGISTRY/dapr:VERSION; a release pulls it from its own registry by digest.
+The command reports an image that is missing, or that does not fit the processors
+of the nodes. If the installation fails, everything that it created is removed,
+except for the CustomResourceDefinitions.`,
 		Example: `  # Install or upgrade on this machine
   dapr init
 
