@@ -5,41 +5,37 @@ project_name: dapr
 snapshot:
   version_template: "{{ .Env.VERSION }}"
 
-before:
-  hooks:
-    # Builds the files that goreleaser does not build.
-    - make --no-print-directory release-parts
-
 builds:
-  - &program
-    id: dapr
+  - id: dapr
     main: ./cmd/dapr
     binary: dapr
-    # The Makefile replaces the list if TARGET is set.
+    # The Makefile replaces both lists of targets if TARGET is set.
     targets: &targets [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64, windows_arm64]
     env: [CGO_ENABLED=0]
-    # Use the same flags as the Makefile. The programs in the CLI must be the same as in the
-    # archives.
+    # Use the same flags as the Makefile, so that Go compiles each package only once.
     flags: [-trimpath, -buildvcs=false]
     ldflags: ["-s -w {{ .Env.VERSION_FLAGS }}"]
-    tags: [payload, grpcnotrace]
+    tags: [payload, ownpayload, grpcnotrace]
     # goreleaser does not set the time of the commit by itself.
     mod_timestamp: "{{ .Env.SOURCE_DATE_EPOCH }}"
-  - <<: *program
+  # "make release-parts" has built the other programs.
+  - &built
     id: daprd
     main: ./cmd/daprd
     binary: daprd
-    tags: [grpcnotrace]
-  - <<: *program
+    targets: *targets
+    tool: install/built.sh
+    mod_timestamp: "{{ .Env.SOURCE_DATE_EPOCH }}"
+  - <<: *built
     id: daprd-all
     main: ./cmd/daprd-all
     binary: daprd-all
-    tags: [grpcnotrace]
-  - <<: *program
+    # For Windows, daprd has every driver.
+    targets: &unix [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64]
+  - <<: *built
     id: controlplane
     main: ./cmd/controlplane
     binary: controlplane
-    tags: [grpcnotrace]
 
 archives:
   # The installers rely on these names.
@@ -74,7 +70,6 @@ archives:
     ids: [daprd-all]
     name_template: "daprd-all_{{ .Os }}_{{ .Arch }}"
     formats: [tar.gz]
-    format_overrides: *zip
     builds_info: *owned
     files: *licences
   - id: controlplane

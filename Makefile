@@ -27,8 +27,9 @@ BUILD_FLAGS     := -buildvcs=false -ldflags '-s -w $(VERSION_FLAGS)'
 GOBUILD         := $(SETTINGS) go build $(LESS_GC) $(BUILD_FLAGS)
 CLI             := $(RUN) $(BUILD_FLAGS) ./cmd/dapr
 
-# The programs that the CLI installs on a platform. For Windows, daprd has every driver.
-installed = daprd $(if $(1:windows_%=),daprd-all) controlplane
+# The programs that the CLI installs on a platform. For Windows, daprd has every driver. daprd-all
+# is last, so that the others can be unpacked without it.
+installed = daprd controlplane $(if $(1:windows_%=),daprd-all)
 
 HOST      := $(shell go env GOOS)_$(shell go env GOARCH)
 EXE       := $(shell go env GOEXE)
@@ -69,12 +70,12 @@ build: payload ## build bin/dapr, bin/daprd, bin/daprd-all and bin/controlplane
 daprd daprd-all controlplane:
 	$(GOBUILD) -o bin/$@$(EXE) ./cmd/$@
 
-# The CLI always contains programs for Linux, from which it makes container images.
+# A CLI from source always contains programs for Linux, from which it makes container images.
 payload: $(call installed,$(HOST)) $(LICENSES) $(if $(HOST:linux_%=),payload-linux_$(lastword $(subst _, ,$(HOST)))) ## compress the programs that bin/dapr contains
 	$(RUN) ./embed/pack $(PACK) -version $(VERSION) -licenses $(LICENSES) -out embed/payload/$(HOST) $(patsubst %,bin/%$(EXE),$(call installed,$(HOST)))
 
 payload-%: programs-%
-	$(RUN) ./embed/pack $(PACK) -version $(VERSION) -licenses $(LICENSES) -out embed/payload/$* $$(ls -d bin/$*/daprd* bin/$*/controlplane*)
+	$(RUN) ./embed/pack $(PACK) -version $(VERSION) -licenses $(LICENSES) -out embed/payload/$* $(patsubst %,bin/$*/%$(if $(*:windows_%=),,.exe),$(call installed,$*))
 
 # "dapr image" looks for programs in folders with these names.
 programs-%: $(LICENSES)

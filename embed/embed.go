@@ -1,6 +1,7 @@
 // Package embed contains files that are compiled into the programs, such as the Helm
 // chart. With the build tag "payload", the CLI also contains the sidecar and the
-// control plane as compressed programs.
+// control plane as compressed programs, for its own platform and for Linux. A release adds
+// the tag "ownpayload", which leaves out those of other platforms.
 package embed
 
 import (
@@ -46,7 +47,7 @@ func Payload() fs.FS { return sub(payload, payloadFolder(runtime.GOOS, runtime.G
 // LinuxPayloads returns the programs for Linux, from which the CLI makes container
 // images. There is one payload for each processor, amd64 first, if it was packed before
 // the CLI was built.
-func LinuxPayloads() []fs.FS { return linuxPayloads(payload) }
+func LinuxPayloads() []fs.FS { return linuxPayloads(forImages) }
 
 func linuxPayloads(files fs.FS) []fs.FS {
 	var all []fs.FS

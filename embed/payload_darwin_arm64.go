@@ -5,5 +5,4 @@ package embed
 import "embed"
 
 //go:embed payload/darwin_arm64/*.zst payload/darwin_arm64/manifest.json
-//go:embed payload/linux_*/*.zst payload/linux_*/manifest.json
 var payload embed.FS

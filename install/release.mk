@@ -9,8 +9,12 @@ RELEASE := $(or $(filter-out edge,$(VERSION)),0.0.0-edge.g$(shell printf %.12s $
 # The platforms of a release. TARGET=linux_amd64 or TARGET='linux_amd64 darwin_arm64' builds
 # only these, which is faster.
 TARGETS  := $(or $(TARGET),$(PLATFORMS))
-# Each dapr also contains the programs for Linux on its processor.
-PAYLOADS := $(sort $(TARGETS) $(foreach target,$(TARGETS),linux_$(lastword $(subst _, ,$(target)))))
+# The platforms of the image.
+IMAGE_TARGETS := $(sort $(foreach target,$(TARGETS),linux_$(lastword $(subst _, ,$(target)))))
+REGISTRY      := ghcr.io/$(OWNER)
+# This file has two lines: the image as NAME:TAG@DIGEST, and its processors.
+IMAGE       := bin/image.txt
+IMAGE_FLAGS := -X $(MODULE)/pkg/cli/internal/released.image=$$(sed -n 1p $(IMAGE)) -X $(MODULE)/pkg/cli/internal/released.architectures=$$(sed -n 2p $(IMAGE))
 # Parts of a release that goreleaser does not make. Some packages do not exist for a system.
 SKIP := $(if $(SIGNING_KEY),,sign) $(if $(filter linux_%,$(TARGETS)),,nfpm) \
 	$(if $(filter-out windows_%,$(TARGETS)),,homebrew) $(if $(filter windows_%,$(TARGETS)),,winget scoop)
@@ -19,7 +23,7 @@ SKIP := $(if $(SIGNING_KEY),,sign) $(if $(filter linux_%,$(TARGETS)),,nfpm) \
 PREFIX ?= /usr/local
 BINDIR := $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))/bin
 
-.PHONY: install test-release release release-snapshot release-parts goreleaser
+.PHONY: install test-release release release-snapshot release-parts release-image release-push goreleaser
 
 # With SUDO=sudo, only the copy runs as root, who often has neither Go nor the user's build cache.
 install: build ## install dapr, which contains the runtime, into PREFIX/bin (/usr/local)
@@ -31,34 +35,46 @@ test-release: $(if $(RELEASE_DIR),,build) ## install dapr in every way, also fro
 	@.ci/deps test
 	RELEASE_DIR=$(abspath $(RELEASE_DIR)) $(SETTINGS) $(TEST) -tags release,$(TAG) -parallel 3 -timeout 14m -run '^(TestProgram$$|TestFreshMachine|TestSource)' -v ./test/install
 
+# The CLI and the chart name the image by its digest, so it must be there before anybody can download them.
 release: ## publish a release of the current tag (see docs/releasing.md)
 	@test $(VERSION) != edge || { echo "the current commit has no tag: create one, such as v1.2.3 (see docs/releasing.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory release-snapshot
+	@$(MAKE) --no-print-directory release-push
 	@$(MAKE) --no-print-directory goreleaser
-	$(CLI) image push ghcr.io/$(OWNER) --bin-dir bin
 
 release-snapshot: ## build all files of a release into dist/, without publishing them
 	@.ci/deps release
+	rm -rf bin/share bin/release $(LICENSES) $(PLATFORMS:%=bin/%) embed/payload/*_*
+	@$(MAKE) --no-print-directory release-parts VERSION=$(RELEASE) PACK=-small
 	@$(MAKE) --no-print-directory goreleaser VERSION=$(RELEASE) SNAPSHOT=--snapshot
+	TARGETS='$(TARGETS)' VERSION=$(RELEASE) $(SETTINGS) $(TEST) -tags release,$(TAG) -timeout 1h -v -run TestRelease ./test/release
+
+# Pushes the image and the chart of the snapshot, and leaves their names, as NAME@DIGEST, in bin/*.ref.
+release-push:
+	$(SETTINGS) go build -o .cache/bin/ helm.sh/helm/v4/cmd/helm
+	dist/dapr_$(HOST)*/dapr image push $(REGISTRY) --from bin/release/dapr_image.tar
+	sed -n 's|.*@|$(REGISTRY)/dapr@|p' $(IMAGE) >bin/image.ref
+	.cache/bin/helm push $(HELM_FLAGS) bin/release/dapr_chart.tgz oci://$(REGISTRY)/charts >bin/chart.log 2>&1 || { cat bin/chart.log >&2; exit 1; }
+	sed -n 's|^Digest: |$(REGISTRY)/charts/dapr@|p' bin/chart.log | grep . >bin/chart.ref
 
 # Without "--parallelism 1", the order in manifests would be random.
 goreleaser:
-	@mkdir -p bin
-	sed 's/\(targets: &targets\) .*/\1 [$(subst $(SPACE),$(COMMA),$(TARGETS))]/' .goreleaser.yaml >bin/goreleaser.yaml
-	PATH="$(CURDIR)/.cache/bin:$$PATH" OWNER=$(OWNER) VERSION=$(VERSION) VERSION_FLAGS='$(VERSION_FLAGS)' \
+	sed -e 's/\(targets: &targets\) .*/\1 [$(subst $(SPACE),$(COMMA),$(TARGETS))]/' \
+		-e 's/\(targets: &unix\) .*/\1 [$(subst $(SPACE),$(COMMA),$(or $(filter-out windows_%,$(TARGETS)),$(IMAGE_TARGETS)))]/' \
+		.goreleaser.yaml >bin/goreleaser.yaml
+	PATH="$(CURDIR)/.cache/bin:$$PATH" OWNER=$(OWNER) VERSION=$(VERSION) VERSION_FLAGS="$(VERSION_FLAGS) $(IMAGE_FLAGS)" \
 		COMMIT_TIME=$(COMMIT_TIME) SOURCE_DATE_EPOCH=$(shell git log -1 --format=%ct) SIGNING_KEY='$(SIGNING_KEY)' \
 		goreleaser release --clean --timeout 5h --parallelism 1 $(SNAPSHOT) --config bin/goreleaser.yaml $(SKIP:%=--skip %)
-	TARGETS='$(TARGETS)' VERSION=$(VERSION) $(SETTINGS) $(TEST) -tags release,$(TAG) -v -run TestRelease ./test/release
 
-# Files that goreleaser needs, but does not build. Remove old files first, so that they do
-# not become a part of the release.
-release-parts:
-	rm -rf bin/share bin/release $(LICENSES) $(PLATFORMS:%=bin/%) embed/payload/*_*
-	$(MAKE) --no-print-directory $(PAYLOADS:%=payload-%) PACK=-small
-	$(RUN) ./docs/man -version $(VERSION) -date $(firstword $(subst T, ,$(COMMIT_TIME))) -out bin/share
+# The image has the programs for Linux on each processor of the release.
+release-image: $(IMAGE_TARGETS:%=programs-%)
 	mkdir -p bin/release
-	$(CLI) image save --bin-dir bin bin/release/dapr_image.tar
-	$(RUN) ./embed/packchart -version $(VERSION) -time $(COMMIT_TIME) -out bin/release/dapr_chart.tgz
+	$(RUN) $(BUILD_FLAGS) ./embed/internal/packimage bin bin/release/dapr_image.tar >$(IMAGE)
+
+# Everything but the CLI, which contains the programs and the digest of the image. "make -j" builds several platforms at once.
+release-parts: $(TARGETS:%=payload-%) release-image
+	$(RUN) ./docs/man -version $(VERSION) -date $(firstword $(subst T, ,$(COMMIT_TIME))) -out bin/share
+	$(RUN) ./embed/packchart -version $(VERSION) -image "$$(sed -n 1p $(IMAGE))" -time $(COMMIT_TIME) -out bin/release/dapr_chart.tgz
 	cp install/install.* bin/release/
 ifneq ($(SIGNING_KEY),)
 	key=$$(openssl pkey -in '$(SIGNING_KEY)' -pubout -outform DER | openssl base64 -A) && \

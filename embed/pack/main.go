@@ -1,6 +1,6 @@
 // Command pack compresses the programs that are embedded in the CLI:
 //
-//	go run ./embed/pack -version 1.2.3 -licenses bin/THIRD_PARTY_LICENSES -out embed/payload/linux_amd64 bin/daprd bin/daprd-all bin/controlplane
+//	go run ./embed/pack -version 1.2.3 -licenses bin/THIRD_PARTY_LICENSES -out embed/payload/linux_amd64 bin/daprd bin/controlplane bin/daprd-all
 //
 // It does not write files that have not changed. Otherwise the CLI would have to be
 // linked again.
@@ -98,11 +98,11 @@ func pack(out, version string, small bool, files []string) error {
 	return atomicfile.WriteFile(filepath.Join(out, embed.ManifestFile), append(data, '\n'), 0o644)
 }
 
-// window is larger than each of the programs, so that the compression finds what a program has
-// in common with the one before. Unpacking needs as much memory.
+// window is so large that the compression finds what a program has in common with those
+// before it. Unpacking needs as much memory.
 const window = 1 << windowBits
 
-const windowBits = 26
+const windowBits = 27
 
 func compress(file string, data []byte) error {
 	// Slow, but every user downloads the result.

@@ -33,7 +33,7 @@ const (
 	dist = root + "/dist"
 
 	// Maximum sizes of downloads, in bytes.
-	maxArchive = 120 * 1000 * 1000
+	maxArchive = 75 * 1000 * 1000
 	maxImage   = 90 * 1000 * 1000 // for one processor
 )
 
@@ -59,6 +59,11 @@ func imagePlatforms(t *testing.T) []string {
 
 func system(target string) string { s, _, _ := strings.Cut(target, "_"); return s }
 
+// programsOf returns the programs of a platform. For Windows, daprd has every driver.
+func programsOf(target string) []string {
+	return slices.DeleteFunc(slices.Clone(programNames), func(p string) bool { return p == "daprd-all" && system(target) == "windows" })
+}
+
 func executable(program, target string) string {
 	if system(target) == "windows" {
 		return program + ".exe"
@@ -76,7 +81,7 @@ func archive(program, target string) string {
 func TestReleaseFilesAndChecksums(t *testing.T) {
 	want := []string{"dapr_image.tar", "dapr_chart.tgz"}
 	for _, target := range targets(t) {
-		for _, program := range programNames {
+		for _, program := range programsOf(target) {
 			want = append(want, archive(program, target), program+"_"+target+".cdx.json")
 		}
 		if system(target) == "linux" {
@@ -94,8 +99,6 @@ func TestReleaseFilesAndChecksums(t *testing.T) {
 		want = slices.DeleteFunc(want, func(w string) bool { return w == file })
 	}
 	assert.Empty(t, want, "missing files")
-	count := len(targets(t)) * 2 * len(programNames)
-	assert.GreaterOrEqual(t, len(sums), count)
 }
 
 // checksums reads checksums.txt, which has lines of the form "HEX  NAME".
@@ -135,7 +138,7 @@ func sha(content string) string {
 func TestReleaseArchives(t *testing.T) {
 	day := commitTime(t)
 	for _, target := range targets(t) {
-		for _, program := range programNames {
+		for _, program := range programsOf(target) {
 			t.Run(archive(program, target), func(t *testing.T) {
 				var names []string
 				for _, e := range unpack(t, archive(program, target)) {
@@ -166,6 +169,7 @@ func TestReleaseChart(t *testing.T) {
 			assert.Contains(t, e.content, "\nversion: "+version+"\nappVersion: "+version+"\n")
 		case "dapr/values.yaml":
 			assert.Contains(t, e.content, "\n  tag: "+version+"\n")
+			assert.Contains(t, e.content, "\n  pinnedImage: \""+pinnedImage(t)+"\"\n")
 		default:
 			continue
 		}
@@ -338,46 +342,64 @@ func programIn(t *testing.T, program, target string) string {
 	return ""
 }
 
-// The CLI must contain the programs for its own platform and those for Linux, from which it
-// makes images. They must be the same as in the archives.
+// The CLI must contain the programs for its own platform, the same as in the archives, and no
+// others. It must name the image by its digest.
 func TestReleasePayloads(t *testing.T) {
+	image := pinnedImage(t)
 	for _, target := range targets(t) {
 		t.Run(target, func(t *testing.T) {
 			cli := programIn(t, "dapr", target)
 			// assert.Contains would print the whole program.
-			contains := func(part string) bool { return strings.Contains(cli, part) }
-			platforms := append(imagePlatforms(t), target)
-			for _, platform := range platforms {
-				folder := filepath.Join(root, "embed", "payload", platform)
-				manifest := read(t, filepath.Join(folder, embed.ManifestFile))
-				assert.True(t, contains(manifest), "the CLI does not contain the manifest for %s", platform)
-				var m embed.Manifest
-				require.NoError(t, json.Unmarshal([]byte(manifest), &m))
-				installed := len(programNames) - 1 // all but the CLI
-				if system(platform) == "windows" {
-					installed-- // daprd-all, whose drivers daprd has there
-				}
-				require.Len(t, m.Programs, installed)
-				assert.True(t, contains(read(t, filepath.Join(folder, embed.ProgramsFile))), "the CLI does not contain the programs for %s", platform)
-				for _, p := range m.Programs {
-					if slices.Contains(targets(t), platform) {
-						assert.Equal(t, sha(programIn(t, p.Name, platform)), p.SHA256, "%s for %s differs from the one in the archive", p.Name, platform)
-					}
-				}
-			}
-			others := slices.DeleteFunc(slices.Clone(targets(t)), func(p string) bool { return slices.Contains(platforms, p) })
-			for _, platform := range others {
+			assert.True(t, strings.Contains(cli, image), "the CLI does not name the image %s", image)
+			for _, platform := range targets(t) {
 				manifest := read(t, filepath.Join(root, "embed", "payload", platform, embed.ManifestFile))
-				assert.False(t, contains(manifest), "the CLI for %s must not contain the programs for %s", target, platform)
+				assert.Equal(t, platform == target, strings.Contains(cli, manifest), "whether the CLI contains the programs for %s", platform)
+			}
+			m, err := embed.ReadManifest(os.DirFS(filepath.Join(root, "embed", "payload", target)))
+			require.NoError(t, err)
+			require.Len(t, m.Programs, len(programsOf(target))-1) // all but the CLI
+			for _, p := range m.Programs {
+				assert.Equal(t, sha(programIn(t, p.Name, target)), p.SHA256, "%s differs from the one in the archive", p.Name)
+			}
+			if system(target) != "windows" {
+				assert.Equal(t, "daprd-all", m.Programs[len(m.Programs)-1].Name, "the first run would have to unpack it")
 			}
 		})
 	}
 }
 
+// savedImage returns the files of an OCI layout, and the digest of its image.
+func savedImage(t *testing.T, path string) (files map[string]string, digest v1.Hash) {
+	t.Helper()
+	files = make(map[string]string)
+	for _, e := range untar(t, strings.NewReader(read(t, path))) {
+		files[e.name] = e.content
+	}
+	var top v1.IndexManifest
+	require.NoError(t, json.Unmarshal([]byte(files["index.json"]), &top))
+	require.Len(t, top.Manifests, 2, "the image is named by its tag and by its digest")
+	return files, top.Manifests[0].Digest
+}
+
+// platformsIn returns the manifest of each processor in an OCI layout.
+func platformsIn(t *testing.T, files map[string]string, digest v1.Hash) []v1.Descriptor {
+	t.Helper()
+	index, err := v1.ParseIndexManifest(strings.NewReader(blob(files, digest)))
+	require.NoError(t, err)
+	return index.Manifests
+}
+
+// pinnedImage returns the name of the image in dapr_image.tar, with its digest.
+func pinnedImage(t *testing.T) string {
+	t.Helper()
+	_, digest := savedImage(t, released(t, "dapr_image.tar"))
+	return "ghcr.io/" + strings.TrimPrefix(modulePath(t), "github.com/") + ":" + os.Getenv("VERSION") + "@" + digest.String()
+}
+
 func TestReleaseSBOMs(t *testing.T) {
 	for _, target := range targets(t) {
 		goos, goarch, _ := strings.Cut(target, "_")
-		for _, program := range programNames {
+		for _, program := range programsOf(target) {
 			document := program + "_" + target + ".cdx.json"
 			t.Run(document, func(t *testing.T) {
 				path := filepath.Join(dist, document)
@@ -407,8 +429,22 @@ func TestReleaseRuns(t *testing.T) {
 	}
 	version := os.Getenv("VERSION")
 	require.Contains(t, dapr("--version"), version)
+
+	// The first run installs daprd-all only for a component that needs it.
+	if runtime.GOOS != "windows" {
+		all := filepath.Join(dir, ".dapr", "bin", "daprd-all")
+		dapr("run", "--app-id", "first", "--", "true")
+		require.NoFileExists(t, all)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, ".dapr", "components", "db.yaml"), []byte(`
+apiVersion: dapr.io/v1alpha1
+kind: Component
+metadata: {name: db}
+spec: {type: state.mysql, version: v1, ignoreErrors: true}`), 0o600))
+		require.Contains(t, dapr("run", "--app-id", "second", "--", "true"), all+" takes over this process")
+	}
+
 	dapr("init")
-	for _, program := range []string{"daprd", "daprd-all", "controlplane"} {
+	for _, program := range programsOf(host)[1:] {
 		installed := filepath.Join(dir, ".dapr", "bin", executable(program, host))
 		require.Equal(t, sha(programIn(t, program, host)), hash(t, installed))
 		out, err := exec.Command(installed, "--version").Output()
@@ -416,10 +452,16 @@ func TestReleaseRuns(t *testing.T) {
 		require.Equal(t, version, strings.TrimSpace(string(out)), program)
 	}
 
-	// Users can build the same image.
-	saved := filepath.Join(dir, "image.tar")
-	dapr("image", "save", saved)
-	require.Equal(t, hash(t, released(t, "dapr_image.tar")), hash(t, saved))
+	saved, image := filepath.Join(dir, "image.tar"), released(t, "dapr_image.tar")
+	dapr("image", "save", saved, "--from", image)
+	require.Equal(t, hash(t, image), hash(t, saved))
+	if runtime.GOOS == "linux" { // the programs in the CLI give the same image, for their processor
+		dapr("image", "save", saved)
+		own, ownDigest := savedImage(t, saved)
+		files, digest := savedImage(t, image)
+		require.Subset(t, platformsIn(t, files, digest), platformsIn(t, own, ownDigest))
+		require.Contains(t, own["index.json"], "/dapr@"+digest.String())
+	}
 }
 
 // The manifests for package managers must have the right hashes and addresses.
@@ -452,24 +494,15 @@ func TestReleaseManifests(t *testing.T) {
 
 func TestReleaseSizes(t *testing.T) {
 	for _, target := range targets(t) {
-		for _, program := range programNames {
+		for _, program := range programsOf(target) {
 			info, err := os.Stat(released(t, archive(program, target)))
 			require.NoError(t, err)
 			checkSize(t, archive(program, target), info.Size(), maxArchive)
 		}
 	}
-	files := make(map[string]string)
-	for _, e := range untar(t, strings.NewReader(read(t, released(t, "dapr_image.tar")))) {
-		files[e.name] = e.content
-	}
-	// The image is an OCI layout. Its index refers to the index of the image, which has one
-	// manifest for each processor.
-	var top v1.IndexManifest
-	require.NoError(t, json.Unmarshal([]byte(files["index.json"]), &top))
-	require.Len(t, top.Manifests, 1)
-	index, err := v1.ParseIndexManifest(strings.NewReader(blob(files, top.Manifests[0].Digest)))
-	require.NoError(t, err)
-	for _, m := range index.Manifests {
+	files, digest := savedImage(t, released(t, "dapr_image.tar"))
+	platforms := platformsIn(t, files, digest)
+	for _, m := range platforms {
 		manifest, err := v1.ParseManifest(bytes.NewReader([]byte(blob(files, m.Digest))))
 		require.NoError(t, err)
 		var size int64
@@ -485,7 +518,7 @@ func TestReleaseSizes(t *testing.T) {
 		assert.Contains(t, names, "licenses/"+embed.Licences)
 		checkSize(t, "image for "+m.Platform.String(), size, maxImage)
 	}
-	require.Len(t, index.Manifests, len(imagePlatforms(t)))
+	require.Len(t, platforms, len(imagePlatforms(t)))
 }
 
 func blob(files map[string]string, digest v1.Hash) string {

@@ -1,0 +1,5 @@
+//go:build !payload || ownpayload
+
+package embed
+
+var forImages = payload
