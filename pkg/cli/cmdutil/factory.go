@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
@@ -43,11 +44,10 @@ type Factory struct {
 	Source func() (install.Source, error)
 	// KubeClient is nil, or the *kubernetes.Client that kube.Connect returns in tests.
 	KubeClient any
-	// Cluster is a func() (*kubernetes.Client, error) in a build with the tag kubeclient. Without the tag
-	// it cannot be used, because that type makes every command link client-go.
+	// Cluster is NewKubeClient, unless a program has replaced it.
 	//
 	// Deprecated: Call kube.Connect, and set KubeClient in tests.
-	Cluster clusterFunc
+	Cluster func() (*kubernetes.Client, error)
 	// Now returns the current time.
 	Now func() time.Time
 	// Status prints status lines.
@@ -66,7 +66,7 @@ func NewFactory(env Env, streams *iostreams.IOStreams) *Factory {
 	}
 	f.Source = f.source
 	f.Layout = f.layout
-	f.Cluster = f.defaultCluster()
+	f.Cluster = f.NewKubeClient
 	f.Status = NewPrinter(streams, func() time.Time { return f.Now() }, func() bool { return f.LogAsJSON })
 	return f
 }

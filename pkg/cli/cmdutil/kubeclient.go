@@ -2,10 +2,6 @@ package cmdutil
 
 import "github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 
-type clusterFunc = func() (*kubernetes.Client, error)
-
-func (f *Factory) defaultCluster() clusterFunc { return f.NewKubeClient }
-
 // NewKubeClient returns a client of the cluster that flags and environment choose. Commands call
 // kube.Connect, which lets tests replace the client.
 func (f *Factory) NewKubeClient() (*kubernetes.Client, error) {
