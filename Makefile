@@ -132,10 +132,11 @@ test-windows: payload-windows_amd64 ## test the programs for Windows with wine, 
 	GOOS=windows GOARCH=amd64 $(GOBUILD) -tags payload,$(TAG) -o dist/windows_amd64/ ./cmd/dapr
 	test/windows/run.sh
 
-lint: ## run golangci-lint, shellcheck, ESLint, tsc and ruff, and check the code for other platforms
+lint: ## run golangci-lint, shellcheck, actionlint, ESLint, tsc and ruff, and check the code for other platforms
 	@.ci/deps lint
 	$(SETTINGS) $(LINT) run ./...
 	git ls-files -z -- .ci '*.sh' | xargs -0 shellcheck
+	PATH="$$PATH:$(CURDIR)/.cache/bin" actionlint
 	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js pkg/cli/dashboard/assets test/dashboard
 	test/dashboard/node_modules/.bin/tsc --checkJs --project test/dashboard
 	$(RUFF) check test/sdks/python
