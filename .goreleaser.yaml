@@ -152,117 +152,38 @@ release:
 changelog:
   disable: true
 
-homebrew_casks:
+# A formula and not a cask: Homebrew quarantines the files of a cask, and macOS then refuses a program
+# that Apple has not notarized.
+brews:
   - name: dapr
     ids: [dapr]
-    repository: { owner: "{{ .Env.OWNER }}", name: homebrew-tap }
-    url: { template: &url "https://github.com/{{ .Env.OWNER }}/dapr/releases/download/v{{ .Version }}/{{ .ArtifactName }}" }
+    repository: { owner: "{{ .Env.OWNER }}", name: homebrew-tap, token: &token "{{ .Env.PACKAGES_TOKEN }}" }
+    directory: Formula
+    url_template: &url "https://github.com/{{ .Env.OWNER }}/dapr/releases/download/v{{ .Version }}/{{ .ArtifactName }}"
     homepage: "https://github.com/{{ .Env.OWNER }}/dapr"
     description: &description Run microservices with a sidecar that gives them state, calls, messages and more.
-    skip_upload: auto
-    binaries: [dapr]
-    # A test of docs/man checks that the list is complete.
-    manpages:
-      - man/man1/dapr-actor-deactivate.1
-      - man/man1/dapr-actor-invoke.1
-      - man/man1/dapr-actor-list.1
-      - man/man1/dapr-actor-reminders.1
-      - man/man1/dapr-actor-state.1
-      - man/man1/dapr-actor.1
-      - man/man1/dapr-annotate.1
-      - man/man1/dapr-build-info.1
-      - man/man1/dapr-completion-bash.1
-      - man/man1/dapr-completion-fish.1
-      - man/man1/dapr-completion-powershell.1
-      - man/man1/dapr-completion-zsh.1
-      - man/man1/dapr-completion.1
-      - man/man1/dapr-components.1
-      - man/man1/dapr-configurations.1
-      - man/man1/dapr-dashboard.1
-      - man/man1/dapr-doctor.1
-      - man/man1/dapr-image-push.1
-      - man/man1/dapr-image-save.1
-      - man/man1/dapr-image.1
-      - man/man1/dapr-init.1
-      - man/man1/dapr-inject.1
-      - man/man1/dapr-invoke.1
-      - man/man1/dapr-lint.1
-      - man/man1/dapr-list.1
-      - man/man1/dapr-logs.1
-      - man/man1/dapr-mcpservers.1
-      - man/man1/dapr-mtls-expiry.1
-      - man/man1/dapr-mtls-export.1
-      - man/man1/dapr-mtls-renew-certificate.1
-      - man/man1/dapr-mtls.1
-      - man/man1/dapr-publish.1
-      - man/man1/dapr-restart.1
-      - man/man1/dapr-run.1
-      - man/man1/dapr-scheduler-delete-all.1
-      - man/man1/dapr-scheduler-delete.1
-      - man/man1/dapr-scheduler-export.1
-      - man/man1/dapr-scheduler-get.1
-      - man/man1/dapr-scheduler-import.1
-      - man/man1/dapr-scheduler-list.1
-      - man/man1/dapr-scheduler-recover.1
-      - man/man1/dapr-scheduler.1
-      - man/man1/dapr-state-delete.1
-      - man/man1/dapr-state-get.1
-      - man/man1/dapr-state-list.1
-      - man/man1/dapr-state-set.1
-      - man/man1/dapr-state.1
-      - man/man1/dapr-status.1
-      - man/man1/dapr-stop.1
-      - man/man1/dapr-subscribe.1
-      - man/man1/dapr-test-advance.1
-      - man/man1/dapr-test-calls.1
-      - man/man1/dapr-test-configure.1
-      - man/man1/dapr-test-events.1
-      - man/man1/dapr-test-fault.1
-      - man/man1/dapr-test-quiet.1
-      - man/man1/dapr-test-reset.1
-      - man/man1/dapr-test.1
-      - man/man1/dapr-topics-peek.1
-      - man/man1/dapr-topics-purge.1
-      - man/man1/dapr-topics-replay.1
-      - man/man1/dapr-topics.1
-      - man/man1/dapr-trace.1
-      - man/man1/dapr-uninstall.1
-      - man/man1/dapr-upgrade.1
-      - man/man1/dapr-version.1
-      - man/man1/dapr-workflow-explain.1
-      - man/man1/dapr-workflow-history.1
-      - man/man1/dapr-workflow-list.1
-      - man/man1/dapr-workflow-purge.1
-      - man/man1/dapr-workflow-raise-event.1
-      - man/man1/dapr-workflow-recover.1
-      - man/man1/dapr-workflow-rerun.1
-      - man/man1/dapr-workflow-resume.1
-      - man/man1/dapr-workflow-run.1
-      - man/man1/dapr-workflow-suspend.1
-      - man/man1/dapr-workflow-terminate.1
-      - man/man1/dapr-workflow.1
-      - man/man1/dapr.1
-    completions:
-      bash: completions/bash/dapr
-      zsh: completions/zsh/_dapr
-      fish: completions/fish/dapr.fish
-    hooks:
-      post:
-        # macOS does not run unsigned programs with this attribute.
-        install: |
-          if OS.mac?
-            system_command "/usr/bin/xattr", args: ["-dr", "com.apple.quarantine", "#{staged_path}/dapr"]
-          end
+    license: Apache-2.0
+    # "auto" skips prereleases.
+    skip_upload: &skip "{{ if .Env.PACKAGES_TOKEN }}auto{{ else }}true{{ end }}"
+    install: |
+      bin.install "dapr"
+      man1.install Dir["man/man1/*.1"]
+      bash_completion.install "completions/bash/dapr"
+      zsh_completion.install "completions/zsh/_dapr"
+      fish_completion.install "completions/fish/dapr.fish"
+      prefix.install "THIRD_PARTY_LICENSES"
+    test: |
+      assert_match version.to_s, shell_output("#{bin}/dapr version")
 
 scoops:
   - name: dapr
     ids: [dapr]
-    repository: { owner: "{{ .Env.OWNER }}", name: scoop-bucket }
+    repository: { owner: "{{ .Env.OWNER }}", name: scoop-bucket, token: *token }
     url_template: *url
     homepage: "https://github.com/{{ .Env.OWNER }}/dapr"
     description: *description
     license: Apache-2.0
-    skip_upload: auto
+    skip_upload: *skip
 
 winget:
   - name: dapr
@@ -274,6 +195,7 @@ winget:
     repository:
       owner: "{{ .Env.OWNER }}"
       name: winget-pkgs
+      token: *token
       branch: "dapr-{{ .Version }}"
       pull_request:
         enabled: true
@@ -284,4 +206,4 @@ winget:
     license: Apache-2.0
     license_url: "https://github.com/{{ .Env.OWNER }}/dapr/blob/v{{ .Version }}/LICENSE"
     release_notes_url: "https://github.com/{{ .Env.OWNER }}/dapr/releases/tag/v{{ .Version }}"
-    skip_upload: auto
+    skip_upload: *skip

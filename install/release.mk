@@ -23,7 +23,7 @@ SKIP := $(if $(SIGNING_KEY),,sign) $(if $(filter linux_%,$(TARGETS)),,nfpm) \
 PREFIX ?= /usr/local
 BINDIR := $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))/bin
 
-.PHONY: install test-release release release-snapshot release-parts release-image release-push goreleaser
+.PHONY: install test-release release release-snapshot release-parts release-image release-push goreleaser vulncheck
 
 # With SUDO=sudo, only the copy runs as root, who often has neither Go nor the user's build cache.
 install: build ## install dapr, which contains the runtime, into PREFIX/bin (/usr/local)
@@ -39,6 +39,7 @@ test-release: $(if $(RELEASE_DIR),,build) ## install dapr in every way, also fro
 release: ## publish a release of the current tag (see docs/releasing.md)
 	@test $(VERSION) != edge || { echo "the current commit has no tag: create one, such as v1.2.3 (see docs/releasing.md)" >&2; exit 1; }
 	@$(MAKE) --no-print-directory release-snapshot
+	@$(MAKE) --no-print-directory vulncheck
 	@$(MAKE) --no-print-directory release-push
 	@$(MAKE) --no-print-directory goreleaser
 
@@ -48,6 +49,11 @@ release-snapshot: ## build all files of a release into dist/, without publishing
 	@$(MAKE) --no-print-directory release-parts VERSION=$(RELEASE) PACK=-small
 	@$(MAKE) --no-print-directory goreleaser VERSION=$(RELEASE) SNAPSHOT=--snapshot
 	TARGETS='$(TARGETS)' VERSION=$(RELEASE) $(SETTINGS) $(TEST) -tags release,$(TAG) -timeout 1h -v -run TestRelease ./test/release
+
+vulncheck: ## scan the programs of the snapshot for known vulnerabilities; VULNDB names another database
+	@.ci/deps vulncheck
+	PATH="$(CURDIR)/.cache/bin:$$PATH" install/vulncheck.sh install/vulnerabilities.txt \
+		$(or $(wildcard dist/*_*_*/dapr* dist/*_*_*/controlplane*),$(error dist/ has no programs: run make release-snapshot))
 
 # Pushes the image and the chart of the snapshot, and leaves their names, as NAME@DIGEST, in bin/*.ref.
 release-push:
@@ -64,6 +70,7 @@ goreleaser:
 		.goreleaser.yaml >bin/goreleaser.yaml
 	PATH="$(CURDIR)/.cache/bin:$$PATH" OWNER=$(OWNER) VERSION=$(VERSION) VERSION_FLAGS="$(VERSION_FLAGS) $(IMAGE_FLAGS)" \
 		COMMIT_TIME=$(COMMIT_TIME) SOURCE_DATE_EPOCH=$(shell git log -1 --format=%ct) SIGNING_KEY='$(SIGNING_KEY)' \
+		PACKAGES_TOKEN="$${PACKAGES_TOKEN-$$GITHUB_TOKEN}" \
 		goreleaser release --clean --timeout 5h --parallelism 1 $(SNAPSHOT) --config bin/goreleaser.yaml $(SKIP:%=--skip %)
 
 # The image has the programs for Linux on each processor of the release.

@@ -44,7 +44,7 @@ jobs:
           cache: false # other workflows write the cache
       - name: Make room for the builds of six platforms
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
-      - run: .ci/deps release
+      - run: .ci/deps release vulncheck
       - name: Build and publish
         env:
           GITHUB_TOKEN: ${{ github.token }}

@@ -6,12 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"sigs.k8s.io/yaml"
 )
 
 // written returns all files in a folder by their slash-separated paths.
@@ -67,25 +65,6 @@ func TestPackedPages(t *testing.T) {
 		packed++
 	}
 	require.Greater(t, packed, 20)
-}
-
-// Homebrew installs only the pages in the list.
-func TestHomebrewInstallsAllPages(t *testing.T) {
-	dir := t.TempDir()
-	require.NoError(t, run([]string{"-date", "2001-02-03", "-out", dir}, io.Discard))
-	var pages []string
-	for name := range written(t, filepath.Join(dir, "man1")) {
-		pages = append(pages, "man/man1/"+name)
-	}
-	slices.Sort(pages)
-	text, err := os.ReadFile("../../.goreleaser.yaml")
-	require.NoError(t, err)
-	var config struct {
-		Casks []struct{ Manpages []string } `json:"homebrew_casks"`
-	}
-	require.NoError(t, yaml.Unmarshal(text, &config))
-	require.Len(t, config.Casks, 1)
-	require.Equal(t, pages, config.Casks[0].Manpages, "homebrew_casks in .goreleaser.yaml")
 }
 
 func TestSameInputSameFiles(t *testing.T) {

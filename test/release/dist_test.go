@@ -472,7 +472,7 @@ func TestReleaseManifests(t *testing.T) {
 		path, version string
 		systems       []string
 	}{
-		{"homebrew/Casks/dapr.rb", "#{version}", []string{"linux", "darwin"}},
+		{"homebrew/Formula/dapr.rb", version, []string{"linux", "darwin"}},
 		{"scoop/dapr.json", version, []string{"windows"}},
 		{"winget/manifests/*/*/dapr/*/*.installer.yaml", version, []string{"windows"}},
 	} {
