@@ -20,16 +20,12 @@ const (
 // number for UDP.
 func (w *world) reservePort() (int, error) {
 	for _, n := range rand.Perm(lastPort - firstPort + 1) {
-		address := loopback(firstPort + n)
-		reservation, err := net.ListenPacket("udp", address)
+		reservation, err := net.ListenPacket("udp", loopback(firstPort+n))
 		if err != nil {
 			continue
 		}
 		w.reserved = append(w.reserved, reservation)
-		if freeport.Answers(address) { // some systems let two programs listen on one port if their addresses differ
-			continue
-		}
-		if l, err := net.Listen("tcp", address); err == nil {
+		if l, err := freeport.Listen("127.0.0.1", firstPort+n, ""); err == nil {
 			return firstPort + n, l.Close()
 		}
 	}

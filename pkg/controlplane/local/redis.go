@@ -32,11 +32,9 @@ func startRedis(file string, port int, log *slog.Logger, now func() time.Time) (
 // listen opens a port of the loopback address for programs of the same user. The error wraps
 // freeport.ErrInUse if another program has the port.
 func listen(port int) (net.Listener, error) {
-	// Some systems let two programs listen on one port if their addresses differ.
-	for _, host := range []string{"127.0.0.1", "::1"} {
-		if port != 0 && freeport.Answers(net.JoinHostPort(host, strconv.Itoa(port))) {
-			return nil, fmt.Errorf("port %d: %w", port, freeport.ErrInUse)
-		}
+	// Components name the server as "localhost", which is also this address.
+	if port != 0 && freeport.Answers(net.JoinHostPort("::1", strconv.Itoa(port))) {
+		return nil, fmt.Errorf("port %d: %w", port, freeport.ErrInUse)
 	}
 	l, err := freeport.Listen("127.0.0.1", port, "")
 	if err != nil {

@@ -20,11 +20,11 @@ func Listen(host string, port int, flag string) (net.Listener, error) {
 	if port < 0 || port > 65535 {
 		return nil, fmt.Errorf("port %d is out of range: use 0 to 65535%s", port, with(flag))
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	l, err := listenAlone(runtime.GOOS, net.Listen, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	switch {
 	case err == nil:
 		return l, nil
-	case isInUse(err):
+	case isInUse(err), errors.Is(err, ErrInUse):
 		return nil, fmt.Errorf("port %d is in use%s: stop it or choose another port%s (%w)", port, heldBy(port), with(flag), ErrInUse)
 	case errors.Is(err, fs.ErrPermission):
 		return nil, fmt.Errorf("no permission to listen on port %d: choose a port above 1023%s", port, with(flag))

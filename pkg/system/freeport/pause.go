@@ -1,6 +1,9 @@
 package freeport
 
-import "net"
+import (
+	"net"
+	"runtime"
+)
 
 // Paused is a listener that refuses connections.
 type Paused struct {
@@ -21,7 +24,7 @@ func Pause(l net.Listener) (*Paused, error) {
 func (p *Paused) Resume() (net.Listener, error) {
 	defer p.release()
 	p.share()
-	return net.Listen(p.Addr().Network(), p.Addr().String())
+	return listenAlone(runtime.GOOS, net.Listen, p.Addr().Network(), p.Addr().String())
 }
 
 // Close frees the port.

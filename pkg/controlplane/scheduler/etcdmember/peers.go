@@ -95,14 +95,15 @@ func (c *Config) servePeers() (*peerServer, error) {
 	if !freeport.IsLoopback(host) { // the name may not resolve yet
 		host = c.ListenAddress
 	}
-	// etcd's listener has the deadlines that end the streams to a member that is cut off.
-	l, err := rafthttp.NewListener(url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(port))}, nil)
+	// freeport also finds an overlapping listener, and names the program that has the port.
+	l, err := freeport.Listen(host, port, "--etcd-initial-cluster")
 	if err != nil {
-		if l, better := freeport.Listen(host, port, "--etcd-initial-cluster"); better != nil {
-			err = better
-		} else {
-			l.Close()
-		}
+		return nil, err
+	}
+	l.Close()
+	// etcd's listener has the deadlines that end the streams to a member that is cut off.
+	l, err = rafthttp.NewListener(url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(port))}, nil)
+	if err != nil {
 		return nil, err
 	}
 	if c.Identity != nil {
