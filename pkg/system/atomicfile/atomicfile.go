@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
@@ -47,13 +49,28 @@ func write(path string, data []byte, perm fs.FileMode, sync func(*os.File) error
 	if err = f.Close(); err != nil {
 		return err
 	}
-	return retry(isBusy, func() error { return os.Rename(f.Name(), path) })
+	return Rename(f.Name(), path)
+}
+
+// Rename is os.Rename for a file that was written or run a moment ago. On Windows os.Rename can fail then,
+// because a virus scanner or an indexer has the file open.
+func Rename(from, to string) error {
+	return retry(runtime.GOOS, scanTime(from), func() error { return os.Rename(from, to) })
+}
+
+// scanTime returns how long a scanner may keep a file open: busyTime, and a second for each 10 MB.
+func scanTime(path string) time.Duration {
+	info, err := os.Stat(path)
+	if err != nil {
+		return busyTime
+	}
+	return busyTime + time.Duration(info.Size()/10e6)*time.Second
 }
 
 // ReadFile reads a file that WriteFile may be replacing. On Windows os.ReadFile can
 // fail then.
 func ReadFile(path string) (data []byte, err error) {
-	err = retry(isBusy, func() error {
+	err = retry(runtime.GOOS, busyTime, func() error {
 		data, err = os.ReadFile(path)
 		return err
 	})
@@ -63,17 +80,26 @@ func ReadFile(path string) (data []byte, err error) {
 // Remove removes a file that another process may be reading with ReadFile. On Windows
 // os.Remove can fail then.
 func Remove(path string) error {
-	return retry(isBusy, func() error { return os.Remove(path) })
+	return retry(runtime.GOOS, busyTime, func() error { return os.Remove(path) })
 }
 
-// retry repeats do for up to two seconds while another process has the file open.
-func retry(busy func(error) bool, do func() error) error {
-	const limit = 2 * time.Second
+// busyTime is how long an operation waits for another process to close a small file.
+const busyTime = 2 * time.Second
+
+// isBusy reports whether an operation failed because another process has the file open. Windows also denies
+// access to a file that is being deleted. Other systems can replace and remove open files.
+func isBusy(goos string, err error) bool {
+	const accessDenied, sharingViolation = syscall.Errno(5), syscall.Errno(32)
+	return goos == "windows" && (errors.Is(err, accessDenied) || errors.Is(err, sharingViolation))
+}
+
+// retry repeats do until the limit while another process has the file open.
+func retry(goos string, limit time.Duration, do func() error) error {
 	start := time.Now()
 	pauses := backoff.Doubling{First: time.Millisecond, Longest: 16 * time.Millisecond}
 	for {
 		err := do()
-		if err == nil || !busy(err) || time.Since(start) > limit {
+		if !isBusy(goos, err) || time.Since(start) > limit {
 			return err
 		}
 		time.Sleep(pauses.Next())

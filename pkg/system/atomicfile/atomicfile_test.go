@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,8 +65,9 @@ func TestConcurrentReadAndWrite(t *testing.T) {
 }
 
 func TestRetry(t *testing.T) {
-	busy, broken := errors.New("busy"), errors.New("broken")
-	isBusy := func(err error) bool { return errors.Is(err, busy) }
+	// ERROR_SHARING_VIOLATION and ERROR_ACCESS_DENIED
+	busy, denied := &os.LinkError{Err: syscall.Errno(32)}, &os.PathError{Err: syscall.Errno(5)}
+	broken := errors.New("broken")
 	answers := func(errs ...error) (do func() error, calls *int) {
 		calls = new(int)
 		return func() error {
@@ -79,23 +81,35 @@ func TestRetry(t *testing.T) {
 		calls   int
 	}{
 		"success":            {[]error{nil}, nil, 1},
-		"success after busy": {[]error{busy, busy, nil}, nil, 3},
+		"success after busy": {[]error{busy, denied, nil}, nil, 3},
 		"failure":            {[]error{broken}, broken, 1},
 		"failure after busy": {[]error{busy, broken}, broken, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			do, calls := answers(tt.answers...)
-			require.ErrorIs(t, retry(isBusy, do), tt.want)
+			require.ErrorIs(t, retry("windows", time.Minute, do), tt.want)
 			require.Equal(t, tt.calls, *calls)
 		})
 	}
+	t.Run("the numbers mean other errors on other systems", func(t *testing.T) {
+		do, _ := answers(busy, nil)
+		require.ErrorIs(t, retry("darwin", time.Minute, do), busy)
+	})
 	t.Run("time-out", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			do, calls := answers(busy)
-			require.ErrorIs(t, retry(isBusy, do), busy)
+			require.ErrorIs(t, retry("windows", busyTime, do), busy)
 			require.Greater(t, *calls, 3)
 		})
 	})
+}
+
+func TestRenameWaitsLongerForALargeFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "program")
+	require.NoError(t, os.WriteFile(path, nil, 0o600))
+	require.Equal(t, 2*time.Second, scanTime(path))
+	require.NoError(t, os.Truncate(path, 50e6))
+	require.Equal(t, 7*time.Second, scanTime(path))
 }
 
 func TestFailedWriteFileLeavesNoTemporaryFile(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 const (
@@ -78,12 +80,12 @@ func (l *File) rotate(full fs.FileInfo) {
 		return // a replica has rotated it
 	}
 	_ = os.Remove(l.path + olderSuffix) // Windows does not replace a file that somebody reads
-	if os.Rename(l.path, l.path+olderSuffix) != nil {
+	if atomicfile.Rename(l.path, l.path+olderSuffix) != nil {
 		_ = os.Truncate(l.path, 0) // the limit also holds while another program keeps it open
 		_ = os.Remove(l.path + timesSuffix)
 	}
 	_ = os.Remove(l.path + olderSuffix + timesSuffix)
-	_ = os.Rename(l.path+timesSuffix, l.path+olderSuffix+timesSuffix) // most logs have none
+	_ = atomicfile.Rename(l.path+timesSuffix, l.path+olderSuffix+timesSuffix) // most logs have none
 }
 
 // Close implements io.Closer.

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 // journal is a file with a snapshot of the data, and all changes since. It is empty, or has the
@@ -223,7 +225,7 @@ func (j *journal) replace(snapshot func(add func(record))) error {
 	})
 	// Windows cannot rename open files.
 	if err = errors.Join(err, next.flush(), f.Sync(), next.close(), j.close()); err == nil {
-		err = os.Rename(f.Name(), j.path)
+		err = atomicfile.Rename(f.Name(), j.path)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
