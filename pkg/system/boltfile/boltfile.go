@@ -16,8 +16,12 @@ var ErrDamaged = errors.New("it is damaged")
 // Open is bbolt.Open within Guard, for a file of this user only. After an error, the file is not locked.
 func Open(path string, o bbolt.Options) (db *bbolt.DB, err error) {
 	var file *os.File
+	open := o.OpenFile
+	if open == nil {
+		open = os.OpenFile
+	}
 	o.OpenFile = func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
-		file, err = os.OpenFile(name, flag, mode)
+		file, err = open(name, flag, mode)
 		return file, err
 	}
 	err = Guard(func() (err error) {

@@ -42,19 +42,36 @@ type Store struct {
 var _ scheduler.Store = (*Store)(nil)
 
 // Open opens the file at path, and creates it and its folder if needed. One process at a time can have it open.
-func Open(path string) (*Store, error) {
+func Open(path string) (*Store, error) { return open(runtime.GOOS, path) }
+
+func open(goos, path string) (*Store, error) {
 	s := &Store{path: path}
 	_, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = boltfile.Guard(func() error { return create(path) })
 	}
 	if err == nil {
-		s.db, err = boltfile.Open(path, bbolt.Options{Timeout: lockTimeout})
+		s.db, err = boltfile.Open(path, options(goos))
 	}
 	if err != nil {
 		return nil, s.explain(err)
 	}
 	return s, nil
+}
+
+// options chooses how a commit waits for the disk. On macOS, Go's Sync is F_FULLFSYNC, which empties the cache of
+// the whole drive and takes about 20 ms, twice in each commit. O_SYNC hands each write to the drive instead, in the
+// order that bbolt needs. So the file survives a kill and a crash of the system, and like the default state store,
+// it depends on the drive's cache in a power failure.
+func options(goos string) bbolt.Options {
+	o := bbolt.Options{Timeout: lockTimeout}
+	if goos == "darwin" {
+		o.NoSync = true
+		o.OpenFile = func(name string, flag int, mode os.FileMode) (*os.File, error) {
+			return os.OpenFile(name, flag|os.O_SYNC, mode)
+		}
+	}
+	return o
 }
 
 // SkipSync makes writes quick, for jobs that need not survive a power failure. Call it before the store is used.

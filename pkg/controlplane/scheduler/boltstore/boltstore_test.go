@@ -3,10 +3,12 @@ package boltstore_test
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -22,6 +24,7 @@ import (
 
 func opener(t *testing.T, folder string) func() scheduler.Store {
 	t.Helper()
+	goos := cmp.Or(os.Getenv(systemVariable), runtime.GOOS)
 	var open *boltstore.Store
 	closeOpen := func() {
 		if open != nil {
@@ -32,7 +35,7 @@ func opener(t *testing.T, folder string) func() scheduler.Store {
 	return func() scheduler.Store {
 		closeOpen()
 		var err error
-		open, err = boltstore.Open(filepath.Join(folder, "data", "jobs.db"))
+		open, err = boltstore.OpenOn(goos, filepath.Join(folder, "data", "jobs.db"))
 		require.NoError(t, err)
 		return open
 	}
@@ -66,16 +69,20 @@ func TestDamagedFile(t *testing.T) {
 	}
 }
 
-const childVariable = "BOLTSTORE_TEST_FOLDER"
+// The variables of the process that is killed.
+const (
+	childVariable  = "BOLTSTORE_TEST_FOLDER"
+	systemVariable = "BOLTSTORE_TEST_SYSTEM"
+)
 
 func TestAcknowledgedJobsSurviveAKill(t *testing.T) {
 	if folder := os.Getenv(childVariable); folder != "" {
 		scheduleUntilKilled(t, folder)
 	}
 	folder, acknowledged := t.TempDir(), map[string]bool{}
-	for round := range 3 {
+	for round, goos := range []string{"darwin", "linux", "darwin"} { // all share one file format
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=2m")
-		child.Env = append(os.Environ(), childVariable+"="+folder)
+		child.Env = append(os.Environ(), childVariable+"="+folder, systemVariable+"="+goos)
 		output, err := child.StdoutPipe()
 		require.NoError(t, err)
 		require.NoError(t, child.Start())
