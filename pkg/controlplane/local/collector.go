@@ -1,6 +1,7 @@
 package local
 
 import (
+	"log/slog"
 	"net/http"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
@@ -11,8 +12,8 @@ type collector struct{ server *http.Server }
 
 // startCollector starts a collector. The error wraps freeport.ErrInUse if another program has the
 // port.
-func startCollector(store *traces.Store, port int) (*collector, error) {
-	l, err := listen(port)
+func startCollector(store *traces.Store, port int, log *slog.Logger) (*collector, error) {
+	l, err := listen(port, log)
 	if err != nil {
 		return nil, err
 	}

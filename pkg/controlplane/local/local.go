@@ -117,7 +117,7 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 	p.Handle("PUT /redis/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) {
 		return startRedis(localservice.RedisData(folder, port), port, p.Log, l.test.Now)
 	})))
-	p.Handle("PUT /traces/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) { return startCollector(store, port) })))
+	p.Handle("PUT /traces/{port}", l.authorized(now.Secret, l.serve(func(port int) (portServer, error) { return startCollector(store, port, p.Log) })))
 	ca := authority{ctx: ctx, p: p, folder: folder, description: now}
 	defer func() {
 		stop()

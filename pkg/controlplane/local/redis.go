@@ -18,7 +18,7 @@ type standIn struct{ server *standin.Server }
 // startRedis starts the stand-in on a port of the loopback address, with the data of the
 // journal. The error wraps freeport.ErrInUse if another program has the port.
 func startRedis(file string, port int, log *slog.Logger, now func() time.Time) (*standIn, error) {
-	l, err := listen(port)
+	l, err := listen(port, log)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func startRedis(file string, port int, log *slog.Logger, now func() time.Time) (
 
 // listen opens a port of the loopback address for programs of the same user. The error wraps
 // freeport.ErrInUse if another program has the port.
-func listen(port int) (net.Listener, error) {
+func listen(port int, log *slog.Logger) (net.Listener, error) {
 	// Components name the server as "localhost", which is also this address.
 	if port != 0 && freeport.Answers(net.JoinHostPort("::1", strconv.Itoa(port))) {
 		return nil, fmt.Errorf("port %d: %w", port, freeport.ErrInUse)
@@ -39,6 +39,9 @@ func listen(port int) (net.Listener, error) {
 	l, err := freeport.Listen("127.0.0.1", port, "")
 	if err != nil {
 		return nil, err
+	}
+	if err := sameuser.Check(l); err != nil {
+		log.Warn("apps cannot connect", "error", err)
 	}
 	return sameuser.Listener(l), nil
 }

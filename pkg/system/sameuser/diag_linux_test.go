@@ -2,6 +2,7 @@ package sameuser
 
 import (
 	"net"
+	"net/netip"
 	"os"
 	"testing"
 
@@ -55,6 +56,26 @@ func TestAListenerOnTheClientsPortIsNotTheClient(t *testing.T) {
 	require.NoError(t, err)
 	defer l.Close()
 	require.False(t, allowed(from{conn, l.Addr()}))
+}
+
+func TestWhichSystemsNameUsers(t *testing.T) {
+	require.True(t, namesUsers("linux", kernelRelease()))
+	require.True(t, namesUsers("linux", "5.15.167.4-microsoft-standard-WSL2"))
+	require.True(t, namesUsers("linux", "4.19.104-microsoft-standard"))
+	require.False(t, namesUsers("linux", "4.4.0-19041-Microsoft"))
+	require.False(t, namesUsers("darwin", ""))
+	require.False(t, namesUsers("windows", ""))
+}
+
+func TestCheckSaysWhyAllClientsAreRefused(t *testing.T) {
+	for host, nobody := range map[string]string{"127.0.0.1": "0.0.0.0:0", "::1": "[::]:0"} {
+		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+		require.NoError(t, err)
+		require.NoError(t, Check(l))
+		require.True(t, allowedByTable(address(l.Addr()), netip.MustParseAddrPort(nobody)), "without sock_diag")
+		require.NoError(t, l.Close()) // the kernel does not show the socket any more
+		require.ErrorContains(t, Check(l), "refuses all clients")
+	}
 }
 
 // from is a connection with another client's address.

@@ -8,7 +8,27 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
+
+func kernelRelease() string {
+	var name unix.Utsname
+	_ = unix.Uname(&name) // without a release, the clients are checked
+	return unix.ByteSliceToString(name.Release[:])
+}
+
+// checkVisible looks for the listener's own socket in the ways in which allowed looks for a client's.
+func checkVisible(l net.Listener) error {
+	server, nobody := address(l.Addr()), netip.AddrPortFrom(netip.IPv6Unspecified(), 0)
+	if server.Addr().Is4() {
+		nobody = netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+	}
+	if _, found := lookUp(server, nobody); found || allowedByTable(server, nobody) {
+		return nil
+	}
+	return fmt.Errorf("port %d refuses all clients, because this system does not say which user they belong to: allow access to /proc/net/tcp or to sock_diag", server.Port())
+}
 
 func allowed(conn net.Conn) bool {
 	client, server := address(conn.RemoteAddr()), address(conn.LocalAddr())

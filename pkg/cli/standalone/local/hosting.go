@@ -37,6 +37,9 @@ func (u *Use) OfferHosting(ctx context.Context) (sidecarEnv []string, stop func(
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := sameuser.Check(l); err != nil {
+		u.Warn("The sidecar cannot start placement and the scheduler: " + err.Error())
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var serving sync.WaitGroup
 	serving.Go(func() {
