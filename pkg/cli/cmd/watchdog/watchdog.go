@@ -1,5 +1,5 @@
 // Package watchdog implements a hidden command, which "dapr run" starts. It ends the run
-// if "dapr run" is killed.
+// if "dapr run" is killed. On Windows, it asks an app to end.
 package watchdog
 
 import (

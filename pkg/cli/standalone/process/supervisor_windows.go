@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"unsafe"
 
@@ -18,17 +18,23 @@ import (
 )
 
 // Session is what all runs of this process share: a job object, which Windows ends when the
-// CLI ends, even if the CLI is killed. No watchdog is needed.
-type Session struct{ job windows.Handle }
+// CLI ends, even if the CLI is killed.
+type Session struct {
+	job windows.Handle
+	// watchdog is the command that calls Watch, and env its environment.
+	watchdog, env []string
+	// starting is held while startWithCtrlC changes a setting of the whole process.
+	starting sync.Mutex
+}
 
-// NewSession creates the job object.
-func NewSession(_, _ []string) (*Session, error) {
+// NewSession creates the job object. Without a watchdog command, apps share the console of the CLI.
+func NewSession(watchdog, env []string) (*Session, error) {
 	name, err := windows.UTF16PtrFromString(jobName(os.Getpid()))
 	if err != nil {
 		return nil, err
 	}
 	job, err := newJob(name)
-	return &Session{job}, err
+	return &Session{job: job, watchdog: watchdog, env: env}, err
 }
 
 // OwnSession starts a process that the end of the console does not reach. The process gets a console
@@ -48,6 +54,8 @@ type Supervisor struct {
 	job windows.Handle
 	// asked has the process groups that were asked to end, and whether that worked.
 	asked map[int]bool
+	// ownConsole tells that the app has a console of its own instead of a process group.
+	ownConsole bool
 }
 
 // NewSupervisor returns the supervisor of a run in the session.
@@ -81,12 +89,17 @@ func newJob(name *uint16) (windows.Handle, error) {
 func (s *Supervisor) start(which Part, cmd *exec.Cmd) error {
 	cmd.Env = s.footprint.Mark(cmd.Env)
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED | windows.CREATE_NEW_PROCESS_GROUP}
+	if which == AppPart {
+		if s.ownConsole = len(s.session.watchdog) > 0 && !usesConsole(cmd); s.ownConsole {
+			cmd.SysProcAttr.CreationFlags = windows.CREATE_SUSPENDED | windows.CREATE_NO_WINDOW
+		}
+	}
 	if isBatch(cmd.Path) {
 		if err := throughShell(cmd); err != nil {
 			return err
 		}
 	}
-	if err := cmd.Start(); err != nil {
+	if err := s.session.startWithCtrlC(cmd); err != nil {
 		return err
 	}
 	var assigned error
@@ -156,7 +169,7 @@ func (s *Supervisor) Members(which Part) ([]int, error) {
 	return pids, nil
 }
 
-// ask asks the group of a process to end, with a Ctrl-Break event. It asks each group only
+// ask asks the group of a process to end, with a console event. It asks each group only
 // once, because many programs end at once after a second event. It returns false without a
 // console, which the event needs.
 func (s *Supervisor) ask(pid int) bool {
@@ -164,7 +177,13 @@ func (s *Supervisor) ask(pid int) bool {
 	if pid == s.footprint.Sidecar {
 		group = pid
 	}
-	if _, known := s.asked[group]; !known {
+	if heard, known := s.asked[group]; known {
+		return heard
+	}
+	if s.ownConsole && pid != s.footprint.Sidecar {
+		pids, err := s.Members(AppPart)
+		s.asked[group] = err == nil && s.session.askConsole(pids)
+	} else {
 		s.asked[group] = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(group)) == nil
 	}
 	return s.asked[group]
@@ -176,9 +195,6 @@ func (s *Supervisor) kill([]int) { _ = windows.TerminateJobObject(s.job, killedC
 // Close closes the job object, which ends the processes that are left in it.
 func (s *Supervisor) Close() error { return windows.CloseHandle(s.job) }
 
-// Watch does nothing: Windows needs no watchdog.
-func Watch(context.Context, io.Reader) error { return nil }
-
 // EndAbandoned does nothing: Windows ends a run with its CLI.
 func EndAbandoned(context.Context, layout.Layout, instances.Instance) (ended bool, err error) {
 	return false, nil
@@ -186,21 +202,22 @@ func EndAbandoned(context.Context, layout.Layout, instances.Instance) (ended boo
 
 // IsChild reports whether parent is running and started pid, which is running too.
 func IsChild(pid, parent int) bool {
-	if !Alive(pid) || !Alive(parent) {
-		return false
-	}
+	return Alive(pid) && Alive(parent) && int(processEntries()[pid].ParentProcessID) == parent
+}
+
+// processEntries returns all processes by their ids, or none if Windows denies the list.
+func processEntries() map[int]windows.ProcessEntry32 {
 	snapshot, err := windows.CreateToolhelp32Snapshot(windows.TH32CS_SNAPPROCESS, 0)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer windows.CloseHandle(snapshot)
+	entries := make(map[int]windows.ProcessEntry32)
 	entry := windows.ProcessEntry32{Size: uint32(unsafe.Sizeof(windows.ProcessEntry32{}))}
 	for err = windows.Process32First(snapshot, &entry); err == nil; err = windows.Process32Next(snapshot, &entry) {
-		if int(entry.ProcessID) == pid {
-			return int(entry.ParentProcessID) == parent
-		}
+		entries[int(entry.ProcessID)] = entry
 	}
-	return false
+	return entries
 }
 
 // Alive reports whether a process is running.
