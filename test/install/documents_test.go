@@ -31,6 +31,9 @@ func TestPage(t *testing.T) {
 		}
 		t.Run(block, func(t *testing.T) {
 			m := newMirror(t)
+			if strings.Contains(block, "checksums.txt.sig") {
+				newSigner(t).sign(t, m)
+			}
 			block = strings.NewReplacer("https://"+module(t)+"/releases", m.url, "http://mirror.example", m.url).Replace(block)
 			p := newUser(t, m, "curl", "wget", "sha256sum", "grep", "bash", "sh")
 			home := t.TempDir()
@@ -43,7 +46,7 @@ func TestPage(t *testing.T) {
 			case strings.Contains(block, "DAPR_INSTALL_DIR"):
 				assert.Equal(t, []string{"dapr"}, list(t, filepath.Join(home, ".local", "bin")))
 			case strings.Contains(block, "mkdir"):
-				files := []string{"checksums.txt", archiveName, "install.sh"}
+				files := []string{"checksums.txt", "checksums.txt.sig", archiveName, "install.sh"}
 				assert.Equal(t, files, list(t, filepath.Join(cmd.Dir, "mirror", "download", "v1.2.3")))
 			case strings.Contains(block, "./dapr"):
 				assert.True(t, strings.HasSuffix(string(out), output123), "%s", out)
