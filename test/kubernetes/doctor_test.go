@@ -118,7 +118,7 @@ func TestDevelopment(t *testing.T) {
 	// Not t.Cleanup: the test's context is cancelled before cleanups run.
 	defer func() {
 		_, _ = c.tryKubectl(t, "delete", "-f", "testdata/doctor.yaml", "-f", "testdata/dangling.yaml", "--ignore-not-found")
-		c.dapr(t, "uninstall", "-k", "--dev", "--all", "--yes")
+		c.dapr(t, "uninstall", "-k", "--all", "--yes")
 		c.nothingLeft(t)
 	}()
 	c.dapr(t, "init", "-k", "--wait", "--timeout", "240", "--dev")
@@ -127,6 +127,7 @@ func TestDevelopment(t *testing.T) {
 	c.waitForInjector(t)
 
 	c.runSteps(t, runFileSteps(t))
+	c.kubectl(t, "delete", "components.dapr.io/statestore", "configurations.dapr.io/appconfig") // those of --dev
 	c.runSteps(t, []step{
 		{name: "the injector is down", do: injectorDown},
 		{name: "definitions were changed", do: changedDefinitions},
