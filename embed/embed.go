@@ -15,6 +15,8 @@ import (
 	"runtime"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/hyperdapr/dapr/embed/internal/operands"
 )
 
 //go:embed selfhosted
@@ -85,10 +87,11 @@ func Open(payload fs.FS, name string) (io.ReadCloser, error) {
 		if _, err := io.CopyN(io.Discard, all, before); err != nil {
 			return nil, errors.Join(err, all.Close())
 		}
+		program := io.LimitReader(all, p.Size)
 		return struct {
 			io.Reader
 			io.Closer
-		}{io.LimitReader(all, p.Size), all}, nil
+		}{io.MultiReader(io.LimitReader(program, p.Code.Offset), operands.Join(program, p.Code.Size, p.Code.ARM), program), all}, nil
 	}
 	return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 }
@@ -131,6 +134,17 @@ type Program struct {
 	Size int64 `json:"size"`
 	// SHA256 has lower-case hex digits.
 	SHA256 string `json:"sha256"`
+	Code   Code   `json:"code,omitzero"`
+}
+
+// Code is the machine code of a program, which ProgramsFile has in an order that compresses
+// better. Open restores it.
+type Code struct {
+	// Offset and Size are in bytes.
+	Offset int64 `json:"offset"`
+	Size   int64 `json:"size"`
+	// ARM is true for arm64, and false for amd64.
+	ARM bool `json:"arm,omitempty"`
 }
 
 // Licences is the name of the file with the licences of all modules that the programs

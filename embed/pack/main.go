@@ -24,6 +24,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/hyperdapr/dapr/embed"
+	"github.com/hyperdapr/dapr/embed/internal/operands"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
@@ -40,7 +41,7 @@ func run(args []string, errOut io.Writer) error {
 	version := flags.String("version", "edge", "version of the programs")
 	licences := flags.String("licenses", "", "file with the licences of the programs (required)")
 	out := flags.String("out", "", "folder to write to (required)")
-	small := flags.Bool("small", false, "compress with the program zstd: the result is a fifth smaller, but takes minutes")
+	small := flags.Bool("small", false, "compress with the program zstd: the result is smaller, but unpacking it needs more memory")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -68,12 +69,14 @@ func pack(out, version string, small bool, files []string) error {
 		if err != nil {
 			return err
 		}
-		sum := sha256.Sum256(data)
+		sum, code := sha256.Sum256(data), findCode(data)
 		manifest.Programs = append(manifest.Programs, embed.Program{
 			Name:   strings.TrimSuffix(filepath.Base(file), ".exe"),
 			Size:   int64(len(data)),
 			SHA256: hex.EncodeToString(sum[:]),
+			Code:   code,
 		})
+		operands.Split(data[code.Offset:code.Offset+code.Size], code.ARM)
 		all = append(all, data...)
 	}
 	old, err := embed.ReadManifest(os.DirFS(out))
@@ -98,11 +101,9 @@ func pack(out, version string, small bool, files []string) error {
 	return atomicfile.WriteFile(filepath.Join(out, embed.ManifestFile), append(data, '\n'), 0o644)
 }
 
-// window is so large that the compression finds what a program has in common with those
-// before it. Unpacking needs as much memory.
-const window = 1 << windowBits
-
-const windowBits = 27
+// window is how far back the compression looks for what a program has in common with those before
+// it. Unpacking needs as much memory.
+const window = 1 << 26
 
 func compress(file string, data []byte) error {
 	// Slow, but every user downloads the result.
@@ -114,7 +115,8 @@ func compress(file string, data []byte) error {
 }
 
 func compressSmall(file string, data []byte) error {
-	cmd := exec.Command("zstd", "-19", fmt.Sprintf("--long=%d", windowBits), "-T2", "--stdout", "--quiet")
+	// A window of 256 MiB spans all programs. The level 16 would save another 4 % in eight times the time.
+	cmd := exec.Command("zstd", "-9", "--long=28", "-T2", "--stdout", "--quiet")
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(data), os.Stderr
 	packed, err := cmd.Output()
 	if err != nil {

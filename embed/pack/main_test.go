@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"io"
 	"os"
@@ -90,4 +91,22 @@ func TestPackSkipsUnchangedPrograms(t *testing.T) {
 func TestPackErrors(t *testing.T) {
 	require.ErrorContains(t, run([]string{"x"}, io.Discard), "-out")
 	require.ErrorContains(t, run([]string{"-licenses", licences(t), "-out", t.TempDir(), "no-such-file"}, io.Discard), "no-such-file")
+}
+
+func TestMachineCodeIsRestored(t *testing.T) {
+	self, err := os.Executable()
+	require.NoError(t, err)
+	want, err := os.ReadFile(self)
+	require.NoError(t, err)
+	out := t.TempDir()
+	require.NoError(t, run([]string{"-licenses", licences(t), "-out", out, self}, io.Discard))
+	m, err := embed.ReadManifest(os.DirFS(out))
+	require.NoError(t, err)
+	require.Positive(t, m.Programs[0].Code.Size)
+	r, err := embed.Open(os.DirFS(out), m.Programs[0].Name)
+	require.NoError(t, err)
+	defer r.Close()
+	got, err := io.ReadAll(r)
+	require.NoError(t, err)
+	require.Equal(t, sha256.Sum256(want), sha256.Sum256(got))
 }
