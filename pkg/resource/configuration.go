@@ -320,6 +320,10 @@ type Workflow struct {
 	// ActivityConcurrencyLimits limits single activities.
 	ActivityConcurrencyLimits []ConcurrencyLimit   `json:"activityConcurrencyLimits,omitempty"`
 	StateRetentionPolicy      StateRetentionPolicy `json:"stateRetentionPolicy,omitzero"`
+	// OnCodeMismatch says what happens to an instance whose history does not fit the
+	// app's code: it can "fail", as in Dapr, or "stall" until a worker with the right
+	// code connects. Default: fail.
+	OnCodeMismatch string `json:"onCodeMismatch,omitempty"`
 }
 
 // ConcurrencyLimit limits one workflow or activity.

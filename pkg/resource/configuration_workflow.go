@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// validateWorkflow reports the values for workflows that have no effect, and removes them.
+// validateWorkflow reports mistakes in the values for workflows, and removes those that have no effect.
 func (c *Configuration) validateWorkflow(d *decoder) {
 	ignore := func(field, format string, args ...any) {
 		d.problem(field, format, args...)
 		d.harmless(field)
 	}
 	w := &c.Spec.Workflow
+	d.oneOf("spec.workflow.onCodeMismatch", w.OnCodeMismatch, "fail", "stall")
 	for _, limit := range []struct {
 		name  string
 		value *int

@@ -40,3 +40,8 @@ func TestWorkflowBuckets(t *testing.T) {
 		assert.Equal(t, want, c.Metrics().WorkflowBuckets(), metrics)
 	}
 }
+
+func TestAnUnknownReactionToACodeMismatchIsRefused(t *testing.T) {
+	_, err := LoadConfiguration(configFile(t, "  workflow: {onCodeMismatch: stal}\n"))
+	require.ErrorContains(t, err, `spec.workflow.onCodeMismatch: "stal" is not one of fail, stall`)
+}

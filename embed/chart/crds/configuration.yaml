@@ -279,6 +279,10 @@ spec:
                           name: {type: string, minLength: 1}
                           maxConcurrent: {type: integer, format: int32, minimum: 1}
                     activityConcurrencyLimits: *limits
+                    onCodeMismatch:
+                      description: Whether an instance fails or stalls if the app's code does not fit its history.
+                      type: string
+                      pattern: '^(?i:fail|stall)?$'
                     stateRetentionPolicy:
                       description: How long ended workflows are kept; for ever where nothing is set.
                       type: object

@@ -69,3 +69,4 @@ spec:
     workflowConcurrencyLimits: [{name: w, maxConcurrent: 5}]
     activityConcurrencyLimits: [{name: a, maxConcurrent: 6}]
     stateRetentionPolicy: {anyTerminal: 1h, completed: 2h, failed: 3h, terminated: 4h}
+    onCodeMismatch: stall

@@ -106,6 +106,7 @@ spec:
     workflowConcurrencyLimits: [{name: w, maxConcurrent: 1}]
     activityConcurrencyLimits: [{name: a, maxConcurrent: 1}]
     stateRetentionPolicy: {anyTerminal: 1h, completed: 2h, failed: 720h, terminated: 0s}
+    onCodeMismatch: stall
 ---
 # refused: spec.accessControl.defaultAction in body should match
 apiVersion: dapr.io/v1alpha1
