@@ -133,7 +133,7 @@ func (p *Pool) resolve(it *item, answer proto.Message, err error) {
 		it.worker.turns--
 	}
 	p.freeAddress(it)
-	p.wake(1)
+	p.wakeOne()
 	it.finish(answer, err)
 }
 

@@ -39,6 +39,13 @@ func (p *Pool) MaxPayload() int { return int(int64(p.o.MaxBodySize) * 95 / 100) 
 // The error is ErrNoWorker, ErrWorkerGone, a *TooLargeError, that of ctx, or that of the scheduler. A turn that was
 // sent when ctx ends holds up the instance's next one until the worker answers or disconnects.
 func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
+	res, _, err := p.RunWorkflowOn(ctx, req, 0, false)
+	return res, err
+}
+
+// RunWorkflowOn is RunWorkflow, but prefers the worker with an id, unless that is 0. With only, it takes no other, and
+// fails with ErrWorkerGone if that one has disconnected. It also returns the id of the worker that has answered.
+func (p *Pool) RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, worker uint64, only bool) (*protos.WorkflowResponse, uint64, error) {
 	id, started := req.GetInstanceId(), startOf(req)
 	old, now := p.measure(req, started)
 	size := now.size + proto.Size(withPast(req, nil))
@@ -46,21 +53,21 @@ func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*p
 		p.o.Sized(started.GetName(), size)
 	}
 	if size > p.MaxPayload() {
-		return nil, &TooLargeError{What: "the history of the workflow", Size: size, Limit: p.MaxPayload()}
+		return nil, 0, &TooLargeError{What: "the history of the workflow", Size: size, Limit: p.MaxPayload()}
 	}
 	it, err := p.newItem(address{instance: id, turn: true})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	defer p.warnOf(it, started.GetName(), warnAfter).Stop()
 	if past := req.GetPastEvents(); len(past) > 0 {
 		p.awaitGracePeriod(ctx, past[len(past)-1].GetTimestamp().AsTime())
 	}
 	if err := p.admit(ctx, it, started.GetName()); err != nil {
-		return nil, p.drop(it, err)
+		return nil, 0, p.drop(it, err)
 	}
-	if err := p.assignTurn(ctx, it, old.worker); err != nil {
-		return nil, p.drop(it, err)
+	if err := p.assignTurn(ctx, it, old.worker, worker, only); err != nil {
+		return nil, 0, p.drop(it, err)
 	}
 	switch {
 	case it.worker == old.worker:
@@ -80,19 +87,22 @@ func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*p
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		it.abandoned = true
-		return nil, ctx.Err()
+		return nil, 0, ctx.Err()
 	}
 	res, _ := it.answer.(*protos.WorkflowResponse)
 	p.remember(id, it.worker, now, res)
-	return res, it.err
+	return res, it.worker.id, it.err
 }
 
-// assignTurn waits until the instance has no other turn out.
-func (p *Pool) assignTurn(ctx context.Context, it *item, preferred *worker) error {
+// assignTurn waits until the instance has no other turn out. The worker with the id wanted comes before the preferred one.
+func (p *Pool) assignTurn(ctx context.Context, it *item, preferred *worker, wanted uint64, only bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if wanted != 0 {
+		preferred = p.find(wanted)
+	}
 	for {
-		w, err := p.await(ctx, preferred)
+		w, err := p.await(ctx, preferred, only)
 		if err != nil {
 			return err
 		}
@@ -107,7 +117,7 @@ func (p *Pool) assignTurn(ctx context.Context, it *item, preferred *worker) erro
 			if earlier.addressFreed == nil {
 				earlier.addressFreed = make(chan struct{})
 			}
-			p.wake(1) // the room is for another item
+			p.wakeOne() // the room is for another item
 			p.sleep(ctx, earlier.addressFreed)
 		}
 	}
@@ -150,7 +160,7 @@ func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*p
 func (p *Pool) assignActivity(ctx context.Context, it *item) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	w, err := p.await(ctx, nil)
+	w, err := p.await(ctx, nil, false)
 	if err != nil {
 		return err
 	}

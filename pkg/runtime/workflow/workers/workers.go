@@ -96,7 +96,7 @@ type Pool struct {
 	lastToken uint64
 	sent      map[address]*item
 	pending   map[*item]struct{} // not sent yet
-	waiters   []chan struct{}    // of the items that wait, because all workers are full
+	waiters   []waiter           // of the items that wait, because all workers are full
 	// connected is when the first of the workers came. Answers to turns from before that are expected until graceUntil.
 	connected, graceUntil time.Time
 	// breaks counts the streams in a row that have ended soon after a large item.
@@ -110,8 +110,15 @@ type Stream interface {
 	Send(item *protos.WorkItem) error
 }
 
+// waiter is an item that waits for room at a worker, or at any if that is nil.
+type waiter struct {
+	room chan struct{}
+	only *worker
+}
+
 type worker struct {
-	keepsHistory  bool // it keeps the past events of a turn for the next one
+	id            uint64 // never 0
+	keepsHistory  bool   // it keeps the past events of a turn for the next one
 	takesPings    bool
 	returnsTokens bool
 	receivesMore  bool // it has answered an item over usualReceiveLimit
@@ -149,6 +156,28 @@ func (p *Pool) Count() int {
 
 // Changes returns a number that grows whenever a worker connects or disconnects.
 func (p *Pool) Changes() uint64 { return p.changes.Load() }
+
+// Responsive returns the ids of the workers that are not stuck, the oldest first. Each connection has its own id.
+func (p *Pool) Responsive() (ids []uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, w := range p.workers {
+		if !w.stuck(p.o.Clock.Now()) {
+			ids = append(ids, w.id)
+		}
+	}
+	return ids
+}
+
+// find returns the connected worker with an id, or nil. The caller holds mu.
+func (p *Pool) find(id uint64) *worker {
+	if i := slices.IndexFunc(p.workers, func(w *worker) bool { return w.id == id }); i >= 0 {
+		return p.workers[i]
+	}
+	return nil
+}
+
+func (w *worker) stuck(now time.Time) bool { return w.turns > 0 && now.Sub(w.lastSeen) > stuckAfter }
 
 // Serve implements GetWorkItems. It returns when the worker disconnects, or after Close. Its error has a gRPC status.
 // After Close there is none, because the JavaScript SDK does not connect again after an error.
@@ -204,9 +233,8 @@ func (p *Pool) add(w *worker) error {
 		p.connected = p.o.Clock.Now()
 		p.graceUntil = p.connected.Add(lateAnswers)
 	}
-	p.workers = append(p.workers, w)
-	p.changes.Add(1)
-	p.wake(len(p.waiters))
+	p.workers, w.id = append(p.workers, w), p.changes.Add(1)
+	p.wakeAll()
 	return nil
 }
 
@@ -232,7 +260,7 @@ func (p *Pool) remove(w *worker) int {
 		})
 	}
 	w.items, w.unsent = nil, nil
-	p.wake(len(p.waiters))
+	p.wakeAll()
 	return unanswered
 }
 
@@ -276,23 +304,33 @@ func (p *Pool) send(ctx context.Context, w *worker, stream Stream) error {
 	}
 }
 
-// await returns a worker with room for an item. The caller holds mu, which await unlocks while it waits.
-func (p *Pool) await(ctx context.Context, preferred *worker) (*worker, error) {
+// await returns a worker with room for an item. With only, no other than the preferred one will do. The caller holds mu,
+// which await unlocks while it waits.
+func (p *Pool) await(ctx context.Context, preferred *worker, only bool) (*worker, error) {
 	for ctx.Err() == nil {
-		if len(p.workers) == 0 {
+		var wanted *worker
+		switch {
+		case len(p.workers) == 0:
 			return nil, ErrNoWorker
-		}
-		if w := p.pick(preferred); w != nil {
-			return w, nil
+		case !only:
+			if w := p.pick(preferred); w != nil {
+				return w, nil
+			}
+		case preferred == nil || preferred.items == nil:
+			return nil, ErrWorkerGone
+		case len(preferred.items) < preferred.maxItems:
+			return preferred, nil
+		default:
+			wanted = preferred
 		}
 		room := make(chan struct{})
-		p.waiters = append(p.waiters, room)
+		p.waiters = append(p.waiters, waiter{room, wanted})
 		p.sleep(ctx, room)
 		if ctx.Err() != nil {
-			p.waiters = slices.DeleteFunc(p.waiters, func(other chan struct{}) bool { return other == room })
+			p.waiters = slices.DeleteFunc(p.waiters, func(other waiter) bool { return other.room == room })
 		}
 	}
-	p.wake(1) // it may have been woken in place of another one
+	p.wakeOne() // it may have been woken in place of another one
 	return nil, ctx.Err()
 }
 
@@ -306,20 +344,30 @@ func (p *Pool) sleep(ctx context.Context, until <-chan struct{}) {
 	}
 }
 
-// wake lets the first n callers of await look again. The caller holds mu.
-func (p *Pool) wake(n int) {
-	n = min(n, len(p.waiters))
-	for _, room := range p.waiters[:n] {
-		close(room)
+// wakeAll lets all callers of await look again. The caller holds mu.
+func (p *Pool) wakeAll() {
+	for _, w := range p.waiters {
+		close(w.room)
 	}
-	p.waiters = p.waiters[n:]
+	p.waiters = nil
+}
+
+// wakeOne is wakeAll for the first caller, but passes over those whose only worker is full.
+func (p *Pool) wakeOne() {
+	i := slices.IndexFunc(p.waiters, func(w waiter) bool { return w.only == nil || len(w.only.items) < w.only.maxItems })
+	if i < 0 {
+		return
+	}
+	close(p.waiters[i].room)
+	copy(p.waiters[1:], p.waiters[:i])
+	p.waiters = p.waiters[1:]
 }
 
 // pick returns the worker for an item, or nil if all are full. That is the preferred one unless it is stuck,
 // and otherwise they take turns among the least busy. The caller holds mu.
 func (p *Pool) pick(preferred *worker) *worker {
 	now := p.o.Clock.Now()
-	stuck := func(w *worker) bool { return w.turns > 0 && now.Sub(w.lastSeen) > stuckAfter }
+	stuck := func(w *worker) bool { return w.stuck(now) }
 	if preferred != nil && preferred.items != nil && len(preferred.items) < preferred.maxItems && !stuck(preferred) {
 		return preferred
 	}
