@@ -10,6 +10,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
@@ -68,11 +69,15 @@ func (b *Block) takeRole(ctx context.Context, role builtinRole) {
 	}
 }
 
-// turnWorkers are the workers as the engine sees them: with the built-in workflows.
+// turnWorkers are the workers as the engine sees them: with the built-in workflows, and chosen by their code.
 type turnWorkers struct {
 	*workers.Pool
+	matcher *matching.Matcher
 	builtin *mcpworkflow.Servers
 }
+
+// Changes implements engine.Workers.
+func (w turnWorkers) Changes() uint64 { return w.matcher.Changes() }
 
 // RunWorkflow implements engine.Workers.
 func (w turnWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
@@ -81,13 +86,17 @@ func (w turnWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReques
 			return res, nil
 		}
 	}
-	return w.Pool.RunWorkflow(ctx, req)
+	return w.matcher.RunWorkflow(ctx, req)
 }
 
 // runActivity has the contract of workers.Pool.RunActivity, also for a built-in activity.
 func (b *Block) runActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if b.o.MCP == nil || !mcpworkflow.Reserved(req.GetName()) {
-		return b.pool.RunActivity(ctx, req)
+		res, err := b.pool.RunActivity(ctx, req)
+		if err == nil {
+			err = b.matcher.CheckActivity(req, res)
+		}
+		return res, err
 	}
 	release, err := b.pool.Admit(ctx, req.GetName())
 	if err != nil {

@@ -10,8 +10,10 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
@@ -66,7 +68,7 @@ func (b *Block) host(ctx context.Context) {
 	types := []actor.InternalType{
 		{Name: engine.WorkflowType(ns, appID), Settings: instances, Handler: b.engine},
 		{Name: engine.RetentionType(ns, appID), Settings: instances, Handler: b.engine},
-		{Name: activity.Type(ns, appID), Settings: activity.Settings(), Handler: b.activities},
+		{Name: activity.Type(ns, appID), Settings: activity.Settings(), Handler: replicaCalls{b.activities, b.matcher}},
 	}
 	if b.hasWorker && b.builtin.present {
 		types = append(types, actor.InternalType{Name: b.workerType(), Settings: instances, Handler: b.engine})
@@ -93,6 +95,26 @@ func (b *Block) Leave(ctx context.Context, drain time.Duration) {
 func (b *Block) Stop() {
 	b.activities.Close()
 	b.engine.Close()
+}
+
+// replicaCalls handles the actor type through which other sidecars reach the workers of this one.
+type replicaCalls struct {
+	*activity.Runner
+	matcher *matching.Matcher
+}
+
+// Turn implements host.Handler.
+func (r replicaCalls) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
+	if c.Reminder == nil && c.Request.Path == matching.Method {
+		return r.matcher.Serve(ctx, c)
+	}
+	return r.Runner.Turn(ctx, c)
+}
+
+// Release implements host.Resident.
+func (r replicaCalls) Release(ctx context.Context, actorType string, gone func(id string) bool) {
+	r.matcher.TablesChanged()
+	r.Runner.Release(ctx, actorType, gone)
 }
 
 // activityWorkers are the workers as package activity sees them: with spans and metrics, and absent while the app

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
@@ -83,6 +85,7 @@ type Block struct {
 	observer   *observe.Observer
 	records    *record.Store
 	pool       *workers.Pool
+	matcher    *matching.Matcher
 	activities *activity.Runner
 	engine     *engine.Engine
 
@@ -122,6 +125,10 @@ func New(o Options) *Block {
 		MaxBodySize: o.MaxBodySize, Connected: b.connected, Limits: func() resource.Workflow { return b.config.Load().Spec.Workflow },
 		Scheduler: o.Scheduler, Sized: observer.WorkflowPayload, Clock: o.Clock, Log: b.log,
 	})
+	b.matcher = matching.New(matching.Options{
+		AppID: o.AppID, Workers: b.pool, ActorType: activity.Type(o.Namespace, o.AppID), Placement: o.Actors.Placement(), Peers: o.Actors.Host(),
+		Stalls: func() bool { return strings.EqualFold(b.config.Load().Spec.Workflow.OnCodeMismatch, "stall") },
+	})
 	b.activities = activity.New(activity.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Workers: activityWorkers{b.pool, b}, Placement: o.Actors.Placement(), Peers: o.Actors.Host(),
 		Deliver: func(ctx context.Context, appID, instanceID, executionID string, result *protos.HistoryEvent) error {
@@ -131,7 +138,7 @@ func New(o Options) *Block {
 		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	b.engine = engine.New(engine.Options{
-		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: turnWorkers{b.pool, o.MCP}, Activities: b.activities, Scheduler: o.Scheduler,
+		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: turnWorkers{b.pool, b.matcher, o.MCP}, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: o.Actors.Host(), Placement: o.Actors.Placement(),
 		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})

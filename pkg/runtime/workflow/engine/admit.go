@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -81,6 +82,7 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 func (in *instance) admitSignal(r *request, expected expectation, e *event) error {
 	d := in.data
 	s, _ := signalOf(e)
+	_, mismatch := workflowhistory.MismatchOf(d.index.Stall.GetExecutionStalled())
 	repeats := func(other *event) bool {
 		return other.GetTimestamp().GetNanos() == e.GetTimestamp().GetNanos() && proto.Equal(other, e)
 	}
@@ -96,6 +98,7 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 	case slices.ContainsFunc(d.unsaved, func(other *request) bool { return repeats(other.event) }):
 		return errParked
 	case d.index.Stall == nil || d.suspended || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
+	case mismatch: // a sender cannot know of a bad deployment, and may not try again
 	case e.GetExecutionTerminated() != nil && d.index.Stall.GetExecutionStalled().GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED: // Dapr refuses only where a deployment would help
 	case in.state() != stateStalled: // the next turn decides
 		return errParked

@@ -14,9 +14,11 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/replay"
 	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/answers"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 )
 
 // The types of the failures that the engine itself gives to an instance or to a child.
@@ -126,7 +128,7 @@ func (input turnInput) reportedStall(a *protos.WorkflowAction) *protos.Execution
 
 // patchMismatch returns a stall unless the patches that a worker reports begin with those of the history.
 func patchMismatch(recorded, reported []string) *protos.ExecutionStalledEvent {
-	if len(reported) >= len(recorded) && slices.Equal(reported[:len(recorded)], recorded) {
+	if len(recorded) == 0 || replay.Patches(recorded, reported) == "" {
 		return nil
 	}
 	return stall(protos.StalledReason_PATCH_MISMATCH, "Patch mismatch. History patches: [%s], current patches: [%s]. ",
@@ -148,7 +150,7 @@ func (input turnInput) apply(events []*event, actions []*protos.WorkflowAction, 
 		switch {
 		case known && s.Kind != kind, i > 0 && actions[i-1].GetId() == a.GetId():
 			return nil, fmt.Errorf("the worker has used the number %d for two different steps, so the workflow's code does not fit its history: "+
-				"keep the code deterministic, and change it only with a patch or a new version", a.GetId())
+				"keep the code deterministic, and change it only with a patch or a new version. %s", a.GetId(), matching.Hint)
 		case !known || s.At < 0:
 			events = append(events, e)
 		}
@@ -215,6 +217,13 @@ func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 
 func stall(reason protos.StalledReason, format string, a ...any) *protos.ExecutionStalledEvent {
 	return &protos.ExecutionStalledEvent{Reason: reason, Description: new(fmt.Sprintf(format, a...))}
+}
+
+func mismatchStall(m replay.Mismatch) *protos.ExecutionStalledEvent {
+	if m.Cause == replay.VersionMissing {
+		return workflowhistory.MismatchStall(protos.StalledReason_VERSION_NOT_AVAILABLE, m.String())
+	}
+	return workflowhistory.MismatchStall(protos.StalledReason_PATCH_MISMATCH, m.String())
 }
 
 func tooLarge(why error) *protos.ExecutionStalledEvent {

@@ -33,7 +33,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
-// Workers run turns. *workers.Pool implements it, and has the contracts.
+// Workers run turns. *workers.Pool implements it, and has the contracts. A *matching.Error stalls the instance.
 type Workers interface {
 	RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
 	MaxPayload() int
@@ -138,6 +138,7 @@ func New(o Options) *Engine {
 	}
 	e.warnUntrusted.Interval, e.warnPurged.Interval = warnEvery, warnEvery
 	e.life, e.stop = context.WithCancel(context.Background())
+	o.Observer.WatchStalls(e.countStalled)
 	return e
 }
 

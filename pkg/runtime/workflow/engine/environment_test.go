@@ -36,6 +36,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -84,6 +85,7 @@ type environment struct {
 
 	current  atomic.Pointer[sidecar]
 	noWorker atomic.Bool
+	stalls   atomic.Bool // onCodeMismatch
 	turns    atomic.Int64
 	reads    atomic.Int64
 	deployed atomic.Uint64
@@ -106,6 +108,7 @@ type sidecar struct {
 	record.Backend // for the methods that only lists use
 	env            *environment
 	runner         *activity.Runner
+	matcher        *matching.Matcher
 	dead           atomic.Bool
 	// pausedUntil needs environment.mu. replaced is set once the sidecar has noticed that it owns nothing.
 	pausedUntil time.Time
@@ -147,6 +150,7 @@ func (env *environment) deploy(workflows map[string]task.Workflow) {
 // start begins a sidecar. The caller holds mu, or is alone.
 func (env *environment) start() {
 	s := &sidecar{env: env}
+	s.matcher = matching.New(matching.Options{AppID: "shop", Stalls: env.stalls.Load, Workers: s, Placement: placement{s}})
 	s.runner = activity.New(activity.Options{
 		AppID: "shop", Workers: s, Placement: placement{s},
 		Deliver: func(ctx context.Context, appID, id, execution string, result *protos.HistoryEvent) error {
@@ -339,6 +343,18 @@ func (s *sidecar) Delayed(id string) (workers.Delay, bool) {
 func (s *sidecar) Changes() uint64 { return s.env.deployed.Load() }
 
 func (s *sidecar) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
+	return s.matcher.RunWorkflow(ctx, req)
+}
+
+// Responsive returns the one worker, which each deployment replaces.
+func (s *sidecar) Responsive() []uint64 { return []uint64{s.Changes()} }
+
+func (s *sidecar) RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, _ uint64, _ bool) (*protos.WorkflowResponse, uint64, error) {
+	res, err := s.runWorkflow(ctx, req)
+	return res, s.Changes(), err
+}
+
+func (s *sidecar) runWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
 	if size := proto.Size(req); size > maxPayload {
 		return nil, &workers.TooLargeError{What: "the history", Size: size, Limit: maxPayload}
 	}

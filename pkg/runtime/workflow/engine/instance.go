@@ -57,6 +57,8 @@ type instance struct {
 	reloadAt time.Time
 	// idleUntil is when an instance without work leaves the memory, or zero.
 	idleUntil time.Time
+	// stall is what the metric shows of the instance. It needs Engine.mu.
+	stall stallLabels
 }
 
 func newInstance(e *Engine, id string) *instance {
@@ -122,6 +124,9 @@ func (in *instance) drain() (unsent *turn) {
 // none. The caller holds Engine.mu.
 func (in *instance) sleep() {
 	in.mailbox.setState(mailboxAsleep)
+	if in.data.loaded() {
+		in.stall = labelStall(in.data)
+	}
 	var at time.Time
 	switch state, now := in.state(), time.Now(); {
 	case in.needsLoad():

@@ -1,9 +1,12 @@
 package engine
 
 import (
+	"strings"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 )
 
 // A stalled instance tries a turn when the workers have changed, and otherwise once in retryStalledEvery, because a
@@ -45,18 +48,20 @@ func (e *Engine) worthRepeating(a attempt) bool {
 type stalledInstance struct {
 	reminder recoveryReminder
 	last     attempt
+	stall    stallLabels
 }
 
 // evictStalled drops an instance from memory that only waits for the end of its stall. The caller holds mu.
 func (e *Engine) evictStalled(in *instance) {
 	e.remove(in)
-	e.stalled[in.id] = stalledInstance{in.recovery.reminder, in.turns.last}
+	e.stalled[in.id] = stalledInstance{in.recovery.reminder, in.turns.last, in.stall}
 }
 
 // restoreStalled gives a new instance what evictStalled has kept of it. The caller holds mu.
 func (e *Engine) restoreStalled(in *instance) {
 	if s, ok := e.stalled[in.id]; ok {
 		delete(e.stalled, in.id)
+		in.stall = s.stall
 		in.recovery.reminder, in.turns.last, in.turns.retryStalled = s.reminder, s.last, e.worthRepeating(s.last)
 	}
 }
@@ -72,4 +77,37 @@ func (e *Engine) staysEvicted(id, reminder string) bool {
 	}
 	e.stalled[id] = s
 	return true
+}
+
+// stallLabels say which code a stalled instance waits for. They are zero for any other instance.
+type stallLabels struct{ workflow, version, reason string }
+
+func labelStall(d *mutableState) stallLabels {
+	why := d.index.Stall.GetExecutionStalled()
+	if why == nil {
+		return stallLabels{}
+	}
+	reason := strings.ToLower(why.GetReason().String())
+	if _, ok := workflowhistory.MismatchOf(why); ok && why.GetReason() == protos.StalledReason_PATCH_MISMATCH {
+		reason = "code_mismatch"
+	}
+	return stallLabels{d.start.GetExecutionStarted().GetName(), d.index.version, reason}
+}
+
+// countStalled reports how many instances of this sidecar are stalled, for each set of labels.
+func (e *Engine) countStalled(report func(workflow, version, reason string, instances int)) {
+	counts := make(map[stallLabels]int)
+	e.mu.Lock()
+	for _, s := range e.stalled {
+		counts[s.stall]++
+	}
+	for _, in := range e.instances {
+		if in.stall.reason != "" {
+			counts[in.stall]++
+		}
+	}
+	e.mu.Unlock()
+	for l, n := range counts {
+		report(l.workflow, l.version, l.reason, n)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -132,7 +133,9 @@ func (r *turnRunner) handleAnswer() error {
 		return nil
 	}
 	var d decision
-	if permanent.FromWorker(t.err) {
+	if mismatch, ok := errors.AsType[*matching.Error](t.err); ok {
+		d.stall = mismatchStall(mismatch.Mismatch)
+	} else if permanent.FromWorker(t.err) {
 		d.stall = tooLarge(t.err)
 	} else if t.err != nil {
 		r.drop()

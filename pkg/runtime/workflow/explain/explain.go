@@ -144,8 +144,13 @@ func (f *Facts) ofInstance(progress workflowhistory.Progress) (waits []wait) {
 
 func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) wait {
 	w := wait{Kind: "stalled", Since: since}
+	description, mismatch := workflowhistory.MismatchOf(stalled)
 	switch stalled.GetReason() {
 	case protos.StalledReason_PATCH_MISMATCH:
+		if mismatch {
+			w.What, w.Remedy = "a worker whose code fits the history", "roll back to the code that ran its last turn"+suffix(" at ", f.lastTurn())
+			break
+		}
 		w.What, w.Remedy = "a worker whose patches fit the history", "start a worker with the code that has these patches in this order"
 	case protos.StalledReason_VERSION_NOT_AVAILABLE:
 		w.What, w.Remedy = "a worker with another version of the workflow", "start a worker that registers that version"
@@ -160,9 +165,20 @@ func (f *Facts) ofStall(stalled *protos.ExecutionStalledEvent, since time.Time) 
 	default:
 		w.What, w.Remedy = "the end of a stall, "+stalled.GetReason().String(), "restart the worker"
 	}
-	w.What += suffix(": ", stalled.GetDescription())
+	w.What += suffix(": ", description)
 	w.Remedy += ", or end the instance: " + command("terminate", f.ID)
 	return w
+}
+
+// lastTurn returns the time of the last turn of a worker, or "".
+func (f *Facts) lastTurn() string {
+	for at, e := range slices.Backward(f.History) {
+		// The sidecar records a suspension by itself.
+		if e.GetWorkflowStarted() != nil && at+1 < len(f.History) && f.History[at+1].GetExecutionSuspended() == nil {
+			return timeOf(e).UTC().Format(time.RFC3339)
+		}
+	}
+	return ""
 }
 
 func (f *Facts) ofInbox() wait {

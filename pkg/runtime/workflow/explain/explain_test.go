@@ -92,6 +92,13 @@ func TestWaits(t *testing.T) {
 			"stalled since 00:02: a worker whose patches fit the history -> start a worker with the code that has these patches in this order" + terminate,
 			"suspended since 00:01: being resumed -> dapr workflow resume a",
 		}},
+		"other code": {
+			history: []string{`workflowStarted{}`, start, `workflowStarted{}`, `executionSuspended{}`, `executionStalled{reason:PATCH_MISMATCH description:"Code mismatch: a is now b"}`},
+			inbox:   []string{`executionResumed{}`},
+			want: []string{
+				"stalled since 00:04: a worker whose code fits the history: a is now b -> roll back to the code that ran its last turn at 1970-01-01T00:00:00Z" + terminate,
+			},
+		},
 		"a large payload": {history: []string{`executionStalled{reason:PAYLOAD_SIZE_EXCEEDED description:"5 MiB"}`}, want: []string{
 			"stalled since 00:00: a larger limit for payloads: 5 MiB -> raise the limit that is named, such as --max-body-size of the sidecar" + terminate,
 		}},

@@ -1,0 +1,223 @@
+// Package matching gives the turn of a workflow instance to a worker whose code fits the instance's history. That is
+// what the setting onCodeMismatch: stall asks for.
+//
+// The answer to a turn does not tell enough: some SDKs pass over a changed step, and a workflow can throw any text. So
+// a worker also replays parts of the recorded history, which package replay compares. It does that when it first meets
+// an instance, and when it fails one. All other turns take one call of the worker that has run the last one.
+package matching
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"k8s.io/utils/lru"
+
+	"github.com/hyperdapr/dapr/pkg/internal/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+)
+
+const (
+	// maxReplayed limits the events of all replays that check a worker. It covers a history of about 100 turns. Of a
+	// longer one, the latest turns are compared.
+	maxReplayed = 15_000
+	// maxRemembered limits the instances whose last turn is remembered. The next turn of any other is checked.
+	maxRemembered = 100_000
+)
+
+// Hint ends the message of a failure by a mismatch.
+const Hint = "To stall such an instance until the right code is back, set spec.workflow.onCodeMismatch to stall in the Configuration"
+
+// Error says that no worker has code that fits the history.
+type Error struct{ replay.Mismatch }
+
+// Error implements error.
+func (e *Error) Error() string { return e.String() }
+
+// Workers are those of this sidecar. *workers.Pool implements it, and has the contracts.
+type Workers interface {
+	RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, worker uint64, only bool) (*protos.WorkflowResponse, uint64, error)
+	Responsive() []uint64
+	Changes() uint64
+}
+
+// Options configure a Matcher. All fields are required.
+type Options struct {
+	AppID string
+	// Stalls reports the current setting. It is called for each turn.
+	Stalls  func() bool
+	Workers Workers
+	// ActorType is one that each replica with a worker hosts as unplaced, and whose calls reach Serve.
+	ActorType string
+	Placement Placement
+	Peers     Peers
+}
+
+// Matcher runs turns. It is safe for concurrent use.
+type Matcher struct {
+	o Options
+	// checked has the last turn that a worker of this sidecar has run, and elsewhere the replica that has run it instead.
+	// Both are by instance.
+	checked, elsewhere *lru.Cache
+	tables             atomic.Uint64
+}
+
+// New returns a Matcher.
+func New(o Options) *Matcher {
+	return &Matcher{o: o, checked: lru.New(maxRemembered), elsewhere: lru.New(maxRemembered)}
+}
+
+// Changes returns a number that grows whenever a turn may find other workers than before.
+func (m *Matcher) Changes() uint64 { return m.o.Workers.Changes() + m.tables.Load() }
+
+// RunWorkflow has the contract of workers.Pool.RunWorkflow. With the setting, the error may also be an *Error. Without
+// it, any worker answers, and a failure by a mismatch names the setting.
+func (m *Matcher) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
+	if !m.o.Stalls() {
+		res, _, err := m.o.Workers.RunWorkflowOn(ctx, req, 0, false)
+		addHint(req, res)
+		return res, err
+	}
+	if res := m.runAtLastReplica(ctx, req); res != nil {
+		return res, nil
+	}
+	res, err := m.runHere(ctx, req)
+	if errors.As(err, new(*Error)) {
+		if res := m.runAtOtherReplicas(ctx, req); res != nil {
+			return res, nil
+		}
+	}
+	return res, err
+}
+
+// runHere asks one worker of this sidecar after the other, until the code of one fits.
+func (m *Matcher) runHere(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
+	known := m.lastWorker(req)
+	var first error
+	var tried []uint64
+	for next := known; ; {
+		res, worker, err := m.o.Workers.RunWorkflowOn(ctx, req, next, len(tried) > 0)
+		if err == nil && (worker != known || suspicious(req, res)) {
+			err = m.check(ctx, req, worker, worker != known)
+		}
+		if err == nil {
+			m.remember(req, res, worker)
+			return res, nil
+		}
+		if !errors.As(err, new(*Error)) {
+			return nil, err
+		}
+		if tried = append(tried, worker); first == nil {
+			first = err
+		}
+		others := slices.DeleteFunc(m.o.Workers.Responsive(), func(w uint64) bool { return slices.Contains(tried, w) })
+		if len(others) == 0 {
+			return nil, first
+		}
+		next = others[len(others)-1] // the newest
+	}
+}
+
+// check lets a worker replay the past events, and returns an *Error if its code does not fit them. With eachTurn, the
+// steps of the recorded turns are compared too.
+//
+// Code that fits gets past all events that an earlier turn has got past. So if it fails only on the new ones, the error is
+// the workflow's own, whatever its text.
+func (m *Matcher) check(ctx context.Context, req *protos.WorkflowRequest, worker uint64, eachTurn bool) error {
+	all := replay.Checkpoints(req.GetPastEvents())
+	from := max(len(all)-1, 0)
+	for replayed := 0; eachTurn && from > 0; from-- {
+		if replayed += len(all[from-1].Past); replayed > maxReplayed {
+			break
+		}
+	}
+	for _, c := range all[from:] {
+		res, _, err := m.o.Workers.RunWorkflowOn(ctx, &protos.WorkflowRequest{
+			InstanceId: req.GetInstanceId(), ExecutionId: req.GetExecutionId(), PropagatedHistory: req.GetPropagatedHistory(),
+			PastEvents: c.Past, NewEvents: c.New,
+		}, worker, true)
+		if err != nil {
+			return err
+		}
+		if mismatch := c.Compare(res); mismatch != nil {
+			return &Error{*mismatch}
+		}
+	}
+	return nil
+}
+
+// suspicious reports whether an answer fails the workflow, or gives a step a number that the history has. Code that is
+// not deterministic does that.
+func suspicious(req *protos.WorkflowRequest, res *protos.WorkflowResponse) bool {
+	if failureOf(res) != nil {
+		return true
+	}
+	for _, e := range slices.Backward(req.GetPastEvents()) {
+		if _, begins := workflowhistory.KindOf(e); begins {
+			return slices.ContainsFunc(res.GetActions(), func(a *protos.WorkflowAction) bool {
+				return a.GetCompleteWorkflow() == nil && a.GetId() <= e.GetEventId()
+			})
+		}
+	}
+	return false
+}
+
+// checkedTurn is a turn whose worker fits the history up to it.
+type checkedTurn struct {
+	worker uint64
+	// at is the index of its WorkflowStarted, once it is committed, and nanos the time of that.
+	at    int
+	nanos int64
+}
+
+func (m *Matcher) remember(req *protos.WorkflowRequest, res *protos.WorkflowResponse, worker uint64) {
+	if ends(res) {
+		m.checked.Remove(req.GetInstanceId())
+		return
+	}
+	m.checked.Add(req.GetInstanceId(), checkedTurn{worker, len(req.GetPastEvents()), req.GetNewEvents()[0].GetTimestamp().AsTime().UnixNano()})
+}
+
+// lastWorker returns the worker that has run the last turn of the history, or 0.
+func (m *Matcher) lastWorker(req *protos.WorkflowRequest) uint64 {
+	value, _ := m.checked.Get(req.GetInstanceId())
+	last, ok := value.(checkedTurn)
+	if !ok {
+		return 0
+	}
+	for at, e := range slices.Backward(req.GetPastEvents()) {
+		if e.GetWorkflowStarted() == nil {
+			continue
+		}
+		if at == last.at && e.GetTimestamp().AsTime().UnixNano() == last.nanos {
+			return last.worker
+		}
+		break
+	}
+	return 0
+}
+
+func ends(res *protos.WorkflowResponse) bool {
+	return slices.ContainsFunc(res.GetActions(), func(a *protos.WorkflowAction) bool { return a.GetCompleteWorkflow() != nil })
+}
+
+// failureOf returns the failure with which an answer ends the workflow, or nil. res may be nil.
+func failureOf(res *protos.WorkflowResponse) *protos.TaskFailureDetails {
+	for _, a := range res.GetActions() {
+		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure != nil {
+			return failure
+		}
+	}
+	return nil
+}
+
+// addHint adds the setting to the message of a failure that it would have prevented.
+func addHint(req *protos.WorkflowRequest, res *protos.WorkflowResponse) {
+	failure, past := failureOf(res), req.GetPastEvents()
+	if failure == nil || workflowhistory.ProgressOf(past).Started == nil || replay.Diagnose(past, req.GetNewEvents(), res) == nil {
+		return
+	}
+	failure.ErrorMessage += " (" + Hint + ".)"
+}
