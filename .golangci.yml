@@ -102,6 +102,8 @@ linters:
           msg: take the stream as an argument
         - pattern: ^os\.(Getenv|LookupEnv|Setenv|Unsetenv|ExpandEnv|Chdir)$
           msg: take the environment or the folder as an argument
+        - pattern: ^os\.Rename$
+          msg: use atomicfile.Rename, which waits for virus scanners on Windows
         - pattern: ^http\.(DefaultClient|DefaultServeMux|DefaultTransport|Get|Head|Post|PostForm|Handle|HandleFunc|ListenAndServe)$
           msg: use a client, mux or server of your own
         - pattern: ^signal\.(Notify|NotifyContext|Ignore)$

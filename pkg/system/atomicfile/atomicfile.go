@@ -55,7 +55,7 @@ func write(path string, data []byte, perm fs.FileMode, sync func(*os.File) error
 // Rename is os.Rename for a file that was written or run a moment ago. On Windows os.Rename can fail then,
 // because a virus scanner or an indexer has the file open.
 func Rename(from, to string) error {
-	return retry(runtime.GOOS, scanTime(from), func() error { return os.Rename(from, to) })
+	return retry(runtime.GOOS, scanTime(from), func() error { return os.Rename(from, to) }) //nolint:forbidigo // the one place
 }
 
 // scanTime returns how long a scanner may keep a file open: busyTime, and a second for each 10 MB.

@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/image"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/imagecopy"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/released"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
 
 type imageOptions struct {
@@ -242,7 +243,7 @@ func saveFile(path string, write func(io.Writer) error) (err error) {
 	if err := f.Close(); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), path)
+	return atomicfile.Rename(f.Name(), path)
 }
 
 func (opts *imageOptions) push(ctx context.Context, ref name.Tag, index v1.ImageIndex) error {

@@ -286,19 +286,19 @@ func check(p embed.Program, size int64, sum string) error {
 // rollback may need it, and Windows cannot remove a running program.
 func (in *installer) replace(from, to string) error {
 	if !layout.Exists(to) {
-		if err := os.Rename(from, to); err != nil {
+		if err := atomicfile.Rename(from, to); err != nil {
 			return fmt.Errorf("install %s: %w", to, err)
 		}
-		in.undo = append(in.undo, func() error { return os.Remove(to) })
+		in.undo = append(in.undo, func() error { return atomicfile.Remove(to) })
 		in.report.Created = append(in.report.Created, to)
 		return nil
 	}
 	backup := backupName(to)
-	if err := os.Rename(to, backup); err != nil {
+	if err := atomicfile.Rename(to, backup); err != nil {
 		return fmt.Errorf("rename the old %s: %w", to, err)
 	}
-	in.undo = append(in.undo, func() error { return os.Rename(backup, to) })
-	if err := os.Rename(from, to); err != nil {
+	in.undo = append(in.undo, func() error { return atomicfile.Rename(backup, to) })
+	if err := atomicfile.Rename(from, to); err != nil {
 		return fmt.Errorf("install %s: %w", to, err)
 	}
 	in.report.Replaced = append(in.report.Replaced, to)
