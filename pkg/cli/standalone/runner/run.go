@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -484,13 +485,19 @@ func (r *run) end(forced context.Context, request *stopRequest, startErr error) 
 	if r.app != nil {
 		code = process.ExitCode(r.app.State)
 	}
-	if (!appFirst || request != nil) && code == process.TerminatedCode {
+	if (!appFirst || request != nil) && endedAsAsked(runtime.GOOS, code) {
 		code = 0
 	}
 	if code != 0 { // "dapr logs" shows it, also if the app ran in the background
 		fmt.Fprintf(r.logs.Both, "%sThe app exited with code %d\n", r.sidecarPrefix, code)
 	}
 	return result{code: code, err: endErr, complete: true}
+}
+
+// endedAsAsked reports whether an exit code only says that the app has obeyed the request to end.
+func endedAsAsked(goos string, code int) bool {
+	const javaAfterCtrlC = 130
+	return code == process.TerminatedCode || goos == "windows" && code == javaAfterCtrlC
 }
 
 // tail returns the last lines of the app, for the end of a status line. It returns "" if there are
