@@ -40,6 +40,8 @@ type resources struct {
 	replaced, left []*resource.Component
 	// denied has the components that are left out, because the Configuration of their app denies their type.
 	denied []*resource.Component
+	// omitted has the components that seal has left out.
+	omitted []*resource.Component
 	// ports has the port of each stand-in for Redis, by the category and the name of its component. replace sets it.
 	ports map[string]map[string]int
 }
@@ -122,6 +124,9 @@ func (r *resources) summary() string {
 	line := fmt.Sprintf("Replaced by empty local components: %s. Real: %s.", list(distinct(r.replaced, (*resource.Component).Name)), list(distinct(r.left, withType)))
 	if len(r.denied) > 0 {
 		line += " Denied by the Configuration: " + list(distinct(r.denied, withType)) + "."
+	}
+	if len(r.omitted) > 0 {
+		line += " Left out: " + list(distinct(r.omitted, withType)) + "."
 	}
 	return line
 }

@@ -39,6 +39,9 @@ type Options struct {
 	// FixedAppPorts keeps the ports that the apps name.
 	FixedAppPorts bool
 	StartTimeout  time.Duration
+	// Drive, if set, starts the command itself, as often as it needs to. sidecar is the gRPC address of the command's
+	// sidecar. Such a run is sealed: it has only the replaced components, and the secret stores in Real.
+	Drive func(ctx context.Context, sidecar string, launch Launch) error
 
 	// In is the standard input of the command, or nil.
 	In *os.File
@@ -154,6 +157,9 @@ func (r *testRun) run(asked, forced context.Context) (code int, err error) {
 	if r.o.SkipTime {
 		background.Go(func() { clock.SkipTime(ctx, func(err error) { r.o.Warn("%v", err) }) })
 	}
+	if r.o.Drive != nil {
+		return 0, r.drive(ctx)
+	}
 	return r.runCommand(ctx, forced)
 }
 
@@ -165,6 +171,11 @@ func (r *testRun) start(ctx context.Context, clock *testclock.Clock) error {
 	found, err := loadResources(ctx, apps, r.o.Real, r.o.Warn)
 	if err != nil {
 		return err
+	}
+	if r.o.Drive != nil {
+		if err := found.seal(r.o.Real); err != nil {
+			return err
+		}
 	}
 	for i := range apps {
 		if err := r.move(&apps[i], r.o.FixedAppPorts); err != nil {
