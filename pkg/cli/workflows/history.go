@@ -79,6 +79,12 @@ func (a *App) History(ctx context.Context, id string) ([]Event, error) {
 	return events, nil
 }
 
+// Recorded returns what a worker gets of an instance: its events, and the history that it has got from its caller, or nil.
+func (a *App) Recorded(ctx context.Context, id string) (events []*protos.HistoryEvent, propagated *protos.PropagatedHistory, err error) {
+	err = a.eachEvent(ctx, id, func(e *protos.HistoryEvent) { events = append(events, e) })
+	return events, nil, err
+}
+
 func (a *App) eachEvent(ctx context.Context, id string, use func(*protos.HistoryEvent)) error {
 	for from := 0; ; {
 		var page workflowapi.History

@@ -1,0 +1,189 @@
+package workflow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/workflowcheck"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/cli/testworld"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/system/pathflag"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+type checkOptions struct {
+	*options
+	query              workflowapi.Query
+	from, save, output string
+	resources          []string
+	world              testworld.Options
+	turnTimeout        time.Duration
+}
+
+func newCmdCheck(shared *options) *cobra.Command {
+	opts := &checkOptions{options: shared}
+	cmd := &cobra.Command{
+		Use:   "check [flags] -- COMMAND [ARG]...",
+		Short: "Find the instances that new code would break",
+		Long: `Start COMMAND, the new code of an app, and replay the histories of the app's unfinished
+instances against it. The exit code is 1 if an instance would break. A pass covers only
+the paths that these instances have taken.
+
+The instances are only read, and no activity runs. COMMAND gets a sidecar of its own, whose
+state stores, brokers, locks and configuration stores are empty local ones. It has no other
+components. COMMAND is started again after it has hung or crashed.
+
+--save writes the histories to a folder, also without a COMMAND. --from checks all
+histories in such a folder, and needs no running app.`,
+		Example: `  dapr workflow check --app-id shop -- npm start
+  dapr workflow check --kubernetes --app-id shop --save histories
+  dapr workflow check --from histories -- npm start`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			opts.world.Command = args
+			if err := opts.validate(cmd); err != nil {
+				return err
+			}
+			ctx := cmd.Context()
+			if opts.from != "" {
+				source, err := workflowcheck.FromFolder(opts.from, opts.scope.AppID, opts.query)
+				if err != nil {
+					return err
+				}
+				return opts.run(ctx, source)
+			}
+			return opts.withApp(ctx, func(app *workflows.App) error {
+				source, err := workflowcheck.FromApp(ctx, app, opts.query)
+				if err != nil {
+					return err
+				}
+				return opts.run(ctx, source)
+			})
+		},
+	}
+	opts.filterFlags(cmd, &opts.query)
+	flags := cmd.Flags()
+	flags.IntVar(&opts.query.Limit, "limit", 0, "Only this many of the newest instances, or 0 for all")
+	flags.StringVar(&opts.from, "from", "", "Check the histories in this folder")
+	flags.StringVar(&opts.save, "save", "", "Write the histories, with the app's data, to this folder")
+	pathflag.Var(flags, &opts.resources, "resources-path", "Folder with the components that the command expects; repeatable (default: ~/.dapr/components)")
+	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a secret store that the command may read; repeatable")
+	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Time limit for the command to connect its worker")
+	flags.DurationVar(&opts.turnTimeout, "turn-timeout", 10*time.Second, "Time limit for the worker to answer one turn")
+	for _, name := range []string{"limit", "from", "save", "real"} { // a forgotten variable must not change what a pass means
+		cmdutil.CommandLineOnly(flags, name)
+	}
+	cmdutil.OutputFlag(cmd, &opts.output, "text", "text", "json", "yaml")
+	return cmd
+}
+
+func (opts *checkOptions) validate(cmd *cobra.Command) error {
+	command, given := opts.world.Command, cmd.Flags().Changed
+	switch {
+	case given("from") && opts.from == "", given("save") && opts.save == "":
+		return cmdutil.FlagErrorf("--from and --save need the name of a folder")
+	case opts.from != "" && (opts.save != "" || given("kubernetes")):
+		return cmdutil.FlagErrorf("--from reads no running app: leave out --save and --kubernetes")
+	case opts.query.Limit < 0:
+		return cmdutil.FlagErrorf("--limit is %d, but must be 1 or more, or 0 for all instances", opts.query.Limit)
+	case opts.world.StartTimeout <= 0 || opts.turnTimeout <= 0:
+		return cmdutil.FlagErrorf("--start-timeout and --turn-timeout must be more than 0")
+	case len(command) == 0 && opts.save != "" && cmd.ArgsLenAtDash() < 0:
+		return nil
+	case len(command) == 0 || cmd.ArgsLenAtDash() != 0:
+		return cmdutil.FlagErrorf(`write the command of the new code after --, as in "dapr workflow check -- npm start"`)
+	}
+	if _, err := exec.LookPath(command[0]); err != nil {
+		return fmt.Errorf("the command %q cannot be run: %w", command[0], errors.Unwrap(err))
+	}
+	return nil
+}
+
+// line returns a function that prints a status line. The standard output belongs to the report.
+func (opts *checkOptions) line(kind cmdutil.Status) func(string, ...any) {
+	return func(format string, args ...any) { opts.Status.Linef(opts.IOStreams.ErrOut, kind, format, args...) }
+}
+
+func (opts *checkOptions) run(ctx context.Context, source workflowcheck.Source) (err error) {
+	warn := opts.line(cmdutil.Warning)
+	if opts.save != "" {
+		saved, err := workflowcheck.Save(ctx, source, opts.save, warn)
+		if err != nil {
+			return err
+		}
+		warn("Saved %d instance(s) in %s. The files hold the app's data, such as inputs and results: share them only as you would its database", saved, opts.save)
+	}
+	if len(opts.world.Command) == 0 {
+		return nil
+	}
+	report := workflowcheck.Report{AppID: source.AppID, Findings: []workflowcheck.Finding{}}
+	if len(source.Instances) > 0 {
+		if report, err = opts.replay(ctx, source); err != nil {
+			return err
+		}
+	}
+	if cmdutil.IsData(opts.output) {
+		err = cmdutil.WriteData(opts.IOStreams.Out, opts.output, report)
+	} else {
+		err = report.Write(opts.IOStreams.Out)
+	}
+	switch {
+	case err != nil:
+		return err
+	case report.Failed > 0:
+		return fmt.Errorf("%d of %d instance(s) of %s did not pass", report.Failed, report.Checked, source.AppID)
+	case report.Checked == 0:
+		warn("Nothing was checked: %s has no unfinished instance, or none that matches the filters", source.AppID)
+	default:
+		opts.line(cmdutil.Success)("The new code fits %d of %d instance(s) of %s", report.Checked, report.Checked, source.AppID)
+	}
+	return nil
+}
+
+// replay runs the check in a sealed environment.
+func (opts *checkOptions) replay(ctx context.Context, source workflowcheck.Source) (report workflowcheck.Report, err error) {
+	o := &opts.world
+	o.Info, o.Warn = opts.line(cmdutil.Info), opts.line(cmdutil.Warning)
+	app, err := opts.sidecar(ctx, source.AppID)
+	if err != nil {
+		return report, err
+	}
+	o.Apps, o.AppID, o.Env, o.Signals = []runner.RunOptions{app}, app.AppID, opts.Env, opts.TakeSignals()
+	o.Drive = func(ctx context.Context, sidecar string, launch testworld.Launch) (err error) {
+		report, err = workflowcheck.Run(ctx, source, sidecar, launch, workflowcheck.Options{
+			StartTimeout: o.StartTimeout, TurnTimeout: opts.turnTimeout,
+			Progress: func(done int) { o.Info("Checked %d of %d instance(s)", done, len(source.Instances)) },
+		})
+		return err
+	}
+	result, err := testworld.Run(context.WithoutCancel(ctx), o)
+	if result.Interrupted {
+		err = &cmdutil.ExitError{Code: result.Code, Err: err}
+	}
+	return report, err
+}
+
+// sidecar describes the sidecar of the new code.
+func (opts *checkOptions) sidecar(ctx context.Context, appID string) (app runner.RunOptions, err error) {
+	app = runner.RunOptions{AppID: appID, ResourcesPaths: opts.resources, Env: opts.Env}
+	if app.Layout, err = opts.Layout(); err != nil {
+		return app, err
+	}
+	executable, err := opts.Executable()
+	if err != nil {
+		return app, err
+	}
+	if app.Daprd, err = opts.Daprd(ctx, app.Layout, opts.world.Info); err != nil {
+		return app, err
+	}
+	err = app.Complete()
+	app.Watchdog, app.Config = []string{executable, watchdog.Name}, "" // the default Configuration may name middleware, which is left out
+	return app, err
+}

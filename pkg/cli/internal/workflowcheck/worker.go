@@ -1,0 +1,113 @@
+package workflowcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/cli/testworld"
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/system/sameuser"
+)
+
+// exitWait is how long a command may take to exit after its worker has disconnected, and still count as crashed.
+const exitWait = 2 * time.Second
+
+// worker is one start of the new code.
+type worker struct {
+	*hub
+	process *process.Process
+	output  tail
+	// stop ends the command and the server. It can be repeated.
+	stop func() error
+}
+
+// startWorker starts the command, and waits for its worker.
+func startWorker(ctx context.Context, sidecar grpc.ClientConnInterface, launch testworld.Launch, timeout time.Duration) (*worker, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	w := new(worker)
+	p, kill, err := launch([]string{"DAPR_GRPC_PORT=" + strconv.Itoa(l.Addr().(*net.TCPAddr).Port)}, &w.output)
+	if err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	h, server := newHub(ctx, sidecar)
+	var background sync.WaitGroup
+	background.Go(func() { h.lose(server.Serve(sameuser.Listener(l))) }) // a worker gets the app's data
+	background.Go(func() {
+		select {
+		case <-p.Done:
+			h.lose(errDisconnected)
+		case <-h.alive.Done():
+		}
+	})
+	w.hub, w.process, w.stop = h, p, sync.OnceValue(func() error {
+		err := kill()
+		server.Stop()
+		background.Wait()
+		return err
+	})
+	select {
+	case <-h.connected:
+		return w, nil
+	case <-ctx.Done():
+		return nil, errors.Join(context.Cause(ctx), w.stop())
+	case <-p.Done:
+		err = fmt.Errorf("the command has exited with code %d before it has connected a workflow worker", process.ExitCode(p.State))
+	case <-time.After(timeout):
+		err = fmt.Errorf("the command has connected no workflow worker within %s (--start-timeout): it must take the sidecar's port from DAPR_GRPC_PORT", timeout)
+	}
+	stopErr := w.stop()
+	if lines := w.output.lines(); len(lines) > 0 {
+		err = printable.KeepLines(fmt.Errorf("%w. Its last output:\n  %s", err, strings.Join(lines, "\n  ")))
+	}
+	return nil, errors.Join(err, stopErr)
+}
+
+// exitCode returns that of a command whose worker has disconnected, or false if it goes on running.
+func (w *worker) exitCode() (int, bool) {
+	select {
+	case <-w.process.Done:
+		return process.ExitCode(w.process.State), true
+	case <-time.After(exitWait):
+		return 0, false
+	}
+}
+
+// tail keeps the end of a command's output.
+type tail struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+// The limits of a tail.
+const (
+	tailBytes = 8 << 10
+	tailLines = 30
+)
+
+// Write implements io.Writer.
+func (t *tail) Write(p []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.text = append(t.text, p...)
+	t.text = t.text[max(0, len(t.text)-tailBytes):]
+	return len(p), nil
+}
+
+func (t *tail) lines() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	lines := strings.FieldsFunc(strings.ReplaceAll(string(t.text), "\t", "  "), func(c rune) bool { return c == '\n' || c == '\r' })
+	return lines[max(0, len(lines)-tailLines):]
+}
