@@ -59,4 +59,6 @@ func workflowCommands(t *testing.T, c cluster) {
 	history := c.ofCounters(t, "workflow", "history", id)
 	require.Contains(t, history, "ExecutionStarted")
 	require.Contains(t, history, "approval")
+	checked := c.dapr(t, "workflow", "check", "-k", "-a", "counters", "--filter-status", "COMPLETED", "--", c.loadProbe(t), "work")
+	require.Regexp(t, `The new code fits [1-9]\d+ of \d+ instance`, checked)
 }

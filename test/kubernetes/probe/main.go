@@ -5,6 +5,7 @@
 //	probe load URL                     calls URL twenty times a second, after its sidecar is ready
 //	probe once URL                     calls URL until it succeeds, and ends
 //	probe counters ADDRESS             hosts actors that count, and works for the workflow of package flows
+//	probe work                         works for that workflow, with the sidecar in DAPR_GRPC_PORT
 //	probe count                        adds to these counters twenty times a second, and checks them
 //	probe counter ID METHOD            calls a counter, and prints its count
 //	probe publish DATA                 publishes an event, which the hosts of the counters get
@@ -28,6 +29,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/hyperdapr/dapr/test/flows"
 )
 
 func main() {
@@ -50,10 +53,13 @@ func run(ctx context.Context, args []string, env func(string) string, out io.Wri
 		"once":     {1, func(ctx context.Context, args []string) error { return once(ctx, args[0]) }},
 		"registry": {1, func(ctx context.Context, args []string) error { return serveRegistry(ctx, args[0], out) }},
 		"counters": {1, func(ctx context.Context, args []string) error { return host(ctx, args[0], out) }},
-		"start":    {0, func(ctx context.Context, _ []string) error { return startWorkflows(ctx, out) }},
-		"finish":   {1, func(ctx context.Context, args []string) error { return finishWorkflows(ctx, args[0]) }},
-		"publish":  {1, func(ctx context.Context, args []string) error { return publishOrder(ctx, args[0]) }},
-		"count":    {0, func(ctx context.Context, _ []string) error { return count(ctx, out) }},
+		"work": {0, func(ctx context.Context, _ []string) error {
+			return flows.Work(ctx, "127.0.0.1:"+env("DAPR_GRPC_PORT"), out)
+		}},
+		"start":   {0, func(ctx context.Context, _ []string) error { return startWorkflows(ctx, out) }},
+		"finish":  {1, func(ctx context.Context, args []string) error { return finishWorkflows(ctx, args[0]) }},
+		"publish": {1, func(ctx context.Context, args []string) error { return publishOrder(ctx, args[0]) }},
+		"count":   {0, func(ctx context.Context, _ []string) error { return count(ctx, out) }},
 		"counter": {2, func(ctx context.Context, args []string) error {
 			n, err := callCounter(ctx, args[0], args[1])
 			fmt.Fprintln(out, n)
