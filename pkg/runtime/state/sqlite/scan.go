@@ -16,20 +16,21 @@ func endsWith(suffix string) string {
 
 // Index implements the building block's Indexer. The index has the values too, so that Scan does not read the table.
 func (s *Store) Index(ctx context.Context, _, suffix string) error {
-	return s.write(ctx, func() error {
-		_, err := s.GetDBAccess().GetConnection().ExecContext(ctx, fmt.Sprintf(
-			`CREATE INDEX IF NOT EXISTS %[1]s_scan_%[2]x ON %[1]s (key, expiration_time, is_binary, value) WHERE %[3]s`, s.table, suffix, endsWith(suffix)))
+	if err := acquire(ctx, s.writer); err != nil {
 		return err
-	})
+	}
+	defer func() { <-s.writer }()
+	_, err := s.db.ExecContext(ctx, fmt.Sprintf(
+		`CREATE INDEX IF NOT EXISTS %[1]s_scan_%[2]x ON %[1]s (key, expiration_time, is_binary, value) WHERE %[3]s`, s.table, suffix, endsWith(suffix)))
+	return err
 }
 
 // Scan implements the building block's Scanner. The prefix must end with an ASCII character.
 func (s *Store) Scan(ctx context.Context, prefix, suffix string, visit func(string, []byte)) error {
 	// Init has checked the name of the table, and endsWith quotes the suffix.
-	query := `SELECT key, value, is_binary FROM ` + s.table + ` WHERE key >= ? AND key < ? AND ` + endsWith(suffix) + `
-		AND (expiration_time IS NULL OR expiration_time > CURRENT_TIMESTAMP)`
+	query := `SELECT key, value, is_binary FROM ` + s.table + ` WHERE key >= ? AND key < ? AND ` + endsWith(suffix) + ` AND ` + unexpired
 	last := len(prefix) - 1
-	rows, err := s.GetDBAccess().GetConnection().QueryContext(ctx, query, prefix, prefix[:last]+string(rune(prefix[last]+1)))
+	rows, err := s.db.QueryContext(ctx, query, prefix, prefix[:last]+string(rune(prefix[last]+1)))
 	if err != nil {
 		return err
 	}

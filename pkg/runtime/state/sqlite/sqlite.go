@@ -1,20 +1,24 @@
-// Package sqlite is the state store for SQLite. It uses the driver of
-// components-contrib and adds a queue for writes.
+// Package sqlite is the state store for SQLite. The driver of components-contrib opens the
+// file, creates the table and deletes expired rows. This package reads and writes the same
+// rows with prepared statements, and adds a queue for writes.
 //
 // SQLite allows only one writer at a time. Others sleep and retry, and can fail with
 // "database is locked". With the queue, the calls of one sidecar wait for their turn
-// instead. Only other processes that use the same file can still cause retries.
+// instead, and those that wait share one commit. Only other processes that use the same
+// file can still cause retries.
 package sqlite
 
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/dapr/components-contrib/state"
@@ -22,11 +26,19 @@ import (
 	"github.com/dapr/kit/logger"
 )
 
+// Reads need the processor, not the disk, so about one runs on each core. Each has a connection with a cache of 2 MB.
+const minReaders, maxReaders = 2, 8
+
 // Store is a SQLite state store.
 type Store struct {
 	*driver.SQLiteStore
-	writer chan struct{} // full during a write
-	table  string
+	writer  chan struct{} // full during a transaction
+	waiting chan *write   // has no buffer: the holder of writer receives the writes that join its transaction
+	readers chan struct{} // has an element for each running read
+
+	table      string
+	db         *sql.DB
+	statements [statements]*sql.Stmt
 }
 
 // New returns a store. Call Init before other methods.
@@ -34,6 +46,8 @@ func New(log logger.Logger) state.Store {
 	return &Store{
 		SQLiteStore: driver.NewSQLiteStateStore(log).(*driver.SQLiteStore),
 		writer:      make(chan struct{}, 1),
+		waiting:     make(chan *write),
+		readers:     make(chan struct{}, min(max(runtime.GOMAXPROCS(0), minReaders), maxReaders)),
 	}
 }
 
@@ -45,7 +59,9 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	// time limits of its own.
 	err := s.SQLiteStore.Init(context.WithoutCancel(ctx), md)
 	if err == nil {
-		return nil
+		s.db = s.GetDBAccess().GetConnection()
+		s.db.SetMaxIdleConns(cap(s.readers) + 2) // with those of the writer and of a scan
+		return s.prepare(context.WithoutCancel(ctx))
 	}
 	// If the folder does not exist, SQLite only says "out of memory".
 	if folder := folder(md); folder != "" {
@@ -66,42 +82,6 @@ func folder(md state.Metadata) string {
 		return ""
 	}
 	return filepath.Dir(name)
-}
-
-// Set implements state.Store.
-func (s *Store) Set(ctx context.Context, r *state.SetRequest) error {
-	return s.write(ctx, func() error { return s.SQLiteStore.Set(ctx, r) })
-}
-
-// Delete implements state.Store.
-func (s *Store) Delete(ctx context.Context, r *state.DeleteRequest) error {
-	return s.write(ctx, func() error { return s.SQLiteStore.Delete(ctx, r) })
-}
-
-// BulkSet implements state.BulkStore.
-func (s *Store) BulkSet(ctx context.Context, r []state.SetRequest, o state.BulkStoreOpts) error {
-	return state.DoBulkSetDelete(ctx, r, s.Set, o)
-}
-
-// BulkDelete implements state.BulkStore.
-func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, o state.BulkStoreOpts) error {
-	return state.DoBulkSetDelete(ctx, r, s.Delete, o)
-}
-
-// Multi implements state.TransactionalStore.
-func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) error {
-	return s.write(ctx, func() error { return s.SQLiteStore.Multi(ctx, r) })
-}
-
-// write calls f when all earlier writes have ended.
-func (s *Store) write(ctx context.Context, f func() error) error {
-	select {
-	case s.writer <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	defer func() { <-s.writer }()
-	return f()
 }
 
 // UniqueETags tells the building block that no ETag comes back: each is random.

@@ -1,0 +1,105 @@
+package sqlite
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/dapr/components-contrib/state"
+	"github.com/dapr/components-contrib/state/utils"
+	"github.com/google/uuid"
+)
+
+// Set implements state.Store.
+func (s *Store) Set(ctx context.Context, r *state.SetRequest) error { return s.transact(ctx, *r) }
+
+// Delete implements state.Store.
+func (s *Store) Delete(ctx context.Context, r *state.DeleteRequest) error { return s.transact(ctx, *r) }
+
+// BulkSet implements state.BulkStore.
+func (s *Store) BulkSet(ctx context.Context, r []state.SetRequest, o state.BulkStoreOpts) error {
+	return state.DoBulkSetDelete(ctx, r, s.Set, o)
+}
+
+// BulkDelete implements state.BulkStore.
+func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, o state.BulkStoreOpts) error {
+	return state.DoBulkSetDelete(ctx, r, s.Delete, o)
+}
+
+// Multi implements state.TransactionalStore.
+func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) error {
+	return s.transact(ctx, r.Operations...)
+}
+
+// transact checks and encodes the requests before it waits for its turn, so that no other write waits for that.
+func (s *Store) transact(ctx context.Context, requests ...state.TransactionalStateOperation) (err error) {
+	operations := make([]operation, len(requests))
+	for i, request := range requests {
+		switch r := request.(type) {
+		case state.SetRequest:
+			operations[i], err = setOperation(&r)
+		case state.DeleteRequest:
+			operations[i], err = deleteOperation(&r)
+		default:
+			err = fmt.Errorf("unsupported operation: %s", request.Operation())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.write(ctx, operations)
+}
+
+// operation is one run of a prepared statement.
+type operation struct {
+	statement int
+	arguments []any
+	size      int // of the value, in bytes
+}
+
+// conditional reports whether it is a conflict if the operation changes no row.
+func (o operation) conditional() bool { return o.statement != upsertRow && o.statement != deleteRow }
+
+func setOperation(r *state.SetRequest) (o operation, err error) {
+	if err := state.CheckRequestOptions(r.Options); err != nil {
+		return o, err
+	}
+	if r.Key == "" {
+		return o, errors.New("missing key in set option")
+	}
+	var lifetime any
+	switch ttl, err := utils.ParseTTL(r.Metadata); {
+	case err != nil:
+		return o, fmt.Errorf("error parsing TTL: %w", err)
+	case ttl != nil && *ttl > 0:
+		lifetime = fmt.Sprintf("+%d seconds", *ttl)
+	}
+	value, binary := r.Value.([]byte)
+	if binary {
+		value = base64.StdEncoding.AppendEncode(nil, value)
+	} else if value, err = json.Marshal(r.Value); err != nil {
+		return o, err
+	}
+	o = operation{upsertRow, []any{string(value), binary, uuid.NewString(), lifetime, r.Key}, len(value)}
+	switch {
+	case r.HasETag():
+		o.statement, o.arguments = updateRow, append(o.arguments, *r.ETag)
+	case r.Options.Concurrency == state.FirstWrite:
+		o.statement = insertRow
+	}
+	return o, nil
+}
+
+func deleteOperation(r *state.DeleteRequest) (o operation, err error) {
+	switch err := state.CheckRequestOptions(r.Options); {
+	case err != nil:
+		return o, err
+	case r.Key == "":
+		return o, errors.New("missing key in delete operation")
+	case r.HasETag():
+		return operation{statement: deleteVersion, arguments: []any{r.Key, *r.ETag}}, nil
+	}
+	return operation{statement: deleteRow, arguments: []any{r.Key}}, nil
+}
