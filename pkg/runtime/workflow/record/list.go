@@ -1,14 +1,11 @@
 package record
 
 import (
-	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -50,57 +47,111 @@ type Query struct {
 // Page has instances, newest first.
 type Page struct {
 	Instances []Summary
-	// Total is how many instances match the filters, on all pages.
+	// Total is how many instances matched the filters, on all pages, when the store was scanned for this page.
 	Total int
 	// Token is for the next page. It is empty on the last page.
 	Token string
 }
 
-// List returns the instances that match the query. Each page reads the metadata of all instances of the app, and no
-// history but those that Dapr wrote, once. It fails if the store cannot list keys. The error of a wrong token wraps
-// ErrInvalid. An instance in a newer format is listed as STALLED, with its id and Damage.
+// List returns the instances that match the query. It reads the metadata of all instances of the app, and no history
+// but those that Dapr wrote, once. From the third page on, it usually reads only the instances of the page: see cursor.
+// It fails if the store cannot list keys. The error of a wrong token wraps ErrInvalid. An instance in a newer format is
+// listed as STALLED, with its id and Damage.
 func (s *Store) List(ctx context.Context, q Query) (Page, error) {
-	sel := selection{query: &q, limit: pageSize(q.Limit, DefaultLimit), seen: make(map[uint64]struct{}), seed: maphash.MakeSeed()}
-	if q.Token != "" {
-		after, err := decodeToken(q.Token)
-		if err != nil {
+	limit := pageSize(q.Limit, DefaultLimit)
+	c, ok := s.cursors.take(&q)
+	if !ok || q.Reindex || c.more && len(c.ahead) < limit {
+		var err error
+		if c, err = s.find(ctx, &q, limit); err != nil {
 			return Page{}, err
 		}
-		sel.after = &after
 	}
-	if q.Reindex {
-		if err := s.backend.ReindexActors(ctx, s.actorType, metadataKey); err != nil {
-			return Page{}, fmt.Errorf("list workflow instances: %w", err)
-		}
-	}
-	if err := s.scan(ctx, sel.offer); err != nil {
-		return Page{}, fmt.Errorf("list workflow instances: %w", err)
-	}
-	sel.trim()
-	page := Page{Instances: make([]Summary, len(sel.best)), Total: len(sel.seen)}
-	if sel.last != nil {
-		page.Token = sel.last.token()
-	}
-	err := each(ctx, len(sel.best), func(ctx context.Context, i int) (err error) {
-		switch c := &sel.best[i]; {
-		case c.meta.newer:
-			page.Instances[i] = c.meta.summary(c.id)
-			page.Instances[i].Damage = &DamagedError{ID: c.id, Key: metadataKey, Cause: errNewer}
-		case !q.Details:
-			page.Instances[i] = c.meta.summary(c.id)
-		case c.meta.run == 0:
-			page.Instances[i], err = s.summarize(ctx, c.id)
-		default:
-			page.Instances[i], err = s.details(ctx, c.id, &c.meta)
-		}
+	listed := c.ahead[:min(limit, len(c.ahead))]
+	page := Page{Instances: make([]Summary, len(listed)), Total: c.total}
+	err := each(ctx, len(listed), func(ctx context.Context, i int) (err error) {
+		page.Instances[i], err = s.describe(ctx, &q, listed[i].id)
 		return err
 	})
 	if err != nil {
 		return Page{}, fmt.Errorf("list workflow instances: %w", err)
 	}
-	page.Instances = slices.DeleteFunc(page.Instances, func(s Summary) bool { return s.ID == "" }) // purged in the meantime
+	if c.ahead = c.ahead[len(listed):]; len(c.ahead) > 0 || c.more {
+		page.Token = listed[len(listed)-1].token()
+		q.Token = page.Token
+		s.cursors.keep(&q, c)
+	}
+	page.Instances = slices.DeleteFunc(page.Instances, func(s Summary) bool { return s.ID == "" }) // changed in the meantime
 	return page, nil
 }
+
+// find scans for the instances that follow the query's token. Most callers want only the first page, so it looks
+// further only for those that have asked for another.
+func (s *Store) find(ctx context.Context, q *Query, limit int) (cursor, error) {
+	sel := selection{query: q, limit: limit, seen: make(map[uint64]struct{}), seed: maphash.MakeSeed()}
+	if q.Token != "" {
+		after, err := decodeToken(q.Token)
+		if err != nil {
+			return cursor{}, err
+		}
+		sel.after, sel.limit = &after, limit+s.cursors.maxAhead
+	}
+	if q.Reindex {
+		if err := s.backend.ReindexActors(ctx, s.actorType, metadataKey); err != nil {
+			return cursor{}, fmt.Errorf("list workflow instances: %w", err)
+		}
+	}
+	scan := s.cursors.scans.Add(1)
+	if err := s.scan(ctx, sel.offer); err != nil {
+		return cursor{}, fmt.Errorf("list workflow instances: %w", err)
+	}
+	sel.trim()
+	return cursor{scan: scan, total: len(sel.seen), ahead: sel.best, more: sel.last != nil}, nil
+}
+
+// describe reads an instance that a scan has found. The error is ErrNotFound if it is gone, or matches no more.
+func (s *Store) describe(ctx context.Context, q *Query, id string) (Summary, error) {
+	m, err := s.listedMetadata(ctx, id)
+	switch {
+	case err != nil:
+		return Summary{}, err
+	case !q.matches(&m):
+		return Summary{}, ErrNotFound
+	case m.newer:
+		summary := m.summary(id)
+		summary.Damage = &DamagedError{ID: id, Key: metadataKey, Cause: errNewer}
+		return summary, nil
+	case !q.Details:
+		return m.summary(id), nil
+	case m.run == 0:
+		return s.summarize(ctx, id)
+	}
+	return s.details(ctx, id, &m)
+}
+
+// listedMetadata is scan for one instance. The error may be ErrNotFound.
+func (s *Store) listedMetadata(ctx context.Context, id string) (metadata, error) {
+	item, err := s.backend.GetActorKey(ctx, s.actorType, id, metadataKey)
+	if err != nil {
+		return metadata{}, err
+	}
+	if len(item.Data) == 0 {
+		return metadata{}, ErrNotFound
+	}
+	m, err := decodeMetadata(item.Data)
+	switch {
+	case errors.Is(err, errNewer):
+		return newerMetadata, nil
+	case err == nil && !m.exists():
+		return m, ErrNotFound
+	case err == nil && (!m.fromDapr || s.fromDapr.recall(id, item.Data, &m)):
+		return m, nil
+	}
+	err = s.completeFromDapr(ctx, id, &m)
+	return m, err
+}
+
+// newerMetadata stands for a row in a newer format.
+var newerMetadata = metadata{newer: true, status: protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED}
 
 func pageSize(asked, otherwise int) int {
 	if asked < 1 {
@@ -142,7 +193,8 @@ func (s *Store) scan(ctx context.Context, visit func(id string, m *metadata)) er
 		var err error
 		switch m, err = decodeMetadata(row); {
 		case errors.Is(err, errNewer):
-			visit(id, &metadata{newer: true, status: protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED})
+			m = newerMetadata
+			visit(id, &m)
 		case err == nil && !m.exists():
 		case err == nil && !m.fromDapr:
 			visit(id, &m)
@@ -179,78 +231,6 @@ func (s *Store) scan(ctx context.Context, visit func(id string, m *metadata)) er
 		}
 	}
 	return nil
-}
-
-// position is the place of an instance in a list.
-type position struct {
-	created int64
-	id      string
-}
-
-func (p position) compare(other position) int {
-	return cmp.Or(cmp.Compare(other.created, p.created), strings.Compare(p.id, other.id))
-}
-
-const tokenVersion = "1 "
-
-func (p position) token() string {
-	return base64.RawURLEncoding.EncodeToString([]byte(tokenVersion + strconv.FormatInt(p.created, 10) + " " + p.id))
-}
-
-func decodeToken(token string) (position, error) {
-	text, undecoded := base64.RawURLEncoding.DecodeString(token)
-	rest, versioned := strings.CutPrefix(string(text), tokenVersion)
-	number, id, whole := strings.Cut(rest, " ")
-	created, err := strconv.ParseInt(number, 10, 64)
-	if undecoded != nil || !versioned || !whole || err != nil {
-		return position{}, fmt.Errorf("%w: the token is not that of a page: use the one that came with the page before", ErrInvalid)
-	}
-	return position{created, id}, nil
-}
-
-type candidate struct {
-	position
-	meta metadata
-}
-
-// selection keeps the first instances of a page, of those that it is offered in any order.
-type selection struct {
-	query *Query
-	limit int
-	after *position // where the page before ended, or nil
-
-	best []candidate
-	last *position // where the page ends, once it is known that there are more instances
-	// seen has the hashes of the IDs that match the filters.
-	seen map[uint64]struct{}
-	seed maphash.Seed
-}
-
-func (s *selection) offer(id string, m *metadata) {
-	if !s.query.matches(m) {
-		return
-	}
-	hash := maphash.String(s.seed, id)
-	if _, again := s.seen[hash]; again {
-		return
-	}
-	s.seen[hash] = struct{}{}
-	at := position{m.created, id}
-	if s.after != nil && at.compare(*s.after) <= 0 || s.last != nil && at.compare(*s.last) > 0 {
-		return
-	}
-	if s.best = append(s.best, candidate{at, *m}); len(s.best) > 2*s.limit {
-		s.trim()
-	}
-}
-
-func (s *selection) trim() {
-	slices.SortFunc(s.best, func(a, b candidate) int { return a.compare(b.position) })
-	if len(s.best) > s.limit {
-		s.best = s.best[:s.limit]
-		last := s.best[s.limit-1].position
-		s.last = &last
-	}
 }
 
 func (q *Query) matches(m *metadata) bool {

@@ -78,12 +78,13 @@ type Store struct {
 	actorType string
 	keepRaw   bool
 	fromDapr  summaries
+	cursors   cursors
 	indexed   atomic.Bool // a commit has asked for the index of the list
 }
 
 // New returns a Store. actorType is "dapr.internal.NAMESPACE.APP.workflow".
 func New(b Backend, actorType string, o Options) *Store {
-	return &Store{backend: b, actorType: actorType, keepRaw: o.KeepRaw}
+	return &Store{backend: b, actorType: actorType, keepRaw: o.KeepRaw, cursors: cursors{maxAhead: maxAhead}}
 }
 
 // Instance is what the store has of an instance. Commit and Purge keep it up to date. Others must not change it,
