@@ -21,6 +21,7 @@ var ErrNoActorStore = errors.New("there is no state store for actors")
 // UniqueETagger is a driver that never gives a key an ETag again that it has had, even after a delete.
 type UniqueETagger interface {
 	// UniqueETags returns the metadata that a first-write needs for that, or nil. Each call may return other values.
+	// Other conditional writes may have it too, and an ETagPredictor may need that.
 	UniqueETags() map[string]string
 }
 

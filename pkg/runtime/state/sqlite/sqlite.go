@@ -11,6 +11,8 @@ package sqlite
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -24,6 +26,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	driver "github.com/dapr/components-contrib/state/sqlite"
 	"github.com/dapr/kit/logger"
+	"github.com/google/uuid"
 )
 
 // Reads need the processor, not the disk, so about one runs on each core. Each has a connection with a cache of 2 MB.
@@ -84,5 +87,21 @@ func folder(md state.Metadata) string {
 	return filepath.Dir(name)
 }
 
-// UniqueETags tells the building block that no ETag comes back: each is random.
-func (*Store) UniqueETags() map[string]string { return nil }
+// etagSeed is the metadata from which the ETag of a write follows. Without it, the ETag is random.
+const etagSeed = "daprETagSeed"
+
+// UniqueETags tells the building block that no ETag comes back: each is random, or follows from a random seed.
+func (*Store) UniqueETags() map[string]string { return map[string]string{etagSeed: rand.Text()} }
+
+// NextETag tells the building block the ETag of a write with the metadata of UniqueETags, which saves it a read.
+func (*Store) NextETag(etag string, metadata map[string]string) string {
+	return seededETag(etag, metadata)
+}
+
+func seededETag(old string, metadata map[string]string) string {
+	if metadata[etagSeed] == "" {
+		return ""
+	}
+	const customVersion = 8
+	return uuid.NewHash(sha256.New(), uuid.Nil, []byte(old+metadata[etagSeed]), customVersion).String()
+}

@@ -68,3 +68,21 @@ func TestATimeOutDuringTheMigrationLeavesNoLock(t *testing.T) {
 	defer second.Close()
 	require.NoError(t, second.Set(t.Context(), &state.SetRequest{Key: "k", Value: 1}))
 }
+
+func TestNextETag(t *testing.T) {
+	s := open(t, newStore(), ":memory:")
+	require.Empty(t, s.NextETag("old", nil))
+	etag, seen, seeded := "", map[string]bool{}, s.UniqueETags()
+	for range 3 {
+		require.NoError(t, s.Set(t.Context(), &state.SetRequest{
+			Key: "k", Value: 1, ETag: new(etag), Metadata: seeded, Options: state.SetStateOption{Concurrency: state.FirstWrite},
+		}))
+		got, err := s.Get(t.Context(), &state.GetRequest{Key: "k"})
+		require.NoError(t, err)
+		etag = s.NextETag(etag, seeded)
+		require.Equal(t, etag, *got.ETag)
+		seen[etag] = true
+	}
+	require.Len(t, seen, 3, "the ETag changes even if the seed does not")
+	require.NotContains(t, seen, s.NextETag("", s.UniqueETags()), "a key that is created again has other ETags")
+}

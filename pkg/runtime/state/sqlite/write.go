@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -82,12 +83,16 @@ func setOperation(r *state.SetRequest) (o operation, err error) {
 	} else if value, err = json.Marshal(r.Value); err != nil {
 		return o, err
 	}
-	o = operation{upsertRow, []any{string(value), binary, uuid.NewString(), lifetime, r.Key}, len(value)}
+	statement, etag := upsertRow, ""
 	switch {
 	case r.HasETag():
-		o.statement, o.arguments = updateRow, append(o.arguments, *r.ETag)
+		statement, etag = updateRow, seededETag(*r.ETag, r.Metadata)
 	case r.Options.Concurrency == state.FirstWrite:
-		o.statement = insertRow
+		statement, etag = insertRow, seededETag("", r.Metadata)
+	}
+	o = operation{statement, []any{string(value), binary, cmp.Or(etag, uuid.NewString()), lifetime, r.Key}, len(value)}
+	if statement == updateRow {
+		o.arguments = append(o.arguments, *r.ETag)
 	}
 	return o, nil
 }

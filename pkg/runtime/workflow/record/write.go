@@ -113,9 +113,9 @@ func (w *writer) transact(ctx context.Context, next *metadata, operations []stat
 	}
 	if in.row == nil {
 		fence.Concurrency = contrib.FirstWrite
-		if w.store.Unique != nil {
-			fence.Metadata = merged(fence.Metadata, w.store.Unique.UniqueETags())
-		}
+	}
+	if w.store.Unique != nil && (in.row == nil || w.store.NextETag(fence.ETag, fence.Metadata) == "") {
+		fence.Metadata = merged(fence.Metadata, w.store.Unique.UniqueETags())
 	}
 	if w.store.Index != nil && (in.row == nil || in.meta.fromDapr || in.damaged || next == nil) {
 		fence.Metadata = merged(fence.Metadata, w.store.Index.Indexed())
