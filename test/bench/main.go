@@ -51,6 +51,7 @@ type options struct {
 	connections []int
 	reminders   int // 0: measure
 	waiting     int // workflows
+	finished    int // workflows
 	// withoutActors is the sidecar to compare the start of an app without actors with; "" is daprd.
 	withoutActors string
 }
@@ -69,6 +70,7 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags.DurationVar(&o.soak, "soak", 0, "call the sidecars for this time, and compare their memory")
 	flags.IntVar(&o.reminders, "reminders", 0, "kill a scheduler that has so many reminders, and measure its next start")
 	flags.IntVar(&o.waiting, "waiting", 100_000, "the number of waiting workflows")
+	flags.IntVar(&o.finished, "finished", 100_000, "the number of workflows to list and purge, beside a tenth of it")
 	flags.StringVar(&role, "role", "", "what a child process is: app, actors, bare, proxy, test or worker")
 	flags.StringVar(&target, "target", "", "where the proxy sends requests, or the sidecar of the worker")
 	if err := flags.Parse(args); err != nil {

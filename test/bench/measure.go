@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,6 +35,15 @@ const (
 	eventGoal    = 60. / (167 / 2.) // one reverse proxy
 )
 
+// sqliteGoal is the least throughput with the default store, as a multiple of that with Redis.
+const sqliteGoal = 1
+
+// The titles of the sidecars with these stores.
+const redisTitle, sqliteTitle = "sidecar, Redis", "sidecar, SQLite"
+
+// manyKeys is how many keys the saves of one group go to. All other requests use one key.
+const manyKeys = 10_000
+
 // readyGoal is that of a sidecar with an in-memory store.
 const readyGoal = 30 * time.Millisecond
 
@@ -51,6 +61,7 @@ type subject struct {
 	goal     float64    // multiple of the baseline's CPU; 0: none
 	loneGoal float64    // the same for one connection
 	loneTime bool       // with one connection, the median times are compared in place of the CPU
+	rateGoal float64    // if not 0, the throughput is compared in place of the CPU, and must reach this multiple
 	steps    int        // if not 0, a call counts as this many requests
 }
 
@@ -72,6 +83,7 @@ type row struct {
 	cpu          time.Duration // per request; 0: not measured
 	ratio, goal  float64       // of CPU to the baseline's; 0: none
 	ofTime       bool          // they are of the median time instead
+	ofRate       bool          // they are of the throughput instead
 }
 
 // report is what one run measured.
@@ -260,6 +272,7 @@ func (b *bench) stateGroups(ctx context.Context, redisAddr string) (groups []gro
 	saves := group{"save state", []subject{{
 		title: bareTitle, connect: post(bareServer.addr, path, body, 204), measured: []*process{bareServer},
 	}}}
+	spread := group{title: "save state, many keys"}
 	client := redis.NewClient(&redis.Options{Addr: redisAddr})
 	context.AfterFunc(ctx, func() { client.Close() })
 	save, read := redisCalls(client)
@@ -270,10 +283,11 @@ func (b *bench) stateGroups(ctx context.Context, redisAddr string) (groups []gro
 		metadata          map[string]string
 		baseline          string
 		getGoal, saveGoal float64
+		rateGoal          float64
 	}{
-		{"sidecar, in-memory", "state.in-memory", nil, bareTitle, getGoal, 0},
-		{"sidecar, SQLite", "state.sqlite", map[string]string{"connectionString": filepath.Join(b.home, "state.db")}, bareTitle, 0, 0},
-		{"sidecar, Redis", "state.redis", map[string]string{"redisHost": redisAddr, "redisPassword": ""}, clientTitle, redisGoal, redisGoal},
+		{"sidecar, in-memory", "state.in-memory", nil, bareTitle, getGoal, 0, 0},
+		{redisTitle, "state.redis", map[string]string{"redisHost": redisAddr, "redisPassword": ""}, clientTitle, redisGoal, redisGoal, 0},
+		{sqliteTitle, "state.sqlite", defaultStore(filepath.Join(b.home, "state.db")), redisTitle, 0, 0, sqliteGoal},
 	} {
 		resources, err := b.component("statestore", store.typ, store.metadata)
 		if err != nil {
@@ -289,11 +303,28 @@ func (b *bench) stateGroups(ctx context.Context, redisAddr string) (groups []gro
 			return nil, nil, p.failed("save with the "+store.title, err)
 		}
 		gets.subjects = append(gets.subjects, subject{
-			title: store.title, connect: get(p.addr, path+"/order"), measured: []*process{p}, baseline: store.baseline, goal: store.getGoal,
+			title: store.title, connect: get(p.addr, path+"/order"), measured: []*process{p}, baseline: store.baseline, goal: store.getGoal, rateGoal: store.rateGoal,
 		})
-		saves.subjects = append(saves.subjects, subject{title: store.title, connect: save, measured: []*process{p}, baseline: store.baseline, goal: store.saveGoal})
+		s := subject{title: store.title, connect: save, measured: []*process{p}, baseline: store.baseline, goal: store.saveGoal, rateGoal: store.rateGoal}
+		saves.subjects = append(saves.subjects, s)
+		if store.baseline != bareTitle {
+			s.connect, s.goal = saveToMany(p.addr, path), 0
+			spread.subjects = append(spread.subjects, s)
+		}
 	}
-	return []group{gets, saves}, sidecars, nil
+	return []group{gets, saves, spread}, sidecars, nil
+}
+
+// defaultStore returns the metadata of the store that "dapr init" installs.
+func defaultStore(file string) map[string]string {
+	return map[string]string{"connectionString": file + "?_pragma=synchronous(NORMAL)", "busyTimeout": "10s"}
+}
+
+// saveToMany saves to random keys, so that the writes of one commit change different pages of a file.
+func saveToMany(addr, path string) connector {
+	const body = `[{"key":"order-%05d","value":` + value + `}]`
+	request := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n", path, addr, len(fmt.Sprintf(body, 0))) + body
+	return connectEach(addr, 204, func(buffer []byte) []byte { return fmt.Appendf(buffer, request, rand.IntN(manyKeys)) })
 }
 
 // redisCalls return what an app without a sidecar would do. The key exists before the first read.
@@ -399,17 +430,20 @@ func (b *bench) measureGroup(ctx context.Context, g group) ([]row, error) {
 			}
 			r.group = g.title
 			measured[s.title] = r
-			r.ofTime = s.loneTime && connections == 1
-			if base := measured[s.baseline]; r.ofTime {
+			r.ofTime, r.ofRate = s.loneTime && connections == 1, s.rateGoal > 0
+			switch base := measured[s.baseline]; {
+			case r.ofTime:
 				r.ratio = float64(r.load.percentile(50)) / float64(base.load.percentile(50))
-			} else if base.cpu > 0 {
+			case r.ofRate:
+				r.ratio = r.load.perSecond() / base.load.perSecond()
+			case base.cpu > 0:
 				r.ratio = float64(r.cpu) / float64(base.cpu)
 			}
 			switch connections {
 			case 1:
 				r.goal = s.loneGoal
 			case slices.Max(b.connections):
-				r.goal = s.goal
+				r.goal = max(s.goal, s.rateGoal)
 			}
 			rows = append(rows, r)
 		}

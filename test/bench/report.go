@@ -31,7 +31,12 @@ func (r *report) write(w io.Writer) error {
 		if m.ofTime {
 			line[7] += " (p50)"
 		}
-		if m.goal > 0 {
+		if m.ofRate {
+			line[7] += " (requests/s)"
+		}
+		if m.goal > 0 && m.ofRate {
+			line[8] = fmt.Sprintf("≥ %.3g: %s", m.goal, met(m.ratio >= m.goal))
+		} else if m.goal > 0 {
 			line[8] = fmt.Sprintf("≤ %.3g: %s", m.goal, met(m.ratio <= m.goal))
 		}
 		rows = append(rows, line)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -30,14 +31,20 @@ const (
 
 const stepTitle, historyTitle, waitingTitle = "workflow step", "workflow history", "waiting workflows"
 
+// The databases of a workflowHost.
+const redisStore, sqliteStore = "Redis", "SQLite"
+
 // shortChain and longChain are numbers of activities in a row.
 const shortChain, longChain = 10, 1000
 
-// workflowHost is a sidecar with a worker, a local service and a Redis server of its own.
+// workflowHost is a sidecar with a worker, a local service and a store of its own.
 type workflowHost struct {
-	sidecar, service, redis *process
-	hub                     protos.TaskHubSidecarServiceClient
-	started                 atomic.Int64
+	appID            string
+	sidecar, service *process
+	redis            *process // nil with SQLite
+	file             string   // of SQLite
+	hub              protos.TaskHubSidecarServiceClient
+	started          atomic.Int64
 }
 
 // measureWorkflows adds the rows about workflows to the report. Their baseline is among the other groups.
@@ -60,7 +67,7 @@ func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group)
 		if !b.only.MatchString(part.title) {
 			continue
 		}
-		h, err := b.workflowHost(ctx, part.title)
+		h, err := b.workflowHost(ctx, part.title, redisStore)
 		if err != nil {
 			return err
 		}
@@ -68,7 +75,7 @@ func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group)
 			return h.sidecar.failed(part.title, err)
 		}
 	}
-	return nil
+	return b.measureFinished(ctx, r)
 }
 
 // stepGroups returns the group for a step, if it is to be measured.
@@ -76,28 +83,43 @@ func (b *bench) stepGroups(ctx context.Context, others []group) ([]group, error)
 	if !b.only.MatchString(stepTitle) {
 		return nil, nil
 	}
-	h, err := b.workflowHost(ctx, stepTitle)
+	h, err := b.workflowHost(ctx, stepTitle, redisStore)
 	if err != nil {
 		return nil, err
 	}
-	save := borrow(others, "save state", "sidecar, Redis", "a save to Redis")
+	local, err := b.workflowHost(ctx, stepTitle, sqliteStore)
+	if err != nil {
+		return nil, err
+	}
+	save := borrow(others, "save state", redisTitle, "a save to Redis")
 	return []group{{stepTitle, []subject{save, {
-		title: "sidecar, Redis", connect: h.chain(shortChain), steps: shortChain, measured: []*process{h.sidecar, h.service},
+		title: redisTitle, connect: h.chain(shortChain), steps: shortChain, measured: []*process{h.sidecar, h.service},
 		baseline: save.title, goal: stepGoal, loneGoal: loneStepGoal, loneTime: true,
+	}, {
+		title: sqliteTitle, connect: local.chain(shortChain), steps: shortChain, measured: []*process{local.sidecar, local.service},
+		baseline: redisTitle, rateGoal: sqliteGoal,
 	}}}}, nil
 }
 
-func (b *bench) workflowHost(ctx context.Context, title string) (h *workflowHost, err error) {
-	h = new(workflowHost)
-	appID := "bench-" + strings.ReplaceAll(title, " ", "-")
+func (b *bench) workflowHost(ctx context.Context, title, database string) (h *workflowHost, err error) {
+	appID := strings.ToLower("bench-" + strings.ReplaceAll(title, " ", "-") + "-" + database)
+	h = &workflowHost{appID: appID}
 	var env string
 	if h.service, env, err = b.localService(ctx, appID); err != nil {
 		return nil, err
 	}
-	if h.redis, err = b.keep(startRedis(ctx, b.home)); err != nil {
-		return nil, err
+	var metadata map[string]string
+	if database == sqliteStore {
+		h.file = filepath.Join(b.home, appID+".db")
+		metadata = defaultStore(h.file)
+	} else {
+		if h.redis, err = b.keep(startRedis(ctx, b.home)); err != nil {
+			return nil, err
+		}
+		metadata = map[string]string{"redisHost": h.redis.addr}
 	}
-	store, err := b.component("statestore", "state.redis", map[string]string{"redisHost": h.redis.addr, "actorStateStore": "true"})
+	metadata["actorStateStore"] = "true"
+	store, err := b.component("statestore", "state."+strings.ToLower(database), metadata)
 	if err != nil {
 		return nil, err
 	}
