@@ -94,6 +94,8 @@ type History struct {
 	Events []json.RawMessage `json:"events"`
 	// Next is the parameter "from" for the following events. It is 0 at the end.
 	Next int `json:"next,omitempty"`
+	// Propagated is the message PropagatedHistory that the instance has got from its caller. Only the last part has it.
+	Propagated json.RawMessage `json:"propagatedHistory,omitempty"`
 }
 
 // Explanation says what an instance waits for.

@@ -68,7 +68,7 @@ func (e Event) MarshalJSON() ([]byte, error) {
 func (a *App) History(ctx context.Context, id string) ([]Event, error) {
 	events := []Event{}
 	t := timeline{tasks: map[int32]Event{}}
-	err := a.eachEvent(ctx, id, func(stored *protos.HistoryEvent) {
+	_, err := a.eachEvent(ctx, id, func(stored *protos.HistoryEvent) {
 		e := t.next(stored)
 		e.Namespace, e.AppID = a.Namespace, a.ID
 		events = append(events, e)
@@ -81,25 +81,32 @@ func (a *App) History(ctx context.Context, id string) ([]Event, error) {
 
 // Recorded returns what a worker gets of an instance: its events, and the history that it has got from its caller, or nil.
 func (a *App) Recorded(ctx context.Context, id string) (events []*protos.HistoryEvent, propagated *protos.PropagatedHistory, err error) {
-	err = a.eachEvent(ctx, id, func(e *protos.HistoryEvent) { events = append(events, e) })
-	return events, nil, err
+	text, err := a.eachEvent(ctx, id, func(e *protos.HistoryEvent) { events = append(events, e) })
+	if err != nil || text == nil {
+		return events, nil, err
+	}
+	propagated = new(protos.PropagatedHistory)
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, propagated); err != nil {
+		return nil, nil, fmt.Errorf("read the propagated history: %w", err)
+	}
+	return events, propagated, nil
 }
 
-func (a *App) eachEvent(ctx context.Context, id string, use func(*protos.HistoryEvent)) error {
+func (a *App) eachEvent(ctx context.Context, id string, use func(*protos.HistoryEvent)) (propagated json.RawMessage, err error) {
 	for from := 0; ; {
 		var page workflowapi.History
 		if err := a.call(ctx, http.MethodGet, id, workflowapi.HistoryPart+"?from="+strconv.Itoa(from), nil, &page); err != nil {
-			return err
+			return nil, err
 		}
 		for i, text := range page.Events {
 			var stored protos.HistoryEvent
 			if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, &stored); err != nil {
-				return fmt.Errorf("read event %d of the history: %w", from+i, err)
+				return nil, fmt.Errorf("read event %d of the history: %w", from+i, err)
 			}
 			use(&stored)
 		}
 		if page.Next <= from {
-			return nil
+			return page.Propagated, nil
 		}
 		from = page.Next
 	}

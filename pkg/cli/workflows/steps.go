@@ -63,7 +63,7 @@ func (s *Step) Last() *Attempt { return s.Attempts[len(s.Attempts)-1] }
 // Course returns the steps of an instance.
 func (a *App) Course(ctx context.Context, id string) (Course, error) {
 	b := courseBuilder{open: map[int32]*Step{}, failed: map[task][]*Step{}}
-	err := a.eachEvent(ctx, id, b.add)
+	_, err := a.eachEvent(ctx, id, b.add)
 	return b.Course, err
 }
 

@@ -141,6 +141,11 @@ func (b *Block) serveHistory(w http.ResponseWriter, r *http.Request) error {
 		}
 		page.Events, size = append(page.Events, event), size+len(event)
 	}
+	if page.Next == 0 && instance.Propagated != nil {
+		if page.Propagated, err = protojson.Marshal(instance.Propagated); err != nil {
+			return err
+		}
+	}
 	return httpapi.WriteJSON(w, http.StatusOK, page)
 }
 
