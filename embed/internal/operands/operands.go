@@ -63,10 +63,19 @@ func (j *joiner) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// startsAddress reports whether code[i:] is probably the operand of a CALL, or of a 64-bit
-// instruction that addresses relative to RIP. It reads only the bytes before i.
+// startsAddress reports whether code[i:] is probably the operand of a CALL, or of an
+// instruction that addresses relative to RIP: one for 64 bits, a CMP with a constant, or a MOVUPS.
+// It reads only the bytes before i.
 func startsAddress(code []byte, i int) bool {
-	return i+4 <= len(code) && (code[i-1] == 0xe8 || i >= 3 && code[i-1]&0xc7 == 0x05 && code[i-3]&0xf8 == 0x48)
+	if last := code[i-1]; last != 0xe8 {
+		if last&0xc7 != 0x05 || i < 3 {
+			return false
+		}
+		if prefix, opcode := code[i-3], code[i-2]; prefix&0xf8 != 0x48 && prefix != 0x0f && opcode&0xfc != 0x80 {
+			return false
+		}
+	}
+	return i+4 <= len(code)
 }
 
 func splitAMD64(out, code []byte, at uint32) {
