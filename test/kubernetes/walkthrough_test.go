@@ -70,6 +70,10 @@ func failedInit(t *testing.T, c cluster) {
 			[]string{"not ready in time: ", "the image registry.invalid/team/dapr:", "cannot be pulled: failed to pull", "lookup registry.invalid"},
 		},
 		{
+			"an image that will never come", []string{"--set", "global.tag=missing,global.imagePullPolicy=Never"},
+			[]string{"the control plane cannot start: pod ", "/dapr:missing is not on the node", `"dapr image push REGISTRY"`},
+		},
+		{
 			"a crash, and no matching node", []string{"--set", "dapr_sentry.extraArgs={--nonsense}", "--set", "dapr_placement.resources.requests.memory=1Pi"},
 			[]string{
 				"not ready in time: ", "it ended with exit code 2", "| sentry: unknown flag --nonsense",
