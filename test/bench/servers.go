@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"time"
 
 	"github.com/hyperdapr/dapr/test/flows"
@@ -37,7 +39,7 @@ func serve(ctx context.Context, role, target string, out io.Writer) error {
 		if _, err := fmt.Fprintln(out); err != nil { // it has no address
 			return err
 		}
-		return flows.Work(ctx, target, io.Discard)
+		return flows.Work(ctx, cmp.Or(target, "127.0.0.1:"+os.Getenv("DAPR_GRPC_PORT")), io.Discard)
 	case "test":
 		return insideTestRun(ctx, out)
 	case "proxy":
