@@ -38,6 +38,7 @@ var notRun = map[string]map[string]string{
 	"README.md": {
 		"git clone https://github.com/hyperdapr/dapr && cd dapr": "test/install and the demo have their own tests",
 		readmeTest: "TestTheTestsOfCheckout runs it",
+		"dapr workflow check -k --app-id shop -- npm start": "test/kubernetes runs the command",
 	},
 	"docs/architecture.md": {
 		"pkg/runtime/state/": "a list of files",
