@@ -47,3 +47,21 @@ func TestATurnForOneWorkerWaitsForItAndHoldsUpNoOther(t *testing.T) {
 		other.disconnect()
 	})
 }
+
+// If the worker had lost its copy, it would ask for the whole history in place of a part.
+func TestATurnForOneWorkerHasAllItsEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := workers.New(workers.Options{})
+		defer p.Close()
+		w := connect(t, p, "", stateful)
+		for _, n := range []int{2, 5} {
+			go func() {
+				_, _, err := p.RunWorkflowOn(t.Context(), &protos.WorkflowRequest{InstanceId: "i", PastEvents: history("x", n)}, p.Responsive()[0], true)
+				assert.NoError(t, err)
+			}()
+			assert.Len(t, (<-w.items).GetWorkflowRequest().GetPastEvents(), n)
+			require.NoError(t, p.CompleteWorkflow(answer("i", "", "")))
+			synctest.Wait()
+		}
+	})
+}

@@ -45,6 +45,8 @@ func (p *Pool) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*p
 
 // RunWorkflowOn is RunWorkflow, but prefers the worker with an id, unless that is 0. With only, it takes no other, and
 // fails with ErrWorkerGone if that one has disconnected. It also returns the id of the worker that has answered.
+//
+// With only, PastEvents may also be a part of the history. The worker gets all of them, whatever it keeps.
 func (p *Pool) RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, worker uint64, only bool) (*protos.WorkflowResponse, uint64, error) {
 	id, started := req.GetInstanceId(), startOf(req)
 	old, now := p.measure(req, started)
@@ -70,7 +72,7 @@ func (p *Pool) RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, w
 		return nil, 0, p.drop(it, err)
 	}
 	switch {
-	case it.worker == old.worker:
+	case it.worker == old.worker && !only:
 		p.post(it, &protos.WorkItem{Request: &protos.WorkItem_WorkflowRequest{WorkflowRequest: delta(req, old.count)}})
 	case plainHistory:
 		p.post(it, &protos.WorkItem{Request: &protos.WorkItem_WorkflowRequest{WorkflowRequest: req}})
