@@ -148,6 +148,8 @@ type Summary struct {
 
 	// Start is the event ExecutionStarted, and End the event ExecutionCompleted. Each may be nil.
 	Start, End *protos.HistoryEvent
+	// Stall is the event ExecutionStalled of a stalled instance, or nil.
+	Stall *protos.HistoryEvent
 	// FirstTurn is the event WorkflowStarted just before Start in the history, or nil.
 	FirstTurn *protos.HistoryEvent
 	// CustomStatus is nil if it is empty.

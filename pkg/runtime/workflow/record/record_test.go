@@ -200,7 +200,7 @@ func TestSummaryFollowsTheHistory(t *testing.T) {
 			c.DropInbox = 1
 		}
 		require.NoError(t, records.Commit(t.Context(), in, c))
-		check()
+		assert.Equal(t, e == stall, check().Stall.GetExecutionStalled() != nil)
 	}
 	last := check()
 	assert.Equal(t, noon.Add(time.Hour), last.Updated)

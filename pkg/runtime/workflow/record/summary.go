@@ -35,8 +35,11 @@ func (s *Store) details(ctx context.Context, id string, m *metadata) (Summary, e
 	if m.first > 0 {
 		keys[1] = rowKey(history, start+m.first-1)
 	}
+	stalled := m.last == 0 && m.status == protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED && m.spans[history].length > 0
 	if m.last > 0 {
 		keys = append(keys, rowKey(history, start+m.last-1))
+	} else if stalled {
+		keys = append(keys, rowKey(history, start+m.spans[history].length-1))
 	}
 	if m.first > 1 {
 		keys = append(keys, rowKey(history, start+m.first-2))
@@ -52,6 +55,9 @@ func (s *Store) details(ctx context.Context, id string, m *metadata) (Summary, e
 	if m.last > 0 {
 		summary.End = decodeEvent(items[2].Data)
 		whole = whole && summary.End.GetExecutionCompleted() != nil
+	} else if stalled {
+		summary.Stall = decodeEvent(items[2].Data)
+		whole = whole && summary.Stall.GetExecutionStalled() != nil
 	}
 	if m.first > 1 {
 		summary.FirstTurn = asTurn(decodeEvent(items[len(items)-1].Data))
@@ -94,7 +100,7 @@ func (s *Store) summarize(ctx context.Context, id string) (Summary, error) {
 		return Summary{}, err
 	}
 	summary := in.Summary()
-	summary.Start, summary.End = in.progress.Start(in.Inbox), in.progress.Ended
+	summary.Start, summary.End, summary.Stall = in.progress.Start(in.Inbox), in.progress.Ended, in.progress.Stall
 	summary.FirstTurn, summary.CustomStatus, summary.Damage = in.FirstTurn(), in.CustomStatus, damage
 	return summary, nil
 }
