@@ -70,6 +70,8 @@ type Instance struct {
 	CustomStatus string    `json:"customStatus,omitempty"`
 	// Failure is the message of a failed instance, or why the instance cannot be read.
 	Failure string `json:"failureMessage,omitempty"`
+	// Stall says why a stalled instance cannot go on.
+	Stall string `json:"stallMessage,omitempty"`
 	// Parent is the id of the instance that has started this one.
 	Parent string `json:"parentInstanceID,omitempty"`
 	// Input and Output are as the SDK has serialized them. A Page lacks them.

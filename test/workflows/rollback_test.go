@@ -128,6 +128,9 @@ func TestAnOperatorSeesWhichCodeInstancesWaitFor(t *testing.T) {
 	const why, metric = "step 1 of order was reserve, and is now charge", `reason="code_mismatch",version="",workflow_name="order"} `
 	wait := getJSON[workflowapi.Explanation](a, workflowapi.InstancePath("o0", workflowapi.ExplainPart)).Waits[0]
 	assert.Equal(t, "a worker whose code fits the history: "+why, wait.What)
+	page := getJSON[workflowapi.Page](a, workflowapi.Path+"?status=STALLED")
+	require.Len(t, page.Instances, 3)
+	assert.Equal(t, "Code mismatch: "+why, page.Instances[0].Stall)
 	a.WaitMetric(metric + "3")
 
 	a.Call(http.MethodPost, "/v1.0/workflows/dapr/o2/terminate", "").Is(t, http.StatusAccepted, "{}")
