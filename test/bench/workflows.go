@@ -119,6 +119,9 @@ func (b *bench) workflowHost(ctx context.Context, title, database string) (h *wo
 		metadata = map[string]string{"redisHost": h.redis.addr}
 	}
 	metadata["actorStateStore"] = "true"
+	if title == finishedTitle { // a scan is one call of the store, and can take more than the default on a busy machine
+		metadata[map[string]string{redisStore: "readTimeout", sqliteStore: "timeout"}[database]] = "1m"
+	}
 	store, err := b.component("statestore", "state."+strings.ToLower(database), metadata)
 	if err != nil {
 		return nil, err
