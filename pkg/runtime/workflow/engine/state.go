@@ -36,7 +36,9 @@ const (
 )
 
 // active reports whether there is an execution that has not ended.
-func (s instanceState) active() bool { return s != stateUnloaded && s != stateAbsent && s != stateEnded }
+func (s instanceState) active() bool {
+	return s != stateUnloaded && s != stateAbsent && s != stateEnded
+}
 
 // runnable reports whether a turn runs, or is about to.
 func (s instanceState) runnable() bool { return s == stateReady || s == stateInTurn }
