@@ -14,7 +14,8 @@ import (
 func TestPausesDoubleUpToTheLongest(t *testing.T) {
 	pauses := backoff.Doubling{First: time.Second, Longest: 5 * time.Second}
 	for range 2 {
-		for _, seconds := range []time.Duration{1, 2, 4, 5, 5} {
+		for _, seconds := range []int{1, 2, 4, 5, 5} {
+			longest := time.Duration(seconds) * time.Second
 			require.Equal(t, seconds, pauses.Next()/time.Second)
 		}
 		pauses.Reset()
@@ -41,8 +42,8 @@ func TestJitterSpreadsClientsWithinTheirPauses(t *testing.T) {
 		pauses := backoff.Doubling{First: time.Second, Longest: 5 * time.Second, Jitter: true}
 		for _, seconds := range []time.Duration{1, 2, 4, 5, 5} {
 			pause := pauses.Next()
-			require.GreaterOrEqual(t, pause, seconds*time.Second/2)
-			require.LessOrEqual(t, pause, seconds*time.Second)
+			require.GreaterOrEqual(t, pause, longest/2)
+			require.LessOrEqual(t, pause, longest)
 			seen[pause] = true
 		}
 	}

@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,7 +23,7 @@ const checkedInstances, checkCallers = 1000, 32
 // measureCheck compares the time of "dapr workflow check", with its start, to the time that the instances took to run.
 func (b *bench) measureCheck(ctx context.Context, r *report) error {
 	cli := filepath.Join(filepath.Dir(b.daprd), "dapr")
-	if _, err := os.Stat(cli); err != nil || !b.only.MatchString(checkTitle) {
+	if _, err := os.Stat(cli); errors.Is(err, fs.ErrNotExist) || !b.only.MatchString(checkTitle) {
 		return nil // a build of the sidecar alone has no such row
 	}
 	self, err := os.Executable()

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -24,7 +26,7 @@ const linearGoal = 12
 // beside the sidecar.
 func (b *bench) measureFinished(ctx context.Context, r *report) error {
 	cli := filepath.Join(filepath.Dir(b.daprd), "dapr")
-	if _, err := os.Stat(cli); err != nil || !b.only.MatchString(finishedTitle) {
+	if _, err := os.Stat(cli); errors.Is(err, fs.ErrNotExist) || !b.only.MatchString(finishedTitle) {
 		return nil // a build of the sidecar alone has no such rows
 	}
 	commands := [][]string{{"list", "--limit", "0", "--output", "ids"}, {"purge", "--all"}}

@@ -350,7 +350,7 @@ func TestReleasePayloads(t *testing.T) {
 		t.Run(target, func(t *testing.T) {
 			cli := programIn(t, "dapr", target)
 			// assert.Contains would print the whole program.
-			assert.True(t, strings.Contains(cli, image), "the CLI does not name the image %s", image)
+			assert.True(t, strings.Contains(cli, image), "the CLI does not name the image %s", image) //nolint:testifylint // Contains would print the program
 			for _, platform := range targets(t) {
 				manifest := read(t, filepath.Join(root, "embed", "payload", platform, embed.ManifestFile))
 				assert.Equal(t, platform == target, strings.Contains(cli, manifest), "whether the CLI contains the programs for %s", platform)

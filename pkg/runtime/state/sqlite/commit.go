@@ -19,7 +19,7 @@ var errAborted = errors.New("the transaction was aborted")
 
 // write is the operations of one caller, of which all or none take effect.
 type write struct {
-	ctx        context.Context
+	ctx        context.Context //nolint:containedctx // another caller executes the write
 	operations []operation
 	// refused says why a transaction has left the write out: a conflict, or the end of ctx.
 	refused error

@@ -146,7 +146,7 @@ func TestEachWriteOfACommitHasItsOwnResult(t *testing.T) {
 }
 
 // endsUnnoticed is a context that ends just when its write has left the queue.
-type endsUnnoticed struct{ context.Context }
+type endsUnnoticed struct{ context.Context } //nolint:containedctx // it is a context
 
 func (endsUnnoticed) Err() error { return context.Canceled }
 

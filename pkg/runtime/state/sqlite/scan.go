@@ -28,7 +28,7 @@ func (s *Store) Index(ctx context.Context, _, suffix string) error {
 // Scan implements the building block's Scanner. The prefix must end with an ASCII character.
 func (s *Store) Scan(ctx context.Context, prefix, suffix string, visit func(string, []byte)) error {
 	// Init has checked the name of the table, and endsWith quotes the suffix.
-	query := `SELECT key, value, is_binary FROM ` + s.table + ` WHERE key >= ? AND key < ? AND ` + endsWith(suffix) + ` AND ` + unexpired
+	query := `SELECT key, value, is_binary FROM ` + s.table + ` WHERE key >= ? AND key < ? AND ` + endsWith(suffix) + ` AND ` + unexpired //nolint:gosec // the driver has checked the table, and endsWith quotes the suffix
 	last := len(prefix) - 1
 	rows, err := s.db.QueryContext(ctx, query, prefix, prefix[:last]+string(rune(prefix[last]+1)))
 	if err != nil {

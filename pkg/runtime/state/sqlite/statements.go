@@ -35,7 +35,7 @@ func (s *Store) prepare(ctx context.Context) (err error) {
 		deleteRow:     `DELETE FROM ` + s.table + ` WHERE key = ?`,
 		deleteVersion: `DELETE FROM ` + s.table + ` WHERE key = ? AND etag = ?`,
 	} {
-		if s.statements[i], err = s.db.PrepareContext(ctx, text); err != nil {
+		if s.statements[i], err = s.db.PrepareContext(ctx, text); err != nil { //nolint:sqlclosecheck // they end with the database
 			return fmt.Errorf("cannot use the table %s: give each store in a file its own tableName and metadataTableName: %w", s.table, err)
 		}
 	}
