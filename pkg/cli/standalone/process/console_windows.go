@@ -83,8 +83,12 @@ func (s *Session) askConsole(pids []int) bool {
 	cmd := exec.CommandContext(ctx, s.watchdog[0], s.watchdog[1:]...)
 	cmd.Env, cmd.Stdin = s.env, bytes.NewReader(input)
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS}
+	// Wine delivers the event only if the sender accepts Ctrl-C too.
+	if s.startWithCtrlC(cmd) != nil {
+		return false
+	}
 	// The event also reaches its sender, and may end it.
-	return cmd.Run() == nil || cmd.ProcessState.ExitCode() == TerminatedCode
+	return cmd.Wait() == nil || cmd.ProcessState.ExitCode() == TerminatedCode
 }
 
 // consoleProcesses lists the processes on the console of this one.
