@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -190,7 +191,11 @@ type started struct {
 func (m machine) start(onConsole bool, appID string, app ...string) *started {
 	m.t.Helper()
 	s := &started{t: m.t, done: make(chan struct{})}
-	s.cmd = m.command(append([]string{"run", "--app-id", appID, "--app-port", freePort(m.t), "--log-level", "error", "--"}, app...)...)
+	run := []string{"run", "--app-id", appID, "--log-level", "error"}
+	if slices.Contains(app, "serve") { // an app with a port is not ready until it listens
+		run = append(run, "--app-port", freePort(m.t))
+	}
+	s.cmd = m.command(slices.Concat(run, []string{"--"}, app)...)
 	if onConsole {
 		s.cmd.Env = append(s.cmd.Env, "TERM=xterm")
 		console, err := pty.StartWithSize(s.cmd, &pty.Winsize{Rows: 50, Cols: 200})
