@@ -14,8 +14,7 @@ import (
 func TestPausesDoubleUpToTheLongest(t *testing.T) {
 	pauses := backoff.Doubling{First: time.Second, Longest: 5 * time.Second}
 	for range 2 {
-		for _, seconds := range []int{1, 2, 4, 5, 5} {
-			longest := time.Duration(seconds) * time.Second
+		for _, seconds := range []time.Duration{1, 2, 4, 5, 5} {
 			require.Equal(t, seconds, pauses.Next()/time.Second)
 		}
 		pauses.Reset()
@@ -40,8 +39,8 @@ func TestJitterSpreadsClientsWithinTheirPauses(t *testing.T) {
 	seen := make(map[time.Duration]bool)
 	for range clients {
 		pauses := backoff.Doubling{First: time.Second, Longest: 5 * time.Second, Jitter: true}
-		for _, seconds := range []time.Duration{1, 2, 4, 5, 5} {
-			pause := pauses.Next()
+		for _, seconds := range []int{1, 2, 4, 5, 5} {
+			pause, longest := pauses.Next(), time.Duration(seconds)*time.Second
 			require.GreaterOrEqual(t, pause, longest/2)
 			require.LessOrEqual(t, pause, longest)
 			seen[pause] = true
