@@ -149,15 +149,37 @@ func TestImageIsComparedWithTheNodes(t *testing.T) {
 	}
 }
 
-// stuckCluster has a pod with a problem. Its wait succeeds unless it is given up.
+// stuckCluster reports no problem, like a first workload that waits for another one. Its wait succeeds at the second
+// listing of the pods, unless it is given up.
 type stuckCluster struct {
 	*fakeCluster
-	problem kubernetes.Problem
+	listed chan struct{}
 }
 
-func (c stuckCluster) WaitReady(ctx context.Context, _, _ string, watch kubernetes.Progress) error {
-	watch.Problem(c.problem)
+func (c stuckCluster) WaitReady(ctx context.Context, _, _ string, _ kubernetes.Progress) error {
+	for range 2 {
+		select {
+		case <-c.listed:
+		case <-ctx.Done():
+		}
+	}
 	return ctx.Err()
+}
+
+// withWaitingPod gives the installation a pod whose container waits. The channel gets a value for each listing.
+func withWaitingPod(t *testing.T, f fixture, image, reason, message string) chan struct{} {
+	t.Helper()
+	cluster, listed := withNodes("amd64"), make(chan struct{}, 100)
+	cluster.PrependReactor("list", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
+		listed <- struct{}{}
+		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: podLabels(t, f)}}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+			Image: image, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}},
+		}}
+		return true, &corev1.PodList{Items: []corev1.Pod{pod}}, nil
+	})
+	f.images.cluster = cluster
+	return listed
 }
 
 func TestWaitEndsForAnImageThatNeverComes(t *testing.T) {
@@ -177,7 +199,7 @@ func TestWaitEndsForAnImageThatNeverComes(t *testing.T) {
 		{"old.example/dapr:1", "ErrImageNeverPull", "", "", false},
 	} {
 		f := newFixture(t)
-		f.Cluster = stuckCluster{f.cluster, kubernetes.Problem{Pod: "p", Image: tt.image, Reason: tt.reason, Message: tt.message}}
+		f.Cluster = stuckCluster{f.cluster, withWaitingPod(t, f, tt.image, tt.reason, tt.message)}
 		o := options
 		o.Values = helm.Values{}
 		require.NoError(t, o.Values.Set(tt.set))
@@ -193,16 +215,7 @@ func TestWaitEndsForAnImageThatNeverComes(t *testing.T) {
 
 func TestFailedPullIsReportedWithoutWaiting(t *testing.T) {
 	f := newFixture(t)
-	cluster := withNodes("amd64")
-	cluster.PrependReactor("list", "pods", func(k8stesting.Action) (bool, runtime.Object, error) {
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}}
-		pod.Labels = podLabels(t, f)
-		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
-			Image: ownImage, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: "no route"}},
-		}}
-		return true, &corev1.PodList{Items: []corev1.Pod{pod}}, nil
-	})
-	f.images.cluster = cluster
+	withWaitingPod(t, f, ownImage, "ErrImagePull", "no route")
 	require.NoError(t, f.Install(t.Context(), InstallOptions{Namespace: DefaultNamespace, Timeout: time.Minute}, f.cluster))
 	require.Contains(t, f.cluster.log, "! pod p: the image "+ownImage+" cannot be pulled: no route; "+imageAdvice)
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
@@ -24,10 +26,10 @@ var (
 	deniedImage  = regexp.MustCompile(`401 Unauthorized|403 Forbidden|unauthorized:|denied[:,]`)
 )
 
-// hopeless reports whether a pod will never get one of the planned images. Old pods have other
+// hopeless reports whether a pod whose pull has failed will never get one of the planned images. Old pods have other
 // images, and somebody may still create a Secret that the pods name.
 func (p imagePlan) hopeless(t kubernetes.Problem) bool {
-	if !slices.Contains(p.names, t.Image) || !isPullFailure(t.Reason) {
+	if !slices.Contains(p.names, t.Image) {
 		return false
 	}
 	return t.Reason == "ErrImageNeverPull" || t.Reason == "InvalidImageName" ||
@@ -41,20 +43,23 @@ func isPullFailure(reason string) bool {
 // errNoImage is wrapped by the error of a wait that was given up.
 var errNoImage = errors.New("the control plane cannot start")
 
-// waitReady waits for the control plane, but not for an image that will never come.
+// waitReady waits for the control plane, but not for an image that will never come. It looks at all pods meanwhile,
+// because those of the first workload pull nothing before sentry has written the volume with the trust bundle.
 func (c *ControlPlane) waitReady(ctx context.Context, namespace string, images imagePlan, report Reporter) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	defer giveUp(nil)
-	watch := progress(report)
-	warn := watch.Problem
-	watch.Problem = func(t kubernetes.Problem) {
-		if images.hopeless(t) {
-			giveUp(fmt.Errorf("%w: %s; %s", errNoImage, t, imageAdvice))
-		} else {
-			warn(t)
-		}
-	}
-	err := c.Cluster.WaitReady(ctx, namespace, selector, watch)
+	watching.Go(func() {
+		c.images.pollPulls(ctx, namespace, func(failures []kubernetes.Problem, _ bool) bool {
+			i := slices.IndexFunc(failures, images.hopeless)
+			if i >= 0 {
+				giveUp(fmt.Errorf("%w: %s; %s", errNoImage, failures[i], imageAdvice))
+			}
+			return i >= 0
+		})
+	})
+	err := c.Cluster.WaitReady(ctx, namespace, selector, progress(report))
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errNoImage) {
 		return cause
 	}
@@ -64,26 +69,37 @@ func (c *ControlPlane) waitReady(ctx context.Context, namespace string, images i
 // watchFirstPull waits until the first pod has its image, and warns if one fails to get it. That is
 // no error: a script that does not wait may provide the image afterwards.
 func (s imageSource) watchFirstPull(ctx context.Context, namespace string, report Reporter) {
+	ctx, cancel := context.WithTimeout(ctx, firstPullTimeout) // a slow pull is normal
+	defer cancel()
+	s.pollPulls(ctx, namespace, func(failures []kubernetes.Problem, pulled bool) bool {
+		if len(failures) > 0 {
+			report.Warning("%s; %s", failures[0], imageAdvice)
+		}
+		return len(failures) > 0 || pulled
+	})
+}
+
+// pollPulls passes the control plane's failed pulls to done, until that returns true, ctx ends, or the user may not list
+// pods. pulled says that a container has its image.
+func (s imageSource) pollPulls(ctx context.Context, namespace string, done func(failures []kubernetes.Problem, pulled bool) bool) {
 	if s.cluster == nil {
 		return
 	}
-	_ = wait.PollUntilContextTimeout(ctx, 500*time.Millisecond, firstPullTimeout, true, func(ctx context.Context) (bool, error) { // a slow pull is normal
+	_ = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) { // it fails only when ctx ends
 		pods, err := s.cluster.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
 		if err != nil {
-			return false, err
+			return apierrors.IsForbidden(err), nil
 		}
+		var failures []kubernetes.Problem
+		pulled := false
 		for i := range pods.Items {
 			for _, status := range pods.Items[i].Status.ContainerStatuses {
 				if waiting := status.State.Waiting; waiting != nil && isPullFailure(waiting.Reason) {
-					t := kubernetes.Problem{Pod: pods.Items[i].Name, Image: status.Image, Reason: waiting.Reason, Message: waiting.Message}
-					report.Warning("%s; %s", t, imageAdvice)
-					return true, nil
+					failures = append(failures, kubernetes.Problem{Pod: pods.Items[i].Name, Image: status.Image, Reason: waiting.Reason, Message: waiting.Message})
 				}
-				if status.ImageID != "" {
-					return true, nil
-				}
+				pulled = pulled || status.ImageID != ""
 			}
 		}
-		return false, nil
+		return done(failures, pulled), nil
 	})
 }
