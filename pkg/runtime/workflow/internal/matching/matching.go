@@ -215,9 +215,14 @@ func failureOf(res *protos.WorkflowResponse) *protos.TaskFailureDetails {
 
 // addHint adds the setting to the message of a failure that it would have prevented.
 func addHint(req *protos.WorkflowRequest, res *protos.WorkflowResponse) {
-	failure, past := failureOf(res), req.GetPastEvents()
-	if failure == nil || workflowhistory.ProgressOf(past).Started == nil || replay.Diagnose(past, req.GetNewEvents(), res) == nil {
+	past := req.GetPastEvents()
+	if failureOf(res) == nil || workflowhistory.ProgressOf(past).Started == nil || replay.Diagnose(past, req.GetNewEvents(), res) == nil {
 		return
 	}
-	failure.ErrorMessage += " (" + Hint + ".)"
+	// The Go SDK can fail a workflow twice in one answer, and lists its actions in any order.
+	for _, a := range res.GetActions() {
+		if failure := a.GetCompleteWorkflow().GetFailureDetails(); failure != nil {
+			failure.ErrorMessage += " (" + Hint + ".)"
+		}
+	}
 }
