@@ -175,7 +175,10 @@ func TestOutboxAfterItsIDIsLost(t *testing.T) {
 	const key = "outbox-00000000-0000-0000-0000-000000000000"
 	broker, file := newTopics(), filepath.Join(t.TempDir(), "a.db")
 	s := broker.sidecar(t, file, nil)
-	topic, _ := s.transact(t, `1`)
+	topic, data := s.transact(t, `1`)
+	// Until the sidecar has subscribed, its background work may still be choosing an ID of its own.
+	require.NoError(t, s.deliver(t, topic, data))
+	broker.event(t)
 	id := get(t, s.block, "s", key).Data
 	require.NoError(t, s.block.Delete(t.Context(), "s", state.DeleteRequest{Key: key}))
 	eventually.True(t, func() bool {
@@ -184,7 +187,6 @@ func TestOutboxAfterItsIDIsLost(t *testing.T) {
 	}, "the sidecar saves the ID again")
 
 	require.NoError(t, s.block.Save(t.Context(), "s", save(key, `"database v1 another"`)))
-	var data []byte
 	eventually.True(t, func() bool {
 		topic, data = s.transact(t, `"last"`)
 		return topic == "appsaved-outbox-another"
