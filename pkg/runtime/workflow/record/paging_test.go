@@ -87,7 +87,7 @@ func TestAListLongerThanACursor(t *testing.T) {
 	rest, _ := listPages(t, s, q, -1)
 	require.Equal(t, want, append(got, rest...))
 	require.EqualValues(t, (4+1)*100, b.reads.Load())
-	require.Empty(t, s.cursors.waiting)
+	require.Zero(t, waiting())
 }
 
 func TestATokenNeedsNoCursor(t *testing.T) {
@@ -129,7 +129,12 @@ func TestCursorsAreLimitedAndExpire(t *testing.T) {
 		for limit := range maxCursors {
 			listPages(t, s, Query{Limit: 10 + limit}, 2)
 		}
-		require.Len(t, s.cursors.waiting, maxCursors)
+		waiting := func() int {
+			s.cursors.mu.Lock()
+			defer s.cursors.mu.Unlock()
+			return len(s.cursors.waiting)
+		}
+		require.Equal(t, maxCursors, waiting())
 		time.Sleep(cursorLifetime)
 		synctest.Wait()
 		require.Empty(t, s.cursors.waiting)
