@@ -87,7 +87,7 @@ func TestAListLongerThanACursor(t *testing.T) {
 	rest, _ := listPages(t, s, q, -1)
 	require.Equal(t, want, append(got, rest...))
 	require.EqualValues(t, (4+1)*100, b.reads.Load())
-	require.Zero(t, waiting())
+	require.Empty(t, s.cursors.waiting)
 }
 
 func TestATokenNeedsNoCursor(t *testing.T) {
@@ -137,7 +137,7 @@ func TestCursorsAreLimitedAndExpire(t *testing.T) {
 		require.Equal(t, maxCursors, waiting())
 		time.Sleep(cursorLifetime)
 		synctest.Wait()
-		require.Empty(t, s.cursors.waiting)
+		require.Zero(t, waiting())
 		rest, _ := listPages(t, s, q, -1)
 		require.Equal(t, want, slices.Concat(got, rest))
 	})
