@@ -1118,9 +1118,9 @@ var all = []Component{
 		"actorStateStore", "busyTimeout", "cleanupInterval", "connectionString", "disableWAL", "keyPrefix", "metadataTableName", "outboxDiscardWhenMissingState",
 		"outboxInternalTopic", "outboxPublishPubsub", "outboxPublishTopic", "outboxPubsub", "primaryEncryptionKey", "secondaryEncryptionKey", "tableName", "timeout",
 	}, AlsoRead: []string{
-		"cleanupintervalinseconds", "db", "deleteexpiredvaluesquery", "ensuremetadatatable", "getversionquery", "logger", "migrations", "priority",
-		"queryindexname", "rawpayload", "statetablename", "timeoutinseconds", "ttl", "ttlinseconds", "updatelastcleanupquery", "updateversionquery",
-		"url",
+		"cleanupintervalinseconds", "dapretagseed", "db", "deleteexpiredvaluesquery", "ensuremetadatatable", "getversionquery", "logger", "migrations",
+		"priority", "queryindexname", "rawpayload", "statetablename", "timeoutinseconds", "ttl", "ttlinseconds", "updatelastcleanupquery",
+		"updateversionquery", "url",
 	}},
 	{Type: "state.sqlserver", Version: "v1", Title: "SQL Server", OnlyInAll: true, Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
