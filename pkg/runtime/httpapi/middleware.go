@@ -2,14 +2,11 @@ package httpapi
 
 import (
 	"crypto/subtle"
-	"fmt"
-	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/system/freeport"
+	"github.com/hyperdapr/dapr/pkg/internal/websites"
 )
 
 // tokenHeader is the header of the API token, in canonical form.
@@ -45,53 +42,16 @@ func parseOrigins(list string) origins {
 
 func (o origins) all() bool { return slices.Contains(o, "*") }
 
-// hasHost reports whether an origin has the host name.
-func (o origins) hasHost(host string) bool {
-	return slices.ContainsFunc(o, func(origin string) bool { return hostOf(origin) == host })
-}
-
-// hostOf returns the host name of an origin, such as "http://localhost:8080".
-func hostOf(origin string) string {
-	u, err := url.Parse(origin)
-	if err != nil {
-		return ""
-	}
-	return u.Hostname()
-}
-
 // refuseWebsites refuses the requests that a foreign website makes in a browser
 // on this machine, unless its origin is allowed.
 func refuseWebsites(allowed origins, next step) step {
 	return func(rec *recorder, r *http.Request) {
-		var reason string
-		switch host := hostOf("//" + r.Host); {
-		case !isLocal(host) && !allowed.hasHost(host):
-			// The website has pointed its own name to this machine.
-			reason = fmt.Sprintf("the host name %q is not allowed: use localhost", host)
-		case isForeign(r, host) && !slices.Contains(allowed, r.Header.Get("Origin")):
-			reason = "requests of other websites are not allowed"
-		default:
-			next(rec, r)
+		if reason := websites.Refusal(r, allowed); reason != "" {
+			http.Error(rec, reason+", or allow the website with --allowed-origins", http.StatusForbidden)
 			return
 		}
-		http.Error(rec, reason+", or allow the website with --allowed-origins", http.StatusForbidden)
+		next(rec, r)
 	}
-}
-
-// isLocal reports whether no public website can have the host name. Containers
-// call their host by names that end in .internal.
-func isLocal(host string) bool {
-	return !strings.Contains(host, ".") || net.ParseIP(host) != nil || strings.HasSuffix(host, ".localhost") || strings.HasSuffix(host, ".internal")
-}
-
-// isForeign reports whether a browser sent the request for a page of another host.
-// Other clients send neither header.
-func isForeign(r *http.Request, host string) bool {
-	if origin := r.Header.Get("Origin"); origin != "" {
-		from := hostOf(origin)
-		return from != host && !freeport.IsLoopback(from)
-	}
-	return r.Header.Get("Sec-Fetch-Site") == "cross-site"
 }
 
 // corsMethods are the HTTP methods that pages of an allowed origin may use.
