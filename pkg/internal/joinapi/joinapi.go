@@ -74,6 +74,8 @@ type Hello struct {
 	// Protocol is the local app's --app-protocol, or empty if it has no port and so receives nothing. The
 	// sidecar speaks it on the streams, with TLS for https and grpcs.
 	Protocol string `json:"protocol,omitempty"`
+	// Port is the local app's port, for the header Host and for messages. It may be 0.
+	Port int `json:"port,omitempty"`
 }
 
 // Validate returns an error that names an invalid field.

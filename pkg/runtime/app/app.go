@@ -68,6 +68,9 @@ type Options struct {
 	Host string
 	// Port of the app. Required.
 	Port int
+	// Dial, if set, connects to an app on another machine, for which Host and Port are only a name. Its error wraps
+	// ErrNotListening if the app is away. The channel sends no request twice to such an app.
+	Dial func(context.Context) (net.Conn, error)
 	// MaxConcurrency is the number of calls that may run at the same time. 0 or less
 	// means no limit.
 	MaxConcurrency int
@@ -272,13 +275,16 @@ func (c *Channel) explain(err error) error {
 // WaitListening waits until the app accepts connections on its port. The error is
 // that of ctx.
 func (c *Channel) WaitListening(ctx context.Context) error {
-	const poll = 20 * time.Millisecond
+	poll := 20 * time.Millisecond
+	if c.options.Dial != nil {
+		poll = remotePoll
+	}
 	l := c.options.Logger
-	if !listening(ctx, c.address) {
+	if !c.options.dialer().listening(ctx, c.address) {
 		l.Info(fmt.Sprintf("application protocol: %s. waiting on port %d.  This will block until the app is listening on that port.", c.options.Protocol, c.options.Port))
 		tick := time.NewTicker(poll)
 		defer tick.Stop()
-		for !listening(ctx, c.address) {
+		for !c.options.dialer().listening(ctx, c.address) {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()

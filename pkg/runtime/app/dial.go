@@ -33,9 +33,20 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return nil, err
 }
 
+// dialer opens a connection to the app.
+type dialer func(ctx context.Context, network, address string) (net.Conn, error)
+
+func (o *Options) dialer() dialer {
+	remote := o.Dial
+	if remote == nil {
+		return dial
+	}
+	return func(ctx context.Context, _, _ string) (net.Conn, error) { return remote(ctx) }
+}
+
 // listening reports whether the address accepts connections.
-func listening(ctx context.Context, address string) bool {
-	conn, err := dial(ctx, "tcp", address)
+func (d dialer) listening(ctx context.Context, address string) bool {
+	conn, err := d(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}

@@ -27,6 +27,7 @@ import (
 // grpcApp calls an app that implements the service AppCallback.
 type grpcApp struct {
 	address string
+	dial    dialer
 	token   string
 	maxBody int
 	options []grpc.DialOption
@@ -58,8 +59,8 @@ func newGRPCApp(o Options, address string) (*grpcApp, error) {
 	if o.Protocol.secure() {
 		creds = credentials.NewTLS(insecureTLS())
 	}
-	a := &grpcApp{address: address, token: o.Token, maxBody: o.MaxBodySize, options: append(WithSendTracking(creds),
-		grpc.WithContextDialer(func(ctx context.Context, a string) (net.Conn, error) { return dial(ctx, "tcp", a) }),
+	a := &grpcApp{address: address, dial: o.dialer(), token: o.Token, maxBody: o.MaxBodySize, options: append(WithSendTracking(creds),
+		grpc.WithContextDialer(func(ctx context.Context, a string) (net.Conn, error) { return o.dialer()(ctx, "tcp", a) }),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MaxBodySize), grpc.MaxCallSendMsgSize(o.MaxBodySize)),
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.5, MaxDelay: time.Second}, MinConnectTimeout: handshakeTimeout}),
@@ -142,7 +143,7 @@ func (a *grpcApp) invoke(ctx context.Context, req *Request) (*Response, error) {
 		if !ok || len(header)+len(trailer) == 0 {
 			if sent() {
 				err = AfterSending(err)
-			} else if s.Code() == codes.Unavailable && !listening(ctx, a.address) {
+			} else if s.Code() == codes.Unavailable && !a.dial.listening(ctx, a.address) {
 				err = ErrNotListening
 			}
 			return nil, err
@@ -207,7 +208,7 @@ func (a *grpcApp) ready(ctx context.Context, conn *grpc.ClientConn) error {
 	if state == connectivity.Ready {
 		return nil
 	}
-	if !listening(ctx, a.address) {
+	if !a.dial.listening(ctx, a.address) {
 		return ErrNotListening
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

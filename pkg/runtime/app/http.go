@@ -21,6 +21,7 @@ type httpApp struct {
 	scheme, address string
 	token           []string
 	health          string
+	remote          bool // Options.Dial is set
 	transport       idleCloser
 	observe         func(*Request, *Response, time.Duration) // may be nil
 }
@@ -32,9 +33,12 @@ type idleCloser interface {
 }
 
 func newHTTPApp(o Options, address string) *httpApp {
-	a := &httpApp{scheme: "http", address: address, transport: newTransport(o.Protocol), observe: o.Observe}
-	if o.Protocol == HTTP {
-		a.transport = newClient(newTransport(o.Protocol))
+	t := newTransport(o.Protocol)
+	a := &httpApp{scheme: "http", address: address, remote: o.Dial != nil, transport: t, observe: o.Observe}
+	if a.remote {
+		t.DialContext, t.Proxy, t.IdleConnTimeout = o.dialer(), refuseRepeat, remoteIdle
+	} else if o.Protocol == HTTP {
+		a.transport = newClient(t)
 	}
 	if o.Protocol.secure() {
 		a.scheme = "https"
@@ -83,6 +87,9 @@ func (a *httpApp) close() error {
 func (a *httpApp) invoke(ctx context.Context, req *Request) (*Response, error) {
 	if a.token != nil {
 		req.Header[tokenHeader] = a.token
+	}
+	if a.remote {
+		ctx = sendOnce(ctx)
 	}
 	start := time.Now()
 	resp, err := RoundTrip(ctx, a.transport, a.url(req), req)

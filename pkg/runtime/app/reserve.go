@@ -26,9 +26,9 @@ func afterWait(ctx context.Context) error {
 
 // Refuses reports whether nothing listens on the app's port. An app that is only slow to accept does not refuse.
 func (c *Channel) Refuses(ctx context.Context) bool {
-	conn, err := dial(ctx, "tcp", c.address)
+	conn, err := c.options.dialer()(ctx, "tcp", c.address)
 	if err == nil {
 		conn.Close()
 	}
-	return errors.Is(err, connectionRefused)
+	return errors.Is(err, connectionRefused) || errors.Is(err, ErrNotListening)
 }

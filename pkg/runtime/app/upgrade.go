@@ -5,16 +5,19 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 // Upgrades returns the protocols in the values of the header Upgrade that can pass through sidecars, as
 // a value for Request.Upgrade.
 //
 // It leaves out HTTP itself and TLS. Clients offer those with ordinary requests, for their connection
-// to the sidecar. They would also carry further requests past the access rules.
+// to the sidecar. They would also carry further requests past the access rules. It also leaves out the
+// protocol of sessions, with which a caller could make the sidecar join itself.
 func Upgrades(header ...string) string {
 	return strings.Join(slices.DeleteFunc(protocols(header...), func(p string) bool {
-		return slices.Contains([]string{"h2c", "h2", "http", "tls"}, protocolName(p))
+		return slices.Contains([]string{"h2c", "h2", "http", "tls", joinapi.Upgrade}, protocolName(p))
 	}), ", ")
 }
 

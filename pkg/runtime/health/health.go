@@ -25,7 +25,8 @@ type Readiness struct {
 
 	mu      sync.RWMutex
 	reasons map[string]string
-	changed chan struct{} // closed and replaced at every change
+	// waiting has the condition of each waiter. Set closes its channel, so that no short state is missed.
+	waiting map[chan struct{}]func(map[string]string) bool
 }
 
 var _ block.HTTP = (*Readiness)(nil)
@@ -48,7 +49,7 @@ const (
 
 // New returns the readiness of the sidecar of an app. Every target is ready until Set says otherwise.
 func New(appID string) *Readiness {
-	return &Readiness{appID: appID, reasons: make(map[string]string), changed: make(chan struct{})}
+	return &Readiness{appID: appID, reasons: make(map[string]string), waiting: make(map[chan struct{}]func(map[string]string) bool)}
 }
 
 // Set records why a target is not ready. An empty reason means that it is
@@ -61,8 +62,12 @@ func (r *Readiness) Set(target, reason string) {
 	} else {
 		r.reasons[target] = reason
 	}
-	close(r.changed)
-	r.changed = make(chan struct{})
+	for met, condition := range r.waiting {
+		if condition(r.reasons) {
+			close(met)
+			delete(r.waiting, met)
+		}
+	}
 }
 
 // Missing returns the targets that are not ready, each with its reason, except
@@ -118,18 +123,22 @@ func (r *Readiness) WaitAppAlive(ctx context.Context, alive bool) error {
 // until returns when the condition is true for the reasons, by target, or the context
 // ends.
 func (r *Readiness) until(ctx context.Context, condition func(map[string]string) bool) error {
-	for {
-		r.mu.RLock()
-		done, changed := condition(r.reasons), r.changed
-		r.mu.RUnlock()
-		if done {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-changed:
-		}
+	r.mu.Lock()
+	if condition(r.reasons) {
+		r.mu.Unlock()
+		return nil
+	}
+	met := make(chan struct{})
+	r.waiting[met] = condition
+	r.mu.Unlock()
+	select {
+	case <-met:
+		return nil
+	case <-ctx.Done():
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.waiting, met)
+		return ctx.Err()
 	}
 }
 

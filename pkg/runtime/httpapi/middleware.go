@@ -18,7 +18,7 @@ func (a *api) requireToken(token string, next step) step {
 	want := []byte(token)
 	return func(rec *recorder, r *http.Request) {
 		got := r.Header.Get(tokenHeader)
-		if subtle.ConstantTimeCompare([]byte(got), want) != 1 && !rec.route.AlwaysAllowed {
+		if subtle.ConstantTimeCompare([]byte(got), want) != 1 && (!rec.route.AlwaysAllowed || rec.route.NeedsToken) {
 			http.Error(rec, "invalid api token", http.StatusUnauthorized)
 			return
 		}

@@ -42,6 +42,8 @@ type Route struct {
 	// AlwaysAllowed exempts the route from allow and deny lists and from the API
 	// token (health checks).
 	AlwaysAllowed bool
+	// NeedsToken demands the API token in spite of AlwaysAllowed.
+	NeedsToken bool
 	// Public also serves the route on the public port, without authentication.
 	Public bool
 	// YieldsToApp leaves a request that names an app in a header to the fallback,

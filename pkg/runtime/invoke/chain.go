@@ -94,6 +94,7 @@ type attempts struct {
 	in        *chain  // to which the call belongs, or nil
 	single    bool    // the call belongs to a repeated one, so it is not repeated itself
 	stream    bool    // the answer may be silent for long, so there is no time-out
+	marked    bool    // the call is for a session of "dapr run --join"
 	body      *replay // of a streamed request that may be repeated, or nil
 	count     int
 	reached   bool // an attempt may have reached the app

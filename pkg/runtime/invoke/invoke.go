@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -41,6 +42,8 @@ type Options struct {
 	AppID, Namespace string
 	// App is the app of this sidecar. Nil means that it has no port.
 	App *app.Channel
+	// Sessions get the calls that are marked for them. It may be nil.
+	Sessions *sessions.Registry
 	// Middleware returns the pipeline for calls of an HTTP app, or nil. It may be nil.
 	Middleware func(*resource.Configuration) httpapi.Pipeline
 	// OpenResolver opens the name resolution that the Configuration chooses. It finds
@@ -193,6 +196,7 @@ func (b *Block) call(ctx context.Context, base *outbound.Target, name string, re
 		f = recorded(hooks, name, req, f)
 	}
 	a := b.chains.begin(req.Header["Traceparent"])
+	a.marked = b.marked(req.Header["Baggage"])
 	// The values of a trailer appear while the body is read, which a later attempt cannot wait for.
 	if req.Body != nil && req.Trailer == nil && b.declaresRetries(name, a) {
 		a.body = &replay{source: req.Body, limit: b.o.MaxBodySize}
@@ -232,6 +236,9 @@ func (b *Block) target(base *outbound.Target, name string, a *attempts, replayab
 	policies, target := *declared, *base
 	if a.stream {
 		policies.Timeout = 0
+	}
+	if a.marked { // a breakpoint must not stop the calls of others
+		policies.Breaker = nil
 	}
 	if a.single {
 		policies.Retry = nil
@@ -284,13 +291,10 @@ func (b *Block) invokeApp(ctx context.Context, req *app.Request) (*app.Response,
 			return resp, err
 		}
 	}
-	if b.o.App == nil {
-		return nil, status.Error(codes.Internal, errNoApp.Error())
-	}
 	if middleware := b.pipeline.Load(); middleware != nil {
 		return b.throughMiddleware(ctx, *middleware, req)
 	}
-	return b.o.App.Invoke(ctx, req)
+	return b.deliver(ctx, req)
 }
 
 // invokePeer calls the sidecar of another app. It retries requests for which that is harmless.

@@ -90,7 +90,7 @@ func (b *Block) sendToApp(r *http.Request, rawPath, dataType, upgrade string) (*
 	if err := setBody(req, r); err != nil {
 		return nil, fmt.Errorf("read the request body: %w", err)
 	}
-	return b.o.App.Invoke(r.Context(), req)
+	return b.deliver(r.Context(), req)
 }
 
 // responseWriter turns what middleware writes into a response. Its methods run in the goroutine of

@@ -2,7 +2,6 @@ package invoke
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	commonv1 "github.com/dapr/dapr/pkg/proto/common/v1"
@@ -54,7 +53,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	md.Delete(apiTokenMD) // it is for this sidecar, not for the app
 	p := newProxied(in, method, md)
 	p.attempts = b.chains.begin(md["traceparent"])
-	p.stream = true
+	p.stream, p.marked = true, b.marked(md["baggage"])
 	p.anySize = b.declaresRetries(c.appID, p.attempts)
 	if b.isSelf(c) {
 		return p.forward(b.target(&b.once, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, b.callApp))
@@ -123,9 +122,6 @@ func (b *Block) ProxyFromPeer(_ any, in grpc.ServerStream) error {
 		end := b.traceProxied(in.Context(), method, md)
 		err = newProxied(in, method, md).forward(&b.once, b.callApp)
 		end(err)
-		if errors.Is(err, app.ErrNotListening) {
-			err = errNotListening(err)
-		}
 		if leave() && err != nil {
 			in.SetTrailer(metadata.Pairs(exhaustedHeader, "true"))
 		}
@@ -141,22 +137,39 @@ func (b *Block) callApp(ctx context.Context, p *proxied) (*proxyAnswer, error) {
 			return answer, err
 		}
 	}
-	if b.o.App == nil {
+	p.metadata.Delete(appIDHeader)
+	for {
+		to, session := b.o.App, b.o.Sessions.Pick(p.metadata["baggage"]...)
+		if session != nil {
+			to = session.App
+		}
+		answer, err := p.callChannel(ctx, to)
+		switch {
+		case session.Gone(err):
+			continue
+		case status.Code(err) == codes.Unavailable:
+			return nil, errNotListening(err)
+		case err == nil && (session != nil || b.o.Sessions.IsHolder()) && answer.failure != nil && len(answer.out.Trailer()) == 0:
+			answer.failure = unrepeatable(answer.failure) // a status of the app itself comes with a trailer
+		}
+		return answer, err
+	}
+}
+
+// callChannel forwards a call to an app, which may be nil. After an error, the app has not got the call.
+func (p *proxied) callChannel(ctx context.Context, to *app.Channel) (*proxyAnswer, error) {
+	if to == nil {
 		return nil, status.Error(codes.FailedPrecondition, errNoApp.Error())
 	}
-	p.metadata.Delete(appIDHeader)
-	b.o.App.Authorize(p.metadata)
-	conn, release, err := b.o.App.Conn(ctx)
+	to.Authorize(p.metadata)
+	conn, release, err := to.Conn(ctx)
 	if err != nil {
 		return nil, err
 	}
 	answer, err := p.call(ctx, conn, release)
 	if err == nil && answer.unsent {
 		_ = answer.Close()
-		err = answer.failure
-	}
-	if status.Code(err) == codes.Unavailable {
-		return nil, errNotListening(err)
+		return nil, answer.failure
 	}
 	return answer, err
 }

@@ -44,7 +44,7 @@ func mayHaveArrived(err error) bool {
 
 // harmless reports whether the sidecar may repeat a failed request without a declared policy.
 func (a *attempts) harmless(req *app.Request, err error) bool {
-	return !a.consumed && (app.Idempotent(req.Verb) || !errors.Is(err, app.ErrInterrupted))
+	return !a.consumed && (app.Idempotent(req.Verb) && !a.marked || !errors.Is(err, app.ErrInterrupted))
 }
 
 // harmfulError is the error of a request that is not harmless.

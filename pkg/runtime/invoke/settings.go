@@ -53,14 +53,14 @@ func (b *Block) Apply(ctx context.Context, s *resource.Settings) error {
 // applyMiddleware replaces the middleware for calls of the app. There is no moment without it, because it may
 // protect the app.
 func (b *Block) applyMiddleware(c *resource.Configuration) {
-	if b.o.Middleware == nil || b.o.App == nil {
+	if b.o.Middleware == nil || b.o.App == nil && b.o.Sessions == nil {
 		return
 	}
 	middleware := b.o.Middleware(c)
 	switch {
 	case middleware == nil:
 		b.pipeline.Store(nil)
-	case b.o.App.Protocol().IsHTTP():
+	case b.hasHTTPApp():
 		b.pipeline.Store(&middleware)
 	default:
 		b.o.Log.Warn("Configuration: spec.appHttpPipeline has no effect, because the app speaks " + string(b.o.App.Protocol()))

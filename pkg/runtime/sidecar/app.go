@@ -23,11 +23,11 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	if o.AppPort == 0 {
 		return nil, nil //nolint:nilnil // an app is optional
 	}
-	s.ready.Set(health.TargetApp, fmt.Sprintf("not listening on port %d yet", o.AppPort))
-	options := app.Options{
-		Protocol: app.Protocol(o.AppProtocol), Host: o.AppChannelAddress, Port: o.AppPort, MaxConcurrency: o.AppMaxConcurrency,
-		Token: o.AppAPIToken, MaxBodySize: o.messageLimit(), Observe: s.observeAppCall, ObserveRPC: s.observeAppRPC, Logger: s.log,
+	if s.sessions.IsHolder() {
+		return s.sessions.HolderApp(), nil
 	}
+	s.ready.Set(health.TargetApp, fmt.Sprintf("not listening on port %d yet", o.AppPort))
+	options := s.appOptions()
 	if o.AppHealthCheck {
 		options.Health = &app.HealthOptions{
 			Path: o.AppHealthPath, Interval: o.AppHealthInterval, Timeout: o.AppHealthTimeout, Threshold: o.AppHealthThreshold,
@@ -40,6 +40,15 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 		return channel, err
 	}
 	return channel, s.pause.gate.Guard(channel)
+}
+
+// appOptions describes the app, without its health checks.
+func (s *Sidecar) appOptions() app.Options {
+	o := s.o
+	return app.Options{
+		Protocol: app.Protocol(o.AppProtocol), Host: o.AppChannelAddress, Port: o.AppPort, MaxConcurrency: o.AppMaxConcurrency,
+		Token: o.AppAPIToken, MaxBodySize: o.messageLimit(), Observe: s.observeAppCall, ObserveRPC: s.observeAppRPC, Logger: s.log,
+	}
 }
 
 // observeAppCall records a call to an HTTP app.
@@ -108,7 +117,7 @@ func afterEnd(ctx context.Context, wait time.Duration) <-chan struct{} {
 
 // watchApp waits until the app listens, then follows its health.
 func (s *Sidecar) watchApp(ctx context.Context) error {
-	if s.app == nil {
+	if s.app == nil || s.sessions.IsHolder() { // a holder follows its session
 		return nil
 	}
 	if err := s.app.WaitListening(ctx); err != nil {
