@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 // Programs in the sidecar's image. The debugger is optional.
@@ -128,7 +130,7 @@ func (in *injection) variables() []corev1.EnvVar {
 		set(fromField("DAPR_HOST_IP", "status.podIP"))
 	}
 	var names []string
-	for _, v := range slices.Concat(in.Env, in.EnvFromSecret) {
+	for _, v := range in.ownVariables() {
 		set(v)
 		if !slices.Contains(names, v.Name) {
 			names = append(names, v.Name)
@@ -143,6 +145,10 @@ func (in *injection) variables() []corev1.EnvVar {
 	}
 	if in.AppTokenSecret != "" {
 		set(fromSecret("APP_API_TOKEN", in.AppTokenSecret, "token"))
+	}
+	if mode := in.joinMode(); mode != "" {
+		// A variable, because an older sidecar would refuse an unknown flag.
+		set(corev1.EnvVar{Name: joinapi.Variable, Value: mode})
 	}
 	if in.hasComponents() {
 		set(corev1.EnvVar{Name: socketsVariable, Value: in.ComponentsSocketsFolder})

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Operation is one step of a JSON Patch. All operations are "add".
+// Operation is one step of a JSON Patch. All operations are "add", except in the pod of a holder.
 type Operation struct {
 	Op    string `json:"op"`
 	Path  string `json:"path"`
@@ -68,6 +68,11 @@ func (e *edit) annotate(key, value string) {
 
 func (e *edit) addContainer(c corev1.Container) {
 	appendTo(e, "/spec/containers", &e.pod.Spec.Containers, c)
+}
+
+func (e *edit) replaceContainer(i int, c corev1.Container) {
+	e.patch = append(e.patch, Operation{Op: "replace", Path: fmt.Sprintf("/spec/containers/%d", i), Value: c})
+	e.pod.Spec.Containers[i] = c
 }
 
 func (e *edit) addInitContainer(c corev1.Container) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 // ContainerName is the name of the sidecar's container.
@@ -67,6 +69,8 @@ type Settings struct {
 	// Components are those in the pod's namespace. They are only needed for the annotation
 	// inject-pluggable-components.
 	Components []Component
+	// Join is set if the pod's namespace allows "dapr run --join".
+	Join bool
 }
 
 // Defaults returns the settings of the chart. namespace is the control plane's.
@@ -172,6 +176,10 @@ func (in *injection) warn(format string, args ...any) {
 }
 
 func (in *injection) run() {
+	if in.joinMode() == joinapi.ModeHolder {
+		in.runHolder()
+		return
+	}
 	in.native = in.wantsNative()
 	in.warnPorts()
 	in.setLabels()

@@ -32,6 +32,8 @@ func settings(name string) Settings {
 			{Name: "Up", Container: `{"image":"up:1"}`},
 			{Name: "plain"},
 		}
+	case "holder":
+		s.Join, s.NativeSidecar, s.DropAllCapabilities = true, true, false
 	case "everything", "windows":
 		uid := int64(1000)
 		s.RunAsUser, s.RunAsGroup, s.DropAllCapabilities, s.HostIP = &uid, &uid, false, true
@@ -98,6 +100,42 @@ func TestPodsWithoutInjection(t *testing.T) {
 			r, err := Pod(tt.pod, Defaults("daprd:1", "dapr-system"))
 			require.NoError(t, err)
 			require.Equal(t, Result{Reason: tt.want, Pod: tt.pod}, r)
+		})
+	}
+}
+
+func TestOnlyTheNamespaceAllowsJoining(t *testing.T) {
+	for _, tt := range []struct {
+		name, annotation, value string
+		allowed, holder         bool
+		want                    []corev1.EnvVar
+	}{
+		{name: "off"},
+		{name: "on", allowed: true, want: []corev1.EnvVar{{Name: "DAPR_JOIN", Value: "true"}}},
+		{name: "env", annotation: "env", value: "A=b,DAPR_JOIN=true"},
+		{name: "secret", annotation: "env-from-secret", value: "DAPR_JOIN=mine:key"},
+		{name: "another mode", annotation: "env", value: "DAPR_JOIN=holder", allowed: true, want: []corev1.EnvVar{{Name: "DAPR_JOIN", Value: "true"}}},
+		{name: "label of a holder", holder: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			pod, s := annotated(map[string]string{"enabled": "true", "app-id": "a"}), Defaults("daprd:1", "dapr-system")
+			s.Join = tt.allowed
+			if tt.annotation != "" {
+				pod.Annotations[Prefix+tt.annotation] = tt.value
+			}
+			if tt.holder {
+				pod.Labels, pod.Spec.Containers[0].Name = map[string]string{"dapr.io/join-holder": "a"}, "placeholder"
+			}
+			r, err := Pod(pod, s)
+			require.NoError(t, err)
+			var got []corev1.EnvVar
+			for _, v := range r.Pod.Spec.Containers[1].Env {
+				if v.Name == "DAPR_JOIN" {
+					got = append(got, v)
+				}
+			}
+			require.Equal(t, tt.want, got)
+			require.Equal(t, tt.annotation != "", strings.Contains(strings.Join(r.Warnings, ""), "with the ConfigMap dapr-join"))
 		})
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -27,6 +28,8 @@ const (
 	// systemConfiguration is the name of the control plane's Configuration.
 	systemConfiguration = "daprsystem"
 	clusterTimeout      = 10 * time.Second
+	// optInTimeout leaves the webhook time to answer. The API server waits 10 seconds for it.
+	optInTimeout = 2 * time.Second
 )
 
 // cluster reads and writes what the injector needs of Kubernetes. It sends single
@@ -151,6 +154,20 @@ func (c *cluster) mtls(ctx context.Context) (bool, error) {
 		return *m.Enabled, nil
 	}
 	return true, err
+}
+
+// allowsJoining reports whether a namespace has opted in to "dapr run --join".
+func (c *cluster) allowsJoining(ctx context.Context, namespace string) (bool, error) {
+	if len(validation.IsDNS1123Label(namespace)) > 0 {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, optInTimeout)
+	defer cancel()
+	_, err := kubeapi.Of[metav1.PartialObjectMetadata](c.client, "", "v1", "configmaps").Get(ctx, namespace, joinapi.ConfigMap)
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // nativeSidecars reports whether the cluster supports native sidecars, which are init

@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -49,6 +50,7 @@ type apiServer struct {
 	mtls       string // the Configuration; empty: there is none
 	components string
 	replicaSet string
+	optIn      string // the ConfigMap; empty: there is none
 	events     []string
 	refuses    bool // the patch
 }
@@ -64,6 +66,10 @@ func newAPIServer(t *testing.T) *apiServer {
 		body, _ := io.ReadAll(r.Body)
 		a.set(func() { a.events = append(a.events, string(body)) })
 		_, _ = w.Write(body)
+	})
+	mux.HandleFunc("GET /api/v1/namespaces/shop/configmaps/dapr-join", a.answer(&a.optIn))
+	mux.HandleFunc("GET /api/v1/namespaces/closed/configmaps/dapr-join", func(w http.ResponseWriter, _ *http.Request) {
+		status(w, http.StatusForbidden, "Forbidden", "it cannot get")
 	})
 	mux.HandleFunc("GET /version", a.answer(&a.version))
 	mux.HandleFunc("GET /apis/dapr.io/v1alpha1/namespaces/dapr-system/configurations/daprsystem", a.answer(&a.mtls))
@@ -271,6 +277,24 @@ func TestInjectorService(t *testing.T) {
 		t.Fatal("it does not end")
 	}
 	require.NotContains(t, r.out.String(), "level=error")
+}
+
+func TestOptInForJoining(t *testing.T) {
+	a := newAPIServer(t)
+	r := start(t, a, servicetest.StartCA(t), nil)
+	r.waitHealth(t, "200 ok")
+	joinable := func(namespace string) bool {
+		pod := podJSON(t, map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": "orders"})
+		review := question(t, controller, pod)
+		review.Request.Namespace = namespace
+		answer := ask(t, client(a), fmt.Sprintf("https://127.0.0.1:%d/mutate", r.port), review)
+		return slices.Contains(patched(t, pod, answer.Response.Patch).Spec.InitContainers[0].Env, corev1.EnvVar{Name: "DAPR_JOIN", Value: "true"})
+	}
+	require.False(t, joinable("shop"))
+	a.set(func() { a.optIn = `{"metadata":{"name":"dapr-join"}}` })
+	eventually.True(t, func() bool { return joinable("shop") }, "the pod can be joined") // a slow read means no
+	require.False(t, joinable("closed"), "the pod gets its sidecar although the read fails")
+	require.Contains(t, r.out.String(), "the pod cannot be joined: read the ConfigMap dapr-join")
 }
 
 func TestNotReadyWithoutRights(t *testing.T) {

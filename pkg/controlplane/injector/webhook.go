@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 // maxReview limits a request. The API server accepts pods of at most 3 MB.
@@ -29,6 +30,8 @@ type webhook struct {
 	settings   func() inject.Settings
 	// components lists the components in the pod's namespace that have a container.
 	components func(ctx context.Context, pod *corev1.Pod) ([]inject.Component, error)
+	// allowsJoining reports whether a namespace has opted in. With an error, it has not.
+	allowsJoining func(ctx context.Context, namespace string) (bool, error)
 	// record creates an event about the pod's workload.
 	record func(pod *corev1.Pod, severity, reason, text string)
 }
@@ -101,8 +104,11 @@ func (w *webhook) review(ctx context.Context, r *admissionv1.AdmissionRequest) *
 	settings := w.settings()
 	refusal := w.requesters.refuse(r.UserInfo)
 	if refusal == "" && inject.Enabled(pod.Annotations) {
+		var err error
+		if settings.Join, err = w.allowsJoining(ctx, pod.Namespace); err != nil {
+			log.Warn("the pod cannot be joined: read the ConfigMap "+joinapi.ConfigMap, "error", err)
+		}
 		if c, _ := inject.Read(pod.Annotations); c.InjectPluggableComponents {
-			var err error
 			if settings.Components, err = w.components(ctx, &pod); err != nil {
 				w.metrics.failed.WithLabelValues(w.metrics.label(c.AppID), reasonComponents).Inc()
 				log.Error("rejected: " + err.Error())

@@ -44,7 +44,8 @@ func newWebhook(t *testing.T) (*webhook, *bytes.Buffer) {
 		components: func(context.Context, *corev1.Pod) ([]inject.Component, error) {
 			return nil, errors.New("no components")
 		},
-		record: func(*corev1.Pod, string, string, string) {},
+		record:        func(*corev1.Pod, string, string, string) {},
+		allowsJoining: func(context.Context, string) (bool, error) { return false, nil },
 	}, &log
 }
 

@@ -217,6 +217,11 @@ rules:
   - apiGroups: [dapr.io]
     resources: [components]
     verbs: [list]
+  # A namespace allows "dapr run --join" with this ConfigMap.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [dapr-join]
+    verbs: [get]
   # The injector creates events about the workloads whose pods get a sidecar.
   - apiGroups: [apps]
     resources: [replicasets, statefulsets, daemonsets]
