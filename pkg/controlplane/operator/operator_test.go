@@ -345,6 +345,31 @@ func TestForeignServiceIsNotChanged(t *testing.T) {
 	require.Empty(t, svc.Spec.Ports)
 }
 
+func TestDeploymentTakesTheServiceOfAHolder(t *testing.T) {
+	holder := map[string]string{"dapr.io/join-holder": "nodeapp"}
+	c := startCluster(t,
+		&corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: "shop", Name: "nodeapp-dapr", Labels: holder,
+				OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: "nodeapp-join", UID: "job"}},
+			},
+			Spec: corev1.ServiceSpec{Selector: holder, PublishNotReadyAddresses: true},
+		},
+		deployment(t, `"dapr.io/enabled":"true","dapr.io/app-id":"nodeapp"`),
+	)
+	background(t, newServices(c.cluster, options{}, &service.Process{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("")}).run)
+	var svc *corev1.Service
+	require.Eventually(t, func() bool {
+		var err error
+		svc, err = c.services.Get(t.Context(), "shop", "nodeapp-dapr")
+		return err == nil && svc.OwnerReferences[0].Kind == "Deployment"
+	}, patience, 5*time.Millisecond)
+	require.Len(t, svc.OwnerReferences, 1)
+	require.Equal(t, map[string]string{"dapr.io/enabled": "true"}, svc.Labels)
+	require.NotContains(t, svc.Spec.Selector, "dapr.io/join-holder")
+	require.False(t, svc.Spec.PublishNotReadyAddresses)
+}
+
 func TestWatchdogDeletesPodsWithoutSidecar(t *testing.T) {
 	controlled := []metav1.OwnerReference{{Kind: "ReplicaSet", Name: "rs", UID: "1", Controller: new(true)}}
 	pod := func(name string, owners []metav1.OwnerReference, annotation string, containers ...string) *corev1.Pod {

@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -187,12 +188,17 @@ func (s *services) reconcile(ctx context.Context, key workloadKey) error {
 
 // update changes an existing Service to the wanted state.
 func (s *services) update(ctx context.Context, w *workload, have, want *corev1.Service) error {
-	if !metav1.IsControlledBy(have, w) {
+	updated := have.DeepCopy()
+	if have.Labels[joinapi.HolderLabel] != "" {
+		// "dapr run --join" has created it while the app was not deployed.
+		delete(updated.Labels, joinapi.HolderLabel)
+		updated.OwnerReferences, updated.Spec.PublishNotReadyAddresses = want.OwnerReferences, false
+	}
+	if !metav1.IsControlledBy(updated, w) {
 		s.p.Log.Warn(fmt.Sprintf("%s/%s gets no Service: the Service %q exists and belongs to something else; give the app another dapr.io/app-id", w.Namespace, w.Name, want.Name))
 		return nil
 	}
-	updated := have.DeepCopy()
-	updated.Labels, updated.Annotations = merged(have.Labels, want.Labels), merged(have.Annotations, want.Annotations)
+	updated.Labels, updated.Annotations = merged(updated.Labels, want.Labels), merged(have.Annotations, want.Annotations)
 	updated.Spec.Selector, updated.Spec.Ports = want.Spec.Selector, want.Spec.Ports
 	if reflect.DeepEqual(have, updated) {
 		return nil
