@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -26,8 +27,8 @@ type App struct {
 	Port    string
 	Created time.Time
 
-	ended, running, ending, ready, hasScheduler bool
-	metricsPort                                 string
+	ended, running, ending, ready, hasScheduler, joinable bool
+	metricsPort                                           string
 }
 
 // MetricsPort returns the port of the sidecar's metrics, or 0 if it serves none.
@@ -50,6 +51,9 @@ func (a App) Ready() bool { return a.ready }
 
 // HasScheduler reports whether the sidecar was given the address of a scheduler.
 func (a App) HasScheduler() bool { return a.hasScheduler }
+
+// Joinable reports whether the sidecar runs and accepts the sessions of "dapr run --join".
+func (a App) Joinable() bool { return a.joinable }
 
 // Apps lists the pods that have a sidecar, sorted by namespace in descending order,
 // then by app id and pod. Scripts depend on that order. An empty namespace means all
@@ -95,11 +99,13 @@ func fromPod(pod *corev1.Pod) (App, bool) {
 		return App{}, false
 	}
 	args := slices.Concat(container.Command, container.Args)
+	_, runs := sidecarID(pod)
 	return App{
 		Namespace: pod.Namespace, Pod: pod.Name, Created: pod.CreationTimestamp.Time,
 		ID: argument(args, "--app-id"), Port: argument(args, "--app-port"), ended: ended(pod),
 		running: pod.Status.Phase == corev1.PodRunning, ending: pod.DeletionTimestamp != nil, metricsPort: argument(args, "--metrics-port"),
 		hasScheduler: strings.TrimSpace(argument(args, "--scheduler-host-address")) != "",
+		joinable:     runs && slices.ContainsFunc(container.Env, func(v corev1.EnvVar) bool { return v.Name == joinapi.Variable }),
 		ready: slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(s corev1.ContainerStatus) bool {
 			return s.Name == sidecarName && s.Ready
 		}),
