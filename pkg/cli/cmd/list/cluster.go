@@ -9,6 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 // clusterApp is an app in a cluster as the command prints it.
@@ -18,6 +19,8 @@ type clusterApp struct {
 	AppPort   int    `json:"appPort"`
 	Age       string `json:"age"`
 	Created   string `json:"created"`
+	// Sessions are those of "dapr run --join".
+	Sessions []joinapi.Info `json:"sessions,omitempty"`
 }
 
 func clusterRun(ctx context.Context, opts *listOptions) error {
@@ -34,19 +37,19 @@ func clusterRun(ctx context.Context, opts *listOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := show(opts, apps); err != nil {
+	if err := show(opts, apps, sessionsOf(ctx, opts, cluster, apps)); err != nil {
 		return err
 	}
 	opts.WarnOfExpiry(ctx, opts.output, cluster)
 	return nil
 }
 
-func show(opts *listOptions, apps []kubernetes.App) error {
+func show(opts *listOptions, apps []kubernetes.App, sessions [][]joinapi.Info) error {
 	rows := make([]clusterApp, 0, len(apps))
-	for _, app := range apps {
+	for i, app := range apps {
 		port, _ := strconv.Atoi(app.Port) // 0 if the app has no port
 		rows = append(rows, clusterApp{
-			Namespace: app.Namespace, AppID: app.ID, AppPort: port,
+			Namespace: app.Namespace, AppID: app.ID, AppPort: port, Sessions: sessions[i],
 			Age: cmdutil.Age(opts.Now().Sub(app.Created)), Created: app.Created.Local().Format(cmdutil.CreatedFormat),
 		})
 	}
@@ -57,9 +60,9 @@ func show(opts *listOptions, apps []kubernetes.App) error {
 		fmt.Fprintln(opts.IOStreams.Out, "No Dapr instances found.")
 		return nil
 	}
-	t := cmdutil.Table{Headers: []string{"NAMESPACE", "APP ID", "APP PORT", "AGE", "CREATED"}}
+	t := cmdutil.Table{Headers: []string{"NAMESPACE", "APP ID", "APP PORT", "AGE", "CREATED", "SESSIONS"}}
 	for i, r := range rows {
-		t.Rows = append(t.Rows, []string{r.Namespace, r.AppID, apps[i].Port, r.Age, r.Created})
+		t.Rows = append(t.Rows, []string{r.Namespace, r.AppID, apps[i].Port, r.Age, r.Created, describe(r.Sessions)})
 	}
 	return t.Write(opts.IOStreams.Out)
 }

@@ -32,7 +32,8 @@ something else started it. On a terminal, the list has the most important column
 --output table, it has all.
 
 With --kubernetes, list the pods in a cluster that have a sidecar. If you may not list
-those of all namespaces, list those in the namespace of the kubeconfig's context.`,
+those of all namespaces, list those in the namespace of the kubeconfig's context. If
+somebody has joined an app with "dapr run --join", the list shows the sessions too.`,
 		Example: `  dapr list
   dapr list --output json
 

@@ -70,12 +70,15 @@ func TestWhatStopInAClusterNeeds(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dapr.yaml")
 	write(t, file, "version: 1\napps: [{appDirPath: .}]\n")
 	for line, want := range map[string]string{
-		"-k":              `--kubernetes needs --run-file, the file that names the apps; to stop your own Deployment, use "kubectl scale deployment NAME --replicas=0"`,
-		"-k nodeapp":      "--kubernetes needs --run-file, the file that names the apps",
-		"-k -f x nodeapp": "--run-file stops all apps in the file: leave out nodeapp",
-		"-k -f none.yaml": "there is no run file none.yaml",
-		"-k -f " + file:   "no cluster to talk to: ",
-		"":                "the id of the app is missing",
+		"-k":                   `--kubernetes needs --run-file, the file that names the apps; to stop your own Deployment, use "kubectl scale deployment NAME --replicas=0"`,
+		"-k nodeapp":           "--kubernetes needs --run-file, the file that names the apps",
+		"-k -f x nodeapp":      "--run-file stops all apps in the file: leave out nodeapp",
+		"--session a":          "--session needs --kubernetes",
+		"-k --session A":       `the session name "A" is not valid`,
+		"-k --session a --all": "leave out --all and --run-file",
+		"-k -f none.yaml":      "there is no run file none.yaml",
+		"-k -f " + file:        "no cluster to talk to: ",
+		"":                     "the id of the app is missing",
 	} {
 		_, _, err := types(t, nowhere, strings.Fields(line)...)
 		require.ErrorContains(t, err, want, line)

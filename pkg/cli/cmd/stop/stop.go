@@ -24,6 +24,9 @@ type stopOptions struct {
 	all        bool
 	kubernetes bool
 	output     string
+	session    string
+	// clusterNamespace is --namespace if it is given, for --session.
+	clusterNamespace string
 	// stopped has the apps that --output prints.
 	stopped []string
 }
@@ -48,7 +51,11 @@ With --all, stop all apps and sidecars that "dapr list" shows. If one cannot be 
 the exit code is 1.
 
 With --kubernetes, stop the apps of a run file in a cluster. This deletes the objects
-in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each app.`,
+in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each app.
+
+With --kubernetes and --session, end a session of "dapr run --join", whoever started it:
+on the given apps, or on all apps of the namespace. The default namespace is then that of
+the kubeconfig's context.`,
 		Example: `  dapr stop --app-id nodeapp
   dapr stop nodeapp pythonapp
   dapr stop --all
@@ -57,10 +64,16 @@ in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each
   dapr stop --run-file .
 
   # Stop the apps of a run file in the current cluster
-  dapr stop --kubernetes --run-file dapr.yaml`,
+  dapr stop --kubernetes --run-file dapr.yaml
+
+  # End a session that somebody has left open
+  dapr stop --kubernetes --session cart-fix`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opts.appIDs, opts.namespace = args, cmdutil.MachineNamespace(cmd)
+			if cmd.Flags().Changed("namespace") {
+				opts.clusterNamespace = opts.namespace.Name
+			}
 			if appID != "" && !slices.Contains(args, appID) {
 				opts.appIDs = append([]string{appID}, args...)
 			}
@@ -77,13 +90,15 @@ in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each
 	flags := cmd.Flags()
 	flags.StringVarP(&appID, "app-id", "a", "", "Id of the app")
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Stop the apps of this run file: a file, a folder that has a dapr.yaml, or - for standard input")
-	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Stop the apps of a run file in a Kubernetes cluster")
+	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Stop the apps of a run file, or a session, in a Kubernetes cluster")
+	flags.StringVar(&opts.session, "session", "", "With -k: end this session of \"dapr run --join\"")
 	flags.StringP("namespace", "n", "default", "Namespace of the apps that are named by id")
 	flags.BoolVar(&opts.all, "all", false, "Stop all apps on this machine")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
-	// Users set DAPR_ALL and DAPR_OUTPUT for other commands.
+	// Users set DAPR_ALL, DAPR_OUTPUT and DAPR_SESSION for other commands.
 	cmdutil.CommandLineOnly(flags, "all")
 	cmdutil.CommandLineOnly(flags, "output")
+	cmdutil.CommandLineOnly(flags, "session")
 	cmdutil.ClusterFlags(cmd, f)
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	return cmd
@@ -92,6 +107,8 @@ in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each
 // check returns an error if the flags do not name exactly what to stop.
 func (opts *stopOptions) check() error {
 	switch {
+	case opts.session != "":
+		return opts.checkSession()
 	case opts.namespace.Only && (opts.all || opts.runFile != ""):
 		return cmdutil.FlagErrorf("--namespace is only for the ids of apps: --all and --run-file stop apps in every namespace")
 	case opts.all && opts.kubernetes:
@@ -110,6 +127,9 @@ func (opts *stopOptions) check() error {
 }
 
 func stopRun(ctx context.Context, opts *stopOptions) error {
+	if opts.session != "" {
+		return endSession(ctx, opts)
+	}
 	if opts.kubernetes {
 		return clusterRun(ctx, opts)
 	}
