@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 // maxMetrics is the limit for the metrics of one sidecar, in bytes.
@@ -30,6 +31,8 @@ type Replica struct {
 	Down string
 	// Closed names the components that the sidecar cannot open. Only this machine knows them.
 	Closed []string
+	// joinable is set if the sidecar can have sessions.
+	joinable bool
 
 	connect func(context.Context) (c sidecarapi.Client, stop func(), err error)
 	// metrics returns the addresses at which the metrics may be.
@@ -82,7 +85,7 @@ func ofInstance(i instances.Instance) Replica {
 }
 
 func (s Source) ofPod(pod kubernetes.App) Replica {
-	r := Replica{Started: pod.Created, MetricsPort: pod.MetricsPort()}
+	r := Replica{Started: pod.Created, MetricsPort: pod.MetricsPort(), joinable: pod.Joinable()}
 	r.AppPort, _ = strconv.Atoi(pod.Port) // 0 without a port
 	if !pod.Running() {
 		r.Down = "Pod not running"
@@ -97,6 +100,18 @@ func (s Source) ofPod(pod kubernetes.App) Replica {
 // Connect returns a client of the sidecar, which works until stop is called.
 func (r Replica) Connect(ctx context.Context) (c sidecarapi.Client, stop func(), err error) {
 	return r.connect(ctx)
+}
+
+// Sessions returns the open sessions of "dapr run --join". c is the client from Connect.
+func (r Replica) Sessions(ctx context.Context, c sidecarapi.Client) ([]joinapi.Info, error) {
+	if !r.joinable {
+		return nil, nil
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, c.Network, c.Address)
+	if err != nil {
+		return nil, err
+	}
+	return joinapi.List(ctx, conn, c.Token)
 }
 
 // Metrics returns the sidecar's metrics in the text format of Prometheus, or ErrNoMetrics.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 const (
@@ -57,7 +58,8 @@ type Sidecar struct {
 	Silent, Unready, Missing string
 	Metadata                 sidecarapi.Metadata
 
-	samples []sample
+	samples  []sample
+	sessions []joinapi.Info
 }
 
 type sample struct {
@@ -183,6 +185,7 @@ func ask(ctx context.Context, r source.Replica) Sidecar {
 	}
 	var noMetadata error
 	s.Metadata, noMetadata = c.Metadata(ctx)
+	s.sessions, _ = r.Sessions(ctx, c) // an older sidecar has none, and other causes fail the metadata too
 	text, err := r.Metrics(ctx)
 	if err == nil {
 		var now counters
@@ -200,6 +203,16 @@ func ask(ctx context.Context, r source.Replica) Sidecar {
 type App struct {
 	ID       string
 	Sidecars []Sidecar
+}
+
+// Sessions returns the sessions of "dapr run --join" on any replica, sorted by name.
+func (a App) Sessions() []joinapi.Info {
+	var all []joinapi.Info
+	for _, s := range a.Sidecars {
+		all = append(all, s.sessions...)
+	}
+	slices.SortFunc(all, func(a, b joinapi.Info) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.Since.Compare(b.Since)) })
+	return slices.CompactFunc(all, func(a, b joinapi.Info) bool { return a.Name == b.Name })
 }
 
 // span returns the last sample up to a time, and the first one within d before it.
