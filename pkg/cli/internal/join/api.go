@@ -1,0 +1,175 @@
+package join
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/websites"
+	"github.com/hyperdapr/dapr/pkg/system/sameuser"
+)
+
+const (
+	// sidecarWait is how long a request of the local app waits for a sidecar.
+	sidecarWait = 10 * time.Second
+	// maxStreams is the number of running gRPC calls on one connection of the local app.
+	maxStreams = 10_000
+	// headerTimeout is how long a client may take for the headers of a request. An app may stop at a breakpoint.
+	headerTimeout = 5 * time.Minute
+)
+
+// serveAPI serves the local ports until ctx ends. Only programs of the same user may use them, and no website.
+func (s *Session) serveAPI(ctx context.Context) {
+	for grpc, listeners := range map[bool][]net.Listener{false: s.o.HTTP, true: s.o.GRPC} {
+		server := &http.Server{
+			Handler: apiPort{s, grpc}, BaseContext: func(net.Listener) context.Context { return ctx },
+			Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams},
+			ReadHeaderTimeout: headerTimeout, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+		}
+		server.Protocols.SetHTTP1(!grpc)
+		server.Protocols.SetUnencryptedHTTP2(true)
+		context.AfterFunc(ctx, func() { server.Close() })
+		for _, l := range listeners {
+			s.running.Go(func() {
+				s.fail(fmt.Errorf("serve the Dapr API on %s: %w", l.Addr(), server.Serve(sameuser.Listener(l))))
+			})
+		}
+	}
+}
+
+// apiPort passes the requests of one local port to a sidecar.
+type apiPort struct {
+	session *Session
+	grpc    bool
+}
+
+func (p apiPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	e := p.pass(w, r)
+	switch {
+	case e == nil:
+	case p.grpc:
+		w.Header().Set("Content-Type", "application/grpc")
+		setStatus(w.Header(), e)
+	default:
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(e.HTTP)
+		_ = json.NewEncoder(w).Encode(e) // fails if the client has gone
+	}
+}
+
+func setStatus(h http.Header, e *apierror.Error) {
+	h.Set("Grpc-Status", strconv.Itoa(int(e.GRPC)))
+	h.Set("Grpc-Message", url.PathEscape(e.Message))
+}
+
+// pass answers a request, or returns an error and writes nothing.
+func (p apiPort) pass(w http.ResponseWriter, r *http.Request) *apierror.Error {
+	if reason := websites.Refusal(r, nil); reason != "" {
+		return refused(reason)
+	}
+	rule := ruleFor(r.Method, r.URL)
+	if rule.always {
+		return refused(rule.reason)
+	}
+	waiting, cancel := context.WithTimeout(r.Context(), sidecarWait)
+	defer cancel()
+	for l := p.session.choose(waiting, nil); l != nil; l = p.session.choose(waiting, l) {
+		if rule.reason != "" && !l.wire.Welcome.IsApp {
+			p.session.mu.Lock()
+			p.session.warnOnce("Refused a request of the app: " + rule.reason) // SDKs tend to retry in silence
+			p.session.mu.Unlock()
+			return refused(rule.reason)
+		}
+		err := p.forward(w, r, l)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, errNotSent) {
+			return interrupted(err)
+		}
+		if !backoff.Sleep(waiting, firstPause) {
+			break
+		}
+	}
+	return apierror.New("ERR_JOIN_UNAVAILABLE", http.StatusServiceUnavailable, codes.Unavailable,
+		"the session has had no connection to a sidecar in the cluster for %s, so the request was not sent: try again", sidecarWait)
+}
+
+func refused(reason string) *apierror.Error {
+	return apierror.New("ERR_JOIN_REFUSED", http.StatusForbidden, codes.PermissionDenied, "%s", reason)
+}
+
+func interrupted(err error) *apierror.Error {
+	return apierror.New("ERR_JOIN_INTERRUPTED", http.StatusBadGateway, codes.Unavailable,
+		"the connection to the sidecar in the cluster has ended, and it may have processed the request: %w", err)
+}
+
+// forward sends a request over a link, and copies the answer. After an error it has written nothing.
+func (p apiPort) forward(w http.ResponseWriter, r *http.Request, l *link) (failure error) {
+	l.requests.Add(1)
+	defer l.requests.Add(-1)
+	proxy := httputil.ReverseProxy{
+		Rewrite: p.rewrite, Transport: l.http, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failure = err },
+	}
+	if p.grpc {
+		proxy.Transport = l.grpc
+		proxy.ModifyResponse = func(res *http.Response) error {
+			res.Body = &grpcBody{ReadCloser: res.Body, response: res}
+			return nil
+		}
+	}
+	w.Header()["Content-Type"] = nil                     // or net/http would guess one for an answer that has none
+	_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 is always duplex
+	attempt := *r
+	attempt.Body = io.NopCloser(r.Body) // the next attempt needs it
+	proxy.ServeHTTP(w, &attempt)
+	return failure
+}
+
+// rewrite adds the session's mark, and undoes what ReverseProxy does for public servers.
+func (p apiPort) rewrite(r *httputil.ProxyRequest) {
+	to := r.Out.URL
+	to.Scheme, to.Host, to.RawQuery = "http", "localhost", r.In.URL.RawQuery
+	if to.RawPath != "" && !strings.HasPrefix(to.RawPath, "//") {
+		to.Opaque = to.RawPath // or one character such as "|" would undo all escapes
+	}
+	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
+		if values, ok := r.In.Header[name]; ok {
+			r.Out.Header[name] = values
+		}
+	}
+	r.Out.Header.Set("Baggage", joinapi.Mark(p.session.o.Hello.Name, r.In.Header.Values("Baggage")...))
+}
+
+// grpcBody ends an answer that breaks off with the status Unavailable, after which SDKs connect again. A reset of the
+// stream would be Internal.
+type grpcBody struct {
+	io.ReadCloser
+	response *http.Response
+}
+
+func (b *grpcBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		b.response.Trailer = make(http.Header)
+		setStatus(b.response.Trailer, interrupted(err))
+		err = io.EOF
+	}
+	return n, err
+}
