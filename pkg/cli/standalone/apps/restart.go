@@ -27,11 +27,7 @@ func Restart(ctx context.Context, l layout.Layout, appID string) error {
 
 // RestartIn is Restart for an app ID that may run in several namespaces.
 func RestartIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
-	running, err := instances.List(l.Instances())
-	if err != nil {
-		return err
-	}
-	found, err := namespace.Choose(running, appID)
+	l, found, err := findRuns(l, namespace, appID)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -29,15 +30,28 @@ func Stop(ctx context.Context, l layout.Layout, appID string) error {
 
 // StopIn is Stop for an app ID that may run in several namespaces.
 func StopIn(ctx context.Context, l layout.Layout, namespace sidecarapi.Namespace, appID string) error {
-	running, err := instances.List(l.Instances())
-	if err != nil {
-		return err
-	}
-	found, err := namespace.Choose(running, appID)
+	l, found, err := findRuns(l, namespace, appID)
 	if err != nil {
 		return err
 	}
 	return stop(ctx, l, found, stopTimeout, Instance.stopPID)
+}
+
+// findRuns returns the runs of an app, and the layout whose registry has them: those with a sidecar on this machine,
+// or else those that have joined a cluster.
+func findRuns(l layout.Layout, namespace sidecarapi.Namespace, appID string) (layout.Layout, []instances.Instance, error) {
+	running, err := instances.List(l.Instances())
+	if err != nil {
+		return l, nil, err
+	}
+	found, err := namespace.Choose(running, appID)
+	if errors.Is(err, sidecarapi.ErrAppNotFound) {
+		if joined, _ := instances.Find(join.Layout(l).Instances(), appID); len(joined) > 0 { // else err says enough
+			l = join.Layout(l)
+			found, err = namespace.Choose(joined, appID)
+		}
+	}
+	return l, found, err
 }
 
 // StopFile ends all apps of a run file and waits until their processes have ended. It returns the
@@ -60,12 +74,19 @@ func StopFile(ctx context.Context, l layout.Layout, path string, appIDs []string
 // StopAll ends all apps and sidecars of the runtime folder and waits until their processes have ended. It returns the
 // ids of the apps, sorted.
 func StopAll(ctx context.Context, l layout.Layout) ([]string, error) {
-	running, err := instances.List(l.Instances())
-	if err != nil || len(running) == 0 {
-		return nil, err
+	var stopped []string
+	var errs []error
+	for _, l := range []layout.Layout{l, join.Layout(l)} {
+		running, err := instances.List(l.Instances())
+		if len(running) > 0 {
+			var ids []string
+			ids, err = stopWhole(ctx, l, running)
+			stopped = append(stopped, ids...)
+		}
+		errs = append(errs, err)
 	}
-	stopped, err := stopWhole(ctx, l, running)
-	return slices.Compact(stopped), err
+	slices.Sort(stopped)
+	return slices.Compact(stopped), errors.Join(errs...)
 }
 
 // stopWhole ends runs together with the CLIs that have started them, and returns the ids of their apps.

@@ -110,8 +110,10 @@ func (o *RunOptions) appEnv(p ports) []string {
 	env := append(o.Env[:len(o.Env):len(o.Env)],
 		"APP_ID="+o.AppID,
 		"APP_PROTOCOL="+o.AppProtocol,
-		"DAPR_METRICS_PORT="+strconv.Itoa(p.metrics),
 	)
+	if p.metrics > 0 {
+		env = append(env, "DAPR_METRICS_PORT="+strconv.Itoa(p.metrics))
+	}
 	if o.AppChannelAddress != "" {
 		env = append(env, "APP_CHANNEL_ADDRESS="+o.AppChannelAddress)
 	}

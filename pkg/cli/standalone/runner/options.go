@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/appid"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/nearest"
@@ -116,6 +117,8 @@ type RunOptions struct {
 
 	// components are those that the app uses.
 	components []*resource.Component
+	// join is set if the app uses the sidecars of a cluster.
+	join *join.Options
 }
 
 // Restart tells when an app starts again.
@@ -304,6 +307,9 @@ func (o *RunOptions) distinctPorts() error {
 
 // completeFiles sets the default files. The sidecar reports errors in them.
 func (o *RunOptions) completeFiles() error {
+	if o.join != nil {
+		return nil // the cluster has the resources
+	}
 	var errs []error
 	if o.Config != "" {
 		if _, err := os.Stat(o.Config); err != nil {

@@ -97,8 +97,8 @@ func (p *ports) reserve(o *RunOptions, chosen bool, avoid []int) error {
 	}{
 		{"http", "dapr-http-port", api, o.HTTPPort, &p.http, o.UnixDomainSocket != ""},
 		{"grpc", "dapr-grpc-port", api, o.GRPCPort, &p.grpc, o.UnixDomainSocket != ""},
-		{"internal", "dapr-internal-grpc-port", peers, o.InternalGRPCPort, &p.internal, false},
-		{"metrics", "metrics-port", peers, o.MetricsPort, &p.metrics, false},
+		{"internal", "dapr-internal-grpc-port", peers, o.InternalGRPCPort, &p.internal, o.join != nil},
+		{"metrics", "metrics-port", peers, o.MetricsPort, &p.metrics, o.join != nil},
 		{"profile", "profile-port", "127.0.0.1", o.ProfilePort, &p.profile, !o.EnableProfiling},
 	} {
 		if w.skip || (w.port > 0) != chosen {

@@ -2,6 +2,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
@@ -96,6 +98,10 @@ type run struct {
 	record map[string]string
 
 	sidecar, app *process.Process
+	// joined takes the place of the sidecar in a run that joins a cluster. sidecar then has only the id of this
+	// process, and ends with the session. unregister is nil, or removes the run from the registry.
+	joined     *join.Session
+	unregister func() error
 	// changes has the names of changed files, and stopWatching ends them. Both are nil without Watch.
 	changes      chan string
 	stopWatching func()
@@ -170,6 +176,9 @@ func (r *run) warn(text string) { r.say(r.Report.Warning, "%s", r.label+text) }
 // openSidecar starts the sidecar and waits until it is ready. If ready is false, it has printed
 // the reason.
 func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
+	if r.join != nil {
+		return r.openSession(ctx)
+	}
 	if err := r.services.Start(ctx); err != nil {
 		return false, err
 	}
@@ -185,15 +194,20 @@ func (r *run) openSidecar(ctx context.Context) (ready bool, err error) {
 	if ready, err = r.awaitSidecar(ctx); err != nil {
 		return false, err
 	}
-	if len(r.Command) > 0 { // only here, because the sidecar creates the folder
+	r.record[instances.KeyCLIPID] = strconv.Itoa(os.Getpid())
+	r.announce()
+	return ready, nil
+}
+
+// announce lets "dapr restart" and "dapr stop" reach the run. The sidecar must have its entry in the registry.
+func (r *run) announce() {
+	if len(r.Command) > 0 {
 		r.restarts, r.stopRestarts = process.WatchRestartFile(instances.RestartFile(r.Layout.Instances(), r.sidecar.PID))
 	}
 	if r.Grace > 0 {
 		r.record[instances.KeyGrace] = r.Grace.String()
 	}
-	r.record[instances.KeyCLIPID] = strconv.Itoa(os.Getpid())
 	r.register(instances.KeySidecarLog, r.logs.Sidecar)
-	return ready, nil
 }
 
 // openApp starts the app.
@@ -232,7 +246,7 @@ func (r *run) openApp(ctx context.Context) error {
 
 // markUp notes that the app can be called.
 func (r *run) markUp() {
-	r.wasUp.Store(true)
+	r.tellSession(r.wasUp.Swap(true))
 	r.onUp()
 	r.answerRestart()
 }
@@ -397,6 +411,9 @@ func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
 }
 
 func (r *run) sidecarEnded(when string) error {
+	if r.joined != nil {
+		return cmp.Or(r.joined.Err(), errors.New("the session has ended "+when))
+	}
 	r.sidecar.Drain()
 	reason := ""
 	if line := r.lastLine.Load(); line != nil {
@@ -466,7 +483,7 @@ type result struct {
 func (r *run) end(forced context.Context, request *stopRequest, startErr error) result {
 	appFirst := r.app != nil && r.app.Ended()
 	sidecarFirst := !appFirst && r.sidecar != nil && r.sidecar.Ended()
-	endErr := r.supervisor.End(forced)
+	endErr := r.endAll(forced)
 	if endErr == nil {
 		r.awaitExitCodes()
 	}
@@ -478,7 +495,7 @@ func (r *run) end(forced context.Context, request *stopRequest, startErr error) 
 		return result{code: 1, err: errors.Join(startErr, endErr)}
 	case !r.sidecar.Ended(), r.app != nil && !r.app.Ended():
 		return result{code: 1, err: endErr} // which names the process that could not be killed
-	case sidecarFirst && r.sidecar.State.ExitCode() != 0 && request == nil:
+	case sidecarFirst && r.sidecarFailed() && request == nil:
 		return result{code: 1, err: errors.Join(r.sidecarEnded("unexpectedly"), endErr)}
 	}
 	code := 0
@@ -492,6 +509,14 @@ func (r *run) end(forced context.Context, request *stopRequest, startErr error) 
 		fmt.Fprintf(r.logs.Both, "%sThe app exited with code %d\n", r.sidecarPrefix, code)
 	}
 	return result{code: code, err: endErr, complete: true}
+}
+
+// sidecarFailed reports whether the sidecar or the session, which has ended, has ended with an error.
+func (r *run) sidecarFailed() bool {
+	if r.joined != nil {
+		return r.joined.Err() != nil
+	}
+	return r.sidecar.State.ExitCode() != 0
 }
 
 // endedAsAsked reports whether an exit code only says that the app has obeyed the request to end.
@@ -526,7 +551,7 @@ func (r *run) awaitExitCodes() {
 // drain waits for the last output of both programs.
 func (r *run) drain() {
 	for _, p := range []*process.Process{r.app, r.sidecar} {
-		if p != nil {
+		if p != nil && (p == r.app || r.joined == nil) {
 			p.Drain()
 		}
 	}

@@ -21,11 +21,15 @@ func Run(ctx context.Context, o RunOptions, s Streams) (code int, err error) {
 			return 1, err
 		}
 	}
+	return runOne(ctx, o, s, singleVoice{})
+}
+
+func runOne(ctx context.Context, o RunOptions, s Streams, v voice) (code int, err error) {
 	if err := o.Complete(); err != nil {
 		return 1, err
 	}
 	o.DependsOn = nil
-	t := &together{Streams: s, console: &logs.Console{Color: s.Color}, voice: singleVoice{}}
+	t := &together{Streams: s, console: &logs.Console{Color: s.Color}, voice: v}
 	err = t.run(ctx, []RunOptions{o})
 	if len(t.members) == 0 {
 		return 1, err
@@ -72,7 +76,7 @@ func (singleVoice) up(r *run, _ bool) {
 	}
 }
 
-func (singleVoice) ended(r *run, result result, _ *stopRequest) {
+func (v singleVoice) ended(r *run, result result, _ *stopRequest) {
 	if !result.complete {
 		return
 	}
@@ -81,6 +85,10 @@ func (singleVoice) ended(r *run, result result, _ *stopRequest) {
 	} else {
 		r.say(r.Report.Warning, "The Dapr sidecar ended with an error (%s)", r.sidecar.State)
 	}
+	v.appEnded(r, result)
+}
+
+func (singleVoice) appEnded(r *run, result result) {
 	switch {
 	case r.app == nil:
 	case result.code == 0:

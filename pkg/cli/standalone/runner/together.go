@@ -171,7 +171,7 @@ func (t *together) live(i int, finish func()) {
 			close(m.up)
 		}
 		last := first && t.notUp.Add(-1) == 0
-		if last {
+		if last && r.join == nil {
 			r.say(r.Report.Info, "To see apps, traces, events and state in a browser: dapr dashboard")
 		}
 		t.voice.up(r, last)
