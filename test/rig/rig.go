@@ -1,7 +1,8 @@
-// Package rig starts sidecars and the services that they need, for tests in the folders below test.
+// Package rig starts sidecars and the services that they need, for tests.
 package rig
 
 import (
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -36,9 +37,20 @@ var builds = map[string]func() (string, error){
 // lazily returns the program of the first package.
 func lazily(build func(string, ...string) (string, error), packages ...string) func() (string, error) {
 	return sync.OnceValues(func() (string, error) {
-		folder, err := build("../..", packages...)
+		folder, err := build(moduleRoot(), packages...)
 		return filepath.Join(folder, filepath.Base(packages[0])), err
 	})
+}
+
+// moduleRoot returns the nearest folder with go.mod above the test's.
+func moduleRoot() string {
+	folder, _ := os.Getwd() // without it, the build says what is missing
+	for ; folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
+		if _, err := os.Stat(filepath.Join(folder, "go.mod")); err == nil {
+			break
+		}
+	}
+	return folder
 }
 
 // Program returns the path of daprd, daprd-all or controlplane. An absolute path stands for itself.
