@@ -57,7 +57,7 @@ func (t *Target) hold(ctx context.Context, pods []corev1.Pod) error {
 		return join.Permanent(fmt.Errorf("the app %s needs the name of the Job %s in the namespace %s; delete that Job, or choose another app id", t.AppID, job.Name, t.Namespace))
 	}
 	t.mu.Lock()
-	known := t.job == job.UID
+	first, known := t.job == "", t.job == job.UID
 	t.job, t.created = job.UID, t.created && known
 	t.mu.Unlock()
 	if known {
@@ -71,10 +71,22 @@ func (t *Target) hold(ctx context.Context, pods []corev1.Pod) error {
 		}
 		return t.createHolder(ctx)
 	}
+	if first && !t.fits(job) {
+		if err := t.release(ctx); err != nil {
+			return err
+		}
+		return t.createHolder(ctx) // it does nothing if the holder has sessions
+	}
 	if known {
 		return t.ensureService(ctx, job)
 	}
 	return errors.Join(t.renew(ctx), t.ensureService(ctx, job))
+}
+
+// fits reports whether the holder of an earlier command has the settings of this one.
+func (t *Target) fits(job *batchv1.Job) bool {
+	annotations := job.Spec.Template.Annotations
+	return annotations[inject.Prefix+"app-protocol"] == t.AppProtocol && annotations[inject.Prefix+"config"] == t.Config
 }
 
 func hasFinished(job *batchv1.Job) bool {

@@ -210,7 +210,7 @@ func TestLifeOfAHolder(t *testing.T) {
 
 	job.CreationTimestamp.Time = time.Now().Add(-time.Hour)
 	require.NoError(t, c.Tracker().Update(batchv1.SchemeGroupVersion.WithResource("jobs"), job, "team"))
-	shared := held(t, c, c.target(Options{AppID: "shop"}))
+	shared := held(t, c, c.target(Options{AppID: "shop", AppProtocol: "grpc"}))
 	require.Equal(t, job.UID, shared.UID, "a second session shares it")
 	require.GreaterOrEqual(t, *shared.Spec.ActiveDeadlineSeconds, int64(3600+599))
 
@@ -224,6 +224,13 @@ func TestLifeOfAHolder(t *testing.T) {
 	require.NoError(t, target.Close(t.Context()))
 	_, err = jobs.Get(t.Context(), "shop-join", metav1.GetOptions{})
 	require.True(t, apierrors.IsNotFound(err))
+}
+
+func TestUnusedHolderWithOtherSettingsIsReplaced(t *testing.T) {
+	c := newCluster(t, optIn)
+	held(t, c, c.target(Options{AppID: "shop", AppProtocol: "grpc"}))
+	job := held(t, c, c.target(Options{AppID: "shop", AppProtocol: "http"}))
+	require.Equal(t, "http", job.Spec.Template.Annotations["dapr.io/app-protocol"])
 }
 
 func TestHolderThatCannotStart(t *testing.T) {
