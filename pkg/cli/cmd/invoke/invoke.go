@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 type invokeOptions struct {
@@ -54,10 +55,18 @@ API server, so the app needs no public address.`,
   # Call an app in the current Kubernetes cluster
   dapr invoke --kubernetes --app-id nodeapp --method order --verb GET
 
+  # Mark the call, so that it reaches the apps that the session cart-fix has joined
+  dapr invoke --kubernetes --app-id frontend --method checkout --session cart-fix
+
   # Read the request body from a file; "-" is standard input
   dapr invoke --app-id nodeapp --method neworder --data-file order.json`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if opts.call.Session != "" {
+				if err := joinapi.CheckName(opts.call.Session); err != nil {
+					return cmdutil.FlagErrorf("--session: %v", err)
+				}
+			}
 			var err error
 			if opts.call.Data, err = cmdutil.ReadData(cmd, f.IOStreams.In, opts.data, opts.dataFile); err != nil {
 				return err
@@ -74,6 +83,7 @@ API server, so the app needs no public address.`,
 	flags.StringVarP(&opts.call.Verb, "verb", "v", "POST", "HTTP method of the request")
 	flags.StringVarP(&opts.call.SocketDir, "unix-domain-socket", "u", "", "Folder of the sidecar's unix domain sockets")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Call an app in the current Kubernetes cluster")
+	flags.StringVar(&opts.call.Session, "session", "", `Mark the call for this session of "dapr run --join"`)
 	flags.StringP("namespace", "n", "default", "Namespace of the app")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "raw", "json", "yaml")
 	cmdutil.CommandLineOnly(flags, "output") // scripts set DAPR_OUTPUT for other commands, and read this one's text

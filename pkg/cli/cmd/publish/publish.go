@@ -9,8 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 // NewCmdPublish returns the command "dapr publish".
@@ -18,10 +21,12 @@ func NewCmdPublish(f *cmdutil.Factory) *cobra.Command {
 	var call sidecarapi.Call
 	var event sidecarapi.Event
 	var data, dataFile, metadata string
+	var inCluster bool
 	cmd := &cobra.Command{
 		Use:   "publish",
 		Short: "Publish an event to a topic",
-		Long: `Publish an event to a topic, through the sidecar of an app that runs on this machine.
+		Long: `Publish an event to a topic, through the sidecar of an app that runs on this machine,
+or with --kubernetes in a cluster.
 
 The event is sent as JSON. If it is a complete CloudEvent, with id, source, specversion,
 type and data, it is published as it is.`,
@@ -31,6 +36,9 @@ type and data, it is published as it is.`,
   # Read the event from a file; "-" is standard input
   dapr publish --publish-app-id shop --pubsub pubsub --topic orders --data-file order.json
 
+  # Publish in a cluster, to the apps that the session cart-fix has joined
+  dapr publish --kubernetes --publish-app-id shop --pubsub pubsub --topic orders --data '{}' --session cart-fix
+
   # Publish an event that expires after a minute
   dapr publish --publish-app-id shop --pubsub pubsub --topic orders --data '{}' --metadata '{"ttlInSeconds":"60"}'`,
 		Args: cmdutil.NoArgs,
@@ -38,12 +46,23 @@ type and data, it is published as it is.`,
 			if metadata != "" && json.Unmarshal([]byte(metadata), &event.Metadata) != nil {
 				return cmdutil.FlagErrorf(`--metadata %s is not a JSON object with texts, such as {"ttlInSeconds":"60"}`, metadata)
 			}
+			if event.Session != "" {
+				if err := joinapi.CheckName(event.Session); err != nil {
+					return cmdutil.FlagErrorf("--session: %v", err)
+				}
+			}
 			var err error
 			if call.Data, err = cmdutil.ReadData(cmd, f.IOStreams.In, data, dataFile); err != nil {
 				return err
 			}
 			call.Namespace = cmdutil.MachineNamespace(cmd)
-			client, stop, err := sidecars.Connect(cmd.Context(), f, nil, call)
+			var cluster *kubernetes.Client
+			if inCluster {
+				if cluster, err = kube.Connect(f); err != nil {
+					return err
+				}
+			}
+			client, stop, err := sidecars.Connect(cmd.Context(), f, cluster, call)
 			if err != nil {
 				return err
 			}
@@ -67,6 +86,10 @@ type and data, it is published as it is.`,
 	flags.StringVarP(&dataFile, "data-file", "f", "", "File with the event, or - for standard input")
 	flags.StringVarP(&call.SocketDir, "unix-domain-socket", "u", "", "Folder of the sidecar's unix domain sockets")
 	flags.StringVarP(&metadata, "metadata", "m", "", "Options of the event, as a JSON object")
+	flags.StringVar(&event.Session, "session", "", `Mark the event for this session of "dapr run --join"`)
+	flags.BoolVarP(&inCluster, "kubernetes", "k", false, "Publish through an app in the current Kubernetes cluster")
+	cmdutil.CommandLineOnly(flags, "kubernetes") // scripts set DAPR_KUBERNETES for other commands, and publish on this machine
+	cmdutil.ClusterFlags(cmd, f)
 	for _, required := range []string{"publish-app-id", "pubsub", "topic"} {
 		_ = cmd.MarkFlagRequired(required) // fails only for an undefined flag
 	}

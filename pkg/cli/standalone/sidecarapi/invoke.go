@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -31,6 +32,8 @@ type Call struct {
 	Address string
 	// Token is the API token of the sidecar, or "".
 	Token string
+	// Session marks the call for a session of "dapr run --join". It may be "".
+	Session string
 }
 
 // ErrAppNotFound is wrapped by errors about an app that has no running sidecar.
@@ -41,7 +44,7 @@ var ErrAppNotFound = errors.New("not found")
 func (c Client) Invoke(ctx context.Context, call Call) (io.ReadCloser, error) {
 	// Method is not escaped, because it may have slashes and a query string.
 	path := "/v1.0/invoke/" + url.PathEscape(call.AppID) + "/method/" + strings.TrimPrefix(call.Method, "/")
-	res, err := c.send(ctx, request{method: strings.ToUpper(call.Verb), path: path, header: http.Header{"Content-Type": {"application/json"}}, body: call.Data})
+	res, err := c.send(ctx, request{method: strings.ToUpper(call.Verb), path: path, header: markedHeader("application/json", call.Session), body: call.Data})
 	if err != nil {
 		return nil, fmt.Errorf("error invoking app %s: %w", call.AppID, err)
 	}
@@ -50,6 +53,15 @@ func (c Client) Invoke(ctx context.Context, call Call) (io.ReadCloser, error) {
 	}
 	defer res.Body.Close()
 	return nil, fmt.Errorf("error invoking app %s: %s%s%s", call.AppID, c.exitNote, res.Status, reason(res))
+}
+
+// markedHeader returns the header of a call or an event for a session, which may be "".
+func markedHeader(contentType, session string) http.Header {
+	header := http.Header{"Content-Type": {contentType}}
+	if session != "" {
+		header.Set("Baggage", joinapi.Mark(session))
+	}
+	return header
 }
 
 // AppNotFound returns an error that wraps ErrAppNotFound and names the apps that run.

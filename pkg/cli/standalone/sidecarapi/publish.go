@@ -14,6 +14,8 @@ type Event struct {
 	Pubsub, Topic string
 	// Metadata has the options of the event, such as ttlInSeconds.
 	Metadata map[string]string
+	// Session marks the event for a session of "dapr run --join". It may be "".
+	Session string
 }
 
 // Publish publishes data, which is JSON.
@@ -27,7 +29,7 @@ func (c Client) Publish(ctx context.Context, e Event, data []byte) error {
 		contentType = "application/cloudevents+json"
 	}
 	path := "/v1.0/publish/" + url.PathEscape(e.Pubsub) + "/" + url.PathEscape(e.Topic)
-	res, err := c.send(ctx, request{method: http.MethodPost, path: path + "?" + query.Encode(), header: http.Header{"Content-Type": {contentType}}, body: data})
+	res, err := c.send(ctx, request{method: http.MethodPost, path: path + "?" + query.Encode(), header: markedHeader(contentType, e.Session), body: data})
 	if err != nil {
 		return fmt.Errorf("error publishing to %s in %s: %w", e.Topic, e.Pubsub, err)
 	}
