@@ -15,6 +15,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/google/uuid"
 
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
@@ -27,7 +28,7 @@ const overridePrefix = "cloudevent."
 func newEnvelope(appID string, br *broker, topic string, e *Event) ([]byte, error) {
 	parent := cmp.Or(e.Metadata[overridePrefix+traceParent], e.Trace.Parent, noTrace)
 	state := cmp.Or(e.Metadata[overridePrefix+traceState], e.Trace.State)
-	values := cmp.Or(e.Metadata[overridePrefix+baggage], e.Baggage)
+	values := joinapi.Carry(e.Baggage, cmp.Or(e.Metadata[overridePrefix+baggage], e.Baggage))
 	now := testhooks.Now(br.hooks)
 	expiration := ""
 	if ttl, ok, _ := contribmetadata.TryGetTTL(e.Metadata); ok && !br.has(contrib.FeatureMessageTTL) {
@@ -86,7 +87,7 @@ func isCloudEvent(contentType string) bool {
 }
 
 // completeEnvelope adds the defaults for missing fields to an app's CloudEvent, and sets
-// the fields that are not empty.
+// the fields that are not empty. The mark of a session is also added to baggage that the event has.
 func completeEnvelope(data []byte, defaults, set map[string]string) ([]byte, error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(data, &fields); err != nil {
@@ -97,6 +98,9 @@ func completeEnvelope(data []byte, defaults, set map[string]string) ([]byte, err
 	}
 	if _, traced := fields[contrib.TraceIDField]; traced {
 		delete(defaults, contrib.TraceParentField)
+	}
+	if own := text(fields[baggage]); joinapi.Marked(defaults[baggage]) != "" && len(fields[baggage]) > 0 {
+		fields[baggage], _ = json.Marshal(joinapi.Carry(defaults[baggage], own))
 	}
 	for name, value := range defaults {
 		if old := fields[name]; len(old) == 0 || string(old) == "null" {

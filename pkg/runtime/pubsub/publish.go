@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"go.opentelemetry.io/otel/attribute"
 
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -175,17 +177,18 @@ var ContextHeaders = []string{traceParent, traceState, baggage}
 const noTrace = "00-00000000000000000000000000000000-0000000000000000-00"
 
 // withContext returns the metadata with the trace context and the baggage, so that the subscriber of a raw
-// payload can read them. The metadata takes precedence.
+// payload can read them. The metadata takes precedence, except over the mark of a session.
 func (e *Event) withContext() map[string]string {
-	metadata := maps.Clone(e.Metadata)
+	metadata := make(map[string]string, len(e.Metadata))
+	maps.Copy(metadata, e.Metadata)
 	if e.Trace.Parent != "" && metadata[traceParent] == "" {
 		metadata[traceParent] = e.Trace.Parent
 		if e.Trace.State != "" {
 			metadata[traceState] = e.Trace.State
 		}
 	}
-	if e.Baggage != "" && metadata[baggage] == "" {
-		metadata[baggage] = e.Baggage
+	if e.Baggage != "" {
+		metadata[baggage] = joinapi.Carry(e.Baggage, cmp.Or(metadata[baggage], e.Baggage))
 	}
 	return metadata
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
@@ -64,7 +65,7 @@ func receive(d *Delivery, pubsub, topic string, raw bool) (*received, error) {
 		e.trace.Parent = cmp.Or(text(traceID), m.Metadata[traceParent])
 	}
 	e.trace.State = cmp.Or(e.trace.State, m.Metadata[traceState])
-	e.baggage = cmp.Or(e.baggage, m.Metadata[baggage])
+	e.baggage = joinapi.Carry(m.Metadata[baggage], cmp.Or(e.baggage, m.Metadata[baggage]))
 	return e, nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
@@ -139,7 +140,9 @@ func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []O
 		ID: uuid.NewString(), Store: s.name, Pubsub: s.outbox.pubsub, Topic: s.outbox.topic, PartitionKey: metadata["partitionKey"],
 	}
 	for i, event := range events {
-		if _, given := event["baggage"]; !given && tracing.Baggage(ctx) != "" {
+		if own, given := event["baggage"].(string); given {
+			event["baggage"] = joinapi.Carry(tracing.Baggage(ctx), own)
+		} else if tracing.Baggage(ctx) != "" {
 			event["baggage"] = tracing.Baggage(ctx)
 		}
 		if _, given := event["id"]; !given {
