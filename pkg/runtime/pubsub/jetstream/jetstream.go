@@ -124,6 +124,9 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 	case !s.countsDeliveries():
 		b.Redelivery = pubsub.Uncounted
 	}
+	if b.Window == 0 && s.isForPull() && s.AckPolicy != "none" && s.MaxAckPending > 0 {
+		b.Window, b.WindowReason = s.MaxAckPending, fmt.Sprintf("%d events fail or are slow, which is the limit maxAckPending", s.MaxAckPending)
+	}
 	return b
 }
 
