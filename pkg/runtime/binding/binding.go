@@ -21,6 +21,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -62,6 +63,8 @@ var Drivers = component.Registry[Driver]{Settings: []string{
 type Options struct {
 	// App receives the events. It is nil if the app takes no calls.
 	App *app.Channel
+	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
+	Sessions *sessions.Registry
 	// SaveState saves what a gRPC app returns as its answer to an event.
 	SaveState func(ctx context.Context, store string, items []*commonv1.StateItem) error
 	// DiscoveryTimeout is how long the app may take to say whether it handles a binding.

@@ -2,6 +2,7 @@ package binding
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	contrib "github.com/dapr/components-contrib/bindings"
+	contribmetadata "github.com/dapr/components-contrib/metadata"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"go.opentelemetry.io/otel/trace"
 	"golang.org/x/sync/errgroup"
@@ -20,6 +22,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -105,11 +108,43 @@ func (r *receiver) handle(ctx, eventCtx context.Context, event *contrib.ReadResp
 		defer hooks.Begin("an event of the binding " + r.name + " runs")()
 	}
 	send := func(ctx context.Context) ([]byte, error) { return r.block.send(ctx, r.name, r.in, event) }
-	answer, err = outbound.Call(eventCtx, r.in.events, 0, send)
+	answer, err = r.deliver(ctx, eventCtx, event, send)
 	if hooks := r.block.o.Hooks; err == nil && hooks != nil && hooks.Duplicates(eventCtx, testhooks.Site{Component: r.name, Name: r.name}) {
 		return outbound.Call(eventCtx, r.in.events, 0, send)
 	}
 	return answer, err
+}
+
+// deliver calls send for the session of "dapr run --join" that wants the event, or else for the pod's app.
+func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadResponse, send func(context.Context) ([]byte, error)) ([]byte, error) {
+	if r.block.o.Sessions == nil {
+		return outbound.Call(eventCtx, r.in.events, 0, send)
+	}
+	baggage, _ := contribmetadata.GetMetadataProperty(event.Metadata, "baggage")
+	for ctx.Err() == nil {
+		session := r.block.o.Sessions.Pick(baggage)
+		if session == nil {
+			return outbound.Call(eventCtx, r.in.events, 0, send)
+		}
+		answer, err := outbound.Call(joined.With(eventCtx, session), r.sessionTarget(), 0, send)
+		if !errors.Is(err, joined.ErrNoAnswer) {
+			return answer, err
+		}
+		joined.Wait(ctx, session)
+	}
+	return nil, ctx.Err()
+}
+
+// sessionTarget has only the declared retries: a breakpoint must not run into a time-out, or open the circuit
+// breaker of the pod's app.
+func (r *receiver) sessionTarget() *outbound.Target {
+	target := &outbound.Target{Final: func(err error) bool { return errors.Is(err, joined.ErrNoAnswer) }}
+	if p := r.in.events.Declared(); p != nil {
+		retries := *p
+		retries.Timeout, retries.Breaker = 0, nil
+		target.Declared = func() *resiliency.Policies { return &retries }
+	}
+	return target
 }
 
 // wanted reports whether the app handles the events of a binding. It asks the app, unless
@@ -179,10 +214,10 @@ func (b *Block) send(ctx context.Context, name string, in *binding, event *contr
 	md := metadata.MD{}
 	link.WriteMetadata(md)
 	ctx = metadata.NewOutgoingContext(ctx, md)
-	answer, err := app.Callback(ctx, b.o.App, runtimev1.AppCallbackClient.OnBindingEvent,
+	answer, err := app.Callback(ctx, joined.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
 		&runtimev1.BindingEventRequest{Name: name, Data: event.Data, Metadata: valid(event.Metadata)})
 	if err != nil {
-		return nil, err
+		return nil, joined.Explain(ctx, err)
 	}
 	if err := b.follow(ctx, answer); err != nil || !answered {
 		return nil, err
@@ -200,11 +235,11 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	app.RemoveHopByHop(header)
 	header.Set("Content-Type", "application/json")
 	link.WriteHeader(header)
-	resp, err := b.o.App.Invoke(ctx, &app.Request{
+	resp, err := joined.App(ctx, b.o.App).Invoke(ctx, &app.Request{
 		Verb: http.MethodPost, Path: route, Header: header, Data: event.Data, ContentLength: int64(len(event.Data)),
 	})
 	if err != nil {
-		return nil, err
+		return nil, joined.Explain(ctx, err)
 	}
 	defer resp.Close()
 	if !succeeded(resp) {
@@ -215,9 +250,10 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 		return nil, err
 	}
 	if answered {
-		return resp.ReadAll(maxAnswer)
+		answer, err := resp.ReadAll(maxAnswer)
+		return answer, joined.Explain(ctx, err)
 	}
-	return nil, resp.Discard()
+	return nil, joined.Explain(ctx, resp.Discard())
 }
 
 // withReason adds the start of the app's answer to the error of a failed event.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -28,10 +29,12 @@ type Options struct {
 
 	AppID, Namespace string
 	// App is nil if the app takes no calls. Its jobs then wait for a replica that does.
-	App     *app.Channel
-	Tracer  *tracing.Tracer
-	Log     *slog.Logger
-	Metrics *telemetry.Metrics
+	App *app.Channel
+	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
+	Sessions *sessions.Registry
+	Tracer   *tracing.Tracer
+	Log      *slog.Logger
+	Metrics  *telemetry.Metrics
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
 	// Test is used if Hooks is nil.

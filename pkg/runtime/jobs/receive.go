@@ -26,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -89,6 +90,9 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	if b.o.App.Protocol().IsHTTP() {
 		send = b.sendHTTP
 	}
+	if session := b.o.Sessions.Pick(); session != nil || b.o.Sessions.IsHolder() { // a job has no baggage
+		ctx = joined.With(ctx, session)
+	}
 	target := outbound.Target{Fault: outbound.Inject(b.o.Hooks, testhooks.Site{Name: name})}
 	err := outbound.Do(ctx, &target, 0, func(ctx context.Context) error {
 		return send(app.WithCheck(ctx, func() error { return b.confirm(ctx, firing) }), name, firing.GetData(), link)
@@ -98,7 +102,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		return nil
 	}
 	tracing.End(span, err)
-	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || err != nil && ctx.Err() != nil {
+	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || errors.Is(err, joined.ErrNoAnswer) || err != nil && ctx.Err() != nil {
 		b.log.Debug(fmt.Sprintf("the job %q goes back to the scheduler: %v", name, err))
 		return schedulerclient.ErrNotDelivered
 	}
@@ -127,23 +131,23 @@ func (b *Block) confirm(ctx context.Context, firing *schedulerv1.WatchJobsRespon
 func (b *Block) sendGRPC(ctx context.Context, name string, data *anypb.Any, link tracing.Link) error {
 	md := metadata.MD{}
 	link.WriteMetadata(md)
-	_, err := b.onJob.Call(metadata.NewOutgoingContext(ctx, md), b.o.App, &runtimev1.JobEventRequest{
+	_, err := b.onJob.Call(metadata.NewOutgoingContext(ctx, md), joined.App(ctx, b.o.App), &runtimev1.JobEventRequest{
 		Name: name, Data: data, Method: "job/" + name, ContentType: data.GetTypeUrl(),
 		HttpExtension: &commonv1.HTTPExtension{Verb: commonv1.HTTPExtension_POST},
 	})
 	if status.Code(err) == codes.NotFound {
 		return fmt.Errorf("%w: %w", errNoHandler, err)
 	}
-	return err
+	return joined.Explain(ctx, err)
 }
 
 func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link tracing.Link) error {
 	header := http.Header{"Content-Type": {"application/json"}}
 	link.WriteHeader(header)
 	path, body := "/job/"+name, httpBody(data)
-	res, err := b.o.App.Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: body, ContentLength: int64(len(body))})
+	res, err := joined.App(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: body, ContentLength: int64(len(body))})
 	if err != nil {
-		return err
+		return joined.Explain(ctx, err)
 	}
 	defer res.Close()
 	switch {
@@ -152,7 +156,7 @@ func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link
 	case res.Status < http.StatusOK || res.Status >= http.StatusMultipleChoices:
 		return fmt.Errorf("the app answers POST %s with %d", path, res.Status)
 	}
-	return res.Discard()
+	return joined.Explain(ctx, res.Discard())
 }
 
 // httpBody returns the data of a job for an HTTP app: a JSON value as JSON, a wrapped string or wrapped bytes

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
@@ -32,9 +34,9 @@ var (
 	errAppUnavailable = errors.New("the app cannot be reached")
 )
 
-// appUnavailable reports whether the app did not get the event.
+// appUnavailable reports whether the app did not get the event, or a session has not answered it.
 func appUnavailable(err error) bool {
-	return errors.Is(err, errAppUnavailable) || errors.Is(err, resiliency.ErrRefused)
+	return errors.Is(err, errAppUnavailable) || errors.Is(err, resiliency.ErrRefused) || errors.Is(err, joined.ErrNoAnswer)
 }
 
 // maxAnswer is how much of the app's answer to a request can have statuses, in bytes.
@@ -44,17 +46,21 @@ const maxAnswer = 16 << 20
 const cloudEventType = "application/cloudevents+json"
 
 // toApp returns the consumer for the app's protocol and for the subscription.
-func (b *Block) toApp(br *broker, s *subscription) *consumer {
+func (b *Block) toApp(br *broker, s *subscription) (c *consumer) {
 	switch {
 	case s.BulkSubscribe.Enabled:
 		q := b.newBatches(br, s)
-		c := b.newConsumer(br, s, q.send)
+		c = b.newConsumer(br, s, q.send)
 		c.batches = q
-		return c
 	case b.o.App.Protocol().IsHTTP():
-		return b.newConsumer(br, s, b.sendHTTP)
+		c = b.newConsumer(br, s, b.sendHTTP)
+	default:
+		c = b.newConsumer(br, s, b.sendGRPC)
 	}
-	return b.newConsumer(br, s, b.sendGRPC)
+	if b.o.Sessions != nil {
+		c.joined = &sessionSlots{all: make(map[*sessions.Session]*slots)}
+	}
+	return c
 }
 
 func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *received) error {
@@ -73,9 +79,9 @@ func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *r
 // maxAnswer bytes.
 func (b *Block) post(ctx context.Context, path string, header http.Header, contentType string, data []byte) ([]byte, error) {
 	header["Content-Type"] = []string{contentType}
-	resp, err := b.o.App.Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: data, ContentLength: int64(len(data))})
+	resp, err := joined.App(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: data, ContentLength: int64(len(data))})
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, unreachable(ctx, err)
 	}
 	defer resp.Close()
 	switch {
@@ -92,18 +98,18 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 		err = resp.Discard()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the app's answer: %w", err)
+		return nil, fmt.Errorf("read the app's answer: %w", joined.Explain(ctx, err))
 	}
 	return body, nil
 }
 
 func (b *Block) sendGRPC(ctx context.Context, s *subscription, path string, e *received) error {
-	answer, err := app.Callback(withHeader(ctx, e.header(s)), b.o.App, runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
+	answer, err := app.Callback(withHeader(ctx, e.header(s)), joined.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
 	if status.Code(err) == codes.Unimplemented {
 		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, err)
 	}
 	if err != nil {
-		return unreachable(err)
+		return unreachable(ctx, err)
 	}
 	return outcome(answer.GetStatus().String())
 }
@@ -122,12 +128,12 @@ func outcome(status string) error {
 }
 
 // unreachable marks errors that do not come from the app.
-func unreachable(err error) error {
+func unreachable(ctx context.Context, err error) error {
 	if status.Code(err) == codes.ResourceExhausted {
 		return fmt.Errorf("%w: raise the limit with --max-body-size", err)
 	}
 	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || errors.Is(err, app.ErrBusy) {
-		return fmt.Errorf("%w: %w", errAppUnavailable, err)
+		err = fmt.Errorf("%w: %w", errAppUnavailable, err)
 	}
-	return err
+	return joined.Explain(ctx, err)
 }

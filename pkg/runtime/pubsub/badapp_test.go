@@ -142,7 +142,7 @@ func TestEventsThatTheAppNeverGetsAreNoDeadLetters(t *testing.T) {
 			defer cancel()
 			return handle(ctx, t, c, `{"id":"1"}`)
 		}
-		for _, answer = range []error{errAppUnavailable, errEnded, unreachable(app.ErrBusy), errUnimplemented} {
+		for _, answer = range []error{errAppUnavailable, errEnded, unreachable(t.Context(), app.ErrBusy), errUnimplemented} {
 			require.False(t, acknowledged())
 		}
 		require.Empty(t, f.published)

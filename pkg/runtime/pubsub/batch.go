@@ -14,6 +14,9 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 )
 
 // The defaults of a subscription with bulkSubscribe.
@@ -37,7 +40,10 @@ type batches struct {
 }
 
 // destination is what the events of a batch share.
-type destination struct{ path, topic string }
+type destination struct {
+	path, topic string
+	session     *sessions.Session // nil for the pod's app
+}
 
 // batchSize returns how many events the subscription wants in one request.
 func (s *subscription) batchSize() int {
@@ -70,7 +76,7 @@ func (b *Block) newBatches(br *broker, s *subscription) *batches {
 // send is a sender. The first event of a batch waits for others, then it calls the app for
 // all of them.
 func (q *batches) send(ctx context.Context, s *subscription, path string, e *received) error {
-	item, to := &entry{id: uuid.NewString(), event: e}, destination{path, e.topic}
+	item, to := &entry{id: uuid.NewString(), event: e}, destination{path, e.topic, joined.Session(ctx)}
 	b, first := q.add(to, item)
 	if !first {
 		select {
@@ -186,12 +192,12 @@ func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entr
 	for _, e := range entries {
 		request.Entries = append(request.Entries, e.message(s))
 	}
-	answer, err := b.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.batchHeader(s)), b.o.App, request)
+	answer, err := b.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.batchHeader(s)), joined.App(ctx, b.o.App), request)
 	if status.Code(err) == codes.Unimplemented {
 		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, err)
 	}
 	if err != nil {
-		return unreachable(err)
+		return unreachable(ctx, err)
 	}
 	statuses := make(map[string]string, len(entries))
 	for _, s := range answer.GetStatuses() {

@@ -41,6 +41,8 @@ type consumer struct {
 	current atomic.Pointer[subscription]
 
 	slots *slots
+	// joined is nil unless sessions of "dapr run --join" can get the events.
+	joined *sessionSlots
 	// memory limits the size of the events in memory, in bytes. Each event counts as at least minSize.
 	memory  *semaphore.Weighted
 	minSize int
@@ -117,6 +119,7 @@ func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 	defer running.Wait()
 	defer cancel(nil)
 	byKey := keyedQueues{running: &running, waiting: make(map[string][]func())}
+	bySession := keyedQueues{running: &running, waiting: make(map[string][]func())}
 	for d, err := range events {
 		if err != nil {
 			return err
@@ -140,8 +143,15 @@ func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 			byKey.add(string(e.at(by...)), process)
 			continue
 		}
-		e.acquireSlot(ctx) // the next event stays at the broker until the app is ready for this one
-		running.Go(process)
+		start := func() {
+			e.acquireSlot(ctx)
+			running.Go(process)
+		}
+		if session := e.wantedBy(); session != nil {
+			bySession.add(session.Name, start) // the events behind it must not wait for a breakpoint
+			continue
+		}
+		start() // the next event stays at the broker until the app is ready for this one
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -24,6 +26,8 @@ type event struct {
 	*received
 	consumer *consumer
 	delivery *Delivery
+	// session is the session of "dapr run --join" whose slot the event has, or last had. Nil means the pod's app.
+	session *sessions.Session
 	// release frees the slot of the event. It is nil while the event has none.
 	release func(failed bool)
 	// endSession hands all events of the subscription back to the broker.
@@ -47,11 +51,23 @@ const longOutage = 5 * time.Second
 
 var errExpired = errors.New("the event has expired")
 
+// acquireSlot waits for a slot of the process that gets the event. A session can begin or end meanwhile.
 func (e *event) acquireSlot(ctx context.Context) bool {
-	if e.release == nil {
-		e.release = e.consumer.slots.acquire(ctx, e.consumer.logSaturated)
+	for ctx.Err() == nil {
+		if session := e.wantedBy(); session != e.session {
+			e.releaseSlot(false)
+			e.session = session
+		}
+		if e.release != nil {
+			return true
+		}
+		saturated := e.consumer.logSaturated
+		if e.session != nil {
+			saturated = func() {} // the topic goes on
+		}
+		e.release = e.consumer.slotsOf(e.session).acquire(ctx, saturated)
 	}
-	return e.release != nil && ctx.Err() == nil
+	return false
 }
 
 func (e *event) releaseSlot(failed bool) {
@@ -163,15 +179,20 @@ type appOutage struct {
 
 // waitForApp waits before the next attempt. The event keeps its slot, so that no more events are read.
 func (e *event) waitForApp(ctx context.Context, outage *appOutage, err error) {
+	c := e.consumer
+	waiting := &c.slotsOf(e.session).waitingForApp
+	waiting.Add(1)
+	defer waiting.Add(-1)
+	if e.session != nil {
+		joined.Wait(ctx, e.session)
+		return
+	}
 	if outage.attempts++; outage.attempts == 1 {
 		outage.since = time.Now()
 	}
-	c := e.consumer
 	if c.broker.Durable && errors.Is(err, app.ErrNotListening) && time.Since(outage.since) >= longOutage {
 		e.endSession(errAppUnavailable)
 	}
-	c.slots.waitingForApp.Add(1)
-	defer c.slots.waitingForApp.Add(-1)
 	backoff.Sleep(ctx, resiliency.Persistent.Wait(outage.attempts))
 }
 
@@ -181,7 +202,7 @@ func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Du
 	if declared {
 		policy = f.declared
 	}
-	pause := max(policy.Wait(f.count), e.consumer.slots.minRetryDelay(took))
+	pause := max(policy.Wait(f.count), e.consumer.slotsOf(e.session).minRetryDelay(took))
 	if policy.OnRetry != nil {
 		policy.OnRetry(f.err, pause)
 	}
@@ -251,6 +272,12 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 		defer func() { tracing.End(span, err) }()
 	}
 	target := c.broker.deliveryTarget(s)
+	if e.session != nil {
+		target = new(outbound.Target) // a breakpoint must not run into a time-out, or open the pod's circuit breaker
+	}
+	if e.session != nil || c.joined != nil && c.block.o.Sessions.IsHolder() {
+		running = joined.With(running, e.session)
+	}
 	if !s.internal {
 		target.Fault = outbound.Inject(c.broker.hooks, testhooks.Site{Name: e.topic})
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -38,6 +39,8 @@ type Options struct {
 	// App receives the events. Nil means that the app can only publish, and subscribe
 	// with a stream.
 	App *app.Channel
+	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
+	Sessions *sessions.Registry
 	// MaxBodySize limits the app's list of subscriptions, in bytes.
 	MaxBodySize int
 	// OnlyDeclared says not to ask the app for its subscriptions.

@@ -61,7 +61,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	eventGrace := s.o.BlockShutdown + s.o.GracefulShutdown // subscriptions and bindings end when the block begins
 	events := pubsub.New(pubsub.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
-		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: eventGrace,
+		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: eventGrace, Sessions: s.sessions,
 		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 	})
 	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks})
@@ -79,7 +79,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		events,
 		states,
 		binding.New(binding.Options{
-			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: eventGrace,
+			App: s.app, SaveState: states.SaveItems, DiscoveryTimeout: s.o.BindingOptionsTimeout, Grace: eventGrace, Sessions: s.sessions,
 			Namespace: s.o.Namespace, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),
 		cryptography,
@@ -94,7 +94,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		s.workflows,
 		jobs.New(jobs.Options{
 			Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app,
-			Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Hooks: hooks,
+			Sessions: s.sessions, Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),
 		unimplemented.BinaryStore,
 		unimplemented.Search,
