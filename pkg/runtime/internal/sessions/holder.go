@@ -79,7 +79,6 @@ func (h *holder) add(s *Session) {
 		return
 	}
 	h.session, s.gate = s, &h.gate
-	h.gate.SetClosed(false)
 	h.restart()
 }
 
@@ -111,7 +110,9 @@ func (h *holder) restart() {
 	}
 	h.stopWaiting()
 	s := h.session
-	if s == nil || !s.receives() {
+	away := s == nil || !s.receives()
+	h.gate.SetClosed(away)
+	if away {
 		h.o.SetReady("no session is open")
 		return
 	}

@@ -88,6 +88,26 @@ func TestHolderTakesItsFirstSessionForItsApp(t *testing.T) {
 	require.Empty(t, events)
 }
 
+func TestHolderOfAGRPCApp(t *testing.T) {
+	t.Parallel()
+	shop := start(t, "shop", rig.Given{Env: []string{holding}, Args: []string{"--app-port", "3000", "--app-protocol", "grpc"}})
+	for _, name := range []string{"ada", "bob"} {
+		l := shop.joinWith(hello(name, "grpc"), newSigner(name).serve(t, "grpc"))
+		require.True(t, l.Welcome.IsApp)
+		shop.WaitFor("/v1.0/healthz")
+		for way, call := range shopCalls("grpc") {
+			got, err := call(shop, "who", "a=b")
+			require.NoError(t, err, way)
+			require.Equal(t, name, got, way)
+		}
+		require.NoError(t, l.Leave(t.Context()))
+		_, err := overProxy(shop, "who", "a=b")
+		require.ErrorContains(t, err, "not listening")
+		require.NoError(t, l.Close())
+		shop.WaitLog("the session " + name + " of " + name + "@laptop has ended: its command has left")
+	}
+}
+
 func TestHolderEndsWithoutSessions(t *testing.T) {
 	t.Parallel()
 	shop := rig.Launch(t, "shop", rig.Given{Env: []string{holding, joinapi.IdleVariable + "=10ms"}, Args: []string{"--app-port", "3000"}})

@@ -116,7 +116,9 @@ func (s *Session) serve(conn net.Conn, changed func()) {
 		link.Serve(context.Background(), func(context.Context) { changed() }, func(ctx context.Context) {
 			s.leaving.Store(true)
 			changed()
-			s.gate.SetClosed(true)
+			if !s.isApp { // the holder's gate may belong to the next session already
+				s.gate.SetClosed(true)
+			}
 			s.gate.Wait(ctx)
 		})
 	}()

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -26,6 +28,24 @@ func TestOnlyLoopbackIsAPortForward(t *testing.T) {
 		req.RemoteAddr, req.Header = peer, http.Header{"Upgrade": {joinapi.Upgrade}, "X-Forwarded-For": {"127.0.0.1"}}
 		assert.Equal(t, want, fromPortForward(req), peer)
 	}
+}
+
+func TestHolderCountsIdleTimeFromItsLastSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stopped := make(chan time.Time, 1)
+		r, err := New(Options{Log: telemetry.Discard(), Holder: &HolderOptions{Idle: time.Minute, Stop: func() { stopped <- time.Now() }}})
+		require.NoError(t, err)
+		go r.Work(t.Context())
+		time.Sleep(time.Minute - time.Second)
+		s, refusal := r.admit(joinapi.Hello{Name: "ada", Run: "1"})
+		require.Nil(t, refusal)
+		time.Sleep(time.Hour)
+		r.remove(s)
+		left := time.Now()
+		assert.Equal(t, time.Minute, (<-stopped).Sub(left))
+		_, refusal = r.admit(joinapi.Hello{Name: "ada", Run: "1"})
+		assert.Equal(t, errStopping, refusal)
+	})
 }
 
 // FuzzConnection sends a request and then any bytes, as frames of yamux. The sidecar answers, and keeps no session
