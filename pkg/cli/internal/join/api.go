@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -130,15 +131,13 @@ func (p apiPort) forward(w http.ResponseWriter, r *http.Request, l *link) (failu
 	if p.grpc {
 		proxy.Transport = l.grpc
 		proxy.ModifyResponse = func(res *http.Response) error {
-			res.Body = &grpcBody{ReadCloser: res.Body, response: res}
+			res.Body = &grpcAnswer{ReadCloser: res.Body, response: res}
 			return nil
 		}
 	}
 	w.Header()["Content-Type"] = nil                     // or net/http would guess one for an answer that has none
 	_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 is always duplex
-	attempt := *r
-	attempt.Body = io.NopCloser(r.Body) // the next attempt needs it
-	proxy.ServeHTTP(w, &attempt)
+	proxy.ServeHTTP(w, r)
 	return failure
 }
 
@@ -155,16 +154,42 @@ func (p apiPort) rewrite(r *httputil.ProxyRequest) {
 		}
 	}
 	r.Out.Header.Set("Baggage", joinapi.Mark(p.session.o.Hello.Name, r.In.Header.Values("Baggage")...))
+	if p.grpc && r.Out.Body != nil {
+		r.Out.Body = &grpcRequest{body: r.In.Body}
+	}
 }
 
-// grpcBody ends an answer that breaks off with the status Unavailable, after which SDKs connect again. A reset of the
+// grpcRequest is the body of a call. A stream cannot end while the transport waits for the app's next message, so
+// Close interrupts Read, which ReverseProxy's own body does not. An unread body stays open for the next attempt.
+type grpcRequest struct {
+	body         io.ReadCloser
+	read, closed atomic.Bool
+}
+
+func (r *grpcRequest) Read(p []byte) (int, error) {
+	r.read.Store(true)
+	if r.closed.Load() {
+		return 0, net.ErrClosed
+	}
+	return r.body.Read(p)
+}
+
+func (r *grpcRequest) Close() error {
+	r.closed.Store(true)
+	if r.read.Load() {
+		return r.body.Close()
+	}
+	return nil
+}
+
+// grpcAnswer ends an answer that breaks off with the status Unavailable, after which SDKs connect again. A reset of the
 // stream would be Internal.
-type grpcBody struct {
+type grpcAnswer struct {
 	io.ReadCloser
 	response *http.Response
 }
 
-func (b *grpcBody) Read(p []byte) (int, error) {
+func (b *grpcAnswer) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		b.response.Trailer = make(http.Header)
