@@ -55,8 +55,13 @@ const notTyped = "not-typed"
 // environment or the configuration file, it excludes no other namespace, because it may be meant for a cluster.
 func MachineNamespace(cmd *cobra.Command) sidecarapi.Namespace {
 	f := cmd.Flags().Lookup("namespace")
+	return sidecarapi.Namespace{Name: f.Value.String(), Only: Typed(f)}
+}
+
+// Typed reports whether the command line gives a flag, rather than the environment or the configuration file.
+func Typed(f *pflag.Flag) bool {
 	_, bound := f.Annotations[notTyped]
-	return sidecarapi.Namespace{Name: f.Value.String(), Only: f.Changed && !bound}
+	return f.Changed && !bound
 }
 
 // isConfigurable reports whether the environment and the configuration file can set

@@ -25,6 +25,7 @@ type runOptions struct {
 	componentsPath string
 	runFile        string
 	kubernetes     bool
+	join           joinOptions
 	// only has the apps of the run file that run. Empty means all.
 	only []string
 	// detach starts a "dapr run" in the background, which gets inBackground and the arguments.
@@ -84,7 +85,15 @@ fails, but the apps keep running. Use "dapr logs" and "dapr stop" after that.
 With --kubernetes, run the apps of a run file in a cluster. Each app runs in a
 Deployment with its containerImage and a sidecar; the manifests are written to
 .dapr/deploy in the folder of the app. When you press Ctrl-C or all pods are gone,
-everything that was created is deleted.`,
+everything that was created is deleted.
+
+With --join, the app runs on this machine and uses the sidecars of the same app id in a
+cluster. Its state, secrets, events and calls are the cluster's, so writes are real.
+Calls and events with the baggage dapr-session=NAME come to this machine, and all others
+stay with the pods, unless you use --take all. An app that is not deployed gets a sidecar
+for the time of the session; --config then names its Configuration. Of a run file, one
+app can join, and its settings for the sidecar have no effect. The namespace must opt in:
+see the page "Joining a cluster" in the documentation.`,
 		Example: `  # Run a Node.js app that listens on port 3000
   dapr run --app-id nodeapp --app-port 3000 -- node app.js
 
@@ -108,7 +117,10 @@ everything that was created is deleted.`,
   dapr stop --run-file .
 
   # Run the apps of a run file in the current cluster
-  dapr run --kubernetes --run-file dapr.yaml`,
+  dapr run --kubernetes --run-file dapr.yaml
+
+  # Develop one app on this machine, among the other apps of the current cluster
+  dapr run --join --session cart-fix --app-id shop --app-port 3000 -- npm start`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opts.run.Command = args
@@ -117,6 +129,10 @@ everything that was created is deleted.`,
 			opts.run.NoLocalRedis = !opts.localRedis
 			opts.fullLog = cmd.Flags().Changed("log-level") || opts.run.EnableAPILogging
 			opts.arguments = arguments(cmd, args)
+			if err := opts.checkJoin(cmd); err != nil {
+				return err
+			}
+			opts.kubernetes = opts.kubernetes && !opts.join.on
 			switch {
 			case strings.HasPrefix(opts.componentsPath, "-"):
 				return errShorthand
@@ -140,6 +156,7 @@ everything that was created is deleted.`,
 		},
 	}
 	addFlags(cmd, opts)
+	addJoinFlags(cmd, &opts.join)
 	cmdutil.ClusterFlags(cmd, f)
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		missing := (*pflag.ValueRequiredError)(nil)
@@ -220,13 +237,18 @@ func (opts *runOptions) deprecated(cmd *cobra.Command) {
 func (opts *runOptions) ignored(cmd *cobra.Command) {
 	var given []string
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed && f.Name != "run-file" && f.Name != "detach" && f.Name != backgroundFlag {
+		if f.Changed && f.Name != "run-file" && f.Name != "detach" && f.Name != backgroundFlag && !isJoinFlag(f.Name) && (!opts.join.on || !namesCluster(f.Name)) {
 			given = append(given, "--"+f.Name)
 		}
 	})
 	if len(given) > 0 {
 		opts.warnings = append(opts.warnings, strings.Join(given, ", ")+" has no effect with --run-file: write it into the run file")
 	}
+}
+
+// namesCluster reports whether a flag chooses the cluster.
+func namesCluster(flag string) bool {
+	return flag == "kubernetes" || flag == "kubeconfig" || flag == "context"
 }
 
 func runRun(ctx context.Context, opts *runOptions) error {
@@ -243,19 +265,27 @@ func runRun(ctx context.Context, opts *runOptions) error {
 	for _, w := range opts.warnings {
 		opts.Status.Warning("%s", w)
 	}
+	if opts.join.on {
+		return joinRun(ctx, opts)
+	}
 	if opts.runFile != "" {
 		return fileRun(ctx, opts)
 	}
 	if err := opts.prepare(ctx); err != nil {
 		return err
 	}
+	return exit(runner.Run(context.WithoutCancel(ctx), opts.run, opts.singleStreams()))
+}
+
+// singleStreams returns the streams of a run with one app, which reads the standard input.
+func (opts *runOptions) singleStreams() runner.Streams {
 	streams := opts.streams()
 	if opts.background == nil {
 		streams.In, _ = opts.IOStreams.In.(*os.File)
 	}
 	streams.InTerminal = opts.IOStreams.IsStdinTTY()
 	streams.OnlyWarnings = opts.IOStreams.IsStdoutTTY() && !opts.fullLog
-	return exit(runner.Run(context.WithoutCancel(ctx), opts.run, streams))
+	return streams
 }
 
 // streams returns the output streams of a run, which handles the signals from now on.

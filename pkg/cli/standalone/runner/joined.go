@@ -19,7 +19,7 @@ import (
 )
 
 // RunJoined is Run for an app that uses the sidecars of a cluster. It starts no sidecar and no service, and ignores
-// the options for those. session needs only its Target, and who joins in its Hello.
+// the options for those and AppSSL. session needs only its Target, and who joins in its Hello.
 func RunJoined(ctx context.Context, o RunOptions, s Streams, session join.Options) (code int, err error) {
 	o.join = &session
 	o.LogRoot, o.Layout = cmp.Or(o.LogRoot, o.Layout.Root), join.Layout(o.Layout)
@@ -33,10 +33,7 @@ func (r *run) openSession(ctx context.Context) (ready bool, err error) {
 	o.Hello.AppID, o.Info, o.Warn = r.AppID, func(text string) { r.say(r.Report.Info, "%s", text) }, r.warn
 	o.HTTP, o.GRPC = r.alsoIPv6(r.ports.listeners["http"]), r.alsoIPv6(r.ports.listeners["grpc"])
 	if r.AppPort > 0 {
-		o.Hello.Protocol, o.AppAddresses = r.AppProtocol, appAddresses(&r.RunOptions)
-		if r.AppSSL && (r.AppProtocol == "http" || r.AppProtocol == "grpc") {
-			o.Hello.Protocol += "s"
-		}
+		o.Hello.Protocol, o.Hello.Port, o.AppAddresses = r.AppProtocol, r.AppPort, appAddresses(&r.RunOptions)
 	}
 	if r.joined, err = join.Open(ctx, o); err != nil {
 		return false, err
