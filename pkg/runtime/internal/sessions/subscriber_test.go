@@ -56,7 +56,11 @@ func (a *subscriber) serve(t *testing.T, protocol string) string {
 // deploy runs the app with a sidecar that accepts sessions, and waits for its subscriptions.
 func (a *subscriber) deploy(t *testing.T, protocol, resources string, args ...string) *sidecar {
 	t.Helper()
-	s := start(t, "shop", rig.Given{Env: []string{joinable}, Resources: resources, Args: append(args, "--app-protocol", protocol, "--app-port", a.serve(t, protocol))})
+	g := rig.Given{Env: []string{joinable}, Resources: resources, Args: append(args, "--app-protocol", protocol, "--app-port", a.serve(t, protocol))}
+	if protocol == "grpc" { // the mark must travel with and without tracing
+		g.Config = configuration(`  tracing: {samplingRate: "1", stdout: true}`)
+	}
+	s := start(t, "shop", g)
 	s.WaitFor("/v1.0/healthz")
 	return s
 }
