@@ -68,14 +68,14 @@ func (c cluster) removeRuntimeImages(t *testing.T) {
 }
 
 // ctr runs a command of the node's container runtime.
-func (c cluster) ctr(t *testing.T, args ...string) string {
+func (c cluster) ctr(t testing.TB, args ...string) string {
 	t.Helper()
 	out, err := c.run(t, filepath.Join(c.dir, "in-node"), append([]string{"ctr", "-a", "/run/containerd/containerd.sock", "-n", "k8s.io"}, args...)...)
 	require.NoError(t, err, out)
 	return out
 }
 
-func (c cluster) images(t *testing.T) string {
+func (c cluster) images(t testing.TB) string {
 	t.Helper()
 	return c.ctr(t, "images", "ls", "-q")
 }

@@ -3,15 +3,11 @@
 package kubernetes
 
 import (
-	"bufio"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"os/exec"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -21,54 +17,56 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
-// dashboard shows the app counters, with what the steps before have left, and refuses to call it.
-func dashboard(t *testing.T, c cluster) {
-	ctx, stop := context.WithCancel(t.Context())
-	cmd := exec.CommandContext(ctx, c.cli, "dashboard", "-k", "--port", "0")
-	cmd.Dir, cmd.Env, cmd.Stderr = c.home, c.env, t.Output()
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	defer func() {
-		stop()
-		_ = cmd.Wait() // it was killed
-	}()
-	var address []string
-	for lines := bufio.NewScanner(out); address == nil && lines.Scan(); {
-		address = regexp.MustCompile(`(http://\S+/)\?token=\w+`).FindStringSubmatch(lines.Text())
-	}
-	require.NotNil(t, address, "the command prints its address")
+// browser is logged in to the dashboard at an address.
+type browser struct {
+	*http.Client
+	t       *testing.T
+	address string
+}
 
+// openDashboard starts the dashboard, which runs until the test ends.
+func (c cluster) openDashboard(t *testing.T) browser {
+	t.Helper()
+	address := c.start(t, c.cli, "dashboard", "-k", "--port", "0").await(t, `(http://\S+/)(\?token=\w+)\s`)
 	jar, err := cookiejar.New(nil)
 	require.NoError(t, err)
-	browser := &http.Client{Jar: jar, Transport: &http.Transport{}}
-	shows := func(link string, texts ...string) {
-		t.Helper()
-		eventually.NoError(t, 2*time.Minute, func() error {
-			res, err := browser.Get(link)
-			if err != nil {
-				return err
-			}
-			defer res.Body.Close()
-			page, err := io.ReadAll(res.Body)
-			for _, text := range texts {
-				if !strings.Contains(string(page), text) {
-					return fmt.Errorf("%s lacks %q:\n%s", link, text, page)
-				}
-			}
-			return err
-		})
-	}
-	shows(address[0]+"&_wait=1", "Read-only", `href="app?id=counters"`)
-	shows(address[1]+"app?id=counters&_wait=1", "Healthy", "counters-", "state.", "per second")
-	shows(address[1]+"state?app=counters&prefix=note-&_wait=1", ">note-1<", "first note")
-	shows(address[1]+"events?_wait=1", ">orders<", "in failed")
-	shows(address[1]+"actors?_wait=1", ">counter<", ">clock<")
-	shows(address[1]+"jobs?filter=actor/counter&_wait=1", ">tick<", "counter / clock")
-	shows(address[1]+"workflows?app=counters&_wait=1", ">order-0-", " total<")
-	shows(address[1]+"ns/kube-system/?_wait=1", "No pod in the namespace kube-system has a sidecar")
+	b := browser{&http.Client{Jar: jar, Transport: &http.Transport{}}, t, address[1]}
+	b.shows(address[2], "Read-only")
+	return b
+}
 
-	res, err := browser.PostForm(address[1]+"app-invoke?id=counters", url.Values{"method": {"healthz"}})
+// shows waits until a page has all texts.
+func (b browser) shows(link string, texts ...string) {
+	b.t.Helper()
+	eventually.NoError(b.t, 2*time.Minute, func() error {
+		res, err := b.Get(b.address + link)
+		if err != nil {
+			return err
+		}
+		defer res.Body.Close()
+		page, err := io.ReadAll(res.Body)
+		for _, text := range texts {
+			if !strings.Contains(string(page), text) {
+				return fmt.Errorf("%s lacks %q:\n%s", link, text, page)
+			}
+		}
+		return err
+	})
+}
+
+// dashboard shows the app counters, with what the steps before have left, and refuses to call it.
+func dashboard(t *testing.T, c cluster) {
+	b := c.openDashboard(t)
+	b.shows("?_wait=1", `href="app?id=counters"`)
+	b.shows("app?id=counters&_wait=1", "Healthy", "counters-", "state.", "per second")
+	b.shows("state?app=counters&prefix=note-&_wait=1", ">note-1<", "first note")
+	b.shows("events?_wait=1", ">orders<", "in failed")
+	b.shows("actors?_wait=1", ">counter<", ">clock<")
+	b.shows("jobs?filter=actor/counter&_wait=1", ">tick<", "counter / clock")
+	b.shows("workflows?app=counters&_wait=1", ">order-0-", " total<")
+	b.shows("ns/kube-system/?_wait=1", "No pod in the namespace kube-system has a sidecar")
+
+	res, err := b.PostForm(b.address+"app-invoke?id=counters", url.Values{"method": {"healthz"}})
 	require.NoError(t, err)
 	res.Body.Close()
 	require.Equal(t, http.StatusForbidden, res.StatusCode)

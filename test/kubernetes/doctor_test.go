@@ -100,8 +100,8 @@ func (c cluster) applyFix(t *testing.T, f finding) {
 	c.kubectl(t, args[1:]...)
 }
 
-// TestDevelopment uses one installation for development. It runs the apps of a run file. Then it breaks
-// the cluster in several ways, checks that "dapr doctor -k" finds each problem, and repairs it with the
+// TestDevelopment uses one installation for development. It runs the apps of a run file, and joins apps. Then it
+// breaks the cluster in several ways, checks that "dapr doctor -k" finds each problem, and repairs it with the
 // suggested command. It leaves the cluster as it was.
 func TestDevelopment(t *testing.T) {
 	c := startedCluster(t)
@@ -126,7 +126,7 @@ func TestDevelopment(t *testing.T) {
 	t.Log(c.dapr(t, "doctor", "-k"))
 	c.waitForInjector(t)
 
-	c.runSteps(t, runFileSteps(t))
+	c.runSteps(t, append(runFileSteps(t), step{name: "apps are joined", do: joinApps}))
 	c.kubectl(t, "delete", "components.dapr.io/statestore", "configurations.dapr.io/appconfig") // those of --dev
 	c.runSteps(t, []step{
 		{name: "the injector is down", do: injectorDown},

@@ -25,13 +25,13 @@ import (
 // files builds the file system of an image from programs on this machine, because the
 // tests use no registry.
 type files struct {
-	t    *testing.T
+	t    testing.TB
 	tar  *tar.Writer
 	buf  bytes.Buffer
 	have map[string]bool
 }
 
-func newFiles(t *testing.T) *files {
+func newFiles(t testing.TB) *files {
 	t.Helper()
 	f := &files{t: t, have: make(map[string]bool)}
 	f.tar = tar.NewWriter(&f.buf)
@@ -121,7 +121,7 @@ func (f *files) save(ref string, command ...string) string {
 	return file
 }
 
-func goarch(t *testing.T) string {
+func goarch(t testing.TB) string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOARCH").Output()
 	require.NoError(t, err)
@@ -161,7 +161,7 @@ func (c cluster) loadApps(t *testing.T) {
 
 // loadProbe builds the probe, imports its image into the node, and returns the path of
 // the program.
-func (c cluster) loadProbe(t *testing.T) string {
+func (c cluster) loadProbe(t testing.TB) string {
 	t.Helper()
 	program := filepath.Join(c.dir, "probe")
 	if _, err := os.Stat(program); err == nil {

@@ -34,7 +34,7 @@ type cluster struct {
 	env  []string
 }
 
-func startedCluster(t *testing.T) cluster {
+func startedCluster(t testing.TB) cluster {
 	t.Helper()
 	c := cluster{bin: os.Getenv("KONE_BIN"), dir: os.Getenv("KONE_DIR"), cli: os.Getenv("DAPR")}
 	require.NotEmpty(t, c.dir, "no cluster: run make test-kubernetes")
@@ -90,7 +90,7 @@ func (c cluster) logState(t *testing.T) {
 
 // run runs a program and returns its output. The error is not nil when the program
 // failed.
-func (c cluster) run(t *testing.T, program string, args ...string) (out string, err error) {
+func (c cluster) run(t testing.TB, program string, args ...string) (out string, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
 	defer cancel()
@@ -106,7 +106,7 @@ func (c cluster) run(t *testing.T, program string, args ...string) (out string, 
 }
 
 // dapr runs a dapr command, which must succeed, and returns its output.
-func (c cluster) dapr(t *testing.T, args ...string) string {
+func (c cluster) dapr(t testing.TB, args ...string) string {
 	t.Helper()
 	out, err := c.run(t, c.cli, args...)
 	t.Logf("$ dapr %s\n%s", strings.Join(args, " "), out)
@@ -123,12 +123,12 @@ func (c cluster) daprFails(t *testing.T, args ...string) string {
 	return out
 }
 
-func (c cluster) tryKubectl(t *testing.T, args ...string) (string, error) {
+func (c cluster) tryKubectl(t testing.TB, args ...string) (string, error) {
 	t.Helper()
 	return c.run(t, filepath.Join(c.bin, "kubeone"), append([]string{"kubectl"}, args...)...)
 }
 
-func (c cluster) kubectl(t *testing.T, args ...string) string {
+func (c cluster) kubectl(t testing.TB, args ...string) string {
 	t.Helper()
 	out, err := c.tryKubectl(t, args...)
 	require.NoError(t, err, "kubectl %s\n%s", strings.Join(args, " "), out)
@@ -147,7 +147,7 @@ func (c cluster) get(t *testing.T, url string) (string, error) {
 }
 
 // load imports an image archive into the node.
-func (c cluster) load(t *testing.T, archive string) {
+func (c cluster) load(t testing.TB, archive string) {
 	t.Helper()
 	out, err := c.run(t, filepath.Join(c.dir, "in-node"), "ctr", "-a", "/run/containerd/containerd.sock", "-n", "k8s.io", "images", "import", archive)
 	require.NoError(t, err, out)
@@ -155,7 +155,7 @@ func (c cluster) load(t *testing.T, archive string) {
 }
 
 // loadRuntime imports Dapr's image into the node.
-func (c cluster) loadRuntime(t *testing.T) {
+func (c cluster) loadRuntime(t testing.TB) {
 	t.Helper()
 	if strings.Contains(c.images(t), "/dapr:") {
 		return // another test has loaded it
@@ -269,7 +269,7 @@ func (c cluster) explain(t *testing.T, p pod) string {
 
 // waitForInjector waits until a new pod would get a sidecar. The API server reaches an injector
 // only some time after it is ready, when kube-proxy has noticed.
-func (c cluster) waitForInjector(t *testing.T) {
+func (c cluster) waitForInjector(t testing.TB) {
 	t.Helper()
 	eventually.NoError(t, time.Minute, func() error {
 		out, err := c.tryKubectl(t, "create", "--dry-run=server", "-f", "testdata/trial.yaml", "-o", "yaml")

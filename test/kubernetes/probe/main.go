@@ -11,6 +11,8 @@
 //	probe publish DATA                 publishes an event, which the hosts of the counters get
 //	probe start                        starts workflows that cannot end without an event, and prints their ids
 //	probe finish IDS                   raises that event, and checks the results and the histories
+//	probe worker ADDRESS NAME TOPIC URL
+//	                                   reports its calls and events to URL
 //	probe registry ADDRESS             serves a container registry, and prints the requests
 //	probe certificate ID NAMESPACE TOKEN-FILE
 //	                                   requests an app's certificate from sentry
@@ -65,6 +67,7 @@ func run(ctx context.Context, args []string, env func(string) string, out io.Wri
 			fmt.Fprintln(out, n)
 			return err
 		}},
+		"worker": {4, func(ctx context.Context, args []string) error { return worker(ctx, args[0], args[1], args[2], args[3]) }},
 		"certificate": {3, func(ctx context.Context, args []string) error {
 			return certificate(ctx, args[0], args[1], args[2], out)
 		}},
