@@ -124,16 +124,36 @@ func interrupted(err error) *apierror.Error {
 func (p apiPort) forward(w http.ResponseWriter, r *http.Request, l *link) (failure error) {
 	l.requests.Add(1)
 	defer l.requests.Add(-1)
+	body := &requestBody{body: r.Body, interrupts: r.ProtoMajor > 1}
+	defer body.closed.Store(true) // the transport may outlive the handler
+	// An HTTP/1.1 connection whose request is not read to its end cannot carry another one.
+	closeIfUnread := func() {
+		if r.ProtoMajor == 1 && r.ContentLength != 0 && !body.ended.Load() {
+			w.Header().Set("Connection", "close")
+		}
+	}
 	proxy := httputil.ReverseProxy{
-		Rewrite: p.rewrite, Transport: l.http, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
-		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failure = err },
+		Transport: l.http, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+		Rewrite: func(r *httputil.ProxyRequest) {
+			p.rewrite(r)
+			if r.Out.Body != nil {
+				r.Out.Body = body
+			}
+		},
+		ModifyResponse: func(res *http.Response) error {
+			closeIfUnread()
+			if p.grpc {
+				res.Body = &grpcAnswer{ReadCloser: res.Body, response: res}
+			}
+			return nil
+		},
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
+			closeIfUnread()
+			failure = err
+		},
 	}
 	if p.grpc {
 		proxy.Transport = l.grpc
-		proxy.ModifyResponse = func(res *http.Response) error {
-			res.Body = &grpcAnswer{ReadCloser: res.Body, response: res}
-			return nil
-		}
 	}
 	w.Header()["Content-Type"] = nil                     // or net/http would guess one for an answer that has none
 	_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 is always duplex
@@ -154,30 +174,33 @@ func (p apiPort) rewrite(r *httputil.ProxyRequest) {
 		}
 	}
 	r.Out.Header.Set("Baggage", joinapi.Mark(p.session.o.Hello.Name, r.In.Header.Values("Baggage")...))
-	if p.grpc && r.Out.Body != nil {
-		r.Out.Body = &grpcRequest{body: r.In.Body}
-	}
 }
 
-// grpcRequest is the body of a call. A stream cannot end while the transport waits for the app's next message, so
-// Close interrupts Read, which ReverseProxy's own body does not. An unread body stays open for the next attempt.
-type grpcRequest struct {
-	body         io.ReadCloser
-	read, closed atomic.Bool
+// requestBody is the body of one attempt. If it is unread, it stays open for the next attempt.
+type requestBody struct {
+	body io.ReadCloser
+	// interrupts says that closing body interrupts its Read. A gRPC stream cannot end while the transport waits for
+	// the app's next message, and ReverseProxy's own body would not pass Close on.
+	interrupts          bool
+	read, ended, closed atomic.Bool
 }
 
-func (r *grpcRequest) Read(p []byte) (int, error) {
-	r.read.Store(true)
-	if r.closed.Load() {
+func (b *requestBody) Read(p []byte) (int, error) {
+	b.read.Store(true)
+	if b.closed.Load() {
 		return 0, net.ErrClosed
 	}
-	return r.body.Read(p)
+	n, err := b.body.Read(p)
+	if errors.Is(err, io.EOF) {
+		b.ended.Store(true)
+	}
+	return n, err
 }
 
-func (r *grpcRequest) Close() error {
-	r.closed.Store(true)
-	if r.read.Load() {
-		return r.body.Close()
+func (b *requestBody) Close() error {
+	b.closed.Store(true)
+	if b.interrupts && b.read.Load() {
+		return b.body.Close()
 	}
 	return nil
 }
