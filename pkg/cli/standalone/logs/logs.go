@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -96,7 +97,8 @@ func follow(ctx context.Context, l layout.Layout, w io.Writer, r *logReader, app
 		if err != nil {
 			return err
 		}
-		for _, i := range running {
+		joined, _ := instances.Find(join.Layout(l).Instances(), appID) // as if none had joined a cluster
+		for _, i := range append(running, joined...) {
 			if i.AppID == appID {
 				seen = time.Now()
 			}
