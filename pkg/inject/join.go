@@ -33,6 +33,7 @@ func (in *injection) runHolder() {
 	in.settings.DropAllCapabilities = true // for the Pod Security Standard "restricted"
 	in.setLabels()
 	sidecar := in.sidecar()
+	sidecar.ReadinessProbe = nil // it would notice the local app only after seconds, and callers need the pod in DNS
 	in.addVolumes(&sidecar)
 	in.replaceContainer(in.placeholder(), sidecar)
 }

@@ -353,7 +353,7 @@ func TestDeploymentTakesTheServiceOfAHolder(t *testing.T) {
 				Namespace: "shop", Name: "nodeapp-dapr", Labels: holder,
 				OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: "nodeapp-join", UID: "job"}},
 			},
-			Spec: corev1.ServiceSpec{Selector: holder, PublishNotReadyAddresses: true},
+			Spec: corev1.ServiceSpec{Selector: holder},
 		},
 		deployment(t, `"dapr.io/enabled":"true","dapr.io/app-id":"nodeapp"`),
 	)
@@ -367,7 +367,6 @@ func TestDeploymentTakesTheServiceOfAHolder(t *testing.T) {
 	require.Len(t, svc.OwnerReferences, 1)
 	require.Equal(t, map[string]string{"dapr.io/enabled": "true"}, svc.Labels)
 	require.NotContains(t, svc.Spec.Selector, "dapr.io/join-holder")
-	require.False(t, svc.Spec.PublishNotReadyAddresses)
 }
 
 func TestWatchdogDeletesPodsWithoutSidecar(t *testing.T) {

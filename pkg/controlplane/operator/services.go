@@ -192,7 +192,7 @@ func (s *services) update(ctx context.Context, w *workload, have, want *corev1.S
 	if have.Labels[joinapi.HolderLabel] != "" {
 		// "dapr run --join" has created it while the app was not deployed.
 		delete(updated.Labels, joinapi.HolderLabel)
-		updated.OwnerReferences, updated.Spec.PublishNotReadyAddresses = want.OwnerReferences, false
+		updated.OwnerReferences = want.OwnerReferences
 	}
 	if !metav1.IsControlledBy(updated, w) {
 		s.p.Log.Warn(fmt.Sprintf("%s/%s gets no Service: the Service %q exists and belongs to something else; give the app another dapr.io/app-id", w.Namespace, w.Name, want.Name))

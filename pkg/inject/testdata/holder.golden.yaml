@@ -91,14 +91,6 @@ spec:
     - containerPort: 9090
       name: dapr-metrics
       protocol: TCP
-    readinessProbe:
-      failureThreshold: 5
-      httpGet:
-        path: /v1.0/healthz
-        port: 3501
-      initialDelaySeconds: 1
-      periodSeconds: 1
-      timeoutSeconds: 1
     resources: {}
     securityContext:
       allowPrivilegeEscalation: false

@@ -100,7 +100,7 @@ func (t *Target) createHolder(ctx context.Context) error {
 		return err
 	}
 	job := holderJob(t.Options)
-	job.Spec.Template.Spec.ImagePullSecrets = t.pullSecrets(ctx)
+	t.imitate(ctx, &job.Spec.Template)
 	job, err := t.jobs().Create(ctx, job, metav1.CreateOptions{FieldManager: kubernetes.FieldManager})
 	if apierrors.IsAlreadyExists(err) {
 		return nil // another session was faster
@@ -114,13 +114,19 @@ func (t *Target) createHolder(ctx context.Context) error {
 	return t.ensureService(ctx, job)
 }
 
-// pullSecrets returns those of another pod with a sidecar, because the sidecar's image may need them.
-func (t *Target) pullSecrets(ctx context.Context) []corev1.LocalObjectReference {
+// imitate copies from another pod with a sidecar what the namespace may demand of one: the pull secrets of the image,
+// and the requests and limits for a quota.
+func (t *Target) imitate(ctx context.Context, holder *corev1.PodTemplateSpec) {
 	others, err := t.core().Pods(t.Namespace).List(ctx, metav1.ListOptions{LabelSelector: inject.LabelInjected + ",!" + joinapi.HolderLabel, Limit: 1})
 	if err != nil || len(others.Items) == 0 {
-		return nil // the pod gets those of its service account
+		return // the namespace's defaults apply
 	}
-	return others.Items[0].Spec.ImagePullSecrets
+	holder.Spec.ImagePullSecrets = others.Items[0].Spec.ImagePullSecrets
+	for _, name := range []string{"sidecar-cpu-request", "sidecar-cpu-limit", "sidecar-memory-request", "sidecar-memory-limit"} {
+		if value := others.Items[0].Annotations[inject.Prefix+name]; value != "" {
+			holder.Annotations[inject.Prefix+name] = value
+		}
+	}
 }
 
 func holderJob(o Options) *batchv1.Job {
@@ -187,8 +193,7 @@ func (t *Target) ensureService(ctx context.Context, job *batchv1.Job) error {
 		},
 		Spec: corev1.ServiceSpec{
 			ClusterIP: corev1.ClusterIPNone, Selector: holderLabels(t.AppID),
-			PublishNotReadyAddresses: true, // the readiness probe would notice the local app only after seconds
-			Ports:                    []corev1.ServicePort{{Name: "dapr-internal", Port: 50002}},
+			Ports: []corev1.ServicePort{{Name: "dapr-internal", Port: 50002}},
 		},
 	}, metav1.CreateOptions{FieldManager: kubernetes.FieldManager})
 	if apierrors.IsAlreadyExists(err) {

@@ -201,11 +201,12 @@ func held(t *testing.T, c *fakeCluster, target *Target) *batchv1.Job {
 }
 
 func TestLifeOfAHolder(t *testing.T) {
-	c := newCluster(t, optIn, injected(t, app("shops"), true))
+	c := newCluster(t, optIn, injected(t, app("shops", "sidecar-memory-limit", "1Gi"), true))
 	target := c.target(Options{AppID: "shop", AppProtocol: "grpc", NewApp: true})
 	jobs := c.BatchV1().Jobs("team")
 	job := held(t, c, target)
 	require.EqualValues(t, 600, *job.Spec.ActiveDeadlineSeconds)
+	require.Equal(t, "1Gi", job.Spec.Template.Annotations["dapr.io/sidecar-memory-limit"], "for the namespace's quota")
 	require.NotNil(t, job.Spec.TTLSecondsAfterFinished)
 
 	job.CreationTimestamp.Time = time.Now().Add(-time.Hour)
