@@ -3,6 +3,8 @@ package run
 import (
 	"context"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -61,6 +63,25 @@ func TestJoinFlags(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, got.warnings)
 	require.Equal(t, []string{"shop"}, got.only)
+}
+
+func TestJoinTakesOneAppOfARunFile(t *testing.T) {
+	dir := t.TempDir()
+	const file = "version: 1\napps:\n- {appID: front, appDirPath: .}\n- {appID: shop, appDirPath: ., appPort: 3000, restart: always, env: {A: b}}\n"
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "dapr.yaml"), []byte(file), 0o600))
+	t.Chdir(dir)
+	home := "DAPR_RUNTIME_PATH=" + dir
+	opts, err := parse(t, "--join -f .", home)
+	require.NoError(t, err)
+	_, err = opts.joinedApp()
+	require.ErrorContains(t, err, `name it, as in "dapr run --join -f . front"`)
+
+	opts, err = parse(t, "--join -f . shop", home, "HOME="+dir, "USERPROFILE="+dir)
+	require.NoError(t, err)
+	o, err := opts.joinedApp()
+	require.NoError(t, err)
+	require.Equal(t, []any{"shop", 3000, "always"}, []any{o.AppID, o.AppPort, string(o.Restart)})
+	require.Subset(t, o.Env, []string{home, "A=b"})
 }
 
 func TestSessionName(t *testing.T) {
