@@ -115,8 +115,8 @@ func compress(file string, data []byte) error {
 }
 
 func compressSmall(file string, data []byte) error {
-	// A window of 256 MiB spans all programs. The level 16 would save another 4 % in eight times the time.
-	cmd := exec.Command("zstd", "-9", "--long=28", "-T2", "--stdout", "--quiet")
+	// A window of 256 MiB spans all programs. The level 9 is eight times as fast, but leaves the largest archive at its limit.
+	cmd := exec.Command("zstd", "-16", "--long=28", "-T2", "--stdout", "--quiet")
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(data), os.Stderr
 	packed, err := cmd.Output()
 	if err != nil {
