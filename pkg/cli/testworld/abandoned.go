@@ -43,13 +43,21 @@ func (w *world) claim() (err error) {
 	return os.WriteFile(filepath.Join(w.folder, recordFile), text, 0o600)
 }
 
-// sweep ends and removes the user's abandoned worlds.
-func (w *world) sweep(warn func(format string, args ...any)) {
-	temporary := filepath.Dir(w.folder)
+// ownFolders lists the user's worlds in the temporary folder.
+func ownFolders(temporary string) (all []string) {
 	entries, _ := os.ReadDir(temporary) // some systems let nobody list it
 	for _, e := range entries {
-		folder := filepath.Join(temporary, e.Name())
-		if !strings.HasPrefix(e.Name(), folderPrefix) || folder == w.folder || !e.IsDir() || !isOwn(e) {
+		if strings.HasPrefix(e.Name(), folderPrefix) && e.IsDir() && isOwn(e) {
+			all = append(all, filepath.Join(temporary, e.Name()))
+		}
+	}
+	return all
+}
+
+// sweep ends and removes the user's abandoned worlds.
+func (w *world) sweep(warn func(format string, args ...any)) {
+	for _, folder := range ownFolders(filepath.Dir(w.folder)) {
+		if folder == w.folder {
 			continue
 		}
 		var r record

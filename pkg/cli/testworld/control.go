@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
@@ -17,11 +18,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // maxRequest limits the body of a request of a test, in bytes.
 const maxRequest = 64 << 10
+
+// answerTimeout is how long an environment that has ended waits until its last answers are sent.
+const answerTimeout = 10 * time.Second
 
 // errInput is in the error for a request that cannot be understood.
 var errInput = errors.New("wrong request")
@@ -29,23 +32,31 @@ var errInput = errors.New("wrong request")
 // control serves the routes for tests.
 type control struct {
 	clock      *testclock.Clock
+	users      *users
 	url, token string
 	server     *http.Server
 	served     chan struct{}
+	// returned tells that a test waits for the answer to DELETE /environment.
+	returned atomic.Bool
 }
 
-func startControl(w *testapi.World, clock *testclock.Clock, found *resources) (*control, error) {
+func (r *testRun) startControl(clock *testclock.Clock, found *resources) (*control, error) {
 	l, err := freeport.Listen("127.0.0.1", 0, "")
 	if err != nil {
 		return nil, err
 	}
-	c := &control{clock: clock, url: "http://" + l.Addr().String(), token: rand.Text(), served: make(chan struct{})}
+	c := &control{clock: clock, users: newUsers(), url: "http://" + l.Addr().String(), token: rand.Text(), served: make(chan struct{})}
 	mux := http.NewServeMux()
 	handle(mux, "GET /clock", func(*http.Request, struct{}) (any, error) { return c.now(), nil })
 	handle(mux, "POST /advance", c.advance)
 	handle(mux, "POST /quiet", c.quiet)
-	handleOperations(mux, testops.New(w, clock), found)
-	c.server = &http.Server{Handler: c.authorized(mux), ReadHeaderTimeout: time.Minute}
+	handle(mux, "POST /environments", r.others.add)
+	handle(mux, "DELETE /environment", func(_ *http.Request, in returnRequest) (any, error) {
+		c.returned.Store(r.lease != nil)
+		return r.takeBack(in)
+	})
+	handleOperations(mux, testops.New(r.api, clock), found)
+	c.server = &http.Server{Handler: c.authorized(mux), ReadHeaderTimeout: time.Minute, ConnContext: withClient}
 	go func() {
 		defer close(c.served)
 		_ = c.server.Serve(l) // it ends with close
@@ -56,6 +67,11 @@ func startControl(w *testapi.World, clock *testclock.Clock, found *resources) (*
 func (c *control) env() []string { return []string{URLEnv + "=" + c.url, TokenEnv + "=" + c.token} }
 
 func (c *control) close() {
+	if c.returned.Load() {
+		ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+		defer cancel()
+		_ = c.server.Shutdown(ctx) // after the time-out, Close cuts the answer off
+	}
 	_ = c.server.Close() // no caller is left
 	<-c.served
 }
@@ -68,9 +84,9 @@ func (c *control) authorized(mux *http.ServeMux) http.Handler {
 			answer(w, http.StatusUnauthorized, failure{`the token is missing or wrong: send the header "Authorization: Bearer $` + TokenEnv + `"`})
 		case route == "":
 			answer(w, http.StatusNotFound, failure{fmt.Sprintf(
-				"there is no route %s %s: use GET /clock, /events or /calls, POST /advance, /quiet, /reset, /configure or /faults, or DELETE /faults", r.Method, r.URL.Path)})
+				"there is no route %s %s: use GET /clock, /events or /calls, POST /advance, /quiet, /reset, /configure, /faults or /environments, or DELETE /faults or /environment", r.Method, r.URL.Path)})
 		default:
-			mux.ServeHTTP(w, r)
+			c.users.serve(w, r, mux)
 		}
 	})
 }
@@ -103,7 +119,7 @@ func statusOf(err error) int {
 	switch {
 	case errors.Is(err, errInput), errors.Is(err, testclock.ErrInvalid), errors.Is(err, testclock.ErrTooMany), errors.Is(err, testops.ErrInvalid):
 		return http.StatusBadRequest
-	case errors.Is(err, testclock.ErrBusy), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, errConflict), errors.Is(err, testclock.ErrBusy), errors.Is(err, context.DeadlineExceeded):
 		return http.StatusConflict
 	}
 	return http.StatusInternalServerError

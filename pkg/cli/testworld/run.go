@@ -42,6 +42,12 @@ type Options struct {
 	// Drive, if set, starts the command itself, as often as it needs to. sidecar is the gRPC address of the command's
 	// sidecar. Such a run is sealed: it has only the replaced components, and the secret stores in Real.
 	Drive func(ctx context.Context, sidecar string, launch Launch) error
+	// Up, if set, replaces the command. It gets the variables that a process must change to use the environment; an empty
+	// value removes one. The run then lasts until a test gives the environment back, or the process Owner ends.
+	Up    func(variables map[string]string)
+	Owner int
+	// MaxEnvironments limits the further environments that tests have at once.
+	MaxEnvironments int
 
 	// In is the standard input of the command, or nil.
 	In *os.File
@@ -94,44 +100,79 @@ func Run(ctx context.Context, o *Options) (result Result, err error) {
 		}
 	}()
 
-	w, err := create(o)
+	session, err := process.NewSession(o.Apps[0].Watchdog, o.Env)
 	if err != nil {
 		return result, err
 	}
-	if o.Keep {
-		result.Kept = w.folder
+	r := &testRun{o: o, first: true, others: &environments{
+		o: o, session: session, slots: make(chan struct{}, o.MaxEnvironments), leases: make(map[*lease]bool),
+		live: func(r *testRun) (Result, error) { return r.live(asked, forced) },
+	}}
+	if o.Up != nil {
+		r.lease = newLease(o.Owner, o.Up)
 	}
-	r := &testRun{world: w, o: o}
-	result.Code, err = r.run(asked, forced)
-	var signal interruption
-	if result.Interrupted = errors.As(context.Cause(asked), &signal); result.Interrupted {
-		result.Code, err = signal.code(), nil
-	}
-	if r.group != nil {
-		failed := !result.Interrupted && (result.Code != 0 || err != nil)
-		var dead []Section
-		if failed {
-			dead = w.deadLetters(asked, o.Apps)
-		}
-		r.group.Stop(forced) // which makes the sidecars send their last spans
-		if failed {
-			result.Report = slices.Concat(logLines(r.group.Members()), w.failedTraces(asked), dead)
-		}
-	}
-	if r.control != nil {
-		r.control.close()
-	}
-	return result, errors.Join(err, r.leftovers.Wait(), w.close(forced))
+	result, err = r.live(asked, forced)
+	return result, errors.Join(err, session.Close())
 }
 
-// testRun has what Run must end. Its fields are nil until they have started.
+// testRun is one environment. Its world, control and group are nil until they have started.
 type testRun struct {
 	*world
-	o       *Options
+	o *Options
+	// first tells that the others end with this environment.
+	first  bool
+	others *environments
+	// lease is nil if the environment has a command.
+	lease   *lease
 	control *control
 	group   *runner.Group
 	// leftovers ends the processes that the command has left.
 	leftovers errgroup.Group
+}
+
+// live starts the environment, lets the tests use it, and ends it. The result counts also with an error.
+func (r *testRun) live(asked, forced context.Context) (result Result, err error) {
+	defer func() {
+		if r.lease != nil {
+			r.lease.report, r.lease.err = result.Report, err
+			close(r.lease.ended)
+		}
+		if r.control != nil { // last, because a test may wait for the answer to its DELETE /environment
+			r.control.close()
+		}
+	}()
+	if r.world, err = create(r.o, r.others.session); err != nil {
+		return result, err
+	}
+	if r.o.Keep {
+		result.Kept = r.folder
+	}
+	result.Code, err = r.run(asked, forced)
+	failed := result.Code != 0 || err != nil
+	if errors.Is(err, errReturned) {
+		failed, err = r.lease.wantsReport, nil
+	}
+	var others []Section
+	if r.first {
+		var othersErr error
+		others, othersErr = r.others.close(failed)
+		failed, err = failed || othersErr != nil, errors.Join(err, othersErr)
+	}
+	var signal interruption
+	if result.Interrupted = errors.As(context.Cause(asked), &signal); result.Interrupted {
+		result.Code, failed, err = signal.code(), false, nil
+	}
+	if r.group != nil {
+		var dead []Section
+		if failed {
+			dead = r.deadLetters(asked, r.o.Apps)
+		}
+		r.group.Stop(forced) // which makes the sidecars send their last spans
+		if failed {
+			result.Report = slices.Concat(logLines(r.group.Members()), r.failedTraces(asked), dead, r.control.users.hint(), others)
+		}
+	}
+	return result, errors.Join(err, r.leftovers.Wait(), r.close(forced))
 }
 
 func (r *testRun) run(asked, forced context.Context) (code int, err error) {
@@ -150,7 +191,15 @@ func (r *testRun) run(asked, forced context.Context) (code int, err error) {
 		}
 	})
 	clock := testclock.New(r.api)
-	r.sweep(r.o.Warn)
+	if r.lease != nil {
+		background.Go(func() {
+			r.lease.await(ctx)
+			cancel(errReturned)
+		})
+	}
+	if r.first {
+		r.sweep(r.o.Warn)
+	}
 	if err := r.start(ctx, clock); err != nil {
 		return 0, err
 	}
@@ -159,6 +208,9 @@ func (r *testRun) run(asked, forced context.Context) (code int, err error) {
 	}
 	if r.o.Drive != nil {
 		return 0, r.drive(ctx)
+	}
+	if r.lease != nil {
+		return 0, r.lend(ctx)
 	}
 	return r.runCommand(ctx, forced)
 }
@@ -186,7 +238,7 @@ func (r *testRun) start(ctx context.Context, clock *testclock.Clock) error {
 	if err := r.connect(apps, found); err != nil {
 		return err
 	}
-	if r.control, err = startControl(r.api, clock, found); err != nil {
+	if r.control, err = r.startControl(clock, found); err != nil {
 		return err
 	}
 	for i := range apps {

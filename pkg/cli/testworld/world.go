@@ -44,11 +44,8 @@ type world struct {
 }
 
 // create makes the folder. Unless it is kept, the watchdog removes it if this process is killed. Call close.
-func create(o *Options) (_ *world, err error) {
-	w := &world{keep: o.Keep, servers: make(map[int]string)}
-	if w.session, err = process.NewSession(o.Apps[0].Watchdog, o.Env); err != nil {
-		return nil, err
-	}
+func create(o *Options, session *process.Session) (_ *world, err error) {
+	w := &world{keep: o.Keep, session: session, servers: make(map[int]string)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, w.close(context.Background()))
@@ -97,5 +94,5 @@ func (w *world) close(ctx context.Context) error {
 	if w.supervisor != nil {
 		errs = append(errs, w.supervisor.Close())
 	}
-	return errors.Join(append(errs, w.session.Close())...)
+	return errors.Join(errs...)
 }

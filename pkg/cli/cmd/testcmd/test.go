@@ -55,7 +55,10 @@ an app such as shop is in DAPR_TEST_HTTP_SHOP and DAPR_TEST_GRPC_SHOP. Commands 
 COMMAND can advance virtual time, wait until the apps are idle, read the recorded events
 and calls, reset the data and inject faults: with the subcommands, or over HTTP at
 DAPR_TEST_URL with the bearer token in DAPR_TEST_TOKEN. Virtual time does not change the
-clock of the apps themselves.`,
+clock of the apps themselves.
+
+Test files that run in parallel each need an environment of their own. They get one with
+POST /environments, or with "dapr test up", which also works without this command.`,
 		Example: `  # Test the apps of the file dapr.yaml in this folder
   dapr test -f . -- npm test
 
@@ -71,14 +74,21 @@ clock of the apps themselves.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if opts.world.StartTimeout <= 0 {
-				return cmdutil.FlagErrorf("--start-timeout %s must be more than 0", opts.world.StartTimeout)
+			if err := opts.complete(cmd); err != nil {
+				return err
 			}
-			opts.world.Command, opts.own.FreeAppPort = args, opts.own.AppPort == 0
-			opts.ownFlags = slices.DeleteFunc([]string{"app-port", "app-protocol", "config", "resources-path"}, func(name string) bool { return !cmd.Flags().Changed(name) })
+			opts.world.Command = args
 			return opts.run(cmd.Context())
 		},
 	}
+	opts.define(cmd)
+	cmd.AddCommand(newCmdUp(f), newCmdDown(f))
+	cmd.AddCommand(subcommands(f)...)
+	return cmd
+}
+
+// define adds the flags that describe an environment.
+func (opts *options) define(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Start the apps of this run file: a file, or a folder that has a dapr.yaml")
 	flags.StringVarP(&opts.own.AppID, "app-id", "a", "test", "App id of the command; with the id of an app in the run file, the command shares that app's sidecar")
@@ -91,9 +101,25 @@ clock of the apps themselves.`,
 	flags.BoolVar(&opts.world.SkipTime, "skip-time", false, "Advance virtual time while a client waits for a workflow and no activity runs")
 	flags.BoolVar(&opts.world.FixedAppPorts, "fixed-app-ports", false, "Keep each appPort of the run file, for apps that do not read APP_PORT")
 	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Time limit for the apps to become ready")
+	flags.IntVar(&opts.world.MaxEnvironments, "max-environments", testworld.DefaultMaxEnvironments, "Number of further environments that tests can have at once; more requests wait")
 	cmdutil.CommandLineOnly(flags, "real") // a forgotten variable must not lead a test to a real database
-	cmd.AddCommand(subcommands(f)...)
-	return cmd
+}
+
+// complete checks these flags.
+func (opts *options) complete(cmd *cobra.Command) error {
+	if opts.world.StartTimeout <= 0 {
+		return cmdutil.FlagErrorf("--start-timeout %s must be more than 0", opts.world.StartTimeout)
+	}
+	if opts.world.MaxEnvironments < 1 {
+		return cmdutil.FlagErrorf("--max-environments %d must be 1 or more", opts.world.MaxEnvironments)
+	}
+	opts.own.FreeAppPort = opts.own.AppPort == 0
+	opts.ownFlags = slices.DeleteFunc([]string{"app-port", "app-protocol", "config", "resources-path"}, func(name string) bool { return !cmd.Flags().Changed(name) })
+	// The folder of another environment has neither the runtime nor the user's components.
+	if outer := testworld.OuterPath(opts.Env); outer != "" && (opts.RuntimePath == "" || opts.RuntimePath == opts.Env.Get("DAPR_RUNTIME_PATH")) {
+		opts.RuntimePath = outer
+	}
+	return nil
 }
 
 // line returns a function that prints a status line. The standard output belongs to the command.
@@ -130,16 +156,7 @@ func (opts *options) run(ctx context.Context) error {
 
 	begun := time.Now()
 	result, err := testworld.Run(context.WithoutCancel(ctx), o)
-	for _, s := range result.Report {
-		text := printable.Sprintf("%s:", s.Title)
-		for _, line := range s.Lines {
-			text += printable.Sprintf("\n  %s", line)
-		}
-		o.Info("%s", printable.Lines(text))
-	}
-	if result.Kept != "" {
-		o.Info("The data is kept. To see it: dapr dashboard --kept --runtime-path %s", result.Kept)
-	}
+	opts.printResult(result)
 	switch {
 	case err != nil, result.Interrupted:
 		return &cmdutil.ExitError{Code: max(result.Code, 1), Err: err}
@@ -150,12 +167,30 @@ func (opts *options) run(ctx context.Context) error {
 	return nil
 }
 
+func (opts *options) printResult(result testworld.Result) {
+	for _, s := range result.Report {
+		text := printable.Sprintf("%s:", s.Title)
+		for _, line := range s.Lines {
+			text += printable.Sprintf("\n  %s", line)
+		}
+		opts.world.Info("%s", printable.Lines(text))
+	}
+	if result.Kept != "" {
+		opts.printKept(result.Kept)
+	}
+}
+
+func (opts *options) printKept(folder string) {
+	opts.world.Info("The data is kept. To see it: dapr dashboard --kept --runtime-path %s", folder)
+}
+
 // apps returns the apps of the run file and that of the command, as "dapr run" would start them.
 func (opts *options) apps(ctx context.Context) ([]runner.RunOptions, error) {
 	l, err := opts.Layout()
 	if err != nil {
 		return nil, err
 	}
+	opts.Env = append(slices.Clone(opts.Env), testworld.OuterPathEnv+"="+filepath.Dir(l.Root))
 	executable, err := opts.Executable()
 	if err != nil {
 		return nil, err
