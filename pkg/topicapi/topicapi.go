@@ -4,6 +4,7 @@ package topicapi
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 )
 
@@ -106,6 +107,22 @@ type Origin struct {
 	AppID  string `json:"appId,omitempty"`
 	Topic  string `json:"topic,omitempty"`
 	Reason string `json:"reason,omitempty"`
+	// Answer is the start of the body with which an HTTP app has failed the event. The message of a gRPC app is
+	// part of Reason.
+	Answer string `json:"answer,omitempty"`
+}
+
+// Summary returns the reason and the start of the answer, as one line.
+func (o Origin) Summary() string {
+	if o.Answer == "" {
+		return o.Reason
+	}
+	const shown = 160 // the error page of a web framework has a head before its message
+	answer := []rune(strings.Join(strings.Fields(o.Answer), " "))
+	if len(answer) > shown {
+		answer = append(answer[:shown-1], '…')
+	}
+	return o.Reason + ": " + string(answer)
 }
 
 // Replay asks the sidecar to send some dead letters of a subscription to its app.

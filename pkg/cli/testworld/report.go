@@ -104,7 +104,7 @@ func (w *world) deadLettersIn(ctx context.Context, scope actors.Scope) (all []Se
 		for _, e := range page.Events {
 			line := fmt.Sprintf("%s %.200s", e.ID, []byte(e.Data))
 			if e.Origin != nil && e.Origin.Reason != "" {
-				line += ": " + e.Origin.Reason
+				line += ": " + e.Origin.Summary()
 			}
 			s.Lines = append(s.Lines, line)
 		}

@@ -72,7 +72,7 @@ func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *r
 	if len(body) == 0 || json.Unmarshal(body, &answer) != nil {
 		return nil //nolint:nilerr // many apps answer with nothing, or with text such as OK
 	}
-	return outcome(answer.Status)
+	return withAnswer(outcome(answer.Status), body)
 }
 
 // post sends a request to an HTTP app. It returns the body of a successful answer, of at most
@@ -86,9 +86,9 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 	defer resp.Close()
 	switch {
 	case resp.Status == http.StatusNotFound:
-		return nil, fmt.Errorf("%w: POST %s answered 404", errDropped, path)
+		return nil, withAnswer(fmt.Errorf("%w: POST %s answered 404", errDropped, path), startOf(resp))
 	case resp.Status < 200 || resp.Status > 299:
-		return nil, fmt.Errorf("POST %s answered %d", path, resp.Status)
+		return nil, withAnswer(fmt.Errorf("POST %s answered %d", path, resp.Status), startOf(resp))
 	}
 	if resp.Body == nil {
 		return resp.Data, nil

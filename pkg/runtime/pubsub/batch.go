@@ -174,13 +174,16 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 		Statuses []struct{ EntryID, Status string }
 	}
 	if err := json.Unmarshal(answer, &result); err != nil {
-		return fmt.Errorf("POST %s did not answer with the statuses of the events: %w", path, err)
+		return withAnswer(fmt.Errorf("POST %s did not answer with the statuses of the events: %w", path, err), answer)
 	}
 	statuses := make(map[string]string, len(entries))
 	for _, s := range result.Statuses {
 		statuses[s.EntryID] = s.Status
 	}
 	setResults(entries, statuses)
+	for _, e := range entries {
+		e.result = withAnswer(e.result, answer)
+	}
 	return nil
 }
 

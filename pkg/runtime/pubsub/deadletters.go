@@ -114,7 +114,7 @@ func (d *deadLetters) decode(stored *Stored) (*deadLetterEvent, error) {
 		}
 	}
 	r, err := receive(&Delivery{NewMessage: &m, ID: cmp.Or(o.Delivery, stored.ID)}, br.name, topic, d.s.raw)
-	return &deadLetterEvent{r, stored, topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason}, o.TraceParent}, err
+	return &deadLetterEvent{r, stored, o.describe(), o.TraceParent}, err
 }
 
 func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {

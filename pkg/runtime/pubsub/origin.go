@@ -4,6 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
 // OriginKey is the metadata in which a dead letter says where it comes from, as JSON.
@@ -24,6 +27,8 @@ type origin struct {
 	Subscribed string `json:"subscribed"`
 	Topic      string `json:"topic"`
 	Reason     string `json:"reason"`
+	// Answer is the start of an HTTP app's response. As base64, any bytes fit into a header.
+	Answer []byte `json:"answer,omitempty"`
 	// TraceParent is that of the last attempt, also if the publisher had no trace.
 	TraceParent string `json:"traceparent,omitempty"`
 	// Delivery is Delivery.ID, from which a raw payload gets its id.
@@ -37,6 +42,10 @@ func originOf(metadata map[string]string) *origin {
 		return nil
 	}
 	return o
+}
+
+func (o *origin) describe() topicapi.Origin {
+	return topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason, Answer: strings.TrimSpace(strings.ToValidUTF8(string(o.Answer), "\uFFFD"))}
 }
 
 // FailedBy returns a text that is the same for the dead letters of one subscription, and "" for other events.
@@ -59,9 +68,9 @@ func (e *event) withOrigin(reason error) map[string]string {
 	if _, ok := c.broker.PubSub.(Inspector); !ok {
 		return e.message.Metadata
 	}
-	text, _ := json.Marshal(origin{ // it has only strings and a number
+	text, _ := json.Marshal(origin{ // it has only strings, bytes and a number
 		Version: originVersion, AppID: c.block.o.AppID, Consumer: c.broker.consumerID, Subscribed: c.topic, Topic: e.topic,
-		Reason: fmt.Sprintf("%.*s", maxReason, reason), TraceParent: e.attempted, Delivery: e.delivery.ID,
+		Reason: fmt.Sprintf("%.*s", maxReason, reason), Answer: answerOf(reason), TraceParent: e.attempted, Delivery: e.delivery.ID,
 	})
 	metadata := make(map[string]string)
 	maps.Copy(metadata, e.message.Metadata)

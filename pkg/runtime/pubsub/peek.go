@@ -47,7 +47,7 @@ func (br *broker) peek(topic string, events iter.Seq2[*Stored, error], p *pager)
 			}
 			e := r.describe(stored, "")
 			if o := originOf(stored.Metadata); o != nil {
-				e.TraceID, e.Origin = cmp.Or(traceID(o.TraceParent), e.TraceID), &topicapi.Origin{AppID: o.AppID, Topic: o.Topic, Reason: o.Reason}
+				e.TraceID, e.Origin = cmp.Or(traceID(o.TraceParent), e.TraceID), new(o.describe())
 			} else if first := r.text(contrib.TopicField); first != "" && first != published {
 				e.Origin = &topicapi.Origin{Topic: first}
 			}

@@ -83,7 +83,7 @@ func (opts *options) showPage(page topics.Page) error {
 		if e.MaybeDone {
 			note = "maybe done"
 		}
-		t.Rows = append(t.Rows, []string{e.Position, e.ID, e.Time.Local().Format(time.DateTime), e.TraceID, origin.Topic, origin.AppID, origin.Reason, note, shortData(e)})
+		t.Rows = append(t.Rows, []string{e.Position, e.ID, e.Time.Local().Format(time.DateTime), e.TraceID, origin.Topic, origin.AppID, origin.Summary(), note, shortData(e)})
 	}
 	return t.Write(opts.IOStreams.Out)
 }

@@ -1,0 +1,53 @@
+package pubsub
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+)
+
+const (
+	// maxKeptAnswer is how much of an HTTP app's error response a dead letter keeps, in bytes.
+	maxKeptAnswer = 500
+	// answerWait is how long the sidecar waits for the body of an error response, which may never end.
+	answerWait = time.Second
+)
+
+// answerError is a failure with the start of the app's response. That is not part of the message, so it stays out of
+// logs and spans. The error of a gRPC app needs none: it has the message of the status.
+type answerError struct {
+	error
+	answer []byte
+}
+
+// Unwrap returns the failure.
+func (e *answerError) Unwrap() error { return e.error }
+
+// withAnswer adds the start of a response's body to err, which may be nil.
+func withAnswer(err error, body []byte) error {
+	if err == nil {
+		return nil
+	}
+	return &answerError{err, bytes.Clone(body[:min(len(body), maxKeptAnswer)])}
+}
+
+// answerOf returns what withAnswer has added, or nil.
+func answerOf(err error) []byte {
+	if e := (*answerError)(nil); errors.As(err, &e) {
+		return e.answer
+	}
+	return nil
+}
+
+// startOf reads the start of an error response.
+func startOf(resp *app.Response) []byte {
+	if resp.Body == nil {
+		return resp.Data
+	}
+	defer time.AfterFunc(answerWait, func() { _ = resp.Close() }).Stop() // it ends the read
+	body, _ := io.ReadAll(io.LimitReader(resp.Reader(), maxKeptAnswer))  // the status is the failure, whatever follows
+	return body
+}

@@ -1,0 +1,107 @@
+package pubsub
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+	"github.com/hyperdapr/dapr/test/lockedbuffer"
+)
+
+// deadLetterOf sends an event to an app that fails it, and returns what the dead letter says, and the log.
+func deadLetterOf(t *testing.T, protocol app.Protocol, l net.Listener, bulk bool) (topicapi.Origin, string) {
+	t.Helper()
+	channel, err := app.New(app.Options{Protocol: protocol, Port: l.Addr().(*net.TCPAddr).Port})
+	require.NoError(t, err)
+	defer channel.Close()
+	var log lockedbuffer.Buffer
+	b := New(Options{AppID: "app1", App: channel, Log: telemetry.NewLogger(&log, telemetry.LogOptions{}), Metrics: telemetry.NewMetrics("app1")})
+	spec := resource.SubscriptionSpec{PubsubName: "p", Topic: "t", DeadLetterTopic: "dead", Routes: resource.Routes{Default: "/t"}}
+	spec.BulkSubscribe.Enabled, spec.BulkSubscribe.MaxMessagesCount = bulk, 1
+	s, err := newSubscription(spec, declaredType)
+	require.NoError(t, err)
+	f, br := new(fake), plain()
+	br.target, br.PubSub = new(outbound.Target), struct {
+		*fake
+		Inspector
+	}{fake: f}
+	require.True(t, handle(t.Context(), t, b.toApp(br, s), `{"id":"1"}`))
+	require.Len(t, f.published, 1)
+	header := http.Header{}
+	app.SetHeader(header, OriginKey, f.published[0].Metadata[OriginKey])
+	require.NotEmpty(t, header, "a subscriber of the dead-letter topic gets the origin")
+	return originOf(f.published[0].Metadata).describe(), log.String()
+}
+
+func TestADeadLetterHasTheStartOfAnHTTPAnswer(t *testing.T) {
+	for name, tt := range map[string]struct {
+		status       int
+		body, answer string
+		endless      bool
+	}{
+		"short":        {status: 500, body: "<b>no stock</b>\né\n", answer: "<b>no stock</b>\né"},
+		"no route":     {status: 404, body: "no stock route", answer: "no stock route"},
+		"empty":        {status: 503},
+		"long":         {status: 500, body: "x" + strings.Repeat("é", 1<<20), answer: "x" + strings.Repeat("é", maxKeptAnswer/2-1) + "\uFFFD"},
+		"never ending": {status: 500, body: "no stock", answer: "no stock", endless: true},
+		"retry":        {status: 200, body: `{"status":"RETRY","why":"no stock"}`, answer: `{"status":"RETRY","why":"no stock"}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_, _ = io.Copy(io.Discard, r.Body)
+				w.WriteHeader(tt.status)
+				_, _ = io.WriteString(w, tt.body)
+				if tt.endless {
+					_ = http.NewResponseController(w).Flush()
+					<-r.Context().Done()
+				}
+			}))
+			defer server.Close()
+			for _, bulk := range []bool{false, true} {
+				origin, log := deadLetterOf(t, app.HTTP, server.Listener, bulk)
+				require.Equal(t, tt.answer, origin.Answer, "bulk: %v", bulk)
+				require.Contains(t, log, "dead-letter topic")
+				require.NotContains(t, origin.Reason+log, "no stock")
+			}
+		})
+	}
+}
+
+func TestADeadLetterHasTheStartOfAGRPCAnswer(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	server := grpc.NewServer(grpc.UnaryInterceptor(func(context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler) (any, error) {
+		return nil, status.Error(codes.Internal, "no stock"+strings.Repeat("!", 2000))
+	}))
+	runtimev1.RegisterAppCallbackServer(server, runtimev1.UnimplementedAppCallbackServer{})
+	go server.Serve(l)
+	defer server.Stop()
+	for _, bulk := range []bool{false, true} {
+		origin, _ := deadLetterOf(t, app.GRPC, l, bulk)
+		require.Contains(t, origin.Summary(), "Internal desc = no stock!")
+		require.Len(t, origin.Summary(), maxReason)
+	}
+}
+
+func TestAnOriginWithoutAnAnswerOpens(t *testing.T) {
+	stored := `{"version":1,"appId":"a","consumer":"a","subscribed":"t","topic":"t","reason":"POST /t answered 500"}`
+	origin := originOf(map[string]string{OriginKey: stored}).describe()
+	require.Equal(t, topicapi.Origin{AppID: "a", Topic: "t", Reason: "POST /t answered 500"}, origin)
+	require.Equal(t, origin.Reason, origin.Summary())
+}
