@@ -67,6 +67,10 @@ func (b *Block) serveList(w http.ResponseWriter, r *http.Request) error {
 	for i, s := range found.Instances {
 		page.Instances[i] = listed(s)
 	}
+	page.Counts = make(map[string]int, len(found.Counts))
+	for status, n := range found.Counts {
+		page.Counts[statusName(status)] += n
+	}
 	return httpapi.WriteJSON(w, http.StatusOK, page)
 }
 

@@ -49,6 +49,8 @@ type Page struct {
 	Instances []Summary
 	// Total is how many instances matched the filters, on all pages, when the store was scanned for this page.
 	Total int
+	// Counts divides Total by status. The caller must not change it.
+	Counts map[protos.OrchestrationStatus]int
 	// Token is for the next page. It is empty on the last page.
 	Token string
 }
@@ -67,7 +69,7 @@ func (s *Store) List(ctx context.Context, q Query) (Page, error) {
 		}
 	}
 	listed := c.ahead[:min(limit, len(c.ahead))]
-	page := Page{Instances: make([]Summary, len(listed)), Total: c.total}
+	page := Page{Instances: make([]Summary, len(listed)), Total: c.total, Counts: c.counts}
 	err := each(ctx, len(listed), func(ctx context.Context, i int) (err error) {
 		page.Instances[i], err = s.describe(ctx, &q, listed[i].id)
 		return err
@@ -87,7 +89,7 @@ func (s *Store) List(ctx context.Context, q Query) (Page, error) {
 // find scans for the instances that follow the query's token. Most callers want only the first page, so it looks
 // further only for those that have asked for another.
 func (s *Store) find(ctx context.Context, q *Query, limit int) (cursor, error) {
-	sel := selection{query: q, limit: limit, seen: make(map[uint64]struct{}), seed: maphash.MakeSeed()}
+	sel := selection{query: q, limit: limit, seen: make(map[uint64]struct{}), seed: maphash.MakeSeed(), counts: make(map[protos.OrchestrationStatus]int)}
 	if q.Token != "" {
 		after, err := decodeToken(q.Token)
 		if err != nil {
@@ -105,7 +107,7 @@ func (s *Store) find(ctx context.Context, q *Query, limit int) (cursor, error) {
 		return cursor{}, fmt.Errorf("list workflow instances: %w", err)
 	}
 	sel.trim()
-	return cursor{scan: scan, total: len(sel.seen), ahead: sel.best, more: sel.last != nil}, nil
+	return cursor{scan: scan, total: len(sel.seen), counts: sel.counts, ahead: sel.best, more: sel.last != nil}, nil
 }
 
 // describe reads an instance that a scan has found. The error is ErrNotFound if it is gone, or matches no more.

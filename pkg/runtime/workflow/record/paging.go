@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
 )
 
 // position is the place of an instance in a list.
@@ -51,6 +53,8 @@ type selection struct {
 	// seen has the hashes of the IDs that match the filters.
 	seen map[uint64]struct{}
 	seed maphash.Seed
+	// counts has how many of them have each status.
+	counts map[protos.OrchestrationStatus]int
 }
 
 func (s *selection) offer(id string, m *metadata) {
@@ -62,6 +66,7 @@ func (s *selection) offer(id string, m *metadata) {
 		return
 	}
 	s.seen[hash] = struct{}{}
+	s.counts[m.status]++
 	at := position{m.created, id}
 	if s.after != nil && at.compare(*s.after) <= 0 || s.last != nil && at.compare(*s.last) > 0 {
 		return
@@ -93,10 +98,11 @@ const (
 // scan. It is only a cache: a token says all that is needed to go on, in any sidecar. A page from a cursor shows its
 // instances as they are, but lacks those that have come to match the filters since the scan.
 type cursor struct {
-	scan  uint64 // a later one has a higher number
-	total int
-	ahead []position
-	more  bool // instances follow those of ahead
+	scan   uint64 // a later one has a higher number
+	total  int
+	counts map[protos.OrchestrationStatus]int
+	ahead  []position
+	more   bool // instances follow those of ahead
 }
 
 // cursors has the cursors of the lists under way. Each serves one request, so a page that is asked for again is

@@ -78,6 +78,22 @@ func TestListingAllIsLinear(t *testing.T) {
 	}
 }
 
+func TestEveryPageCountsByStatus(t *testing.T) {
+	const failed = protos.OrchestrationStatus_ORCHESTRATION_STATUS_FAILED
+	b, _ := newRows(7)
+	b.put("failed", 1, failed)
+	s, q := New(b, "flow", Options{}), Query{Limit: 2}
+	for range 4 {
+		page, err := s.List(t.Context(), q)
+		require.NoError(t, err)
+		require.Equal(t, map[protos.OrchestrationStatus]int{running: 7, failed: 1}, page.Counts)
+		q.Token = page.Token
+	}
+	page, err := s.List(t.Context(), Query{Statuses: []protos.OrchestrationStatus{failed}})
+	require.NoError(t, err)
+	require.Equal(t, map[protos.OrchestrationStatus]int{failed: 1}, page.Counts)
+}
+
 func TestAListLongerThanACursor(t *testing.T) {
 	b, want := newRows(100)
 	s := New(b, "flow", Options{})
