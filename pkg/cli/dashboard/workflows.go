@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +23,9 @@ func (s *Server) addWorkflows() {
 		{name: "workflow-course", every: refreshEvery, load: loadWorkflow},
 	}})
 	s.action("workflow-start", planStart)
+	for _, a := range bulkActions() {
+		s.action("workflows-"+a.Action, a.plan)
+	}
 	for _, action := range []string{workflowapi.Raise, workflowapi.Suspend, workflowapi.Resume, workflowapi.Terminate, workflowapi.Rerun, workflowapi.Purge} {
 		s.action("workflow-"+action, func(r *request) (plan, error) { return planChange(r, action) })
 	}
@@ -80,50 +82,6 @@ func (i instance) Took() time.Duration {
 	return max(time.Since(i.Created).Round(time.Second), time.Second)
 }
 
-type workflowList struct {
-	appChoice
-	Statuses      []instance
-	Instances     []instance
-	Names         []string
-	Total         int
-	Next, Command string
-}
-
-func loadWorkflows(ctx context.Context, r *request) (any, error) {
-	list := func(ctx context.Context, id string, q workflowapi.Query) (workflowapi.Page, error) {
-		return withWorkflows(ctx, r, id, func(app *workflows.App) (workflowapi.Page, error) { return app.Page(ctx, q) })
-	}
-	choice, err := r.chooseApp(ctx, func(ctx context.Context, id string) bool {
-		page, _ := list(ctx, id, workflowapi.Query{Limit: 1}) // then it has nothing to show
-		return page.Total > 0
-	})
-	if err != nil {
-		return nil, err
-	}
-	l := workflowList{appChoice: choice, Command: r.Command(arguments("workflow list", nil,
-		"--app-id", choice.App, "--filter-name", r.Get("name"), "--filter-status", r.Get("status"), "--filter-max-age", r.Get("age"))...)}
-	for _, status := range workflowapi.Statuses() {
-		l.Statuses = append(l.Statuses, instance{workflowapi.Instance{Status: status}})
-	}
-	q := workflowapi.Query{Name: r.Get("name"), Statuses: strings.Fields(r.Get("status")), Limit: pageSize, Token: r.Get("page")}
-	if age := r.Get("age"); age != "" {
-		if q.CreatedAfter, err = workflows.ParseAge(age, time.Now()); err != nil {
-			return nil, fmt.Errorf("invalid age %q: %w", age, err)
-		}
-	}
-	page, err := list(ctx, l.App, q)
-	if err != nil {
-		l.Problem = r.server.failure(r, err)
-	}
-	l.Total, l.Next = page.Total, page.Token
-	for _, i := range page.Instances {
-		l.Instances, l.Names = append(l.Instances, instance{i}), append(l.Names, i.Name)
-	}
-	slices.Sort(l.Names)
-	l.Names = slices.Compact(l.Names)
-	return l, nil
-}
-
 type workflowCourse struct {
 	instance
 	Axis         axis
@@ -143,16 +101,6 @@ type workflowCourse struct {
 type wait struct {
 	workflowapi.Wait
 	Command string
-}
-
-// step is a row of the timeline.
-type step struct {
-	*workflows.Step
-	Icon, Tone, Label string
-	Took              time.Duration
-	// Bars has the attempts, above a line through all of them. A moment has none.
-	Bars  []stretch
-	Whole stretch
 }
 
 func loadWorkflow(ctx context.Context, r *request) (any, error) {
@@ -188,58 +136,11 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 			w.Axis.cover(cmp.Or(s.Last().End, s.Last().Begin))
 		}
 		w.Command = r.Command(arguments("workflow history", []string{w.ID}, "--app-id", w.App)...)
-		var steps []*workflows.Step
-		steps, w.Pages = lanesOf(r, course.Steps, 0)
-		for _, s := range steps {
-			w.Steps = append(w.Steps, w.row(s))
-		}
+		rows, chosen := w.timeline(course.Steps, r.Get("fanout"), r.Get("only") == "failed")
+		w.Steps, w.Pages = lanesOf(r, rows, chosen)
 		return w, partly(err)
 	})
 }
-
-func (w workflowCourse) row(s *workflows.Step) step {
-	begin, end := s.Attempts[0].Begin, cmp.Or(s.Last().End, w.Axis.End)
-	row := step{Step: s, Took: max(end.Sub(begin), 0), Whole: w.Axis.stretch(begin, end, "")}
-	switch s.Kind {
-	case workflows.EventStep:
-		row.Icon, row.Tone, row.Label = "events", "hue1", "Received"
-		return row
-	case workflows.ControlStep:
-		row.Icon, row.Tone = "info", "warn"
-		return row
-	}
-	row.Icon = map[string]string{workflows.ActivityStep: "play", workflows.ChildStep: "workflows", workflows.TimerStep: "clock"}[s.Kind]
-	for _, a := range s.Attempts {
-		row.Tone, row.Label = w.outcomeOf(s, a)
-		class := row.Tone
-		if a.End.IsZero() {
-			class += " unfinished"
-		}
-		row.Bars = append(row.Bars, w.Axis.stretch(a.Begin, cmp.Or(a.End, w.Axis.End), class))
-	}
-	return row
-}
-
-func (w workflowCourse) outcomeOf(s *workflows.Step, a *workflows.Attempt) (tone, label string) {
-	switch timer := s.Kind == workflows.TimerStep; {
-	case a.Failed:
-		return "bad", "Failed"
-	case a.Cancelled:
-		return "idle", "Cancelled"
-	case a.End.IsZero() && w.Ended():
-		return "idle", "Not awaited"
-	case a.End.IsZero() && timer:
-		return "warn", "Waiting"
-	case a.End.IsZero():
-		return "info", "Running"
-	case timer:
-		return "warn", "Fired"
-	}
-	return "ok", "Completed"
-}
-
-// IsTask reports whether a rerun can start from the step.
-func (s step) IsTask() bool { return len(s.Bars) > 0 }
 
 // workflowData returns nil for an empty field.
 func workflowData(r *request) (*string, error) {

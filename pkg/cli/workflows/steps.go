@@ -3,6 +3,7 @@ package workflows
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,6 +56,8 @@ type Attempt struct {
 	Cancelled bool
 	// Error and StackTrace may be empty, also after a failure.
 	Error, StackTrace string
+	// RetryAt is the end of the pause between a failure and the next attempt. It is zero if there is no such pause.
+	RetryAt time.Time
 }
 
 // Last returns the latest attempt.
@@ -62,7 +65,7 @@ func (s *Step) Last() *Attempt { return s.Attempts[len(s.Attempts)-1] }
 
 // Course returns the steps of an instance.
 func (a *App) Course(ctx context.Context, id string) (Course, error) {
-	b := courseBuilder{open: map[int32]*Step{}, failed: map[task][]*Step{}}
+	b := newCourseBuilder()
 	_, err := a.eachEvent(ctx, id, b.add)
 	return b.Course, err
 }
@@ -75,6 +78,15 @@ type courseBuilder struct {
 	steps  workflowhistory.Steps
 	open   map[int32]*Step
 	failed map[task][]*Step
+	// byOrigin has the steps by the ID with which a retry policy marks its timers: that of an activity's execution, or
+	// of the first child.
+	byOrigin map[string]*Step
+	// fired has the timers that have fired in the current turn.
+	fired []*Step
+}
+
+func newCourseBuilder() *courseBuilder {
+	return &courseBuilder{open: map[int32]*Step{}, failed: map[task][]*Step{}, byOrigin: map[string]*Step{}}
 }
 
 func (b *courseBuilder) add(e *protos.HistoryEvent) {
@@ -84,6 +96,8 @@ func (b *courseBuilder) add(e *protos.HistoryEvent) {
 		}
 	}
 	switch event := e.GetEventType().(type) {
+	case *protos.HistoryEvent_WorkflowStarted:
+		b.fired = nil
 	case *protos.HistoryEvent_ExecutionStarted:
 		if fields := strings.Split(event.ExecutionStarted.GetParentTraceContext().GetTraceParent(), "-"); len(fields) == 4 && fields[3] != "00" {
 			b.TraceID = fields[1]
@@ -94,16 +108,15 @@ func (b *courseBuilder) add(e *protos.HistoryEvent) {
 		child := event.ChildWorkflowInstanceCreated
 		b.begin(e, ChildStep, child.GetName(), child.GetInput().GetValue()).Last().Instance = child.GetInstanceId()
 	case *protos.HistoryEvent_TimerCreated:
-		timer := event.TimerCreated
-		if timer.GetActivityRetry() == nil && timer.GetChildWorkflowRetry() == nil { // these are the gaps between attempts
-			b.begin(e, TimerStep, cmp.Or(timer.GetExternalEvent().GetName(), timer.GetName()), "").Due = timer.GetFireAt().AsTime()
-		}
+		b.beginTimer(e, event.TimerCreated)
 	case *protos.HistoryEvent_TaskCompleted:
 		b.end(e, event.TaskCompleted.GetTaskScheduledId(), event.TaskCompleted.GetResult().GetValue())
 	case *protos.HistoryEvent_ChildWorkflowInstanceCompleted:
 		b.end(e, event.ChildWorkflowInstanceCompleted.GetTaskScheduledId(), event.ChildWorkflowInstanceCompleted.GetResult().GetValue())
 	case *protos.HistoryEvent_TimerFired:
-		b.end(e, event.TimerFired.GetTimerId(), "")
+		if s := b.end(e, event.TimerFired.GetTimerId(), ""); s != nil {
+			b.fired = append(b.fired, s)
+		}
 	case *protos.HistoryEvent_TaskFailed:
 		b.fail(e, event.TaskFailed.GetTaskScheduledId(), event.TaskFailed.GetFailureDetails())
 	case *protos.HistoryEvent_ChildWorkflowInstanceFailed:
@@ -119,15 +132,51 @@ func (b *courseBuilder) add(e *protos.HistoryEvent) {
 
 func (b *courseBuilder) begin(e *protos.HistoryEvent, kind, name, input string) *Step {
 	t := task{kind, name, e.GetRouter().GetTargetAppID(), input}
+	origin := cmp.Or(e.GetTaskScheduled().GetTaskExecutionId(), e.GetChildWorkflowInstanceCreated().GetInstanceId())
 	s := &Step{Kind: kind, Name: name, AppID: t.app, Input: input}
 	if failed := b.failed[t]; len(failed) > 0 {
-		s, b.failed[t] = failed[0], failed[1:]
+		i := max(slices.Index(failed, b.byOrigin[origin]), 0) // the tasks of a fan-out can have the same input
+		s = failed[i]
+		b.failed[t] = slices.Delete(failed, i, i+1)
+		b.adoptPause(s.Last())
 	} else {
 		b.Steps = append(b.Steps, s)
+	}
+	if origin != "" {
+		b.byOrigin[origin] = s
 	}
 	s.Attempts = append(s.Attempts, &Attempt{EventID: e.GetEventId(), Begin: e.GetTimestamp().AsTime()})
 	b.open[e.GetEventId()] = s
 	return s
+}
+
+// beginTimer adds a step, unless a retry policy has marked the timer as the pause of a task.
+func (b *courseBuilder) beginTimer(e *protos.HistoryEvent, timer *protos.TimerCreatedEvent) {
+	due := timer.GetFireAt().AsTime()
+	if timer.GetActivityRetry() == nil && timer.GetChildWorkflowRetry() == nil {
+		b.begin(e, TimerStep, cmp.Or(timer.GetExternalEvent().GetName(), timer.GetName()), "").Due = due
+	} else if s := b.byOrigin[cmp.Or(timer.GetActivityRetry().GetTaskExecutionId(), timer.GetChildWorkflowRetry().GetInstanceId())]; s != nil {
+		s.Last().RetryAt = due
+	}
+}
+
+// adoptPause finds the pause of an attempt that is being repeated. The JavaScript SDK has no retry policy, so its
+// workflows sleep in a loop, and older SDKs do not mark their timers. Such a timer begins after the failure, and fires
+// in the turn of the retry. Several tasks can share it.
+func (b *courseBuilder) adoptPause(failed *Attempt) {
+	if !failed.RetryAt.IsZero() {
+		return
+	}
+	for _, timer := range b.fired {
+		if timer.Last().Begin.Before(failed.End) {
+			continue
+		}
+		failed.RetryAt = timer.Due
+		if i := slices.Index(b.Steps, timer); i >= 0 {
+			b.Steps = slices.Delete(b.Steps, i, i+1)
+			return
+		}
+	}
 }
 
 // end returns nil if no such task is open.

@@ -1,0 +1,129 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/printable"
+	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// maxNamedFailures is how many instances the error of a bulk action names.
+const maxNamedFailures = 5
+
+// bulkAction changes all instances of a filter.
+type bulkAction struct{ Action, Verb, Done, Icon, Class, Warning string }
+
+func bulkActions() []bulkAction {
+	return []bulkAction{
+		{workflowapi.Suspend, "Suspend", "Suspended", "pause", "", "Running activities continue. Their results, events and timers wait until you resume the instances."},
+		{workflowapi.Resume, "Resume", "Resumed", "play", "", "The instances continue where they were suspended."},
+		{workflowapi.Terminate, "Terminate", "Terminated", "stop", "danger", "The instances and their child workflows stop immediately. No more of their code runs, including compensation."},
+		{workflowapi.Purge, "Purge", "Purged", "trash", "danger", "This deletes the instances with their histories and their child workflows, and cannot be undone."},
+	}
+}
+
+type bulkButton struct {
+	bulkAction
+	Count int
+	Link  string
+}
+
+// bulkButtons returns the actions that have an effect on instances of the list. Their links have the number that the
+// user confirms, and leave out the instances that are created after the page has loaded.
+func (r *request) bulkButtons(app string, q workflowapi.Query, page workflowapi.Page) (buttons []bulkButton) {
+	before := ""
+	if q.Token == "" && len(page.Instances) > 0 && !page.Instances[0].Created.IsZero() {
+		before = page.Instances[0].Created.Add(time.Nanosecond).UTC().Format(time.RFC3339Nano)
+	}
+	for _, a := range bulkActions() {
+		narrow, err := workflows.Change{Action: a.Action}.Narrow(q)
+		count := 0
+		for _, status := range narrow.Statuses {
+			count += page.Counts[status]
+		}
+		if err == nil && count > 0 {
+			buttons = append(buttons, bulkButton{a, count, link("workflows-"+a.Action,
+				"app", app, "name", q.Name, "status", r.Get("status"), "age", r.Get("age"), "before", before, "count", strconv.Itoa(count))})
+		}
+	}
+	return buttons
+}
+
+func (a bulkAction) plan(r *request) (plan, error) {
+	confirmed, err := strconv.Atoi(r.Get("count"))
+	if err != nil || confirmed < 1 {
+		return plan{}, fmt.Errorf("%q is not a number of instances: use the buttons of the list", r.Get("count"))
+	}
+	change := workflows.Change{Action: a.Action}
+	q, err := r.workflowQuery()
+	if err == nil {
+		q, err = change.Narrow(q)
+	}
+	if err != nil {
+		return plan{}, err
+	}
+	if before := r.Get("before"); before != "" {
+		if q.CreatedBefore, err = time.Parse(time.RFC3339Nano, before); err != nil {
+			return plan{}, fmt.Errorf("%q is not a timestamp: use the buttons of the list", before)
+		}
+	}
+	return plan{
+		Title: fmt.Sprintf("%s %s of %s", a.Verb, quantity.Count(confirmed, "instance"), r.Get("app")), Warning: a.Warning,
+		Command: r.Command(arguments("workflow "+a.Action, nil, "--app-id", r.Get("app"), "--filter-name", q.Name,
+			"--filter-status", strings.Join(q.Statuses, ","), "--filter-max-age", r.Get("age"), "--filter-min-age", r.Get("before"))...),
+		run: func(ctx context.Context) (outcome, error) {
+			return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (outcome, error) {
+				instances, err := app.Select(ctx, change, q)
+				if err != nil {
+					return outcome{}, err
+				}
+				if len(instances) > confirmed {
+					return outcome{}, fmt.Errorf("nothing was changed, because %d instances match by now, not %d: check the list and try again", len(instances), confirmed)
+				}
+				return a.apply(ctx, app, instances)
+			})
+		},
+	}, nil
+}
+
+// apply returns an error unless every instance was changed or skipped. The error also says how many were.
+func (a bulkAction) apply(ctx context.Context, app *workflows.App, instances []workflowapi.Instance) (outcome, error) {
+	var changed, skipped int
+	var failures []string
+	stopped := app.ApplyAll(ctx, workflows.Change{Action: a.Action}, instances, func(r workflows.Result) {
+		switch {
+		case r.Err != nil:
+			failures = append(failures, printable.Line(r.ID+": "+r.Err.Error()))
+		case r.Skipped != "":
+			skipped++
+		default:
+			changed++
+		}
+	})
+	report := fmt.Sprintf("%s %d of %s.", a.Done, changed, quantity.Count(len(instances), "instance"))
+	if skipped > 0 {
+		report += fmt.Sprintf(" Skipped %d that had changed meanwhile.", skipped)
+	}
+	if len(failures) > 0 {
+		slices.Sort(failures)
+		report += fmt.Sprintf(" %d failed:\n%s", len(failures), strings.Join(failures[:min(len(failures), maxNamedFailures)], "\n"))
+		if len(failures) > maxNamedFailures {
+			report += "\n…"
+		}
+	}
+	switch {
+	case stopped != nil:
+		return outcome{}, fmt.Errorf("%s\nThe action stopped before the rest: %w", report, stopped)
+	case len(failures) > 0:
+		return outcome{}, errors.New(report)
+	}
+	return outcome{Message: report}, nil
+}

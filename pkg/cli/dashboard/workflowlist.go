@@ -1,0 +1,100 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+type workflowList struct {
+	appChoice
+	// Counts has the statuses that occur, whichever the filter chooses, and All is their sum.
+	Counts    []statusCount
+	All       int
+	Instances []instance
+	Names     []string
+	Total     int
+	Bulk      []bulkButton
+
+	Next, Command string
+}
+
+type statusCount struct {
+	instance
+	Count int
+}
+
+// workflowQuery returns the filter of the list.
+func (r *request) workflowQuery() (q workflowapi.Query, err error) {
+	q = workflowapi.Query{Name: r.Get("name"), Statuses: strings.Fields(strings.ToUpper(r.Get("status")))}
+	if age := r.Get("age"); age != "" {
+		if q.CreatedAfter, err = workflows.ParseAge(age, time.Now()); err != nil {
+			return q, fmt.Errorf("invalid age %q: %w", age, err)
+		}
+	}
+	return q, nil
+}
+
+// countWorkflows returns how many instances of a query have each of the statuses. The sidecar scans all instances.
+func countWorkflows(ctx context.Context, app *workflows.App, q workflowapi.Query, statuses ...string) (map[string]int, error) {
+	q.Statuses, q.Limit, q.Token = statuses, 1, ""
+	page, err := app.Page(ctx, q)
+	if err != nil || page.Counts != nil || page.Total == 0 {
+		return page.Counts, err
+	}
+	counts := map[string]int{}
+	for _, status := range statuses { // an older sidecar has only totals
+		q.Statuses = []string{status}
+		if page, err = app.Page(ctx, q); err != nil {
+			return nil, err
+		}
+		counts[status] = page.Total
+	}
+	return counts, nil
+}
+
+func loadWorkflows(ctx context.Context, r *request) (any, error) {
+	choice, err := r.chooseApp(ctx, func(ctx context.Context, id string) bool {
+		page, _ := withWorkflows(ctx, r, id, func(app *workflows.App) (workflowapi.Page, error) { // else it has nothing to show
+			return app.Page(ctx, workflowapi.Query{Limit: 1})
+		})
+		return page.Total > 0
+	})
+	if err != nil {
+		return nil, err
+	}
+	q, err := r.workflowQuery()
+	if err != nil {
+		return nil, err
+	}
+	q.Limit, q.Token = pageSize, r.Get("page")
+	l := workflowList{appChoice: choice, Command: r.Command(arguments("workflow list", nil,
+		"--app-id", choice.App, "--filter-name", q.Name, "--filter-status", strings.Join(q.Statuses, ","), "--filter-max-age", r.Get("age"))...)}
+	page, err := withWorkflows(ctx, r, l.App, func(app *workflows.App) (workflowapi.Page, error) {
+		page, err := app.Page(ctx, q)
+		if err == nil && (len(q.Statuses) > 0 || page.Counts == nil) {
+			page.Counts, err = countWorkflows(ctx, app, q, workflowapi.Statuses()...)
+		}
+		return page, err
+	})
+	if err != nil {
+		l.Problem = r.server.failure(r, err)
+	}
+	for _, status := range workflowapi.Statuses() {
+		if n := page.Counts[status]; n > 0 || slices.Contains(q.Statuses, status) {
+			l.Counts, l.All = append(l.Counts, statusCount{instance{workflowapi.Instance{Status: status}}, n}), l.All+n
+		}
+	}
+	l.Total, l.Next, l.Bulk = page.Total, page.Token, r.bulkButtons(l.App, q, page)
+	for _, i := range page.Instances {
+		l.Instances, l.Names = append(l.Instances, instance{i}), append(l.Names, i.Name)
+	}
+	slices.Sort(l.Names)
+	l.Names = slices.Compact(l.Names)
+	return l, nil
+}
