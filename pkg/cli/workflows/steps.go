@@ -161,14 +161,14 @@ func (b *courseBuilder) beginTimer(e *protos.HistoryEvent, timer *protos.TimerCr
 }
 
 // adoptPause finds the pause of an attempt that is being repeated. The JavaScript SDK has no retry policy, so its
-// workflows sleep in a loop, and older SDKs do not mark their timers. Such a timer begins after the failure, and fires
-// in the turn of the retry. Several tasks can share it.
+// workflows sleep in a loop, and older SDKs do not mark their timers. Such a timer has no name of the user's, begins
+// after the failure, and fires in the turn of the retry. Several tasks can share it.
 func (b *courseBuilder) adoptPause(failed *Attempt) {
 	if !failed.RetryAt.IsZero() {
 		return
 	}
 	for _, timer := range b.fired {
-		if timer.Last().Begin.Before(failed.End) {
+		if timer.Last().Begin.Before(failed.End) || timer.Name != "" && !strings.HasSuffix(timer.Name, "-retry") {
 			continue
 		}
 		failed.RetryAt = timer.Due
