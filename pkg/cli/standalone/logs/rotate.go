@@ -164,11 +164,21 @@ func (r *logReader) seekTail(n int) error {
 	return nil
 }
 
-// copyTo copies the lines that have not been read. It misses some only if the log was rotated more
-// than twice since the last call.
+// copyTo copies the lines that have not been read.
 func (r *logReader) copyTo(w io.Writer) (total int64, err error) {
+	err = r.eachFile(func(f *os.File) error {
+		n, err := io.Copy(w, f)
+		total += n
+		return err
+	})
+	return total, err
+}
+
+// eachFile passes the files that may have new lines to read, the oldest first. It misses some only if the log was
+// rotated more than twice since the last call.
+func (r *logReader) eachFile(read func(*os.File) error) error {
 	if err := r.openNew(); err != nil {
-		return 0, err
+		return err
 	}
 	for {
 		f := r.files[0]
@@ -176,9 +186,8 @@ func (r *logReader) copyTo(w io.Writer) (total int64, err error) {
 		if info, err := f.Stat(); err == nil && info.Size() < at { // it was emptied
 			_, _ = f.Seek(0, io.SeekStart)
 		}
-		n, err := io.Copy(w, f)
-		if total += n; err != nil || len(r.files) == 1 {
-			return total, err
+		if err := read(f); err != nil || len(r.files) == 1 {
+			return err
 		}
 		_ = f.Close()
 		r.files = r.files[1:]

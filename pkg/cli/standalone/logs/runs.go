@@ -17,36 +17,17 @@ import (
 // FollowRuns is like Show with Follow, but goes on with each later run of the app, until ctx ends.
 func FollowRuns(ctx context.Context, l layout.Layout, w io.Writer, appID string, tail int) error {
 	const pause = 100 * time.Millisecond
-	var r *logReader
-	defer func() {
-		if r != nil {
-			_ = r.close() // it has only read
-		}
-	}()
-	current := ""
-	for round := 0; ; round++ {
-		if r != nil {
-			if _, err := r.copyTo(w); err != nil {
-				return err
+	f := Follower{Layout: l, AppID: appID, Tail: tail}
+	defer f.Close()
+	for {
+		var failed error
+		err := f.Read(func(line Line) {
+			if failed == nil {
+				_, failed = io.WriteString(w, line.Text+"\n")
 			}
-		}
-		if round%10 == 0 {
-			path, err := latestLog(l.Logs(), appID)
-			if err == nil && path != current {
-				if r != nil {
-					_ = r.close()
-				}
-				if r, err = openLogReader(path); err == nil && current == "" && tail >= 0 {
-					err = r.seekTail(tail)
-				}
-				current = path
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if !backoff.Sleep(ctx, pause) {
-			return nil
+		})
+		if err = errors.Join(err, failed); err != nil || !backoff.Sleep(ctx, pause) {
+			return err
 		}
 	}
 }

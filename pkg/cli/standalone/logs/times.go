@@ -3,12 +3,12 @@ package logs
 import (
 	"bufio"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -43,38 +43,108 @@ func (l *File) mark(now time.Time) {
 	_ = binary.Write(f, binary.BigEndian, [2]int64{now.UnixMilli(), info.Size()})
 }
 
+// markReader tells the times of the lines of one file, in their order.
+type markReader struct {
+	// file is nil if there are no marks.
+	file  *os.File
+	marks *bufio.Reader
+	time  time.Time
+}
+
+// openMarks returns a reader for the lines from an offset on.
+func openMarks(path string, offset int64) *markReader {
+	f, err := os.OpenInRoot(filepath.Dir(path), filepath.Base(path))
+	if err != nil {
+		return new(markReader)
+	}
+	size, _ := f.Seek(0, io.SeekEnd) // else there are none
+	later := sort.Search(int(size/markSize), func(i int) bool {
+		var mark [markSize]byte
+		_, err := f.ReadAt(mark[:], int64(i)*markSize)
+		_, start := decodeMark(mark[:])
+		return err != nil || start > offset
+	})
+	return &markReader{file: f, marks: bufio.NewReader(io.NewSectionReader(f, int64(max(later-1, 0))*markSize, size))}
+}
+
+func decodeMark(mark []byte) (millis, offset int64) {
+	return int64(binary.BigEndian.Uint64(mark)), int64(binary.BigEndian.Uint64(mark[markSize/2:]))
+}
+
+// of returns the time of the line at an offset, or zero.
+func (m *markReader) of(offset int64) time.Time {
+	for m.file != nil {
+		mark, err := m.marks.Peek(markSize)
+		if err != nil {
+			break
+		}
+		millis, start := decodeMark(mark)
+		if start > offset {
+			break
+		}
+		m.time = time.UnixMilli(millis)
+		_, _ = m.marks.Discard(markSize) // it is in the buffer
+	}
+	return m.time
+}
+
+func (m *markReader) close() {
+	if m.file != nil {
+		_ = m.file.Close() // it has only read
+	}
+}
+
 // Moment is a place in a log.
 type Moment struct {
 	// Before has the last lines before the place, and After the first ones from there on.
 	Before, After []string
 }
 
-// At returns the lines that an app and its sidecar have printed around a time: at most before and after of them,
-// each cut to maxLine bytes. It reads the run that was the latest then.
+// At is LinesAt without the times, and cuts each line to maxLine bytes.
 func At(l layout.Layout, appID string, at time.Time, before, after, maxLine int) (Moment, error) {
+	texts := func(lines []Line) (cut []string) {
+		for _, line := range lines {
+			cut = append(cut, line.Text[:min(len(line.Text), maxLine)])
+		}
+		return cut
+	}
+	earlier, later, err := LinesAt(l, appID, at, before, after)
+	return Moment{texts(earlier), texts(later)}, err
+}
+
+// LinesAt returns the lines that an app and its sidecar have printed around a time: at most before and after of
+// them. It reads the run that was the latest then.
+func LinesAt(l layout.Layout, appID string, at time.Time, before, after int) (earlier, later []Line, err error) {
 	path, offset := findTime(l.Logs(), appID, at)
 	if path == "" {
-		return Moment{}, fmt.Errorf("app %s has no log of that time", appID)
+		return nil, nil, fmt.Errorf("app %s has no log of that time", appID)
 	}
 	f, err := os.OpenInRoot(filepath.Dir(path), filepath.Base(path))
 	if err != nil {
-		return Moment{}, fmt.Errorf("open log: %w", err)
+		return nil, nil, fmt.Errorf("open log: %w", err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return Moment{}, fmt.Errorf("open log: %w", err)
+		return nil, nil, fmt.Errorf("open log: %w", err)
 	}
 	if offset < 0 || offset > info.Size() {
 		offset = info.Size()
 	}
 	head := io.NewSectionReader(f, 0, offset)
 	if _, err := seekTail(head, before); err != nil {
-		return Moment{}, fmt.Errorf("read log %s: %w", path, err)
+		return nil, nil, fmt.Errorf("read log %s: %w", path, err)
 	}
-	earlier, err1 := readLines(head, before, maxLine)
-	later, err2 := readLines(io.NewSectionReader(f, offset, info.Size()-offset), after, maxLine)
-	return Moment{earlier, later}, errors.Join(err1, err2)
+	from, _ := head.Seek(0, io.SeekCurrent) // it cannot fail
+	_, err = readLines(f, path, from, func(line Line) bool {
+		if from < offset {
+			earlier, from = append(earlier, line), from+int64(len(line.Text))+1
+		} else if len(later) < after {
+			later = append(later, line)
+		}
+		return from < offset || len(later) < after
+	})
+	return earlier, later, err
 }
 
 // findTime returns the last file that has begun before a time, or "". offset is -1 if it has no later line.
@@ -99,14 +169,4 @@ func findTime(folder, appID string, at time.Time) (path string, offset int64) {
 		return filepath.Join(folder, name), -1
 	}
 	return "", 0
-}
-
-func readLines(r io.Reader, n, maxLine int) (lines []string, err error) {
-	scanner := bufio.NewScanner(r)
-	scanner.Buffer(nil, logLimit)
-	for len(lines) < n && scanner.Scan() {
-		line := scanner.Bytes()
-		lines = append(lines, string(line[:min(len(line), maxLine)]))
-	}
-	return lines, scanner.Err()
 }
