@@ -1,232 +1,195 @@
 package dashboard
 
 import (
-	"bytes"
 	"context"
-	"io"
-	"regexp"
-	"strings"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
-	"github.com/hyperdapr/dapr/pkg/credential"
 )
 
 const (
-	// maxBatch is the number of log lines that one event has, and batchEvery the pause between two events.
-	maxBatch   = 1000
+	// batchEvery is the pause between two events with log lines.
 	batchEvery = 250 * time.Millisecond
-	// maxLine is how much of a log line is shown, in bytes.
-	maxLine = 4 << 10
-	// maxSearched is the number of past lines of a pod that a search reads.
+	// maxSearched is the number of past lines of a pod, or of each of all apps, that a filter reads.
 	maxSearched = 20000
-	// linesBefore and linesAfter are shown of the log at a time.
+	// maxClusterLogs is the number of apps in a cluster whose logs one page follows. Each asks for its pods every second.
+	maxClusterLogs = 20
+	// settleTimeout is how long the first event waits for the past lines of pods, which arrive in any order.
+	settleTimeout = 5 * time.Second
+	// linesBefore and linesAfter are shown of the log at a time, from momentSlack before it: a line's time is not exact.
 	linesBefore = 5
 	linesAfter  = 500
+	momentSlack = 21 * time.Millisecond
 )
 
-type logLine struct {
-	// Origin is "app", "sidecar", or the pod.
-	Origin, Tone string
-	// Match is the first place with the text of the search.
-	Before, Match, After string
+func (s *Server) addLogs() {
+	s.view(view{path: "logs", template: "logs", title: "Logs", icon: "logs", parts: []part{
+		{name: "logs-filters", load: func(ctx context.Context, r *request) (any, error) {
+			ids, _ := r.appsWithLogs(ctx) // the other part shows the error
+			return withChosen(ids, r.Get("id")), nil
+		}},
+		{name: "logs-lines", follow: followLog},
+	}})
 }
 
-type logBatch struct {
-	Lines []logLine
-	// Skipped counts the matching lines before them that did not fit.
-	Skipped int
-	// At is the time that the page asks for, and Earlier the lines before it.
-	At      time.Time
-	Earlier []logLine
+// appsWithLogs includes the stopped apps of this machine.
+func (r *request) appsWithLogs(ctx context.Context) ([]string, error) {
+	if r.Source.InCluster() {
+		return r.Source.AppIDs(ctx)
+	}
+	return logs.AppsWithLogs(r.Source.Layout)
 }
 
-// logFilter is an io.Writer that keeps the last lines that match, until take is called.
-type logFilter struct {
-	search    *regexp.Regexp
-	origin    string
-	inCluster bool
-	// since, unless it is zero, keeps only the first lines from then on. It needs the times in a sidecar's lines.
-	since time.Time
-
-	mu      sync.Mutex
-	partial []byte
-	lines   []logLine
-	skipped int
-	// accepted counts the lines from since on.
-	accepted int
-}
-
-// Write implements io.Writer.
-func (f *logFilter) Write(p []byte) (int, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for piece := range bytes.Lines(p) {
-		f.partial = append(f.partial, piece[:min(len(piece), maxLine-len(f.partial))]...)
-		if piece[len(piece)-1] != '\n' {
-			break
-		}
-		line := strings.TrimRight(string(f.partial), "\r\n")
-		if len(f.partial) == maxLine {
-			line += "…"
-		}
-		f.partial = f.partial[:0]
-		f.add(line)
+// loggedApps returns the app that the query names, or else all apps with logs.
+func (r *request) loggedApps(ctx context.Context) ([]string, error) {
+	if id := r.Get("id"); id != "" {
+		return []string{id}, nil
 	}
-	return len(p), nil
-}
-
-func (f *logFilter) add(line string) {
-	if !f.since.IsZero() {
-		if f.accepted == linesAfter || f.accepted == 0 && timeOf(line).Before(f.since) {
-			return
-		}
-		f.accepted++
-	}
-	origin, text := f.split(line)
-	found := func() bool { return f.search == nil || f.search.MatchString(text) }
-	if f.origin != "" && origin != f.origin || !found() {
-		return
-	}
-	if origin != "app" {
-		if text = credential.Mask(text); !found() { // else a search could spell out what is masked
-			return
-		}
-	}
-	if f.lines = append(f.lines, logLine{Origin: origin, Before: text}); len(f.lines) > maxBatch {
-		f.lines, f.skipped = f.lines[1:], f.skipped+1
+	switch ids, err := r.appsWithLogs(ctx); {
+	case err != nil:
+		return nil, err
+	case len(ids) == 0 && r.Source.InCluster():
+		return nil, r.noApps()
+	case len(ids) == 0:
+		return nil, &notice{Icon: "logs", Title: "No logs yet", Text: "Start an app with its sidecar, and the output of both appears here.", Command: r.noApps().Command}
+	case len(ids) > maxClusterLogs && r.Source.InCluster():
+		return nil, &notice{Icon: "logs", Title: "Choose an app", Text: fmt.Sprintf("This namespace has %d apps, and a page follows the logs of at most %d.", len(ids), maxClusterLogs)}
+	default:
+		return ids, nil
 	}
 }
 
-// timeOf returns the time of a sidecar's line, which is text or JSON, or zero.
-func timeOf(line string) (at time.Time) {
-	if m := lineTime.FindStringSubmatch(line); m != nil {
-		at, _ = time.Parse(time.RFC3339Nano, m[1])
+// logTail returns how many past lines of each log are read. Below 0 means all.
+func (r *request) logTail(filter *logFilter) int {
+	switch one := r.Get("id") != ""; {
+	case filter.narrows() && one && !filter.inCluster:
+		return -1
+	case filter.narrows():
+		return maxSearched
+	case one:
+		return maxBatch / 5
 	}
-	return at
+	return maxBatch // else the merged lines would lack some of the busiest app
 }
 
-// split removes the prefix that "dapr logs" prints.
-func (f *logFilter) split(line string) (origin, text string) {
-	if pod, text, ok := strings.Cut(line, ": "); ok && f.inCluster {
-		return pod, shortSidecarLine(text)
-	}
-	prefix, text, ok := strings.Cut(line, " == ")
-	switch {
-	case ok && strings.HasPrefix(prefix, "== DAPR"):
-		return "sidecar", shortSidecarLine(text)
-	case ok && strings.HasPrefix(prefix, "== APP"):
-		return "app", text
-	}
-	return "", line
-}
-
-var (
-	sidecarLine = regexp.MustCompile(`^time="(\S+)" level=(\w+) msg=(?:"((?:[^"\\]|\\.)*)"|(\S*))(.*)`)
-	lineTime    = regexp.MustCompile(`\btime"?[=:]"([^"]+)"`)
-	sameFields  = regexp.MustCompile(` (?:app_id|instance|scope|type|ver)=\S+`)
-	logLevel    = regexp.MustCompile(`level"?[=:]"?(?:(error|fatal)|warn)|\b(?:(ERROR|FATAL)|WARN(?:ING)?)\b`)
-)
-
-// shortSidecarLine leaves out the fields that all lines have, which take more room than the message.
-func shortSidecarLine(line string) string {
-	m := sidecarLine.FindStringSubmatch(line)
-	if m == nil {
-		return line
-	}
-	at, err := time.Parse(time.RFC3339Nano, m[1])
-	if err != nil {
-		return line
-	}
-	message := strings.ReplaceAll(m[3], `\"`, `"`) + m[4]
-	return at.Local().Format("15:04:05.000 ") + strings.ToUpper(m[2]) + " " + message + sameFields.ReplaceAllString(m[5], "")
-}
-
-func (f *logFilter) take() logBatch {
-	f.mu.Lock()
-	lines, batch := f.lines, logBatch{Skipped: f.skipped}
-	f.lines, f.skipped = nil, 0
-	f.mu.Unlock()
-	for _, l := range lines {
-		if m := logLevel.FindStringSubmatch(l.Before[:min(len(l.Before), 100)]); m != nil {
-			if l.Tone = "warn"; m[1]+m[2] != "" {
-				l.Tone = "bad"
-			}
-		}
-		if f.search != nil {
-			at := f.search.FindStringIndex(l.Before)
-			l.Before, l.Match, l.After = l.Before[:at[0]], l.Before[at[0]:at[1]], l.Before[at[1]:]
-		}
-		batch.Lines = append(batch.Lines, l)
-	}
-	return batch
-}
-
-// followLog sends the end of an app's log and then its new lines, also those of later runs.
+// followLog sends the end of the logs and then their new lines, also those of later runs and new apps.
 func followLog(ctx context.Context, r *request, send func(any)) error {
-	filter := &logFilter{origin: r.Get("from"), inCluster: r.Source.InCluster()}
-	if r.Get("at") != "" {
-		at, err := time.Parse(time.RFC3339Nano, r.Get("at"))
-		if err != nil {
-			return &notice{Icon: "logs", Title: "Invalid timestamp in the URL", Text: "Use a timestamp such as 2026-01-31T12:00:00Z."}
-		}
-		if !filter.inCluster {
-			return sendMoment(r, at, send)
-		}
-		filter.since = at
+	filter, err := newLogFilter(r)
+	if err != nil {
+		return err
 	}
-	if text := r.Get("q"); text != "" {
-		text = strings.ToValidUTF8(text[:min(len(text), maxLine)], "\uFFFD")
-		filter.search = regexp.MustCompile("(?i)" + regexp.QuoteMeta(text))
+	if filter.inCluster {
+		return followPods(ctx, r, filter, send)
 	}
-	ended := make(chan error, 1)
-	go func() {
-		ended <- copyLog(ctx, r, filter, filter.search != nil || filter.origin != "" || !filter.since.IsZero())
+	if !filter.since.IsZero() {
+		return sendMoment(ctx, r, filter, send)
+	}
+	followers := map[string]*logs.Follower{}
+	defer func() {
+		for _, f := range followers {
+			f.Close()
+		}
 	}()
-	tick := time.NewTicker(batchEvery)
-	defer tick.Stop()
 	for first := true; ; first = false {
-		select {
-		case err := <-ended:
-			if err == nil {
-				return nil
+		ids, err := r.loggedApps(ctx)
+		if err != nil {
+			return err
+		}
+		for _, id := range ids {
+			if followers[id] == nil {
+				followers[id] = &logs.Follower{Layout: r.Source.Layout, AppID: id, Tail: r.logTail(filter)}
 			}
-			return &notice{Icon: "logs", Title: "No logs", Text: `Logs exist only for pods and for apps started with "dapr run" (` + err.Error() + ")."}
-		case <-tick.C:
+			if err := followers[id].Read(func(l logs.Line) { filter.add(id, l.Time, l.Text) }); err != nil {
+				return noLogs(err)
+			}
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
 		}
 		if batch := filter.take(); first || len(batch.Lines) > 0 {
 			send(batch)
 		}
+		if !backoff.Sleep(ctx, batchEvery) {
+			return nil
+		}
 	}
 }
 
-// sendMoment sends the lines around a time.
-func sendMoment(r *request, at time.Time, send func(any)) error {
-	moment, err := logs.At(r.Source.Layout, r.Get("id"), at, linesBefore, linesAfter, maxLine)
+func noLogs(err error) error {
+	return &notice{Icon: "logs", Title: "No logs", Text: `Logs exist only for pods and for apps started with "dapr run" (` + err.Error() + ")."}
+}
+
+// sendMoment sends the lines around a time. Apps that have no log of that time are left out.
+func sendMoment(ctx context.Context, r *request, filter *logFilter, send func(any)) error {
+	ids, err := r.loggedApps(ctx)
 	if err != nil {
-		return &notice{Icon: "logs", Title: "No logs for this time", Text: `Logs exist only for apps started with "dapr run", and old logs are removed (` + err.Error() + ")."}
+		return err
 	}
-	shown := func(lines []string) []logLine {
-		var f logFilter
-		_, _ = io.WriteString(&f, strings.Join(append(lines, ""), "\n")) // it never fails
-		return f.take().Lines
+	var missing []error
+	for _, id := range ids {
+		before, after, err := logs.LinesAt(r.Source.Layout, id, filter.since, linesBefore, linesAfter)
+		if err != nil {
+			missing = append(missing, err)
+		}
+		for _, l := range append(before, after...) {
+			filter.add(id, l.Time, l.Text)
+		}
 	}
-	send(logBatch{At: at, Earlier: shown(moment.Before), Lines: shown(moment.After)})
+	if len(missing) == len(ids) {
+		return &notice{Icon: "logs", Title: "No logs for this time", Text: `Logs exist only for apps started with "dapr run", and old logs are removed (` + missing[0].Error() + ")."}
+	}
+	send(filter.take())
 	return nil
 }
 
-// copyLog returns only with an error, or when ctx has ended.
-func copyLog(ctx context.Context, r *request, w io.Writer, searching bool) error {
-	id, tail := r.Get("id"), maxBatch/5
-	if r.Source.InCluster() {
-		if searching {
-			tail = maxSearched
+// podLog is the writer for FollowSidecars, which writes one line at a time.
+type podLog struct {
+	filter *logFilter
+	app    string
+}
+
+// Write implements io.Writer.
+func (w podLog) Write(line []byte) (int, error) {
+	text := string(line[:min(len(line), maxLine+1)])
+	w.filter.add(w.app, timeOf(text), text)
+	return len(line), nil
+}
+
+// followPods is followLog for the apps that a cluster has at the start.
+func followPods(ctx context.Context, r *request, filter *logFilter, send func(any)) error {
+	ids, err := r.loggedApps(ctx)
+	if err != nil {
+		return err
+	}
+	var following sync.WaitGroup
+	defer following.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	for _, id := range ids {
+		following.Go(func() {
+			cancel(r.Source.Cluster.FollowSidecars(ctx, r.Source.Namespace, id, podLog{filter, id}, r.logTail(filter)))
+		})
+	}
+	for read, began := 0, time.Now(); time.Since(began) < settleTimeout && backoff.Sleep(ctx, 2*batchEvery); read = filter.count() {
+		if read > 0 && read == filter.count() {
+			break
 		}
-		return r.Source.Cluster.FollowSidecars(ctx, r.Source.Namespace, id, w, tail)
 	}
-	if searching {
-		tail = -1
+	for first := true; ctx.Err() == nil; first = false {
+		if batch := filter.take(); first || len(batch.Lines) > 0 {
+			send(batch)
+		}
+		if !filter.since.IsZero() {
+			return nil
+		}
+		backoff.Sleep(ctx, batchEvery)
 	}
-	return logs.FollowRuns(ctx, r.Source.Layout, w, id, tail)
+	if err := context.Cause(ctx); !errors.Is(err, context.Canceled) {
+		return noLogs(err)
+	}
+	return nil
 }

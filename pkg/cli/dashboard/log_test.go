@@ -1,35 +1,182 @@
 package dashboard
 
 import (
-	"io"
-	"regexp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clientset "k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/inject"
 )
 
-func TestLogFilter(t *testing.T) {
-	f := &logFilter{search: regexp.MustCompile("(?i)hat"), origin: "app"}
-	for _, piece := range []string{"== APP - shop == ERROR no H", "at left\r\n== DAPR == hat\n== APP == scarf\n== APP == hat without an end"} {
-		io.WriteString(f, piece)
+// shown writes a match as [text], context as (text), and a gap as --.
+func shown(lines []logLine) (all []string) {
+	for _, l := range lines {
+		text := l.Before
+		if l.Context {
+			text = "(" + text + ")"
+		} else if l.Match != "" {
+			text += "[" + l.Match + "]" + l.After
+		}
+		if l.Gap {
+			all = append(all, "--")
+		}
+		all = append(all, text)
 	}
-	assert.Equal(t, logBatch{Lines: []logLine{{"app", "bad", "ERROR no ", "Hat", " left"}}}, f.take())
-
-	io.WriteString(f, "\n"+strings.Repeat("== APP == hat\n", maxBatch)+"== APP == hat"+strings.Repeat("s", 3*maxLine)+"\n")
-	batch := f.take()
-	require.Len(t, batch.Lines, maxBatch)
-	assert.Equal(t, 2, batch.Skipped)
-	assert.Equal(t, strings.Repeat("s", maxLine-len("== APP == hat"))+"…", batch.Lines[maxBatch-1].After)
+	return all
 }
 
-func TestLogOfPodsAtATime(t *testing.T) {
-	f := &logFilter{inCluster: true, since: time.Date(2026, 1, 1, 0, 0, 2, 0, time.UTC)}
-	io.WriteString(f, `a: time="2026-01-01T00:00:01Z" level=info msg=early`+"\n"+`a: {"time":"2026-01-01T00:00:02Z"}`+"\n")
-	io.WriteString(f, strings.Repeat("a: later\n", linesAfter))
-	lines := f.take().Lines
-	require.Len(t, lines, linesAfter)
-	assert.Contains(t, lines[0].Before, "00:00:02Z")
+func TestASearchHasTheContextOfItsOwnApp(t *testing.T) {
+	f := &logFilter{search: searchFor("hat"), origin: "app", context: 1}
+	for i, text := range []string{"1", "2", "a Hat", "3", "4", "hat", "5", "6", "7", "hat"} {
+		f.add("shop", time.Unix(int64(i), 0), "== APP - shop == "+text)
+		f.add("shop", time.Unix(int64(i), 0), "== DAPR == hat")
+		f.add("stock", time.Unix(int64(i), 0), "== APP == scarf")
+	}
+	assert.Equal(t, []string{"--", "(2)", "a [Hat]", "(3)", "(4)", "[hat]", "(5)", "--", "(7)", "[hat]"}, shown(f.take().Lines))
+	f.add("shop", time.Unix(20, 0), "== APP == 8")
+	assert.Equal(t, []string{"(8)"}, shown(f.take().Lines))
+}
+
+func TestASearchCannotSpellOutASecret(t *testing.T) {
+	const line = "== DAPR == cannot reach postgres://me:swordfish@db"
+	f := &logFilter{search: searchFor("sword"), context: 1}
+	f.add("shop", time.Time{}, line)
+	require.Empty(t, f.take().Lines)
+	f.add("shop", time.Time{}, "== APP == sword")
+	lines := shown(f.take().Lines)
+	require.Len(t, lines, 3)
+	require.NotContains(t, lines[1], "swordfish", "nor does the context")
+}
+
+func TestMergedLogsKeepTheLatestLines(t *testing.T) {
+	f := new(logFilter)
+	for first, app := range []string{"even", "odd"} {
+		for i := first; i < 5*maxBatch; i += 2 {
+			f.add(app, time.Unix(int64(i), 0), fmt.Sprint("== APP == ", i))
+		}
+	}
+	batch := f.take()
+	require.Len(t, batch.Lines, maxBatch)
+	assert.Equal(t, 4*maxBatch, batch.Skipped)
+	assert.Equal(t, []string{"4000", "4001"}, shown(batch.Lines[:2]))
+
+	f.add("odd", time.Time{}, "== APP == "+strings.Repeat("s", 3*maxLine))
+	assert.Equal(t, []string{strings.Repeat("s", maxLine-len("== APP == ")) + "…"}, shown(f.take().Lines))
+}
+
+func TestLevels(t *testing.T) {
+	for text, want := range map[string]level{
+		`time="2026-01-01T00:00:01Z" level=warning msg="an ERROR"`: levelWarn,
+		`{"level":"error","msg":"x"}`:                              levelError,
+		`{"level":50,"msg":"x"}`:                                   levelError,
+		`{"severity": "WARNING"}`:                                  levelWarn,
+		"2026-01-01 INFO retrying after an ERROR":                  levelInfo,
+		"ERROR:root:no stock":                                      levelError,
+		"fail: Shop.Orders[0]":                                     levelError,
+		"java.lang.IllegalStateException: no stock":                levelError,
+		"Traceback (most recent call last):":                       levelError,
+		"found no error":                                           levelInfo,
+	} {
+		assert.Equal(t, want, levelOf(text), text)
+	}
+	f := &logFilter{level: levelError}
+	for _, line := range []string{"APP == TypeError: x", "DAPR == fine", "APP ==     at order", "APP == WARN low", "APP ==  stock"} {
+		f.add("shop", time.Time{}, "== "+line)
+	}
+	assert.Equal(t, []string{"TypeError: x", "    at order"}, shown(f.take().Lines))
+}
+
+func TestLinksToTraces(t *testing.T) {
+	const id = "4bf92f3577b34da6a3ce929d0e0e4736"
+	for _, text := range []string{"trace_id=" + id, `{"traceId": "` + id + `"}`, "got 00-" + id + "-00f067aa0ba902b7-01"} {
+		assert.Equal(t, "trace?id="+id, logLine{Before: text[:20], Match: text[20:]}.Trace().Link, text)
+	}
+	assert.Nil(t, logLine{Before: "md5 " + id}.Trace())
+	assert.Nil(t, logLine{Before: "trace_id=" + strings.Repeat("0", 32)}.Trace())
+	assert.Equal(t, "traces?app=shop&page=1025-0", logLine{App: "shop", Level: levelWarn, Time: time.Unix(1, 0)}.Trace().Link)
+}
+
+// The API server is a mock with two apps, whose sidecars have logged in turns.
+func TestLogsOfPods(t *testing.T) {
+	const lines = 2 * linesAfter
+	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var list corev1.PodList
+		for first, id := range []string{"even", "odd"} {
+			if strings.HasSuffix(r.URL.Path, "/pods/"+id+"-pod/log") {
+				for i := first; i < lines; i += 2 {
+					fmt.Fprintf(w, "time=%q level=info msg=\"line %d.\" app_id=%s\n", start.Add(time.Duration(i)*time.Second).Format(time.RFC3339), i, id)
+				}
+				_ = http.NewResponseController(w).Flush()
+				<-r.Context().Done()
+				return
+			}
+			if _, wanted, one := strings.Cut(r.FormValue("labelSelector"), inject.LabelAppID+"="); !one || wanted == id {
+				list.Items = append(list.Items, podOf(id))
+			}
+		}
+		w.Header().Set("Content-Type", "application/json")
+		assert.NoError(t, json.NewEncoder(w).Encode(list))
+	}))
+	defer api.Close()
+	s := newTestServer(t, Options{})
+	s.source.Cluster = &kubernetes.Client{Clientset: clientset.NewForConfigOrDie(&rest.Config{Host: api.URL, QPS: -1})}
+	first := func(query string) (batch logBatch) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		require.NoError(t, followLog(ctx, s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil)), func(data any) {
+			batch = data.(logBatch)
+			cancel()
+		}))
+		return batch
+	}
+	batch := first("id=odd&q=line+11.&context=1")
+	assert.Equal(t, []string{"--", "(INFO line 9.)", "INFO [line 11.]", "(INFO line 13.)"}, shown(batch.Lines))
+
+	batch = first("at=2026-01-01T00:00:10Z")
+	require.Len(t, batch.Earlier, linesBefore)
+	require.Len(t, batch.Lines, linesAfter)
+	assert.Equal(t, logLine{App: "even", Origin: "even-pod", Time: start.Add(10 * time.Second), Before: "INFO line 10."}, batch.Lines[0])
+	assert.Equal(t, "INFO line 11.", batch.Lines[1].Before)
+}
+
+func podOf(id string) corev1.Pod {
+	return corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Name: id + "-pod", Namespace: "default", Labels: map[string]string{inject.LabelAppID: id},
+			Annotations: map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": id},
+		},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "daprd", Args: []string{"--app-id", id}}}},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{
+			{Name: "daprd", ContainerID: id, Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+		}},
+	}
+}
+
+func FuzzLogLine(f *testing.F) {
+	f.Add(`== DAPR == time="x" level=error msg="a \" b" trace_id=4bf92f3577b34da6a3ce929d0e0e4736`, "A \"", false)
+	f.Add("pod: \xff password=a", "\xff", true)
+	f.Fuzz(func(t *testing.T, line, search string, inCluster bool) {
+		filter := &logFilter{search: searchFor(search), inCluster: inCluster}
+		filter.add("shop", timeOf(line), line)
+		for _, l := range filter.take().Lines {
+			assert.Equal(t, search == "", l.Match == "")
+			if to := l.Trace(); to != nil {
+				assert.Regexp(t, `^traces?\?[\w=&-]+$`, to.Link)
+			}
+		}
+	})
 }

@@ -3,10 +3,10 @@ package dashboard
 import (
 	"context"
 	"errors"
-	"io"
 	"net/url"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -37,7 +37,7 @@ func TestMessagesAreMasked(t *testing.T) {
 		"sword": nil,
 	} {
 		f := &logFilter{search: regexp.MustCompile(search)}
-		io.WriteString(f, "== DAPR == "+message+"\n")
-		assert.Equal(t, want, f.take().Lines, search)
+		f.add("", time.Time{}, "== DAPR == "+message)
+		assert.ElementsMatch(t, want, f.take().Lines, search)
 	}
 }

@@ -24,12 +24,15 @@ const (
 	hues = 5
 	// maxIndent is the deepest level of a waterfall that is indented further.
 	maxIndent = 12
+	// maxSearchedTraces is the number of traces that one page of a search reads. Zipkin's API cannot search for text.
+	maxSearchedTraces = 500
 )
 
 // The tags with which the sidecar marks the spans of workflows.
 const instanceTag, taskTag = "durabletask.task.instance_id", "durabletask.task.task_id"
 
 func (s *Server) addTraces() {
+	s.addLogs()
 	s.view(view{path: "traces", template: "traces", title: "Traces", icon: "traces", parts: []part{
 		{name: "traces-filters", load: func(ctx context.Context, r *request) (any, error) {
 			ids, _ := r.Source.TracedApps(ctx) // the list shows the error
@@ -51,6 +54,8 @@ type trace struct {
 	// Cause is the failed span that ended first, or nil. A failure goes from there to the callers.
 	Cause  *span
 	Errors int
+	// Found is the first span with the text of a search, or nil.
+	Found *span
 }
 
 type tracedApp struct {
@@ -196,7 +201,19 @@ func (s *span) Related() []related {
 // Share returns the trace's length as a part of another.
 func (t *trace) Share(of time.Duration) float64 { return float64(t.Length()) / float64(of) }
 
+// has reports whether a span has the text in what the page shows of it.
+func (s *span) has(search *regexp.Regexp) bool {
+	for _, value := range s.Tags {
+		if search.MatchString(value) && search.MatchString(credential.Mask(value)) { // else a search could spell out what is masked
+			return true
+		}
+	}
+	return slices.ContainsFunc([]string{s.Name, s.Title(), s.Service(), s.TraceID}, search.MatchString)
+}
+
 type traceList struct {
+	// Searched is the number of traces that a search has read for this page.
+	Searched      int
 	Traces        []*trace
 	Longest       time.Duration
 	Next, Command string
@@ -204,6 +221,10 @@ type traceList struct {
 
 func loadTraces(ctx context.Context, r *request) (any, error) {
 	q := local.TraceQuery{AppID: r.Get("app"), Failed: r.Get("errors") != "", Limit: pageSize + 1}
+	search := searchFor(strings.TrimSpace(r.Get("q")))
+	if search != nil {
+		q.Limit = maxSearchedTraces + 1
+	}
 	if slow := r.Get("slow"); slow != "" {
 		var err error
 		if q.Longer, err = time.ParseDuration(slow); err != nil {
@@ -222,20 +243,29 @@ func loadTraces(ctx context.Context, r *request) (any, error) {
 		return nil, r.noTraces(err, q)
 	}
 	var list traceList
-	if last := q.Limit - 1; len(found) > last {
+	last := int(shown)
+	for ; last < min(len(found), q.Limit-1) && len(list.Traces) < pageSize; last++ {
+		t := newTrace(found[last])
+		if search != nil {
+			list.Searched++
+			i := slices.IndexFunc(t.Spans, func(s *span) bool { return s.has(search) })
+			if i < 0 {
+				continue
+			}
+			t.Found = t.Spans[i]
+		}
+		list.Traces, list.Longest = append(list.Traces, t), max(list.Longest, t.Length())
+	}
+	if len(found) > last {
 		until = (firstMatch(found[last], q) + 999) / 1000
 		first := slices.IndexFunc(found, func(spans []zipkin.Span) bool { return firstMatch(spans, q) <= until*1000 })
-		list.Next, found = fmt.Sprintf("%d-%d", until, last-first), found[:last]
-	}
-	for _, spans := range found[shown:] {
-		t := newTrace(spans)
-		list.Traces, list.Longest = append(list.Traces, t), max(list.Longest, t.Length())
+		list.Next = fmt.Sprintf("%d-%d", until, last-first)
 	}
 	args := arguments("trace", nil, "--app", q.AppID, "--slow", r.Get("slow"))
 	if q.Failed {
 		args = append(args, "--errors")
 	}
-	if !r.Source.InCluster() {
+	if !r.Source.InCluster() && search == nil { // the command has no search
 		list.Command = r.PlainCommand(args...)
 	}
 	return list, nil

@@ -33,6 +33,32 @@ func TestWaterfallHasEachSpanOnce(t *testing.T) {
 	require.Equal(t, stretch{From: 99.5, To: 100}, trace.Spans[5].Bar)
 }
 
+func TestSpanTitles(t *testing.T) {
+	for want, z := range map[string]zipkin.Span{
+		"Invoke prices /price/hat":  {Name: "CallLocal/prices/price/hat", Kind: "CLIENT"},
+		"Handle /price":             {Name: "calllocal/prices/price", Kind: "SERVER"},
+		"Actor Cart: add":           {Name: "CallActor/Cart/add"},
+		"Receive from eu/orders":    {Name: "pubsub/eu/orders"},
+		"Activity a/b":              {Name: "activity||a/b"},
+		"Get state Stock/hat (db)":  {Name: "/v1.0/state/db/stock/hat", Tags: map[string]string{"dapr.api": "GET /v1.0/state/db/Stock/hat"}},
+		"Get state query (db)":      {Name: "/", Tags: map[string]string{"dapr.api": "GET /v1.0/state/db/query"}},
+		"Query state (db)":          {Name: "/", Tags: map[string]string{"dapr.api": "POST /v1.0-alpha1/state/db/query"}},
+		"POST lock/db":              {Name: "/", Tags: map[string]string{"dapr.api": "POST /v1.0-alpha1/lock/db"}},
+		"Try lock (db)":             {Name: "/", Tags: map[string]string{"dapr.api": "/dapr.proto.runtime.v1.Dapr/TryLockAlpha1", "db.name": "db"}},
+		"/v1.0/state/of/the/app":    {Name: "/v1.0/state/of/the/app"},
+		"SELECT a||b FROM x/pubsub": {Name: "SELECT a||b FROM x/pubsub"},
+	} {
+		require.Equal(t, want, (&span{Span: z}).Title())
+	}
+}
+
+func TestASearchOfSpansSeesWhatThePageShows(t *testing.T) {
+	s := &span{Span: zipkin.Span{Name: "pubsub/orders", Tags: map[string]string{zipkin.ErrorTag: "cannot reach postgres://me:swordfish@db"}}}
+	for text, want := range map[string]bool{"RECEIVE from": true, "pubsub/o": true, "cannot reach": true, "sword": false, ".*": false} {
+		require.Equal(t, want, s.has(searchFor(text)), text)
+	}
+}
+
 func TestOperandsCannotBecomeFlags(t *testing.T) {
 	require.Equal(t, []string{"state", "get", "k", "--store", "s"}, arguments("state get", []string{"k"}, "--app-id", "", "--store", "s"))
 	require.Equal(t, []string{"state", "set", "--store", "s", "--", "k", "-1"}, arguments("state set", []string{"k", "-1"}, "--store", "s"))

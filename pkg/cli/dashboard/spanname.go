@@ -1,0 +1,91 @@
+package dashboard
+
+import (
+	"cmp"
+	"net/http"
+	"regexp"
+	"strings"
+)
+
+// Title says what a span does. The names that sidecars export are Dapr's, such as "CallLocal/shop/orders", and Zipkin
+// puts them into lower case. Any other name stays as it is.
+func (s *span) Title() string {
+	if kind, name, ok := strings.Cut(s.Name, "||"); ok {
+		if words := map[string]string{"create_orchestration": "Start workflow ", "orchestration": "Workflow ", "activity": "Activity "}[kind]; words != "" {
+			return words + name
+		}
+	}
+	kind, rest, _ := strings.Cut(s.Name, "/")
+	target, method, _ := strings.Cut(rest, "/")
+	switch strings.ToLower(kind) {
+	case "calllocal":
+		if s.Kind == "SERVER" {
+			return "Handle /" + method
+		}
+		return "Invoke " + target + " /" + method
+	case "callactor":
+		return "Actor " + target + ": " + method
+	case "pubsub":
+		return "Receive from " + rest
+	case "bindings":
+		return "Input binding " + rest
+	case "job":
+		return "Job " + rest
+	case "":
+		return cmp.Or(s.grpcTitle(), s.httpTitle(), s.Name, s.ID)
+	}
+	return s.Name
+}
+
+var (
+	daprMethod = regexp.MustCompile(`^/(?:dapr\.proto\.runtime\.v1\.Dapr|TaskHubSidecarService)/(\w+?)(?:(?:Alpha|Beta)\d)?$`)
+	capital    = regexp.MustCompile(`\B[A-Z]`)
+)
+
+// grpcTitle returns "" unless the span is that of a call of the gRPC API.
+func (s *span) grpcTitle() string {
+	m := daprMethod.FindStringSubmatch(s.Tags["dapr.api"])
+	if m == nil {
+		return ""
+	}
+	if topic := s.Tags["messaging.destination.name"]; topic != "" {
+		return "Publish to " + topic
+	}
+	title := capital.ReplaceAllStringFunc(m[1], func(c string) string { return " " + strings.ToLower(c) })
+	if component := s.Tags["db.name"]; component != "" {
+		title += " (" + component + ")"
+	}
+	return title
+}
+
+// httpTitle returns "" unless the span is that of a call of the HTTP API, whose path is /v1.0/API/COMPONENT/REST.
+func (s *span) httpTitle() string {
+	verb, path, _ := strings.Cut(s.Tags["dapr.api"], " ")
+	parts := strings.SplitN(path, "/", 5)
+	if len(parts) < 4 || !strings.HasPrefix(parts[1], "v1.0") {
+		return ""
+	}
+	api, component, rest := parts[2], parts[3], strings.Join(parts[4:], "")
+	action := cmp.Or(map[string]string{http.MethodGet: "Get", http.MethodDelete: "Delete"}[verb], "Save")
+	switch api {
+	case "state":
+		title := strings.TrimSpace(action + " state " + rest)
+		if action == "Save" {
+			title = cmp.Or(map[string]string{"bulk": "Get bulk state", "transaction": "State transaction", "query": "Query state"}[rest], title)
+		}
+		return title + " (" + component + ")"
+	case "publish":
+		return "Publish to " + cmp.Or(s.Tags["messaging.destination.name"], rest)
+	case "secrets":
+		return "Get secret " + rest + " (" + component + ")"
+	case "bindings":
+		return "Output binding " + component
+	case "jobs":
+		return action + " job " + component
+	case "workflows":
+		if name, starts := strings.CutSuffix(rest, "/start"); starts {
+			return "Start workflow " + name
+		}
+	}
+	return verb + " " + strings.Join(parts[2:], "/")
+}

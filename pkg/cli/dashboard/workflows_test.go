@@ -1,0 +1,116 @@
+package dashboard
+
+import (
+	"encoding/json"
+	"fmt"
+	"html"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// olderSidecar lists instances without counts. It refuses to change those whose ID begins with "stuck".
+type olderSidecar struct {
+	mu        sync.Mutex
+	instances []workflowapi.Instance
+	changed   []string
+}
+
+func (o *olderSidecar) add(id, status string, created int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.instances = append(o.instances, workflowapi.Instance{ID: id, Name: "order", Status: status, Created: time.Unix(created, 0)})
+}
+
+func (o *olderSidecar) serve(w http.ResponseWriter, r *http.Request) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch target := strings.TrimPrefix(r.URL.Path, workflowapi.Path+"/"); {
+	case r.Method == http.MethodGet:
+		q, _ := workflowapi.ParseQuery(r.URL.Query())
+		var page workflowapi.Page
+		for _, i := range slices.Backward(o.instances) {
+			if (q.Statuses == nil || slices.Contains(q.Statuses, i.Status)) && (q.CreatedBefore.IsZero() || i.Created.Before(q.CreatedBefore)) {
+				page.Instances, page.Total = append(page.Instances, i), page.Total+1
+			}
+		}
+		_ = json.NewEncoder(w).Encode(page)
+	case strings.HasPrefix(target, "stuck"):
+		http.Error(w, `{"errorCode":"ERR_PURGE_WORKFLOW","message":"the store is <full>"}`, http.StatusInternalServerError)
+	default:
+		o.changed = append(o.changed, target)
+		w.WriteHeader(http.StatusNoContent)
+	}
+}
+
+func TestBulkAction(t *testing.T) {
+	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	register(t, s, 1, sidecar.serve)
+	for i, id := range []string{"a", "stuck", "b"} {
+		sidecar.add(id, "FAILED", int64(10+i))
+	}
+	sidecar.add("c", "RUNNING", 20)
+	page := html.UnescapeString(call(s, "/workflows?app=app-00&status=FAILED&_wait=1", nil).Body.String())
+	text := regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page, "")
+	assert.Regexp(t, `All 4\s+Running 1Failed 3\s+Purge 3\s`, text)
+	action := "/" + regexp.MustCompile(`workflows-purge[^"]+`).FindString(page)
+	confirm := url.Values{"_confirmed": {""}}
+
+	assert.Contains(t, call(s, action, url.Values{}).Body.String(), "Purge 3 instances of app-00?")
+	assert.Equal(t, http.StatusBadRequest, call(s, strings.Replace(action, "FAILED", "RUNNING", 1), confirm).Code)
+	assert.Contains(t, call(s, strings.Replace(action, "count=3", "count=2", 1), confirm).Body.String(), "3 instances match by now, not 2")
+	readOnly := New(s.source, Options{ReadOnly: true})
+	assert.Equal(t, http.StatusForbidden, call(readOnly, action, confirm).Code)
+	require.Empty(t, sidecar.changed)
+
+	sidecar.add("later", "FAILED", 30)
+	done := call(s, action, confirm)
+	assert.Equal(t, http.StatusUnprocessableEntity, done.Code)
+	assert.Regexp(t, `Purged 2 of 3 instances. 1 failed:\nstuck: .*the store is &lt;full&gt;`, done.Body.String())
+	assert.ElementsMatch(t, []string{"a/purge", "b/purge"}, sidecar.changed)
+}
+
+func TestAFanOutIsOneRow(t *testing.T) {
+	at := func(second int) time.Time { return time.Unix(int64(second), 0) }
+	var steps []*workflows.Step
+	add := func(name string, a workflows.Attempt) {
+		a.EventID = int32(len(steps))
+		steps = append(steps, &workflows.Step{Kind: workflows.ActivityStep, Name: name, Attempts: []*workflows.Attempt{&a}})
+	}
+	for i := range minFanOut {
+		add("poll", workflows.Attempt{Begin: at(i), End: at(i + 1)})
+	}
+	for range 297 {
+		add("resize", workflows.Attempt{Begin: at(10), End: at(11)})
+	}
+	add("resize", workflows.Attempt{Begin: at(10), End: at(12), Failed: true})
+	add("resize", workflows.Attempt{Begin: at(10), End: at(12), Failed: true, RetryAt: at(99)})
+	add("notify", workflows.Attempt{Begin: at(10)})
+	add("resize", workflows.Attempt{Begin: at(11)})
+	w := workflowCourse{instance: instance{workflowapi.Instance{Status: "RUNNING"}}, Axis: axis{at(0), at(20)}}
+
+	rows, _ := w.timeline(steps, "", false)
+	require.Len(t, rows, minFanOut+2, "tasks that follow each other keep their rows")
+	assert.Equal(t, &fanOut{ID: "5", Total: 300, Completed: 297, Failed: 1, Retrying: 1}, rows[minFanOut].FanOut)
+	assert.Equal(t, stretch{50, 100, "bad unfinished"}, rows[minFanOut].Whole)
+
+	rows, chosen := w.timeline(steps, "5", true)
+	var labels []string
+	for _, row := range rows[chosen:] {
+		labels = append(labels, fmt.Sprint(row.Name, " ", row.Label, " ", row.Chosen))
+	}
+	assert.Equal(t, []string{"resize Failed true", "resize Retrying false", "notify Running false"}, labels)
+	rows, _ = w.timeline(steps, "5", false)
+	assert.Len(t, rows, minFanOut+2+300)
+}
