@@ -34,24 +34,28 @@ func TestTheTestsOfCheckout(t *testing.T) {
 	p := newPage(t, filepath.Join(root, "samples", "checkout", "README.md"))
 	p.folder = filepath.Join(p.home, "dapr", "samples", "checkout")
 	p.addSDKs(t)
-	bin, err := programFolder()
+	cache, err := filepath.Abs(filepath.Join(root, ".cache"))
 	require.NoError(t, err)
-	dapr := func(args ...string) (string, error) {
-		cmd := exec.Command(filepath.Join(bin, "dapr"), args...)
-		cmd.Dir, cmd.Env = p.folder, p.env
+	require.DirExists(t, cache+"/java/junit/", "run make deps")
+	sh := func(script string) (string, error) {
+		cmd := exec.Command("sh", "-c", script)
+		cmd.Dir, cmd.Env = p.folder, append(slices.Clone(p.env), "CACHE="+cache, "DAPR_START_TIMEOUT=10m")
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
-	out, err := dapr("init")
+	out, err := sh("dapr init")
 	require.NoError(t, err, out)
+	const node = "node --test --test-concurrency=2"
 	var runs sync.WaitGroup
-	for passed, command := range map[string][]string{
-		`pass 3\b`:      {"node", "--test", "tests/checkout.test.mjs"},
-		`(?m)^ok\s`:     {"go", "test", "-count=1", "tests/checkout_test.go"},
-		`Ran 3 tests\b`: {"python3", "tests/test_checkout.py"},
+	for passed, script := range map[string]string{
+		`pass 3\b`:   node,
+		`(?m)^ok\s`:  "go test -count=1 tests/checkout_test.go",
+		`\b3 passed`: `"$CACHE/python/pytest/bin/pytest" tests`,
+		`\b2 tests successful`: `cd tests && export CLASSPATH="$CACHE/java/junit/*:target" && javac -d target CheckoutTest.java &&
+			java -XX:TieredStopAtLevel=1 org.junit.platform.console.ConsoleLauncher execute --select-class CheckoutTest`,
 	} {
 		runs.Go(func() {
-			out, err := dapr(append([]string{"test", "-f", ".", "--start-timeout", "10m", "--"}, command...)...)
+			out, err := sh(script)
 			assert.NoError(t, err, out)
 			assert.Regexp(t, passed, out)
 		})
@@ -61,7 +65,8 @@ func TestTheTestsOfCheckout(t *testing.T) {
 	readme := readPage(t, filepath.Join(root, "README.md"))
 	example := readme[slices.IndexFunc(readme, func(b block) bool { return b.lines[0] == readmeTest })]
 	p.write(t, "expires.sh", strings.Join(example.lines, "\n"))
-	out, err = dapr("test", "-f", ".", "--start-timeout", "10m", "--", "sh", "expires.sh")
+	out, err = sh("dapr test -f . -- sh -c 'sh expires.sh && " + node + "'")
 	require.NoError(t, err, out)
 	assert.Regexp(t, `order +a +FAILED`, out)
+	assert.Regexp(t, `pass 3\b`, out)
 }
