@@ -89,11 +89,11 @@ func (m *Mode) Serve(appID string, parts ...Prober) (stop func() error, err erro
 		return nil, errors.Join(fmt.Errorf("join the test run: %w", err), l.Close())
 	}
 	// In this order, a jump is either in the file or sent to the process.
-	offset, err := m.world.recordedOffset()
+	jumps, err := ReadTimeline(m.world.folder)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("join the test run: %w", err), leave(), l.Close())
 	}
-	m.clock.set(offset)
+	m.clock.set(jumps.Offset())
 	server := &http.Server{Handler: http.HandlerFunc(m.serve), ReadHeaderTimeout: time.Minute}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(l) }) // it fails only when it is closed

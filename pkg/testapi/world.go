@@ -17,7 +17,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -34,7 +33,7 @@ const TopicPrefixSetting = "daprTestTopicPrefix"
 // The names in the folder of a World.
 const (
 	secretFile = "secret"
-	// offsetFile has a line for each jump, with the offset in nanoseconds.
+	// offsetFile has a line for each jump, with the offset in nanoseconds and the real time.
 	offsetFile = "offset"
 	// processFolder has NAME.json for each process, which holds NAME.lock while it runs.
 	processFolder = "processes"
@@ -200,15 +199,6 @@ func (w *World) RecordOffset(offset time.Duration) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(file, int64(offset))
+	_, err = fmt.Fprintln(file, int64(offset), time.Now().UTC().Format(time.RFC3339Nano))
 	return errors.Join(err, file.Close())
-}
-
-func (w *World) recordedOffset() (offset time.Duration, err error) {
-	data, err := os.ReadFile(filepath.Join(w.folder, offsetFile))
-	for line := range strings.FieldsSeq(string(data)) {
-		n, _ := strconv.ParseInt(line, 10, 64) // a line that is being written is too small
-		offset = max(offset, time.Duration(n))
-	}
-	return offset, err
 }

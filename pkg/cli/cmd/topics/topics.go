@@ -5,13 +5,13 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
@@ -94,10 +94,11 @@ func (opts *options) list(ctx context.Context) error {
 func (opts *options) showSubscribers(subscribers []topics.Subscriber) error {
 	t := cmdutil.Table{Headers: []string{"PUBSUB", "TOPIC", "APP ID", "INSTANCES", "WAITING", "OLDEST", "DEAD LETTERS", "DEAD-LETTER TOPIC"}}
 	var problems []string
+	clock := testtime.For(opts.Layout, opts.kubernetes)
 	for _, s := range subscribers {
 		oldest, dead := "", ""
 		if s.Waiting != nil && !s.Waiting.Oldest.IsZero() {
-			oldest = cmdutil.Age(max(time.Since(s.Waiting.Oldest), 0))
+			oldest = cmdutil.Age(max(clock.Since(s.Waiting.Oldest), 0))
 		}
 		if s.DeadLetterTopic != "" {
 			dead = number(s.DeadLetters)

@@ -49,10 +49,7 @@ func dataFlag(cmd *cobra.Command, p **string, name, shorthand, usage string) {
 }
 
 func (opts *options) ageFlag(cmd *cobra.Command, p *time.Time, name, shorthand, usage string) {
-	defineParsed(cmd, name, shorthand, usage, func(text string) (err error) {
-		*p, err = workflows.ParseAge(text, opts.Now())
-		return err
-	})
+	opts.timeFlag(cmd, p, name, shorthand, usage, workflows.ParseAge)
 }
 
 func statusFlag(cmd *cobra.Command, p *[]string, name, shorthand, usage string) {

@@ -38,9 +38,6 @@ instance that has ended can be used again, which replaces its history.`,
 	cmd.Flags().StringVarP(&req.ID, "instance-id", "i", "", "Id of the instance (default: a random one)")
 	cmdutil.CommandLineOnly(cmd.Flags(), "instance-id")
 	dataFlag(cmd, &req.Input, "input", "x", "Input of the workflow")
-	defineParsed(cmd, "start-time", "s", "Start after this duration, such as 90m or 7d, or at this time", func(text string) (err error) {
-		req.StartTime, err = workflows.ParseDelay(text, opts.Now())
-		return err
-	})
+	opts.timeFlag(cmd, &req.StartTime, "start-time", "s", "Start after this duration, such as 90m or 7d, or at this time", workflows.ParseDelay)
 	return cmd
 }

@@ -1,0 +1,12 @@
+package scheduler
+
+import (
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
+)
+
+// Now takes the place of the Factory's, because the times in these commands are virtual under "dapr test".
+func (opts *options) Now() time.Time {
+	return opts.Factory.Now().Add(testtime.For(opts.Layout, opts.kubernetes).Offset())
+}

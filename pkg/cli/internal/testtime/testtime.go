@@ -1,0 +1,30 @@
+// Package testtime gives commands the virtual time of the "dapr test" whose runtime folder they use.
+package testtime
+
+import (
+	"path/filepath"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// Folder is the name of the testapi.World beside the runtime folder of a test run.
+const Folder = "control"
+
+// Of returns the timeline of a runtime folder. It is the real time unless that belongs to a running or a kept test run.
+func Of(l layout.Layout) testapi.Timeline {
+	if l.Root == "" {
+		return testapi.Timeline{}
+	}
+	t, _ := testapi.ReadTimeline(filepath.Join(filepath.Dir(l.Root), Folder)) // other runtime folders have none
+	return t
+}
+
+// For is Of for a command, which has the real time in a cluster.
+func For(folder func() (layout.Layout, error), kubernetes bool) testapi.Timeline {
+	if kubernetes || folder == nil {
+		return testapi.Timeline{}
+	}
+	l, _ := folder() // without one, the command fails anyway
+	return Of(l)
+}
