@@ -24,6 +24,11 @@ type Probe struct {
 	Offset time.Duration `json:"offset"`
 	// Until asks for Status.Firings, unless it is zero.
 	Until time.Time `json:"until,omitzero"`
+	// SkipAbove makes each Series with more firings than this up to Until count as one, and lists it in Status.Skipped.
+	// 0 skips nothing.
+	SkipAbove int `json:"skipAbove,omitempty"`
+	// Skip moves each such Series to its last firing up to Until.
+	Skip bool `json:"skip,omitempty"`
 	// Retry ends the pauses of the events that are Waiting.
 	Retry bool `json:"retry,omitempty"`
 	// Flush sends the events that are Collected.
@@ -82,10 +87,15 @@ type Status struct {
 	// Busiest names what has the most of them, and BusiestFirings is its part.
 	Busiest        string `json:"busiest,omitempty"`
 	BusiestFirings int    `json:"busiestFirings,omitempty"`
+	// Skipped names the first MaxSkipped of what Probe.SkipAbove selects, and SkippedCount counts it all.
+	Skipped      []string `json:"skipped,omitempty"`
+	SkippedCount int      `json:"skippedCount,omitempty"`
 	// Waiters counts the clients that wait for a workflow.
 	Waiters int `json:"waiters,omitempty"`
 	// Timers counts the timers and start times of workflows that are due later.
 	Timers int `json:"timers,omitempty"`
+	// NextTimer is the earliest of them, or zero.
+	NextTimer time.Time `json:"nextTimer,omitzero"`
 
 	process Process
 	except  []string // Probe.Except
@@ -114,18 +124,15 @@ func (s *Status) Due(t time.Time) {
 	}
 }
 
+// TimerDue notes the time of a workflow's timer in NextTimer. It ignores the zero time.
+func (s *Status) TimerDue(t time.Time) {
+	if !t.IsZero() && (s.NextTimer.IsZero() || t.Before(s.NextTimer)) {
+		s.NextTimer = t
+	}
+}
+
 // Plan notes something that is due at first, and counts its firings up to p.Until. next returns the firing after
 // another when done of them are over, or false. name is called only if it is needed.
 func (s *Status) Plan(p Probe, name func() string, first time.Time, next func(previous time.Time, done uint32) (time.Time, bool)) {
-	s.Due(first)
-	if p.Until.IsZero() || s.BusiestFirings > MaxFirings || s.Firings > 10*MaxFirings {
-		return
-	}
-	n := 0
-	for t, more := first, true; more && !t.After(p.Until) && n <= MaxFirings; t, more = next(t, uint32(n)) {
-		n++
-	}
-	if s.Firings += n; n > s.BusiestFirings {
-		s.Busiest, s.BusiestFirings = name(), n
-	}
+	s.PlanSeries(p, Series{Name: name, First: first, Next: next})
 }

@@ -73,6 +73,7 @@ func TestWorld(t *testing.T) {
 		{"a job sees what has expired before it, and no more", a.expiryInOrder},
 		{"a new sidecar with a gRPC app has the time", a.lateApp},
 		{"refused jumps change nothing", a.refusals},
+		{"frequent firings are skipped, and others are not", a.frequent},
 		{"quiet follows events through both apps", a.relay},
 		{"quiet waits for an outbox", a.outbox},
 		{"quiet waits for a streaming subscriber", a.streaming},
@@ -242,17 +243,33 @@ func (a *apps) refusals(t *testing.T) {
 	refused(-time.Second, testclock.ErrInvalid, "only goes forward")
 	refused(time.Second, testclock.ErrInvalid, "an entry of except is empty", "")
 	refused(1<<63-1, testclock.ErrInvalid, "100 years")
-	for path, name := range map[string]string{
-		"/v1.0-alpha1/jobs/often":             "the job often of app shop",
-		"/v1.0/actors/shop/3/reminders/often": "the reminder often of the actor shop/3",
-		"/v1.0/actors/shop/3/timers/often":    "the timer often of the actor shop/3",
-	} {
-		do(t, a.shop, "POST", path, `{"dueTime": "1h", "period": "1h", "schedule": "@every 1h"}`)
-		refused((testapi.MaxFirings+1)*time.Hour, testclock.ErrTooMany, "the clock has not advanced: too many firings: the advance would cause more than 10000, and "+name)
-		do(t, a.shop, "DELETE", path, "")
-	}
 	assert.Equal(t, before, a.Offset())
 	assert.Empty(t, a.take())
+}
+
+func (a *apps) frequent(t *testing.T) {
+	paths := []string{"/v1.0-alpha1/jobs/often", "/v1.0/actors/shop/3/reminders/often", "/v1.0/actors/shop/3/timers/often"}
+	for _, path := range paths {
+		do(t, a.shop, "POST", path, `{"dueTime": "1h", "period": "1h", "schedule": "@every 1h"}`)
+	}
+	do(t, a.mail, "POST", "/v1.0-alpha1/jobs/rare", `{"schedule": "@every 4000h", "repeats": 2}`)
+	skipped, err := a.Jump(t.Context(), testapi.MaxFirings*time.Hour, patience)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"the job often of app shop", "the reminder often of the actor shop/3", "the timer often of the actor shop/3 of app shop"}, skipped.Names)
+	often := []string{"shop /job/often", "shop /actors/shop/3/method/remind/often", "shop /actors/shop/3/method/timer/often"}
+	got := a.take()
+	require.Len(t, got, 5, got)
+	assert.Equal(t, []string{"mail /job/rare", "mail /job/rare"}, got[:2])
+	assert.ElementsMatch(t, often, got[2:])
+
+	skipped, err = a.Jump(t.Context(), 2*time.Hour, patience)
+	require.NoError(t, err)
+	assert.Zero(t, skipped)
+	assert.ElementsMatch(t, append(often, often...), a.take(), "they go on")
+	for _, path := range paths {
+		do(t, a.shop, "DELETE", path, "")
+	}
+	a.advance(t, day) // which deactivates the actor
 }
 
 func (a *apps) relay(t *testing.T) {

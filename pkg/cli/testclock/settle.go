@@ -57,6 +57,8 @@ func (c *Clock) ask(ctx context.Context, probe testapi.Probe) (round, error) {
 			r.work = append(r.work, work{w, all[i]})
 		}
 		r.Due(s.Next)
+		r.TimerDue(s.NextTimer)
+		r.Skipped, r.SkippedCount = append(r.Skipped, s.Skipped...), r.SkippedCount+s.SkippedCount
 		r.Firings += s.Firings
 		r.Waiters += s.Waiters
 		r.Timers += s.Timers

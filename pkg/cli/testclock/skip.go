@@ -21,15 +21,15 @@ const (
 )
 
 // SkipTime moves the clock from one due time to the next while a client waits for a workflow and nothing runs, until
-// ctx ends. When it has to stop for as long as these clients wait, it calls warn with the reason.
+// ctx ends. When it has to stop for as long as these clients wait, or skips firings, it calls warn with the reason.
 func (c *Clock) SkipTime(ctx context.Context, warn func(error)) {
-	s := skipper{clock: c}
+	s := skipper{clock: c, warn: warn}
 	for ctx.Err() == nil {
 		r, err := c.ask(ctx, testapi.Probe{OnlyWaiters: true})
 		switch {
 		case err != nil:
 		case r.Waiters == 0 && len(r.work) == 0: // an instance at work does not count its waiters
-			s = skipper{clock: c}
+			s = skipper{clock: c, warn: warn}
 		case r.Waiters > 0 && !s.stopped:
 			if err := s.skip(ctx); err != nil && ctx.Err() == nil {
 				s.stopped = true
@@ -43,8 +43,11 @@ func (c *Clock) SkipTime(ctx context.Context, warn func(error)) {
 // skipper is the state of SkipTime while clients wait without a break.
 type skipper struct {
 	clock   *Clock
+	warn    func(error)
 	steps   int
 	stopped bool
+	// extended says that frequent firings have been skipped.
+	extended bool
 	// since has the time from which each round has found some running work.
 	since map[work]time.Time
 	// timerless is the time from which no workflow has had a timer, or zero.
@@ -85,13 +88,34 @@ func (s *skipper) step(ctx context.Context) (moved bool, err error) {
 	case s.expectsEvent(r):
 		return false, nil
 	case s.steps == c.maxSteps:
-		return false, fmt.Errorf("%w: they have not ended after %d due times%s", ErrTooMany, s.steps, c.andNext(ctx, r))
+		err = s.skipFrequent(ctx, r)
+		return err == nil, err
 	case time.Until(r.Next) > maxOffset:
 		return false, fmt.Errorf("%w to %s: it can be at most 100 years ahead", ErrInvalid, r.Next.UTC().Format(time.RFC3339))
 	}
 	s.steps++
 	err = c.step(ctx, r.Next, maxOffset)
 	return err == nil, err
+}
+
+// skipFrequent is called when the steps are used up. Once in a wait, it skips the frequent firings before the next timer
+// of a workflow, and allows as many steps again.
+func (s *skipper) skipFrequent(ctx context.Context, r round) error {
+	var skipped Skipped
+	if !s.extended && !r.NextTimer.IsZero() && time.Until(r.NextTimer) <= maxOffset {
+		if _, err := skipped.fit(func(p testapi.Probe) (round, error) {
+			p.Until = r.NextTimer
+			return s.clock.settle(ctx, DefaultTimeout, p, s.holds)
+		}); err != nil {
+			return err
+		}
+	}
+	if skipped.Count == 0 {
+		return fmt.Errorf("%w: they have not ended after %d due times%s", ErrTooMany, s.steps, s.clock.andNext(ctx, r))
+	}
+	s.steps, s.extended = 0, true
+	s.warn(errors.New(skipped.String()))
+	return nil
 }
 
 // expectsEvent reports whether only an event can end the wait, and the test may be about to raise it. After that, the

@@ -29,7 +29,7 @@ const (
 var (
 	// ErrInvalid is in the error for a duration that cannot be used.
 	ErrInvalid = errors.New("the clock cannot advance")
-	// ErrTooMany is in the error for a jump with more than testapi.MaxFirings firings.
+	// ErrTooMany is in the error for a jump with more than testapi.MaxFirings firings that cannot be skipped.
 	ErrTooMany = errors.New("too many firings")
 	// ErrBusy is in the error after a time-out. That error lists what is going on.
 	ErrBusy = errors.New("not idle")
@@ -80,50 +80,72 @@ func (c *Clock) Idle(ctx context.Context, start time.Time, timeout time.Duration
 	return err
 }
 
-// Advance moves the clock forward. It stops at each time at which something is due, and goes on when all that this
+// Advance is Jump for a caller that does not ask what is skipped.
+func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration, except ...string) error {
+	_, err := c.Jump(ctx, by, timeout, except...)
+	return err
+}
+
+// Jump moves the clock forward. It stops at each time at which something is due, and goes on when all that this
 // has caused is done. The time-out is for each of these waits, and for one before the first step. It does not wait
 // for work whose line in the error after a time-out would contain one of the texts in except.
 //
+// Nothing is skipped in a jump with up to testapi.MaxFirings firings. In a longer one, the most frequent schedules fire
+// only at their last due time. skipped names them, also with an error.
+//
 // After ErrInvalid, the clock has not moved. That also holds for ErrTooMany if the firings were planned at the start.
 // Otherwise the error says how far it has moved.
-func (c *Clock) Advance(ctx context.Context, by, timeout time.Duration, except ...string) error {
+func (c *Clock) Jump(ctx context.Context, by, timeout time.Duration, except ...string) (skipped Skipped, err error) {
 	if by < 0 {
-		return fmt.Errorf("%w by %s: it only goes forward, so give a positive duration", ErrInvalid, by)
+		return skipped, fmt.Errorf("%w by %s: it only goes forward, so give a positive duration", ErrInvalid, by)
 	}
 	if slices.ContainsFunc(except, func(text string) bool { return strings.TrimSpace(text) == "" }) {
-		return fmt.Errorf(`%w: an entry of except is empty: name the work that may keep running, such as "activity charge"`, ErrInvalid)
+		return skipped, fmt.Errorf(`%w: an entry of except is empty: name the work that may keep running, such as "activity charge"`, ErrInvalid)
 	}
 	release, err := c.Hold(ctx)
 	if err != nil {
-		return err
+		return skipped, err
 	}
 	defer release()
 	start := c.Offset()
 	if by > maxOffset-start {
-		return fmt.Errorf("%w by %s: it can be at most 100 years ahead", ErrInvalid, by)
+		return skipped, fmt.Errorf("%w by %s: it can be at most 100 years ahead", ErrInvalid, by)
 	}
-	if err = c.advance(ctx, start+by, timeout, except); err == nil {
-		return nil
+	if err = c.advance(ctx, start+by, timeout, except, &skipped); err == nil {
+		return skipped, nil
 	}
 	if errors.Is(err, ErrBusy) {
 		err = printable.KeepLines(fmt.Errorf("%w\nTo advance without waiting for some of this work, give a part of its line as except", err))
 	}
 	if moved := c.Offset() - start; moved > 0 {
-		return fmt.Errorf("the clock has advanced by %s of %s: %w", moved.Round(time.Millisecond), by, err)
+		return skipped, fmt.Errorf("the clock has advanced by %s of %s: %w", moved.Round(time.Millisecond), by, err)
 	}
-	return fmt.Errorf("the clock has not advanced: %w", err)
+	return skipped, fmt.Errorf("the clock has not advanced: %w", err)
 }
 
-func (c *Clock) advance(ctx context.Context, target, timeout time.Duration, except []string) error {
+func (c *Clock) advance(ctx context.Context, target, timeout time.Duration, except []string, skipped *Skipped) error {
 	holds := func(w work) bool { return w.Kind != testapi.Waiting }
-	r, err := c.settle(ctx, timeout, testapi.Probe{Until: time.Now().Add(target), Except: except}, holds)
-	if err == nil && r.Firings > testapi.MaxFirings {
-		return fmt.Errorf("%w: the advance would cause more than %d, and %s has the most: advance by less, or give it a longer period",
-			ErrTooMany, testapi.MaxFirings, r.Busiest)
+	// fit skips as much as the rest of the jump needs.
+	fit := func() (round, error) {
+		return skipped.fit(func(p testapi.Probe) (round, error) {
+			p.Until, p.Except = time.Now().Add(target), except
+			return c.settle(ctx, timeout, p, holds)
+		})
 	}
-	for steps := 0; err == nil && c.Offset() < target; steps++ {
+	r, err := fit()
+	for steps, extended := 0, false; err == nil && c.Offset() < target; steps++ {
 		if steps >= c.maxSteps && !r.Next.IsZero() && time.Until(r.Next) <= target {
-			return fmt.Errorf("%w: the advance has stopped after %d due times%s: advance by less", ErrTooMany, steps, c.andNext(ctx, r))
+			// The jump itself may have started a frequent schedule, which the first forecast could not know.
+			before := skipped.Count
+			if !extended {
+				if r, err = fit(); err != nil {
+					return err
+				}
+			}
+			if skipped.Count == before {
+				return fmt.Errorf("%w: the advance has stopped after %d due times%s: advance by less", ErrTooMany, steps, c.andNext(ctx, r))
+			}
+			steps, extended = 0, true
 		}
 		if err = c.step(ctx, r.Next, target); err == nil {
 			r, err = c.settle(ctx, timeout, testapi.Probe{Except: except}, holds)

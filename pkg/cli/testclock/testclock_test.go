@@ -3,6 +3,7 @@ package testclock_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -158,4 +159,65 @@ func TestOldProbeStartsNothing(t *testing.T) {
 func TestJoinRefusesAnotherFolder(t *testing.T) {
 	_, err := testapi.Join(t.TempDir())
 	assert.ErrorContains(t, err, `DAPR_TEST_WORLD does not name the folder of a running "dapr test"`)
+}
+
+// ticking has a job for every second from the time start on, and counts its firings.
+func ticking(start time.Time, fired *atomic.Int32, describe func(time.Time, *testapi.Status)) *script {
+	due := start
+	after := func(t time.Time) (time.Time, bool) { return t.Add(time.Second - t.Sub(start)%time.Second), true }
+	return &script{answer: func(_ int, p testapi.Probe, now time.Time, s *testapi.Status) {
+		describe(now, s)
+		if now.Before(start) { // another job will create it
+			s.Due(start)
+			return
+		}
+		if !due.After(now) {
+			fired.Add(1)
+			due, _ = after(now)
+		}
+		s.PlanSeries(p, testapi.Series{
+			Name: func() string { return "the tick" }, First: due, After: after, Postpone: func(to time.Time) { due = to },
+			Next: func(t time.Time, _ uint32) (time.Time, bool) { return after(t) },
+		})
+	}}
+}
+
+func TestJumpSkipsAJobThatItHasStarted(t *testing.T) {
+	var fired atomic.Int32
+	c := start(t, ticking(time.Now().Add(time.Hour), &fired, func(time.Time, *testapi.Status) {}))
+	c.LimitSteps(5)
+	skipped, err := c.Jump(t.Context(), 720*time.Hour, time.Minute)
+	require.NoError(t, err)
+	assert.Equal(t, testclock.Skipped{Names: []string{"the tick of app shop"}, Count: 1}, skipped)
+	assert.Equal(t, 720*time.Hour, c.Offset())
+	assert.Greater(t, fired.Load(), int32(4))
+}
+
+func TestJumpRefusesTooManySingleFirings(t *testing.T) {
+	c := start(t, &script{answer: func(_ int, _ testapi.Probe, _ time.Time, s *testapi.Status) {
+		s.Firings, s.Busiest, s.BusiestFirings = testapi.MaxFirings+1, "the job once", 1
+	}})
+	err := c.Advance(t.Context(), time.Hour, time.Minute)
+	require.ErrorIs(t, err, testclock.ErrTooMany)
+	assert.ErrorContains(t, err, "the clock has not advanced: too many firings: more than 10000 jobs, reminders and timers are due, such as the job once")
+}
+
+func TestSkipTimePassesAFrequentJob(t *testing.T) {
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer stop()
+	timer := time.Now().Add(720 * time.Hour)
+	c := start(t, ticking(time.Now(), new(atomic.Int32), func(now time.Time, s *testapi.Status) {
+		if !now.Before(timer) {
+			stop()
+			return
+		}
+		s.Waiters, s.Timers = 1, 1
+		s.Due(timer)
+		s.TimerDue(timer)
+	}))
+	c.LimitSteps(5)
+	var warnings []string
+	c.SkipTime(ctx, func(err error) { warnings = append(warnings, err.Error()) })
+	assert.Equal(t, []string{"To stay within 10000 firings, all but the last due firing were skipped for the tick of app shop"}, warnings)
+	assert.Equal(t, 720*time.Hour, c.Offset().Round(time.Hour))
 }

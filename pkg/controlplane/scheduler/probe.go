@@ -30,6 +30,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 	for _, r := range e.routes {
 		r.probe(status)
 	}
+	postponed := make(map[*entry]time.Time) // the heap must not change during the loop
 	for _, job := range e.future.entries {
 		if key, ok := job.ofInstance(); ok {
 			if strings.HasPrefix(key.Name, reserved.RecoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
@@ -37,10 +38,17 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 				continue
 			}
 			status.Timers++
+			status.TimerDue(job.due.time())
 		}
 		if status.Due(job.due.time()); !p.Until.IsZero() {
-			e.forecast(job, p, status)
+			e.forecast(job, p, status, func(to time.Time) { postponed[job] = to })
 		}
+	}
+	for job, to := range postponed {
+		e.future.remove(job)
+		job.planned, job.due, job.attempts = instantOf(to), instantOf(to), 0
+		e.future.add(job)
+		e.markUnstored(job.key)
 	}
 }
 
@@ -65,15 +73,17 @@ func (r *route) probe(status *testapi.Status) {
 	}
 }
 
-func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status) {
+func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status, postpone func(to time.Time)) {
 	d := job.definition()
 	s, err := e.schedule(d.schedule)
 	if err != nil || d.expired(job.planned) {
 		return
 	}
 	plan := schedule.Plan{Expiry: d.expiry.time(), Repeats: d.repeats, Schedule: s}
-	status.Plan(p, job.describe, job.due.time(), func(previous time.Time, done uint32) (time.Time, bool) {
-		return plan.Next(previous, job.count+done)
+	status.PlanSeries(p, testapi.Series{
+		Name: job.describe, First: job.due.time(), Postpone: postpone,
+		Next:  func(previous time.Time, done uint32) (time.Time, bool) { return plan.Next(previous, job.count+done) },
+		After: func(t time.Time) (time.Time, bool) { return plan.NextAfter(job.planned.time(), t, job.count) },
 	})
 }
 

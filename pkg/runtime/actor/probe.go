@@ -34,7 +34,16 @@ func (ts *timers) probe(p testhooks.Probe, s *testhooks.Status) {
 				s.Add(testhooks.Running, name()+" fires")
 				continue
 			}
-			s.Plan(p, name, t.due, func(previous time.Time, done uint32) (time.Time, bool) { return t.plan.Next(previous, t.done+done) })
+			s.PlanSeries(p, testhooks.Series{
+				Name: name, First: t.due,
+				Next:  func(previous time.Time, done uint32) (time.Time, bool) { return t.plan.Next(previous, t.done+done) },
+				After: func(at time.Time) (time.Time, bool) { return t.plan.NextAfter(t.due, at, t.done) },
+				Postpone: func(to time.Time) {
+					if t.alarm != nil && t.alarm.Stop() { // else it has just begun to fire, and the next probe finds it
+						ts.arm(t, to, t.done)
+					}
+				},
+			})
 		}
 	}
 }

@@ -26,18 +26,43 @@ type testCron struct {
 // Read implements contrib.InputBinding. Unlike the library's, it returns only when ctx has ended.
 func (c *testCron) Read(ctx context.Context, handler contrib.Handler) error {
 	defer c.next.Store(nil)
-	for next := c.schedule.Next(c.hooks.Now()); ; {
-		c.next.Store(new(next))
+	c.next.Store(new(c.schedule.Next(c.hooks.Now())))
+	for {
+		planned := c.next.Load()
+		next := *planned
 		if next.IsZero() {
 			<-ctx.Done()
 		}
 		if !c.hooks.SleepUntil(ctx, next) {
 			return nil
 		}
+		if !c.next.CompareAndSwap(planned, new(next)) { // a probe has postponed it; from here on, none can
+			continue
+		}
 		_, _ = handler(ctx, cronEvent(c.hooks.Now())) // the handler logs its error
 		if next = c.schedule.Next(next); !next.IsZero() && next.Before(c.hooks.Now()) {
 			next = c.schedule.Next(c.hooks.Now())
 		}
+		c.next.Store(&next)
+	}
+}
+
+// series returns the firings from the planned one on.
+func (c *testCron) series(name string, planned *time.Time) testhooks.Series {
+	after := func(t time.Time) (time.Time, bool) {
+		if every, ok := c.schedule.(cron.ConstantDelaySchedule); ok && every.Delay > 0 { // it counts from a firing
+			t = t.Add(-(t.Sub(*planned) % every.Delay))
+		}
+		t = c.schedule.Next(t)
+		return t, !t.IsZero()
+	}
+	return testhooks.Series{
+		Name: func() string { return name }, First: *planned, After: after,
+		Next: func(previous time.Time, _ uint32) (time.Time, bool) {
+			t := c.schedule.Next(previous)
+			return t, !t.IsZero()
+		},
+		Postpone: func(to time.Time) { c.next.CompareAndSwap(planned, &to) },
 	}
 }
 
@@ -61,10 +86,7 @@ func (b *Block) Probe(_ context.Context, p testhooks.Probe, s *testhooks.Status)
 		case !next.After(c.hooks.Now()):
 			s.Add(testhooks.Running, what+" fires")
 		default:
-			s.Plan(p, func() string { return what }, *next, func(previous time.Time, _ uint32) (time.Time, bool) {
-				t := c.schedule.Next(previous)
-				return t, !t.IsZero()
-			})
+			s.PlanSeries(p, c.series(what, next))
 		}
 	}
 }

@@ -10,6 +10,8 @@ type (
 	Probe = testapi.Probe
 	// Status is the answer of a Prober.
 	Status = testapi.Status
+	// Series is the firings of a timer or a cron binding.
+	Series = testapi.Series
 	// Drainer is a part that gives up what it holds in a reset.
 	Drainer = testapi.Drainer
 	// Site is where a fault can hit.
