@@ -21,6 +21,8 @@ const (
 	InjectPath = "/faults/inject"
 	// ClearPath removes all faults.
 	ClearPath = "/faults/clear"
+	// UnusedPath answers with the UnusedFaults of the whole run.
+	UnusedPath = "/faults/unused"
 	// drawPath takes a question, and answers with the Fault that hits, or null.
 	drawPath = "/faults/draw"
 	// faultsFile has the address of the local service while there are faults. Without it, sidecars do not ask.
@@ -130,6 +132,8 @@ type faults struct {
 
 	mu  sync.Mutex
 	all []*activeFault
+	// removed are those that a reset or a clear has removed before their first hit.
+	removed UnusedFaults
 }
 
 type activeFault struct {
@@ -144,6 +148,7 @@ func (m *Mode) KeepFaults() Drainer {
 	fs.removeAll() // an earlier service may have left its address
 	Handle(m, InjectPath, func(_ context.Context, f Fault) (struct{}, error) { return struct{}{}, fs.add(f) })
 	Handle(m, drawPath, func(_ context.Context, q question) (*Fault, error) { return fs.draw(q), nil })
+	Handle(m, UnusedPath, func(context.Context, struct{}) (UnusedFaults, error) { return fs.unused(), nil })
 	Handle(m, ClearPath, func(context.Context, struct{}) (struct{}, error) {
 		fs.removeAll()
 		return struct{}{}, nil
@@ -160,7 +165,35 @@ func (fs *faults) Drain(context.Context) (int, error) {
 func (fs *faults) removeAll() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	fs.removed = fs.removed.with(fs.all)
 	fs.keep(nil)
+}
+
+func (fs *faults) unused() UnusedFaults {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.removed.with(fs.all)
+}
+
+// UnusedFaults are faults that have never hit a call.
+type UnusedFaults struct {
+	// Faults has the first 100, and Count counts them all.
+	Faults []Fault `json:"faults"`
+	Count  int     `json:"count"`
+}
+
+// with returns a copy that also has the unused ones of some faults.
+func (u UnusedFaults) with(all []*activeFault) UnusedFaults {
+	u.Faults = append([]Fault{}, u.Faults...)
+	for _, f := range all {
+		if f.hits > 0 {
+			continue
+		}
+		if u.Count++; len(u.Faults) < maxFaults {
+			u.Faults = append(u.Faults, f.Fault)
+		}
+	}
+	return u
 }
 
 func (m *Mode) faultsFile() string { return filepath.Join(m.world.folder, faultsFile) }

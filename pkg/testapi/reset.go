@@ -12,6 +12,11 @@ import (
 const (
 	// DrainPath begins a reset in a process, calls its Drainers, and answers with the sum of what they have found.
 	DrainPath = "/reset/drain"
+	// KeepJobsPath takes names. Until RestoreJobsPath is called, the drains of the local service put the jobs and
+	// reminders with these names aside.
+	KeepJobsPath = "/reset/keep-jobs"
+	// RestoreJobsPath schedules them again, and answers with the names that it has found.
+	RestoreJobsPath = "/reset/restore-jobs"
 	// WipePath empties the stores and the broker of the local service.
 	WipePath = "/reset/wipe"
 	// ResumePath ends a reset in a process. It takes whether the reset has succeeded, and then clears the records.

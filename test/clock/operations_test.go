@@ -79,6 +79,7 @@ func TestFaultsRecordsAndReset(t *testing.T) {
 	}}
 	a.work(t)
 
+	t.Run("unused faults are remembered", a.unusedFaults) // first, because no reset forgets them
 	t.Run("declared retries repeat a failed call", a.failingCalls)
 	t.Run("a gRPC app fails with its codes", a.failingGRPC)
 	t.Run("a declared time-out ends a delay", a.delays)
@@ -101,6 +102,7 @@ func TestFaultsRecordsAndReset(t *testing.T) {
 	t.Run("calls of other apps' activities are recorded", a.recordedActivities)
 
 	t.Run("a reset leaves nothing", a.resetAll)
+	t.Run("a reset keeps the named jobs and reminders", a.resetKeepingJobs)
 	t.Run("a reset keeps what is real", a.resetReal)
 	t.Run("a reset ends failing events and delays", a.resetTrouble)
 	t.Run("a reset waits for the app", a.resetBusy)

@@ -58,6 +58,51 @@ func (a tested) resetAll(t *testing.T) {
 	}
 }
 
+func (a tested) resetKeepingJobs(t *testing.T) {
+	a.begin(t)
+	for _, name := range []string{"kept", "other"} {
+		do(t, a.shop, "POST", "/v1.0-alpha1/jobs/"+name, `{"schedule": "@every 2h", "data": "mine"}`)
+		do(t, a.shop, "POST", "/v1.0/actors/shop/1/reminders/"+name, `{"dueTime": "3h", "data": "mine"}`)
+	}
+	a.handle("shop /job/kept", func(body string) int {
+		assert.Contains(t, body, "mine")
+		return http.StatusOK
+	})
+	for range 2 {
+		a.advance(t, 50*time.Minute)
+		kept, err := a.ResetKeeping(t.Context(), patience, []string{"kept", "unknown"})
+		require.NoError(t, err)
+		assert.Equal(t, []string{"kept"}, kept)
+	}
+	a.advance(t, 2*time.Hour)
+	assert.Equal(t, []string{"shop /job/kept", "shop /actors/shop/1/method/remind/kept"}, a.take())
+
+	a.begin(t)
+	a.advance(t, day)
+	assert.Empty(t, a.take(), "a reset without names removes them")
+	_, err := a.ResetKeeping(t.Context(), patience, []string{""})
+	assert.ErrorIs(t, err, testops.ErrInvalid)
+}
+
+func (a tested) unusedFaults(t *testing.T) {
+	a.begin(t)
+	fault := func(name string) testapi.Fault {
+		f := testapi.Fault{App: "mail", Name: name, Kind: testapi.Error, Count: 2}
+		a.inject(t, f)
+		return f
+	}
+	fault("used")
+	want := []testapi.Fault{fault("reset")}
+	assert.Equal(t, 500, a.shop.Call("POST", "/v1.0/invoke/mail/method/used", "").Status)
+	a.reset(t)
+	want = append(want, fault("cleared"))
+	require.NoError(t, a.ClearFaults(t.Context()))
+	want = append(want, fault("pending"))
+	got, err := a.UnusedFaults(t.Context())
+	require.NoError(t, err)
+	assert.Equal(t, testapi.UnusedFaults{Faults: want, Count: len(want)}, got)
+}
+
 func (a tested) lateSidecar(t *testing.T) {
 	a.begin(t)
 	do(t, a.shop, "POST", "/v1.0/publish/events/old", "1")

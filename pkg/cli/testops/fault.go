@@ -53,3 +53,13 @@ func (o *Ops) ClearFaults(ctx context.Context) error {
 	}
 	return o.tell(ctx, ps.service, testapi.ClearPath, nil)
 }
+
+// UnusedFaults returns the faults of the whole run that have never hit, also those that a reset or ClearFaults has removed.
+func (o *Ops) UnusedFaults(ctx context.Context) (unused testapi.UnusedFaults, err error) {
+	ps, err := o.processes()
+	if err != nil {
+		return unused, err
+	}
+	answers, err := ask[testapi.UnusedFaults](ctx, o.world, ps.service, testapi.UnusedPath, nil)
+	return answers[0], err
+}

@@ -20,21 +20,36 @@ const drainAgain = 10 * time.Millisecond
 // It waits for the calls that the apps are processing, because they could write into the next test. After the
 // time-out, the error wraps testclock.ErrBusy and lists them. The stores and the records are then unchanged.
 func (o *Ops) Reset(ctx context.Context, timeout time.Duration) error {
+	_, err := o.ResetKeeping(ctx, timeout, nil)
+	return err
+}
+
+// ResetKeeping is Reset, except that the jobs and reminders with one of the names keep their schedules and their
+// progress. It returns the names that it has found. The error wraps ErrInvalid for an empty name.
+func (o *Ops) ResetKeeping(ctx context.Context, timeout time.Duration, jobs []string) (kept []string, err error) {
+	if slices.Contains(jobs, "") {
+		return nil, invalid("the name of a job to keep is empty: give that of a job or a reminder")
+	}
 	release, err := o.clock.Hold(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer release()
 	ps, err := o.processes()
 	if err == nil {
-		err = o.reset(ctx, ps, timeout)
+		if err = o.tell(ctx, ps.service, testapi.KeepJobsPath, jobs); err == nil {
+			err = o.reset(ctx, ps, timeout)
+		}
 		// Also after a failure, or the sidecars would drop events for ever.
-		err = errors.Join(err, o.tell(context.WithoutCancel(ctx), slices.Concat(ps.sidecars, ps.service), testapi.ResumePath, err == nil))
+		ctx := context.WithoutCancel(ctx)
+		err = errors.Join(err, o.tell(ctx, slices.Concat(ps.sidecars, ps.service), testapi.ResumePath, err == nil))
+		found, failure := ask[[]string](ctx, o.world, ps.service, testapi.RestoreJobsPath, nil)
+		kept, err = found[0], errors.Join(err, failure)
 	}
 	if err != nil {
-		return fmt.Errorf("the reset is not complete: %w", err)
+		return nil, fmt.Errorf("the reset is not complete: %w", err)
 	}
-	return nil
+	return kept, nil
 }
 
 func (o *Ops) reset(ctx context.Context, ps processes, timeout time.Duration) error {

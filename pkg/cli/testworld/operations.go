@@ -6,9 +6,29 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
+
+// ResetRequest is the body of POST /reset.
+type ResetRequest struct {
+	// KeepJobs has the names of the jobs and reminders that stay.
+	KeepJobs []string `json:"keepJobs,omitempty"`
+	Wait
+}
+
+// ResetAnswer is the answer of POST /reset.
+type ResetAnswer struct {
+	// KeptJobs has the names of KeepJobs that a job or a reminder has.
+	KeptJobs []string `json:"keptJobs,omitempty"`
+}
+
+// Advanced is the answer of POST /advance.
+type Advanced struct {
+	Time
+	Skipped testclock.Skipped `json:"skipped,omitzero"`
+}
 
 // handleOperations adds the routes for faults, for what has happened, for configuration items, and for the reset.
 func handleOperations(mux *http.ServeMux, ops *testops.Ops, found *resources) {
@@ -17,12 +37,13 @@ func handleOperations(mux *http.ServeMux, ops *testops.Ops, found *resources) {
 	})
 	handle(mux, "POST /faults", func(r *http.Request, f testapi.Fault) (any, error) { return struct{}{}, ops.Inject(r.Context(), f) })
 	handle(mux, "DELETE /faults", func(r *http.Request, _ struct{}) (any, error) { return struct{}{}, ops.ClearFaults(r.Context()) })
-	handle(mux, "POST /reset", func(r *http.Request, in Wait) (any, error) {
+	handle(mux, "POST /reset", func(r *http.Request, in ResetRequest) (any, error) {
 		timeout, err := in.timeout()
 		if err != nil {
 			return nil, err
 		}
-		return struct{}{}, ops.Reset(r.Context(), timeout)
+		kept, err := ops.ResetKeeping(r.Context(), timeout, in.KeepJobs)
+		return ResetAnswer{KeptJobs: kept}, err
 	})
 	handle(mux, "GET /events", func(r *http.Request, _ struct{}) (any, error) {
 		if err := onlyParameters(r, "app", "pubsub", "topic"); err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
@@ -22,7 +21,7 @@ func (l *local) joinTest(world string) (leave func() error, err error) {
 	if err := l.test.OwnBroker("nats://" + l.broker.address()); err != nil {
 		return nil, err
 	}
-	l.test.HandleReset(l.test.KeepFaults(), l)
+	l.test.HandleReset(l.test.KeepFaults(), l.handleTestJobs())
 	testapi.Handle(l.test, testapi.WipePath, func(ctx context.Context, _ struct{}) (struct{}, error) { return struct{}{}, l.wipe(ctx) })
 	testapi.Handle(l.test, testapi.ConfigurePath, func(_ context.Context, items testapi.Items) (struct{}, error) { return struct{}{}, l.configure(items) })
 	return l.test.Serve("", l)
@@ -34,17 +33,6 @@ func (l *local) Probe(ctx context.Context, p testapi.Probe, s *testapi.Status) {
 	if scheduler := l.scheduler.Load(); scheduler != nil {
 		scheduler.Probe(ctx, p, s)
 	}
-}
-
-// Drain implements testapi.Drainer. It deletes all jobs and reminders.
-func (l *local) Drain(ctx context.Context) (int, error) {
-	scheduler := l.scheduler.Load()
-	if scheduler == nil {
-		return 0, nil
-	}
-	return scheduler.Admin().Delete(ctx, schedulerapi.DeleteRequest{
-		Prefixes: []string{schedulerapi.Prefix(schedulerapi.Job), schedulerapi.Prefix(schedulerapi.Reminder)},
-	})
 }
 
 // wipe removes all keys of the stand-ins for Redis, and all messages.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,8 +27,8 @@ import (
 func subcommands(f *cmdutil.Factory) []*cobra.Command {
 	all := []*cobra.Command{
 		newCmdAdvance(f),
-		newCmdWait(f, "quiet", "Wait until the apps are idle: no event, call or activity is running or pending"),
-		newCmdWait(f, "reset", "Remove all state, events, jobs and workflows"),
+		newCmdQuiet(f),
+		newCmdReset(f),
 		newCmdRecord(f, "events", "Print the published events as JSON", "--topic orders", map[string]string{
 			"app": "Only events of this publisher", "pubsub": "Only events of this component", "topic": "Only events of this topic",
 		}),
@@ -54,7 +55,11 @@ func newCmdAdvance(f *cmdutil.Factory) *cobra.Command {
 	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Time limit for the work that becomes due at one instant")
 	except := cmd.Flags().StringArray("except", nil, "Do not wait for work whose description has this text (repeatable)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return call(cmd.Context(), f, http.MethodPost, "/advance", testworld.Jump{By: args[0], Except: *except, Wait: testworld.Wait{Timeout: timeout.String()}}, io.Discard)
+		done, err := post[testworld.Advanced](cmd.Context(), f, "/advance", testworld.Jump{By: args[0], Except: *except, Wait: testworld.Wait{Timeout: timeout.String()}})
+		if done.Skipped.Count > 0 {
+			f.Status.Linef(f.IOStreams.ErrOut, cmdutil.Info, "%s", done.Skipped.String())
+		}
+		return err
 	}
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {
@@ -67,11 +72,31 @@ func newCmdAdvance(f *cmdutil.Factory) *cobra.Command {
 	return cmd
 }
 
-func newCmdWait(f *cmdutil.Factory, name, short string) *cobra.Command {
-	cmd := &cobra.Command{Use: name, Short: short, Example: "  dapr test " + name, Args: cmdutil.NoArgs}
+func newCmdQuiet(f *cmdutil.Factory) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "quiet", Short: "Wait until the apps are idle: no event, call or activity is running or pending", Example: "  dapr test quiet", Args: cmdutil.NoArgs,
+	}
 	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Time limit for running work to finish")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return call(cmd.Context(), f, http.MethodPost, "/"+name, testworld.Wait{Timeout: timeout.String()}, io.Discard)
+		return call(cmd.Context(), f, http.MethodPost, "/quiet", testworld.Wait{Timeout: timeout.String()}, io.Discard)
+	}
+	return cmd
+}
+
+func newCmdReset(f *cmdutil.Factory) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "reset", Short: "Remove all state, events, jobs and workflows", Example: "  dapr test reset\n  dapr test reset --keep-job cleanup", Args: cmdutil.NoArgs,
+	}
+	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Time limit for running work to finish")
+	keep := cmd.Flags().StringArray("keep-job", nil, "Keep the jobs and reminders with this name (repeatable)")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		done, err := post[testworld.ResetAnswer](cmd.Context(), f, "/reset", testworld.ResetRequest{KeepJobs: *keep, Wait: testworld.Wait{Timeout: timeout.String()}})
+		for _, name := range *keep {
+			if err == nil && !slices.Contains(done.KeptJobs, name) {
+				f.Status.Linef(f.IOStreams.ErrOut, cmdutil.Warning, `No job or reminder has the name %q, so none was kept. "dapr scheduler list" shows the names`, name)
+			}
+		}
+		return err
 	}
 	return cmd
 }
@@ -145,6 +170,15 @@ func newCmdConfigure(f *cmdutil.Factory) *cobra.Command {
 			return call(cmd.Context(), f, http.MethodPost, "/configure", c, io.Discard)
 		},
 	}
+}
+
+// post calls a route of the test run, and decodes the answer.
+func post[Out any](ctx context.Context, f *cmdutil.Factory, path string, in any) (out Out, err error) {
+	var answer bytes.Buffer
+	if err = call(ctx, f, http.MethodPost, path, in, &answer); err == nil {
+		err = json.Unmarshal(answer.Bytes(), &out)
+	}
+	return out, err
 }
 
 // call sends in to a route of the test run, and copies the answer to out.

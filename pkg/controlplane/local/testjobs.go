@@ -1,0 +1,76 @@
+package local
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// testJobs deletes the jobs and reminders in a reset. It also deletes those that the reset keeps, and adds them again
+// afterwards, so that none fires while the stores are emptied.
+type testJobs struct {
+	local *local
+
+	mu    sync.Mutex
+	names []string
+	aside map[schedulerapi.Key]schedulerapi.Record
+}
+
+func (l *local) handleTestJobs() *testJobs {
+	j := &testJobs{local: l, aside: make(map[schedulerapi.Key]schedulerapi.Record)}
+	testapi.Handle(l.test, testapi.KeepJobsPath, j.keep)
+	testapi.Handle(l.test, testapi.RestoreJobsPath, j.restore)
+	return j
+}
+
+func (j *testJobs) keep(_ context.Context, names []string) (struct{}, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.names = names
+	return struct{}{}, nil
+}
+
+// Drain implements testapi.Drainer.
+func (j *testJobs) Drain(ctx context.Context) (int, error) {
+	scheduler := j.local.scheduler.Load()
+	if scheduler == nil {
+		return 0, nil
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if len(j.names) == 0 {
+		return scheduler.Admin().Delete(ctx, schedulerapi.DeleteRequest{
+			Prefixes: []string{schedulerapi.Prefix(schedulerapi.Job), schedulerapi.Prefix(schedulerapi.Reminder)},
+		})
+	}
+	var keys []schedulerapi.Key // a prefix would also delete a job that is added after the listing
+	for r, err := range schedulerapi.All(ctx, scheduler.Admin(), schedulerapi.ListRequest{WithData: true}) {
+		if err != nil {
+			return 0, err
+		}
+		if keys = append(keys, r.Key); slices.Contains(j.names, r.Key.Name) && !reserved.Is(r.Key.ActorType) {
+			j.aside[r.Key] = r
+		}
+	}
+	return scheduler.Admin().Delete(ctx, schedulerapi.DeleteRequest{Keys: keys})
+}
+
+func (j *testJobs) restore(ctx context.Context, _ struct{}) (found []string, err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	records := slices.Collect(maps.Values(j.aside))
+	found = slices.DeleteFunc(j.names, func(name string) bool {
+		return !slices.ContainsFunc(records, func(r schedulerapi.Record) bool { return r.Key.Name == name })
+	})
+	j.names = nil
+	clear(j.aside)
+	if scheduler := j.local.scheduler.Load(); scheduler != nil {
+		_, err = schedulerapi.ImportAll(ctx, scheduler.Admin(), schedulerapi.ImportRequest{Records: records})
+	}
+	return found, err
+}
