@@ -29,6 +29,8 @@ const (
 	KeyAppExitCode = "appExitCode"
 	// KeyRestart is the number of the last request of "dapr restart" after which the app has come up or exited.
 	KeyRestart = "appRestart"
+	// KeyCLIStays is set if the CLI must outlive a stop of its apps, as "dapr test" does.
+	KeyCLIStays = "cliStays"
 	// KeyGrace is the time for each step of the run's end, such as "30s". It is missing for the default.
 	KeyGrace = "gracePeriod"
 )

@@ -119,6 +119,9 @@ func stop(ctx context.Context, l layout.Layout, found []instances.Instance, limi
 			}
 		}
 		pid := target(i)
+		if entry.Extended[instances.KeyCLIStays] != "" {
+			pid = i.DaprdPID
+		}
 		if slices.Contains(ending, pid) {
 			ending = append(ending, i.DaprdPID, i.AppPID)
 			continue // the CLI ends all its runs, and would take a second request as an order to hurry

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
@@ -32,6 +33,8 @@ type Isolation struct {
 	// warning about an app that listens there. An app that is only slow causes no warning.
 	FormerPort int
 	PortAdvice string
+	// RunFile is the path of the file that has the app, for "dapr stop --run-file", or "".
+	RunFile string
 }
 
 // AppPortAnswers reports whether a program listens where the sidecar would call the app.
@@ -54,6 +57,9 @@ type Group struct {
 	mu   sync.Mutex
 	runs map[string]*run
 	gone map[string]bool
+	// crashes has the first crash of each app, until stopping is set.
+	crashes  []*Crash
+	stopping bool
 }
 
 // Member describes an app of a Group that has started.
@@ -186,6 +192,9 @@ func (g *Group) Members() []Member {
 
 // Stop ends the apps and their sidecars: without grace from the time when ctx ends.
 func (g *Group) Stop(ctx context.Context) {
+	g.mu.Lock()
+	g.stopping = true
+	g.mu.Unlock()
 	g.signals <- os.Interrupt
 	select {
 	case <-g.finished:
@@ -198,6 +207,10 @@ func (g *Group) Stop(ctx context.Context) {
 func (g *Group) introduce(r *run, _ int) {
 	r.label = r.AppID + ": "
 	r.appPrefix, r.sidecarPrefix = "== APP - "+r.AppID+" == ", "== DAPR - "+r.AppID+" == "
+	r.record[instances.KeyCLIStays], r.onExit = "true", func() { g.noteCrash(r) }
+	if r.Isolation.RunFile != "" {
+		r.record[instances.KeyRunFile] = r.Isolation.RunFile
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.runs[r.AppID] = r

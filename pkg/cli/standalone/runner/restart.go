@@ -34,6 +34,9 @@ func (r *run) wait(asked context.Context) (err error) {
 	for err == nil {
 		begun := time.Now()
 		cause := r.waitOnce(asked, r.changes)
+		if cause == "" && r.onExit != nil {
+			r.onExit()
+		}
 		if time.Since(begun) > longestPause {
 			pauses.Reset()
 		}

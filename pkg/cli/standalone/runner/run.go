@@ -85,10 +85,10 @@ type run struct {
 	outputs                  []*logs.Output
 	// lastLine is the last line of the sidecar's log.
 	lastLine atomic.Pointer[string]
-	// lastLines are the last lines of the app, and firstWarnings those of a sidecar whose log is only in a file.
-	// lastLock protects both.
-	lastLines, firstWarnings []string
-	lastLock                 sync.Mutex
+	// lastLines are the last lines of the app, and firstWarnings and lastSidecarLines are of a sidecar whose log is only
+	// in a file. lastLock protects them.
+	lastLines, firstWarnings, lastSidecarLines []string
+	lastLock                                   sync.Mutex
 
 	services local.Use
 	// hostingEnv leads the sidecar to placement and the scheduler, until stopHosting, which may be nil, is called.
@@ -118,6 +118,8 @@ type run struct {
 	survived <-chan time.Time
 	// onUp is called when the app can be called.
 	onUp func()
+	// onExit, which may be nil, is called when the app or the sidecar may have ended without being told to.
+	onExit func()
 	// wasUp tells that the app could be called at least once.
 	wasUp atomic.Bool
 }
@@ -282,6 +284,7 @@ func (r *run) startSidecar() error {
 		out.OnLine = func(line string) {
 			r.lastLine.Store(&line)
 			r.noteWarning(line)
+			r.noteLine(&r.lastSidecarLines, line)
 		}
 	case r.OnlyWarnings && len(r.Command) > 0:
 		out.Filter = logs.OnlyWarnings
@@ -309,6 +312,13 @@ func (r *run) noteWarning(line string) {
 			r.firstWarnings = append(r.firstWarnings, line)
 		}
 	}
+}
+
+// noteLine adds a line to the last ones of a program.
+func (r *run) noteLine(last *[]string, line string) {
+	r.lastLock.Lock()
+	defer r.lastLock.Unlock()
+	*last = append((*last)[max(0, len(*last)-tailLines+1):], line)
 }
 
 func (r *run) startApp() error {
@@ -354,11 +364,7 @@ func (r *run) connectInput(cmd *exec.Cmd) error {
 
 func (r *run) appOutput(screen io.Writer) *logs.Output {
 	out := r.output(r.appPrefix, r.appStyle, screen, r.logs.App)
-	out.OnLine = func(line string) {
-		r.lastLock.Lock()
-		defer r.lastLock.Unlock()
-		r.lastLines = append(r.lastLines[max(0, len(r.lastLines)-tailLines+1):], line)
-	}
+	out.OnLine = func(line string) { r.noteLine(&r.lastLines, line) }
 	if r.AppLog == ToFile {
 		out.Filter = logs.HideAll
 	}
