@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -78,6 +79,8 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Kept is nil unless the sidecar shows the data of a stopped app.
+	Kept *keptapp.App
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -72,12 +73,33 @@ func (b *Block) listActors(w http.ResponseWriter, r *http.Request) error {
 		}
 		actors = append(actors, a)
 	}
+	for _, name := range slices.Sorted(maps.Keys(b.keptActors())) {
+		if ids := b.keptActors()[name]; only == "" || name == only {
+			types = append(types, count{name, len(ids)})
+			for _, id := range ids[:min(len(ids), limit-len(actors))] {
+				actors = append(actors, active{Type: name, ID: id})
+			}
+		}
+	}
 	return httpapi.WriteJSON(w, http.StatusOK, map[string]any{"types": types, "actors": actors, "truncated": len(all) > limit})
+}
+
+// keptActors returns the IDs of a kept app's actors by type. The sidecar shows them, but does not host them.
+func (b *Block) keptActors() map[string][]string {
+	if b.o.Kept == nil {
+		return nil
+	}
+	return b.o.Kept.Actors
 }
 
 func (b *Block) showState(w http.ResponseWriter, r *http.Request) (err error) {
 	ctx, actor, keys := r.Context(), refOf(r), httpapi.QueryAll(r, "key")
-	if err := b.checkState(ctx, actor); err != nil {
+	if _, kept := b.keptActors()[actor.Type]; kept {
+		err = b.check(actor)
+	} else {
+		err = b.checkState(ctx, actor)
+	}
+	if err != nil {
 		return err
 	}
 	fail := func(err error) error { return errState(codeStateGet, "error getting actor state", err) }

@@ -74,7 +74,7 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 	if br.Matches == nil && br.has(contrib.FeatureSubscribeWildcards) { // but it does not say which
 		br.Matches = func(pattern, topic string) bool { return pattern == topic }
 	}
-	if br.prefix = Setting(properties, testhooks.TopicPrefixSetting); br.prefix != "" && br.hooks == nil {
+	if br.prefix = Setting(properties, testhooks.TopicPrefixSetting); br.prefix != "" && br.hooks == nil && b.o.Kept == nil {
 		b.log.Warn(testhooks.TopicPrefixSetting+` has no effect outside "dapr test": remove it`, "component", spec.LogName())
 		br.prefix = ""
 	}

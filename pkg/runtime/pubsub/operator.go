@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
@@ -94,6 +95,22 @@ func (b *Block) checkRead(br *broker, topic string) error {
 	return nil
 }
 
+// shown returns the running consumers of a broker by topic. For the subscriptions of a kept app, it adds consumers
+// that never run and have no sender.
+func (b *Block) shown(br *broker) map[string][]*consumer {
+	all := b.running.of(br)
+	if b.o.Kept == nil {
+		return all
+	}
+	for _, s := range b.o.Kept.Subscriptions {
+		if s.PubSub == br.name {
+			spec := resource.SubscriptionSpec{PubsubName: s.PubSub, Topic: s.Topic, DeadLetterTopic: s.DeadLetterTopic}
+			all[s.Topic] = append(all[s.Topic], b.newConsumer(br, &subscription{SubscriptionSpec: spec}, nil))
+		}
+	}
+	return all
+}
+
 func (b *Block) listOwn(r *http.Request) (any, error) {
 	l, wanted := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}, httpapi.Query(r, "topic")
 	for _, name := range b.brokers.Names() {
@@ -105,7 +122,7 @@ func (b *Block) listOwn(r *http.Request) (any, error) {
 		_, inspectable := br.PubSub.(Inspector)
 		scoped := br.scopes.subscribe.restricted || len(br.scopes.allowed)+len(br.scopes.protected) > 0
 		l.Brokers = append(l.Brokers, topicapi.Broker{Name: name, Inspectable: inspectable, Scoped: scoped})
-		for topic, consumers := range b.running.of(br) {
+		for topic, consumers := range b.shown(br) {
 			if c := consumers[0]; wanted == "" || wanted == topic || wanted == c.current.Load().DeadLetterTopic {
 				l.Subscriptions = append(l.Subscriptions, c.status(r.Context()))
 			}
@@ -210,7 +227,7 @@ func (b *Block) peek(r *http.Request, br *broker, in Inspector) (any, error) {
 
 // deadLetterConsumer returns the consumer of a topic that has a dead-letter topic.
 func (b *Block) deadLetterConsumer(br *broker, topic string) (*consumer, error) {
-	consumers := b.running.of(br)[topic]
+	consumers := b.shown(br)[topic]
 	if len(consumers) == 0 || consumers[0].current.Load().DeadLetterTopic == "" {
 		return nil, errOperator(http.StatusConflict, "the app has no running subscription with a deadLetterTopic to the topic %s of pubsub %s", topic, br.name)
 	}
@@ -235,6 +252,9 @@ func (b *Block) replay(r *http.Request, br *broker, in Inspector) (any, error) {
 	c, err := b.deadLetterConsumer(br, req.Topic)
 	if err != nil {
 		return nil, err
+	}
+	if c.send == nil {
+		return nil, errOperator(http.StatusConflict, "the app %s does not run, so its dead letters can only be read", b.o.AppID)
 	}
 	if err := c.replaying.Acquire(r.Context(), 1); err != nil {
 		return nil, fmt.Errorf("wait for another replay: %w", err)

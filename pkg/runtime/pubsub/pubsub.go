@@ -14,6 +14,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
+	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -58,6 +59,8 @@ type Options struct {
 	Tracer  *tracing.Tracer
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Kept is nil unless the sidecar shows the data of a stopped app.
+	Kept *keptapp.App
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
 	// Test is used if Hooks is nil.

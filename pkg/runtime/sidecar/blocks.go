@@ -61,7 +61,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	eventGrace := s.o.BlockShutdown + s.o.GracefulShutdown // subscriptions and bindings end when the block begins
 	events := pubsub.New(pubsub.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, MaxBodySize: s.o.messageLimit(), OnlyDeclared: slices.Contains(s.o.DisableInitEndpoints, "subscribe"),
-		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: eventGrace, Sessions: s.sessions,
+		SetReady: func(reason string) { s.ready.Set(health.TargetSubscriptions, reason) }, Grace: eventGrace, Sessions: s.sessions, Kept: s.kept,
 		WhyAbsent: func(name string) string { return s.whyAbsent("pubsub", name) }, Tracer: s.tracer, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 	})
 	states := state.New(state.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Broker: events, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks})

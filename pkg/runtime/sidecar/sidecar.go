@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -66,6 +67,8 @@ type Sidecar struct {
 	// test is nil outside "dapr test". leaveTest is nil until its routes are served.
 	test      *testapi.Mode
 	leaveTest func() error
+	// kept is nil outside "dapr dashboard --kept".
+	kept *keptapp.App
 
 	ready      *health.Readiness
 	pause      *pause
@@ -122,6 +125,9 @@ func newWith(more []block.Block, o *Options, env LookupEnv, log *slog.Logger) (*
 		s.secret = rand.Text()
 	}
 	if s.test, err = testapi.Join(env.get(testapi.Env)); err == nil {
+		s.kept, err = keptapp.Read(env.get(keptapp.Env))
+	}
+	if err == nil {
 		err = s.join()
 	}
 	if err == nil {

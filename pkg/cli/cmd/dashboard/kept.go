@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
 )
 
 // startKept starts a sidecar without an app for each app that has run and does not run: only a sidecar can read
@@ -38,6 +39,7 @@ func (opts *options) startKept(ctx context.Context, src source.Source) (stop fun
 	for _, id := range slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(running, id) }) {
 		o, end := o, make(chan os.Signal, 1)
 		o.AppID, ends = id, append(ends, end)
+		o.Env = append(slices.Clone(o.Env), keptapp.Env+"="+keptapp.File(src.Layout.Root, id))
 		wg.Go(func() {
 			if _, err := runner.Run(context.WithoutCancel(ctx), o, runner.Streams{Out: io.Discard, Err: io.Discard, Signals: end, Report: silence{}}); err != nil {
 				opts.Status.Warning("The data of %s cannot be read: %s", id, err)
