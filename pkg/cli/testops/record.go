@@ -51,7 +51,7 @@ func (o *Ops) Calls(ctx context.Context, f CallFilter) (calls testapi.Record[tes
 	calls, err = read(ctx, o.world, ps.sidecars, testapi.CallsPath, func(c testapi.Call) time.Time { return c.Time },
 		func(c testapi.Call) bool { return allows(f.From, c.From) && allows(f.To, c.To) })
 	for _, app := range []string{f.From, f.To} {
-		if err == nil && len(calls.Items) == 0 {
+		if err == nil && len(calls.Items) == 0 && !o.isEndpoint(ctx, ps, app) {
 			_, err = ps.of(app)
 		}
 	}

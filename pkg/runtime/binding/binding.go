@@ -137,7 +137,7 @@ type binding struct {
 }
 
 func (b *Block) openBinding(ctx context.Context, spec component.Spec) (*binding, error) {
-	driver, err := Drivers.New(spec, component.DriverLog(b.log, spec))
+	driver, err := b.newDriver(spec)
 	if err != nil {
 		return nil, err
 	}
@@ -232,6 +232,9 @@ func (b *Block) Invoke(ctx context.Context, name string, req contrib.InvokeReque
 		return nil, errInvoke(name, errNotFound(name))
 	}
 	operation := slices.Index(c.operations, string(req.Operation))
+	if _, mocked := c.output.(*testMock); mocked {
+		operation = 0
+	}
 	if operation < 0 {
 		return nil, errInvoke(name, errUnknownOperation(name, string(req.Operation), c.operations))
 	}

@@ -49,8 +49,11 @@ func (b *Block) Receive(ctx context.Context) { b.bindings.Follow(ctx, b.receive)
 // ended and the app has answered the running events.
 func (b *Block) receive(ctx context.Context, name string, in *binding) {
 	if in.input == nil || !b.wanted(ctx, name, in) {
-		if c, ok := in.input.(*testCron); ok {
-			c.next.Store(new(time.Time))
+		switch input := in.input.(type) {
+		case *testCron:
+			input.next.Store(new(time.Time))
+		case *testMock:
+			input.handler.Store(new(contrib.Handler))
 		}
 		return
 	}

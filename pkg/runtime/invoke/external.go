@@ -107,6 +107,11 @@ func (b *Block) invokeExternal(ctx context.Context, target string, req *app.Requ
 	}
 	maps.Copy(req.Header, e.header)
 	return b.callServer(ctx, target, req, func(ctx context.Context, req *app.Request) (*app.Response, error) {
+		if hooks := b.o.Hooks; hooks != nil {
+			if resp, err := disturbTarget(ctx, hooks, target, false, req); resp != nil || err != nil {
+				return resp, err
+			}
+		}
 		return app.RoundTrip(ctx, e.transport, to, req)
 	})
 }

@@ -18,6 +18,7 @@ import (
 )
 
 // Under "dapr test", the sidecar of the called app applies its faults, and that of the caller records the attempts.
+// The faults of an endpoint are applied by the caller's sidecar.
 
 const (
 	// injectedHeader tells the caller's sidecar that an answer is that of a fault. A proxied call has it in its trailer.
@@ -28,7 +29,12 @@ const (
 
 // disturb applies the faults of this sidecar's app. If it returns an answer or an error, the app does not get the call.
 func (b *Block) disturb(ctx context.Context, hooks testhooks.Hooks, req *app.Request) (*app.Response, error) {
-	err := hooks.Disturb(ctx, testhooks.Site{Name: req.Path})
+	return disturbTarget(ctx, hooks, "", b.o.App != nil && !b.o.App.Protocol().IsHTTP(), req)
+}
+
+// disturbTarget is disturb for an endpoint, or for this sidecar's app if target is empty.
+func disturbTarget(ctx context.Context, hooks testhooks.Hooks, target string, isGRPC bool, req *app.Request) (*app.Response, error) {
+	err := hooks.Disturb(ctx, testhooks.Site{App: target, Name: req.Path})
 	injected, ok := errors.AsType[testhooks.Injected](err)
 	if !ok {
 		return nil, err
@@ -37,7 +43,7 @@ func (b *Block) disturb(ctx context.Context, hooks testhooks.Hooks, req *app.Req
 		skipBody(ctx, req.Body)
 	}
 	resp := &app.Response{Status: int(injected), Header: http.Header{injectedHeader: {"true"}}}
-	if b.o.App != nil && !b.o.App.Protocol().IsHTTP() {
+	if isGRPC {
 		resp.Status, resp.Message = int(apierror.GRPCCode(resp.Status)), injected.Error()
 		return resp, nil
 	}

@@ -8,6 +8,9 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/grpc"
 
+	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -30,6 +33,15 @@ func (s *Sidecar) serveTest() (err error) {
 		}
 		return categories, nil
 	})
+	testapi.Handle(s.test, mockapi.EndpointsPath, func(context.Context, struct{}) (names []string, _ error) {
+		if set := s.settings.Load(); set != nil {
+			for _, e := range resource.Select[*resource.HTTPEndpoint](set.Resources) {
+				names = append(names, e.Name())
+			}
+		}
+		return names, nil
+	})
+	each(s.blocks, func(b *binding.Block) { testapi.Handle(s.test, mockapi.TriggerPath, b.Trigger) })
 	s.leaveTest, err = s.test.Serve(s.o.AppID, parts...)
 	return err
 }
