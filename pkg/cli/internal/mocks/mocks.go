@@ -1,0 +1,230 @@
+// Package mocks has the servers that take the place of apps, HTTPEndpoints and bindings in one environment of
+// "dapr test": their answers, and what they have received.
+package mocks
+
+import (
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hyperdapr/dapr/pkg/cli/testops"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+const (
+	// maxAnswers limits the answers of one mock that are not used up.
+	maxAnswers = 1000
+	// A Set keeps its last maxRequests requests, with at most maxRecordBytes.
+	maxRequests    = 10_000
+	maxRecordBytes = 16 << 20
+)
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", testops.ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+// Kind is what a mock replaces.
+type Kind int
+
+// The kinds.
+const (
+	HTTPApp Kind = iota
+	GRPCApp
+	Endpoint
+	Binding
+)
+
+// Set has the mocks of one environment. It is safe for concurrent use. Close it.
+type Set struct {
+	// Token must be in the header mockapi.TokenHeader of each request.
+	Token string
+
+	now  func() time.Time
+	warn func(format string, args ...any)
+
+	serving sync.WaitGroup
+
+	mu     sync.Mutex
+	mocks  map[string]*mock
+	stops  []func()
+	record testapi.Record[Request]
+	bytes  int
+}
+
+// mock replaces all that has one name.
+type mock struct {
+	ports   map[Kind]int
+	answers []*Answer // the oldest first
+	warned  bool      // about a request without an answer
+}
+
+func (m *mock) is(kind Kind) bool { return m.ports[kind] != 0 }
+
+// New returns a Set without mocks. now is the clock of the records, and warn prints a line.
+func New(now func() time.Time, warn func(format string, args ...any)) *Set {
+	return &Set{Token: rand.Text(), now: now, warn: warn, mocks: make(map[string]*mock)}
+}
+
+// find returns a mock. The caller holds mu.
+func (s *Set) find(name string) (*mock, error) {
+	if m := s.mocks[name]; m != nil {
+		return m, nil
+	}
+	if len(s.mocks) == 0 {
+		return nil, invalid(`%.100q is not mocked, and nothing else is: start the run with "dapr test --mock NAME"`, name)
+	}
+	return nil, invalid(`%.100q is not mocked: add --mock to "dapr test"; the mocks are: %s`, name, strings.Join(slices.Sorted(maps.Keys(s.mocks)), ", "))
+}
+
+// Add adds an answer. One without a count replaces that for the same requests. The error wraps testops.ErrInvalid.
+func (s *Set) Add(a Answer) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m, err := s.find(a.Mock)
+	if err == nil {
+		err = a.complete(m)
+	}
+	if err != nil {
+		return err
+	}
+	if m.answers = slices.DeleteFunc(m.answers, a.replaces); len(m.answers) >= maxAnswers {
+		return invalid("the mock %s has %d answers, which is the limit: clear them first", a.Mock, maxAnswers)
+	}
+	m.answers = append(m.answers, &a)
+	return nil
+}
+
+// Clear removes the answers of a mock, or of all for "". The error wraps testops.ErrInvalid.
+func (s *Set) Clear(name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, err := s.find(name); err != nil && name != "" {
+		return err
+	}
+	for other, m := range s.mocks {
+		if name == "" || name == other {
+			m.answers = nil
+		}
+	}
+	return nil
+}
+
+// Reset removes all answers and records.
+func (s *Set) Reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, m := range s.mocks {
+		m.answers, m.warned = nil, false
+	}
+	s.record, s.bytes = testapi.Record[Request]{}, 0
+}
+
+// Request is what a mock has received.
+type Request struct {
+	// Time is that of the environment.
+	Time time.Time `json:"time"`
+	Mock string    `json:"mock"`
+	// From is the calling app. It is empty for an event or a job.
+	From string `json:"from,omitempty"`
+	// Verb, Method, Query and Headers are those of a call of an app or an endpoint. The names of headers are in lower case.
+	Verb    string            `json:"verb,omitempty"`
+	Method  string            `json:"method,omitempty"`
+	Query   string            `json:"query,omitempty"`
+	Headers map[string]string `json:"headers,omitempty"`
+	// Operation and Metadata are those of a call of a binding.
+	Operation string            `json:"operation,omitempty"`
+	Metadata  map[string]string `json:"metadata,omitempty"`
+	Content
+	// Unanswered says that the request has failed, because no answer matched.
+	Unanswered bool `json:"unanswered,omitempty"`
+
+	// delivery is set for an event or a job. It succeeds unless an answer names its method.
+	delivery bool
+}
+
+// Content is a body as a test reads it.
+type Content struct {
+	// Body is the text, and BodyBase64 is set in its place for other bytes.
+	Body       string `json:"body,omitempty"`
+	BodyBase64 []byte `json:"bodyBase64,omitempty"`
+	// Truncated says that the end is left out.
+	Truncated bool `json:"truncated,omitempty"`
+}
+
+func contentOf(data []byte) (c Content) {
+	if len(data) > testapi.MaxContent {
+		data, c.Truncated = data[:testapi.MaxContent], true
+		for i := 1; i < utf8.UTFMax; i++ { // a cut between two runes lets text stay text
+			if whole := data[:len(data)-i]; !utf8.Valid(data) && utf8.Valid(whole) {
+				data = whole
+			}
+		}
+	}
+	if utf8.Valid(data) {
+		c.Body = string(data)
+	} else {
+		c.BodyBase64 = slices.Clone(data)
+	}
+	return c
+}
+
+func (r *Request) size() int {
+	n := len(r.Method) + len(r.Query) + len(r.Operation) + len(r.Body) + len(r.BodyBase64)
+	for _, all := range []map[string]string{r.Headers, r.Metadata} {
+		for name, value := range all {
+			n += len(name) + len(value)
+		}
+	}
+	return n
+}
+
+// Received returns what a mock, or all for "", has received since the last reset, the oldest first. The error wraps
+// testops.ErrInvalid.
+func (s *Set) Received(name string) (testapi.Record[Request], error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	record := testapi.Record[Request]{Items: []Request{}, Dropped: s.record.Dropped}
+	if _, err := s.find(name); err != nil && name != "" {
+		return record, err
+	}
+	for _, r := range s.record.Items {
+		if name == "" || name == r.Mock {
+			record.Items = append(record.Items, r)
+		}
+	}
+	return record, nil
+}
+
+// receive records a request, and returns its answer, or an error that says how to set one.
+func (s *Set) receive(r *Request) (*Answer, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := s.mocks[r.Mock]
+	answer := m.take(r)
+	r.Time, r.Unanswered = s.now(), answer == nil
+	s.record.Items = append(s.record.Items, *r)
+	for s.bytes += r.size(); len(s.record.Items) > maxRequests || s.bytes > maxRecordBytes; s.record.Dropped++ {
+		s.bytes -= s.record.Items[0].size()
+		clear(s.record.Items[:1])
+		s.record.Items = s.record.Items[1:]
+	}
+	if answer != nil {
+		return answer, nil
+	}
+	field, value := "method", r.Method
+	if r.Operation != "" {
+		field, value = "operation", r.Operation
+	}
+	err := fmt.Errorf("the mock %[1]s has no answer for the %[2]s %.200[3]q: set one with POST /mocks of the test API, or with: dapr test mock %[1]s --%[2]s %.200[3]q --body TEXT",
+		r.Mock, field, value)
+	if !m.warned { // the caller may hide its error
+		m.warned = true
+		s.warn("%v", err)
+	}
+	return nil, err
+}
