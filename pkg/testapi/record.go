@@ -124,6 +124,7 @@ func (m *Mode) RecordEvent(e Event) {
 // sidecar's app.
 func (m *Mode) RecordCall(c Call, body []byte) {
 	c.From, c.To = cmp.Or(c.From, m.self.AppID), cmp.Or(c.To, m.self.AppID)
+	m.world.noteURL(&c)
 	if len(body) > MaxContent {
 		end := MaxContent
 		for end > MaxContent-utf8.UTFMax && !utf8.RuneStart(body[end]) { //nolint:gosec // body is longer; a cut between two runes lets text stay text

@@ -1,16 +1,21 @@
 package testworld
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
@@ -32,6 +37,8 @@ const envKeys = "DAPR_ENV_KEYS"
 var outerVariables = []string{
 	"APP_PORT", "DAPR_HTTP_ENDPOINT", "DAPR_GRPC_ENDPOINT", "DAPR_HOST", "DAPR_HOST_IP", "DAPR_RUNTIME_HOST", "DAPR_RUNTIME_PATH",
 	"DAPR_PLACEMENT_HOST_ADDRESS", "DAPR_SCHEDULER_HOST_ADDRESS", "DAPR_KUBERNETES", "DAPR_UNIX_DOMAIN_SOCKET",
+	"DAPR_GRPC_HOST", "DAPR_SIDECAR_IP", "DAPR_SCHEDULER_HOST_ADDRESS_DNS_A", localservice.FolderEnv, localservice.StarterEnv,
+	"DAPR_CLIENT_HTTPENDPOINT", "DAPR_CLIENT_GRPCENDPOINT", "DAPR_CLIENT_HTTPPORT", "DAPR_CLIENT_GRPCPORT", // of Spring Boot
 	local.BrokerURLEnv, local.BrokerKeyEnv, testapi.Env, URLEnv, TokenEnv,
 }
 
@@ -58,6 +65,37 @@ func withoutOuter(env []string) []string {
 		name, _, _ := strings.Cut(strings.ToUpper(entry), "=") // Windows ignores the case of names
 		return slices.Contains(outerVariables, name) || strings.HasPrefix(name, httpPrefix) || strings.HasPrefix(name, grpcPrefix)
 	})
+}
+
+// isolate puts the apps into the world, and starts their mocks. It returns warnings about the ports outside that
+// they may still call. now is the clock of the world.
+func (w *world) isolate(apps []runner.RunOptions, found *resources, o *Options, now func() time.Time) (warnings []string, err error) {
+	if err := found.checkMocks(o.Mock, o.Real); err != nil {
+		return nil, err
+	}
+	found.mocks = mocks.New(now, o.Warn)
+	w.reserved = append(w.reserved, found.mocks, watchURLs(w.api, o.Warn))
+	warnings = portWarnings(apps, runningSidecars(apps[0].Layout.Instances()), o)
+	for i := range apps {
+		app := &apps[i]
+		found.outside = append(found.outside, found.realParts(app, o)...)
+		mocked := slices.Contains(o.Mock, app.AppID)
+		if mocked {
+			app.AppPort, app.FreeAppPort = 0, false
+		}
+		app.DependsOn = maps.Clone(app.DependsOn)
+		maps.DeleteFunc(app.DependsOn, func(id string, stage runner.Stage) bool {
+			return stage == runner.Completed && slices.Contains(o.Mock, id)
+		})
+		err := errors.Join(w.move(app, o.FixedAppPorts), found.mockResources(app.AppID, o.Mock))
+		if err == nil && mocked {
+			err = found.mockApp(app)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return warnings, nil
 }
 
 // move puts an app into the world: nothing that it listens on or writes to is shared with another run.

@@ -56,6 +56,7 @@ func (r *testRun) startControl(clock *testclock.Clock, found *resources) (*contr
 		return r.takeBack(in)
 	})
 	handleOperations(mux, testops.New(r.api, clock), found)
+	handleMocks(mux, r.api, found.mocks)
 	c.server = &http.Server{Handler: c.authorized(mux), ReadHeaderTimeout: time.Minute, ConnContext: withClient}
 	go func() {
 		defer close(c.served)
@@ -84,7 +85,7 @@ func (c *control) authorized(mux *http.ServeMux) http.Handler {
 			answer(w, http.StatusUnauthorized, failure{`the token is missing or wrong: send the header "Authorization: Bearer $` + TokenEnv + `"`})
 		case route == "":
 			answer(w, http.StatusNotFound, failure{fmt.Sprintf(
-				"there is no route %s %s: use GET /clock, /events or /calls, POST /advance, /quiet, /reset, /configure, /faults or /environments, or DELETE /faults or /environment", r.Method, r.URL.Path)})
+				"there is no route %s %s: use GET /clock, /events, /calls or /received, POST /advance, /quiet, /reset, /mocks, /trigger, /configure, /faults or /environments, or DELETE /faults, /mocks or /environment", r.Method, r.URL.Path)})
 		default:
 			c.users.serve(w, r, mux)
 		}

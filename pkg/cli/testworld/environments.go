@@ -54,6 +54,8 @@ type environmentRequest struct {
 	Name string `json:"name"`
 	// PID is a process with which the environment ends, or 0.
 	PID int `json:"pid"`
+	// Mock has the names that are mocked beside those of the run.
+	Mock []string `json:"mock"`
 	Wait
 }
 
@@ -67,7 +69,7 @@ func (e *environments) add(r *http.Request, in environmentRequest) (any, error) 
 	}
 	ready := make(chan map[string]string, 1)
 	l := newLease(in.PID, func(variables map[string]string) { ready <- variables })
-	if err := e.start(in.Name, l); err != nil {
+	if err := e.start(in, l); err != nil {
 		<-e.slots
 		return nil, err
 	}
@@ -133,7 +135,7 @@ func (e *environments) takeSlot(ctx context.Context, w Wait) (err error) {
 }
 
 // start runs an environment in the background, which frees its slot.
-func (e *environments) start(name string, l *lease) error {
+func (e *environments) start(in environmentRequest, l *lease) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {
@@ -141,8 +143,9 @@ func (e *environments) start(name string, l *lease) error {
 	}
 	e.count++
 	e.leases[l] = true
-	label := printable.Sprintf("Environment %s", cmp.Or(name, strconv.Itoa(e.count)))
+	label := printable.Sprintf("Environment %s", cmp.Or(in.Name, strconv.Itoa(e.count)))
 	o := *e.o
+	o.Mock = slices.Concat(o.Mock, in.Mock)
 	o.Info = func(string, ...any) {} // the first environment has said the same
 	o.Warn = func(format string, args ...any) { e.o.Warn("%s: "+format, append([]any{label}, args...)...) }
 	e.running.Go(func() {

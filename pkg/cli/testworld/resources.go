@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/internal/variables"
@@ -44,6 +45,9 @@ type resources struct {
 	omitted []*resource.Component
 	// ports has the port of each stand-in for Redis, by the category and the name of its component. replace sets it.
 	ports map[string]map[string]int
+	// mocks, and the descriptions of what is mocked and of what is real without being a component, are set by isolate.
+	mocks           *mocks.Set
+	mocked, outside []string
 }
 
 // loadResources reads the resources of the apps. wanted has the names of the components that stay real.
@@ -117,11 +121,18 @@ func distinct(all []*resource.Component, text func(*resource.Component) string) 
 	return slices.Compact(texts)
 }
 
-// summary says in one line what is replaced and what is real.
+// summary says in one line what is replaced, real and mocked.
 func (r *resources) summary() string {
-	list := func(texts []string) string { return cmp.Or(strings.Join(texts, ", "), "none") }
+	list := func(texts ...[]string) string {
+		all := slices.Concat(texts...)
+		slices.Sort(all)
+		return cmp.Or(strings.Join(slices.Compact(all), ", "), "none")
+	}
 	withType := func(c *resource.Component) string { return c.Name() + " (" + c.Spec.Type + ")" }
-	line := fmt.Sprintf("Replaced by empty local components: %s. Real: %s.", list(distinct(r.replaced, (*resource.Component).Name)), list(distinct(r.left, withType)))
+	line := fmt.Sprintf("Replaced by empty local components: %s. Real: %s.", list(distinct(r.replaced, (*resource.Component).Name)), list(distinct(r.left, withType), r.outside))
+	if len(r.mocked) > 0 {
+		line += " Mocked: " + list(r.mocked) + "."
+	}
 	if len(r.denied) > 0 {
 		line += " Denied by the Configuration: " + list(distinct(r.denied, withType)) + "."
 	}

@@ -34,6 +34,8 @@ type Options struct {
 	Command, Env []string
 	// Real has the names of the components that are not replaced.
 	Real []string
+	// Mock has the names of the apps, HTTPEndpoints and bindings that are replaced by mocks.
+	Mock []string
 	// Keep keeps the folder of the world. SkipTime moves the clock while a client waits for a workflow.
 	Keep, SkipTime bool
 	// FixedAppPorts keeps the ports that the apps name.
@@ -229,12 +231,16 @@ func (r *testRun) start(ctx context.Context, clock *testclock.Clock) error {
 			return err
 		}
 	}
-	for i := range apps {
-		if err := r.move(&apps[i], r.o.FixedAppPorts); err != nil {
-			return err
-		}
+	warnings, err := r.isolate(apps, found, r.o, clock.Now)
+	if err != nil {
+		return err
 	}
 	r.o.Info("%s", found.summary())
+	if r.first { // the others have the same
+		for _, text := range warnings {
+			r.o.Warn("%s", text)
+		}
+	}
 	if err := r.connect(apps, found); err != nil {
 		return err
 	}

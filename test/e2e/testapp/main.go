@@ -80,6 +80,8 @@ func main() {
 			res, err := http.Post(sidecar("/v1.0/invoke/"+next()+"/method/"+next()), "", nil)
 			check(err)
 			answer(res)
+		case "rpc":
+			rpc(next(), next(), next())
 		case "publish":
 			publish(next(), next())
 		case "subscribe": // before "serve"

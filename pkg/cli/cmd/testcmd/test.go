@@ -46,7 +46,9 @@ func NewCmdTest(f *cmdutil.Factory) *cobra.Command {
 until all are ready, run COMMAND, and stop everything. The exit code is that of COMMAND.
 
 State stores, brokers, locks and configuration stores are replaced by empty local ones.
-Other components, such as bindings and secret stores, are real.
+Other components, such as bindings and secret stores, are real, and so are HTTPEndpoints
+and MCP servers. --mock replaces an app, an HTTPEndpoint or a binding by a mock, whose
+answers COMMAND sets.
 
 COMMAND has a sidecar of its own, in DAPR_HTTP_PORT and DAPR_GRPC_PORT. The sidecar of
 an app such as shop is in DAPR_TEST_HTTP_SHOP and DAPR_TEST_GRPC_SHOP. Commands such as
@@ -97,6 +99,7 @@ func (opts *options) define(cmd *cobra.Command) {
 	flags.StringVarP(&opts.own.Config, "config", "c", "", "File with the Configuration of the command's sidecar (default: that of the first app, or ~/.dapr/config.yaml)")
 	pathflag.Var(flags, &opts.own.ResourcesPaths, "resources-path", "Folder with the resources of the command's sidecar; repeatable (default: those of the first app, or ~/.dapr/components)")
 	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a component that is not replaced; repeatable")
+	flags.StringSliceVar(&opts.world.Mock, "mock", nil, "Name of an app, an HTTPEndpoint or a binding that is replaced by a mock; repeatable")
 	flags.BoolVar(&opts.world.Keep, "keep", false, `Keep the data and the logs, for "dapr dashboard --kept"`)
 	flags.BoolVar(&opts.world.SkipTime, "skip-time", false, "Advance virtual time while a client waits for a workflow and no activity runs")
 	flags.BoolVar(&opts.world.FixedAppPorts, "fixed-app-ports", false, "Keep each appPort of the run file, for apps that do not read APP_PORT")
@@ -248,6 +251,9 @@ func (opts *options) fileApps(l layout.Layout) (apps []runner.RunOptions, err er
 	}
 	file, err := opts.RunFile(opts.runFile).Read(func(app *runfile.App) error {
 		app.Layout = l
+		if slices.Contains(opts.world.Mock, app.AppID) { // its program need not be installed
+			app.Command, app.FreeAppPort = nil, true
+		}
 		return app.Complete()
 	})
 	if file != nil {
