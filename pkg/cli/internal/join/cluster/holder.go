@@ -217,8 +217,8 @@ func (t *Target) checkHolder(ctx context.Context, job *batchv1.Job) error {
 		return nil
 	}
 	pod := &pods.Items[i]
-	if variable(pod, joinapi.Variable).Value != joinapi.ModeHolder {
-		return join.Permanent(fmt.Errorf(`the control plane has not given the pod %s a sidecar for joining. It is too old, or its injector does not work: ask the cluster's admin for "dapr upgrade -k" or "dapr doctor -k"`, pod.Name))
+	if err := t.refusal(pod); err != nil {
+		return join.Permanent(err)
 	}
 	for _, c := range pod.Status.Conditions {
 		if c.Reason == corev1.PodReasonUnschedulable {

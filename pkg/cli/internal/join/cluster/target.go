@@ -211,6 +211,8 @@ func (t *Target) refusal(pod *corev1.Pod) error {
 		return fmt.Errorf("the sidecar of the pod %s listens on a unix socket, which a port forward cannot reach; remove the annotation %sunix-domain-socket-path", pod.Name, inject.Prefix)
 	case variable(pod, joinapi.Variable).Value != "":
 		return nil
+	case isHolder(*pod):
+		return fmt.Errorf(`the control plane has not given the pod %s a sidecar for joining. It is too old, or its injector does not work: ask the cluster's admin for "dapr upgrade -k" or "dapr doctor -k"`, pod.Name)
 	case pod.CreationTimestamp.After(optedIn):
 		return fmt.Errorf(`the control plane has not turned joining on for the pod %s. It is probably too old: ask the cluster's admin for "dapr upgrade -k". Then replace the pods: %s`, pod.Name, t.restartCommand())
 	}
