@@ -52,7 +52,7 @@ func (c cluster) newTeam(t testing.TB) (m team, remove func()) {
 			t.Log(logs)
 		}
 		server.Close()
-		c.kubectl(t, "delete", "namespace", "team", "--wait=false")
+		c.kubectl(t, "delete", "namespace", "team", "--timeout=120s")
 	}
 }
 
