@@ -18,6 +18,9 @@ func (o *Ops) Inject(ctx context.Context, f testapi.Fault) error {
 		return err
 	}
 	sidecars, err := ps.of(f.App)
+	if err != nil && f.Component == "" && f.Kind != testapi.Duplicate && o.isEndpoint(ctx, ps, f.App) {
+		err = nil
+	}
 	if err == nil && f.Component != "" {
 		err = o.checkComponent(ctx, sidecars, f)
 	}

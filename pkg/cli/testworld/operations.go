@@ -43,6 +43,9 @@ func handleOperations(mux *http.ServeMux, ops *testops.Ops, found *resources) {
 			return nil, err
 		}
 		kept, err := ops.ResetKeeping(r.Context(), timeout, in.KeepJobs)
+		if err == nil {
+			found.mocks.Reset()
+		}
 		return ResetAnswer{KeptJobs: kept}, err
 	})
 	handle(mux, "GET /events", func(r *http.Request, _ struct{}) (any, error) {

@@ -37,6 +37,9 @@ func subcommands(f *cmdutil.Factory) []*cobra.Command {
 		}),
 		newCmdFault(f),
 		newCmdConfigure(f),
+		newCmdMock(f),
+		newCmdRecord(f, "received", "Print what the mocks have received as JSON", "--mock payment", map[string]string{"mock": "Only the requests of this mock"}),
+		newCmdTrigger(f),
 	}
 	for _, cmd := range all {
 		cmd.Long = cmd.Short + ".\n\nIt works only inside the command of \"dapr test\"."
