@@ -48,7 +48,7 @@ func TestTheTestsOfCheckout(t *testing.T) {
 	const node = "node --test --test-concurrency=2"
 	var runs sync.WaitGroup
 	for passed, script := range map[string]string{
-		`pass 3\b`:   node,
+		`pass 4\b`:   node,
 		`(?m)^ok\s`:  "go test -count=1 tests/checkout_test.go",
 		`\b3 passed`: `"$CACHE/python/pytest/bin/pytest" tests`,
 		`\b2 tests successful`: `cd tests && export CLASSPATH="$CACHE/java/junit/*:target" && javac -d target CheckoutTest.java &&
@@ -68,5 +68,5 @@ func TestTheTestsOfCheckout(t *testing.T) {
 	out, err = sh("dapr test -f . -- sh -c 'sh expires.sh && " + node + "'")
 	require.NoError(t, err, out)
 	assert.Regexp(t, `order +a +FAILED`, out)
-	assert.Regexp(t, `pass 3\b`, out)
+	assert.Regexp(t, `pass 4\b`, out)
 }

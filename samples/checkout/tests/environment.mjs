@@ -18,10 +18,11 @@ export async function call(url, data, headers, method = data ? "POST" : "GET") {
 // Calls the test API.
 export const api = async (path, data, method) => JSON.parse(await call(env.DAPR_TEST_URL + path, data, { Authorization: `Bearer ${env.DAPR_TEST_TOKEN}` }, method));
 
-// The set-up: ask "dapr test" for an environment, or start one.
+// The set-up: ask "dapr test" for an environment, or start one. A file names its mocks in its import: environment.mjs?mock=prices
+const mock = new URL(import.meta.url).searchParams.getAll("mock");
 env = env.DAPR_TEST_URL
-  ? await api("/environments", { name: process.argv[1].split(/[\\/]/).pop() })
-  : JSON.parse(execFileSync("dapr", ["test", "up", "-f", "."], { cwd: new URL("..", import.meta.url) }));
+  ? await api("/environments", { name: process.argv[1].split(/[\\/]/).pop(), mock })
+  : JSON.parse(execFileSync("dapr", ["test", "up", "-f", ".", ...mock.map((name) => `--mock=${name}`)], { cwd: new URL("..", import.meta.url) }));
 beforeEach(() => api("/reset", { timeout }));
 after(() => api("/environment", {}, "DELETE"));
 
