@@ -2,6 +2,7 @@
 
 export default async ({ page, open, check }) => {
   for (const [view, text] of [
+    ["logs", "No logs yet"],
     ["traces", "No traces yet"],
     ["trace?id=xyz", "Invalid trace ID"],
     ["trace?id=abc", "Trace not found"],
