@@ -137,7 +137,9 @@ func TestLogsOfPods(t *testing.T) {
 	first := func(query string) (batch logBatch) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		require.NoError(t, followLog(ctx, s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil)), func(data any) {
+		r := s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil))
+		require.NoError(t, followLog(ctx, r, func(data any) {
+			assert.Contains(t, s.render("logs-lines", loaded{r, data}), "<i>odd-pod</i>")
 			batch = data.(logBatch)
 			cancel()
 		}))

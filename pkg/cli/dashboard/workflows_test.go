@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"regexp"
 	"slices"
@@ -111,6 +112,10 @@ func TestAFanOutIsOneRow(t *testing.T) {
 		labels = append(labels, fmt.Sprint(row.Name, " ", row.Label, " ", row.Chosen))
 	}
 	assert.Equal(t, []string{"resize Failed true", "resize Retrying false", "notify Running false"}, labels)
+	s := newTestServer(t, Options{})
+	w.Steps = rows
+	assert.Contains(t, s.render("workflow-course", loaded{s.newRequest(httptest.NewRequest(http.MethodGet, "/workflow", nil)), w}), "297 of 300 completed")
+
 	rows, _ = w.timeline(steps, "5", false)
 	assert.Len(t, rows, minFanOut+2+300)
 }
