@@ -20,12 +20,8 @@ await new WorkflowRuntime()
         yield ctx.createTimer(1); // the SDK has no retry policy
       }
     }
-    const tasks = Array.from({ length: 200 }, (_, i) => ctx.callActivity("resize", i + 1));
-    try {
-      yield ctx.whenAll(tasks);
-    } catch {
-      yield ctx.waitForExternalEvent("repaired");
-    }
+    for (let picture = 1; picture <= 200; picture++) ctx.callActivity("resize", picture);
+    yield ctx.waitForExternalEvent("checked"); // whenAll of the SDK fails the workflow if a result follows a failure
   })
   .registerWorkflowWithName("approval", async function* (ctx) {
     yield ctx.waitForExternalEvent("approved");
