@@ -5,6 +5,7 @@ package lint
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -180,6 +181,7 @@ func (c *checker) checkComponent(component *resource.Component) {
 	}
 	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckSettings(component)...)
 	c.result.Mistakes = append(c.result.Mistakes, catalog.CheckRequired(component)...)
+	c.checkPaths(component)
 	c.checkStoreIsNamed(component)
 	if name := component.SecretStore(""); name != "" && name != "kubernetes" {
 		refs := make(map[string]resource.SecretKeyRef)
@@ -233,7 +235,7 @@ type secretsKey struct {
 }
 
 // secretsOf returns a function that reports whether a store has a secret, for a sidecar whose working
-// directory is dir. It returns nil after a warning if the file of the store cannot be read.
+// directory is dir. It returns nil if the file of the store cannot be read.
 func (c *checker) secretsOf(store *resource.Component, dir string) func(name string) bool {
 	key := secretsKey{store, dir}
 	if has, read := c.secrets[key]; read {
@@ -248,7 +250,9 @@ func (c *checker) secretsOf(store *resource.Component, dir string) func(name str
 	}
 	secrets, err := readSecrets(&moved)
 	if err != nil {
-		c.warning(store.Head(), "spec.metadata", "the secrets cannot be checked: %v", err)
+		if !errors.Is(err, fs.ErrNotExist) { // checkPaths reports that
+			c.warning(store.Head(), "spec.metadata", "the secrets cannot be checked: %v", err)
+		}
 		c.secrets[key] = nil
 		return nil
 	}

@@ -40,6 +40,9 @@ app of a run file has, and secrets, policies and middleware that do not exist. O
 sidecar checks the conditions of subscriptions and circuit breakers, and the names of
 APIs in a Configuration.
 
+It warns of files and folders that a component needs and would not find. A relative path
+starts in the folder of each app of a run file, or else in the current folder.
+
 Each line of the output names the file and the line, so that editors can open it. The
 exit code is 1 when there are errors. Warnings do not change it, unless --strict makes
 them errors.`,
