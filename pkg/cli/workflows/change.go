@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/dapr/durabletask-go/api/protos"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -26,6 +27,8 @@ var (
 type Change struct {
 	Action string
 	workflowapi.ActionRequest
+	// FromFirstTask makes Rerun ignore EventID. SDKs give their first task the id 0 or 1.
+	FromFirstTask bool
 }
 
 // statuses returns those of the instances on which the action has an effect.
@@ -97,9 +100,29 @@ func (a *App) Apply(ctx context.Context, c Change, id string) Result {
 }
 
 func (a *App) send(ctx context.Context, c Change, id string) Result {
+	if c.FromFirstTask {
+		var err error
+		if c.EventID, err = a.firstTask(ctx, id); err != nil {
+			return Result{ID: id, Err: err}
+		}
+	}
 	var started workflowapi.Started
 	err := a.call(ctx, http.MethodPost, id, c.Action, c.ActionRequest, &started)
 	return Result{ID: id, NewID: started.ID, Err: err}
+}
+
+// firstTask returns the lowest id of an activity, timer or child. Without one it returns 0, which the sidecar refuses.
+func (a *App) firstTask(ctx context.Context, id string) (uint32, error) {
+	var ids []uint32
+	_, err := a.eachEvent(ctx, id, func(e *protos.HistoryEvent) {
+		if e.GetTaskScheduled() != nil || e.GetTimerCreated() != nil || e.GetChildWorkflowInstanceCreated() != nil {
+			ids = append(ids, uint32(e.GetEventId()))
+		}
+	})
+	if len(ids) == 0 {
+		return 0, err
+	}
+	return slices.Min(ids), err
 }
 
 // ApplyAll changes the instances from Select, several at a time, and passes each result to report, one after the

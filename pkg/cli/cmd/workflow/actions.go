@@ -127,17 +127,19 @@ func newCmdRerun(opts *options) *cobra.Command {
 		Long: `Start a new instance with the history of one that has ended, up to the activity, timer or
 child that --event-id names. This task and all after it run again. "dapr workflow history"
 shows the ids. A child cannot be rerun alone.`,
-		Example: `  dapr workflow rerun a1 --event-id 2 --new-instance-id a1-again
+		Example: `  dapr workflow rerun a1
+  dapr workflow rerun a1 --event-id 2 --new-instance-id a1-again
   dapr workflow rerun --filter-status FAILED --filter-max-age 1h --dry-run`,
 		Args: cmdutil.ArgsAsInUse(0, -1),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if c.change.NewID != "" && len(ids) != 1 {
 				return cmdutil.FlagErrorf("--new-instance-id needs the id of exactly one instance")
 			}
+			c.change.FromFirstTask = !cmd.Flags().Changed("event-id")
 			return c.run(cmd.Context(), ids)
 		},
 	})
-	cmd.Flags().Uint32VarP(&c.change.EventID, "event-id", "e", 0, "Id of the first task that runs again")
+	cmd.Flags().Uint32VarP(&c.change.EventID, "event-id", "e", 0, "Id of the task from which the instance runs again (default: its first task)")
 	cmd.Flags().StringVar(&c.change.NewID, "new-instance-id", "", "Id of the new instance (default: a random one)")
 	dataFlag(cmd, &c.change.Data, "input", "x", "New input of that task")
 	return cmd
