@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
+	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/hyperdapr/dapr/pkg/schedule"
 )
 
 // ParseData returns what a user has typed as the JSON that the SDKs expect. Plain text becomes a JSON string. Text
@@ -37,14 +39,21 @@ func ParseAge(text string, now time.Time) (time.Time, error) { return parseTime(
 // ParseDelay is like ParseAge, but a duration leads into the future.
 func ParseDelay(text string, now time.Time) (time.Time, error) { return parseTime(text, now, 1) }
 
-// ParseDuration reads a duration of Go, or a whole number of days such as "7d".
+var withDays = regexp.MustCompile(`^((?:\d+w)?(?:\d+d)?)(\d.*)?$`)
+
+// ParseDuration reads a duration of Go that may begin with whole weeks and days, such as "30s", "1d12h" or "1w".
+// A day has 24 hours.
 func ParseDuration(text string) (time.Duration, error) {
-	number, ok := strings.CutSuffix(text, "d")
-	if !ok {
+	parts := withDays.FindStringSubmatch(text)
+	if parts == nil || parts[1] == "" {
 		return time.ParseDuration(text)
 	}
-	days, err := strconv.ParseUint(number, 10, 16)
-	return time.Duration(days) * 24 * time.Hour, err
+	days, daysErr := schedule.ParseDuration("P" + parts[1])
+	rest, restErr := time.ParseDuration("0s" + parts[2])
+	if daysErr != nil || restErr != nil || days+rest < 0 {
+		return 0, fmt.Errorf("%q is not a duration of at most 292 years, such as 30s, 1d12h or 1w", text)
+	}
+	return days + rest, nil
 }
 
 func parseTime(text string, now time.Time, direction int64) (time.Time, error) {
