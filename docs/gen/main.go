@@ -86,6 +86,16 @@ Variables that ` + "`dapr run`" + ` sets for apps, such as ` + "`DAPR_HTTP_PORT`
 
 The exit code is 0 for success, 1 for a failed command, 130 after an interruption, and 255 for an invalid command line.
 ` + "`dapr run`" + ` returns the exit code of the app.
+
+## Common forms
+
+| form | meaning |
+|---|---|
+| ` + "`--app-id`, `-a`" + ` | names the app. In ` + "`dapr dashboard`, `-a`" + ` is the address |
+| ` + "`30s`, `1d12h`, `1w`" + ` | a duration, in every flag or argument that takes a time. A day has 24 hours. A flag that counts seconds takes only whole seconds |
+| ` + "`--limit 0`" + ` | lists all; for actors and traces, up to the number in the flag's help |
+| ` + "`list`" + ` | the subcommand that lists. An empty list has the exit code 0, and is ` + "`[]`" + ` in JSON |
+| ` + "`-o json`" + ` | chooses the format. Where ` + "`-o`" + ` is a file, a folder or a workflow's output, the command warns |
 `
 
 // reference returns the page docs/cli.md.

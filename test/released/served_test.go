@@ -61,7 +61,7 @@ func TestEverythingIsStillServed(t *testing.T) {
 
 var (
 	flagLine    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \w+)?`)
-	commandList = regexp.MustCompile(`(?m)^(?:Apps|Runtime|\w+ Commands):\n((?:  .*\n)+)`)
+	commandList = regexp.MustCompile(`(?m)^[A-Z][\w ]+:\n((?:  [a-z][\w-]* +[A-Z].*\n)+)`)
 )
 
 // flags lists the commands of all programs with their flags. "VALUE" marks those that take a value.

@@ -51,10 +51,9 @@ func ValueError(err error) error {
 		return err
 	}
 	right, ok := map[string]string{
-		"bool":     "must be true or false",
-		"int":      "must be a whole number",
-		"int64":    "must be a whole number",
-		"duration": "must be a duration such as 500ms, 5s or 1m",
+		"bool":  "must be true or false",
+		"int":   "must be a whole number",
+		"int64": "must be a whole number",
 	}[wrong.GetFlag().Value.Type()]
 	if !ok {
 		right = wrong.Unwrap().Error()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"reflect"
 	"regexp"
 	"time"
 	"unicode/utf8"
@@ -15,8 +16,11 @@ import (
 func IsData(format string) bool { return format == "json" || format == "yaml" }
 
 // WriteData writes v as "json" or "yaml". Both use the JSON names of the fields.
-// JSON ends without a line break, as existing scripts expect.
+// JSON ends without a line break, as existing scripts expect. A nil slice is an empty list.
 func WriteData(w io.Writer, format string, v any) error {
+	if list := reflect.ValueOf(v); list.Kind() == reflect.Slice && list.IsNil() {
+		v = []any{}
+	}
 	data, err := json.MarshalIndent(v, "", "  ")
 	// The encoder escapes other control characters, but not these.
 	data = controls.ReplaceAllFunc(data, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, []rune(string(c))[0]) })

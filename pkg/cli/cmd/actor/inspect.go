@@ -1,6 +1,7 @@
 package actor
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -35,9 +36,10 @@ If a sidecar does not answer, the command lists the actors of the others, and fa
   dapr actor list Cart --kubernetes --app-id shop --output json`,
 		Args: cmdutil.ArgsAsInUse(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if limit < 1 || limit > maxLimit {
-				return cmdutil.FlagErrorf("--limit is %d, but must be from 1 to %d", limit, maxLimit)
+			if limit < 0 || limit > maxLimit {
+				return cmdutil.FlagErrorf("--limit is %d, but must be from 1 to %d, or 0 for all", limit, maxLimit)
 			}
+			limit = cmp.Or(limit, maxLimit)
 			sidecars, err := opts.sidecars(cmd.Context())
 			if err != nil {
 				return err
@@ -52,7 +54,7 @@ If a sidecar does not answer, the command lists the actors of the others, and fa
 			return failed
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", defaultLimit, "Maximum number of actors to list")
+	cmd.Flags().IntVar(&limit, "limit", defaultLimit, "Maximum number of actors to list, or 0 for all, up to "+strconv.Itoa(maxLimit))
 	return cmd
 }
 
@@ -73,7 +75,11 @@ func (opts *options) showActors(l actors.Listing, limit int) error {
 		return []string{a.Type, a.ID, a.AppID, a.Name, strconv.Itoa(a.Pending), strconv.Itoa(a.Timers), cmdutil.Age(idle)}
 	})
 	if len(l.Actors) == limit && l.Total > limit {
-		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "These are the first %d of %d active actors; --limit lists more", limit, l.Total)
+		more := "--limit lists more"
+		if limit == maxLimit {
+			more = "name a type or --app-id to see others"
+		}
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "These are the first %d of %d active actors; %s", limit, l.Total, more)
 	}
 	return err
 }

@@ -19,11 +19,11 @@ import (
 type renewOptions struct {
 	*mtlsOptions
 
-	ca        cmdutil.CAFiles
-	rootKey   string // a file
-	validDays int
-	restart   bool
-	force     bool
+	ca       cmdutil.CAFiles
+	rootKey  string // a file
+	lifetime time.Duration
+	restart  bool
+	force    bool
 	// timeout is in seconds.
 	timeout int
 }
@@ -69,7 +69,8 @@ must be restarted first, and changes nothing.`,
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Change the current Kubernetes cluster (required)")
 	opts.ca.Define(cmd)
 	flags.StringVar(&opts.rootKey, "private-key", "", "File with the private key of the new root (default: a new key, which is not kept)")
-	flags.IntVar(&opts.validDays, "valid-until", 365, "Days until the new certificates expire")
+	flags.DurationVar(&opts.lifetime, "valid-until", 365*day, "Time until the new certificates expire, such as 52w; a plain number means days")
+	flags.Lookup("valid-until").DefValue = "365"
 	flags.BoolVar(&opts.restart, "restart", false, "Also restart the control plane, and wait until it is ready")
 	flags.BoolVar(&opts.force, "force", false, "Renew even if some running sidecars will not trust the new certificates")
 	flags.IntVar(&opts.timeout, "timeout", 300, "Time limit in seconds")
@@ -78,6 +79,8 @@ must be restarted first, and changes nothing.`,
 	return cmd
 }
 
+const day = 24 * time.Hour
+
 // ignored are flags that existing scripts use.
 var ignored = []cmdutil.IgnoredFlag{
 	{Name: "image-variant", Default: "", Why: "the image has no variants"},
@@ -85,8 +88,8 @@ var ignored = []cmdutil.IgnoredFlag{
 
 func (opts *renewOptions) check() error {
 	switch {
-	case opts.validDays < 1:
-		return cmdutil.FlagErrorf("--valid-until is %d, but must be 1 day or more", opts.validDays)
+	case opts.lifetime < day:
+		return cmdutil.FlagErrorf("--valid-until is %v, but must be 1 day or more", opts.lifetime)
 	case opts.rootKey != "" && opts.ca.Given():
 		return cmdutil.FlagErrorf("--private-key creates a new root, and --ca-root-certificate uses your own: give only one of them")
 	}
@@ -160,7 +163,7 @@ func (opts *renewOptions) checkPods(ctx context.Context, cluster *kubernetes.Cli
 func (opts *renewOptions) next(m kubernetes.MTLS, old authority.Bundle) (authority.Bundle, error) {
 	o := authority.Options{
 		ID:  security.ID{TrustDomain: m.TrustDomain, Namespace: m.Namespace, AppID: security.Sentry},
-		Now: opts.Now(), ClockSkew: m.ClockSkew, Lifetime: time.Duration(opts.validDays) * 24 * time.Hour,
+		Now: opts.Now(), ClockSkew: m.ClockSkew, Lifetime: opts.lifetime,
 	}
 	_, unusable := authority.Parse(old, o.Now)
 	if unusable != nil {

@@ -31,16 +31,16 @@ or with --kubernetes in a cluster.
 The event is sent as JSON. If it is a complete CloudEvent, with id, source, specversion,
 type and data, it is published as it is.`,
 		Example: `  # Publish to the topic orders of the pub/sub component pubsub
-  dapr publish --publish-app-id shop --pubsub pubsub --topic orders --data '{"item":"hat"}'
+  dapr publish --app-id shop --pubsub pubsub --topic orders --data '{"item":"hat"}'
 
   # Read the event from a file; "-" is standard input
-  dapr publish --publish-app-id shop --pubsub pubsub --topic orders --data-file order.json
+  dapr publish --app-id shop --pubsub pubsub --topic orders --data-file order.json
 
   # Publish in a cluster, to the apps that the session cart-fix has joined
-  dapr publish --kubernetes --publish-app-id shop --pubsub pubsub --topic orders --data '{}' --session cart-fix
+  dapr publish --kubernetes --app-id shop --pubsub pubsub --topic orders --data '{}' --session cart-fix
 
   # Publish an event that expires after a minute
-  dapr publish --publish-app-id shop --pubsub pubsub --topic orders --data '{}' --metadata '{"ttlInSeconds":"60"}'`,
+  dapr publish --app-id shop --pubsub pubsub --topic orders --data '{}' --metadata '{"ttlInSeconds":"60"}'`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if metadata != "" && json.Unmarshal([]byte(metadata), &event.Metadata) != nil {

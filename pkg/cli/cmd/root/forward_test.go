@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/stretchr/testify/assert"
@@ -83,7 +84,7 @@ type oneJob struct{ schedulerapi.Admin }
 
 func (oneJob) List(_ context.Context, req schedulerapi.ListRequest) (page schedulerapi.Page, err error) {
 	if req.Prefix == schedulerapi.Prefix(schedulerapi.Job, "shop") {
-		page.Records = []schedulerapi.Record{{Key: schedulerapi.Key{Namespace: "shop", AppID: "cart", Name: "ti\x1bdy"}, Begin: born, Job: &schedulerv1.Job{}}}
+		page.Records = []schedulerapi.Record{{Key: schedulerapi.Key{Namespace: "shop", AppID: "cart", Name: "ti\x1bdy"}, Begin: born, Next: born.Add(2 * time.Hour), Job: &schedulerv1.Job{}}}
 	}
 	return page, nil
 }
@@ -103,6 +104,12 @@ func TestSchedulerInACluster(t *testing.T) {
 	out, errOut, code := p.run("scheduler", "list", "-k", "-n", "shop")
 	require.Zero(t, code, errOut)
 	require.Equal(t, "NAME               BEGIN  COUNT\napp/cart/ti\\x1bdy  -1.5h  0\n", out)
+	out, _, _ = p.run("jobs", "-k", "-n", "shop", "-a", "cart")
+	require.Equal(t, "NAME               BEGIN  COUNT  NEXT\napp/cart/ti\\x1bdy  -1.5h  0      +30.0m\n", out)
+	require.Contains(t, p.types("jobs", "list", "-k", "-n", "shop", "-a", "car"), "ℹ️  No jobs found")
+	p.terminal = true
+	require.Regexp(t, `COUNT +NEXT\n.* 2026-01-02T03:34:05Z\n`, p.types("scheduler", "list", "-k", "-n", "shop", "-o", "wide"))
+	require.Contains(t, p.types("scheduler", "list", "-k"), "ℹ️  No jobs found")
 	require.Contains(t, p.types("scheduler", "list", "-k", "--scheduler-namespace", "other"), "the namespace other has no scheduler")
 	require.Contains(t, withPods(t, nil, starting).types("scheduler", "list", "-k"), "no pod of the scheduler in the namespace dapr-system is ready")
 }

@@ -58,12 +58,6 @@ const banner = `
 
 Run apps with a sidecar for state, secrets, calls between apps and more.`
 
-// Groups of commands in the help.
-const (
-	groupApps    = "apps"
-	groupRuntime = "runtime"
-)
-
 // NewCmdRoot returns the command "dapr" with its subcommands.
 func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	var showVersion bool
@@ -82,6 +76,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			warnOfFormat(cmd, f)
 			return bind(cmd, f)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -102,52 +97,53 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 	cmd.PersistentFlags().BoolVar(&f.LogAsJSON, "log-as-json", false, "Print status lines as JSON objects")
 	cmd.PersistentFlags().StringVar(&f.RuntimePath, "runtime-path", "", "Folder that contains the runtime folder .dapr (default: the home folder)")
 
-	cmd.AddGroup(
-		&cobra.Group{ID: groupApps, Title: "Apps:"},
-		&cobra.Group{ID: groupRuntime, Title: "Runtime:"},
-	)
-	add(cmd, groupApps,
-		run.NewCmdRun(f),
-		testcmd.NewCmdTest(f),
-		lint.NewCmdLint(f),
+	// The help keeps the order of the groups, and sorts the commands in each.
+	addGroup(cmd, "Get started", initcmd.NewCmdInit(f), run.NewCmdRun(f), stop.NewCmdStop(f))
+	addGroup(cmd, "Monitor and manage apps",
 		list.NewCmdList(f),
 		dashboard.NewCmdDashboard(f),
 		logs.NewCmdLogs(f),
+		withList(trace.NewCmdTrace(f)),
+		restart.NewCmdRestart(f),
+		withList(resources.NewCmdComponents(f)),
+		withList(resources.NewCmdMCPServers(f)),
+	)
+	addGroup(cmd, "Call apps and work with their data",
 		invoke.NewCmdInvoke(f),
 		publish.NewCmdPublish(f),
 		subscribe.NewCmdSubscribe(f),
-		topics.NewCmdTopics(f),
+		withList(topics.NewCmdTopics(f)),
 		state.NewCmdState(f),
 		actor.NewCmdActor(f),
 		workflow.NewCmdWorkflow(f),
-		scheduler.NewCmdScheduler(f),
-		trace.NewCmdTrace(f),
-		restart.NewCmdRestart(f),
-		stop.NewCmdStop(f),
+		withList(scheduler.NewCmdJobs(f)),
+	)
+	addGroup(cmd, "Test and find problems", testcmd.NewCmdTest(f), lint.NewCmdLint(f), doctor.NewCmdDoctor(f))
+	addGroup(cmd, "Deploy to Kubernetes",
 		annotate.NewCmdAnnotate(f),
 		inject.NewCmdInject(f),
-	)
-	add(cmd, groupRuntime,
-		initcmd.NewCmdInit(f),
-		upgrade.NewCmdUpgrade(f),
-		uninstall.NewCmdUninstall(f),
-		status.NewCmdStatus(f),
-		doctor.NewCmdDoctor(f),
-		resources.NewCmdComponents(f),
-		resources.NewCmdConfigurations(f),
-		resources.NewCmdMCPServers(f),
-		mtls.NewCmdMTLS(f),
 		image.NewCmdImage(f),
+		withList(resources.NewCmdConfigurations(f)),
+		mtls.NewCmdMTLS(f),
+		upgrade.NewCmdUpgrade(f),
+	)
+	addGroup(cmd, "Maintain the runtime",
+		status.NewCmdStatus(f),
+		scheduler.NewCmdScheduler(f),
+		uninstall.NewCmdUninstall(f),
 		versionCmd,
 		buildinfo.NewCmdBuildInfo(f),
 	)
-	add(cmd, "", completion.NewCmdCompletion(f), watchdog.NewCmdWatchdog(f))
+	cmd.AddCommand(completion.NewCmdCompletion(f), watchdog.NewCmdWatchdog(f))
+	addCommonForms(cmd, f)
 	return cmd
 }
 
-func add(parent *cobra.Command, group string, commands ...*cobra.Command) {
+// addGroup adds commands below a heading of the help.
+func addGroup(parent *cobra.Command, task string, commands ...*cobra.Command) {
+	parent.AddGroup(&cobra.Group{ID: task, Title: task + ":"})
 	for _, c := range commands {
-		c.GroupID = group
+		c.GroupID = task
 		parent.AddCommand(c)
 	}
 }
@@ -229,7 +225,7 @@ func Main(ctx context.Context, args, env []string, streams *iostreams.IOStreams,
 }
 
 func execute(ctx context.Context, f *cmdutil.Factory, cmd *cobra.Command, args []string) int {
-	cmd.SetArgs(args)
+	cmd.SetArgs(keepListAsValue(cmd, args))
 	started := false
 	noteStart(cmd, &started)
 	called, err := cmd.ExecuteContextC(ctx)

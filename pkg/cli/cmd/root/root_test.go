@@ -33,12 +33,13 @@ import (
 
 // person is somebody who types commands in a home of their own.
 type person struct {
-	t       *testing.T
-	home    string
-	env     []string
-	in      string
-	payload fs.FS
-	cluster *kubernetes.Client // the real one of the environment when nil
+	t        *testing.T
+	home     string
+	env      []string
+	in       string
+	payload  fs.FS
+	terminal bool
+	cluster  *kubernetes.Client // the real one of the environment when nil
 }
 
 func newPerson(t *testing.T) *person {
@@ -67,6 +68,7 @@ func (p *person) types(args ...string) string {
 func (p *person) run(args ...string) (out, errOut string, code int) {
 	p.t.Helper()
 	streams, in, outBuf, errBuf := iostreams.Test()
+	streams.SetTTY(false, p.terminal, p.terminal)
 	_, err := in.Write([]byte(p.in))
 	require.NoError(p.t, err)
 	f := cmdutil.NewFactory(p.env, streams)

@@ -25,6 +25,8 @@ type workflowHost struct {
 	instances []workflowapi.Instance
 	// refusals has error codes by instance.
 	refusals map[string]string
+	// firstID is the id of the task that the history has first.
+	firstID int
 
 	mu      sync.Mutex
 	actions []string
@@ -99,6 +101,7 @@ func (h *workflowHost) serve(t *testing.T) string {
 		from, _ := strconv.Atoi(r.URL.Query().Get("from"))
 		lines := strings.Split(orderEvents, "\n")
 		event := fmt.Sprintf(`{"timestamp": "2026-01-02T03:00:%sZ", %s}`, lines[from][:2], lines[from][2:])
+		event = strings.Replace(event, `"eventId": 0`, fmt.Sprint(`"eventId": `, h.firstID), 1)
 		return workflowapi.History{Events: []json.RawMessage{[]byte(event)}, Next: (from + 1) % len(lines)}
 	})
 	note := func(r *http.Request, _ workflowapi.Instance) any {
@@ -194,6 +197,18 @@ recover --all`) {
 	require.JSONEq(t, `{"namespace": "default", "appID": "shop", "play": 1, "type": "TaskScheduled", "name": "charge", "eventId": 0,
 		"timestamp": "2026-01-02T03:00:01Z", "elapsed": "1s", "status": "RUNNING", "router": "shop->bank", "executionId": "x",
 		"attrs": "input=15", "data": "15", "details": null}`, string(events[2]))
+}
+
+func TestRerunBeginsAtTheFirstTask(t *testing.T) {
+	h := &workflowHost{firstID: 3, instances: []workflowapi.Instance{{ID: "a1", Status: "FAILED"}}}
+	p := withWorkflows(t, h)
+	for line, want := range map[string]string{"a1": `{"eventId":1}`, "--all": `{"eventId":1}`, "a1 -e 0": `{}`} {
+		_, errOut, code := p.run(strings.Fields("workflow rerun -k " + line)...)
+		require.Zero(t, code, errOut)
+		require.Equal(t, []string{"POST /a1/rerun " + want + "\n"}, h.taken(), line)
+	}
+	p.terminal = true
+	require.Contains(t, p.types("workflow", "list", "-k", "-w", "other"), "ℹ️  No workflow found")
 }
 
 func TestManyWorkflows(t *testing.T) {

@@ -2,7 +2,9 @@ package scheduler
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,13 +16,14 @@ import (
 )
 
 func newCmdList(opts *options) *cobra.Command {
-	var output, kind string
+	var output, kind, appID string
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List jobs and reminders",
 		Long: `List the jobs and reminders of a namespace. BEGIN is the due time or, without one, the
-time of creation. COUNT is the number of firings that are done. JSON and YAML also have
-the time of the next firing, and how often it has failed.`,
+time of creation. COUNT is the number of firings that are done. NEXT is the next firing;
+"dapr scheduler" leaves this column out in a pipe, for existing scripts. JSON and YAML also
+say how often that firing has failed.`,
 		Example: `  dapr scheduler list
   dapr scheduler list --filter actor --output wide
   dapr scheduler list --kubernetes --namespace shop --output json`,
@@ -34,14 +37,22 @@ the time of the next firing, and how often it has failed.`,
 				if err != nil {
 					return err
 				}
-				return opts.show(output, jobs)
+				return opts.show(output, slices.DeleteFunc(jobs, func(j schedules.Job) bool { return appID != "" && !isOf(appID, j) }))
 			})
 		},
 	}
 	outputFlag(cmd, &output)
+	cmd.Flags().StringVarP(&appID, "app-id", "a", "", "List only the jobs and workflow timers of this app; reminders belong to actor types, not to apps")
+	cmdutil.CommandLineOnly(cmd.Flags(), "app-id")                                     // scripts set DAPR_APP_ID for other commands
+	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(opts.Factory)) // fails only for an undefined flag
 	cmdutil.EnumVar(cmd, &kind, "filter", "", schedules.All, "Kind of jobs",
 		schedules.All, schedules.App, schedules.Actor, schedules.Workflow, schedules.Activity)
 	return cmd
+}
+
+func isOf(appID string, j schedules.Job) bool {
+	kind, rest, _ := strings.Cut(j.Name, "/")
+	return kind != schedules.Actor && strings.HasPrefix(rest, appID+"/")
 }
 
 func newCmdGet(opts *options) *cobra.Command {
@@ -74,21 +85,37 @@ func outputFlag(cmd *cobra.Command, output *string) {
 }
 
 func (opts *options) show(output string, jobs []schedules.Job) error {
+	// Scripts for Dapr's CLI compare whole lines, and count columns.
+	forScripts := !opts.jobs && !opts.IOStreams.IsStdoutTTY()
 	switch {
 	case cmdutil.IsData(output) && opts.throughSidecars:
 		return cmdutil.WriteData(opts.IOStreams.Out, output, withoutProgress(jobs))
 	case cmdutil.IsData(output):
 		return cmdutil.WriteData(opts.IOStreams.Out, output, jobs)
-	case len(jobs) == 0: // scripts expect this line, and the exit code 0
-		opts.Status.Failure("No jobs found in namespace %q", opts.namespace)
+	case len(jobs) == 0:
+		kind := cmdutil.Info
+		if forScripts {
+			kind = cmdutil.Failure
+		}
+		opts.Status.Linef(opts.IOStreams.ErrOut, kind, "No jobs found in namespace %q", opts.namespace)
 		return nil
 	case opts.throughSidecars:
 		return definitionTable(jobs).Write(opts.IOStreams.Out)
-	case output == "wide":
-		return wideTable(jobs).Write(opts.IOStreams.Out)
-	default:
-		return shortTable(jobs, opts.Now()).Write(opts.IOStreams.Out)
 	}
+	now := opts.Now()
+	t, next := shortTable(jobs, now), func(at *time.Time) string { return relative(at.Sub(now)) }
+	if output == "wide" {
+		t, next = wideTable(jobs), timeCell
+	}
+	t.Headers = append(t.Headers, "NEXT")
+	for i, j := range jobs {
+		text := "" // a table leaves out a column without any text
+		if j.Next != nil && !forScripts {
+			text = next(j.Next)
+		}
+		t.Rows[i] = append(t.Rows[i], text)
+	}
+	return t.Write(opts.IOStreams.Out)
 }
 
 func shortTable(jobs []schedules.Job, now time.Time) cmdutil.Table {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
@@ -28,6 +29,8 @@ type options struct {
 	schedulerNamespace string
 
 	namespaceGiven func() bool
+	// jobs is set in "dapr jobs", whose output no script for Dapr's CLI reads.
+	jobs bool
 	// throughSidecars is set by use, for a user who may not reach the scheduler.
 	throughSidecars bool
 }
@@ -56,18 +59,39 @@ of the kubeconfig's context. They reach the jobs and reminders of running apps.`
 		Args: cmdutil.NoSuchCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	opts.complete(cmd, newCmdList(opts), newCmdGet(opts), newCmdDelete(opts), newCmdDeleteAll(opts), newCmdExport(opts), newCmdImport(opts), newCmdRecover(opts))
+	return cmd
+}
+
+// NewCmdJobs returns the command "dapr jobs". It lists, and has the subcommands of "dapr scheduler" for daily work.
+func NewCmdJobs(f *cmdutil.Factory) *cobra.Command {
+	opts := &options{Factory: f, jobs: true}
+	cmd := newCmdList(opts)
+	cmd.Use, cmd.Short, cmd.Args = "jobs", "List, show and delete jobs and reminders", cmdutil.NoSuchCommand
+	cmd.Long += `
+
+"dapr scheduler --help" explains the names and the rights in a cluster. That command also
+exports and imports.`
+	cmd.Example = strings.ReplaceAll(cmd.Example, "dapr scheduler list", "dapr jobs")
+	cmdutil.ClusterFlags(cmd, f)
+	opts.complete(cmd, newCmdGet(opts), newCmdDelete(opts), newCmdDeleteAll(opts))
+	for _, sub := range cmd.Commands() {
+		sub.Example = strings.ReplaceAll(sub.Example, "dapr scheduler", "dapr jobs")
+	}
+	return cmd
+}
+
+// complete adds the flags that choose the scheduler, and the subcommands.
+func (opts *options) complete(cmd *cobra.Command, subcommands ...*cobra.Command) {
 	flags := cmd.PersistentFlags()
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use the scheduler of the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "default", "Namespace of the apps")
 	flags.StringVar(&opts.schedulerNamespace, "scheduler-namespace", "dapr-system", "With -k: namespace of the scheduler")
 	opts.namespaceGiven = func() bool { return flags.Changed("namespace") }
-	for _, sub := range []*cobra.Command{
-		newCmdList(opts), newCmdGet(opts), newCmdDelete(opts), newCmdDeleteAll(opts), newCmdExport(opts), newCmdImport(opts), newCmdRecover(opts),
-	} {
-		cmdutil.ClusterFlags(sub, f)
+	for _, sub := range subcommands {
+		cmdutil.ClusterFlags(sub, opts.Factory)
 		cmd.AddCommand(sub)
 	}
-	return cmd
 }
 
 // use calls do with the scheduler that the flags choose. It may change the default namespace before that.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,8 +55,8 @@ same port, in the formats of Zipkin or OpenTelemetry.`,
   dapr trace --slow 200ms --follow`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if opts.query.Limit < 1 || opts.query.Limit > 1000 {
-				return cmdutil.FlagErrorf("--limit %d: use a number from 1 to 1000", opts.query.Limit)
+			if opts.query.Limit < 0 || opts.query.Limit > maxLimit {
+				return cmdutil.FlagErrorf("--limit %d: use a number from 1 to %d, or 0 for all", opts.query.Limit, maxLimit)
 			}
 			if len(args) == 0 {
 				return listRun(cmd.Context(), opts)
@@ -70,12 +71,15 @@ same port, in the formats of Zipkin or OpenTelemetry.`,
 	flags.StringVarP(&opts.query.AppID, "app", "a", "", "Show traces of this app only")
 	flags.BoolVar(&opts.query.Failed, "errors", false, "Show traces with errors only")
 	flags.DurationVar(&opts.query.Longer, "slow", 0, "Show only traces with a span that took at least this time, such as 200ms")
-	flags.IntVarP(&opts.query.Limit, "limit", "n", 20, "Show at most this number of traces")
+	flags.IntVarP(&opts.query.Limit, "limit", "n", 20, "Show at most this number of traces, or 0 for all, up to "+strconv.Itoa(maxLimit))
 	flags.BoolVarP(&opts.follow, "follow", "f", false, "Show new traces as they come")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json")
 	_ = cmd.RegisterFlagCompletionFunc("app", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	return cmd
 }
+
+// maxLimit is how many traces the local service returns at most.
+const maxLimit = 1000
 
 // settled is the age at which a trace is shown by --follow. Its last spans have arrived then.
 const settled = 3 * time.Second
@@ -85,16 +89,20 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 	if err != nil {
 		return err
 	}
+	all := opts.query.Limit == 0
+	if all {
+		opts.query.Limit = maxLimit
+	}
 	traces, err := local.Traces(ctx, l, opts.Env, opts.query)
+	if all && len(traces) == maxLimit {
+		opts.Status.Linef(opts.IOStreams.ErrOut, cmdutil.Warning, "These are the newest %d traces; --app-id, --errors and --slow find older ones", maxLimit)
+	}
 	if errors.Is(err, local.ErrNoTraces) || err == nil && len(traces) == 0 {
 		opts.noTraces(l)
 	} else if err != nil {
 		return err
 	}
 	if opts.output == "json" && !opts.follow {
-		if traces == nil {
-			traces = [][]zipkin.Span{}
-		}
 		return cmdutil.WriteData(opts.IOStreams.Out, opts.output, traces)
 	}
 	slices.Reverse(traces) // the newest one stands last, next to the prompt
@@ -111,7 +119,7 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 			return nil
 		case now := <-tick.C:
 			query := opts.query
-			query.Since, query.Limit = now.Add(-time.Minute), 1000
+			query.Since, query.Limit = now.Add(-time.Minute), maxLimit
 			found, err := local.Traces(ctx, l, opts.Env, query)
 			if ctx.Err() != nil {
 				continue // the next round ends the command

@@ -96,7 +96,11 @@ func (opts *options) showInstances(app *workflows.App, instances []workflowapi.I
 		}
 		return nil
 	case len(instances) == 0:
-		opts.Status.Failure("No workflow found in namespace %q for app ID %q", app.Namespace, app.ID)
+		kind := cmdutil.Failure // scripts compare the whole line, and expect the exit code 0
+		if opts.IOStreams.IsStderrTTY() {
+			kind = cmdutil.Info
+		}
+		opts.Status.Linef(opts.IOStreams.ErrOut, kind, "No workflow found in namespace %q for app ID %q", app.Namespace, app.ID)
 		return nil
 	case output == "wide":
 		t.Headers = []string{"NAMESPACE", "APP ID", "NAME", "INSTANCE ID", "CREATED", "LAST UPDATE", "STATUS", "CUSTOM STATUS", "FAILURE MESSAGE"}
