@@ -1,12 +1,14 @@
 package topics
 
 import (
+	"context"
 	"encoding/base64"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
 	"github.com/hyperdapr/dapr/pkg/printable"
@@ -33,8 +35,8 @@ The table shortens the data; --output json is exact.`,
 		Args: cmdutil.ArgsAsInUse(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case q.Limit < 1 || q.Limit > topicapi.MaxLimit:
-				return cmdutil.FlagErrorf("--limit is %d, but must be from 1 to %d", q.Limit, topicapi.MaxLimit)
+			case q.Limit < 0 || q.Limit > topicapi.MaxLimit:
+				return cmdutil.FlagErrorf("--limit is %d, but must be from 1 to %d, or 0 for all", q.Limit, topicapi.MaxLimit)
 			case dead && all:
 				return cmdutil.FlagErrorf("give either --dead-letters or --all")
 			case dead:
@@ -47,7 +49,7 @@ The table shortens the data; --output json is exact.`,
 				return err
 			}
 			q.Selection = opts.selection
-			page, err := topics.Peek(cmd.Context(), sidecars, q)
+			page, err := peek(cmd.Context(), sidecars, q)
 			if err != nil {
 				return err
 			}
@@ -59,9 +61,26 @@ The table shortens the data; --output json is exact.`,
 	}
 	cmd.Flags().BoolVar(&dead, "dead-letters", false, "Read the dead letters of the subscriber")
 	cmd.Flags().BoolVar(&all, "all", false, "Read all events that the broker has, also processed ones")
-	cmd.Flags().IntVar(&q.Limit, "limit", topicapi.DefaultLimit, "Maximum number of events to read")
+	cmd.Flags().IntVar(&q.Limit, "limit", topicapi.DefaultLimit, "Maximum number of events to read, or 0 for all")
 	cmd.Flags().StringVar(&q.After, "after", "", "Begin after the event at this position")
 	return cmd
+}
+
+// peek reads one page, or all events as one page if the limit is 0.
+func peek(ctx context.Context, sidecars actors.Sidecars, q topics.Query) (topics.Page, error) {
+	if q.Limit > 0 {
+		return topics.Peek(ctx, sidecars, q)
+	}
+	q.Limit = topicapi.MaxLimit
+	for events := []topicapi.Event{}; ; {
+		page, err := topics.Peek(ctx, sidecars, q)
+		events = append(events, page.Events...)
+		if err != nil || page.Next == "" || page.Next == q.After {
+			page.Events = events
+			return page, err
+		}
+		q.Of, q.After = page.Of, page.Next
+	}
 }
 
 func (opts *options) showPage(page topics.Page) error {
