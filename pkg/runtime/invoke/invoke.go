@@ -300,8 +300,10 @@ func (b *Block) invokeApp(ctx context.Context, req *app.Request) (*app.Response,
 // invokePeer calls the sidecar of another app. It retries requests for which that is harmless.
 func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*app.Response, error) {
 	metrics := b.metrics.callee(c.appID)
-	return b.call(ctx, &b.toSidecar, c.appID, req, func(ctx context.Context, a *attempts) (resp *app.Response, err error) {
+	sent := false
+	resp, err := b.call(ctx, &b.toSidecar, c.appID, req, func(ctx context.Context, a *attempts) (resp *app.Response, err error) {
 		err = b.reach(ctx, c, func(err error) bool { return a.harmless(req, err) }, func(to peer.Target) (err error) {
+			sent = true
 			metrics.sent(unaryType)
 			start := time.Now()
 			if resp, err = a.send(req, func(req *app.Request) (*app.Response, error) { return b.peers.Invoke(ctx, to, req) }); err != nil {
@@ -316,6 +318,11 @@ func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*ap
 		}
 		return resp, err
 	})
+	if err != nil && !sent { // the app has no sidecar, or a circuit breaker is open
+		metrics.sent(unaryType)
+		metrics.received(unaryType, int(codes.Unavailable), 0)
+	}
+	return resp, err
 }
 
 // maxReplicas is how many sidecars of an app one attempt tries.

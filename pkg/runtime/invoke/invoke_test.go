@@ -497,8 +497,11 @@ func TestMetrics(t *testing.T) {
 	caller := start(t, folder, "caller")
 	for range 2 {
 		call(t, "GET", caller.url+"/v1.0/invoke/a/method/m?status=404", "")
+		call(t, "GET", caller.url+"/v1.0/invoke/stopped/method/m", "")
 	}
 	require.Subset(t, series(t, caller), []string{
+		`dapr_runtime_service_invocation_req_sent_total{app_id="caller",dst_app_id="stopped",type="unary"} 2`,
+		`dapr_runtime_service_invocation_res_recv_total{app_id="caller",src_app_id="stopped",status="14",type="unary"} 2`,
 		`dapr_runtime_service_invocation_req_sent_total{app_id="caller",dst_app_id="a",type="unary"} 2`,
 		`dapr_runtime_service_invocation_res_recv_total{app_id="caller",src_app_id="a",status="404",type="unary"} 2`,
 		`dapr_runtime_service_invocation_res_recv_latency_ms_count{app_id="caller",src_app_id="a",status="404"} 2`,
