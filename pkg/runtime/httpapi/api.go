@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 )
 
@@ -86,6 +87,9 @@ func (a *api) dispatch(rec *recorder, r *http.Request) {
 	}
 	if log := a.set.APILog; log != nil && log.wants(route) {
 		defer log.write(rec, r, route, time.Now())
+	}
+	if r.Header[introspection.Header] != nil {
+		r = r.WithContext(introspection.Mark(r.Context()))
 	}
 	if err := route.Handler(rec, r); err != nil {
 		a.fail(rec, r, route, err)

@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/internal/introspection"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -33,7 +34,7 @@ type Target struct {
 	// IgnoresContext says that the target may go on after its context has ended. Its
 	// calls run in a goroutine of their own, so that nobody waits for them longer.
 	IgnoresContext bool
-	// Metrics count the attempts. They may be nil.
+	// Metrics count the attempts, except those that introspection has marked. They may be nil.
 	Metrics *telemetry.ComponentOperations
 	// Declared returns the policies that the user has declared for the target, or nil. It
 	// may be nil. A declared time-out replaces Timeout. Declared retries come before Retry.
@@ -119,7 +120,7 @@ func attempt[R any](ctx context.Context, t *Target, operation int, f func(contex
 	}
 	start := time.Now()
 	result, err := limit(ctx, start, t, f)
-	if t.Metrics != nil {
+	if t.Metrics != nil && !introspection.Marked(ctx) {
 		t.Metrics.Record(operation, start, err)
 	}
 	return result, t.Secrets.Err(err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
+	"github.com/hyperdapr/dapr/pkg/internal/introspection"
 )
 
 // AnswerTimeout is the time in which a sidecar that starts or is busy must answer.
@@ -45,12 +46,9 @@ func Of(i instances.Instance) Client {
 // At returns a client of the sidecar whose HTTP API is at a host and port.
 func At(address string) Client { return Client{Network: "tcp", Address: address, host: address} }
 
-type untracedKey struct{}
-
-// Untraced returns a context for calls of which a sidecar records no span, because they only look at an app.
-func Untraced(ctx context.Context) context.Context {
-	return context.WithValue(ctx, untracedKey{}, true)
-}
+// Untraced returns a context for calls that only look at an app. A sidecar records no span of them, and leaves them
+// out of the metrics of its components.
+func Untraced(ctx context.Context) context.Context { return introspection.Mark(ctx) }
 
 // KeepAlive returns a client for many calls, which keeps up to n idle connections until release is called.
 func (c Client) KeepAlive(n int) (kept Client, release func()) {

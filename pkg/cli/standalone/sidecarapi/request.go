@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/introspection"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -64,7 +65,8 @@ func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if ctx.Value(untracedKey{}) != nil {
+	if introspection.Marked(ctx) {
+		req.Header.Set(introspection.Header, "1")
 		req.Header.Set("Traceparent", notSampled)
 	}
 	if len(r.body) > 0 {

@@ -1,0 +1,16 @@
+// Package introspection marks the requests with which a tool, such as the dashboard, only looks at an app's data. The
+// sidecar leaves them out of the metrics of its components, which thus show the traffic of the app.
+package introspection
+
+import "context"
+
+// Header marks a request to the HTTP API, with any value.
+const Header = "Dapr-Introspection"
+
+type key struct{}
+
+// Mark returns a context whose calls only look at data.
+func Mark(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, true) }
+
+// Marked reports whether ctx descends from a result of Mark.
+func Marked(ctx context.Context) bool { return ctx.Value(key{}) != nil }
