@@ -42,8 +42,8 @@ func RunTogether(ctx context.Context, f RunFile, s Streams) (code int, err error
 		return 1, err
 	}
 	c := &logs.Console{Color: s.Color}
-	t := &together{Streams: s, console: c, voice: fileVoice{f, s, c}, stopFiles: true}
-	if err := t.run(ctx, f.Apps); err != nil || slices.ContainsFunc(t.members, (*member).failed) {
+	t := &together{Streams: s, console: c, voice: fileVoice{f, s, c}, stopFiles: true, runFile: f.Path}
+	if err := t.run(ctx, f.Apps); err != nil || slices.ContainsFunc(slices.Concat(t.members, t.latest), (*member).failed) {
 		return 1, err
 	}
 	return 0, nil

@@ -36,13 +36,16 @@ type together struct {
 	voice   voice
 	// stopFiles lets "dapr stop" end single apps.
 	stopFiles bool
+	// runFile is the path of the run file. With it, other commands see the apps that have no sidecar, and can start them.
+	runFile string
 
 	session       *process.Session
 	asked, forced context.Context //nolint:containedctx // they end with the run
 	// running is the number of apps that have not ended, and notUp of those that cannot be
 	// called yet.
 	running, notUp atomic.Int64
-	members        []*member
+	// members has the first start of each app, and latest the last one, when the run is over.
+	members, latest []*member
 }
 
 // member is one of the apps.
@@ -59,8 +62,18 @@ type member struct {
 	run *run
 	// up is closed when the app can be called.
 	started, up, ended chan struct{}
-	// result is valid after ended is closed.
-	result result
+	// result and stopped, which means by "dapr stop", are valid after ended is closed.
+	result  result
+	stopped bool
+	// again marks a later start of the app, whose failure does not end the others.
+	again bool
+}
+
+func newMember(ctx context.Context, o RunOptions, p ports) *member {
+	m := &member{options: o, ports: p}
+	m.turn, m.started, m.up, m.ended = make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
+	m.asked, m.stop = context.WithCancelCause(ctx)
+	return m
 }
 
 func (m *member) failed() bool { return m.result.err != nil || m.result.complete && m.result.code != 0 }
@@ -90,22 +103,22 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 	t.running.Store(int64(len(apps)))
 	t.notUp.Store(int64(len(apps)))
 	for i, o := range apps {
-		m := &member{options: o, ports: ports[i]}
-		m.turn, m.started, m.up, m.ended = make(chan struct{}), make(chan struct{}), make(chan struct{}), make(chan struct{})
-		m.asked, m.stop = context.WithCancelCause(ctx) //nolint:fatcontext // each app has its own
-		t.members = append(t.members, m)
+		t.members = append(t.members, newMember(ctx, o, ports[i]))
 	}
 	close(t.members[0].turn)
-	for i := range t.members {
-		go t.live(i, finish)
+	t.latest = make([]*member, len(apps))
+	var starting sync.WaitGroup
+	for i, m := range t.members {
+		go t.live(m, i, finish)
+		starting.Go(func() { t.latest[i] = t.startOnRequest(ctx, over, i, finish) })
 	}
-	<-over.Done()
+	starting.Wait()
 	request := requestOf(t.asked)
 	if request != nil {
 		t.console.Say(t.Report.Info, "terminated signal received: shutting down")
 	}
 	process.PauseEvents(t.forced, t.started())
-	for _, m := range slices.Backward(t.members) {
+	for _, m := range slices.Backward(t.latest) {
 		m.stop(cmp.Or(request, &stopRequest{}))
 		<-m.ended
 	}
@@ -115,7 +128,7 @@ func (t *together) run(ctx context.Context, apps []RunOptions) (err error) {
 // started returns what is needed to pause the apps that have started.
 func (t *together) started() []process.Footprint {
 	var all []process.Footprint
-	for _, m := range t.members {
+	for _, m := range t.latest {
 		if isClosed(m.started) && !isClosed(m.ended) {
 			all = append(all, process.SidecarOnly(m.options.Layout, m.options.Grace, m.run.sidecar.PID))
 		}
@@ -124,9 +137,13 @@ func (t *together) started() []process.Footprint {
 }
 
 // live runs one app. It calls finish if the app cannot start, or is the last one that ends.
-func (t *together) live(i int, finish func()) {
-	m := t.members[i]
+func (t *together) live(m *member, i int, finish func()) {
 	defer close(m.ended)
+	abort := finish
+	if m.again {
+		abort = func() {}
+		defer func() { _ = m.ports.close() }() // if it has not started
+	}
 	defer func() {
 		if t.running.Add(-1) == 0 {
 			finish()
@@ -144,7 +161,7 @@ func (t *together) live(i int, finish func()) {
 		return
 	}
 	next := sync.OnceFunc(func() {
-		if i+1 < len(t.members) {
+		if i+1 < len(t.members) && !m.again {
 			close(t.members[i+1].turn)
 		}
 	})
@@ -162,7 +179,7 @@ func (t *together) live(i int, finish func()) {
 	if err != nil {
 		t.voice.notStarted(m.options.AppID, err)
 		m.result = result{code: 1, err: err}
-		finish()
+		abort()
 		return
 	}
 	r.onUp = func() {
@@ -186,6 +203,7 @@ func (t *together) live(i int, finish func()) {
 		close(m.started)
 		next()
 		startErr = r.wait(asked)
+		m.stopped = asked.Err() != nil
 		done()
 	}
 	// A signal to all processes can end the app before its turn.
@@ -195,7 +213,7 @@ func (t *together) live(i int, finish func()) {
 	t.voice.ended(r, m.result, request)
 	switch {
 	case startErr != nil, m.failed() && t.Background.isAwaited():
-		finish()
+		abort()
 	case !m.failed() && request == nil && t.running.Load() > 1:
 		r.markUp() // an app that has done its work before the others are up
 	}
@@ -219,6 +237,7 @@ func (t *together) start(ctx context.Context, r *run, place int) error {
 // await waits for the apps that an app depends on. It returns an error if one of them has ended too
 // early.
 func (t *together) await(m *member) error {
+	defer t.announceWait(m)()
 	for _, other := range t.members {
 		stage, depends := m.options.DependsOn[other.options.AppID]
 		if depends && !other.reaches(m.asked, stage) {

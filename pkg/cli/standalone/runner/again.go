@@ -1,0 +1,70 @@
+package runner
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/absent"
+)
+
+// announceAbsence tells other commands that an app of a run file has no sidecar, until withdraw is called. asked ends
+// with ctx, or when one of them asks to start the app.
+func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a absent.App) (asked context.Context, withdraw func()) {
+	if t.runFile == "" {
+		return ctx, func() {}
+	}
+	a.ID, a.RunFile = o.AppID, t.runFile
+	for _, variable := range o.Env {
+		if value, ok := strings.CutPrefix(variable, "NAMESPACE="); ok {
+			a.Namespace = value
+		}
+	}
+	asked, withdraw, err := absent.Announce(ctx, o.Layout.Instances(), a)
+	if err != nil {
+		t.console.Say(t.Report.Warning, "%s: the dashboard cannot show or start this app: %v", o.AppID, err)
+		return ctx, func() {}
+	}
+	return asked, withdraw
+}
+
+// announceWait is announceAbsence for an app that waits for others.
+func (t *together) announceWait(m *member) (withdraw func()) {
+	_, withdraw = t.announceAbsence(m.asked, &m.options, absent.App{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn))})
+	return withdraw
+}
+
+// startOnRequest starts an app that has ended whenever another command asks for it, with the options of its first
+// start, until over ends. It returns the last member of that app, which may still run.
+func (t *together) startOnRequest(ctx, over context.Context, place int, finish func()) *member {
+	for m := t.members[place]; ; {
+		select {
+		case <-m.ended:
+		case <-over.Done():
+		}
+		if over.Err() != nil {
+			return m
+		}
+		asked, withdraw := t.announceAbsence(over, &m.options, absent.App{Stopped: m.stopped, ExitCode: m.result.code, Broken: m.result.err != nil})
+		<-asked.Done()
+		withdraw()
+		if over.Err() != nil {
+			return m
+		}
+		m = newMember(ctx, m.options, ports{})
+		m.again, m.options.DependsOn = true, nil
+		reserved, err := reservePorts([]RunOptions{m.options})
+		if err != nil {
+			t.voice.notStarted(m.options.AppID, err)
+			m.result = result{code: 1, err: err}
+			close(m.ended)
+			continue
+		}
+		m.ports = reserved[0]
+		close(m.turn)
+		close(m.up) // the start of all apps is reported once
+		t.running.Add(1)
+		go t.live(m, place, finish)
+	}
+}
