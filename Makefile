@@ -82,7 +82,7 @@ programs-%: $(LICENSES)
 	GOOS=$(word 1,$(subst _, ,$*)) GOARCH=$(word 2,$(subst _, ,$*)) $(GOBUILD) -o bin/$*/ $(addprefix ./cmd/,$(call installed,$*))
 	cp $(LICENSES) bin/$*/
 
-$(LICENSES): go.mod go.sum
+$(LICENSES): go.mod go.sum $(wildcard pkg/cli/dashboard/assets/third_party/*/VERSION)
 	$(RUN) ./embed/packlicenses -out $@
 
 image: build programs-linux_amd64 programs-linux_arm64 ## build the container image dist/dapr-image.tar (needs no container engine)

@@ -1,4 +1,4 @@
-// Command packlicenses writes the licence texts of all modules that the programs link.
+// Command packlicenses writes the licence texts of all modules that the programs link, and of the scripts that they embed.
 // Most licences require that every copy of a program contains them:
 //
 //	go run ./embed/packlicenses -out bin/THIRD_PARTY_LICENSES
@@ -19,6 +19,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
+
+// copies has a folder for each library of the dashboard's page. Its file VERSION has the name and the version.
+const copies = "pkg/cli/dashboard/assets/third_party"
 
 func main() {
 	if err := run(os.Args[1:], os.Stderr); err != nil {
@@ -44,6 +47,9 @@ func run(args []string, errOut io.Writer) error {
 	}
 	goroot, version, _ := strings.Cut(strings.TrimSpace(string(env)), "\n")
 	if err := texts.add("Go standard library "+version, goroot, goroot); err != nil {
+		return err
+	}
+	if err := texts.addCopies(copies); err != nil {
 		return err
 	}
 	// Some modules are only linked on one system.
@@ -121,6 +127,25 @@ func (l licences) add(module, root, dir string) error {
 	}
 	if !found {
 		return fmt.Errorf("%s has no licence file in %s", module, root)
+	}
+	return nil
+}
+
+// addCopies adds the texts of the libraries in a folder such as copies.
+func (l licences) addCopies(folder string) error {
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		dir := filepath.Join(folder, e.Name())
+		name, err := os.ReadFile(filepath.Join(dir, "VERSION"))
+		if err != nil {
+			return err
+		}
+		if err := l.add(strings.TrimSpace(string(name)), dir, dir); err != nil {
+			return err
+		}
 	}
 	return nil
 }

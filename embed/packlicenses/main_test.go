@@ -30,3 +30,9 @@ func TestLicences(t *testing.T) {
 
 	require.ErrorContains(t, all.add("e v3", filepath.Join(root, "e"), filepath.Join(root, "e")), "e v3 has no licence file")
 }
+
+func TestLicencesOfScripts(t *testing.T) {
+	all := make(licences)
+	require.NoError(t, all.addCopies(filepath.Join("..", "..", copies)))
+	require.Regexp(t, `@dagrejs/dagre \d\S+\n\nCopyright`, string(all.format()))
+}
