@@ -38,7 +38,7 @@ type outcome struct {
 	Next string
 }
 
-// dialog is what the template of the same name gets.
+// dialog is what the templates "dialog" and "toast" get.
 type dialog struct {
 	plan
 	outcome
@@ -66,6 +66,8 @@ func (s *Server) action(path string, prepare func(*request) (plan, error)) {
 			p := s.newPage(r, req, view{title: d.Title, under: path, parts: frameParts()})
 			p.Content = s.render("dialog-page", content)
 			content = s.render("frame", p)
+		} else if d.Err == nil && d.Ask == "" {
+			content = s.render("toast", d)
 		}
 		writeHTML(w, status, content)
 	})

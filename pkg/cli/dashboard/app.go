@@ -24,6 +24,7 @@ func (s *Server) addApp() {
 	}})
 	s.action("app-invoke", planInvoke)
 	s.action("app-restart", planRestart)
+	s.action("app-start", planAppStart)
 	s.action("app-stop", planStop)
 }
 

@@ -2,29 +2,29 @@ package dashboard
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/dashboard/graph"
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
 const (
-	// maxRoomy is the number of nodes up to which the map has large nodes, and a label on every edge.
-	maxRoomy = 16
-	// maxEdges is the number of edges that the map draws. Failing and busy ones come first.
-	maxEdges = 300
+	// maxRoomy is the number of nodes up to which the map has large nodes.
+	maxRoomy = 12
+	// maxEdges is the number of edges that the map draws. Those with failures come first.
+	maxEdges = 200
+	// maxUsers is the number of apps up to which a map of all apps draws the edges to a component that have no failures.
+	maxUsers = 5
 )
 
-// picture is the map of the overview.
+// picture is the map of the overview. It has no positions: assets/layout.js computes them in the browser.
 type picture struct {
-	graph.Sizes
-	Width, Height int
-	Dense         bool
-	// Omitted counts the edges beyond maxEdges.
+	NodeWidth, NodeHeight int
+	Dense                 bool
+	// Omitted counts the edges beyond maxEdges and maxUsers.
 	Omitted int
 	Nodes   []mapNode
 	Edges   []mapEdge
@@ -32,38 +32,57 @@ type picture struct {
 
 type mapNode struct {
 	traffic.Node
-	graph.Point
+	// ID stays the same when other nodes come and go.
+	ID                            string
 	Label, Note, Icon, Tone, Link string
 }
 
 type mapEdge struct {
 	traffic.Edge
 	traffic.Rate
-	// Label is the middle of the label. Source and Target are indexes of nodes.
-	Label          graph.Point
-	Source, Target int
-	Path, Link     string
+	// Source and Target are the ids of nodes.
+	Source, Target, Link string
 }
 
 func compareNodes(a, b traffic.Node) int {
 	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pubsub, b.Pubsub))
 }
 
-// draw lays out the apps and their edges. With a focus, it draws only that app and its neighbours.
+func compareEdges(a, b traffic.Edge) int {
+	return cmp.Or(compareNodes(a.From, b.From), compareNodes(a.To, b.To))
+}
+
+func nodeID(n traffic.Node) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", n.Kind, n.Name, n.Pubsub))
+	return fmt.Sprintf("n%x", sum[:8])
+}
+
+// draw chooses the nodes and edges. With a focus, it draws only that app and its neighbours. The choice and its order
+// do not depend on the rates, or the map would move with them.
 func draw(apps []appRow, rates map[traffic.Edge]traffic.Rate, focus string) picture {
 	centre := traffic.Node{Kind: traffic.KindApp, Name: focus}
-	edges := slices.DeleteFunc(slices.Collect(maps.Keys(rates)), func(e traffic.Edge) bool { return focus != "" && e.From != centre && e.To != centre })
-	byName := func(a, b traffic.Edge) int { return cmp.Or(compareNodes(a.From, b.From), compareNodes(a.To, b.To)) }
-	slices.SortFunc(edges, func(a, b traffic.Edge) int {
-		return cmp.Or(rates[b].Failed-rates[a].Failed, rates[b].Total-rates[a].Total, byName(a, b))
-	})
-	p := picture{Omitted: max(len(edges)-maxEdges, 0), Sizes: graph.Sizes{NodeWidth: 164, NodeHeight: 56, ColumnGap: 144, RowGap: 60}}
-	edges = edges[:len(edges)-p.Omitted]
-	slices.SortFunc(edges, byName) // the picture must not move with the rates
-
+	edges := slices.DeleteFunc(slices.SortedFunc(maps.Keys(rates), compareEdges), func(e traffic.Edge) bool { return focus != "" && e.From != centre && e.To != centre })
+	users := make(map[traffic.Node][]string)
+	for _, e := range edges {
+		users[e.To] = append(users[e.To], e.From.Name)
+	}
 	var nodes []traffic.Node
+	p := picture{NodeWidth: 176, NodeHeight: 56, Omitted: len(edges)}
+	edges = slices.DeleteFunc(edges, func(e traffic.Edge) bool {
+		crowded := (e.To.Kind == traffic.KindStore || e.To.Kind == traffic.KindComponent) && len(users[e.To]) > maxUsers
+		if crowded {
+			nodes = append(nodes, e.To)
+		}
+		return crowded && rates[e].Failed == 0
+	})
+	slices.SortStableFunc(edges, func(a, b traffic.Edge) int { return min(rates[b].Failed, 1) - min(rates[a].Failed, 1) })
+	edges = edges[:min(len(edges), maxEdges)]
+	slices.SortFunc(edges, compareEdges)
+	p.Omitted -= len(edges)
+
 	for _, e := range edges {
 		nodes = append(nodes, e.From, e.To)
+		p.Edges = append(p.Edges, mapEdge{e, rates[e], nodeID(e.From), nodeID(e.To), edgeLink(e, rates[e])})
 	}
 	for _, a := range apps {
 		if focus == "" || a.ID == focus {
@@ -74,67 +93,79 @@ func draw(apps []appRow, rates map[traffic.Edge]traffic.Rate, focus string) pict
 	nodes = slices.Compact(nodes)
 	letters := 13
 	if p.Dense = len(nodes) > maxRoomy; p.Dense {
-		p.Sizes, letters = graph.Sizes{NodeWidth: 136, NodeHeight: 28, ColumnGap: 84, RowGap: 10}, 15
+		p.NodeWidth, p.NodeHeight, letters = 148, 28, 15
 	}
-	links := make([]graph.Edge, len(edges))
-	for i, e := range edges {
-		links[i] = graph.Edge{From: slices.Index(nodes, e.From), To: slices.Index(nodes, e.To)}
-	}
-	layout := graph.Arrange(len(nodes), links, p.Sizes)
-	p.Width, p.Height = layout.Width, layout.Height
-	for i, n := range nodes {
-		p.Nodes = append(p.Nodes, describeNode(mapNode{Node: n, Point: layout.Nodes[i], Label: shorten(n.Name, letters)}, apps, letters))
-	}
-	for i, e := range edges {
-		p.Edges = append(p.Edges, describeEdge(mapEdge{Edge: e, Rate: rates[e], Source: links[i].From, Target: links[i].To}, layout.Edges[i]))
+	for _, n := range nodes {
+		node := describeNode(mapNode{Node: n, ID: nodeID(n), Label: shorten(n.Name, letters)}, apps, users[n])
+		node.Note = shorten(node.Note, letters+5)
+		p.Nodes = append(p.Nodes, node)
 	}
 	return p
 }
 
-func describeNode(n mapNode, apps []appRow, letters int) mapNode {
+// describeNode takes the names of the nodes whose edges lead to n.
+func describeNode(n mapNode, apps []appRow, users []string) mapNode {
 	switch n.Kind {
 	case traffic.KindApp:
 		n.Icon, n.Link, n.Note, n.Tone = "app", link("app", "id", n.Name), "Not running", "warn"
 		if i := slices.IndexFunc(apps, func(a appRow) bool { return a.ID == n.Name }); i >= 0 {
 			n.Note, n.Tone = apps[i].Health.Label, apps[i].Health.Tone
-		} else if strings.ContainsAny(n.Name, ".:") { // an app of another namespace, or a URL
+		} else if external(n.Name) {
 			n.Link, n.Note, n.Tone = "", "External", ""
 		}
 	case traffic.KindTopic:
 		n.Icon, n.Link, n.Note = "events", link("events", "pubsub", n.Pubsub, "topic", n.Name), "Topic in "+n.Pubsub
 	case traffic.KindStore:
 		n.Icon, n.Link, n.Note = "state", link("state", "store", n.Name), "State store"
+	case traffic.KindActor:
+		n.Icon, n.Link, n.Note = "actors", link("actors", "type", n.Name), "Actor type"
+	case traffic.KindWorkflow:
+		n.Icon, n.Link, n.Note = "workflows", link("workflows", "app", users[0], "name", n.Name), "Workflow"
+		if n.Name == "" {
+			n.Label, n.Note = "Workflows", "None run yet"
+		}
 	default:
 		n.Icon, n.Note = "component", "Component"
 	}
-	n.Note = shorten(n.Note, letters+5)
 	return n
 }
 
-func describeEdge(e mapEdge, points []graph.Point) mapEdge {
-	command := "M"
-	for pair := range slices.Chunk(points, 2) {
-		a, b := pair[0], pair[1]
-		e.Path += fmt.Sprintf("%s%d %dC%d %[3]d %[4]d %d %d %[5]d", command, a.X, a.Y, (a.X+b.X)/2, b.Y, b.X)
-		command = "L"
-	}
-	from, to := points[0], points[1]
-	if len(points) > 2 { // its lane through the next column has more room than the gap, where all edges of a node begin
-		from, to = points[1], points[2]
-	}
-	e.Label = graph.Point{X: (from.X + to.X) / 2, Y: (from.Y + to.Y) / 2}
-	if points[0].X > points[1].X {
-		e.Label.Y += 14 // below the label of an edge in the other direction
-	}
-	app, failed := e.From.Name, ""
+// edgeLink returns the view that shows what has passed an edge, or only what has failed.
+func edgeLink(e traffic.Edge, rate traffic.Rate) string {
+	app, failed, status := e.From.Name, "", ""
 	if e.From.Kind != traffic.KindApp {
 		app = e.To.Name
 	}
-	if e.Failed > 0 {
-		failed = "1"
+	if rate.Failed > 0 {
+		failed, status = "1", "FAILED"
 	}
-	e.Link = link("traces", "app", app, "errors", failed)
-	return e
+	if e.To.Kind == traffic.KindWorkflow {
+		return link("workflows", "app", app, "name", e.To.Name, "status", status)
+	}
+	return link("traces", "app", app, "errors", failed)
+}
+
+// Figure returns the rate, or the total of an idle edge, in a few characters.
+func (e mapEdge) Figure() string {
+	switch {
+	case e.PerSecond >= 1000:
+		return brief(int(e.PerSecond)) + "/s"
+	case e.PerSecond > 0:
+		return perSecond(e.PerSecond) + "/s"
+	}
+	return brief(e.Total) + " total"
+}
+
+// Failures is like Figure.
+func (e mapEdge) Failures() string { return brief(e.Failed) + " failed" }
+
+// brief has at most three digits, and rounds down.
+func brief(n int) string {
+	unit := 0
+	for ; n >= 1000; n /= 1000 {
+		unit++
+	}
+	return number(n) + []string{"", "k", "M", "G", "T", "P", "E"}[unit]
 }
 
 // shorten keeps both ends of a long name: names that begin alike often differ at the end.

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -19,16 +20,15 @@ const (
 )
 
 func (s *Server) addOverview() {
-	var examined shared[*findings]
 	s.view(view{path: "", template: "overview", title: "Overview", icon: "overview", parts: []part{
 		{name: "overview-apps", every: refreshEvery, load: s.loadOverview},
 		{name: "overview-doctor", every: examineEvery, load: func(ctx context.Context, r *request) (any, error) {
-			return examined.get(ctx, examineEvery, func(ctx context.Context) *findings { return examine(ctx, r) })
+			return s.examined.get(ctx, examineEvery, func(ctx context.Context) *findings { return examine(ctx, r) })
 		}},
 	}})
 }
 
-// health is the state of an app or a sidecar. Why is "" if there is nothing to explain.
+// health is the state of an app or a sidecar. The tone "done" is that of an app that has done its work. Why is "" if there is nothing to explain.
 type health struct{ Tone, Label, Why string }
 
 func healthOf(s traffic.Sidecar) health {
@@ -43,20 +43,24 @@ func healthOf(s traffic.Sidecar) health {
 		return health{"warn", "Degraded", "Not loaded: " + strings.Join(s.Closed, ", ") + `. "dapr components" shows the reason.`}
 	case s.Unready != "":
 		return health{"warn", "Not ready", s.Unready}
+	case s.PodUnready:
+		return health{"warn", "Not ready", "A container of the pod " + s.Name + " is not ready."}
 	}
 	return health{"ok", "Healthy", ""}
 }
 
-// appRow is an app at one moment.
+// appRow is an app at one moment. It has no sidecars if it does not run.
 type appRow struct {
 	traffic.App
 	Now    traffic.Point
 	Health health
+	// Startable means that the action "app-start" can start it.
+	Startable bool
 }
 
 // newAppRow gives the app the health of its worst replica.
 func newAppRow(a traffic.App, now time.Time) appRow {
-	row := appRow{a, a.At(now), healthOf(a.Sidecars[0])}
+	row := appRow{App: a, Now: a.At(now), Health: healthOf(a.Sidecars[0])}
 	tones := []string{"ok", "", "warn", "bad"}
 	for _, s := range a.Sidecars {
 		if h := healthOf(s); slices.Index(tones, h.Tone) > slices.Index(tones, row.Health.Tone) {
@@ -67,47 +71,64 @@ func newAppRow(a traffic.App, now time.Time) appRow {
 }
 
 type overview struct {
-	IDs          []string
-	Rows         []appRow
-	Next         string
-	Healthy      int
-	Sum          traffic.Rate
-	Slowest      appRow
-	Map          picture
-	WithoutRates []string
+	Attention attention
+	IDs       []string
+	Rows      []appRow
+	Next      string
+	// Expected counts the apps that have not finished.
+	Healthy, Expected int
+	Sum               traffic.Rate
+	Slowest           appRow
+	Map               picture
 }
 
 func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
-	apps, err := s.monitor.Read(ctx, r.Source, "")
+	running, err := s.monitor.Read(ctx, r.Source, "")
 	if err != nil {
 		return nil, err
 	}
-	if len(apps) == 0 {
-		return nil, r.noApps()
+	announced, failed := r.absentApps()
+	if len(running) == 0 && len(announced) == 0 {
+		return nil, cmp.Or[error](failed, r.noApps())
 	}
 	var o overview
 	now, edges := time.Now(), make(map[traffic.Edge]traffic.Rate)
-	for _, a := range apps {
-		row := newAppRow(a, now)
-		o.IDs, o.Rows = append(o.IDs, a.ID), append(o.Rows, row)
+	for _, a := range running {
+		o.Rows = append(o.Rows, newAppRow(a, now))
 		maps.Copy(edges, a.Edges(now))
-		o.Sum.Known = o.Sum.Known || row.Now.Known
-		o.Sum.PerSecond += row.Now.PerSecond
-		o.Sum.Total += row.Now.Total
-		o.Sum.Failed += row.Now.Failed
-		if row.Health.Tone == "ok" {
-			o.Healthy++
-		}
-		if row.Now.P95 > o.Slowest.Now.P95 {
-			o.Slowest = row
-		}
-		if a.Sidecars[0].Missing != "" {
-			o.WithoutRates = append(o.WithoutRates, a.ID)
-		}
 	}
+	stored, _ := s.states.LoadOrStore(r.Source.Namespace, new(namespaceState))
+	state := stored.(*namespaceState)
+	o.Rows = withMissing(o.Rows, announced, state.seen.update(running, now), edges)
+	for _, row := range o.Rows {
+		o.add(row)
+	}
+	concerns := slices.Concat(o.Attention.ofApps(r, o.Rows), failingCalls(o.Rows, edges), o.Attention.survey(ctx, r, state, running))
+	if failed != nil {
+		concerns = append(concerns, unread("the stopped apps", failed, "#diagnostics"))
+	}
+	o.Attention.list(concerns)
 	o.Map = draw(o.Rows, edges, r.Get("focus"))
 	o.Rows, o.Next = pageOf(r, o.Rows)
 	return o, nil
+}
+
+// add counts an app in the figures.
+func (o *overview) add(row appRow) {
+	o.IDs = append(o.IDs, row.ID)
+	o.Sum.Known = o.Sum.Known || row.Now.Known
+	o.Sum.PerSecond += row.Now.PerSecond
+	o.Sum.Total += row.Now.Total
+	o.Sum.Failed += row.Now.Failed
+	if row.Health.Tone != "done" {
+		o.Expected++
+	}
+	if row.Health.Tone == "ok" {
+		o.Healthy++
+	}
+	if row.Now.P95 > o.Slowest.Now.P95 {
+		o.Slowest = row
+	}
 }
 
 type findings struct{ Problems, Passed []doctor.Finding }

@@ -188,7 +188,13 @@ func (r *request) noApps() *notice {
 func (r *request) notRunning(id string) *notice {
 	n := r.noApps()
 	n.Title = id + " is not running"
-	if !r.Source.InCluster() {
+	if a, ok := r.absentApp(id); ok {
+		h := healthOfAbsent(a)
+		n.Text, n.Command = h.Label+". "+h.Why, ""
+		if len(a.WaitsFor) == 0 {
+			n.Button = r.Button("Start", "play", "primary", link("app-start", "id", id))
+		}
+	} else if !r.Source.InCluster() {
 		n.Text, n.Command = "If it belongs to a run file, start it in that file's folder:", r.PlainCommand("run", "-f", ".", id)
 	}
 	return n

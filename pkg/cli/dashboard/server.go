@@ -18,6 +18,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -50,6 +51,9 @@ type Server struct {
 	menu       []view
 	monitor    traffic.Monitor
 	namespaces shared[[]string]
+	examined   shared[*findings]
+	// states has a *namespaceState for each namespace that has had apps.
+	states sync.Map
 
 	// token and ticket are exchanged for a cookie with the value session. The ticket works once.
 	token, ticket, session string

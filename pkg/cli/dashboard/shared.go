@@ -6,33 +6,30 @@ import (
 	"time"
 )
 
+// pauseFactor times the duration of a call is the least time until latest repeats it, up to longestPause.
+const pauseFactor, longestPause = 20, 5 * time.Minute
+
 // shared is a result that is expensive, so all pages use the same one for a while. Its zero value works.
 type shared[T any] struct {
-	mu   sync.Mutex
-	last *attempt[T]
+	mu sync.Mutex
+	// last may still run. finished is the last that has ended.
+	last, finished *attempt[T]
 }
 
 type attempt[T any] struct {
 	value T
 	began time.Time
+	took  time.Duration
 	done  chan struct{}
 }
 
 // get calls find, unless a call has begun within maxAge.
 func (s *shared[T]) get(ctx context.Context, maxAge time.Duration, find func(context.Context) T) (value T, err error) {
 	s.mu.Lock()
-	a := s.last
-	if a == nil || time.Since(a.began) >= maxAge {
-		a = &attempt[T]{began: time.Now(), done: make(chan struct{})}
-		s.last = a
-		go func() {
-			defer close(a.done)
-			// The request for the page ends early, and its events then want the result.
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
-			defer cancel()
-			a.value = find(ctx)
-		}()
+	if s.last == nil || time.Since(s.last.began) >= maxAge {
+		s.begin(ctx, find)
 	}
+	a := s.last
 	s.mu.Unlock()
 	select {
 	case <-a.done:
@@ -40,4 +37,43 @@ func (s *shared[T]) get(ctx context.Context, maxAge time.Duration, find func(con
 	case <-ctx.Done():
 		return value, ctx.Err()
 	}
+}
+
+// latest returns the last result at once, and calls find in the background if it is time. ok is false if there is no
+// result, or if it is so old that it may mislead, because no page was open.
+func (s *shared[T]) latest(ctx context.Context, every time.Duration, find func(context.Context) T) (value T, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.finished
+	if a == nil {
+		if s.last == nil {
+			s.begin(ctx, find)
+		}
+		return value, false
+	}
+	every = max(every, min(pauseFactor*a.took, longestPause))
+	age := time.Since(a.began)
+	if age >= every && a == s.last {
+		s.begin(ctx, find)
+	}
+	return a.value, age < 2*every
+}
+
+// begin needs the lock.
+func (s *shared[T]) begin(ctx context.Context, find func(context.Context) T) {
+	a := &attempt[T]{began: time.Now(), done: make(chan struct{})}
+	s.last = a
+	go func() {
+		defer close(a.done)
+		// The request for the page ends early, and its events then want the result.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
+		defer cancel()
+		value := find(ctx)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		a.value, a.took = value, time.Since(a.began)
+		if s.finished == nil || !a.began.Before(s.finished.began) {
+			s.finished = a
+		}
+	}()
 }

@@ -56,6 +56,8 @@ type loaded struct {
 type notice struct {
 	Icon, Title, Text, Command string
 	Link, Label                string
+	// Button is the form of an action that helps.
+	Button template.HTML
 }
 
 // Error implements error.
@@ -192,7 +194,7 @@ func (s *Server) load(ctx context.Context, r *request, p part) (html template.HT
 	}()
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	data, err := p.load(sidecarapi.Untraced(ctx), r) // else an open page would fill the list of traces
+	data, err := p.load(sidecarapi.Untraced(ctx), r) // else an open page would be traffic, and fill the list of traces
 	switch {
 	case err == nil:
 		return s.render(p.name, loaded{r, data})

@@ -1,7 +1,8 @@
-// Posts the forms of actions in the background, and shows the question or the outcome in a dialog.
+// Posts the forms of actions in the background, and shows a question or an error in a dialog, and a success as a toast.
 
 import { connect, showOffline } from "./live.js";
 import { parse } from "./morph.js";
+import { hideToast, showToast } from "./toast.js";
 
 const dialog = document.querySelector("dialog");
 
@@ -21,10 +22,19 @@ document.addEventListener("submit", async (event) => {
   new FormData(form, event.submitter).forEach((value, name) => body.append(name, String(value)));
   const action = event.submitter?.getAttribute("formaction") ?? form.getAttribute("action") ?? "";
   form.setAttribute("aria-busy", "true");
+  hideToast();
   try {
     const answer = await fetch(action, { method: "POST", body, headers: { "Dashboard-Dialog": "1" } });
     const outcome = parse(await answer.text()).querySelector(".outcome");
     if (!outcome) throw new Error(answer.statusText);
+    const next = outcome.getAttribute("data-done");
+    if (next !== null) {
+      dialog.close();
+      origin?.removeAttribute("data-edited");
+      showToast(outcome, next);
+      if (!next) connect("*");
+      return;
+    }
     dialog.replaceChildren(outcome);
     if (!dialog.open) dialog.showModal();
     /** @type {HTMLElement | null} */ (dialog.querySelector("[autofocus]"))?.focus();
@@ -43,15 +53,7 @@ dialog?.addEventListener("click", (event) => {
 });
 
 dialog?.addEventListener("close", () => {
-  if (dialog.open) return; // the event comes late, and the next action has been quicker
-  const next = dialog.querySelector("[data-done]")?.getAttribute("data-done");
-  dialog.replaceChildren();
-  if (next) {
-    location.assign(next);
-  } else if (next === "") {
-    origin?.removeAttribute("data-edited");
-    connect("*");
-  }
+  if (!dialog.open) dialog.replaceChildren(); // the event comes late, and the next action may have been quicker
 });
 
 document.addEventListener("input", (event) => {

@@ -1,5 +1,7 @@
 // Package graph lays out a directed graph in columns, so that edges lead from left to right and pass between the
 // nodes. The same input gives the same picture.
+//
+// Deprecated: The dashboard lays out its map in the browser. This package stays for programs that import it.
 package graph
 
 import (

@@ -29,6 +29,10 @@ type Replica struct {
 	AppPort, HTTPPort, GRPCPort, MetricsPort int
 	// Down says why the app does not run, or is "".
 	Down string
+	// PodUnready means that Kubernetes sends the pod no requests, although it runs.
+	PodUnready bool
+	// OfRunFile means that "dapr run -f" has started it.
+	OfRunFile bool
 	// Closed names the components that the sidecar cannot open. Only this machine knows them.
 	Closed []string
 	// joinable is set if the sidecar can have sessions.
@@ -64,6 +68,7 @@ func (s Source) AppIDs(ctx context.Context) ([]string, error) {
 
 func ofInstance(i instances.Instance) Replica {
 	r := Replica{Started: i.Started, AppPort: i.AppPort, HTTPPort: i.HTTPPort, GRPCPort: i.GRPCPort}
+	r.OfRunFile = i.Extended[instances.KeyRunFile] != ""
 	if i.MetricsEnabled {
 		r.MetricsPort = i.MetricsPort
 	}
@@ -90,6 +95,7 @@ func (s Source) ofPod(pod kubernetes.App) Replica {
 	if !pod.Running() {
 		r.Down = "Pod not running"
 	}
+	r.PodUnready = pod.Running() && !pod.Ready() && !pod.Ending()
 	r.metrics = func(ctx context.Context) ([]string, func(), error) {
 		address, stop, err := s.Cluster.ForwardMetrics(ctx, pod)
 		return []string{address}, stop, err

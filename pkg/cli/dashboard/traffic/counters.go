@@ -20,6 +20,10 @@ const (
 	KindTopic     = "topic"
 	KindStore     = "store"
 	KindComponent = "component"
+	// KindActor is an actor type. Its edges come from the apps that host it, and have no figures.
+	KindActor = "actor"
+	// KindWorkflow has an edge from the app that runs it. The node without a name stands for those that have not run yet.
+	KindWorkflow = "workflow"
 )
 
 // Node is something that sends or receives.
@@ -55,7 +59,7 @@ type counters struct {
 var (
 	// wanted matches the lines that parse needs. To parse the others would take most of its time.
 	wanted = regexp.MustCompile(`^(# TYPE )?dapr_(component_[a-z_]+_count|component_(pubsub_ingress|input_binding)_latencies|` +
-		`http_client_roundtrip_latency|runtime_service_invocation_res_(recv|sent)_total)`)
+		`http_client_roundtrip_latency|runtime_service_invocation_res_(recv|sent)_total|runtime_workflow_(execution_count|scheduling_latency))`)
 	componentCalls = regexp.MustCompile(`^dapr_component_(state|output_binding|lock|secret|configuration|crypto|conversation)_count$`)
 )
 
@@ -79,6 +83,12 @@ func parse(appID string, text []byte) (counters, error) {
 				c.add(Node{Kind: KindApp, Name: appID}, name, m)
 			}
 		}
+	}
+
+	// Instances are counted when they begin and when they end, and a sidecar may see only one of the two.
+	for _, m := range families["dapr_runtime_workflow_scheduling_latency"].GetMetric() {
+		e := Edge{Node{Kind: KindApp, Name: appID}, Node{Kind: KindWorkflow, Name: label(m, "workflow_name")}}
+		c.edges[e] = count{max(c.edges[e].all, float64(m.GetHistogram().GetSampleCount())), c.edges[e].failed}
 	}
 
 	// Only calls of an HTTP app are measured as such. They include those of actors, but not what an app with the
@@ -115,6 +125,8 @@ func (c *counters) add(app Node, name string, m *dto.Metric) {
 		e, failed = Edge{topic, app}, label(m, "process_status") != "success"
 	case "dapr_component_input_binding_count":
 		e = Edge{component, app}
+	case "dapr_runtime_workflow_execution_count":
+		e, failed = Edge{app, Node{Kind: KindWorkflow, Name: label(m, "workflow_name")}}, label(m, "status") == "failed"
 	case "dapr_component_state_count":
 		e = Edge{app, Node{Kind: KindStore, Name: component.Name}}
 	default:

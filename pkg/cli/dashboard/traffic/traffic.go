@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 )
 
 const (
@@ -272,17 +273,28 @@ func (a App) Points() (points []Point) {
 	return points
 }
 
-// Edges returns where the app has sent something, where it has got events from, and its subscriptions.
+// Edges returns where the app has sent something, where it has got events from, its subscriptions, its actor types
+// and its workflows.
 func (a App) Edges(now time.Time) map[Edge]Rate {
-	edges := make(map[Edge]Rate)
+	edges, app := make(map[Edge]Rate), Node{Kind: KindApp, Name: a.ID}
+	hasWorker, hasRun := false, false
 	for _, s := range a.Sidecars {
 		for _, sub := range s.Metadata.Subscriptions {
-			edges[Edge{Node{KindTopic, sub.Topic, sub.Pubsub}, Node{Kind: KindApp, Name: a.ID}}] = Rate{}
+			edges[Edge{Node{KindTopic, sub.Topic, sub.Pubsub}, app}] = Rate{}
 		}
+		for _, hosted := range s.Metadata.Actors.Hosted {
+			if !reserved.Is(hosted.Type) {
+				edges[Edge{app, Node{Kind: KindActor, Name: hosted.Type}}] = Rate{}
+			}
+		}
+		hasWorker = hasWorker || s.Metadata.Workflows.ConnectedWorkers > 0
 		_, last, _ := s.span(now, 0)
 		for e := range last.edges {
-			edges[e] = Rate{}
+			edges[e], hasRun = Rate{}, hasRun || e.To.Kind == KindWorkflow
 		}
+	}
+	if hasWorker && !hasRun {
+		edges[Edge{app, Node{Kind: KindWorkflow}}] = Rate{}
 	}
 	for e := range edges {
 		edges[e] = a.rate(now, func(s sample) count { return s.edges[e] })

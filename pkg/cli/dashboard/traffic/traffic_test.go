@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -60,4 +61,23 @@ func FuzzParse(f *testing.F) {
 			assert.NotEqual(t, e.From, e.To)
 		}
 	})
+}
+
+func TestActorsAndWorkflows(t *testing.T) {
+	var s Sidecar
+	require.NoError(t, json.Unmarshal([]byte(`{"workflows":{"connectedWorkers":1},
+		"actorRuntime":{"activeActors":[{"type":"cart"},{"type":"dapr.internal.default.shop.workflow"}]}}`), &s.Metadata))
+	now, shop := time.Now(), Node{Kind: KindApp, Name: "shop"}
+	cart := Edge{shop, Node{Kind: KindActor, Name: "cart"}}
+	assert.Equal(t, map[Edge]Rate{cart: {}, {shop, Node{Kind: KindWorkflow}}: {}}, App{"shop", []Sidecar{s}}.Edges(now))
+
+	c, err := parse("shop", []byte(`# TYPE dapr_runtime_workflow_execution_count counter
+dapr_runtime_workflow_execution_count{status="success",workflow_name="order"} 2
+dapr_runtime_workflow_execution_count{status="failed",workflow_name="order"} 1
+# TYPE dapr_runtime_workflow_scheduling_latency histogram
+dapr_runtime_workflow_scheduling_latency_count{workflow_name="order"} 5
+`))
+	require.NoError(t, err)
+	s.samples = []sample{{now, c}}
+	assert.Equal(t, map[Edge]Rate{cart: {}, {shop, Node{Kind: KindWorkflow, Name: "order"}}: {Total: 5, Failed: 1, Failing: true}}, App{"shop", []Sidecar{s}}.Edges(now))
 }

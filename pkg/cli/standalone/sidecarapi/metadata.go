@@ -27,6 +27,7 @@ type Metadata struct {
 	Scheduler struct {
 		Connected []string `json:"connected_addresses"`
 	}
+	Workflows struct{ ConnectedWorkers int }
 }
 
 // Metadata returns what the sidecar has loaded.
