@@ -89,12 +89,19 @@ async function run(browser) {
     await Promise.all([page.waitForEvent("load"), link.click()]);
   }
 
-  /** Closes the dialog of an action, which may lead to another page. */
+  /** Closes the dialog of an action that has failed. */
   async function close() {
-    const dialog = page.getByRole("dialog");
-    const link = dialog.getByRole("link", { name: "Close" });
-    await link.waitFor();
-    await ((await dialog.locator("[data-done]:not([data-done=''])").count()) ? follow(link) : link.click());
+    await page.getByRole("dialog").getByRole("link", { name: "Close" }).click();
+  }
+
+  /** Waits for the success of an action, which may lead to another page, and dismisses it. Returns its text. */
+  async function done(message) {
+    const toast = page.locator("#toast .outcome", { hasText: message });
+    const text = await toast.innerText();
+    assert.ok(!(await page.getByRole("dialog").isVisible()), "a success needs no dialog");
+    await page.keyboard.press("Escape");
+    await toast.waitFor({ state: "detached" });
+    return text;
   }
 
   /** Checks what must be true of every view. */
@@ -119,7 +126,7 @@ async function run(browser) {
     assert.deepEqual(complaints, [], name);
   }
 
-  const tools = { page, url, home, open, follow, close, check, dapr, start, until, hostile, hostileShown };
+  const tools = { page, url, home, open, follow, close, done, check, dapr, start, until, hostile, hostileShown };
   let running = false;
   for (const file of readdirSync("stories").sort()) {
     if (!new RegExp(process.env.STORIES ?? "").test(file)) continue;

@@ -14,6 +14,8 @@ export default async ({ page, open, check, dapr, until }) => {
   await failed.getByText(/^\d+ failed$/).waitFor();
   await page.locator(".tag", { hasText: "payment to statestore" }).waitFor();
   await page.locator(".tag", { hasText: "shop to orders" }).waitFor();
+  await page.locator(".node.workflow").waitFor();
+  await page.locator(".attention").getByRole("link", { name: "Calls from payment to prices are failing" }).waitFor();
   assert.equal(await failed.getAttribute("href"), "traces?app=payment&errors=1");
   await check("overview");
 

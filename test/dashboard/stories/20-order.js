@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-export default async ({ page, open, follow, close, check, dapr, until }) => {
+export default async ({ page, open, follow, done, check, dapr, until }) => {
   const dialog = page.getByRole("dialog");
   const menu = (name) => follow(page.getByRole("navigation", { name: "Views" }).getByRole("link", { name }));
   const { httpPort } = JSON.parse(await dapr("list", "-o", "json")).find((app) => app.appId === "shop");
@@ -13,8 +13,7 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
   await page.getByText("No waiting events").waitFor();
   await page.getByLabel("Data").fill('{"id": "w1", "item": "hat", "count": 50}');
   await page.getByRole("button", { name: "Publish" }).click();
-  await dialog.getByText("The event was published").waitFor();
-  await close();
+  await done("The event was published");
 
   await menu("Overview");
   await follow(page.locator(".tag.failed", { hasText: "web-orders to shop" }));
@@ -23,10 +22,10 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
   await check("traces");
   await follow(request);
   await page.getByText("The first failure is in shop").waitFor();
-  await page.locator(".lane.failed[open]", { hasText: "pubsub/web-orders" }).waitFor();
+  await page.locator(".lane.failed[open]", { hasText: "Receive from web-orders" }).waitFor();
   const trace = new URL(page.url()).searchParams.get("id");
-  const read = page.locator(".lane", { hasText: "statestore/stock-hat" });
-  await page.locator(".lane", { hasText: "/publish/" }).waitFor(); // from another sidecar
+  const read = page.locator(".lane", { hasText: "Get state stock-hat" });
+  await page.locator(".lane", { hasText: "Publish to web-orders" }).waitFor(); // from another sidecar
   await read.locator("summary").press("Enter");
   await check("trace-failed");
 
@@ -40,9 +39,7 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
   await page.locator(".value", { hasText: "5" }).waitFor();
   await page.getByLabel("New value").fill("100");
   await page.getByRole("button", { name: "Save" }).click();
-  await dialog.getByText("The value was saved").waitFor();
-  assert.match(await dialog.locator(".command").innerText(), /^dapr state set stock-hat 100 --app-id shop --store statestore --etag \S/);
-  await close();
+  assert.match(await done("The value was saved"), /^dapr state set stock-hat 100 --app-id shop --store statestore --etag \S/m);
   await page.locator(".value", { hasText: "100" }).waitFor();
 
   await menu("Events");
@@ -52,8 +49,7 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
   const letter = page.locator(".event", { hasText: '"w1"' });
   assert.equal(await letter.getByRole("link", { name: "Trace" }).getAttribute("href"), `trace?id=${trace}`);
   await letter.getByRole("button", { name: "Replay" }).click();
-  await dialog.getByText("shop processed 1 dead letter").waitFor();
-  await close();
+  await done("shop processed 1 dead letter");
   await page.getByText("No dead letters").waitFor();
 
   await open("workflows?app=shop");
@@ -65,8 +61,7 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
   await page.getByLabel("Event", { exact: true }).fill("approval");
   await page.getByLabel("Data").fill("true");
   await page.getByRole("button", { name: "Raise" }).click();
-  await dialog.getByText("dapr workflow raise-event w1/approval --app-id shop --input true").waitFor();
-  await close();
+  await done("dapr workflow raise-event w1/approval --app-id shop --input true");
   await page.locator(".summary").getByText("Completed").waitFor();
   const charge = page.locator("details.lane", { hasText: "charge" });
   await charge.locator("summary").click();
@@ -79,22 +74,22 @@ export default async ({ page, open, follow, close, check, dapr, until }) => {
     await open(span);
     await page.reload(); // a link with the same fragment would not load the page again
     await page.waitForFunction(() => !document.querySelector("[aria-busy]"));
-    return page.locator(".lane[open]", { hasText: "activity||charge" }).count();
+    return page.locator(".lane[open]", { hasText: "Activity charge" }).count();
   });
-  await page.locator(".lane", { hasText: "orchestration||order" }).last().waitFor();
+  await page.locator(".lane", { hasText: "Workflow order" }).last().waitFor();
   if (process.env.SHOTS) await check("trace");
   await follow(page.getByRole("link", { name: "Log at this time" }));
   await page.getByRole("heading", { name: "shop", level: 1 }).waitFor();
   await page.locator(".log .moment").waitFor();
 
   await open("traces");
-  await page.getByRole("link", { name: "/publish/pubsub/web-orders" }).waitFor();
+  await page.getByRole("link", { name: "Publish to web-orders", exact: true }).waitFor();
   assert.doesNotMatch(await page.locator("tbody").innerText(), /\/(explain|history|events)$/m, "what the page reads makes no traces");
   if (process.env.SHOTS) await check("traces-all");
 
   await open("state?app=shop&prefix=stock");
   await page.getByRole("row", { name: "stock-hat 100" }).getByRole("button", { name: "Delete" }).click();
   await dialog.getByRole("button", { name: "Confirm" }).click();
-  await close();
+  await done("The key was deleted");
   await page.getByText("No keys match this prefix").waitFor();
 };

@@ -3,12 +3,13 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 
-export default async ({ page, home, open, follow, close, check, dapr, start, until, hostile, hostileShown }) => {
+export default async ({ page, home, open, follow, close, done, check, dapr, start, until, hostile, hostileShown }) => {
   const dialog = page.getByRole("dialog");
   const query = (view, values) => open(`${view}?${new URLSearchParams(values)}`);
-  const act = async (button, message, { asks = false } = {}) => {
+  const act = async (button, message, { asks = false, fails = false } = {}) => {
     await page.getByRole("button", { name: button, exact: true }).first().click();
     if (asks) await dialog.getByRole("button", { name: "Confirm" }).click();
+    if (!fails) return done(message);
     await dialog.getByText(message).first().waitFor();
     await close();
   };
@@ -42,7 +43,7 @@ export default async ({ page, home, open, follow, close, check, dapr, start, unt
   await act("Publish", "The event was published");
   await page.locator(".event", { hasText: hostileShown }).waitFor();
   await check("topic");
-  await act("Replay all", "has failed 1 of 1 again", { asks: true });
+  await act("Replay all", "has failed 1 of 1 again", { asks: true, fails: true });
   await act("Discard", "Discarded 1 dead letter", { asks: true });
   await page.getByText("No dead letters").waitFor();
 

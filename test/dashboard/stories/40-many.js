@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 
-export default async ({ page, home, open, check, dapr, start, until }) => {
+export default async ({ page, home, open, done, check, dapr, start, until }) => {
   const app = { appID: "many", appDirPath: ".", appPort: 0, command: ["node", "odd.mjs", "step", "news", "cart"] };
   writeFileSync(`${home}/testdata/many.yaml`, JSON.stringify({ version: 1, apps: [app] }));
   const { stop } = await start(/up and running!/, "run", "-f", `${home}/testdata/many.yaml`);
@@ -69,8 +69,7 @@ export default async ({ page, home, open, check, dapr, start, until }) => {
   assert.match(await page.locator(".event .value").first().innerText(), /^"<n\d+>"$/);
   await page.getByRole("button", { name: "Purge" }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Confirm" }).click();
-  await page.getByRole("dialog").getByText("Removed 22 waiting events").waitFor();
-  await page.getByRole("dialog").getByRole("link", { name: "Close" }).click();
+  await done("Removed 22 waiting events");
   await page.getByText("No more results").waitFor();
   await page.getByRole("link", { name: "First page" }).click();
   await page.getByText("No waiting events").waitFor();

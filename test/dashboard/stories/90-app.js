@@ -3,20 +3,20 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 
-export default async ({ page, home, open, check, dapr, start, hostile, hostileShown }) => {
+export default async ({ page, home, open, done, check, dapr, start, hostile, hostileShown }) => {
   const dialog = page.getByRole("dialog");
   await open("app?id=payment&from=sidecar");
   await page.getByRole("row", { name: "orders pubsub /orders" }).waitFor();
   await page.getByRole("row", { name: /statestore state\./ }).waitFor();
-  await page.locator(".log").getByText(/^[\d:.]+ INFO app id: payment$/).first().waitFor();
+  await page.locator(".log").getByText(/^INFO app id: payment$/).first().waitFor();
   await check("app");
 
   await open("app?id=shop");
   await page.getByLabel("Method").fill("orders");
   await page.getByLabel("Body").fill(JSON.stringify({ id: "h1", item: hostile }));
   await page.getByRole("button", { name: "Invoke" }).click();
-  await dialog.getByText("Thank you!").waitFor();
-  assert.match(await dialog.locator(".command").innerText(), /^dapr invoke --app-id shop --method orders --verb POST --data \$'/);
+  await page.locator("#toast").getByText("Thank you!").waitFor();
+  assert.match(await page.locator("#toast .command").innerText(), /^dapr invoke --app-id shop --method orders --verb POST --data \$'/);
   await check("app-called");
   await page.keyboard.press("Escape");
   const withoutColour = hostileShown.replace("\\x1b[31m", ""); // log files have no colours
@@ -43,7 +43,7 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   await page.keyboard.type("LINE 17 of");
   await page.keyboard.press("Enter");
   await page.locator(".log mark").waitFor();
-  assert.deepEqual(await page.locator(".log p > span").allInnerTexts(), ["line 17 of the noise"]);
+  assert.deepEqual(await page.locator(".log p:not(.context) > span").allInnerTexts(), ["line 17 of the noise"]);
   await check("app-hostile");
 
   await open(`app?id=noisy&at=${beforeNoise}#logs`);
@@ -55,8 +55,7 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   const before = await pid();
   await page.getByRole("button", { name: "Restart" }).click();
   await dialog.getByRole("button", { name: "Confirm" }).click();
-  await dialog.getByText("noisy restarted").waitFor();
-  await page.keyboard.press("Escape");
+  await done("noisy restarted");
   assert.notEqual(await pid(), before);
 
   await page.getByRole("button", { name: "Stop" }).click();
@@ -67,7 +66,6 @@ export default async ({ page, home, open, check, dapr, start, hostile, hostileSh
   assert.match(await dapr("list"), /noisy/);
   await page.getByRole("button", { name: "Stop" }).click();
   await dialog.getByRole("button", { name: "Confirm" }).click();
-  await dialog.getByText("noisy stopped").waitFor();
-  await dialog.getByRole("link", { name: "Close" }).click();
+  await done("noisy stopped");
   await page.getByText("noisy is not running").waitFor();
 };
