@@ -72,6 +72,7 @@ func New(src source.Source, o Options) *Server {
 	// The menu has this order.
 	s.addOverview()
 	s.addApp()
+	s.addLogs()
 	s.addTraces()
 	s.addEvents()
 	s.addState()

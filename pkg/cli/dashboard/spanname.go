@@ -62,10 +62,11 @@ func (s *span) grpcTitle() string {
 func (s *span) httpTitle() string {
 	verb, path, _ := strings.Cut(s.Tags["dapr.api"], " ")
 	parts := strings.SplitN(path, "/", 5)
-	if len(parts) < 4 || !strings.HasPrefix(parts[1], "v1.0") {
+	if len(parts) < 3 || !strings.HasPrefix(parts[1], "v1.0") {
 		return ""
 	}
-	api, component, rest := parts[2], parts[3], strings.Join(parts[4:], "")
+	parts = append(parts, "", "")
+	api, component, rest := parts[2], parts[3], parts[4]
 	action := cmp.Or(map[string]string{http.MethodGet: "Get", http.MethodDelete: "Delete"}[verb], "Save")
 	switch api {
 	case "state":
@@ -86,6 +87,14 @@ func (s *span) httpTitle() string {
 		if name, starts := strings.CutSuffix(rest, "/start"); starts {
 			return "Start workflow " + name
 		}
+		if id, change, ok := strings.Cut(rest, "/"); ok {
+			return "Workflow " + id + ": " + change
+		}
+	case "workflow-instances": // the routes of "dapr workflow" have the instance in place of a component
+		if component == "" {
+			return "Start workflow"
+		}
+		return "Workflow " + component + ": " + rest
 	}
-	return verb + " " + strings.Join(parts[2:], "/")
+	return verb + " " + strings.TrimPrefix(path, "/"+parts[1]+"/")
 }

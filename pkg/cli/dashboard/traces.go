@@ -32,7 +32,6 @@ const (
 const instanceTag, taskTag = "durabletask.task.instance_id", "durabletask.task.task_id"
 
 func (s *Server) addTraces() {
-	s.addLogs()
 	s.view(view{path: "traces", template: "traces", title: "Traces", icon: "traces", parts: []part{
 		{name: "traces-filters", load: func(ctx context.Context, r *request) (any, error) {
 			ids, _ := r.Source.TracedApps(ctx) // the list shows the error

@@ -43,6 +43,8 @@ func TestSpanTitles(t *testing.T) {
 		"Get state Stock/hat (db)":  {Name: "/v1.0/state/db/stock/hat", Tags: map[string]string{"dapr.api": "GET /v1.0/state/db/Stock/hat"}},
 		"Get state query (db)":      {Name: "/", Tags: map[string]string{"dapr.api": "GET /v1.0/state/db/query"}},
 		"Query state (db)":          {Name: "/", Tags: map[string]string{"dapr.api": "POST /v1.0-alpha1/state/db/query"}},
+		"Start workflow":            {Name: "/", Tags: map[string]string{"dapr.api": "POST /v1.0-alpha1/workflow-instances"}},
+		"Workflow w1: purge":        {Name: "/", Tags: map[string]string{"dapr.api": "POST /v1.0-alpha1/workflow-instances/w1/purge"}},
 		"POST lock/db":              {Name: "/", Tags: map[string]string{"dapr.api": "POST /v1.0-alpha1/lock/db"}},
 		"Try lock (db)":             {Name: "/", Tags: map[string]string{"dapr.api": "/dapr.proto.runtime.v1.Dapr/TryLockAlpha1", "db.name": "db"}},
 		"/v1.0/state/of/the/app":    {Name: "/v1.0/state/of/the/app"},

@@ -21,6 +21,7 @@ export default async (tools) => {
   await until("the app has subscribed", async () => (await dapr("topics")).includes("uploads"));
   await fleet.post(0, "publish/pubsub/uploads");
   await page.locator(".log p.warn", { hasText: "dead-letter topic dead-uploads" }).waitFor();
+  await page.locator(".log").getByText("INFO rest the upload").waitFor();
   await check("logs");
 
   await open("logs?id=batch&level=error");
