@@ -130,12 +130,13 @@ func (r *testRun) takeBack(in returnRequest) (any, error) {
 		return nil, fmt.Errorf(`%w: this environment ends with the command of "dapr test": `+
 			`send the request to the %s that POST /environments or "dapr test up" has returned`, errConflict, URLEnv)
 	}
+	invoked := invokedURLs(r.api) // nobody reads the warnings of "dapr test up"
 	r.lease.giveBack(!in.Passed)
 	<-r.lease.ended
 	if r.lease.err != nil {
-		return nil, fmt.Errorf("%w%s", r.lease.err, textOf(r.lease.report))
+		return nil, fmt.Errorf("%w%s", r.lease.err, textOf(r.lease.report)+textOf(invoked))
 	}
-	return map[string]string{"report": strings.TrimSpace(textOf(r.lease.report))}, nil
+	return map[string]string{"report": strings.TrimSpace(textOf(r.lease.report) + textOf(invoked))}, nil
 }
 
 type addressRecord struct {

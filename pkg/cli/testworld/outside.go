@@ -138,6 +138,18 @@ func runningSidecars(folder string) (all []instances.Instance) {
 	return all
 }
 
+// invokedURLs returns the part of a report about the servers that apps have invoked by URL, if there are any.
+func invokedURLs(w *testapi.World) []Section {
+	var lines []string
+	for _, call := range w.InvokedURLs() {
+		lines = append(lines, call[1]+", by the app "+call[0])
+	}
+	if lines == nil {
+		return nil
+	}
+	return []Section{{"Real servers that were called", lines}}
+}
+
 // urlWatch warns about each server that an app invokes by its URL, which no file names before the run.
 type urlWatch struct {
 	stop     context.CancelFunc
