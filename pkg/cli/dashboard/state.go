@@ -146,17 +146,17 @@ func loadKey(ctx context.Context, r *request) (any, error) {
 	}
 	v.Command, v.Raw = r.stateCommand("get", nil), !states.IsJSON(v.Data)
 	v.Text, v.Editable = editable(v.Data)
-	v.TTL = timeLeft(v.Expires)
+	v.TTL = timeLeft(v.Expires, r.now())
 	return v, err
 }
 
 // timeLeft returns the duration until a time in RFC 3339, or "" if there is none.
-func timeLeft(expires string) string {
+func timeLeft(expires string, now time.Time) string {
 	at, err := time.Parse(time.RFC3339, expires)
 	if err != nil {
 		return ""
 	}
-	return max(time.Until(at).Round(time.Second), time.Second).String()
+	return max(at.Sub(now).Round(time.Second), time.Second).String()
 }
 
 // editable returns a text that a text area shows and sends back unchanged, and that stands for the data.
@@ -191,7 +191,7 @@ func planSet(r *request) (p plan, err error) {
 	w := states.Write{Key: r.Get("id"), Data: []byte(r.Get("value")), Raw: r.Get("raw") != "", ETag: r.Get("etag"), Create: r.Get("create") != ""}
 	ttl := r.Get("ttl")
 	if ttl == r.Get("shown") { // the user has not changed it, and the time of the editing must not be added
-		ttl = timeLeft(r.Get("expires"))
+		ttl = timeLeft(r.Get("expires"), r.now())
 	}
 	if ttl != "" {
 		if w.TTL, err = time.ParseDuration(ttl); err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -33,7 +32,7 @@ type statusCount struct {
 func (r *request) workflowQuery() (q workflowapi.Query, err error) {
 	q = workflowapi.Query{Name: r.Get("name"), Statuses: strings.Fields(strings.ToUpper(r.Get("status")))}
 	if age := r.Get("age"); age != "" {
-		if q.CreatedAfter, err = workflows.ParseAge(age, time.Now()); err != nil {
+		if q.CreatedAfter, err = workflows.ParseAge(age, r.now()); err != nil {
 			return q, fmt.Errorf("invalid age %q: %w", age, err)
 		}
 	}
@@ -87,12 +86,12 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 	}
 	for _, status := range workflowapi.Statuses() {
 		if n := page.Counts[status]; n > 0 || slices.Contains(q.Statuses, status) {
-			l.Counts, l.All = append(l.Counts, statusCount{instance{workflowapi.Instance{Status: status}}, n}), l.All+n
+			l.Counts, l.All = append(l.Counts, statusCount{instance{Instance: workflowapi.Instance{Status: status}}, n}), l.All+n
 		}
 	}
 	l.Total, l.Next, l.Bulk = page.Total, page.Token, r.bulkButtons(l.App, q, page)
 	for _, i := range page.Instances {
-		l.Instances, l.Names = append(l.Instances, instance{i}), append(l.Names, i.Name)
+		l.Instances, l.Names = append(l.Instances, instance{i, r.now()}), append(l.Names, i.Name)
 	}
 	slices.Sort(l.Names)
 	l.Names = slices.Compact(l.Names)

@@ -45,7 +45,11 @@ func withWorkflows[T any](ctx context.Context, r *request, id string, use func(*
 	return use(app)
 }
 
-type instance struct{ workflowapi.Instance }
+type instance struct {
+	workflowapi.Instance
+	// now is when it was read, by the clock of the workflows.
+	now time.Time
+}
 
 // Tone is that of the status.
 func (i instance) Tone() string {
@@ -79,7 +83,7 @@ func (i instance) Took() time.Duration {
 	if i.Ended() {
 		return max(i.Updated.Sub(i.Created), 0)
 	}
-	return max(time.Since(i.Created).Round(time.Second), time.Second)
+	return max(i.now.Sub(i.Created).Round(time.Second), time.Second)
 }
 
 type workflowCourse struct {
@@ -115,7 +119,7 @@ func loadWorkflow(ctx context.Context, r *request) (any, error) {
 			return nil, err
 		}
 		course, err := app.Course(ctx, e.ID)
-		w := workflowCourse{instance: instance{e.Instance}, App: app.ID, TraceID: course.TraceID, MoreWaits: e.More}
+		w := workflowCourse{instance: instance{e.Instance, r.now()}, App: app.ID, TraceID: course.TraceID, MoreWaits: e.More}
 		for _, explained := range e.Waits {
 			one := wait{Wait: explained}
 			if text, rest, ok := strings.Cut(one.Remedy, "dapr workflow "); ok {

@@ -99,7 +99,7 @@ func TestAFanOutIsOneRow(t *testing.T) {
 	add("resize", workflows.Attempt{Begin: at(10), End: at(12), Failed: true, RetryAt: at(99)})
 	add("notify", workflows.Attempt{Begin: at(10)})
 	add("resize", workflows.Attempt{Begin: at(11)})
-	w := workflowCourse{instance: instance{workflowapi.Instance{Status: "RUNNING"}}, Axis: axis{at(0), at(20)}}
+	w := workflowCourse{instance: instance{Instance: workflowapi.Instance{Status: "RUNNING"}}, Axis: axis{at(0), at(20)}}
 
 	rows, _ := w.timeline(steps, "", false)
 	require.Len(t, rows, minFanOut+2, "tasks that follow each other keep their rows")

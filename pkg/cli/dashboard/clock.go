@@ -1,0 +1,20 @@
+package dashboard
+
+import (
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+// timeline is that of the real time, unless the runtime folder is one of "dapr test".
+func (r *request) timeline() testapi.Timeline { return testtime.Of(r.Source.Layout) }
+
+// now returns the time of jobs, workflows and state.
+func (r *request) now() time.Time { return time.Now().Add(r.timeline().Offset()) }
+
+// Ago is the template function ago for a time of a job or a workflow.
+func (r *request) Ago(t time.Time) string { return ago(r.now().Sub(t)) }
+
+// Waited is Ago for a time of a broker, which has the real clock.
+func (r *request) Waited(t time.Time) string { return ago(r.timeline().Since(t)) }
