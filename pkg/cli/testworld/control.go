@@ -186,10 +186,14 @@ func (c *control) advance(r *http.Request, in Jump) (any, error) {
 		return nil, err
 	}
 	timeout, err := in.timeout()
-	if err == nil {
-		err = c.clock.Advance(r.Context(), by, timeout, in.Except...)
+	if err != nil {
+		return nil, err
 	}
-	return c.now(), err
+	skipped, err := c.clock.Jump(r.Context(), by, timeout, in.Except...)
+	if err != nil && skipped.Count > 0 {
+		err = fmt.Errorf("%w\n%s", err, skipped)
+	}
+	return Advanced{Time: c.now(), Skipped: skipped}, err
 }
 
 func (c *control) quiet(r *http.Request, in Wait) (any, error) {

@@ -128,15 +128,18 @@ type testRun struct {
 	lease   *lease
 	control *control
 	group   *runner.Group
+	// ready tells that all apps have started.
+	ready bool
 	// leftovers ends the processes that the command has left.
 	leftovers errgroup.Group
 }
 
 // live starts the environment, lets the tests use it, and ends it. The result counts also with an error.
 func (r *testRun) live(asked, forced context.Context) (result Result, err error) {
+	var unused []Section
 	defer func() {
 		if r.lease != nil {
-			r.lease.report, r.lease.err = result.Report, err
+			r.lease.report, r.lease.err = slices.Concat(result.Report, unused), err
 			close(r.lease.ended)
 		}
 		if r.control != nil { // last, because a test may wait for the answer to its DELETE /environment
@@ -165,13 +168,25 @@ func (r *testRun) live(asked, forced context.Context) (result Result, err error)
 		result.Code, failed, err = signal.code(), false, nil
 	}
 	if r.group != nil {
-		var dead []Section
-		if failed {
+		var dead, crashed []Section
+		tested := r.ready && !result.Interrupted // else the error of the start has named the app
+		if r.ready {
+			r.describeKept(forced, r.o.Apps, r.o.Warn)
+		}
+		if tested {
+			unused = r.reportUnusedFaults(asked, r.o.Warn)
+		}
+		if failed || tested && len(r.group.Crashes()) > 0 {
 			dead = r.deadLetters(asked, r.o.Apps)
 		}
 		r.group.Stop(forced) // which makes the sidecars send their last spans
+		if tested {
+			var crash error
+			crashed, crash = crashes(r.group)
+			failed, err = failed || crash != nil, errors.Join(err, crash)
+		}
 		if failed {
-			result.Report = slices.Concat(logLines(r.group.Members()), r.failedTraces(asked), dead, r.control.users.hint(), others)
+			result.Report = slices.Concat(logLines(r.group.Members()), crashed, r.failedTraces(asked), dead, r.control.users.hint(), others)
 		}
 	}
 	return result, errors.Join(err, r.leftovers.Wait(), r.close(forced))
@@ -205,6 +220,8 @@ func (r *testRun) run(asked, forced context.Context) (code int, err error) {
 	if err := r.start(ctx, clock); err != nil {
 		return 0, err
 	}
+	r.ready = true
+	r.describeKept(ctx, r.o.Apps, r.o.Warn)
 	if r.o.SkipTime {
 		background.Go(func() { clock.SkipTime(ctx, func(err error) { r.o.Warn("%v", err) }) })
 	}

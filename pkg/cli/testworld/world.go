@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -69,7 +70,7 @@ func create(o *Options, session *process.Session) (_ *world, err error) {
 	if err := w.claim(); err != nil {
 		return nil, err
 	}
-	w.api, err = testapi.Create(filepath.Join(w.folder, "control"))
+	w.api, err = testapi.Create(filepath.Join(w.folder, testtime.Folder))
 	return w, err
 }
 

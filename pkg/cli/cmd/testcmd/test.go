@@ -261,6 +261,7 @@ func (opts *options) fileApps(l layout.Layout) (apps []runner.RunOptions, err er
 			opts.world.Warn("%s", w)
 		}
 		for _, app := range file.Apps {
+			app.Isolation.RunFile = file.Path
 			apps = append(apps, app.RunOptions)
 		}
 	}
