@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"time"
 
 	contrib "github.com/dapr/components-contrib/state"
 
+	"github.com/hyperdapr/dapr/pkg/internal/expiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -48,7 +50,13 @@ func (b *Block) Get(ctx context.Context, storeName string, r GetRequest) (Item, 
 		return Item{}, err
 	}
 	defer open.Release()
-	return open.Component.get(ctx, r)
+	item, err := open.Component.get(ctx, r)
+	if b.hooks != nil && r.Metadata[expiry.AskKey] != "" { // a command asks, and shows the virtual time
+		if at, failure := time.Parse(time.RFC3339, item.Metadata[contrib.GetRespMetaKeyTTLExpireTime]); failure == nil {
+			item.Metadata[contrib.GetRespMetaKeyTTLExpireTime] = b.hooks.Now().Add(time.Until(at)).Round(time.Second).UTC().Format(time.RFC3339)
+		}
+	}
+	return item, err
 }
 
 func (s *store) get(ctx context.Context, r GetRequest) (Item, error) {
