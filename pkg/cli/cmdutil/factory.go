@@ -124,7 +124,7 @@ func (f *Factory) Daprd(ctx context.Context, l layout.Layout, info func(format s
 	if err != nil {
 		return "", err
 	}
-	if !install.Initialised(l) {
+	if !layout.Exists(l.Inventory()) { // borrowed programs do not bring the default components
 		if _, err := install.Init(ctx, l, source, install.InitOptions{CommonDrivers: true}); err != nil {
 			return "", err
 		}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -68,6 +69,9 @@ func create(o *Options, session *process.Session) (_ *world, err error) {
 		return nil, err
 	}
 	if err := w.claim(); err != nil {
+		return nil, err
+	}
+	if err := install.Borrow(w.layout, o.Apps[0].Layout); err != nil {
 		return nil, err
 	}
 	w.api, err = testapi.Create(filepath.Join(w.folder, testtime.Folder))

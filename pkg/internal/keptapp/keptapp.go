@@ -34,7 +34,7 @@ type Subscription struct {
 
 // File returns the path of an app's description in a runtime folder.
 func File(root, appID string) string {
-	return filepath.Join(root, "kept", hex.EncodeToString([]byte(appID))+".json") // ids may differ only in case
+	return filepath.Join(root, "data", "kept", hex.EncodeToString([]byte(appID))+".json") // ids may differ only in case
 }
 
 // Write replaces the description in a File.

@@ -48,6 +48,7 @@ type Inspection struct {
 
 // Inspect compares the content of the installed programs with what it should be.
 func Inspect(l layout.Layout, s Source) (*Inspection, error) {
+	l = withPrograms(l)
 	inv, err := readInventory(l)
 	if err != nil {
 		return nil, err

@@ -33,9 +33,9 @@ type item struct {
 	SHA256 string `json:"sha256,omitempty"`
 }
 
-// Initialised reports whether Init has installed the runtime.
+// Initialised reports whether Init has installed the runtime, or the one that the folder borrows.
 func Initialised(l layout.Layout) bool {
-	_, err := os.Stat(l.Inventory())
+	_, err := os.Stat(withPrograms(l).Inventory())
 	return err == nil
 }
 

@@ -45,6 +45,7 @@ func NewSource(executable string) Source {
 // differs, it installs the one inside the CLI. It refuses an installed one that other users
 // can replace.
 func FindDaprd(ctx context.Context, l layout.Layout, s Source) (string, error) {
+	l = withPrograms(l)
 	path, err := findDaprd(ctx, l, s)
 	if err == nil && path == l.Daprd() {
 		err = l.CheckOwner()
