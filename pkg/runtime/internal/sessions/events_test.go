@@ -267,6 +267,7 @@ func TestInputBindingsFollowTheirBaggage(t *testing.T) {
 		setting("brokers", address), setting("topics", "t"), setting("publishTopic", "t"), setting("consumerGroup", "g"), setting("authType", "none"), setting("initialOffset", "oldest"))})
 	s.WaitFor("/v1.0/healthz")
 	session := s.joinWith(hello("ann", "http"), httpApp(t, ann.ServeHTTP))
+	require.Equal(t, []string{"Input bindings queue: a breakpoint also holds other people's events if the driver delivers one at a time"}, session.Welcome.Warnings)
 	send := func(data, baggage string) {
 		t.Helper()
 		a := s.Call(http.MethodPost, "/v1.0/bindings/queue", fmt.Sprintf(`{"operation":"create","data":%s}`, data), "baggage: "+baggage)
