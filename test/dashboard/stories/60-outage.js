@@ -23,10 +23,11 @@ export default async (tools) => {
   assert.equal(await concern("billing-3").count(), 0);
 
   await dapr("stop", "billing-3");
-  for (let i = 0; i < 21; i++) assert.equal(await fleet.call(0, 3), 500);
+  assert.deepEqual(await Promise.all(Array.from({ length: 21 }, () => fleet.call(0, 3))), Array(21).fill(500));
   await fleet.post(1, "publish/pubsub/news-0", "poison");
   await concern("billing-3: stopped").waitFor();
-  await page.locator(".attention li", { hasText: "Calls from gateway-0 to billing-3 are failing" }).getByText(/^2\d of 2\d failed/).waitFor();
+  const failing = page.locator(".attention li", { hasText: "Calls from gateway-0 to billing-3 are failing" });
+  await until("all calls are counted", async () => Number((await failing.textContent()).match(/(\d+) of \d+ failed/)[1]) >= 21);
   await letters.waitFor({ state: "attached" });
   await page.locator(".stat", { hasText: "Healthy apps" }).getByText("7 of 8").waitFor();
   await page.locator(".node.bad", { hasText: "billing-3" }).waitFor();
