@@ -61,6 +61,10 @@ export default async (tools) => {
     assert.deepEqual(await page.evaluate(faults), [], `${size} apps, with failures`);
     await page.locator(".node:focus").blur();
     await page.locator("h1").hover();
+    if (size === 50) {
+      await page.getByLabel("Fit to the window").check();
+      assert.ok(await page.locator(".map").evaluate((map) => map.scrollWidth <= map.clientWidth && map.scrollHeight <= map.clientHeight + 1));
+    }
     if (size === 15 || process.env.SHOTS) await check(`map-${size}`);
     await fleet.stop();
   }

@@ -22,7 +22,7 @@ export function arrange({ nodes, edges, width, height, dense }) {
   const label = dense ? { width: 68, height: 20 } : { width: 74, height: 38 };
   const gap = dense ? 10 : 20;
   const linked = new Set(edges.flat());
-  const graph = new Graph().setGraph({ rankdir: "LR", nodesep: gap, edgesep: gap - 4, ranksep: 64 });
+  const graph = new Graph().setGraph({ rankdir: "LR", acyclicer: "greedy", nodesep: gap, edgesep: gap - 4, ranksep: 64 });
   for (const id of nodes) if (linked.has(id)) graph.setNode(id, { width, height });
   for (const [from = "", to = ""] of edges) graph.setEdge(from, to, { ...label, labelpos: "c" });
   if (linked.size) layout(graph);

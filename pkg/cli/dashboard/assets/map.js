@@ -1,7 +1,7 @@
 // Places the elements of the map, and brings out the edges of the node that has the pointer or the focus.
 
-/** The smallest scale at which the names are readable. A map that is still too wide scrolls. */
-const minScale = 0.8;
+/** The smallest scales at which the names are readable. A map that is still too wide scrolls. */
+const minScale = { roomy: 0.75, dense: 0.8 };
 
 /** @type {typeof import("./layout.js") | undefined} */
 let layout;
@@ -33,7 +33,7 @@ async function place() {
   });
   svg.setAttribute("viewBox", `0 0 ${width} ${height}`);
   svg.style.maxWidth = `${width}px`;
-  svg.style.minWidth = `${width * minScale}px`;
+  svg.style.minWidth = `${width * (input.dense ? minScale.dense : minScale.roomy)}px`;
   svg.removeAttribute("aria-busy");
   mark();
 }
