@@ -211,6 +211,8 @@ func (j *joining) killAndRoll(t *testing.T, c cluster) {
 }
 
 func (j *joining) stopped(t *testing.T, c cluster) {
+	j.bob.interrupt(t)
+	j.bob = j.join(t, "shop", "bob") // the name is free at once
 	require.Contains(t, c.dapr(t, "stop", "-k", "--session", "bob"), "ended the session bob of the app shop")
 	require.Zero(t, j.bob.exitCode(t))
 	require.Contains(t, j.bob.text(), "dev@")

@@ -183,5 +183,11 @@ func (s *Session) AppStarted(ctx context.Context) error {
 // until ctx ends. Serve must still run. Call Close next.
 func (s *Session) Leave(ctx context.Context) error { return tell(ctx, s.mux, kindLeave, nil) }
 
+// Quit makes the sidecar end the session, which frees its name. A port forward may need a second to tell the sidecar
+// of a closed connection. Serve must still run, and then returns ErrLost.
+func (s *Session) Quit(ctx context.Context) {
+	_ = tell(ctx, s.mux, kindQuit, nil) // without it, the session ends with its connection or its lease
+}
+
 // Close ends the session at once.
 func (s *Session) Close() error { return s.mux.Close() }

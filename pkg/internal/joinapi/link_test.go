@@ -67,3 +67,11 @@ func TestLostSessionIsNoEndOfFile(t *testing.T) {
 	_, err = link.Dial(t.Context())
 	require.ErrorIs(t, err, joinapi.ErrLost)
 }
+
+func TestQuitEndsTheLinkOfAnOpenConnection(t *testing.T) {
+	link, session := connect(t)
+	go session.Quit(t.Context())
+	link.Serve(t.Context(), nil, nil)
+	_, err := link.Dial(t.Context())
+	require.ErrorIs(t, err, joinapi.ErrLost)
+}

@@ -84,7 +84,8 @@ func (l *Link) Serve(ctx context.Context, started, leave func(context.Context)) 
 			return
 		}
 		from := &stream{Stream: accepted}
-		switch kind, _ := readByte(from); kind {
+		kind, _ := readByte(from)
+		switch kind {
 		case kindStarted:
 			started(ctx)
 		case kindLeave:
@@ -92,6 +93,9 @@ func (l *Link) Serve(ctx context.Context, started, leave func(context.Context)) 
 		}
 		_, _ = from.Write([]byte{statusOK}) // the client may have given up
 		from.Close()
+		if kind == kindQuit {
+			return
+		}
 	}
 }
 

@@ -21,6 +21,7 @@ const (
 	kindEnded   = 'E' // from the sidecar: an Error follows
 	kindStarted = 'S' // from the client: the local app has started
 	kindLeave   = 'L' // from the client: send nothing new
+	kindQuit    = 'Q' // from the client: end the session
 
 	statusOK           = 0
 	statusNotListening = 1

@@ -25,6 +25,8 @@ const (
 	stragglerWait = 2 * time.Second
 	// prepareInterval is the time between two calls of Target.Prepare while the session is open on no sidecar.
 	prepareInterval = 3 * time.Second
+	// quitTimeout is how long Close waits for the sidecars to free the session's name.
+	quitTimeout = time.Second
 	// cleanUpTimeout limits Target.Close.
 	cleanUpTimeout = 10 * time.Second
 )
@@ -285,6 +287,12 @@ func (s *Session) eachLink(f func(*link)) {
 
 // Close ends the session at once, and removes what it has created in the cluster.
 func (s *Session) Close(ctx context.Context) error {
+	s.mu.Lock()
+	s.leaving = true
+	s.mu.Unlock()
+	quitting, stop := context.WithTimeout(ctx, quitTimeout)
+	defer stop()
+	s.eachLink(func(l *link) { l.wire.Quit(quitting) })
 	s.fail(nil)
 	s.running.Wait()
 	for _, l := range slices.Concat(s.o.HTTP, s.o.GRPC) {
