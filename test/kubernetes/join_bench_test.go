@@ -4,7 +4,9 @@ package kubernetes
 
 import (
 	"fmt"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -16,49 +18,61 @@ func BenchmarkJoin(b *testing.B) {
 	c.dapr(b, "init", "-k", "--wait", "--timeout", "240")
 	defer c.dapr(b, "uninstall", "-k", "--all", "--yes")
 	c.waitForInjector(b)
-	benchmarkJoin(b, c)
-}
-
-func benchmarkJoin(b *testing.B, c cluster) {
 	m, remove := c.newTeam(b)
 	defer remove()
 	m.kubectl(b, "create", "configmap", "dapr-join")
 	m.deploy(b, "front", "shop")
 
-	starts := func(name string, start func(b *testing.B) *process) {
-		b.Run("start/"+name, func(b *testing.B) {
-			for b.Loop() {
-				p := start(b)
-				b.StopTimer()
-				p.interrupt(b)
-				b.StartTimer()
-			}
-		})
+	starting := func(start func(*testing.B) *process) measure {
+		return func(b *testing.B) time.Duration {
+			begin := time.Now()
+			defer start(b).interrupt(b)
+			return time.Since(begin)
+		}
 	}
-	starts("port-forward", func(b *testing.B) *process {
+	compare(b, "start", starting(func(b *testing.B) *process {
 		_, p := m.portForward(b, "shop", "3000")
 		return p
-	})
-	starts("session", func(b *testing.B) *process { return m.join(b, "shop", "ann").process })
+	}), starting(func(b *testing.B) *process { return m.join(b, "shop", "ann").process }))
 
 	// Each of these calls crosses the API server once.
-	app, _ := m.portForward(b, "shop", "3000")
+	app, _ := m.portForward(b, "front", "3000")
 	sidecar, _ := m.portForward(b, "front", "3500")
-	front, _ := m.portForward(b, "front", "3000")
 	ann := m.join(b, "front", "ann")
-	calls := func(name, url string) {
-		b.Run("call/"+name, func(b *testing.B) {
-			for b.Loop() {
+	const batch = 50
+	calling := func(url string, requests int) measure {
+		return func(b *testing.B) time.Duration {
+			begin := time.Now()
+			for range requests {
 				_, err := request(b.Context(), url, "", "")
 				require.NoError(b, err)
 			}
-		})
+			return time.Since(begin) / batch
+		}
 	}
-	calls("port-forward-to-app", app+"/name")
-	b.Run("call/session-in", func(b *testing.B) { // the pod's app calls the local one through its sidecar
-		_, err := request(b.Context(), fmt.Sprintf("%s/repeat/%d/front/ann", front, b.N), "", "")
-		require.NoError(b, err)
+	// The pod's app calls the local one through its sidecar. The baseline has no sidecar.
+	compare(b, "call-in", calling(app+"/name", batch), calling(fmt.Sprintf("%s/repeat/%d/front/ann", app, batch), 1))
+	const invoke = "/v1.0/invoke/shop/method/name"
+	compare(b, "call-out", calling(sidecar+invoke, batch), calling(ann.api+invoke, batch))
+}
+
+// measure does some work, and returns the time that counts.
+type measure func(*testing.B) time.Duration
+
+// compare reports the medians of two measures. They take turns, so that other load on the machine slows both.
+func compare(b *testing.B, name string, portForward, session measure) {
+	b.Run(name, func(b *testing.B) {
+		var times [2][]time.Duration
+		for b.Loop() {
+			times[0], times[1] = append(times[0], portForward(b)), append(times[1], session(b))
+		}
+		median := func(all []time.Duration) float64 {
+			slices.Sort(all)
+			return all[len(all)/2].Seconds() * 1000
+		}
+		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(median(times[0]), "ms/port-forward")
+		b.ReportMetric(median(times[1]), "ms/session")
+		b.ReportMetric(median(times[1])/median(times[0]), "ratio")
 	})
-	calls("port-forward-to-sidecar", sidecar+"/v1.0/invoke/shop/method/name")
-	calls("session-out", ann.api+"/v1.0/invoke/shop/method/name")
 }
