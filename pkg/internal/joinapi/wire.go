@@ -70,7 +70,29 @@ func multiplex(start func(io.ReadWriteCloser, *yamux.Config) (*yamux.Session, er
 	config := yamux.DefaultConfig()
 	config.AcceptBacklog, config.LogOutput = backlog, io.Discard
 	config.KeepAliveInterval, config.ConnectionWriteTimeout, config.StreamCloseTimeout = pingInterval, time.Minute, halfClosed
-	return start(&leasedConn{Conn: conn, in: in, lease: time.AfterFunc(Lease, func() { conn.Close() })}, config)
+	return start(&leasedConn{Conn: &framedConn{Conn: conn}, in: in, lease: time.AfterFunc(Lease, func() { conn.Close() })}, config)
+}
+
+// framedConn writes each frame of yamux at once. The library writes the header and the data separately, and each write
+// crosses all proxies of a port forward on its own. BenchmarkJoin in test/kubernetes shows the difference.
+type framedConn struct {
+	net.Conn
+	frame []byte // a header that waits for its data, or empty
+}
+
+func (c *framedConn) Write(p []byte) (int, error) {
+	const headerSize, typeData = 12, 0 // the header has the type in its second byte, and the length in its last four
+	isHeader := len(c.frame) == 0 && len(p) == headerSize
+	c.frame = append(c.frame, p...)
+	if isHeader && p[1] == typeData && binary.BigEndian.Uint32(p[8:]) > 0 {
+		return len(p), nil
+	}
+	_, err := c.Conn.Write(c.frame)
+	c.frame = c.frame[:0]
+	if err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // leasedConn closes itself when nothing has arrived for Lease. It needs no deadlines, which port forwards lack.
