@@ -179,7 +179,7 @@ const (
 	// CodeNoRoute means that the sidecar is too old, or does not have Variable.
 	CodeNoRoute Code = "ERR_JOIN_NO_ROUTE"
 	// CodeToken means that the API token is missing or wrong.
-	CodeToken Code = "ERR_JOIN_TOKEN" //nolint:gosec // not a credential
+	CodeToken Code = "ERR_JOIN_TOKEN"
 	// CodeForbidden means that the connection does not come from a port forward.
 	CodeForbidden Code = "ERR_JOIN_FORBIDDEN"
 	// CodeVersion means that the sidecar does not speak the client's Version.

@@ -2,13 +2,14 @@
 // server to them, so only bindings need a protocol.
 package mockapi
 
+// The names that "dapr test" and its sidecars share.
 const (
 	// URLSetting and TokenSetting are settings of a binding that "dapr test" has written. The sidecar opens no driver for
 	// it. It posts each Call to the URL, with the token in TokenHeader, and gets a Result.
 	URLSetting   = "daprTestMockURL"
 	TokenSetting = "daprTestMockToken"
 	// TokenHeader is also the header in which a sidecar sends APP_API_TOKEN.
-	TokenHeader = "Dapr-Api-Token" //nolint:gosec // only a name
+	TokenHeader = "Dapr-Api-Token"
 
 	// TriggerPath is an internal route of a sidecar. It takes an Event, and answers with a Result, or with null if its
 	// app does not handle the binding.

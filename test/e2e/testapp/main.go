@@ -16,6 +16,9 @@ import (
 	"time"
 )
 
+// plain has verbs without arguments. "work" and "actors" come before "serve".
+var plain = map[string]func(){"work": work, "actors": hostCounters, "workflows": runWorkflows, "month": sleepAMonth, "serve": serve}
+
 func main() {
 	for args := os.Args[1:]; len(args) > 0; {
 		verb := args[0]
@@ -86,16 +89,11 @@ func main() {
 			publish(next(), next())
 		case "subscribe": // before "serve"
 			subscribe(next())
-		case "work": // before "serve"
-			work()
-		case "actors": // before "serve"
-			hostCounters()
-		case "workflows", "month":
-			map[string]func(){"workflows": runWorkflows, "month": sleepAMonth}[verb]()
-		case "serve":
-			serve()
 		default:
-			fail("what is %q?", verb)
+			if plain[verb] == nil {
+				fail("what is %q?", verb)
+			}
+			plain[verb]()
 		}
 	}
 }

@@ -32,7 +32,7 @@ const (
 	inspectTimeout = 30 * time.Second
 	// maxDeclaration is the size of that answer, in bytes.
 	maxDeclaration = 4 << 20
-	tokenHeader    = "dapr-api-token" //nolint:gosec // not a credential
+	tokenHeader    = "dapr-api-token"
 )
 
 // dialApp connects to the local app.
@@ -92,7 +92,7 @@ func (s *Session) declaration(ctx context.Context) declaration {
 	var secure *tls.Config
 	protocol := s.o.Hello.Protocol
 	if protocol == "https" || protocol == "grpcs" {
-		secure = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // a sidecar does not verify its app either
+		secure = &tls.Config{InsecureSkipVerify: true}
 	}
 	if strings.HasPrefix(protocol, "grpc") {
 		return s.askOverGRPC(ctx, secure)

@@ -92,7 +92,7 @@ func (s *Set) receiveRPC(ctx context.Context, r *Request) (*Answer, error) {
 	case err != nil:
 		return nil, err
 	case answer.Status < http.StatusOK:
-		return nil, status.Error(codes.Code(answer.Status), answer.failure()) //nolint:gosec // it was validated
+		return nil, status.Error(codes.Code(answer.Status), answer.failure())
 	case answer.Status >= http.StatusMultipleChoices:
 		return nil, status.Error(apierror.GRPCCode(answer.Status), answer.failure())
 	}

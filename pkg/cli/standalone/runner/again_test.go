@@ -3,7 +3,6 @@
 package runner
 
 import (
-	"context"
 	"os"
 	"strings"
 	"testing"
@@ -25,7 +24,7 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 	screen, signals, done := &iostreams.Buffer{}, make(chan os.Signal, 1), make(chan finished, 1)
 	go func() {
 		file := RunFile{Path: "/dapr.yaml", Apps: []RunOptions{keeper, shop, crasher, late}}
-		code, err := RunTogether(context.Background(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
+		code, err := RunTogether(t.Context(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
 		done <- finished{code, err}
 	}()
 	announced := func(id string, before absent.App) (found absent.App) {
@@ -70,7 +69,7 @@ func TestFailedSecondStartLeavesTheOthers(t *testing.T) {
 	screen, signals, done := &iostreams.Buffer{}, make(chan os.Signal, 1), make(chan finished, 1)
 	go func() {
 		file := RunFile{Path: "/dapr.yaml", Apps: []RunOptions{testOptions(root, "keeper", "wait"), once}}
-		code, err := RunTogether(context.Background(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
+		code, err := RunTogether(t.Context(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
 		done <- finished{code, err}
 	}()
 	var all []absent.App

@@ -271,7 +271,7 @@ func (t *Target) release(ctx context.Context) error {
 	})
 	if i >= 0 && !slices.ContainsFunc(pods.Items, isDeployed) {
 		if used, err := t.hasSessions(ctx, sidecarOf(&pods.Items[i])); used || err != nil && !created {
-			return nil //nolint:nilerr // the last session removes it, or it exits by itself
+			return nil // the last session removes it, or it exits by itself
 		}
 	}
 	return t.deleteHolder(ctx, jobName(t.AppID), job)
