@@ -38,7 +38,8 @@ var notRun = map[string]map[string]string{
 	"README.md": {
 		"git clone https://github.com/hyperdapr/dapr && cd dapr": "test/install and the demo have their own tests",
 		readmeTest: "TestTheTestsOfCheckout runs it",
-		"dapr workflow check -k --app-id shop -- npm start": "test/kubernetes runs the command",
+		"dapr workflow check -k --app-id shop -- npm start":                             "test/kubernetes runs the command",
+		"dapr run --join --session cart-fix --app-id shop --app-port 3000 -- npm start": "test/kubernetes runs both commands",
 	},
 	"docs/architecture.md": {
 		"pkg/runtime/state/": "a list of files",
@@ -207,6 +208,8 @@ func parse(t *testing.T, line string, complete bool) error {
 		return nil
 	case err != nil:
 		return err
+	case cmd.Name() == "trace": // it takes an id, beside its subcommand
+		return cmd.ValidateArgs(cmd.Flags().Args())
 	case cmd.HasSubCommands() && cmd.HasParent() && len(cmd.Flags().Args()) > 0 && cmd.ArgsLenAtDash() != 0:
 		return fmt.Errorf("unknown command %q for %q", cmd.Flags().Arg(0), cmd.CommandPath())
 	case complete:
