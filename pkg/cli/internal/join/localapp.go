@@ -92,7 +92,7 @@ func (s *Session) declaration(ctx context.Context) declaration {
 	var secure *tls.Config
 	protocol := s.o.Hello.Protocol
 	if protocol == "https" || protocol == "grpcs" {
-		secure = &tls.Config{InsecureSkipVerify: true}
+		secure = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // a sidecar does not verify its app either
 	}
 	if strings.HasPrefix(protocol, "grpc") {
 		return s.askOverGRPC(ctx, secure)
