@@ -33,6 +33,15 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return nil, err
 }
 
+// An app behind Options.Dial is on another machine.
+const (
+	// remoteIdle is how long an idle connection to it is kept. Servers close theirs after as little as 2 seconds, and
+	// a request that crosses that news on its way is lost.
+	remoteIdle = 1500 * time.Millisecond
+	// remotePoll is how often its port is tried.
+	remotePoll = 100 * time.Millisecond
+)
+
 // dialer opens a connection to the app.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
 // tokenHeader is the header for Options.Token.
@@ -21,7 +23,6 @@ type httpApp struct {
 	scheme, address string
 	token           []string
 	health          string
-	remote          bool // Options.Dial is set
 	transport       idleCloser
 	observe         func(*Request, *Response, time.Duration) // may be nil
 }
@@ -34,9 +35,10 @@ type idleCloser interface {
 
 func newHTTPApp(o Options, address string) *httpApp {
 	t := newTransport(o.Protocol)
-	a := &httpApp{scheme: "http", address: address, remote: o.Dial != nil, transport: t, observe: o.Observe}
-	if a.remote {
-		t.DialContext, t.Proxy, t.IdleConnTimeout = o.dialer(), refuseRepeat, remoteIdle
+	a := &httpApp{scheme: "http", address: address, transport: t, observe: o.Observe}
+	if o.Dial != nil {
+		t.DialContext, t.IdleConnTimeout = o.dialer(), remoteIdle
+		a.transport = joinapi.SendOnce(t)
 	} else if o.Protocol == HTTP {
 		a.transport = newClient(t)
 	}
@@ -87,9 +89,6 @@ func (a *httpApp) close() error {
 func (a *httpApp) invoke(ctx context.Context, req *Request) (*Response, error) {
 	if a.token != nil {
 		req.Header[tokenHeader] = a.token
-	}
-	if a.remote {
-		ctx = sendOnce(ctx)
 	}
 	start := time.Now()
 	resp, err := RoundTrip(ctx, a.transport, a.url(req), req)

@@ -67,8 +67,11 @@ func upgrade(rt http.RoundTripper, out *http.Request, req *Request) (*Response, 
 
 // onlyHTTP1 returns a transport like rt that keeps no connections and does not use HTTP/2, which has no upgrades.
 func onlyHTTP1(rt http.RoundTripper) http.RoundTripper {
-	if c, ok := rt.(*client); ok {
-		rt = c.other
+	switch wrapper := rt.(type) {
+	case *client:
+		rt = wrapper.other
+	case joinapi.OnceTransport: // only a reused connection is tried again
+		rt = wrapper.Transport
 	}
 	t, ok := rt.(*http.Transport)
 	if !ok {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/url"
 	"sync/atomic"
 	"time"
 
@@ -57,7 +55,7 @@ func newLink(life context.Context, target Target, m *member, sidecar Sidecar, wi
 	h2 := transport(sidecar.GRPCPort)
 	h2.Protocols = new(http.Protocols)
 	h2.Protocols.SetUnencryptedHTTP2(true)
-	return &link{member: m, wire: wire, http: sendingOnce(transport(sidecar.HTTPPort)), grpc: h2}
+	return &link{member: m, wire: wire, http: joinapi.SendOnce(transport(sidecar.HTTPPort)), grpc: h2}
 }
 
 // drain waits until the running requests have ended, but at most drainTimeout.
@@ -78,27 +76,4 @@ type boundConn struct {
 func (c *boundConn) Close() error {
 	c.unbind()
 	return c.Conn.Close()
-}
-
-// onceTransport is an HTTP/1.1 transport that never repeats a request. An http.Transport repeats a GET, or a request
-// with an Idempotency-Key, if a reused connection ends before the answer.
-type onceTransport struct{ transport *http.Transport }
-
-type writtenKey struct{}
-
-func sendingOnce(t *http.Transport) onceTransport {
-	// Proxy is the only hook that runs before each attempt and can refuse it.
-	t.Proxy = func(r *http.Request) (*url.URL, error) {
-		if written, ok := r.Context().Value(writtenKey{}).(*atomic.Bool); ok && written.Load() {
-			return nil, errors.New("the connection has ended before the answer")
-		}
-		return nil, nil
-	}
-	return onceTransport{t}
-}
-
-func (t onceTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	written := new(atomic.Bool)
-	ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{WroteHeaders: func() { written.Store(true) }})
-	return t.transport.RoundTrip(r.WithContext(context.WithValue(ctx, writtenKey{}, written)))
 }
