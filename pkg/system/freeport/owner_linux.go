@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/internal/procfs"
 )
 
 // Owner returns the process that listens on the port. Only root can see the processes
@@ -59,22 +61,8 @@ func PortsOf(pids []int) []int {
 // in /proc/PID/fd.
 func listening() map[string]int {
 	sockets := make(map[string]int)
-	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		text, err := os.ReadFile(table)
-		if err != nil {
-			continue
-		}
-		for line := range strings.Lines(string(text)) {
-			// The second column is the local address, the fourth the state, the tenth the inode.
-			col := strings.Fields(line)
-			if len(col) < 10 || col[3] != "0A" {
-				continue
-			}
-			_, hex, _ := strings.Cut(col[1], ":")
-			if port, err := strconv.ParseInt(hex, 16, 32); err == nil {
-				sockets["socket:["+col[9]+"]"] = int(port)
-			}
-		}
+	for s := range procfs.Sockets(procfs.Listening) {
+		sockets[s.Link] = s.LocalPort
 	}
 	return sockets
 }

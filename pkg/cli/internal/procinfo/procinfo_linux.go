@@ -1,24 +1,21 @@
 package procinfo
 
 import (
-	"bytes"
-	"fmt"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/internal/procfs"
 )
 
 func lookUp(pid int) (info, bool) {
-	folder := "/proc/" + strconv.Itoa(pid)
-	stat, err := os.ReadFile(folder + "/stat")
-	// The format is "pid (name) state ppid …". The name may have any characters.
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if err != nil || len(fields) < 2 {
+	fields := procfs.Stat(pid)
+	if len(fields) < 2 {
 		return info{}, false
 	}
 	parent, err := strconv.Atoi(fields[1])
-	command, _ := os.ReadFile(folder + "/cmdline") // it may be hidden
+	command, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline") // it may be hidden
 	return info{parent, strings.ReplaceAll(strings.TrimSuffix(string(command), "\x00"), "\x00", " ")}, err == nil
 }
 
@@ -61,15 +58,9 @@ func namesIn(folder string) []string {
 
 // socketOf returns the target of the link to a connection's socket in /proc/PID/fd, or "".
 func socketOf(from, to int) string {
-	const established = "01"
-	local, remote := fmt.Sprintf(":%04X", from), fmt.Sprintf(":%04X", to)
-	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} { // Java reaches 127.0.0.1 through IPv6 sockets
-		text, _ := os.ReadFile(table) // IPv6 may be off
-		for line := range strings.Lines(string(text)) {
-			col := strings.Fields(line)
-			if len(col) >= 10 && strings.HasSuffix(col[1], local) && strings.HasSuffix(col[2], remote) && col[3] == established {
-				return "socket:[" + col[9] + "]"
-			}
+	for s := range procfs.Sockets(procfs.Established) {
+		if s.LocalPort == from && s.RemotePort == to {
+			return s.Link
 		}
 	}
 	return ""

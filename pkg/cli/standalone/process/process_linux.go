@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/procfs"
 )
 
 // find lists the running processes of the run.
@@ -52,7 +54,7 @@ func (f Footprint) marks(pid int) bool {
 // isStarting reports whether a process is about to run another program, and has no environment until then.
 func isStarting(pid int) bool {
 	const memory, endOfEnvironment = 20, 48 // a process of the kernel has neither
-	fields := stat(pid)
+	fields := procfs.Stat(pid)
 	return len(fields) > endOfEnvironment && fields[memory] != "0" && fields[endOfEnvironment] == "0"
 }
 
@@ -77,7 +79,7 @@ func readEnvironment(pid int) ([]byte, error) {
 // look returns the parent and the group of a process, and whether it is running. A zombie
 // counts as ended, unless it has other threads: these still hold its locks and sockets.
 func look(pid int) (parent, group int, alive bool) {
-	fields := stat(pid) // state, parent, group, …, the number of threads, …
+	fields := procfs.Stat(pid) // state, parent, group, …, the number of threads, …
 	if len(fields) < 18 {
 		return 0, 0, false
 	}
@@ -86,17 +88,6 @@ func look(pid int) (parent, group int, alive bool) {
 	threads, err3 := strconv.Atoi(fields[17])
 	ended := strings.Contains("ZXx", fields[0]) && threads <= 1
 	return parent, group, !ended && errors.Join(err1, err2, err3) == nil
-}
-
-// stat returns what the system tells about a process, without its number and name. It is empty if there is
-// no such process.
-func stat(pid int) []string {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return nil
-	}
-	// The format is "pid (name) state ppid pgrp …". The name may have any characters.
-	return strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 }
 
 // Alive reports whether a process is running.
