@@ -8,7 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
-	"unicode/utf8"
+
+	"github.com/hyperdapr/dapr/pkg/internal/excerpt"
 )
 
 // The routes of a sidecar that say what has happened, and what it has.
@@ -125,17 +126,8 @@ func (m *Mode) RecordEvent(e Event) {
 func (m *Mode) RecordCall(c Call, body []byte) {
 	c.From, c.To = cmp.Or(c.From, m.self.AppID), cmp.Or(c.To, m.self.AppID)
 	m.world.noteURL(&c)
-	if len(body) > MaxContent {
-		end := MaxContent
-		for end > MaxContent-utf8.UTFMax && !utf8.RuneStart(body[end]) { //nolint:gosec // body is longer; a cut between two runes lets text stay text
-			end--
-		}
-		body, c.Truncated = body[:end], true
-	}
-	if utf8.Valid(body) {
-		c.Body = string(body)
-	} else {
-		c.BodyBase64 = slices.Clone(body)
-	}
-	m.calls.add(c, len(c.To)+len(c.ActorID)+len(c.Workflow)+len(c.Verb)+len(c.Method)+len(c.Query)+len(body)+len(c.Error))
+	var cut bool
+	c.Body, c.BodyBase64, cut = excerpt.Of(body, MaxContent)
+	c.Truncated = c.Truncated || cut
+	m.calls.add(c, len(c.To)+len(c.ActorID)+len(c.Workflow)+len(c.Verb)+len(c.Method)+len(c.Query)+len(c.Body)+len(c.BodyBase64)+len(c.Error))
 }

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/hyperdapr/dapr/pkg/cli/testops"
+	"github.com/hyperdapr/dapr/pkg/internal/excerpt"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
@@ -157,19 +157,7 @@ type Content struct {
 }
 
 func contentOf(data []byte) (c Content) {
-	if len(data) > testapi.MaxContent {
-		data, c.Truncated = data[:testapi.MaxContent], true
-		for i := 1; i < utf8.UTFMax; i++ { // a cut between two runes lets text stay text
-			if whole := data[:len(data)-i]; !utf8.Valid(data) && utf8.Valid(whole) {
-				data = whole
-			}
-		}
-	}
-	if utf8.Valid(data) {
-		c.Body = string(data)
-	} else {
-		c.BodyBase64 = slices.Clone(data)
-	}
+	c.Body, c.BodyBase64, c.Truncated = excerpt.Of(data, testapi.MaxContent)
 	return c
 }
 
