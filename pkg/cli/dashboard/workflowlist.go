@@ -90,8 +90,9 @@ func loadWorkflows(ctx context.Context, r *request) (any, error) {
 		}
 	}
 	l.Total, l.Next, l.Bulk = page.Total, page.Token, r.bulkButtons(l.App, q, page)
+	now := r.now() // it reads a file
 	for _, i := range page.Instances {
-		l.Instances, l.Names = append(l.Instances, instance{i, r.now()}), append(l.Names, i.Name)
+		l.Instances, l.Names = append(l.Instances, instance{i, now}), append(l.Names, i.Name)
 	}
 	slices.Sort(l.Names)
 	l.Names = slices.Compact(l.Names)
