@@ -61,8 +61,26 @@ func (a access) portForward(ctx context.Context, pod string) (httpstream.Connect
 	if err != nil {
 		return nil, err
 	}
-	conn, _, err := spdy.NegotiateStreaming(upgrader, &http.Client{Transport: transport}, req, portforward.PortForwardProtocolV1Name)
+	answer := &statusRecorder{RoundTripper: transport}
+	conn, _, err := spdy.NegotiateStreaming(upgrader, &http.Client{Transport: answer}, req, portforward.PortForwardProtocolV1Name)
+	if answer.status == http.StatusForbidden { // the right can be withdrawn during a session
+		return nil, join.Permanent(fmt.Errorf("%w; ask the namespace's admin", err))
+	}
 	return conn, err
+}
+
+// statusRecorder keeps the status of a response, because the library's error has only its text.
+type statusRecorder struct {
+	http.RoundTripper
+	status int
+}
+
+func (r *statusRecorder) RoundTrip(req *http.Request) (*http.Response, error) {
+	res, err := r.RoundTripper.RoundTrip(req)
+	if err == nil {
+		r.status = res.StatusCode
+	}
+	return res, err
 }
 
 // Dial implements join.Target. If nothing listens on the port, the first Read returns io.EOF.

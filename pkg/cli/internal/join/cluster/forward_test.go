@@ -2,17 +2,25 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/streaming/pkg/httpstream"
 	"k8s.io/streaming/pkg/httpstream/spdy"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
 // The ports of the pod of kubelet.
@@ -123,4 +131,24 @@ func TestDialEndsWhileTheClusterIsSilent(t *testing.T) {
 	}}
 	_, err := f.Dial(ctx, pod, echoPort)
 	require.ErrorIs(t, err, context.Canceled)
+}
+
+func TestOnlyAForbiddenPortForwardIsPermanent(t *testing.T) {
+	for status, permanent := range map[int]bool{http.StatusForbidden: true, http.StatusServiceUnavailable: false} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			fmt.Fprintf(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"refused","code":%d}`, status)
+		}))
+		t.Cleanup(server.Close)
+		kubeconfig := filepath.Join(t.TempDir(), "config")
+		require.NoError(t, clientcmd.WriteToFile(api.Config{
+			Clusters: map[string]*api.Cluster{"c": {Server: server.URL}}, Contexts: map[string]*api.Context{"c": {Cluster: "c"}}, CurrentContext: "c",
+		}, kubeconfig))
+		client, err := kubernetes.Connect(kubernetes.Options{Kubeconfig: kubeconfig, Getenv: func(string) string { return "" }})
+		require.NoError(t, err)
+
+		_, err = New(client, Options{AppID: "shop"}).Dial(t.Context(), pod, httpPort)
+		require.ErrorContains(t, err, "refused")
+		require.Equal(t, permanent, errors.Is(err, join.ErrPermanent), "%d: %v", status, err)
+	}
 }
