@@ -8,6 +8,7 @@ from unittest import mock
 from dapr.clients.exceptions import DaprGrpcError
 from dapr.clients.grpc._jobs import ConstantFailurePolicy, Job
 from dapr.clients.grpc.client import DaprGrpcClient
+from dapr.clients.grpc.subscription import Subscription
 from dapr.conf import settings
 from google.protobuf.any_pb2 import Any
 from grpc import RpcError
@@ -52,7 +53,10 @@ class PubSub(unittest.TestCase):
         self.assertEqual(received("dead"), ("buy now", "spam"))
 
     def test_streaming_subscription(self):
-        subscription = client.subscribe("bus", "news", dead_letter_topic="dead")
+        # The SDK 1.18 marks its stream as active only after it has opened it. If its sending
+        # thread looks first, that thread closes the stream.
+        with mock.patch.object(Subscription, "_is_stream_active", return_value=True):
+            subscription = client.subscribe("bus", "news", dead_letter_topic="dead")
         self.addCleanup(subscription.close)
         client.publish_event("bus", "news", '{"page": 1}', data_content_type=JSON)
         message = subscription.next_message()
