@@ -472,7 +472,8 @@ func (a *apps) skip(t *testing.T) {
 		return http.StatusOK
 	})
 	do(t, a.shop, "POST", "/v1.0-alpha1/jobs/raise", `{"dueTime": "48h"}`)
-	wait(id) // only the job can end this
+	wait(id)   // only the job can end this
+	a.quiet(t) // the workflow can end before the job's handler has its answer
 }
 
 func (a *apps) secret(t *testing.T) {
