@@ -18,7 +18,9 @@ func Callback[Q, R any](ctx context.Context, c *Channel, method func(runtimev1.A
 		return none, err
 	}
 	defer release()
-	return method(runtimev1.NewAppCallbackClient(conn), c.authorized(ctx), in)
+	ctx, call := track(c.authorized(ctx))
+	out, err := method(runtimev1.NewAppCallbackClient(conn), ctx, in)
+	return out, call.mark(err)
 }
 
 // authorized returns ctx with the token in its outgoing metadata.

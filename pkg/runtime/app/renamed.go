@@ -28,13 +28,13 @@ func (r *Renamed[Q, R]) Call(ctx context.Context, c *Channel, in Q) (*R, error) 
 		return nil, err
 	}
 	defer release()
-	ctx = c.authorized(ctx)
+	ctx, call := track(c.authorized(ctx))
 	first, out := r.first.Load(), new(R)
 	if err = conn.Invoke(ctx, r.names[first], in, out); status.Code(err) != codes.Unimplemented {
-		return out, err
+		return out, call.mark(err)
 	}
 	if err = conn.Invoke(ctx, r.names[1-first], in, out); status.Code(err) != codes.Unimplemented {
 		r.first.Store(1 - first)
 	}
-	return out, err
+	return out, call.mark(err)
 }

@@ -19,8 +19,8 @@ import (
 // The status does not tell. It is also Unavailable if a server that ends has refused the call unread, or
 // had closed the connection before the call.
 func TrackSending(ctx context.Context) (_ context.Context, sent func() bool) {
-	call := &trackedCall{began: time.Now()}
-	return context.WithValue(ctx, sendTracker{}, call), func() bool {
+	ctx, call := track(ctx)
+	return ctx, func() bool {
 		conn := call.conn.Load()
 		return conn != nil && time.Duration(conn.lastWrite.Load()) >= call.began.Sub(conn.opened)
 	}
@@ -35,22 +35,31 @@ func WithSendTracking(creds credentials.TransportCredentials) []grpc.DialOption 
 type trackedCall struct {
 	began time.Time
 	conn  atomic.Pointer[trackedConn] // nil until gRPC has given the call to a connection
+	// answered says that the server has sent a status.
+	answered atomic.Bool
+}
+
+func track(ctx context.Context) (context.Context, *trackedCall) {
+	call := &trackedCall{began: time.Now()}
+	return context.WithValue(ctx, sendTracker{}, call), call
 }
 
 // sendTracker is a stats.Handler, and the key of the trackedCall in a context.
 type sendTracker struct{}
 
 func (sendTracker) HandleRPC(ctx context.Context, s stats.RPCStats) {
-	var conn *trackedConn
-	switch s := s.(type) {
-	case *stats.Begin: // gRPC begins another attempt only if the server has not read the one before
-	case *stats.OutHeader:
-		conn = s.LocalAddr.(trackedAddr).conn
-	default:
+	call, ok := ctx.Value(sendTracker{}).(*trackedCall)
+	if !ok {
 		return
 	}
-	if call, ok := ctx.Value(sendTracker{}).(*trackedCall); ok {
-		call.conn.Store(conn)
+	switch s := s.(type) {
+	case *stats.Begin: // gRPC begins another attempt only if the server has not read the one before
+		call.conn.Store(nil)
+		call.answered.Store(false)
+	case *stats.OutHeader:
+		call.conn.Store(s.LocalAddr.(trackedAddr).conn)
+	case *stats.InTrailer:
+		call.answered.Store(true)
 	}
 }
 

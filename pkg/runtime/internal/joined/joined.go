@@ -45,14 +45,14 @@ func App(ctx context.Context, pod *app.Channel) *app.Channel {
 }
 
 // Explain wraps ErrNoAnswer around the error of a call of the app, or of reading its response, if ctx sends the call
-// to a session and the error is not the status of a gRPC app.
+// to a session and the error is not the app's answer.
 func Explain(ctx context.Context, err error) error {
 	_, toSession := ctx.Value(sessionKey{}).(*sessions.Session)
-	if err == nil || !toSession || ctx.Err() != nil {
+	if err == nil || !toSession || ctx.Err() != nil || app.Answered(err) {
 		return err
 	}
 	if s, ok := status.FromError(err); ok && s.Code() != codes.Unavailable && s.Code() != codes.Canceled {
-		return err
+		return err // such as a message that is too large
 	}
 	return fmt.Errorf("%w: %w", ErrNoAnswer, err)
 }

@@ -13,7 +13,9 @@ import (
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/test/eventually"
@@ -161,6 +163,21 @@ func TestABreakpointHoldsOnlyItsEventsAndLosesNone(t *testing.T) {
 		require.NoError(t, session.Close())
 		pod.gets(t, "/t", held...)
 	})
+}
+
+func TestEveryStatusOfAGRPCAppIsAnAnswer(t *testing.T) {
+	t.Parallel()
+	s := new(subscriber).deploy(t, "grpc", component("pubsub", "pubsub.in-memory")+subscription("pubsub", "t", "deadLetterTopic: dead")+
+		subscription("pubsub", "bulk", "deadLetterTopic: dead", "bulkSubscribe: {enabled: true, maxMessagesCount: 1}")+subscription("pubsub", "dead"))
+	for name, code := range map[string]codes.Code{"ann": codes.Unavailable, "bob": codes.Canceled} {
+		for _, topic := range []string{"t", "bulk"} {
+			local := &subscriber{failure: status.Error(code, "its database is down")}
+			local.join(t, s, name+topic, "grpc")
+			s.publishMarked(topic, "x", name+topic)
+			local.gets(t, "/"+topic, "x")
+			local.gets(t, "/dead", "x")
+		}
+	}
 }
 
 func TestAHolderKeepsAnEventThatItsAppHasNotAnswered(t *testing.T) {

@@ -26,7 +26,9 @@ type subscriber struct {
 	runtimev1.UnimplementedAppCallbackServer
 	// answer returns the status of an event. Nil means success.
 	answer func(delivery) string
-	events chan delivery
+	// failure is the error with which a gRPC app answers each request.
+	failure error
+	events  chan delivery
 	// batch is the number of events in the last request of a bulk subscription.
 	batch atomic.Int32
 }
@@ -121,7 +123,7 @@ func statusOf(name string) runtimev1.TopicEventResponse_TopicEventResponseStatus
 
 func (a *subscriber) OnTopicEvent(ctx context.Context, in *runtimev1.TopicEventRequest) (*runtimev1.TopicEventResponse, error) {
 	baggage := strings.Join(metadata.ValueFromIncomingContext(ctx, "baggage"), ",")
-	return &runtimev1.TopicEventResponse{Status: statusOf(a.receive(delivery{in.GetPath(), string(in.GetData()), baggage}))}, nil
+	return &runtimev1.TopicEventResponse{Status: statusOf(a.receive(delivery{in.GetPath(), string(in.GetData()), baggage}))}, a.failure
 }
 
 func (a *subscriber) OnBulkTopicEvent(_ context.Context, in *runtimev1.TopicEventBulkRequest) (*runtimev1.TopicEventBulkResponse, error) {
@@ -131,5 +133,5 @@ func (a *subscriber) OnBulkTopicEvent(_ context.Context, in *runtimev1.TopicEven
 		status := a.receive(delivery{path: in.GetPath(), data: string(e.GetCloudEvent().GetData())})
 		out.Statuses = append(out.Statuses, &runtimev1.TopicEventBulkResponseEntry{EntryId: e.GetEntryId(), Status: statusOf(status)})
 	}
-	return out, nil
+	return out, a.failure
 }
