@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
@@ -47,7 +48,7 @@ func (w *world) claim() (err error) {
 func ownFolders(temporary string) (all []string) {
 	entries, _ := os.ReadDir(temporary) // some systems let nobody list it
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), folderPrefix) && e.IsDir() && isOwn(e) {
+		if strings.HasPrefix(e.Name(), testtime.Prefix) && e.IsDir() && isOwn(e) {
 			all = append(all, filepath.Join(temporary, e.Name()))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )
@@ -162,7 +163,7 @@ const OuterPathEnv = "DAPR_TEST_OUTER_PATH"
 
 // OuterPath returns the user's runtime path if env has the variables of an environment, which may have ended, or else "".
 func OuterPath(env []string) string {
-	if !strings.HasPrefix(filepath.Base(process.Lookup(env, "DAPR_RUNTIME_PATH")), folderPrefix) {
+	if !strings.HasPrefix(filepath.Base(process.Lookup(env, "DAPR_RUNTIME_PATH")), testtime.Prefix) {
 		return ""
 	}
 	return process.Lookup(env, OuterPathEnv)

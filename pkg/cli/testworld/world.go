@@ -18,9 +18,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// folderPrefix begins the name of a world in the temporary folder.
-const folderPrefix = "dapr-test-"
-
 // world is the folder and the local service of a test run.
 type world struct {
 	// folder contains the runtime folder.
@@ -55,7 +52,7 @@ func create(o *Options, session *process.Session) (_ *world, err error) {
 	}()
 	temporary, err := filepath.Abs(os.TempDir())
 	if err == nil {
-		w.folder, err = os.MkdirTemp(temporary, folderPrefix)
+		w.folder, err = os.MkdirTemp(temporary, testtime.Prefix)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("create the folder of the test run: %w", err)

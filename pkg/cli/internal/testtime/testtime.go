@@ -3,20 +3,26 @@ package testtime
 
 import (
 	"path/filepath"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// Folder is the name of the testapi.World beside the runtime folder of a test run.
-const Folder = "control"
+const (
+	// Prefix begins the name of a test run's folder, which has its runtime folder.
+	Prefix = "dapr-test-"
+	// Folder is the name of the testapi.World beside that runtime folder.
+	Folder = "control"
+)
 
 // Of returns the timeline of a runtime folder. It is the real time unless that belongs to a running or a kept test run.
 func Of(l layout.Layout) testapi.Timeline {
-	if l.Root == "" {
+	run := filepath.Dir(l.Root)
+	if !strings.HasPrefix(filepath.Base(run), Prefix) {
 		return testapi.Timeline{}
 	}
-	t, _ := testapi.ReadTimeline(filepath.Join(filepath.Dir(l.Root), Folder)) // other runtime folders have none
+	t, _ := testapi.ReadTimeline(filepath.Join(run, Folder)) // without the file, the clock has not jumped
 	return t
 }
 

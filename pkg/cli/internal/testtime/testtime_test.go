@@ -1,0 +1,23 @@
+package testtime
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/testapi"
+)
+
+func TestOnlyATestRunHasAVirtualClock(t *testing.T) {
+	for name, want := range map[string]time.Duration{Prefix + "123": time.Hour, "home": 0} {
+		folder := filepath.Join(t.TempDir(), name)
+		world, err := testapi.Create(filepath.Join(folder, Folder))
+		require.NoError(t, err)
+		require.NoError(t, world.RecordOffset(time.Hour))
+		assert.Equal(t, want, Of(layout.Layout{Root: filepath.Join(folder, layout.FolderName)}).Offset(), name)
+	}
+}
