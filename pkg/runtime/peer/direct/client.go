@@ -264,6 +264,9 @@ func (d *Client) dial(ctx context.Context, r *replica) (_ *directConn, err error
 	if err != nil {
 		return nil, err
 	}
+	if !stop() { // the connection is being closed, perhaps only after a request has been written
+		return nil, ctx.Err()
+	}
 	return c, nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
@@ -113,6 +114,34 @@ func TestClientPausesAfterARefusal(t *testing.T) {
 	}
 	require.Equal(t, idleconn.Supported, c.since.After(time.Now()), "the next calls do not try it")
 	require.LessOrEqual(t, time.Until(c.since), leastPause)
+}
+
+// lateGreeting is a handshake after which the greeting arrives just as the time for dialing ends.
+type lateGreeting struct {
+	credentials.TransportCredentials
+	expire func()
+}
+
+func (g lateGreeting) ClientHandshake(_ context.Context, _ string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return expiring{raw, g.expire}, nil, nil
+}
+
+type expiring struct {
+	net.Conn
+	expire func()
+}
+
+func (c expiring) Read(p []byte) (int, error) {
+	defer c.expire()
+	return c.Conn.Read(p)
+}
+
+func TestDialReturnsNoConnectionThatItsTimeoutCloses(t *testing.T) {
+	_, address := serve(t, streamed)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err := NewClient(address, "secret", lateGreeting{expire: cancel}, limit).dial(ctx, &replica{address: address})
+	require.Error(t, err)
 }
 
 // script is a connection from which a fixed text is read.
