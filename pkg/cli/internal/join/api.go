@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
-	"net/url"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -75,7 +74,15 @@ func (p apiPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func setStatus(h http.Header, e *apierror.Error) {
 	h.Set("Grpc-Status", strconv.Itoa(int(e.GRPC)))
-	h.Set("Grpc-Message", url.PathEscape(e.Message))
+	var message []byte
+	for _, b := range []byte(e.Message) {
+		if b < ' ' || b > '~' || b == '%' { // only these: gRPC for Node.js does not undo the escapes of punctuation
+			message = fmt.Appendf(message, "%%%02X", b)
+		} else {
+			message = append(message, b)
+		}
+	}
+	h.Set("Grpc-Message", string(message))
 }
 
 // pass answers a request, or returns an error and writes nothing.
