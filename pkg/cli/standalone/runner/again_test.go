@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
@@ -61,11 +62,8 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 
 func TestFailedSecondStartLeavesTheOthers(t *testing.T) {
 	root := t.TempDir()
-	l, err := freeport.Listen("127.0.0.1", 0, "")
-	require.NoError(t, err)
 	once := testOptions(root, "once", "exit", "0")
-	once.HTTPPort = freeport.Port(l)
-	require.NoError(t, l.Close())
+	once.HTTPPort = servers.FreePortNumber(t)
 	screen, signals, done := &iostreams.Buffer{}, make(chan os.Signal, 1), make(chan finished, 1)
 	go func() {
 		file := RunFile{Path: "/dapr.yaml", Apps: []RunOptions{testOptions(root, "keeper", "wait"), once}}
@@ -80,7 +78,7 @@ func TestFailedSecondStartLeavesTheOthers(t *testing.T) {
 		}, "the app is announced:\n%s", screen)
 	}
 	listed(false)
-	l, err = freeport.Listen("127.0.0.1", once.HTTPPort, "")
+	l, err := freeport.Listen("127.0.0.1", once.HTTPPort, "")
 	require.NoError(t, err, "the first start has freed its port")
 	require.NoError(t, all[0].AskToStart())
 	listed(true)
