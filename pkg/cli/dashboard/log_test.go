@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -109,50 +111,57 @@ func TestLinksToTraces(t *testing.T) {
 	assert.Equal(t, "traces?app=shop&page=1025-0", logLine{App: "shop", Level: levelWarn, Time: time.Unix(1, 0)}.Trace().Link)
 }
 
-// The API server is a mock with two apps, whose sidecars have logged in turns.
-func TestLogsOfPods(t *testing.T) {
-	const lines = 2 * linesAfter
-	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var list corev1.PodList
-		for first, id := range []string{"even", "odd"} {
-			if strings.HasSuffix(r.URL.Path, "/pods/"+id+"-pod/log") {
-				for i := first; i < lines; i += 2 {
-					fmt.Fprintf(w, "time=%q level=info msg=\"line %d.\" app_id=%s\n", start.Add(time.Duration(i)*time.Second).Format(time.RFC3339), i, id)
-				}
-				_ = http.NewResponseController(w).Flush()
-				<-r.Context().Done()
-				return
-			}
-			if _, wanted, one := strings.Cut(r.FormValue("labelSelector"), inject.LabelAppID+"="); !one || wanted == id {
-				list.Items = append(list.Items, podOf(id))
-			}
-		}
-		w.Header().Set("Content-Type", "application/json")
-		assert.NoError(t, json.NewEncoder(w).Encode(list))
-	}))
-	defer api.Close()
-	s := newTestServer(t, Options{})
-	s.source.Cluster = &kubernetes.Client{Clientset: clientset.NewForConfigOrDie(&rest.Config{Host: api.URL, QPS: -1})}
-	first := func(query string) (batch logBatch) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		r := s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil))
-		require.NoError(t, followLog(ctx, r, func(data any) {
-			assert.Contains(t, s.render("logs-lines", loaded{r, data}), "<i>odd-pod</i>")
-			batch = data.(logBatch)
-			cancel()
-		}))
-		return batch
-	}
-	batch := first("id=odd&q=line+11.&context=1")
-	assert.Equal(t, []string{"--", "(INFO line 9.)", "INFO [line 11.]", "(INFO line 13.)"}, shown(batch.Lines))
+// twoPods is an API server in memory. It has two apps, whose sidecars have logged in turns since a time.
+type twoPods struct{ start time.Time }
 
-	batch = first("at=2026-01-01T00:00:10Z")
-	require.Len(t, batch.Earlier, linesBefore)
-	require.Len(t, batch.Lines, linesAfter)
-	assert.Equal(t, logLine{App: "even", Origin: "even-pod", Time: start.Add(10 * time.Second), Before: "INFO line 10."}, batch.Lines[0])
-	assert.Equal(t, "INFO line 11.", batch.Lines[1].Before)
+func (p twoPods) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	var list corev1.PodList
+	for first, id := range []string{"even", "odd"} {
+		if strings.HasSuffix(r.URL.Path, "/pods/"+id+"-pod/log") {
+			for i := first; i < 2*linesAfter; i += 2 {
+				fmt.Fprintf(w, "time=%q level=info msg=\"line %d.\" app_id=%s\n", p.start.Add(time.Duration(i)*time.Second).Format(time.RFC3339), i, id)
+			}
+			log, sidecar := io.Pipe()
+			go w.Body.WriteTo(sidecar)
+			context.AfterFunc(r.Context(), func() { sidecar.Close() })
+			return &http.Response{StatusCode: http.StatusOK, Body: log}, nil
+		}
+		if _, wanted, one := strings.Cut(r.URL.Query().Get("labelSelector"), inject.LabelAppID+"="); !one || wanted == id {
+			list.Items = append(list.Items, podOf(id))
+		}
+	}
+	w.Header().Set("Content-Type", "application/json")
+	err := json.NewEncoder(w).Encode(list)
+	return w.Result(), err
+}
+
+// The first batch follows a pause in the logs. With the real clock, a busy machine could cause one.
+func TestLogsOfPods(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+		s := newTestServer(t, Options{})
+		s.source.Cluster = &kubernetes.Client{Clientset: clientset.NewForConfigOrDie(&rest.Config{Host: "http://cluster.invalid", Transport: twoPods{start}, QPS: -1})}
+		first := func(query string) (batch logBatch) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			r := s.newRequest(httptest.NewRequest(http.MethodGet, "/logs?"+query, nil))
+			require.NoError(t, followLog(ctx, r, func(data any) {
+				assert.Contains(t, s.render("logs-lines", loaded{r, data}), "<i>odd-pod</i>")
+				batch = data.(logBatch)
+				cancel()
+			}))
+			return batch
+		}
+		batch := first("id=odd&q=line+11.&context=1")
+		assert.Equal(t, []string{"--", "(INFO line 9.)", "INFO [line 11.]", "(INFO line 13.)"}, shown(batch.Lines))
+
+		batch = first("at=2026-01-01T00:00:10Z")
+		require.Len(t, batch.Earlier, linesBefore)
+		require.Len(t, batch.Lines, linesAfter)
+		assert.Equal(t, logLine{App: "even", Origin: "even-pod", Time: start.Add(10 * time.Second), Before: "INFO line 10."}, batch.Lines[0])
+		assert.Equal(t, "INFO line 11.", batch.Lines[1].Before)
+	})
 }
 
 func podOf(id string) corev1.Pod {
