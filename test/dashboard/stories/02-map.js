@@ -44,7 +44,9 @@ export default async (tools) => {
       const titles = await page.locator(".tag title").allTextContents();
       return used.every((edge) => titles.some((title) => title.startsWith(edge)));
     });
-    await page.locator(".node.actor", { hasText: "Basket1:" }).waitFor();
+    // Each sidecar is read at its own time. A late user of the store, or a late actor type, would move the map.
+    if (size > 5) await page.getByText(/^\d+ edges hidden/).waitFor();
+    for (let i = 1; i < size; i += 7) await page.locator(".node.actor", { hasText: `Basket${i}:` }).waitFor();
     assert.equal(await page.locator(".node.app").count(), size);
     assert.deepEqual(await page.evaluate(faults), [], `${size} apps`);
 
