@@ -27,6 +27,9 @@ import (
 const (
 	// sidecarWait is how long a request of the local app waits for a sidecar.
 	sidecarWait = 10 * time.Second
+	// workerPause delays each refusal of a workflow worker after the first. The SDKs for Go and Python try again at
+	// once, and print each failure.
+	workerPause = time.Minute
 	// maxStreams is the number of running gRPC calls on one connection of the local app.
 	maxStreams = 10_000
 	// headerTimeout is how long a client may take for the headers of a request. An app may stop at a breakpoint.
@@ -99,8 +102,11 @@ func (p apiPort) pass(w http.ResponseWriter, r *http.Request) *apierror.Error {
 	for l := p.session.choose(waiting, nil); l != nil; l = p.session.choose(waiting, l) {
 		if rule.reason != "" && !l.wire.Welcome.IsApp {
 			p.session.mu.Lock()
-			p.session.warnOnce("Refused a request of the app: " + rule.reason) // SDKs tend to retry in silence
+			first := p.session.warnOnce("Refused a request of the app: " + rule.reason) // SDKs tend to retry in silence
 			p.session.mu.Unlock()
+			if !first && rule.reason == noWorkers {
+				backoff.Sleep(r.Context(), workerPause)
+			}
 			return refused(rule.reason)
 		}
 		err := p.forward(w, r, l)

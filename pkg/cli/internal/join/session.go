@@ -205,11 +205,13 @@ func (s *Session) introduce() {
 }
 
 // warnOnce prints a warning unless it was printed before. The caller holds mu.
-func (s *Session) warnOnce(text string) {
-	if !s.warned[text] {
-		s.warned[text] = true
-		s.o.Warn(text)
+func (s *Session) warnOnce(text string) (printed bool) {
+	if s.warned[text] {
+		return false
 	}
+	s.warned[text] = true
+	s.o.Warn(text)
+	return true
 }
 
 // fail ends the session with an error, unless it has ended.

@@ -173,6 +173,13 @@ func TestDeployedApp(t *testing.T) {
 		_, err = items.Recv()
 		denied(err, "may not run workflows")
 		require.Contains(t, l.out.String(), "Refused a request of the app: a session may not run workflows")
+
+		brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+		if items, err = protos.NewTaskHubSidecarServiceClient(l.Conn).GetWorkItems(brief, &protos.GetWorkItemsRequest{}); err == nil {
+			_, err = items.Recv()
+		}
+		require.Equal(t, codes.DeadlineExceeded, status.Code(err), "a worker that tries again at once must wait")
 	})
 	t.Run("a name and take-all belong to one run", func(t *testing.T) {
 		c := s.target(pods...)
