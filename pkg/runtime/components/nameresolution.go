@@ -9,6 +9,7 @@ import (
 	"github.com/dapr/components-contrib/nameresolution/sqlite"
 	kitlogger "github.com/dapr/kit/logger"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sqliteopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 )
 
@@ -22,14 +23,20 @@ func init() {
 	r.Register("nameresolution.sqlite", Library(newSQLiteResolver))
 }
 
-type sqliteResolver struct{ contrib.Resolver }
-
-func newSQLiteResolver(log kitlogger.Logger) contrib.Resolver {
-	return sqliteResolver{sqlite.NewResolver(log)}
+type sqliteResolver struct {
+	contrib.Resolver
+	log kitlogger.Logger
 }
 
-// Init ignores the end of ctx. If that comes during its migration, the driver cannot roll back, and keeps the file
-// locked. It has time limits of its own.
-func (r sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
-	return r.Resolver.Init(context.WithoutCancel(ctx), md)
+func newSQLiteResolver(log kitlogger.Logger) contrib.Resolver {
+	return &sqliteResolver{sqlite.NewResolver(log), log}
+}
+
+// Init opens the file, also while other sidecars create it.
+func (r *sqliteResolver) Init(ctx context.Context, md contrib.Metadata) error {
+	opened, err := sqliteopen.Init(ctx, func() contrib.Resolver { return sqlite.NewResolver(r.log) }, md)
+	if err == nil {
+		r.Resolver = opened
+	}
+	return err
 }

@@ -27,6 +27,8 @@ import (
 	driver "github.com/dapr/components-contrib/state/sqlite"
 	"github.com/dapr/kit/logger"
 	"github.com/google/uuid"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sqliteopen"
 )
 
 // Reads need the processor, not the disk, so about one runs on each core. Each has a connection with a cache of 2 MB.
@@ -39,6 +41,7 @@ type Store struct {
 	waiting chan *write   // has no buffer: the holder of writer receives the writes that join its transaction
 	readers chan struct{} // has an element for each running read
 
+	log        logger.Logger
 	table      string
 	db         *sql.DB
 	statements [statements]*sql.Stmt
@@ -48,6 +51,7 @@ type Store struct {
 func New(log logger.Logger) state.Store {
 	return &Store{
 		SQLiteStore: driver.NewSQLiteStateStore(log).(*driver.SQLiteStore),
+		log:         log,
 		writer:      make(chan struct{}, 1),
 		waiting:     make(chan *write),
 		readers:     make(chan struct{}, min(max(runtime.GOMAXPROCS(0), minReaders), maxReaders)),
@@ -58,10 +62,9 @@ func New(log logger.Logger) state.Store {
 func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	table, _ := md.GetProperty("tableName")
 	s.table = cmp.Or(table, "state")
-	// If the context ends during its migration, the driver cannot roll back, and keeps the file locked. It has
-	// time limits of its own.
-	err := s.SQLiteStore.Init(context.WithoutCancel(ctx), md)
+	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, md)
 	if err == nil {
+		s.SQLiteStore = opened.(*driver.SQLiteStore)
 		s.db = s.GetDBAccess().GetConnection()
 		s.db.SetMaxIdleConns(cap(s.readers) + 2) // with those of the writer and of a scan
 		return s.prepare(context.WithoutCancel(ctx))
