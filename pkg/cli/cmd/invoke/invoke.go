@@ -33,7 +33,7 @@ func NewCmdInvoke(f *cmdutil.Factory) *cobra.Command {
 	opts := &invokeOptions{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "invoke",
-		Short: "Call a method of an app that runs on this machine",
+		Short: "Call a method of an app on this machine or in a cluster",
 		Long: `Call a method of an app that runs on this machine, through the app's sidecar. The
 request body is sent as JSON. The body of the response is printed.
 
