@@ -96,9 +96,9 @@ func Unknown(typ, version string, more ...string) *UnknownError {
 }
 
 // unlisted are names that are accepted for every type: old names, the names for
-// the authentication at Azure and AWS, and one that "dapr test" writes.
+// the authentication at Azure and AWS, and those that "dapr test" writes.
 var unlisted = strings.Fields(`
-	daprTestTopicPrefix
+	daprTestMockToken daprTestTopicPrefix
 	authRequired cleanupIntervalInSeconds guestConfig maxRetries maxRetryBackoff processingTimeout redeliverInterval timeoutInSeconds url useAzureAD
 	azureADAuthMethods azureAuthMethods azureCertificate azureCertificateFile azureCertificatePassword azureClientId azureClientSecret
 	azureCloud azureEnvironment azureSubscriptionId azureTenantId clientId clientSecret entraIDAuthMethods microsoftEntraIDAuthMethods

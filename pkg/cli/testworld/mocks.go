@@ -89,7 +89,7 @@ func (r *resources) mockResources(app string, names []string) error {
 		settings := slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool {
 			return !strings.EqualFold(p.Name, "direction") && !strings.EqualFold(p.Name, "route")
 		})
-		// The driver of the type is never opened. The type only has to be one that daprd has.
+		// The driver of the type is never opened. The sidecar only checks the settings against it.
 		c.Spec = resource.ComponentSpec{Type: "bindings.http", Version: "v1", Metadata: append(settings,
 			setting(mockapi.URLSetting, "http://"+loopback(port)+"/?from="+url.QueryEscape(app)), setting(mockapi.TokenSetting, r.mocks.Token))}
 	}

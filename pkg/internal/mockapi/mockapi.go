@@ -5,8 +5,8 @@ package mockapi
 // The names that "dapr test" and its sidecars share.
 const (
 	// URLSetting and TokenSetting are settings of a binding that "dapr test" has written. The sidecar opens no driver for
-	// it. It posts each Call to the URL, with the token in TokenHeader, and gets a Result.
-	URLSetting   = "daprTestMockURL"
+	// one with the token. It posts each Call to the URL, with the token in TokenHeader, and gets a Result.
+	URLSetting   = "url"
 	TokenSetting = "daprTestMockToken"
 	// TokenHeader is also the header in which a sidecar sends APP_API_TOKEN.
 	TokenHeader = "Dapr-Api-Token"

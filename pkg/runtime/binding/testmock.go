@@ -27,8 +27,8 @@ type testMock struct {
 
 // newDriver returns the driver of a component, or that of its mock.
 func (b *Block) newDriver(spec component.Spec) (Driver, error) {
-	if url := spec.Metadata[mockapi.URLSetting]; url != "" && b.o.Hooks != nil {
-		return &testMock{url: url, token: spec.Metadata[mockapi.TokenSetting]}, nil
+	if token := spec.Metadata[mockapi.TokenSetting]; token != "" && b.o.Hooks != nil {
+		return &testMock{url: spec.Metadata[mockapi.URLSetting], token: token}, nil
 	}
 	return Drivers.New(spec, component.DriverLog(b.log, spec))
 }
