@@ -151,13 +151,14 @@ func (j *janitor) clean(ctx context.Context) error {
 // compact drops all history, which the scheduler never reads.
 func (j *janitor) compact(ctx context.Context) error {
 	revision := j.server.KV().Rev()
-	if revision == j.compacted {
-		return nil
+	if revision != j.compacted {
+		if _, err := j.Client.Compact(ctx, revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
+			return err
+		}
 	}
-	if _, err := j.Client.Compact(ctx, revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
-		return err
-	}
-	for range 2 { // pages count as free only after further commits
+	// Pages count as free only after commits that follow their last reader, and a full member gets no writes. So commit
+	// also without a new compaction: a reader may have outlasted the last one.
+	for range 2 {
 		j.server.Backend().ForceCommit()
 	}
 	j.compacted, j.live = revision, j.usage().used
