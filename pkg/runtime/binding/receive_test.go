@@ -2,6 +2,7 @@ package binding_test
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -56,7 +57,7 @@ func receivingWith(t *testing.T, metadata map[string]string, maxConcurrency int,
 	require.NoError(t, err)
 
 	q := &queue{handler: make(chan contrib.Handler, 1)}
-	typ := "bindings." + t.Name()
+	typ := "bindings." + rand.Text() // the registry outlives the test
 	binding.Drivers.Register(typ, func(*slog.Logger) binding.Driver { return q })
 	b := binding.New(binding.Options{App: channel, Grace: time.Millisecond, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	require.NoError(t, b.Components().Open(t.Context(), component.Spec{
