@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,6 +22,18 @@ func TestMySQL(t *testing.T) {
 	statetest.Run(t, s)
 	statetest.RunDurable(t, s)
 	t.Run("tables that ignore trailing spaces", func(t *testing.T) { testPaddedTables(t, source) })
+	t.Run("sidecars that create the schema together", func(t *testing.T) {
+		var sidecars sync.WaitGroup
+		for i := range 6 {
+			sidecars.Go(func() {
+				t.Run(strconv.Itoa(i), func(t *testing.T) {
+					b := open(t, spec("state.mysql", "v1", map[string]string{"connectionString": source, "schemaName": "together"}))
+					require.NoError(t, saveText(t, b, strconv.Itoa(i), "1"))
+				})
+			})
+		}
+		sidecars.Wait()
+	})
 	t.Run("a value over max_allowed_packet", func(t *testing.T) {
 		const limit = 16 << 20 // the default of MariaDB
 		b := open(t, s)

@@ -1,9 +1,10 @@
 // Package mysql is the state store for MySQL and MariaDB. It uses the driver of
-// components-contrib and fixes three bugs:
+// components-contrib and fixes four bugs:
 //
 //   - Keys that differ only in case, accents or trailing spaces were the same key.
 //   - A first-write failed if the key had an expired value that was not deleted yet.
 //   - A write failed if the server ended it because of a deadlock.
+//   - Init failed if another sidecar created the schema at the same time.
 package mysql
 
 import (
@@ -41,7 +42,7 @@ func New(log logger.Logger) state.Store {
 
 // Init connects to the server and creates missing tables.
 func (s *Store) Init(ctx context.Context, md state.Metadata) error {
-	if err := s.MySQL.Init(ctx, md); err != nil {
+	if err := s.initDriver(ctx, md); err != nil {
 		return err
 	}
 	where := struct { // the fields and defaults of the driver
@@ -64,6 +65,18 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		s.log.Warnf("table %s may treat keys that differ only in case, accents or trailing spaces as the same key. To fix this, change its column id to VARBINARY(1020): %v", s.table, err)
 	}
 	return nil
+}
+
+// initDriver retries if another sidecar was faster. The driver checks for the database and for a column before it
+// creates them, so it can lose each of these two races once.
+func (s *Store) initDriver(ctx context.Context, md state.Metadata) error {
+	for retries := 2; ; retries-- {
+		err := s.MySQL.Init(ctx, md)
+		if retries == 0 || !is(err, databaseExists, duplicateColumn) {
+			return err
+		}
+		_ = s.MySQL.Close() // Init opens new connections
+	}
 }
 
 // ReportsConflicts tells the building block that each conflict is an ETagError.
@@ -182,6 +195,8 @@ func (s *Store) purge(ctx context.Context, keys []any) (bool, error) {
 
 // Error numbers of MySQL.
 const (
+	databaseExists       = 1007
+	duplicateColumn      = 1060
 	duplicateEntry       = 1062
 	deadlock             = 1213
 	mixedCollations      = 1267
