@@ -151,7 +151,7 @@ lint: ## run golangci-lint, shellcheck, actionlint, ESLint, tsc and ruff, and ch
 	$(RUFF) check test/sdks/python
 	$(RUFF) format --diff test/sdks/python
 	$(RUN) ./test/platforms $(subst _,/,$(filter-out linux_amd64,$(PLATFORMS)))
-	cd test/cluster/kubeone && $(SETTINGS) go vet ./knode
+	cd test/cluster/knode && $(SETTINGS) go vet ./...
 	cd test/cluster/testapp && $(SETTINGS) go vet ./...
 
 # The demo needs no daprd-all. A dapr without a payload installs the programs beside it.

@@ -1,24 +1,18 @@
 #!/bin/bash
 # run.sh [COMMAND...]: starts a one-node Kubernetes cluster, runs COMMAND against
 # it (smoke.sh when there is none) with KUBECONFIG set, and stops the cluster
-# whatever happened. The cluster's programs are built once, and kept outside the
-# checkout (see .ci/cache.sh). Several clusters can run at the same time.
+# whatever happened. Several clusters can run at the same time.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=.ci/cache.sh
-. "$here/../../.ci/cache.sh"
+root=$(cd "$here/../.." && pwd)
 
 if [ "$(id -u)" != 0 ]; then
 	echo "the cluster needs root: it makes namespaces and cgroups of its own" >&2
 	exit 1
 fi
-for tool in containerd runc iptables ip nsenter unshare openssl curl; do
-	command -v "$tool" >/dev/null || { echo "$tool is missing: run .ci/deps cluster" >&2; exit 1; }
-done
+"$root/.ci/deps" cluster
 
-build() { "$here/build.sh" "$folder"; }
-cached cluster "$(go env GOVERSION && cd "$here" && cat build.sh ./*/go.* ./*/*.go ./*/*/*.go)" build
-export KONE_BIN=$folder
+export KONE_BIN=$root/.cache/cluster
 KONE_DIR=$(mktemp -d "${TMPDIR:-/tmp}/kone.XXXXXX")
 export KONE_DIR
 KONE_PORT=${KONE_PORT:-$((16000 + RANDOM % 8000))}

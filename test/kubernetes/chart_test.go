@@ -34,7 +34,7 @@ func TestChart(t *testing.T) {
 // helm runs a helm command, which must succeed.
 func (c cluster) helm(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := c.run(t, filepath.Join("..", "..", ".cache", "bin", "helm"), args...)
+	out, err := c.run(t, filepath.Join(c.bin, "helm"), args...)
 	require.NoError(t, err, "helm %v\n%s", args, out)
 	return out
 }

@@ -125,7 +125,7 @@ func (c cluster) daprFails(t *testing.T, args ...string) string {
 
 func (c cluster) tryKubectl(t testing.TB, args ...string) (string, error) {
 	t.Helper()
-	return c.run(t, filepath.Join(c.bin, "kubeone"), append([]string{"kubectl"}, args...)...)
+	return c.run(t, filepath.Join(c.bin, "kubectl"), args...)
 }
 
 func (c cluster) kubectl(t testing.TB, args ...string) string {

@@ -128,7 +128,7 @@ func (p *process) interrupt(t testing.TB) {
 // portForward returns the URL of a port of an app's pod.
 func (m team) portForward(t testing.TB, app, port string) (url string, p *process) {
 	t.Helper()
-	p = m.start(t, filepath.Join(m.bin, "kubeone"), "kubectl", "port-forward", "--address=127.0.0.1", "deployment/"+app, ":"+port)
+	p = m.start(t, filepath.Join(m.bin, "kubectl"), "port-forward", "--address=127.0.0.1", "deployment/"+app, ":"+port)
 	return "http://" + p.await(t, `Forwarding from (\S+) `)[1], p
 }
 

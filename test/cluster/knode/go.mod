@@ -1,0 +1,3 @@
+module example.test/knode
+
+go 1.26
