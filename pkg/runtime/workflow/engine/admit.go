@@ -18,26 +18,26 @@ import (
 const (
 	// An event is committed with its turn. If a worker takes longer than this, the event is written to the inbox, so
 	// that its caller gets an answer. Nobody is in a hurry to hear that a result has arrived.
-	callerPatience, resultPatience = 250 * time.Millisecond, 5 * time.Second
+	callerSaveDelay, resultSaveDelay = 250 * time.Millisecond, 5 * time.Second
 	// maxWaiting limits the events that wait for a turn, if another one is raised.
 	maxWaiting = 10_000
 )
 
 // queue makes an event wait for a turn.
-func (in *instance) queue(r *request, e *event, patience time.Duration) error {
+func (in *instance) queue(r *request, e *event, saveDelay time.Duration) error {
 	since := time.Now()
 	if t := in.turns.current; t != nil {
 		since = t.began
 	}
-	r.event, r.saveBy = e, since.Add(patience)
+	r.event, r.saveBy = e, since.Add(saveDelay)
 	in.data.enqueue(r)
 	return errQueued
 }
 
-// addEvent returns when an event is committed, or known to be of no use.
-func (e *Engine) addEvent(ctx context.Context, id string, expected expectation, added *event) error {
+// serveAddEvent returns when an event is committed, or known to be of no use.
+func (e *Engine) serveAddEvent(ctx context.Context, id string, expected expectation, added *event) error {
 	if added.GetTimestamp() == nil {
-		added.Timestamp = timestamppb.New(e.stamp())
+		added.Timestamp = timestamppb.New(e.uniqueTimestamp())
 	}
 	r := &request{caller: expected.caller}
 	_, isSignal := signalOf(added)
@@ -62,12 +62,12 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 	r.execution = execution
 	awaited := execution == executionOf(d.index.Started) && d.index.steps.Awaits(kind, id)
 	if awaited && d.index.Ended == nil {
-		if err := in.trustResult(r, result); err != nil {
+		if err := in.verifyResult(r, result); err != nil {
 			return err
 		}
 	}
 	if _, known := d.index.steps.Get(id); r.tries == 0 && (!known || execution != executionOf(d.index.Started)) {
-		if err := in.e.checkCurrent(in.ctx, d.rec); err != nil {
+		if err := in.engine.checkCurrent(in.ctx, d.rec); err != nil {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 		in.outbox.forgetActivity(execution, id)
 		return nil
 	}
-	return in.queue(r, result, resultPatience)
+	return in.queue(r, result, resultSaveDelay)
 }
 
 // admitSignal queues an event that is raised, or one that suspends, resumes or terminates.
@@ -86,10 +86,10 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 	repeats := func(other *event) bool {
 		return other.GetTimestamp().GetNanos() == e.GetTimestamp().GetNanos() && proto.Equal(other, e)
 	}
-	if !d.exists() || !expected.metBy(d.start) {
+	if !d.exists() || !expected.matches(d.start) {
 		return errNotFound(in.id)
 	}
-	if err := in.e.allow(r.caller, operationOf(e), d.start); err != nil {
+	if err := in.engine.authorize(r.caller, operationOf(e), d.start); err != nil {
 		return err
 	}
 	switch {
@@ -108,16 +108,16 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 	if e.GetEventRaised() != nil && d.countWaiting() >= maxWaiting {
 		return refuse(codes.ResourceExhausted, "%d events wait for the workflow instance %s already: raise fewer, or find out why it is slow or suspended", maxWaiting, in.id)
 	}
-	return in.queue(r, e, callerPatience)
+	return in.queue(r, e, callerSaveDelay)
 }
 
 func (in *instance) errStalled() error {
 	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or end it with `dapr workflow terminate %s`: %s", in.id, in.data.index.Stall.GetExecutionStalled().GetDescription())
 }
 
-// create returns when an instance is committed. The answer has its status. unique keeps an instance that has ended.
-func (e *Engine) create(ctx context.Context, id, caller string, req *protos.CreateWorkflowInstanceRequest, unique bool) (proto.Message, error) {
-	if err := e.trustStart(caller, req); err != nil {
+// serveCreate returns when an instance is committed. The answer has its status. unique keeps an instance that has ended.
+func (e *Engine) serveCreate(ctx context.Context, id, caller string, req *protos.CreateWorkflowInstanceRequest, unique bool) (proto.Message, error) {
+	if err := e.authorizeStart(caller, req); err != nil {
 		return nil, err
 	}
 	start := req.GetStartEvent()
@@ -129,10 +129,10 @@ func (e *Engine) create(ctx context.Context, id, caller string, req *protos.Crea
 		return nil, refuse(codes.InvalidArgument, "the start time of the workflow instance %s is not between the years 1 and 9999", id)
 	}
 	if start.GetTimestamp() == nil {
-		start.Timestamp = timestamppb.New(e.o.Clock.Now())
+		start.Timestamp = timestamppb.New(e.opts.Clock.Now())
 	}
 	if started.GetWorkflowInstance().GetInstanceId() != id || executionOf(start) == "" {
-		started.WorkflowInstance = execution(id)
+		started.WorkflowInstance = newExecution(id)
 	}
 	r := &request{caller: caller}
 	r.do = func(in *instance) error { return in.admitStart(r, start, req.GetPropagatedHistory(), unique) }
@@ -146,14 +146,14 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 	d := in.data
 	switch {
 	case !d.exists() && received == nil:
-		return in.queue(r, start, callerPatience)
+		return in.queue(r, start, callerSaveDelay)
 	case !d.exists():
 	case sameCreation(d.start, start) && !d.rec.Exists():
 		return errParked
 	case sameCreation(d.start, start):
 		r.status = d.status()
 		if d.index.Ended != nil && start.GetExecutionStarted().GetParentInstance() != nil { // the parent has missed the result
-			in.outbox.report()
+			in.outbox.reportToParent()
 		}
 		return nil
 	case d.index.Ended == nil:
@@ -161,7 +161,7 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 	case unique:
 		return refuse(codes.AlreadyExists, "a workflow with ID '%s' already exists: it has ended, but the request asks for a unique ID; use another one, or purge it", in.id)
 	default:
-		if err := in.allowReuse(r.caller, start); err != nil {
+		if err := in.authorizeReuse(r.caller, start); err != nil {
 			return err
 		}
 		if err := in.awaitOutbox(); err != nil {

@@ -8,6 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
 // startChild creates the child of an event. If that is refused, the parent gets a failure as its result.
@@ -15,23 +17,23 @@ func (e *Engine) startChild(ctx context.Context, id string, parent, step *event,
 	child, router := step.GetChildWorkflowInstanceCreated(), step.GetRouter()
 	start := startEvent(step.GetTimestamp().AsTime(), &protos.ExecutionStartedEvent{ // sameCreation needs the time of the step
 		Name: child.GetName(), Version: child.GetVersion(), Input: child.GetInput(), ParentTraceContext: child.GetParentTraceContext(),
-		WorkflowInstance: execution(child.GetInstanceId()),
+		WorkflowInstance: newExecution(child.GetInstanceId()),
 		ParentInstance: &protos.ParentInstanceInfo{
-			TaskScheduledId: step.GetEventId(), Name: wrapperspb.String(parent.GetExecutionStarted().GetName()), AppID: &e.o.AppID, AppNamespace: &e.o.Namespace,
+			TaskScheduledId: step.GetEventId(), Name: wrapperspb.String(parent.GetExecutionStarted().GetName()), AppID: &e.opts.AppID, AppNamespace: &e.opts.Namespace,
 			WorkflowInstance: &protos.WorkflowInstance{InstanceId: id, ExecutionId: parent.GetExecutionStarted().GetWorkflowInstance().GetExecutionId()},
 		},
 	})
 	start.Router = router
 	err := e.startAt(ctx, child.GetInstanceId(), &protos.CreateWorkflowInstanceRequest{StartEvent: start, PropagatedHistory: propagated})
-	if !isFinal(err) {
+	if !permanent.FromInstance(err) {
 		return err
 	}
-	result := eventAt(e.o.Clock.Now())
-	result.Router = &protos.TaskRouter{SourceAppID: e.o.AppID}
+	result := eventAt(e.opts.Clock.Now())
+	result.Router = &protos.TaskRouter{SourceAppID: e.opts.AppID}
 	result.EventType = &protos.HistoryEvent_ChildWorkflowInstanceFailed{ChildWorkflowInstanceFailed: &protos.ChildWorkflowInstanceFailedEvent{
 		TaskScheduledId: step.GetEventId(), FailureDetails: &protos.TaskFailureDetails{ErrorType: FailureNotStarted, ErrorMessage: status.Convert(err).Message()},
 	}}
-	if err := e.o.Signer.AttestChild(id, child.GetInput(), result); err != nil {
+	if err := e.opts.Signer.AttestChild(id, child.GetInput(), result); err != nil {
 		return err
 	}
 	return e.submitResult(ctx, id, executionOf(parent), result)
@@ -40,15 +42,15 @@ func (e *Engine) startChild(ctx context.Context, id string, parent, step *event,
 // startAt creates an instance in the app that the router of its start event names.
 func (e *Engine) startAt(ctx context.Context, id string, req *protos.CreateWorkflowInstanceRequest) error {
 	router := req.GetStartEvent().GetRouter()
-	if namespace := router.GetTargetAppNamespace(); namespace != "" && namespace != e.o.Namespace {
-		return refuse(codes.PermissionDenied, "the child is in the namespace %q, and workflows can call only their own, %q", namespace, e.o.Namespace)
+	if namespace := router.GetTargetAppNamespace(); namespace != "" && namespace != e.opts.Namespace {
+		return refuse(codes.PermissionDenied, "the child is in the namespace %q, and workflows can call only their own, %q", namespace, e.opts.Namespace)
 	}
 	return e.call(ctx, address{appID: router.GetTargetAppID(), id: id}, methodCreate, req, nil)
 }
 
 // submitResult gives an instance of this sidecar a result that the engine itself has made.
 func (e *Engine) submitResult(ctx context.Context, id, execution string, result *event) error {
-	r := &request{caller: e.o.AppID}
+	r := &request{caller: e.opts.AppID}
 	r.do = func(in *instance) error { return in.admitResult(r, execution, result) }
 	return e.submit(ctx, id, r)
 }

@@ -30,8 +30,8 @@ type committer struct {
 	commits int
 	// unconfirmed is set from a failed write until the record is loaded again.
 	unconfirmed *unconfirmedWrite
-	// pauses grow with each failure since the last commit.
-	pauses backoff.Doubling
+	// retryDelays grow with each failure since the last commit.
+	retryDelays backoff.Doubling
 }
 
 // unconfirmedWrite is what an instance remembers of a write that has failed, and may have been executed.
@@ -48,8 +48,8 @@ type change struct {
 	record.Change
 	// taken is how many of the waiting events the change has used. The others go on waiting.
 	taken int
-	// keep writes those others to the inbox.
-	keep bool
+	// saveRest writes those others to the inbox.
+	saveRest bool
 }
 
 // transaction is a change with all that follows from it for the waiting events.
@@ -74,7 +74,7 @@ func plan(d *mutableState, c change) transaction {
 	if over { // results belong to the execution that is over
 		tx.DropInbox, tx.Inbox, inbox = len(d.rec.Inbox), append(tx.Inbox, surviving(inbox, ends)...), nil
 	}
-	if c.keep || over {
+	if c.saveRest || over {
 		for _, r := range tx.unsaved {
 			if !over || survives(r.event, ends) {
 				tx.Inbox = append(tx.Inbox, r.event)
@@ -105,19 +105,19 @@ func surviving(events []*event, ends bool) []*event {
 func (c *committer) commit(next change) error {
 	d := c.data
 	tx := plan(d, next)
-	if err := sign(c.e.o.Signer, d, &tx); err != nil {
+	if err := sign(c.engine.opts.Signer, d, &tx); err != nil {
 		return err
 	}
 	if !d.rec.Exists() || tx.Reset && d.index.Ended != nil {
 		defer c.recovery.checkFirstCommit(time.Now())
 	}
-	if err := cmp.Or(c.createReminders(&tx), c.ctx.Err()); err != nil {
+	if err := cmp.Or(c.ensureReminders(&tx), c.ctx.Err()); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), commitTimeout)
 	defer cancel()
 	oldHistory := d.rec.History
-	if err := c.e.o.Records.Commit(ctx, d.rec, tx.Change); err != nil {
+	if err := c.engine.opts.Records.Commit(ctx, d.rec, tx.Change); err != nil {
 		if tx.Reset && !permanent.FromStore(err) {
 			c.unconfirmed = &unconfirmedWrite{execution: executionOf(tx.started), taken: tx.acknowledged}
 		}
@@ -125,10 +125,10 @@ func (c *committer) commit(next change) error {
 	}
 
 	c.commits++
-	c.pauses.Reset()
+	c.retryDelays.Reset()
 	c.recovery.noteCommit()
 	if tx.Reset {
-		c.e.dropTimers(c.id, d.index.Started, oldHistory, d.index.steps.Open())
+		c.engine.deleteTimers(c.id, d.index.Started, oldHistory, d.index.steps.Open())
 		d.clearHistory()
 	}
 	cancelled := d.index.extend(tx.History)
@@ -150,11 +150,11 @@ func (c *committer) commit(next change) error {
 }
 
 // flush writes the unsaved events to the inbox.
-func (c *committer) flush() error { return c.commit(change{keep: true}) }
+func (c *committer) flush() error { return c.commit(change{saveRest: true}) }
 
-// createReminders creates the reminders for the new events of a transaction, and for an inbox that needs a turn. If
+// ensureReminders creates the reminders for the new events of a transaction, and for an inbox that needs a turn. If
 // the write then fails, they fire and are ignored.
-func (c *committer) createReminders(tx *transaction) error {
+func (c *committer) ensureReminders(tx *transaction) error {
 	var reminders []reminder
 	needsRecovery := false
 	for _, e := range tx.History {
@@ -166,12 +166,12 @@ func (c *committer) createReminders(tx *transaction) error {
 		case *protos.HistoryEvent_ExecutionTerminated:
 			needsRecovery = needsRecovery || t.ExecutionTerminated.GetRecurse()
 		case *protos.HistoryEvent_ExecutionCompleted:
-			reminders = c.e.retentionReminders(e) // in place of the timers, which nothing awaits
+			reminders = c.engine.retentionReminders(e) // in place of the timers, which nothing awaits
 			needsRecovery = needsRecovery || tx.started.GetExecutionStarted().GetParentInstance() != nil
 		}
 	}
 	switch {
-	case tx.needsTurn && c.data.startsLater(tx.started, c.e.o.Clock):
+	case tx.needsTurn && c.data.startsLater(tx.started, c.engine.opts.Clock):
 		reminders = append(reminders, startReminder(tx.started))
 	case tx.needsTurn:
 		needsRecovery = true
@@ -181,12 +181,12 @@ func (c *committer) createReminders(tx *transaction) error {
 			return err
 		}
 	}
-	return c.e.schedule(c.ctx, c.id, tx.started, reminders)
+	return c.engine.createReminders(c.ctx, c.id, tx.started, reminders)
 }
 
 // dispatch sends what the committed events from an index on ask for. timers are the indexes of the cancelled ones.
 func (c *committer) dispatch(from int, timers []int) {
-	d, history, o := c.data, c.data.rec.History, c.e.o.Observer
+	d, history, o := c.data, c.data.rec.History, c.engine.opts.Observer
 	if c.ctx.Err() != nil {
 		c.recovery.handOver()
 		return
@@ -208,15 +208,15 @@ func (c *committer) dispatch(from int, timers []int) {
 			c.outbox.sendEnd()
 		}
 	}
-	c.e.dropTimers(c.id, d.start, history, timers)
+	c.engine.deleteTimers(c.id, d.start, history, timers)
 }
 
-// purge deletes the instance, and gives up all its work. The caller has dropped the turn.
+// purge deletes the instance, and gives up all its work. The caller has aborted the turn.
 func (c *committer) purge() error {
 	d := c.data
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), commitTimeout)
 	defer cancel()
-	if err := c.e.o.Records.Purge(ctx, d.rec); err != nil {
+	if err := c.engine.opts.Records.Purge(ctx, d.rec); err != nil {
 		return err
 	}
 	for _, r := range d.unsaved {
@@ -227,7 +227,7 @@ func (c *committer) purge() error {
 	d.clearHistory()
 	d.setUnsaved(nil)
 	c.commits++
-	c.e.dropAll(c.ctx, c.id)
+	c.engine.deleteAllReminders(c.ctx, c.id)
 	return nil
 }
 
@@ -247,4 +247,4 @@ func (c *committer) takeUnconfirmed() *unconfirmedWrite {
 }
 
 // nextRetry counts a failure, and returns the time for the next attempt.
-func (c *committer) nextRetry() time.Time { return time.Now().Add(c.pauses.Next()) }
+func (c *committer) nextRetry() time.Time { return time.Now().Add(c.retryDelays.Next()) }

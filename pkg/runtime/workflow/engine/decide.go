@@ -93,7 +93,7 @@ func decide(input turnInput, answer *protos.WorkflowResponse) decision {
 	events := make([]*event, len(input.events), len(input.events)+len(actions))
 	copy(events, input.events)
 	if added, v := reported[len(recorded):], answer.GetVersion(); len(added) > 0 || v.GetName() != "" {
-		events[0] = turnStarted(input.events[0].GetTimestamp().AsTime())
+		events[0] = turnStartedEvent(input.events[0].GetTimestamp().AsTime())
 		events[0].GetWorkflowStarted().Version = &protos.WorkflowVersion{Patches: added, Name: v.Name}
 	}
 	all, err := input.apply(events, begun, end)
@@ -105,7 +105,7 @@ func decide(input turnInput, answer *protos.WorkflowResponse) decision {
 
 // failure ends the instance after the events of a turn, because its answer is of no use.
 func (input turnInput) failure(events []*event, why error) decision {
-	return decision{events: append(slices.Clip(events), ending(input.past.steps.NextID(), failed, nil, badAction(why), input.now))}
+	return decision{events: append(slices.Clip(events), completedEvent(input.past.steps.NextID(), failed, nil, badAction(why), input.now))}
 }
 
 func badAction(why error) *protos.TaskFailureDetails {
@@ -117,11 +117,11 @@ func badAction(why error) *protos.TaskFailureDetails {
 func (input turnInput) reportedStall(a *protos.WorkflowAction) *protos.ExecutionStalledEvent {
 	switch end := a.GetCompleteWorkflow(); {
 	case end.GetWorkflowStatus() == stalled && end.GetFailureDetails().GetErrorType() == answers.TooLarge:
-		return tooLarge(errors.New(end.GetFailureDetails().GetErrorMessage()))
+		return tooLargeStall(errors.New(end.GetFailureDetails().GetErrorMessage()))
 	case end.GetWorkflowStatus() == stalled && end.GetDetails().GetValue() != "":
-		return stall(protos.StalledReason_PATCH_MISMATCH, "%.1000s", end.GetDetails().GetValue())
+		return newStall(protos.StalledReason_PATCH_MISMATCH, "%.1000s", end.GetDetails().GetValue())
 	case end.GetWorkflowStatus() == stalled, a.GetWorkflowVersionNotAvailable() != nil:
-		return stall(protos.StalledReason_VERSION_NOT_AVAILABLE, "Version not available: %s", input.past.version)
+		return newStall(protos.StalledReason_VERSION_NOT_AVAILABLE, "Version not available: %s", input.past.version)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func patchMismatch(recorded, reported []string) *protos.ExecutionStalledEvent {
 	if len(recorded) == 0 || replay.Patches(recorded, reported) == "" {
 		return nil
 	}
-	return stall(protos.StalledReason_PATCH_MISMATCH, "Patch mismatch. History patches: [%s], current patches: [%s]. ",
+	return newStall(protos.StalledReason_PATCH_MISMATCH, "Patch mismatch. History patches: [%s], current patches: [%s]. ",
 		strings.Join(recorded, ", "), strings.Join(reported, ", "))
 }
 
@@ -199,7 +199,7 @@ func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 	old := input.started.GetExecutionStarted()
 	start := startEvent(input.now, &protos.ExecutionStartedEvent{
 		Name: old.GetName(), Version: cmp.Or(end.GetNewVersion(), old.GetVersion()), Input: end.GetResult(), Tags: old.GetTags(),
-		WorkflowInstance: execution(input.id), ParentInstance: old.GetParentInstance(), ParentTraceContext: old.GetParentTraceContext(),
+		WorkflowInstance: newExecution(input.id), ParentInstance: old.GetParentInstance(), ParentTraceContext: old.GetParentTraceContext(),
 	})
 	start.Router = &protos.TaskRouter{SourceAppID: input.appID}
 	events := []*event{start}
@@ -215,7 +215,7 @@ func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 	return events
 }
 
-func stall(reason protos.StalledReason, format string, a ...any) *protos.ExecutionStalledEvent {
+func newStall(reason protos.StalledReason, format string, a ...any) *protos.ExecutionStalledEvent {
 	return &protos.ExecutionStalledEvent{Reason: reason, Description: new(fmt.Sprintf(format, a...))}
 }
 
@@ -226,11 +226,11 @@ func mismatchStall(m replay.Mismatch) *protos.ExecutionStalledEvent {
 	return workflowhistory.MismatchStall(protos.StalledReason_PATCH_MISMATCH, m.String())
 }
 
-func tooLarge(why error) *protos.ExecutionStalledEvent {
-	return stall(protos.StalledReason_PAYLOAD_SIZE_EXCEEDED, "Workflow payload size: %v", why)
+func tooLargeStall(why error) *protos.ExecutionStalledEvent {
+	return newStall(protos.StalledReason_PAYLOAD_SIZE_EXCEEDED, "Workflow payload size: %v", why)
 }
 
-func execution(id string) *protos.WorkflowInstance {
+func newExecution(id string) *protos.WorkflowInstance {
 	return &protos.WorkflowInstance{InstanceId: id, ExecutionId: wrapperspb.String(uuid.NewString())}
 }
 
@@ -247,13 +247,13 @@ func startEvent(t time.Time, started *protos.ExecutionStartedEvent) *event {
 	return e
 }
 
-func turnStarted(t time.Time) *event {
+func turnStartedEvent(t time.Time) *event {
 	e := eventAt(t)
 	e.EventType = &protos.HistoryEvent_WorkflowStarted{WorkflowStarted: &protos.WorkflowStartedEvent{}}
 	return e
 }
 
-func ending(id int32, s protos.OrchestrationStatus, result *wrapperspb.StringValue, failure *protos.TaskFailureDetails, t time.Time) *event {
+func completedEvent(id int32, s protos.OrchestrationStatus, result *wrapperspb.StringValue, failure *protos.TaskFailureDetails, t time.Time) *event {
 	return &event{EventId: id, Timestamp: timestamppb.New(t), EventType: &protos.HistoryEvent_ExecutionCompleted{
 		ExecutionCompleted: &protos.ExecutionCompletedEvent{WorkflowStatus: s, Result: result, FailureDetails: failure},
 	}}

@@ -10,6 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
 // A detached workflow has no parent and reports no result, so a history cannot show whether it has been started.
@@ -60,18 +62,18 @@ func (t *turn) newDetached(d decision) (all []*protos.WorkflowAction) {
 	return all
 }
 
-// detach starts the detached workflows of a turn in the background, and reports whether the turn must wait for that.
+// startAllDetached starts the detached workflows of a turn in the background, and reports whether the turn must wait for that.
 // handleAnswer then gets it again, perhaps with an error.
-func (r *turnRunner) detach(t *turn, d decision) bool {
+func (r *turnRunner) startAllDetached(t *turn, d decision) bool {
 	actions := t.newDetached(d)
 	if len(actions) == 0 {
 		return false
 	}
-	e, trace := r.e, r.e.o.Observer.TraceContext(t.started)
+	e, trace := r.engine, r.engine.opts.Observer.TraceContext(t.started)
 	// The executions that have continued as new in this turn get other ids if it is repeated.
-	origin := fmt.Sprint(e.o.AppID, " ", r.id, " ", executionOf(r.data.start), " ", len(t.continued))
+	origin := fmt.Sprint(e.opts.AppID, " ", r.id, " ", executionOf(r.data.start), " ", len(t.continued))
 	t.state = turnStartingDetached
-	e.working.Go(func() {
+	e.goroutines.Go(func() {
 		var group errgroup.Group
 		group.SetLimit(maxSending)
 		for _, a := range actions {
@@ -85,9 +87,9 @@ func (r *turnRunner) detach(t *turn, d decision) bool {
 
 // startDetached returns only errors that may pass. The workflow that asks for the start does not learn of a refusal.
 func (e *Engine) startDetached(ctx context.Context, by, origin string, a *protos.WorkflowAction, trace *protos.TraceContext) error {
-	d, router := a.GetCreateDetachedWorkflow(), detachedRouter(e.o.AppID, a)
+	d, router := a.GetCreateDetachedWorkflow(), detachedRouter(e.opts.AppID, a)
 	executionID := cmp.Or(d.GetExecutionId().GetValue(), uuid.NewSHA1(uuid.Nil, fmt.Append(nil, origin, " ", a.GetId())).String())
-	start := startEvent(e.o.Clock.Now(), &protos.ExecutionStartedEvent{
+	start := startEvent(e.opts.Clock.Now(), &protos.ExecutionStartedEvent{
 		Name: d.GetName(), Version: d.GetVersion(), Input: d.GetInput(), Tags: d.GetTags(), ScheduledStartTimestamp: d.GetScheduledStartTimestamp(),
 		WorkflowInstance:   &protos.WorkflowInstance{InstanceId: d.GetInstanceId(), ExecutionId: wrapperspb.String(executionID)},
 		ParentTraceContext: cmp.Or(d.GetParentTraceContext(), trace),
@@ -95,8 +97,8 @@ func (e *Engine) startDetached(ctx context.Context, by, origin string, a *protos
 	start.Router = router
 	err := e.startAt(ctx, d.GetInstanceId(), &protos.CreateWorkflowInstanceRequest{StartEvent: start})
 	switch {
-	case isFinal(err):
-		e.o.Log.Warn("a detached workflow is not started", "instance", by, "detached", d.GetInstanceId(), "error", err)
+	case permanent.FromInstance(err):
+		e.opts.Log.Warn("a detached workflow is not started", "instance", by, "detached", d.GetInstanceId(), "error", err)
 	case err != nil:
 		return fmt.Errorf("start the detached workflow %s: %w", d.GetInstanceId(), err)
 	}

@@ -104,14 +104,14 @@ type Options struct {
 // FailedPrecondition, InvalidArgument, ResourceExhausted and PermissionDenied. Others wrap ErrNoWorker, or come from
 // the store, the scheduler or the network; after those, the operation may have taken effect.
 type Engine struct {
-	o                           Options
+	opts                        Options
 	workflowType, retentionType string
-	lastStamp                   atomic.Int64
-	warnUntrusted, warnPurged   rate.Sometimes
+	lastTimestamp               atomic.Int64
+	warnUnverified, warnPurged  rate.Sometimes
 
-	life    context.Context //nolint:containedctx // of all instances; ends with Close
-	stop    context.CancelFunc
-	working sync.WaitGroup
+	ctx        context.Context //nolint:containedctx // of all instances; ends with Close
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup
 
 	mu        sync.Mutex // also protects the mailbox of each instance
 	instances map[string]*instance
@@ -133,11 +133,11 @@ func New(o Options) *Engine {
 		o.Clock = clock.RealClock{}
 	}
 	e := &Engine{
-		o: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
+		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
 		stalled: make(map[string]stalledInstance),
 	}
-	e.warnUntrusted.Interval, e.warnPurged.Interval = warnEvery, warnEvery
-	e.life, e.stop = context.WithCancel(context.Background())
+	e.warnUnverified.Interval, e.warnPurged.Interval = warnEvery, warnEvery
+	e.ctx, e.cancel = context.WithCancel(context.Background())
 	o.Observer.WatchStalls(e.countStalled)
 	return e
 }
@@ -145,10 +145,10 @@ func New(o Options) *Engine {
 // Close gives up all instances, and waits for their running commits.
 func (e *Engine) Close() {
 	e.mu.Lock()
-	e.stop()
+	e.cancel()
 	e.mu.Unlock()
 	e.Release(context.Background(), e.workflowType, func(string) bool { return true })
-	e.working.Wait()
+	e.goroutines.Wait()
 }
 
 // Release implements host.Resident. It waits for running commits, so that the next owner reads them.
@@ -173,7 +173,7 @@ func (e *Engine) Release(ctx context.Context, actorType string, gone func(id str
 		case <-ctx.Done():
 		}
 	}
-	e.o.Activities.Moved(gone)
+	e.opts.Activities.Moved(gone)
 }
 
 // Count implements host.Resident.
@@ -193,7 +193,7 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 	in := e.instances[id]
 	if in == nil {
 		// With the lock, so that Release either finds the instance or has come before.
-		if e.life.Err() != nil || !e.o.Actors.Owns(host.Actor{Type: e.workflowType, ID: id}) {
+		if e.ctx.Err() != nil || !e.opts.Actors.Owns(host.Actor{Type: e.workflowType, ID: id}) {
 			e.mu.Unlock()
 			return host.ErrMoved
 		}
@@ -219,11 +219,11 @@ func (e *Engine) remove(in *instance) {
 	in.cancel()
 }
 
-// stamp returns the time for an event from outside. No two are equal, so that a repeated event can be recognized.
-func (e *Engine) stamp() time.Time {
+// uniqueTimestamp returns the time for an event from outside. No two are equal, so that a repeated event can be recognized.
+func (e *Engine) uniqueTimestamp() time.Time {
 	for {
-		last := e.lastStamp.Load()
-		if next := max(last+1, e.o.Clock.Now().UnixNano()); e.lastStamp.CompareAndSwap(last, next) {
+		last := e.lastTimestamp.Load()
+		if next := max(last+1, e.opts.Clock.Now().UnixNano()); e.lastTimestamp.CompareAndSwap(last, next) {
 			return time.Unix(0, next)
 		}
 	}

@@ -101,8 +101,8 @@ func (x *historyIndex) newEvents(waiting []*event) []*event {
 	return slices.Insert(others, 0, first...)
 }
 
-// beginning returns the event of the history that has begun a step, or nil.
-func (x *historyIndex) beginning(history []*event, id int32) *event {
+// stepEvent returns the event of the history that has begun a step, or nil.
+func (x *historyIndex) stepEvent(history []*event, id int32) *event {
 	if s, ok := x.steps.Get(id); ok && s.At >= 0 {
 		return history[s.At]
 	}

@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// An instance without work stays in memory for linger, unless maxIdle do already.
-	linger  = 2 * time.Second
-	maxIdle = 1000
+	// An instance without work stays in memory for idleTimeout, unless maxIdle do already.
+	idleTimeout = 2 * time.Second
+	maxIdle     = 1000
 
-	// The pauses after a failure of the store, the scheduler or a worker grow from firstPause to longestPause.
-	firstPause, longestPause = 20 * time.Millisecond, 5 * time.Second
+	// The pauses after a failure of the store, the scheduler or a worker grow from minRetryDelay to maxRetryDelay.
+	minRetryDelay, maxRetryDelay = 20 * time.Millisecond, 5 * time.Second
 	// maxTries is how many failures of the store or the scheduler a request sees before its caller gets the error.
 	maxTries = 4
 )
 
 func newBackoff() backoff.Doubling {
-	return backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
+	return backoff.Doubling{First: minRetryDelay, Longest: maxRetryDelay, Jitter: true}
 }
 
 // scope is what all parts of an instance share. It does not change.
 type scope struct {
-	e   *Engine
-	id  string
-	ctx context.Context //nolint:containedctx // ends when the instance is removed
+	engine *Engine
+	id     string
+	ctx    context.Context //nolint:containedctx // ends when the instance is removed
 }
 
 // instance is a workflow instance that this sidecar owns, and has in memory. It runs the requests of its mailbox, and
@@ -62,15 +62,15 @@ type instance struct {
 }
 
 func newInstance(e *Engine, id string) *instance {
-	ctx, cancel := context.WithCancel(e.life)
-	s := &scope{e: e, id: strings.Clone(id), ctx: ctx}
+	ctx, cancel := context.WithCancel(e.ctx)
+	s := &scope{engine: e, id: strings.Clone(id), ctx: ctx}
 	in := &instance{scope: s, cancel: cancel, recovery: &recovery{scope: s}, data: new(mutableState), troubles: &troubleLog{scope: s}}
-	in.mailbox = &mailbox{e: e, run: in.run, drained: make(chan struct{})}
+	in.mailbox = &mailbox{engine: e, run: in.run, drained: make(chan struct{})}
 	in.outbox = &outbox{
 		scope: s, data: in.data, mailbox: in.mailbox, troubles: in.troubles,
 		messages: make(map[workKey]*message), activities: make(map[workKey]struct{}),
 	}
-	in.committer = &committer{scope: s, outbox: in.outbox, recovery: in.recovery, data: in.data, pauses: newBackoff()}
+	in.committer = &committer{scope: s, outbox: in.outbox, recovery: in.recovery, data: in.data, retryDelays: newBackoff()}
 	in.turns = &turnRunner{
 		scope: s, committer: in.committer, recovery: in.recovery, data: in.data, mailbox: in.mailbox, troubles: in.troubles, retryStalled: true,
 	}
@@ -86,7 +86,7 @@ func (in *instance) run() {
 
 // drain works until the mailbox is empty. It returns a turn that is to be sent to a worker, or nil.
 func (in *instance) drain() (unsent *turn) {
-	e := in.e
+	e := in.engine
 	for {
 		e.mu.Lock()
 		if in.mailbox.state == mailboxRunning { // nothing has arrived
@@ -106,7 +106,7 @@ func (in *instance) drain() (unsent *turn) {
 			return nil
 		}
 		if t := unsent; t != nil {
-			e.working.Go(func() {
+			e.goroutines.Go(func() {
 				if in.turns.send(t) {
 					in.run()
 				}
@@ -125,7 +125,7 @@ func (in *instance) drain() (unsent *turn) {
 func (in *instance) sleep() {
 	in.mailbox.setState(mailboxAsleep)
 	if in.data.loaded() {
-		in.stall = labelStall(in.data)
+		in.stall = stallLabelsOf(in.data)
 	}
 	var at time.Time
 	switch state, now := in.state(), time.Now(); {
@@ -137,18 +137,18 @@ func (in *instance) sleep() {
 		at = in.turns.notBefore
 	case len(in.backlog) > 0 || in.outbox.busy():
 	case state == stateStalled && in.recovery.armed():
-		in.e.evictStalled(in)
+		in.engine.evictStalled(in)
 	case state.needsTurn():
-	case state == stateUnloaded || !in.data.rec.Exists() || in.e.idle >= maxIdle || !in.idleUntil.IsZero() && !now.Before(in.idleUntil):
-		in.e.remove(in)
+	case state == stateUnloaded || !in.data.rec.Exists() || in.engine.idle >= maxIdle || !in.idleUntil.IsZero() && !now.Before(in.idleUntil):
+		in.engine.remove(in)
 	default:
 		if in.idleUntil.IsZero() {
-			in.idleUntil = now.Add(linger)
+			in.idleUntil = now.Add(idleTimeout)
 		}
 		at = in.idleUntil
 		in.mailbox.setState(mailboxIdle)
 	}
-	in.mailbox.setAlarm(at)
+	in.mailbox.wakeAt(at)
 }
 
 // process does all that can be done without waiting for others.
@@ -161,7 +161,7 @@ func (in *instance) process() {
 	}
 	err := in.advance()
 	for permanent.FromStore(err) && len(in.data.unsaved) > 0 {
-		in.turns.drop()
+		in.turns.abort()
 		if err = in.committer.flushEach(); err == nil {
 			err = in.advance()
 		}
@@ -180,8 +180,8 @@ func (in *instance) advance() error {
 			return err
 		}
 	}
-	if why := in.data.untrusted(in.e.o.Signer); why != nil {
-		in.rejectAll(why)
+	if why := in.data.checkVerified(in.engine.opts.Signer); why != nil {
+		in.refuseAll(why)
 		return nil
 	}
 	if err := in.turns.handleAnswer(); err != nil {
@@ -226,7 +226,7 @@ func (in *instance) runBacklog() error {
 // rollBack forgets what is not committed, after a failure of the store or the scheduler. The requests run again
 // after a pause.
 func (in *instance) rollBack(err error) {
-	in.turns.drop()
+	in.turns.abort()
 	in.backlog = slices.Concat(in.data.unsaved, in.backlog)
 	if in.data.loaded() {
 		in.committer.markUnconfirmed()

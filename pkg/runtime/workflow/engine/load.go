@@ -16,8 +16,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
-// missingFor is how long a row of an unfinished instance must be missing to count as lost. A replica of the store may lag.
-const missingFor = 5 * time.Second
+// maxReplicaLag is how long a row of an unfinished instance must be missing to count as lost. A replica of the store may lag.
+const maxReplicaLag = 5 * time.Second
 
 // Load reads an instance from the store. It needs no owner. With a *record.DamagedError, it returns what is left.
 func (e *Engine) Load(ctx context.Context, id string) (*record.Instance, error) {
@@ -33,20 +33,20 @@ func (e *Engine) read(ctx context.Context, id string) (*record.Instance, error) 
 	if !e.canExist(id) {
 		return record.Blank(id), record.ErrNotFound
 	}
-	giveUp := time.Now().Add(missingFor)
-	for pauses := (backoff.Doubling{First: firstPause, Longest: time.Second}); ; {
-		rec, err := e.o.Records.Load(ctx, id)
-		if damage, ok := errors.AsType[*record.DamagedError](err); !ok || !mayBeLate(damage, rec.Summary()) || time.Now().After(giveUp) {
+	deadline := time.Now().Add(maxReplicaLag)
+	for retryDelays := (backoff.Doubling{First: minRetryDelay, Longest: time.Second}); ; {
+		rec, err := e.opts.Records.Load(ctx, id)
+		if damage, ok := errors.AsType[*record.DamagedError](err); !ok || !mayBeReplicaLag(damage, rec.Summary()) || time.Now().After(deadline) {
 			return rec, err
 		}
-		if err := pauses.Wait(ctx); err != nil {
+		if err := retryDelays.Wait(ctx); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// mayBeLate reports whether damage, which may be nil, is worth another read.
-func mayBeLate(damage *record.DamagedError, s record.Summary) bool {
+// mayBeReplicaLag reports whether damage, which may be nil, is worth another read.
+func mayBeReplicaLag(damage *record.DamagedError, s record.Summary) bool {
 	return damage != nil && damage.Cause == nil && !hasEnded(s.Status)
 }
 
@@ -60,12 +60,12 @@ func historyLost(damage error) *protos.TaskFailureDetails {
 
 // load reads the record, and repairs it after a failed write or a migration from Dapr.
 func (in *instance) load() error {
-	rec, err := in.e.read(in.ctx, in.id)
+	rec, err := in.engine.read(in.ctx, in.id)
 	if rec == nil {
 		return err
 	}
 	d := in.data
-	d.load(rec, in.e.Verify(rec, err))
+	d.load(rec, in.engine.Verify(rec, err))
 	in.outbox.caughtUp = false
 	in.recovery.noteLoad()
 	w := in.committer.takeUnconfirmed()
@@ -80,18 +80,18 @@ func (in *instance) load() error {
 	}
 	switch ended := d.index.Ended; {
 	case !rec.Exists():
-	case ended == nil && errors.Is(d.unverified, signing.ErrTampered):
-		failure := signing.Failure(d.unverified)
-		d.unverified = nil
+	case ended == nil && errors.Is(d.verifyErr, signing.ErrTampered):
+		failure := signing.Failure(d.verifyErr)
+		d.verifyErr = nil
 		return in.turns.fail(failure)
-	case d.unverified != nil:
+	case d.verifyErr != nil:
 	case ended == nil && (err != nil || d.start == nil):
 		if err == nil {
 			err = fmt.Errorf("the record of workflow instance %s is damaged: it has no event ExecutionStarted; purge the instance", in.id)
 		}
 		return in.turns.fail(historyLost(err))
 	case ended == nil && rec.Summary().FromDapr:
-		return in.recover(true)
+		return in.takeOver(true)
 	case w != nil && (w.ended == nil || !proto.Equal(w.ended, ended)):
 		return in.resend()
 	}
@@ -100,7 +100,7 @@ func (in *instance) load() error {
 
 // checkCurrent returns an error if a former owner has committed a turn since a record was loaded.
 func (e *Engine) checkCurrent(ctx context.Context, rec *record.Instance) error {
-	stored, err := e.o.Records.Get(ctx, rec.ID)
+	stored, err := e.opts.Records.Get(ctx, rec.ID)
 	switch {
 	case errors.Is(err, record.ErrNotFound):
 		return nil

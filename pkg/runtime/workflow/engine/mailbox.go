@@ -22,13 +22,13 @@ type request struct {
 	event *event
 	// saveBy is when the event goes to the inbox, unless a turn has committed it.
 	saveBy time.Time
-	// caller is the app that sends a result, and attester the certificate chain of its attestation.
-	caller   string
-	attester []byte
-	// purges lets do run on a record that cannot be verified.
-	purges bool
-	// waits says that a client waits for the start or the end of the instance.
-	waits bool
+	// caller is the app that sends a result, and attesterCerts the certificate chain of its attestation.
+	caller        string
+	attesterCerts []byte
+	// isPurge lets do run on a record that cannot be verified.
+	isPurge bool
+	// isWaiter says that a client waits for the start or the end of the instance.
+	isWaiter bool
 	// execution is the one that a result belongs to, and status the instance's after the commit of the event.
 	execution string
 	status    protos.OrchestrationStatus
@@ -67,24 +67,24 @@ const (
 // instance is removed and its mailbox closed in one step. The caller of a method holds that lock, unless the method
 // says otherwise.
 type mailbox struct {
-	e *Engine
+	engine *Engine
 	// run is the instance's goroutine.
 	run      func()
 	state    mailboxState
 	requests []*request
 	// callbacks bring the results of background work to the goroutine.
 	callbacks []func()
-	alarm     *time.Timer
+	wakeTimer *time.Timer
 	// drained is closed when the goroutine of a released instance is done.
 	drained chan struct{}
 }
 
 func (m *mailbox) setState(s mailboxState) {
 	if m.state == mailboxIdle {
-		m.e.idle--
+		m.engine.idle--
 	}
 	if m.state = s; s == mailboxIdle {
-		m.e.idle++
+		m.engine.idle++
 	}
 }
 
@@ -96,7 +96,7 @@ func (m *mailbox) notify() bool {
 		return false
 	}
 	had := m.hasGoroutine()
-	m.e.wakeups++
+	m.engine.wakeups++
 	m.setState(mailboxNotified)
 	return !had
 }
@@ -104,7 +104,7 @@ func (m *mailbox) notify() bool {
 // wake is notify, but starts the goroutine.
 func (m *mailbox) wake() {
 	if m.notify() {
-		m.e.working.Go(m.run)
+		m.engine.goroutines.Go(m.run)
 	}
 }
 
@@ -116,8 +116,8 @@ func (m *mailbox) put(r *request) {
 
 // post adds a callback, or only wakes the instance if that is nil. It takes the lock itself.
 func (m *mailbox) post(callback func()) {
-	m.e.mu.Lock()
-	defer m.e.mu.Unlock()
+	m.engine.mu.Lock()
+	defer m.engine.mu.Unlock()
 	if callback != nil {
 		m.callbacks = append(m.callbacks, callback)
 	}
@@ -126,8 +126,8 @@ func (m *mailbox) post(callback func()) {
 
 // postAndClaim is post for a caller that can go on as the instance's goroutine. It reports whether the caller must.
 func (m *mailbox) postAndClaim(callback func()) bool {
-	m.e.mu.Lock()
-	defer m.e.mu.Unlock()
+	m.engine.mu.Lock()
+	defer m.engine.mu.Unlock()
 	m.callbacks = append(m.callbacks, callback)
 	return m.notify()
 }
@@ -142,21 +142,21 @@ func (m *mailbox) take() (requests []*request, callbacks []func(), open bool) {
 	return requests, callbacks, open
 }
 
-// setAlarm wakes the instance at a time, or never if that is zero. Only the goroutine calls it.
-func (m *mailbox) setAlarm(at time.Time) {
+// wakeAt wakes the instance at a time, or never if that is zero. Only the goroutine calls it.
+func (m *mailbox) wakeAt(at time.Time) {
 	switch {
-	case at.IsZero() && m.alarm != nil:
-		m.alarm.Stop()
+	case at.IsZero() && m.wakeTimer != nil:
+		m.wakeTimer.Stop()
 	case at.IsZero():
-	case m.alarm == nil:
-		m.alarm = time.AfterFunc(time.Until(at), func() { m.post(nil) })
+	case m.wakeTimer == nil:
+		m.wakeTimer = time.AfterFunc(time.Until(at), func() { m.post(nil) })
 	default:
-		m.alarm.Reset(time.Until(at))
+		m.wakeTimer.Reset(time.Until(at))
 	}
 }
 
 // markDrained is the last call of the goroutine of a released instance. It needs no lock.
 func (m *mailbox) markDrained() {
-	m.setAlarm(time.Time{})
+	m.wakeAt(time.Time{})
 	close(m.drained)
 }

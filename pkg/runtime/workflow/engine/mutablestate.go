@@ -16,8 +16,8 @@ type mutableState struct {
 	// rec and index are nil until the record is loaded, and after a write whose outcome is unknown.
 	rec   *record.Instance
 	index *historyIndex
-	// unverified is why the record has failed its verification, or nil.
-	unverified error
+	// verifyErr is why the record has failed its verification, or nil.
+	verifyErr error
 	// unsaved are the requests whose events are not in the store. Their callers have no answer yet.
 	unsaved []*request
 	// startDue says that the reminder of the start time has fired. It outlasts unload.
@@ -38,8 +38,8 @@ type mutableState struct {
 func (d *mutableState) loaded() bool { return d.rec != nil }
 
 // load takes a record that was read from the store.
-func (d *mutableState) load(rec *record.Instance, unverified error) {
-	d.rec, d.index, d.unverified = rec, newHistoryIndex(rec.History), unverified
+func (d *mutableState) load(rec *record.Instance, verifyErr error) {
+	d.rec, d.index, d.verifyErr = rec, newHistoryIndex(rec.History), verifyErr
 	d.setUnsaved(nil)
 }
 
@@ -108,11 +108,11 @@ func (d *mutableState) failedAsTampered() bool {
 	return d.index.Ended != nil && signing.Condemned(d.rec.History)
 }
 
-// untrusted returns why the instance must be left as it is, or nil. Signing may have been turned on or off since the
+// checkVerified returns why the instance must be left as it is, or nil. Signing may have been turned on or off since the
 // record was loaded.
-func (d *mutableState) untrusted(s *signing.Signer) error {
-	if d.unverified != nil || d.failedAsTampered() {
-		return d.unverified
+func (d *mutableState) checkVerified(s *signing.Signer) error {
+	if d.verifyErr != nil || d.failedAsTampered() {
+		return d.verifyErr
 	}
 	return s.Fits(len(d.rec.History), len(d.rec.Signatures))
 }

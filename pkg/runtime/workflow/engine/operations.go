@@ -22,11 +22,11 @@ func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) 
 	if err := cmp.Or(err, added.Read(req, more)); err != nil {
 		return err
 	}
-	start := startEvent(e.o.Clock.Now(), &protos.ExecutionStartedEvent{
-		Name: req.GetName(), Version: req.GetVersion(), Input: req.GetInput(), Tags: req.GetTags(), WorkflowInstance: execution(id),
+	start := startEvent(e.opts.Clock.Now(), &protos.ExecutionStartedEvent{
+		Name: req.GetName(), Version: req.GetVersion(), Input: req.GetInput(), Tags: req.GetTags(), WorkflowInstance: newExecution(id),
 		ScheduledStartTimestamp: req.GetScheduledStartTimestamp(), ParentTraceContext: req.GetParentTraceContext(),
 	})
-	start.Router = &protos.TaskRouter{SourceAppID: e.o.AppID}
+	start.Router = &protos.TaskRouter{SourceAppID: e.opts.AppID}
 	if to.appID != "" {
 		start.Router.TargetAppID = &to.appID
 	}
@@ -46,7 +46,7 @@ func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) 
 // holds for Suspend, Resume and Terminate, but Terminate ends an instance that is stalled by the size of a payload.
 // One that the setting onCodeMismatch has stalled takes them all.
 func (e *Engine) Raise(ctx context.Context, req *protos.RaiseEventRequest) error {
-	raised := eventAt(e.stamp())
+	raised := eventAt(e.uniqueTimestamp())
 	raised.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: req.GetName(), Input: req.GetInput()}}
 	to, err := e.addressOf(req, req.GetInstanceId())
 	if err != nil {
@@ -57,15 +57,15 @@ func (e *Engine) Raise(ctx context.Context, req *protos.RaiseEventRequest) error
 
 // Suspend returns once an instance is suspended. It needs no answer of a worker.
 func (e *Engine) Suspend(ctx context.Context, req *protos.SuspendRequest) error {
-	s := eventAt(e.stamp())
-	s.EventType = &protos.HistoryEvent_ExecutionSuspended{ExecutionSuspended: &protos.ExecutionSuspendedEvent{Input: unlessEmpty(req.GetReason())}}
+	s := eventAt(e.uniqueTimestamp())
+	s.EventType = &protos.HistoryEvent_ExecutionSuspended{ExecutionSuspended: &protos.ExecutionSuspendedEvent{Input: nilIfEmpty(req.GetReason())}}
 	return e.suspendOrResume(ctx, req, req.GetInstanceId(), s)
 }
 
 // Resume reverses Suspend.
 func (e *Engine) Resume(ctx context.Context, req *protos.ResumeRequest) error {
-	s := eventAt(e.stamp())
-	s.EventType = &protos.HistoryEvent_ExecutionResumed{ExecutionResumed: &protos.ExecutionResumedEvent{Input: unlessEmpty(req.GetReason())}}
+	s := eventAt(e.uniqueTimestamp())
+	s.EventType = &protos.HistoryEvent_ExecutionResumed{ExecutionResumed: &protos.ExecutionResumedEvent{Input: nilIfEmpty(req.GetReason())}}
 	return e.suspendOrResume(ctx, req, req.GetInstanceId(), s)
 }
 
@@ -80,7 +80,7 @@ func (e *Engine) suspendOrResume(ctx context.Context, req proto.Message, id stri
 	return err
 }
 
-func unlessEmpty(s *wrapperspb.StringValue) *wrapperspb.StringValue {
+func nilIfEmpty(s *wrapperspb.StringValue) *wrapperspb.StringValue {
 	if s.GetValue() == "" {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (e *Engine) TerminateByForce(ctx context.Context, req *protos.TerminateRequ
 }
 
 func (e *Engine) terminate(ctx context.Context, req *protos.TerminateRequest, force bool) error {
-	stop := eventAt(e.stamp())
+	stop := eventAt(e.uniqueTimestamp())
 	stop.EventType = &protos.HistoryEvent_ExecutionTerminated{
 		ExecutionTerminated: &protos.ExecutionTerminatedEvent{Input: req.GetOutput(), Recurse: req.GetRecursive()},
 	}

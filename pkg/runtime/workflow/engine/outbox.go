@@ -66,8 +66,8 @@ type outbox struct {
 // busy reports whether something has been sent and has no answer.
 func (o *outbox) busy() bool { return len(o.messages)+len(o.activities) > 0 }
 
-// launch makes a call in the background, unless that runs already. after may be nil, or a message that must end first.
-func (o *outbox) launch(key workKey, after *message, call func(ctx context.Context) error) {
+// sendMessage makes a call in the background, unless that runs already. after may be nil, or a message that must end first.
+func (o *outbox) sendMessage(key workKey, after *message, call func(ctx context.Context) error) {
 	if o.messages[key] != nil {
 		return
 	}
@@ -77,12 +77,12 @@ func (o *outbox) launch(key workKey, after *message, call func(ctx context.Conte
 	ctx, cancel := context.WithCancel(o.ctx)
 	m, slots := &message{cancel: cancel, done: make(chan struct{})}, o.slots
 	o.messages[key] = m
-	o.e.working.Go(func() {
+	o.engine.goroutines.Go(func() {
 		defer cancel()
 		if after != nil {
 			<-after.done
 		}
-		for pauses := newBackoff(); ; {
+		for retryDelays := newBackoff(); ; {
 			slots <- struct{}{}
 			err := ctx.Err()
 			if err == nil {
@@ -92,13 +92,13 @@ func (o *outbox) launch(key workKey, after *message, call func(ctx context.Conte
 			if err == nil || ctx.Err() != nil {
 				break
 			}
-			if isFinal(err) {
-				o.e.o.Log.Warn("another instance has refused a message of a workflow", "instance", o.id, "error", err)
+			if permanent.FromInstance(err) {
+				o.engine.opts.Log.Warn("another instance has refused a message of a workflow", "instance", o.id, "error", err)
 				break
 			}
 			o.troubles.add(key, err)
-			o.mailbox.post(nil)  // a purge may wait for this call
-			_ = pauses.Wait(ctx) // the loop checks ctx
+			o.mailbox.post(nil)       // a purge may wait for this call
+			_ = retryDelays.Wait(ctx) // the loop checks ctx
 		}
 		close(m.done)
 		o.troubles.resolve(key)
@@ -109,9 +109,6 @@ func (o *outbox) launch(key workKey, after *message, call func(ctx context.Conte
 		})
 	})
 }
-
-// isFinal reports whether an instance would refuse a call again.
-func isFinal(err error) bool { return permanent.FromInstance(err) }
 
 // cancel gives up a message. It returns that, or nil.
 func (o *outbox) cancel(key workKey) *message {
@@ -131,7 +128,7 @@ func (o *outbox) forgetActivity(execution string, id int32) {
 // forgetLostActivities forgets all activities if none of them runs, because their results were given up. It reports
 // whether it has done so.
 func (o *outbox) forgetLostActivities() bool {
-	lost := len(o.activities) > 0 && len(o.e.o.Activities.Unfinished(o.id)) == 0
+	lost := len(o.activities) > 0 && len(o.engine.opts.Activities.Unfinished(o.id)) == 0
 	if lost {
 		clear(o.activities)
 	}
@@ -144,7 +141,7 @@ func (o *outbox) reset() {
 		o.cancel(key)
 	}
 	if o.data.index.Ended == nil { // those that it has not awaited go on after a regular end
-		o.e.o.Activities.Cancel(o.id)
+		o.engine.opts.Activities.Cancel(o.id)
 	}
 	clear(o.activities)
 	o.caughtUp = false
@@ -174,18 +171,18 @@ func (o *outbox) sendUnfinished() {
 
 // send starts the step that the event with an index has begun.
 func (o *outbox) send(index int, again bool) {
-	e, history, received := o.e, o.data.rec.History[:index+1], o.data.rec.Propagated
+	e, history, received := o.engine, o.data.rec.History[:index+1], o.data.rec.Propagated
 	step, started := history[index], o.data.start
 	key := workKey{execution: executionOf(started), id: step.GetEventId()}
 	passed := func() (*protos.PropagatedHistory, error) {
 		if !propagation.Wanted(step) {
 			return nil, nil
 		}
-		h, err := propagation.For(e.o.AppID, o.id, history, received)
+		h, err := propagation.For(e.opts.AppID, o.id, history, received)
 		if err != nil {
 			return nil, err
 		}
-		return h, e.o.Signer.SignPropagated(h)
+		return h, e.opts.Signer.SignPropagated(h)
 	}
 	switch t := step.GetEventType().(type) {
 	case *protos.HistoryEvent_TaskScheduled:
@@ -196,15 +193,15 @@ func (o *outbox) send(index int, again bool) {
 		o.activities[key] = struct{}{}
 		propagated, err := passed()
 		if err != nil { // forgetLostActivities finds that it does not run
-			o.e.o.Log.Warn("an activity cannot be sent, and is tried again", "instance", o.id, "error", err)
+			o.engine.opts.Log.Warn("an activity cannot be sent, and is tried again", "instance", o.id, "error", err)
 			return
 		}
-		e.o.Activities.Start(activity.Task{
+		e.opts.Activities.Start(activity.Task{
 			InstanceID: o.id, ExecutionID: key.execution, Generation: o.data.rec.Generation, Event: step, PropagatedHistory: propagated, Recovered: again,
 		})
 	case *protos.HistoryEvent_ChildWorkflowInstanceCreated:
 		key.kind = workCreateChild
-		o.launch(key, nil, func(ctx context.Context) error {
+		o.sendMessage(key, nil, func(ctx context.Context) error {
 			propagated, err := passed()
 			if err != nil {
 				return err
@@ -216,7 +213,7 @@ func (o *outbox) send(index int, again bool) {
 		// The events of one turn have the same time, by which the target would take equal ones for repetitions.
 		raised := eventAt(step.GetTimestamp().AsTime().Add(time.Duration(step.GetEventId())))
 		raised.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: t.EventSent.GetName(), Input: t.EventSent.GetInput()}}
-		o.launch(key, nil, func(ctx context.Context) error {
+		o.sendMessage(key, nil, func(ctx context.Context) error {
 			return e.call(ctx, address{appID: step.GetRouter().GetTargetAppID(), id: t.EventSent.GetInstanceId()}, methodAddEvent, raised, nil)
 		})
 	}
@@ -224,12 +221,12 @@ func (o *outbox) send(index int, again bool) {
 
 // sendEnd tells the parent and the children of an instance that it has ended.
 func (o *outbox) sendEnd() {
-	o.report()
+	o.reportToParent()
 	how := o.data.index.Terminated
 	if how == nil {
 		return
 	}
-	o.e.o.Activities.Cancel(o.id)
+	o.engine.opts.Activities.Cancel(o.id)
 	clear(o.activities)
 	if !how.GetRecurse() {
 		return
@@ -241,11 +238,11 @@ func (o *outbox) sendEnd() {
 		}
 		key := workKey{executionOf(o.data.start), step.GetEventId(), workCreateChild}
 		creation := o.cancel(key)
-		stop := eventAt(o.e.stamp())
+		stop := eventAt(o.engine.uniqueTimestamp())
 		stop.Router, stop.EventType = step.GetRouter(), &protos.HistoryEvent_ExecutionTerminated{ExecutionTerminated: how}
 		key.kind = workTerminateChild
-		o.launch(key, creation, func(ctx context.Context) error {
-			if err := o.e.call(ctx, childOf(o.id, step), methodAddEvent, stop, nil); status.Code(err) != codes.NotFound {
+		o.sendMessage(key, creation, func(ctx context.Context) error {
+			if err := o.engine.call(ctx, childOf(o.id, step), methodAddEvent, stop, nil); status.Code(err) != codes.NotFound {
 				return err
 			}
 			return nil
@@ -253,16 +250,16 @@ func (o *outbox) sendEnd() {
 	}
 }
 
-// report sends the result of an instance that has ended to its parent, if it has one.
-func (o *outbox) report() {
+// reportToParent sends the result of an instance that has ended to its parent, if it has one.
+func (o *outbox) reportToParent() {
 	parent := o.data.start.GetExecutionStarted().GetParentInstance()
 	if parent == nil {
 		return
 	}
-	e, result, to := o.e, resultForParent(o.e.o.AppID, o.id, parent, o.data.index.Ended), parent.GetWorkflowInstance()
+	e, result, to := o.engine, resultForParent(o.engine.opts.AppID, o.id, parent, o.data.index.Ended), parent.GetWorkflowInstance()
 	input := signing.FirstInput(o.data.start.GetExecutionStarted())
-	o.launch(reportKey(o.data.start), nil, func(ctx context.Context) error {
-		if err := e.o.Signer.AttestChild(to.GetInstanceId(), input, result); err != nil {
+	o.sendMessage(reportKey(o.data.start), nil, func(ctx context.Context) error {
+		if err := e.opts.Signer.AttestChild(to.GetInstanceId(), input, result); err != nil {
 			return err
 		}
 		return e.Deliver(ctx, parent.GetAppID(), to.GetInstanceId(), to.GetExecutionId().GetValue(), result)

@@ -22,7 +22,7 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 	for id, in := range e.instances {
 		// Without a goroutine, the fields of the instance do not change.
 		hasGoroutine := in.mailbox.hasGoroutine()
-		if hasGoroutine || in.goesOnByItself() {
+		if hasGoroutine || in.hasPendingWork() {
 			what := fmt.Sprintf("the workflow instance %s runs", id)
 			if err := in.troubles.lastError(ownWork); err != "" {
 				what += " again after: " + err
@@ -35,15 +35,15 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 			continue
 		}
 		for _, r := range in.backlog {
-			if r.waits && !r.isAbandoned() {
+			if r.isWaiter && !r.isAbandoned() {
 				s.Waiters++
 			}
 		}
 	}
 }
 
-// goesOnByItself reports whether the instance goes on without a timer, an event or the result of an activity.
-func (in *instance) goesOnByItself() bool {
+// hasPendingWork reports whether the instance goes on without a timer, an event or the result of an activity.
+func (in *instance) hasPendingWork() bool {
 	if !in.data.loaded() {
 		return in.needsLoad()
 	}

@@ -36,7 +36,7 @@ func (e *Engine) Purge(ctx context.Context, id string, o PurgeOptions) (int, err
 }
 
 func (e *Engine) purge(ctx context.Context, to address, o PurgeOptions) (int, error) {
-	if o.Force && cmp.Or(to.appID, e.o.AppID) == e.o.AppID && !e.hasOwner(ctx, to.id) {
+	if o.Force && cmp.Or(to.appID, e.opts.AppID) == e.opts.AppID && !e.hasOwner(ctx, to.id) {
 		return e.purgeOwnerless(ctx, to, o)
 	}
 	var res protos.PurgeInstancesResponse
@@ -44,14 +44,14 @@ func (e *Engine) purge(ctx context.Context, to address, o PurgeOptions) (int, er
 	return int(res.GetDeletedInstanceCount()), err
 }
 
-// purgeOwn answers methodPurge.
-func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, o PurgeOptions) (int, error) {
+// servePurge answers methodPurge.
+func (e *Engine) servePurge(ctx context.Context, id string, expected expectation, o PurgeOptions) (int, error) {
 	children := 0
 	if o.Recursive {
 		var history []*event
-		err := e.submit(ctx, id, &request{purges: true, do: func(in *instance) error {
+		err := e.submit(ctx, id, &request{isPurge: true, do: func(in *instance) error {
 			history = in.data.rec.History
-			return in.mayPurge(expected, o.Force)
+			return in.checkPurge(expected, o.Force)
 		}})
 		if err == nil {
 			children, err = e.purgeChildren(ctx, id, history, o)
@@ -60,17 +60,17 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 			return children, err
 		}
 	}
-	r := &request{purges: true}
+	r := &request{isPurge: true}
 	r.do = func(in *instance) error {
 		if r.tries > 0 && !in.data.exists() { // the write that has failed was executed
 			return in.purge()
 		}
-		if err := in.mayPurge(expected, o.Force); err != nil {
+		if err := in.checkPurge(expected, o.Force); err != nil {
 			return err
 		}
 		unreported := in.data.index.Ended == nil || in.outbox.messages[reportKey(in.data.start)] != nil
-		if unreported && expected.parent == "" && in.data.untrusted(e.o.Signer) == nil { // a parent that purges its child goes too
-			if err := e.announcePurge(in.ctx, id, in.data.start); err != nil {
+		if unreported && expected.parent == "" && in.data.checkVerified(e.opts.Signer) == nil { // a parent that purges its child goes too
+			if err := e.schedulePurgeNotice(in.ctx, id, in.data.start); err != nil {
 				return err
 			}
 		}
@@ -82,17 +82,17 @@ func (e *Engine) purgeOwn(ctx context.Context, id string, expected expectation, 
 	return children + 1, nil
 }
 
-func (in *instance) mayPurge(expected expectation, force bool) error {
+func (in *instance) checkPurge(expected expectation, force bool) error {
 	switch {
 	case !in.data.exists():
-		if err := in.e.o.Records.Purge(in.ctx, in.data.rec); err != nil { // the rest of one that was interrupted
+		if err := in.engine.opts.Records.Purge(in.ctx, in.data.rec); err != nil { // the rest of one that was interrupted
 			return err
 		}
 		return errNotFound(in.id)
-	case !expected.metBy(in.data.start):
+	case !expected.matches(in.data.start):
 		return errNotFound(in.id)
 	}
-	if err := in.e.allow(expected.caller, resource.WorkflowPurge, in.data.start); err != nil {
+	if err := in.engine.authorize(expected.caller, resource.WorkflowPurge, in.data.start); err != nil {
 		return err
 	}
 	switch {
@@ -113,11 +113,11 @@ func (in *instance) awaitOutbox() error {
 		return d.rec.History[i].GetChildWorkflowInstanceCreated() != nil || d.rec.History[i].GetEventSent() != nil
 	}
 	if !in.outbox.caughtUp && (d.start.GetExecutionStarted().GetParentInstance() != nil || slices.ContainsFunc(d.index.steps.Open(), concernsOthers)) {
-		names, err := in.e.reminderNames(in.ctx, in.id)
+		names, err := in.engine.reminderNames(in.ctx, in.id)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(names, isRecovery) {
+		if slices.ContainsFunc(names, isRecoveryReminder) {
 			if err := in.resend(); err != nil {
 				return err
 			}
@@ -127,20 +127,20 @@ func (in *instance) awaitOutbox() error {
 	if len(in.outbox.messages) == 0 {
 		return nil
 	}
-	if stuck := in.e.troublesOf(in.id); len(stuck) > 0 {
+	if stuck := in.engine.troublesOf(in.id); len(stuck) > 0 {
 		return refuse(codes.Aborted, "the workflow instance %s has ended, but cannot tell its parent or a child: try again later, or purge it by force: %s", in.id, stuck[0].Error)
 	}
 	return errParked
 }
 
 func (in *instance) purge() error {
-	in.turns.drop()
+	in.turns.abort()
 	return in.committer.purge()
 }
 
-// dropAll deletes all reminders of an instance. One that stays fires, finds nothing, and is gone.
-func (e *Engine) dropAll(ctx context.Context, id string) {
-	s := e.o.Scheduler
+// deleteAllReminders deletes all reminders of an instance. One that stays fires, finds nothing, and is gone.
+func (e *Engine) deleteAllReminders(ctx context.Context, id string) {
+	s := e.opts.Scheduler
 	for _, actorType := range []string{e.workflowType, e.retentionType} {
 		if s.DeleteByMetadata(ctx, &schedulerv1.DeleteByMetadataRequest{Metadata: s.ReminderMetadata(actorType, id)}) != nil {
 			return
@@ -155,10 +155,10 @@ func (e *Engine) purgeOwnerless(ctx context.Context, to address, o PurgeOptions)
 		return 0, err
 	}
 	if errors.Is(err, record.ErrNotFound) {
-		return 0, cmp.Or(e.o.Records.Purge(ctx, rec), errNotFound(to.id))
+		return 0, cmp.Or(e.opts.Records.Purge(ctx, rec), errNotFound(to.id))
 	}
 	start := firstStart(rec.History, rec.Inbox)
-	if !to.metBy(start) {
+	if !to.matches(start) {
 		return 0, errNotFound(to.id)
 	}
 	announce := to.parent == "" && !hasEnded(rec.Summary().Status) && e.Verify(rec, err) == nil
@@ -169,14 +169,14 @@ func (e *Engine) purgeOwnerless(ctx context.Context, to address, o PurgeOptions)
 		}
 	}
 	if announce {
-		if err := e.announcePurge(ctx, to.id, start); err != nil {
+		if err := e.schedulePurgeNotice(ctx, to.id, start); err != nil {
 			return children, err
 		}
 	}
-	if err := e.o.Records.Purge(ctx, rec); err != nil {
+	if err := e.opts.Records.Purge(ctx, rec); err != nil {
 		return children, err
 	}
-	e.dropAll(ctx, to.id)
+	e.deleteAllReminders(ctx, to.id)
 	return children + 1, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -30,13 +31,13 @@ type recoveryReminder struct {
 
 // recovery keeps the recovery reminder of an instance. The reminder exists from before a commit that leaves work behind
 // until that work is done. Its name is random, so a sidecar that gets a firing with an unknown name knows that it must
-// take over (see instance.recover).
+// take over (see instance.takeOver).
 type recovery struct {
 	*scope
 	reminder recoveryReminder
 }
 
-func isRecovery(name string) bool { return strings.HasPrefix(name, reserved.RecoveryPrefix) }
+func isRecoveryReminder(name string) bool { return strings.HasPrefix(name, reserved.RecoveryPrefix) }
 
 func (r *recovery) armed() bool { return r.reminder.name != "" }
 
@@ -58,7 +59,7 @@ func (r *recovery) armForCommit() error {
 	if err := r.create(); err != nil {
 		return err
 	}
-	r.e.drop(r.id, old.name)
+	r.engine.deleteReminders(r.id, old.name)
 	return nil
 }
 
@@ -73,16 +74,16 @@ func (r *recovery) create() error {
 
 func (r *recovery) repeat(name string, every time.Duration) error {
 	job := &schedulerv1.Job{Schedule: new("@every " + every.String())}
-	if r.e.o.ClockJumps {
+	if r.engine.opts.ClockJumps {
 		schedulerapi.SetCollapse(job)
 	}
-	return r.e.createReminder(r.ctx, r.e.workflowType, r.id, name, job)
+	return r.engine.createReminder(r.ctx, r.engine.workflowType, r.id, name, job)
 }
 
 // disarm deletes the reminder of an instance that only waits.
 func (r *recovery) disarm() {
 	if r.armed() && r.ctx.Err() == nil {
-		r.e.drop(r.id, r.reminder.name)
+		r.engine.deleteReminders(r.id, r.reminder.name)
 		r.forget()
 	}
 }
@@ -116,21 +117,21 @@ func (r *recovery) checkFirstCommit(began time.Time) {
 
 // handOver tells the next owner of a commit that it may not have read.
 func (r *recovery) handOver() {
-	e, id := r.e, r.id
-	e.working.Go(func() {
-		ctx, cancel := context.WithTimeout(e.life, commitTimeout)
+	e, id := r.engine, r.id
+	e.goroutines.Go(func() {
+		ctx, cancel := context.WithTimeout(e.ctx, commitTimeout)
 		defer cancel()
-		for pauses := newBackoff(); ctx.Err() == nil; {
-			if err := e.Recover(ctx, id); err == nil || isFinal(err) {
+		for retryDelays := newBackoff(); ctx.Err() == nil; {
+			if err := e.Recover(ctx, id); err == nil || permanent.FromInstance(err) {
 				return
 			}
-			_ = pauses.Wait(ctx) // the loop checks ctx
+			_ = retryDelays.Wait(ctx) // the loop checks ctx
 		}
 	})
 }
 
-// recover takes over from a former owner, which may be Dapr. It sends all that is unfinished.
-func (in *instance) recover(withTimers bool) error {
+// takeOver takes over from a former owner, which may be Dapr. It sends all that is unfinished.
+func (in *instance) takeOver(withTimers bool) error {
 	d := in.data
 	if !d.rec.Exists() {
 		return nil
@@ -138,7 +139,7 @@ func (in *instance) recover(withTimers bool) error {
 	var reminders []reminder
 	switch {
 	case d.index.Ended != nil && withTimers:
-		return in.e.schedule(in.ctx, in.id, d.start, in.e.retentionReminders(d.index.Ended))
+		return in.engine.createReminders(in.ctx, in.id, d.start, in.engine.retentionReminders(d.index.Ended))
 	case d.index.Ended != nil:
 		return in.resend()
 	case withTimers:
@@ -146,7 +147,7 @@ func (in *instance) recover(withTimers bool) error {
 			reminders = appendTimer(reminders, d.start, d.rec.History[i])
 		}
 	}
-	if err := in.e.schedule(in.ctx, in.id, d.start, reminders); err != nil {
+	if err := in.engine.createReminders(in.ctx, in.id, d.start, reminders); err != nil {
 		return err
 	}
 	in.turns.retryStalled = true

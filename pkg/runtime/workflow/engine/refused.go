@@ -15,7 +15,7 @@ import (
 // answer is the cause.
 
 // flushEach writes each unsaved event to the inbox in a commit of its own, and gives up those that are refused. The
-// caller has dropped the turn.
+// caller has aborted the turn.
 func (c *committer) flushEach() error {
 	all := c.data.unsaved
 	for i, r := range all {
@@ -44,7 +44,7 @@ func (c *committer) flushOne(r *request) error {
 // flushFailure saves a failure, which the workflow can catch, in place of a result that was refused.
 func (c *committer) flushFailure(r *request, why error) (err error) {
 	kind, id, _ := dedup.Of(r.event)
-	signer, step := c.e.o.Signer, c.data.index.beginning(c.data.rec.History, id)
+	signer, step := c.engine.opts.Signer, c.data.index.stepEvent(c.data.rec.History, id)
 	failure := &protos.TaskFailureDetails{ErrorType: failureResultRefused, ErrorMessage: "the result cannot be stored: " + why.Error(), IsNonRetriable: true}
 	other := *r // r runs again after a temporary error
 	other.event = &event{EventId: -1, Timestamp: r.event.GetTimestamp(), Router: r.event.GetRouter()}
@@ -63,7 +63,7 @@ func (c *committer) flushFailure(r *request, why error) (err error) {
 		return why
 	}
 	if err == nil {
-		other.attester, err = signer.Admit(c.id, step, other.event, nil)
+		other.attesterCerts, err = signer.Admit(c.id, step, other.event, nil)
 	}
 	if err != nil {
 		return err

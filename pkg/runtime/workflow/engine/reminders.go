@@ -79,18 +79,18 @@ func startReminder(started *event) reminder {
 
 // retentionReminders returns the reminder that purges an instance, if there is a policy for its end.
 func (e *Engine) retentionReminders(ended *event) []reminder {
-	if e.o.Retention == nil {
+	if e.opts.Retention == nil {
 		return nil
 	}
-	keep, limited := e.o.Retention(ended.GetExecutionCompleted().GetWorkflowStatus())
+	keep, limited := e.opts.Retention(ended.GetExecutionCompleted().GetWorkflowStatus())
 	if !limited {
 		return nil
 	}
 	return []reminder{{name: retentionName, due: ended.GetTimestamp().AsTime().Add(max(keep, minRetention)), retention: true}}
 }
 
-// schedule creates reminders for an execution.
-func (e *Engine) schedule(ctx context.Context, id string, started *event, reminders []reminder) error {
+// createReminders creates reminders for an execution.
+func (e *Engine) createReminders(ctx context.Context, id string, started *event, reminders []reminder) error {
 	if len(reminders) == 0 {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (e *Engine) schedule(ctx context.Context, id string, started *event, remind
 }
 
 func (e *Engine) createReminder(ctx context.Context, actorType, id, name string, job *schedulerv1.Job) error {
-	s := e.o.Scheduler
+	s := e.opts.Scheduler
 	job.FailurePolicy = &commonv1.JobFailurePolicy{Policy: &commonv1.JobFailurePolicy_Constant{
 		Constant: &commonv1.JobFailurePolicyConstant{Interval: durationpb.New(refireAfter)},
 	}}
@@ -128,7 +128,7 @@ func (e *Engine) createReminder(ctx context.Context, actorType, id, name string,
 
 // reminderNames returns the names of an instance's reminders.
 func (e *Engine) reminderNames(ctx context.Context, id string) (names []string, _ error) {
-	jobs, err := e.o.Scheduler.List(ctx, &schedulerv1.ListJobsRequest{Metadata: e.o.Scheduler.ReminderMetadata(e.workflowType, id)})
+	jobs, err := e.opts.Scheduler.List(ctx, &schedulerv1.ListJobsRequest{Metadata: e.opts.Scheduler.ReminderMetadata(e.workflowType, id)})
 	if err != nil {
 		return nil, fmt.Errorf("list the reminders of workflow instance %s: %s", id, status.Convert(err).Message())
 	}
@@ -156,7 +156,7 @@ func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*p
 	}
 	names, err := e.reminderNames(ctx, id)
 	for _, name := range names {
-		if isRecovery(name) { // it takes over when the start time has come
+		if isRecoveryReminder(name) { // it takes over when the start time has come
 			name = startReminder(started).name
 		}
 		delete(needed, name)
@@ -164,16 +164,16 @@ func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*p
 	return slices.Sorted(maps.Values(needed)), err
 }
 
-// drop deletes reminders in the background. One that stays does no harm.
-func (e *Engine) drop(id string, names ...string) {
+// deleteReminders deletes reminders in the background. One that stays does no harm.
+func (e *Engine) deleteReminders(id string, names ...string) {
 	if len(names) == 0 {
 		return
 	}
-	about := e.o.Scheduler.ReminderMetadata(e.workflowType, id)
+	about := e.opts.Scheduler.ReminderMetadata(e.workflowType, id)
 	for part := range slices.Chunk(names, (len(names)+maxScheduling-1)/maxScheduling) {
-		e.working.Go(func() {
+		e.goroutines.Go(func() {
 			for _, name := range part {
-				if e.o.Scheduler.Delete(e.life, &schedulerv1.DeleteJobRequest{Name: name, Metadata: about}) != nil {
+				if e.opts.Scheduler.Delete(e.ctx, &schedulerv1.DeleteJobRequest{Name: name, Metadata: about}) != nil {
 					return
 				}
 			}
@@ -181,22 +181,22 @@ func (e *Engine) drop(id string, names ...string) {
 	}
 }
 
-// dropTimers deletes the reminders of the timers among the events with some indexes.
-func (e *Engine) dropTimers(id string, started *event, history []*event, indexes []int) {
+// deleteTimers deletes the reminders of the timers among the events with some indexes.
+func (e *Engine) deleteTimers(id string, started *event, history []*event, indexes []int) {
 	var names []string
 	for _, i := range indexes {
 		for _, r := range appendTimer(nil, started, history[i]) {
 			names = append(names, r.name)
 		}
 	}
-	e.drop(id, names...)
+	e.deleteReminders(id, names...)
 }
 
-// remind handles the firing of a reminder.
-func (e *Engine) remind(ctx context.Context, c *host.Call) error {
+// handleReminder handles the firing of a reminder.
+func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 	name := c.Reminder.GetName()
 	if c.Type == e.retentionType && name == purgedName {
-		return e.reportPurge(ctx, c.Reminder.GetData())
+		return e.deliverPurgeNotice(ctx, c.Reminder.GetData())
 	}
 	if c.Type == e.retentionType {
 		var execution wrapperspb.StringValue
@@ -207,7 +207,7 @@ func (e *Engine) remind(ctx context.Context, c *host.Call) error {
 		}
 		return err
 	}
-	if e.staysEvicted(c.ID, name) {
+	if e.handleEvictedFiring(c.ID, name) {
 		return nil
 	}
 	r := new(request)
@@ -219,7 +219,7 @@ func (e *Engine) remind(ctx context.Context, c *host.Call) error {
 func (in *instance) admitReminder(r *request, name string) error {
 	d := in.data
 	if name == in.recovery.reminder.name { // so this sidecar is alive
-		in.turns.reconsiderStall()
+		in.turns.updateStallRetry()
 		if in.recovery.noteFiring() && in.outbox.forgetLostActivities() {
 			in.outbox.sendUnfinished()
 		}
@@ -228,25 +228,25 @@ func (in *instance) admitReminder(r *request, name string) error {
 	if timer, over := timerOf(d, name); over {
 		return nil
 	} else if timer != nil {
-		fired := eventAt(in.e.o.Clock.Now())
+		fired := eventAt(in.engine.opts.Clock.Now())
 		fired.EventType = &protos.HistoryEvent_TimerFired{
 			TimerFired: &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: timer.GetTimerCreated().GetFireAt()},
 		}
-		return in.queue(r, fired, resultPatience)
+		return in.queue(r, fired, resultSaveDelay)
 	}
 	if d.start != nil && name == startReminder(d.start).name {
 		d.startDue = true
 		return in.resend()
 	}
 	if !d.exists() {
-		in.e.o.Log.Warn("a reminder belongs to a workflow instance that is not in the state store: its start has failed, it was purged, or the store has lost it",
+		in.engine.opts.Log.Warn("a reminder belongs to a workflow instance that is not in the state store: its start has failed, it was purged, or the store has lost it",
 			"instance", in.id, "reminder", name)
 	}
-	if err := in.recover(!isRecovery(name)); err != nil {
+	if err := in.takeOver(!isRecoveryReminder(name)); err != nil {
 		return err
 	}
-	if isRecovery(name) {
-		in.e.drop(in.id, name)
+	if isRecoveryReminder(name) {
+		in.engine.deleteReminders(in.id, name)
 	}
 	return nil
 }

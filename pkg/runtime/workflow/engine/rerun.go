@@ -27,8 +27,8 @@ func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRe
 	return id, e.call(ctx, to, methodRerun, req, nil)
 }
 
-// rerun answers methodRerun. The owner of the new instance reads the source itself, which may be too large for a call.
-func (e *Engine) rerun(ctx context.Context, id, caller string, req *protos.RerunWorkflowFromEventRequest) error {
+// serveRerun answers methodRerun. The owner of the new instance reads the source itself, which may be too large for a call.
+func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.RerunWorkflowFromEventRequest) error {
 	source, err := e.readVerified(ctx, req.GetSourceInstanceID())
 	if errors.Is(err, record.ErrNotFound) {
 		return refusal{status.Convert(rerun.NoSource(req.GetSourceInstanceID()))}
@@ -37,13 +37,13 @@ func (e *Engine) rerun(ctx context.Context, id, caller string, req *protos.Rerun
 	} else if err != nil {
 		return err
 	}
-	if err := e.allow(caller, resource.WorkflowRerun, firstStart(source.History, source.Inbox)); err != nil {
+	if err := e.authorize(caller, resource.WorkflowRerun, firstStart(source.History, source.Inbox)); err != nil {
 		return err
 	}
 	if signing.Condemned(source.History) {
-		return errUntrusted(source.ID, signing.ErrTampered)
+		return errUnverified(source.ID, signing.ErrTampered)
 	}
-	history, err := rerun.History(source.History, req, id, e.o.Clock.Now())
+	history, err := rerun.History(source.History, req, id, e.opts.Clock.Now())
 	if err != nil {
 		return refusal{status.Convert(err)}
 	}

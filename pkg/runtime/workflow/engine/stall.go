@@ -13,8 +13,8 @@ import (
 // worker can register code while it is connected.
 const retryStalledEvery = 10 * time.Minute
 
-// attempt describes the last turn of an instance.
-type attempt struct {
+// turnAttempt describes the last turn of an instance.
+type turnAttempt struct {
 	workers uint64 // Workers.Changes
 	at      time.Time
 }
@@ -22,12 +22,12 @@ type attempt struct {
 // stall records why the waiting events cannot be handled. They stay in the inbox.
 func (r *turnRunner) stall(why *protos.ExecutionStalledEvent) error {
 	r.retryStalled = false
-	c := change{keep: true}
+	c := change{saveRest: true}
 	// The size in a description grows with the event that records it.
 	if last := r.data.index.Stall.GetExecutionStalled(); last == nil || last.GetReason() != why.GetReason() ||
 		why.GetReason() != protos.StalledReason_PAYLOAD_SIZE_EXCEEDED && last.GetDescription() != why.GetDescription() {
-		r.e.o.Log.Warn("a workflow instance is stalled, and goes on when the cause is removed", "instance", r.id, "reason", why.GetDescription())
-		e := eventAt(r.e.o.Clock.Now())
+		r.engine.opts.Log.Warn("a workflow instance is stalled, and goes on when the cause is removed", "instance", r.id, "reason", why.GetDescription())
+		e := eventAt(r.engine.opts.Clock.Now())
 		e.EventType = &protos.HistoryEvent_ExecutionStalled{ExecutionStalled: why}
 		c.History = []*event{e}
 	} else if len(r.data.unsaved) == 0 {
@@ -36,18 +36,20 @@ func (r *turnRunner) stall(why *protos.ExecutionStalledEvent) error {
 	return r.committer.commit(c)
 }
 
-// reconsiderStall lets a stalled instance try another turn, if that might end otherwise.
-func (r *turnRunner) reconsiderStall() { r.retryStalled = r.retryStalled || r.e.worthRepeating(r.last) }
+// updateStallRetry lets a stalled instance try another turn, if that might end otherwise.
+func (r *turnRunner) updateStallRetry() {
+	r.retryStalled = r.retryStalled || r.engine.mayResolveStall(r.last)
+}
 
-// worthRepeating reports whether a turn that has stalled might end otherwise.
-func (e *Engine) worthRepeating(a attempt) bool {
-	return a.workers != e.o.Workers.Changes() || time.Since(a.at) >= retryStalledEvery
+// mayResolveStall reports whether a turn that has stalled might end otherwise.
+func (e *Engine) mayResolveStall(a turnAttempt) bool {
+	return a.workers != e.opts.Workers.Changes() || time.Since(a.at) >= retryStalledEvery
 }
 
 // stalledInstance is all that a sidecar remembers of a stalled instance between its turns.
 type stalledInstance struct {
 	reminder recoveryReminder
-	last     attempt
+	last     turnAttempt
 	stall    stallLabels
 }
 
@@ -62,17 +64,17 @@ func (e *Engine) restoreStalled(in *instance) {
 	if s, ok := e.stalled[in.id]; ok {
 		delete(e.stalled, in.id)
 		in.stall = s.stall
-		in.recovery.reminder, in.turns.last, in.turns.retryStalled = s.reminder, s.last, e.worthRepeating(s.last)
+		in.recovery.reminder, in.turns.last, in.turns.retryStalled = s.reminder, s.last, e.mayResolveStall(s.last)
 	}
 }
 
-// staysEvicted handles the firing of a reminder without a read of the store, if it can.
-func (e *Engine) staysEvicted(id, reminder string) bool {
+// handleEvictedFiring handles the firing of a reminder without a read of the store, if it can.
+func (e *Engine) handleEvictedFiring(id, reminder string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s, ok := e.stalled[id]
 	r := &s.reminder
-	if r.firings++; !ok || r.name != reminder || !r.slow && r.firings >= slowAfter || e.worthRepeating(s.last) {
+	if r.firings++; !ok || r.name != reminder || !r.slow && r.firings >= slowAfter || e.mayResolveStall(s.last) {
 		return false
 	}
 	e.stalled[id] = s
@@ -82,7 +84,7 @@ func (e *Engine) staysEvicted(id, reminder string) bool {
 // stallLabels say which code a stalled instance waits for. They are zero for any other instance.
 type stallLabels struct{ workflow, version, reason string }
 
-func labelStall(d *mutableState) stallLabels {
+func stallLabelsOf(d *mutableState) stallLabels {
 	why := d.index.Stall.GetExecutionStalled()
 	if why == nil {
 		return stallLabels{}

@@ -64,7 +64,7 @@ func (in *instance) state() instanceState {
 		return stateStalled
 	case d.countWaiting() == 0:
 		return stateWaiting
-	case d.startsLater(d.start, in.e.o.Clock):
+	case d.startsLater(d.start, in.engine.opts.Clock):
 		return stateScheduled
 	}
 	return stateReady

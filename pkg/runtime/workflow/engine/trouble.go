@@ -50,7 +50,7 @@ func (l *troubleLog) add(key workKey, err error) {
 	l.mu.Lock()
 	t := l.byKey[key]
 	if t == nil {
-		t = &trouble{Trouble: Trouble{Since: l.e.o.Clock.Now()}}
+		t = &trouble{Trouble: Trouble{Since: l.engine.opts.Clock.Now()}}
 		if key.kind != workOwn && key.kind != workReportToParent {
 			t.EventID = &key.id
 		}
@@ -67,7 +67,7 @@ func (l *troubleLog) add(key workKey, err error) {
 	}
 	l.mu.Unlock()
 	if warn {
-		l.e.o.Log.Warn("a workflow instance cannot go on, and tries again", "instance", l.id, "error", err)
+		l.engine.opts.Log.Warn("a workflow instance cannot go on, and tries again", "instance", l.id, "error", err)
 	}
 }
 
@@ -106,13 +106,13 @@ func (e *Engine) troublesOf(id string) []Trouble {
 	return nil
 }
 
-// troubles answers methodTroubles. It does not wait for the instance, which may be stuck.
-func (e *Engine) troubles(id string) (proto.Message, error) {
+// serveTroubles answers methodTroubles. It does not wait for the instance, which may be stuck.
+func (e *Engine) serveTroubles(id string) (proto.Message, error) {
 	all := e.troublesOf(id)
-	if d, ok := e.o.Workers.Delayed(id); ok {
+	if d, ok := e.opts.Workers.Delayed(id); ok {
 		all = append(all, Trouble{Error: d.Why, Since: d.Since, Remedy: d.Remedy})
 	}
-	for _, s := range e.o.Activities.Unfinished(id) {
+	for _, s := range e.opts.Activities.Unfinished(id) {
 		if s.Err != nil && s.Replica == "" {
 			all = append(all, Trouble{EventID: &s.TaskID, Error: s.Err.Error(), Since: s.Since})
 		}

@@ -57,7 +57,7 @@ type turn struct {
 }
 
 // turnRunner makes the events of an instance's history, in at most one turn at a time. A turn with a worker is begin,
-// takeUnsent, send and handleAnswer, unless drop gives it up. suspend, terminate and fail need no worker.
+// takeUnsent, send and handleAnswer, unless abort gives it up. suspend, terminate and fail need no worker.
 type turnRunner struct {
 	*scope
 	committer *committer
@@ -71,7 +71,7 @@ type turnRunner struct {
 	// notBefore is the end of the pause after a turn that has failed, or zero.
 	notBefore time.Time
 	// last describes the last turn, and retryStalled lets a stalled instance try another one.
-	last         attempt
+	last         turnAttempt
 	retryStalled bool
 }
 
@@ -85,7 +85,7 @@ func (r *turnRunner) begin(now time.Time) error {
 	}
 	t := &turn{began: now, taken: len(waiting), past: d.index, started: d.start}
 	t.ctx, t.cancel = context.WithCancel(r.ctx)
-	r.current, r.notBefore, r.last = t, time.Time{}, attempt{r.e.o.Workers.Changes(), now}
+	r.current, r.notBefore, r.last = t, time.Time{}, turnAttempt{r.engine.opts.Workers.Changes(), now}
 	r.prepare(t, d.rec.History, events, d.rec.Propagated)
 	return nil
 }
@@ -94,7 +94,7 @@ func (r *turnRunner) begin(now time.Time) error {
 func (r *turnRunner) prepare(t *turn, past, events []*event, received *protos.PropagatedHistory) {
 	t.state = turnPrepared
 	t.request = &protos.WorkflowRequest{
-		InstanceId: r.id, PropagatedHistory: received, PastEvents: past, NewEvents: slices.Concat([]*event{turnStarted(r.e.o.Clock.Now())}, events),
+		InstanceId: r.id, PropagatedHistory: received, PastEvents: past, NewEvents: slices.Concat([]*event{turnStartedEvent(r.engine.opts.Clock.Now())}, events),
 	}
 	// The .NET SDK derives GUIDs from the execution's id if it gets one. Dapr sends none.
 	if !r.data.rec.BegunByDapr() || len(t.continued) > 0 {
@@ -114,12 +114,12 @@ func (r *turnRunner) takeUnsent() *turn {
 // send waits for a worker's answer. Its caller is not the instance's goroutine, so requests run in the meantime. It
 // reports whether the caller must go on as that goroutine.
 func (r *turnRunner) send(t *turn) bool {
-	answer, err := r.e.o.Workers.RunWorkflow(t.ctx, t.request)
+	answer, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
 	return r.mailbox.postAndClaim(func() { t.state, t.answer, t.err = turnAnswered, answer, err })
 }
 
-// drop gives up the current turn, if there is one. Its events go on waiting.
-func (r *turnRunner) drop() {
+// abort gives up the current turn, if there is one. Its events go on waiting.
+func (r *turnRunner) abort() {
 	if r.current != nil {
 		r.current.cancel()
 		r.current = nil
@@ -128,7 +128,7 @@ func (r *turnRunner) drop() {
 
 // handleAnswer acts on the worker's answer, if there is one.
 func (r *turnRunner) handleAnswer() error {
-	t, o := r.current, &r.e.o
+	t, o := r.current, &r.engine.opts
 	if t == nil || t.state != turnAnswered && t.state != turnDetachedStarted {
 		return nil
 	}
@@ -136,9 +136,9 @@ func (r *turnRunner) handleAnswer() error {
 	if mismatch, ok := errors.AsType[*matching.Error](t.err); ok {
 		d.stall = mismatchStall(mismatch.Mismatch)
 	} else if permanent.FromWorker(t.err) {
-		d.stall = tooLarge(t.err)
+		d.stall = tooLargeStall(t.err)
 	} else if t.err != nil {
-		r.drop()
+		r.abort()
 		r.notBefore = r.committer.nextRetry()
 		r.troubles.add(ownWork, t.err)
 		return nil //nolint:nilerr // the turn is tried again
@@ -149,14 +149,14 @@ func (r *turnRunner) handleAnswer() error {
 		}, t.answer)
 	}
 	if d.stall == nil && t.state == turnAnswered {
-		if d.stall = r.checkActivities(t, d.events); d.stall == nil && r.detach(t, d) {
+		if d.stall = r.checkActivities(t, d.events); d.stall == nil && r.startAllDetached(t, d) {
 			return nil
 		}
 	}
 	if d.restart != nil {
 		return r.restart(t, d.restart)
 	}
-	r.drop()
+	r.abort()
 	if d.stall != nil {
 		return r.stall(d.stall)
 	}
@@ -170,14 +170,14 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	received := req.GetPropagatedHistory()
 	if received != nil {
 		var err error
-		if received, err = propagation.Carry(r.e.o.AppID, r.id, slices.Concat(req.GetPastEvents(), req.GetNewEvents()), received); err != nil {
+		if received, err = propagation.Carry(r.engine.opts.AppID, r.id, slices.Concat(req.GetPastEvents(), req.GetNewEvents()), received); err != nil {
 			return err
 		}
-		if err := r.e.o.Signer.SignPropagated(received); err != nil {
+		if err := r.engine.opts.Signer.SignPropagated(received); err != nil {
 			return err
 		}
 	}
-	if err := r.e.o.Signer.KeepFirstInput(t.started.GetExecutionStarted(), events[0].GetExecutionStarted()); err != nil {
+	if err := r.engine.opts.Signer.KeepFirstInput(t.started.GetExecutionStarted(), events[0].GetExecutionStarted()); err != nil {
 		return err
 	}
 	t.continued, t.started, t.past = append(t.continued, t.started), events[0], newHistoryIndex(nil)
@@ -185,7 +185,7 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 		r.prepare(t, nil, events, received)
 		return nil
 	}
-	r.drop()
+	r.abort()
 	return r.commit(t, record.Change{Inbox: events}, received)
 }
 
@@ -199,21 +199,21 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 		if errors.Is(err, record.ErrInvalid) {
 			return r.fail(badAction(err))
 		}
-		return r.stall(tooLarge(fmt.Errorf("the answer of the workflow cannot be stored: %w", err)))
+		return r.stall(tooLargeStall(fmt.Errorf("the answer of the workflow cannot be stored: %w", err)))
 	}
 	if err != nil {
 		return err
 	}
 	r.troubles.resolve(ownWork)
 	for _, started := range t.continued {
-		r.e.o.Observer.Ended(started, continued, nil, r.e.o.Clock.Now())
+		r.engine.opts.Observer.Ended(started, continued, nil, r.engine.opts.Clock.Now())
 	}
 	return nil
 }
 
 // checkActivities returns a stall if a new activity is too large for a worker.
 func (r *turnRunner) checkActivities(t *turn, events []*event) *protos.ExecutionStalledEvent {
-	limit, req := r.e.o.Workers.MaxPayload(), t.request
+	limit, req := r.engine.opts.Workers.MaxPayload(), t.request
 	size := t.past.bytes
 	for _, e := range events {
 		own := proto.Size(e)
@@ -228,9 +228,9 @@ func (r *turnRunner) checkActivities(t *turn, events []*event) *protos.Execution
 				own += proto.Size(req.GetPropagatedHistory())
 			}
 		}
-		r.e.o.Observer.ActivityPayload(t.started.GetExecutionStarted().GetName(), task.GetName(), own)
+		r.engine.opts.Observer.ActivityPayload(t.started.GetExecutionStarted().GetName(), task.GetName(), own)
 		if own > limit {
-			return tooLarge(&workers.TooLargeError{What: "the activity " + task.GetName(), Size: own, Limit: limit})
+			return tooLargeStall(&workers.TooLargeError{What: "the activity " + task.GetName(), Size: own, Limit: limit})
 		}
 	}
 	return nil

@@ -15,12 +15,13 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 const (
-	// appearWithin is how long a wait lets an instance take to exist, such as a child that is about to be created.
-	appearWithin = 10 * time.Second
+	// creationTimeout is how long a wait lets an instance take to exist, such as a child that is about to be created.
+	creationTimeout = 10 * time.Second
 	// pollEvery is how often a wait reads the store while the instance has no owner.
 	pollEvery = 250 * time.Millisecond
 	// recheckEvery is how often it does so otherwise. The owner does not notice the commits of a former one.
@@ -88,11 +89,11 @@ func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowStat
 }
 
 func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
-	for giveUp := time.Now().Add(appearWithin); ; {
+	for deadline := time.Now().Add(creationTimeout); ; {
 		if e.hasOwner(ctx, id) {
 			if state, err := e.waitAtOwner(ctx, id, condition); err == nil {
 				return state, nil
-			} else if isFinal(err) || status.Code(err) == codes.FailedPrecondition {
+			} else if permanent.FromInstance(err) || status.Code(err) == codes.FailedPrecondition {
 				return nil, err
 			}
 		}
@@ -103,9 +104,9 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 		case err == nil && (condition == untilApplied || reached(condition, stored.GetWorkflowStatus())):
 			return stored, nil
 		case err == nil:
-			giveUp = time.Time{}
+			deadline = time.Time{}
 		case condition == untilApplied, errors.Is(err, state.ErrNoActorStore), status.Code(err) == codes.FailedPrecondition,
-			status.Code(err) == codes.NotFound && time.Now().After(giveUp):
+			status.Code(err) == codes.NotFound && time.Now().After(deadline):
 			return nil, err
 		}
 		backoff.Sleep(ctx, pollEvery)
@@ -126,23 +127,23 @@ func reached(condition string, s protos.OrchestrationStatus) bool {
 	return hasEnded(s) || condition == untilStarted && s != pending
 }
 
-// await answers methodWait.
-func (e *Engine) await(ctx context.Context, id, condition string) (proto.Message, error) {
+// serveWait answers methodWait.
+func (e *Engine) serveWait(ctx context.Context, id, condition string) (proto.Message, error) {
 	var state *protos.WorkflowState
-	var alarm *time.Timer
-	giveUp := time.Now().Add(appearWithin)
-	err := e.submit(ctx, id, &request{waits: condition != untilApplied, do: func(in *instance) error {
+	var wakeTimer *time.Timer
+	deadline := time.Now().Add(creationTimeout)
+	err := e.submit(ctx, id, &request{isWaiter: condition != untilApplied, do: func(in *instance) error {
 		d := in.data
 		if !d.rec.Exists() {
-			if !time.Now().Before(giveUp) {
+			if !time.Now().Before(deadline) {
 				return errNotFound(id)
 			}
-			if alarm == nil {
-				alarm = time.AfterFunc(appearWithin, func() { in.mailbox.post(nil) })
+			if wakeTimer == nil {
+				wakeTimer = time.AfterFunc(creationTimeout, func() { in.mailbox.post(nil) })
 			}
 			return errParked
 		}
-		giveUp = time.Time{}
+		deadline = time.Time{}
 		resuming := func() bool { return in.state().runnable() && slices.ContainsFunc(d.rec.Inbox, isSuspendOrResume) }
 		if !reached(condition, d.status()) && (condition != untilApplied || resuming()) {
 			return errParked
@@ -162,6 +163,6 @@ func (e *Engine) await(ctx context.Context, id, condition string) (proto.Message
 func (e *Engine) hasOwner(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	_, err := e.o.Placement.Lookup(ctx, e.workflowType, id)
+	_, err := e.opts.Placement.Lookup(ctx, e.workflowType, id)
 	return err == nil
 }

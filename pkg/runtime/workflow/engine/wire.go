@@ -71,8 +71,8 @@ type expectation struct {
 	caller string
 }
 
-// metBy reports whether an ExecutionStarted, which may be nil, is that of the expected instance.
-func (x expectation) metBy(started *event) bool {
+// matches reports whether an ExecutionStarted, which may be nil, is that of the expected instance.
+func (x expectation) matches(started *event) bool {
 	parent := started.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId()
 	return (x.execution == "" || x.execution == executionOf(started)) && (x.parent == "" || x.parent == parent)
 }
@@ -85,9 +85,9 @@ func expectationOf(h http.Header) expectation {
 func (e *Engine) call(ctx context.Context, to address, method string, in, out proto.Message) error {
 	actor := host.Actor{Type: e.workflowType, ID: to.id}
 	if to.appID == "" {
-		to.appID = e.o.AppID
+		to.appID = e.opts.AppID
 	} else {
-		actor.Type = WorkflowType(e.o.Namespace, to.appID)
+		actor.Type = WorkflowType(e.opts.Namespace, to.appID)
 	}
 	if err := host.CheckActor(actor); err != nil {
 		return status.Errorf(codes.InvalidArgument, "the workflow instance %.100q of the app %.100q cannot exist: %v", to.id, to.appID, err)
@@ -106,7 +106,7 @@ func (e *Engine) call(ctx context.Context, to address, method string, in, out pr
 	if to.force {
 		req.Header[forceHeader] = []string{"true"}
 	}
-	resp, err := e.o.Actors.Call(ctx, host.Call{Actor: actor, Request: req})
+	resp, err := e.opts.Actors.Call(ctx, host.Call{Actor: actor, Request: req})
 	switch {
 	case errors.Is(err, placementclient.ErrNoHost):
 		return fmt.Errorf("%w to a sidecar of the app %s: start the app's worker (%w)", ErrNoWorker, to.appID, err)
@@ -136,10 +136,10 @@ func errNotFound(id string) error { return refuse(codes.NotFound, "no such insta
 // Turn implements host.Handler for WorkflowType and RetentionType, which must be concurrent types.
 func (e *Engine) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
 	if c.Reminder != nil {
-		if id := c.Caller.ID; id != nil && id.AppID != e.o.AppID { // without a certificate, a firing names no app
-			return nil, fmt.Errorf("%w: only replicas of %s may pass on the reminders of its workflows", host.ErrDenied, e.o.AppID)
+		if id := c.Caller.ID; id != nil && id.AppID != e.opts.AppID { // without a certificate, a firing names no app
+			return nil, fmt.Errorf("%w: only replicas of %s may pass on the reminders of its workflows", host.ErrDenied, e.opts.AppID)
 		}
-		return nil, e.remind(ctx, c)
+		return nil, e.handleReminder(ctx, c)
 	}
 	out, err := e.serve(ctx, c)
 	if r, ok := errors.AsType[refusal](err); ok {
@@ -162,49 +162,49 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 	switch {
 	case c.Type != e.workflowType:
 	case method == methodAddEvent:
-		return decoding(c, func(sent *event) (proto.Message, error) { return nil, e.addEvent(ctx, c.ID, expected, sent) })
+		return decodeAndServe(c, func(sent *event) (proto.Message, error) { return nil, e.serveAddEvent(ctx, c.ID, expected, sent) })
 	case method == methodCreate || method == methodCreateUnique:
-		return decoding(c, func(req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
+		return decodeAndServe(c, func(req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
 			more := new(added.CreateWorkflowInstanceRequest) // a sidecar of Dapr 1.19 sends it
 			if err := added.Read(req, more); err != nil {
 				return nil, refusal{status.Convert(err)}
 			}
-			return e.create(ctx, c.ID, c.Caller.AppID, req, method == methodCreateUnique || more.GetEnforceUniqueInstanceId())
+			return e.serveCreate(ctx, c.ID, c.Caller.AppID, req, method == methodCreateUnique || more.GetEnforceUniqueInstanceId())
 		})
 	case method == methodPurge:
-		return decoding(c, func(req *protos.PurgeInstancesRequest) (proto.Message, error) {
-			n, err := e.purgeOwn(ctx, c.ID, expected, PurgeOptions{Recursive: req.GetRecursive(), Force: req.GetForce()})
+		return decodeAndServe(c, func(req *protos.PurgeInstancesRequest) (proto.Message, error) {
+			n, err := e.servePurge(ctx, c.ID, expected, PurgeOptions{Recursive: req.GetRecursive(), Force: req.GetForce()})
 			return &protos.PurgeInstancesResponse{DeletedInstanceCount: int32(n)}, err
 		})
 	case method == methodDescribe:
-		return decoding(c, func(when *wrapperspb.StringValue) (proto.Message, error) {
-			return e.describe(ctx, c.ID, c.Caller.AppID, When(when.GetValue()))
+		return decodeAndServe(c, func(when *wrapperspb.StringValue) (proto.Message, error) {
+			return e.serveDescribe(ctx, c.ID, c.Caller.AppID, When(when.GetValue()))
 		})
 	case method == methodRerun:
-		return decoding(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
-			return nil, e.rerun(ctx, c.ID, c.Caller.AppID, req)
+		return decodeAndServe(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
+			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req)
 		})
-	case c.Caller.AppID != e.o.AppID:
-		return nil, refuse(codes.PermissionDenied, "only the app %s itself may call the method %.100q of its workflows", e.o.AppID, method)
+	case c.Caller.AppID != e.opts.AppID:
+		return nil, refuse(codes.PermissionDenied, "only the app %s itself may call the method %.100q of its workflows", e.opts.AppID, method)
 	case method == methodWait:
-		return decoding(c, func(condition *wrapperspb.StringValue) (proto.Message, error) {
-			return e.await(ctx, c.ID, condition.GetValue())
+		return decodeAndServe(c, func(condition *wrapperspb.StringValue) (proto.Message, error) {
+			return e.serveWait(ctx, c.ID, condition.GetValue())
 		})
 	case method == methodRecover:
 		return nil, e.submit(ctx, c.ID, &request{do: func(in *instance) error {
 			if !in.data.exists() {
 				return errNotFound(in.id)
 			}
-			return in.recover(true)
+			return in.takeOver(true)
 		}})
 	case method == methodTroubles:
-		return e.troubles(c.ID)
+		return e.serveTroubles(c.ID)
 	}
 	return nil, refuse(codes.Unimplemented, "the type %s has no method %.100q", c.Type, method)
 }
 
-// decoding passes the body of a call to a function.
-func decoding[T any, M interface {
+// decodeAndServe passes the body of a call to a function.
+func decodeAndServe[T any, M interface {
 	*T
 	proto.Message
 }](c *host.Call, serve func(M) (proto.Message, error)) (proto.Message, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
 // The request of a client may name another app in its router. It then goes to the instance's owner in the same way as
@@ -31,7 +32,7 @@ const (
 // addressOf returns the address of an instance in the app that a request names.
 func (e *Engine) addressOf(req proto.Message, id string) (address, error) {
 	appID, _, err := added.Target(req)
-	if appID == e.o.AppID {
+	if appID == e.opts.AppID {
 		appID = ""
 	}
 	return address{appID: appID, id: id}, err
@@ -51,8 +52,8 @@ func (e *Engine) Describe(ctx context.Context, req *protos.GetInstanceRequest, w
 		return nil, errNotFound(to.id)
 	}
 	for first := true; ; first = false {
-		state, err := e.askOwner(ctx, to, when)
-		refused := isFinal(err) || status.Code(err) == codes.FailedPrecondition || status.Code(err) == codes.ResourceExhausted
+		state, err := e.describeAtOwner(ctx, to, when)
+		refused := permanent.FromInstance(err) || status.Code(err) == codes.FailedPrecondition || status.Code(err) == codes.ResourceExhausted
 		// A wait outlasts moves and restarts, once it has found the app.
 		if err == nil || when == AtOnce || refused || first && errors.Is(err, ErrNoWorker) {
 			return state, err
@@ -63,29 +64,29 @@ func (e *Engine) Describe(ctx context.Context, req *protos.GetInstanceRequest, w
 	}
 }
 
-func (e *Engine) askOwner(ctx context.Context, to address, when When) (*protos.WorkflowState, error) {
+func (e *Engine) describeAtOwner(ctx context.Context, to address, when When) (*protos.WorkflowState, error) {
 	ctx, cancel := context.WithTimeout(ctx, recheckEvery)
 	defer cancel()
 	state := new(protos.WorkflowState)
 	return state, e.call(ctx, to, methodDescribe, wrapperspb.String(string(when)), state)
 }
 
-// describe answers methodDescribe. It asks the policies before it waits, and again afterwards, because the id may be
+// serveDescribe answers methodDescribe. It asks the policies before it waits, and again afterwards, because the id may be
 // that of another workflow by then.
-func (e *Engine) describe(ctx context.Context, id, caller string, when When) (proto.Message, error) {
+func (e *Engine) serveDescribe(ctx context.Context, id, caller string, when When) (proto.Message, error) {
 	state, err := e.Get(ctx, id)
 	if err == nil {
-		err = e.allowName(caller, resource.WorkflowGet, state.GetName())
+		err = e.authorizeName(caller, resource.WorkflowGet, state.GetName())
 	}
 	if when == AtOnce || err == nil && reached(string(when), state.GetWorkflowStatus()) || err != nil && status.Code(err) != codes.NotFound {
 		return state, err
 	}
-	awaited, err := e.await(ctx, id, string(when))
+	awaited, err := e.serveWait(ctx, id, string(when))
 	if err != nil {
 		return nil, err
 	}
 	state, _ = awaited.(*protos.WorkflowState)
-	return state, e.allowName(caller, resource.WorkflowGet, state.GetName())
+	return state, e.authorizeName(caller, resource.WorkflowGet, state.GetName())
 }
 
 // PurgeInstance is Purge in the app that a request names.

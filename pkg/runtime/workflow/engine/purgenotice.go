@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
@@ -18,18 +19,18 @@ import (
 // by then. Its data is a GetInstanceHistoryResponse with two events: the child's start without its input, and the result.
 const purgedName = "purged-v1"
 
-// announcePurge creates that reminder for the execution of a start event, if that has a parent. It comes before the
+// schedulePurgeNotice creates that reminder for the execution of a start event, if that has a parent. It comes before the
 // purge, and finishes that if the sidecar dies in between.
-func (e *Engine) announcePurge(ctx context.Context, id string, start *event) error {
-	started, now := start.GetExecutionStarted(), e.o.Clock.Now()
+func (e *Engine) schedulePurgeNotice(ctx context.Context, id string, start *event) error {
+	started, now := start.GetExecutionStarted(), e.opts.Clock.Now()
 	parent := started.GetParentInstance()
 	if parent == nil {
 		return nil
 	}
-	result := resultForParent(e.o.AppID, id, parent, ending(0, failed, nil, &protos.TaskFailureDetails{
+	result := resultForParent(e.opts.AppID, id, parent, completedEvent(0, failed, nil, &protos.TaskFailureDetails{
 		ErrorType: FailurePurged, ErrorMessage: fmt.Sprintf("the child workflow %s was purged by force", id),
 	}, now))
-	if err := e.o.Signer.AttestChild(parent.GetWorkflowInstance().GetInstanceId(), signing.FirstInput(started), result); err != nil {
+	if err := e.opts.Signer.AttestChild(parent.GetWorkflowInstance().GetInstanceId(), signing.FirstInput(started), result); err != nil {
 		return err
 	}
 	child := &protos.WorkflowInstance{InstanceId: id, ExecutionId: started.GetWorkflowInstance().GetExecutionId()}
@@ -45,11 +46,11 @@ func (e *Engine) announcePurge(ctx context.Context, id string, start *event) err
 	})
 }
 
-// reportPurge handles the firing of that reminder.
-func (e *Engine) reportPurge(ctx context.Context, data *anypb.Any) error {
+// deliverPurgeNotice handles the firing of that reminder.
+func (e *Engine) deliverPurgeNotice(ctx context.Context, data *anypb.Any) error {
 	var notice protos.GetInstanceHistoryResponse
 	if err := data.UnmarshalTo(&notice); err != nil || len(notice.GetEvents()) != 2 {
-		e.o.Log.Warn("the reminder of a purged child workflow is damaged, and is dropped", "error", err)
+		e.opts.Log.Warn("the reminder of a purged child workflow is damaged, and is dropped", "error", err)
 		return nil
 	}
 	start, result := notice.GetEvents()[0], notice.GetEvents()[1]
@@ -61,10 +62,10 @@ func (e *Engine) reportPurge(ctx context.Context, data *anypb.Any) error {
 	}
 	if err != nil {
 		e.warnPurged.Do(func() {
-			e.o.Log.Warn("a parent cannot be told that its child workflow was purged", "instance", id, "parent", to.GetInstanceId(), "error", err)
+			e.opts.Log.Warn("a parent cannot be told that its child workflow was purged", "instance", id, "parent", to.GetInstanceId(), "error", err)
 		})
 	}
-	if isFinal(err) {
+	if permanent.FromInstance(err) {
 		return nil
 	}
 	return err

@@ -22,7 +22,7 @@ import (
 // Verify checks a record that the store has returned together with damage, which may be nil. The error is
 // signing.ErrTampered or signing.ErrSetup.
 func (e *Engine) Verify(rec *record.Instance, damage error) error {
-	s := e.o.Signer
+	s := e.opts.Signer
 	switch {
 	case !rec.Exists() || signing.Condemned(rec.History):
 		return nil
@@ -43,7 +43,7 @@ func (e *Engine) Verify(rec *record.Instance, damage error) error {
 			if index == nil {
 				index = newHistoryIndex(rec.History)
 			}
-			if _, err := s.Admit(rec.ID, index.beginning(rec.History, id), proto.CloneOf(waiting), rec.ExternalCertificates); err != nil {
+			if _, err := s.Admit(rec.ID, index.stepEvent(rec.History, id), proto.CloneOf(waiting), rec.ExternalCertificates); err != nil {
 				return err
 			}
 		}
@@ -55,16 +55,16 @@ func chainOf(rec *record.Instance) signing.Chain {
 	return signing.Chain{Signatures: rec.Signatures, Certificates: rec.Certificates}
 }
 
-func errUntrusted(id string, why error) error {
+func errUnverified(id string, why error) error {
 	return refuse(codes.FailedPrecondition, "workflow instance %s: %v", id, why)
 }
 
 // readVerified is read for those who only look at an instance. While signing is off, they may also see a signed one.
 func (e *Engine) readVerified(ctx context.Context, id string) (*record.Instance, error) {
 	rec, err := e.read(ctx, id)
-	if rec != nil && e.o.Signer.On() {
+	if rec != nil && e.opts.Signer.On() {
 		if why := e.Verify(rec, err); why != nil {
-			return nil, errUntrusted(id, why)
+			return nil, errUnverified(id, why)
 		}
 	}
 	return rec, err
@@ -72,15 +72,15 @@ func (e *Engine) readVerified(ctx context.Context, id string) (*record.Instance,
 
 // summary is record.Store.Get. With signing it reads all rows, because the store's summary is not signed.
 func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error) {
-	if !e.o.Signer.On() {
-		s, err := e.o.Records.Get(ctx, id)
-		if !mayBeLate(s.Damage, s) {
+	if !e.opts.Signer.On() {
+		s, err := e.opts.Records.Get(ctx, id)
+		if !mayBeReplicaLag(s.Damage, s) {
 			return s, err
 		}
 		if rec, err := e.read(ctx, id); rec == nil { // it waits for the row
 			return s, err
 		}
-		return e.o.Records.Get(ctx, id)
+		return e.opts.Records.Get(ctx, id)
 	}
 	rec, err := e.readVerified(ctx, id)
 	if rec == nil || !rec.Exists() {
@@ -92,20 +92,20 @@ func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error)
 	return s, nil
 }
 
-// rejectAll refuses all requests but purges, and forgets the record, so that the next request verifies it again. The
+// refuseAll refuses all requests but purges, and forgets the record, so that the next request verifies it again. The
 // reminders stay, and bring the instance back.
-func (in *instance) rejectAll(why error) {
-	in.turns.drop()
+func (in *instance) refuseAll(why error) {
+	in.turns.abort()
 	all := slices.Concat(in.data.unsaved, in.backlog)
 	in.data.unsaved, in.backlog, in.outbox.caughtUp = nil, nil, true // nothing may be sent for this history
 	for _, r := range all {
 		err := errParked
-		if r.purges {
+		if r.isPurge {
 			err = r.do(in)
 		}
 		if errors.Is(err, errParked) {
-			err = errUntrusted(in.id, why)
-			in.e.warnUntrusted.Do(func() { in.e.o.Log.Warn("a workflow instance is refused", "instance", in.id, "error", why) })
+			err = errUnverified(in.id, why)
+			in.engine.warnUnverified.Do(func() { in.engine.opts.Log.Warn("a workflow instance is refused", "instance", in.id, "error", why) })
 		}
 		r.answered <- err
 	}
@@ -133,49 +133,49 @@ func sign(signer *signing.Signer, d *mutableState, tx *transaction) error {
 	}
 	for _, r := range tx.acknowledged {
 		if !tx.Reset {
-			foreign = append(foreign, r.attester)
+			foreign = append(foreign, r.attesterCerts)
 		}
 	}
 	tx.ExternalCertificates, err = signing.Foreign(known, foreign...)
 	return err
 }
 
-// trustResult checks a result for an open step. It ends the instance if the attestation is wrong.
-func (in *instance) trustResult(r *request, result *event) (err error) {
-	o := &in.e.o
+// verifyResult checks a result for an open step. It ends the instance if the attestation is wrong.
+func (in *instance) verifyResult(r *request, result *event) (err error) {
+	o := &in.engine.opts
 	_, id, _ := dedup.Of(result)
-	step := in.data.index.beginning(in.data.rec.History, id)
-	if caller := r.caller; caller != o.AppID && caller != step.GetRouter().GetTargetAppID() && in.e.checksCaller(caller) {
+	step := in.data.index.stepEvent(in.data.rec.History, id)
+	if caller := r.caller; caller != o.AppID && caller != step.GetRouter().GetTargetAppID() && in.engine.mustCheckCaller(caller) {
 		return refuse(codes.PermissionDenied, "the workflow instance %s has not called the app %.100q, and takes no result from it", in.id, caller)
 	}
-	if r.attester != nil { // from an earlier try, which has taken it out of the event
+	if r.attesterCerts != nil { // from an earlier try, which has taken it out of the event
 		return nil
 	}
-	r.attester, err = o.Signer.Admit(in.id, step, result, nil)
+	r.attesterCerts, err = o.Signer.Admit(in.id, step, result, nil)
 	if failure := signing.Failure(err); failure != nil {
 		return in.turns.fail(failure)
 	}
 	if err != nil {
-		return errUntrusted(in.id, err)
+		return errUnverified(in.id, err)
 	}
 	return nil
 }
 
-// checksCaller reports whether a caller may act only in its own name. Without mTLS, a sidecar of Dapr may name no app,
+// mustCheckCaller reports whether a caller may act only in its own name. Without mTLS, a sidecar of Dapr may name no app,
 // which passes unless there is a policy.
-func (e *Engine) checksCaller(caller string) bool {
-	return caller != "" || e.o.Signer.On() || e.o.Access.Restricts(caller)
+func (e *Engine) mustCheckCaller(caller string) bool {
+	return caller != "" || e.opts.Signer.On() || e.opts.Access.Restricts(caller)
 }
 
-// trustStart checks who creates an instance, and the history that comes with it.
-func (e *Engine) trustStart(caller string, req *protos.CreateWorkflowInstanceRequest) error {
+// authorizeStart checks who creates an instance, and the history that comes with it.
+func (e *Engine) authorizeStart(caller string, req *protos.CreateWorkflowInstanceRequest) error {
 	started := req.GetStartEvent().GetExecutionStarted()
-	history, err := e.o.Signer.Evidence(req.GetPropagatedHistory())
-	if err := e.o.Access.WorkflowAfter(caller, resource.WorkflowSchedule, started.GetName(), history); err != nil {
+	history, err := e.opts.Signer.Evidence(req.GetPropagatedHistory())
+	if err := e.opts.Access.WorkflowAfter(caller, resource.WorkflowSchedule, started.GetName(), history); err != nil {
 		return refusal{status.Convert(err)}
 	}
 	// The result would reach the parent in the name of this app.
-	if parent := started.GetParentInstance(); parent != nil && caller != e.o.AppID && caller != parent.GetAppID() && e.checksCaller(caller) {
+	if parent := started.GetParentInstance(); parent != nil && caller != e.opts.AppID && caller != parent.GetAppID() && e.mustCheckCaller(caller) {
 		return refuse(codes.PermissionDenied, "the app %.100q can start children only for its own workflows", caller)
 	}
 	switch {
@@ -187,25 +187,25 @@ func (e *Engine) trustStart(caller string, req *protos.CreateWorkflowInstanceReq
 	return nil
 }
 
-// allow returns a refusal unless an app may do an operation with the instance of a start event.
-func (e *Engine) allow(caller, operation string, start *event) error {
-	return e.allowName(caller, operation, start.GetExecutionStarted().GetName())
+// authorize returns a refusal unless an app may do an operation with the instance of a start event.
+func (e *Engine) authorize(caller, operation string, start *event) error {
+	return e.authorizeName(caller, operation, start.GetExecutionStarted().GetName())
 }
 
-// allowName is allow for the name of a workflow.
-func (e *Engine) allowName(caller, operation, name string) error {
-	if err := e.o.Access.Workflow(caller, operation, name); err != nil {
+// authorizeName is authorize for the name of a workflow.
+func (e *Engine) authorizeName(caller, operation, name string) error {
+	if err := e.opts.Access.Workflow(caller, operation, name); err != nil {
 		return refusal{status.Convert(err)}
 	}
 	return nil
 }
 
-// allowReuse keeps an app from deleting an instance of another workflow by starting one with its id.
-func (in *instance) allowReuse(caller string, start *event) error {
+// authorizeReuse keeps an app from deleting an instance of another workflow by starting one with its id.
+func (in *instance) authorizeReuse(caller string, start *event) error {
 	if in.data.start.GetExecutionStarted().GetName() == start.GetExecutionStarted().GetName() {
 		return nil
 	}
-	return in.e.allow(caller, resource.WorkflowPurge, in.data.start)
+	return in.engine.authorize(caller, resource.WorkflowPurge, in.data.start)
 }
 
 // operationOf returns the name that a WorkflowAccessPolicy has for sending an event.
