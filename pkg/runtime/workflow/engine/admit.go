@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -16,10 +15,12 @@ import (
 )
 
 const (
-	// An event is committed with its turn. If a worker takes longer than this, the event is written to the inbox, so
-	// that its caller gets an answer. Nobody is in a hurry to hear that a result has arrived.
-	callerSaveDelay, resultSaveDelay = 250 * time.Millisecond, 5 * time.Second
-	// maxWaiting limits the events that wait for a turn, if another one is raised.
+	// An event is normally committed with its turn. If the worker takes longer than callerSaveDelay, the event is
+	// written to the inbox, so that its caller gets an answer.
+	callerSaveDelay = 250 * time.Millisecond
+	// resultSaveDelay is the same limit for results and timers. It is longer, because no client waits for them.
+	resultSaveDelay = 5 * time.Second
+	// maxWaiting is the number of waiting events at which an instance refuses further raised events.
 	maxWaiting = 10_000
 )
 
@@ -29,20 +30,22 @@ func (in *instance) queue(r *request, e *event, saveDelay time.Duration) error {
 	if t := in.turns.current; t != nil {
 		since = t.began
 	}
-	r.event, r.saveBy = e, since.Add(saveDelay)
+	r.event = e
+	r.saveBy = since.Add(saveDelay)
 	in.data.enqueue(r)
 	return errQueued
 }
 
-// serveAddEvent returns when an event is committed, or known to be of no use.
+// serveAddEvent answers methodAddEvent. It returns when the event is committed, or known to be obsolete.
 func (e *Engine) serveAddEvent(ctx context.Context, id string, expected expectation, added *event) error {
 	if added.GetTimestamp() == nil {
 		added.Timestamp = timestamppb.New(e.uniqueTimestamp())
 	}
 	r := &request{caller: expected.caller}
 	_, isSignal := signalOf(added)
-	switch kind, _, isResult := dedup.Of(added); {
-	case isResult && kind != dedup.KindTimer:
+	kind, _, endsStep := dedup.Of(added)
+	switch {
+	case endsStep && kind != dedup.KindTimer:
 		r.do = func(in *instance) error { return in.admitResult(r, expected.execution, added) }
 	case isSignal || added.GetExecutionTerminated() != nil:
 		r.do = func(in *instance) error { return in.admitSignal(r, expected, added) }
@@ -52,7 +55,8 @@ func (e *Engine) serveAddEvent(ctx context.Context, id string, expected expectat
 	return e.submit(ctx, id, r)
 }
 
-// admitResult queues the result of an activity or a child, unless its step is over. execution may be empty.
+// admitResult queues the result of an activity or a child, unless no step awaits it. An empty execution means the
+// current one.
 func (in *instance) admitResult(r *request, execution string, result *event) error {
 	d := in.data
 	kind, id, _ := dedup.Of(result)
@@ -62,11 +66,13 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 	r.execution = execution
 	awaited := execution == executionOf(d.index.Started) && d.index.steps.Awaits(kind, id)
 	if awaited && d.index.Ended == nil {
+		// A forged result ends the instance, so the checks below read the index again.
 		if err := in.verifyResult(r, result); err != nil {
 			return err
 		}
 	}
-	if _, known := d.index.steps.Get(id); r.tries == 0 && (!known || execution != executionOf(d.index.Started)) {
+	// A step that is unknown here may come from a late commit of a former owner.
+	if r.tries == 0 && !d.index.hasStep(execution, id) {
 		if err := in.engine.checkCurrent(in.ctx, d.rec); err != nil {
 			return err
 		}
@@ -81,28 +87,24 @@ func (in *instance) admitResult(r *request, execution string, result *event) err
 // admitSignal queues an event that is raised, or one that suspends, resumes or terminates.
 func (in *instance) admitSignal(r *request, expected expectation, e *event) error {
 	d := in.data
-	s, _ := signalOf(e)
-	_, mismatch := workflowhistory.MismatchOf(d.index.Stall.GetExecutionStalled())
-	repeats := func(other *event) bool {
-		return other.GetTimestamp().GetNanos() == e.GetTimestamp().GetNanos() && proto.Equal(other, e)
-	}
 	if !d.exists() || !expected.matches(d.start) {
 		return errNotFound(in.id)
 	}
 	if err := in.engine.authorize(r.caller, operationOf(e), d.start); err != nil {
 		return err
 	}
-	switch {
-	case d.index.Ended != nil || d.index.signals[s] || slices.ContainsFunc(d.rec.Inbox, repeats):
+	if d.index.Ended != nil || d.hasStoredSignal(e) {
 		return nil
-	case slices.ContainsFunc(d.unsaved, func(other *request) bool { return repeats(other.event) }):
+	}
+	if d.hasUnsavedSignal(e) {
+		// The repeated call must not be answered before the original is committed.
 		return errParked
-	case d.index.Stall == nil || d.suspended || expected.force || expected.parent != "" || r.event != nil: // nothing refuses a parent, nor a second try
-	case mismatch: // a sender cannot know of a bad deployment, and may not try again
-	case e.GetExecutionTerminated() != nil && d.index.Stall.GetExecutionStalled().GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED: // Dapr refuses only where a deployment would help
-	case in.state() != stateStalled: // the next turn decides
-		return errParked
-	default:
+	}
+	if in.stallBlocks(r, expected, e) {
+		if in.state() != stateStalled {
+			// Another turn is being tried, and may end the stall.
+			return errParked
+		}
 		return in.errStalled()
 	}
 	if e.GetEventRaised() != nil && d.countWaiting() >= maxWaiting {
@@ -111,11 +113,35 @@ func (in *instance) admitSignal(r *request, expected expectation, e *event) erro
 	return in.queue(r, e, callerSaveDelay)
 }
 
+// stallBlocks reports whether the instance has a stall that keeps it from taking the signal e.
+func (in *instance) stallBlocks(r *request, expected expectation, e *event) bool {
+	d := in.data
+	if d.index.Stall == nil || d.suspended {
+		return false
+	}
+	fromParent := expected.parent != ""
+	admittedBefore := r.event != nil
+	if expected.force || fromParent || admittedBefore {
+		return false
+	}
+	stall := d.index.Stall.GetExecutionStalled()
+	if _, isMismatch := workflowhistory.MismatchOf(stall); isMismatch {
+		// The sender cannot know of a bad deployment, and might not send the event again.
+		return false
+	}
+	if e.GetExecutionTerminated() != nil {
+		// Dapr refuses a termination only if a new deployment could end the stall.
+		return stall.GetReason() != protos.StalledReason_PAYLOAD_SIZE_EXCEEDED
+	}
+	return true
+}
+
 func (in *instance) errStalled() error {
 	return refuse(codes.FailedPrecondition, "workflow is stalled: remove the cause, or end it with `dapr workflow terminate %s`: %s", in.id, in.data.index.Stall.GetExecutionStalled().GetDescription())
 }
 
-// serveCreate returns when an instance is committed. The answer has its status. unique keeps an instance that has ended.
+// serveCreate answers methodCreate and methodCreateUnique. It returns the status of the instance once that is
+// committed. With unique, it refuses to replace an instance that has ended.
 func (e *Engine) serveCreate(ctx context.Context, id, caller string, req *protos.CreateWorkflowInstanceRequest, unique bool) (proto.Message, error) {
 	if err := e.authorizeStart(caller, req); err != nil {
 		return nil, err
@@ -142,47 +168,80 @@ func (e *Engine) serveCreate(ctx context.Context, id, caller string, req *protos
 	return &protos.WorkflowState{WorkflowStatus: r.status}, nil
 }
 
+// admitStart creates an execution, unless the id is in use or the request is a repetition.
 func (in *instance) admitStart(r *request, start *event, received *protos.PropagatedHistory, unique bool) error {
 	d := in.data
-	switch {
-	case !d.exists() && received == nil:
+	if !d.exists() && received == nil {
 		return in.queue(r, start, callerSaveDelay)
-	case !d.exists():
-	case sameCreation(d.start, start) && !d.rec.Exists():
-		return errParked
-	case sameCreation(d.start, start):
-		r.status = d.status()
-		if d.index.Ended != nil && start.GetExecutionStarted().GetParentInstance() != nil { // the parent has missed the result
-			in.outbox.reportToParent()
+	}
+	if d.exists() {
+		if sameCreation(d.start, start) {
+			return in.admitRepeatedStart(r, start)
 		}
-		return nil
-	case d.index.Ended == nil:
-		return refuse(codes.AlreadyExists, "an active workflow with ID '%s' already exists", in.id)
-	case unique:
-		return refuse(codes.AlreadyExists, "a workflow with ID '%s' already exists: it has ended, but the request asks for a unique ID; use another one, or purge it", in.id)
-	default:
-		if err := in.authorizeReuse(r.caller, start); err != nil {
-			return err
-		}
-		if err := in.awaitOutbox(); err != nil {
+		if err := in.checkReuse(r.caller, start, unique); err != nil {
 			return err
 		}
 	}
-	r.status, d.startDue = pending, false
-	return in.committer.commit(change{Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received}, taken: len(d.rec.Inbox)})
+	// A start that replaces a record, or brings a propagated history, is committed without waiting for its turn.
+	r.status = pending
+	d.startDue = false
+	return in.committer.commit(change{
+		Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received},
+		taken:  len(d.rec.Inbox),
+	})
+}
+
+// admitRepeatedStart answers a repetition of the request that has created the instance.
+func (in *instance) admitRepeatedStart(r *request, start *event) error {
+	d := in.data
+	if !d.rec.Exists() {
+		// The original is not committed yet.
+		return errParked
+	}
+	r.status = d.status()
+	if d.index.Ended != nil && parentOf(start) != nil {
+		// A parent repeats the start only if it has missed the result.
+		in.outbox.reportToParent()
+	}
+	return nil
+}
+
+// checkReuse returns nil if a new execution may replace the one that has the instance's id.
+func (in *instance) checkReuse(caller string, start *event, unique bool) error {
+	if in.data.index.Ended == nil {
+		return refuse(codes.AlreadyExists, "an active workflow with ID '%s' already exists", in.id)
+	}
+	if unique {
+		return refuse(codes.AlreadyExists, "a workflow with ID '%s' already exists: it has ended, but the request asks for a unique ID; use another one, or purge it", in.id)
+	}
+	if err := in.authorizeReuse(caller, start); err != nil {
+		return err
+	}
+	return in.awaitOutbox()
 }
 
 // sameCreation reports whether a start event repeats the one that has created an instance.
 func sameCreation(known, start *event) bool {
-	a, b := known.GetExecutionStarted().GetParentInstance(), start.GetExecutionStarted().GetParentInstance()
-	if a == nil || b == nil {
+	knownParent := parentOf(known)
+	parent := parentOf(start)
+	if knownParent == nil || parent == nil {
 		return executionOf(known) == executionOf(start)
 	}
-	x, y := a.GetWorkflowInstance(), b.GetWorkflowInstance()
-	sameExecution := x.GetExecutionId().GetValue() == y.GetExecutionId().GetValue()
-	if x.GetExecutionId() == nil && !sameExecution { // an older Dapr has created it, perhaps for an earlier execution of the parent
-		sameExecution = !known.GetTimestamp().AsTime().Before(start.GetTimestamp().AsTime())
+	if !sameParentStep(knownParent, parent) {
+		return false
 	}
-	return sameExecution && a.GetTaskScheduledId() == b.GetTaskScheduledId() && (a.AppID == nil || a.GetAppID() == b.GetAppID()) &&
-		x.GetInstanceId() == y.GetInstanceId()
+	knownExecution := knownParent.GetWorkflowInstance().GetExecutionId()
+	if knownExecution.GetValue() == parent.GetWorkflowInstance().GetExecutionId().GetValue() {
+		return true
+	}
+	// An older Dapr does not record the parent's execution. A child that is older than the step then belongs to an
+	// earlier execution.
+	return knownExecution == nil && !known.GetTimestamp().AsTime().Before(start.GetTimestamp().AsTime())
+}
+
+// sameParentStep reports whether two starts come from the same step of the same parent, in any of its executions.
+func sameParentStep(known, parent *protos.ParentInstanceInfo) bool {
+	sameApp := known.AppID == nil || known.GetAppID() == parent.GetAppID()
+	sameInstance := known.GetWorkflowInstance().GetInstanceId() == parent.GetWorkflowInstance().GetInstanceId()
+	return sameApp && sameInstance && known.GetTaskScheduledId() == parent.GetTaskScheduledId()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
@@ -34,13 +35,28 @@ type committer struct {
 	retryDelays backoff.Doubling
 }
 
-// unconfirmedWrite is what an instance remembers of a write that has failed, and may have been executed.
+// unconfirmedWrite is what an instance remembers of a write that has failed, but may have been executed.
 type unconfirmedWrite struct {
-	// execution is set if the write began one. Its history would lack the events of taken, though it has used them.
+	// execution is the id of the execution that the write would have begun, or empty. taken are the requests whose events
+	// that write has used. The new history may lack these events, so they cannot be recognized when they run again.
 	execution string
 	taken     []*request
-	// ended is the ExecutionCompleted from before the write, or nil. If it is still there, the write has asked for nothing.
+	// ended is the ExecutionCompleted from before the write, or nil.
 	ended *event
+}
+
+// began reports whether it was this write that began an execution. w may be nil.
+func (w *unconfirmedWrite) began(execution string) bool {
+	return w != nil && w.execution != "" && w.execution == execution
+}
+
+// mayHaveAddedWork reports whether the write may have committed events whose work was never sent. That is ruled out
+// only if the instance had ended before, and the reloaded record has the same end. w and ended may be nil.
+func (w *unconfirmedWrite) mayHaveAddedWork(ended *event) bool {
+	if w == nil {
+		return false
+	}
+	return w.ended == nil || !proto.Equal(w.ended, ended)
 }
 
 // change is a step from one record to the next.

@@ -238,6 +238,11 @@ func executionOf(started *event) string {
 	return started.GetExecutionStarted().GetWorkflowInstance().GetExecutionId().GetValue()
 }
 
+// parentOf returns the parent that an ExecutionStarted names, or nil.
+func parentOf(started *event) *protos.ParentInstanceInfo {
+	return started.GetExecutionStarted().GetParentInstance()
+}
+
 // eventAt returns an event that has no id. The caller sets its type.
 func eventAt(t time.Time) *event { return &event{EventId: -1, Timestamp: timestamppb.New(t)} }
 

@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// An instance without work stays in memory for idleTimeout, unless maxIdle do already.
+	// An instance without work stays in memory for idleTimeout, unless maxIdle instances are idle already.
 	idleTimeout = 2 * time.Second
 	maxIdle     = 1000
 
-	// The pauses after a failure of the store, the scheduler or a worker grow from minRetryDelay to maxRetryDelay.
-	minRetryDelay, maxRetryDelay = 20 * time.Millisecond, 5 * time.Second
+	// The backoff after a failure of the store, the scheduler or a worker grows from minRetryDelay to maxRetryDelay.
+	minRetryDelay = 20 * time.Millisecond
+	maxRetryDelay = 5 * time.Second
 	// maxTries is how many failures of the store or the scheduler a request sees before its caller gets the error.
 	maxTries = 4
 )
@@ -53,11 +54,11 @@ type instance struct {
 
 	// backlog has the requests that have not run yet, or are parked.
 	backlog []*request
-	// reloadAt is the end of the pause after a failure of the store or the scheduler.
+	// reloadAt is the end of the backoff after a failure of the store or the scheduler.
 	reloadAt time.Time
 	// idleUntil is when an instance without work leaves the memory, or zero.
 	idleUntil time.Time
-	// stall is what the metric shows of the instance. It needs Engine.mu.
+	// stall has the instance's labels in the metric of stalled instances. Engine.mu protects it.
 	stall stallLabels
 }
 
@@ -77,19 +78,28 @@ func newInstance(e *Engine, id string) *instance {
 	return in
 }
 
-// run is the instance's goroutine. It calls the worker itself if there is nothing else to do, which saves a handover.
+// run is the instance's goroutine. When it has nothing else to do, it calls the worker itself, which saves a switch
+// of goroutines. A request that arrives during that call starts another goroutine, which takes over.
 func (in *instance) run() {
-	for t := in.drain(); t != nil && in.turns.send(t); {
-		t = in.drain()
+	for {
+		t := in.drain()
+		if t == nil {
+			return
+		}
+		claimed := in.turns.send(t)
+		if !claimed {
+			return
+		}
 	}
 }
 
 // drain works until the mailbox is empty. It returns a turn that is to be sent to a worker, or nil.
-func (in *instance) drain() (unsent *turn) {
+func (in *instance) drain() *turn {
 	e := in.engine
+	var unsent *turn
 	for {
 		e.mu.Lock()
-		if in.mailbox.state == mailboxRunning { // nothing has arrived
+		if in.mailbox.state == mailboxRunning { // Nothing has arrived since the last take.
 			in.sleep()
 			e.mu.Unlock()
 			return unsent
@@ -98,19 +108,13 @@ func (in *instance) drain() (unsent *turn) {
 		e.mu.Unlock()
 
 		in.backlog = append(in.backlog, requests...)
-		if !open { // the callers go to the next owner
-			for _, r := range slices.Concat(in.data.unsaved, in.backlog) {
-				r.answered <- host.ErrMoved
-			}
+		if !open {
+			in.redirectAll()
 			in.mailbox.markDrained()
 			return nil
 		}
-		if t := unsent; t != nil {
-			e.goroutines.Go(func() {
-				if in.turns.send(t) {
-					in.run()
-				}
-			})
+		if unsent != nil {
+			in.sendInBackground(unsent)
 		}
 		for _, callback := range callbacks {
 			callback()
@@ -120,35 +124,64 @@ func (in *instance) drain() (unsent *turn) {
 	}
 }
 
-// sleep ends the work of the goroutine. It sets the alarm for the next thing to do, or removes an instance that has
-// none. The caller holds Engine.mu.
+// redirectAll sends the callers of all unanswered requests to the instance's next owner.
+func (in *instance) redirectAll() {
+	for _, r := range slices.Concat(in.data.unsaved, in.backlog) {
+		r.answered <- host.ErrMoved
+	}
+}
+
+// sendInBackground sends a turn from a new goroutine, because the instance's own has more requests to run.
+func (in *instance) sendInBackground(t *turn) {
+	in.engine.goroutines.Go(func() {
+		claimed := in.turns.send(t)
+		if claimed {
+			in.run()
+		}
+	})
+}
+
+// sleep ends the work of the goroutine. It sets the wake timer for the next thing to do, or removes an instance that
+// has none. The caller holds Engine.mu.
 func (in *instance) sleep() {
 	in.mailbox.setState(mailboxAsleep)
 	if in.data.loaded() {
 		in.stall = stallLabelsOf(in.data)
 	}
-	var at time.Time
-	switch state, now := in.state(), time.Now(); {
+	state := in.state()
+	now := time.Now()
+	var wakeTime time.Time
+	switch {
 	case in.needsLoad():
-		at = in.reloadAt
+		wakeTime = in.reloadAt
 	case len(in.data.unsaved) > 0:
-		at = in.data.saveBy
+		wakeTime = in.data.saveBy
 	case state == stateReady:
-		at = in.turns.notBefore
+		wakeTime = in.turns.notBefore
 	case len(in.backlog) > 0 || in.outbox.busy():
+		// The instance stays in memory until an event or an answer wakes it.
 	case state == stateStalled && in.recovery.armed():
 		in.engine.evictStalled(in)
 	case state.needsTurn():
-	case state == stateUnloaded || !in.data.rec.Exists() || in.engine.idle >= maxIdle || !in.idleUntil.IsZero() && !now.Before(in.idleUntil):
-		in.engine.remove(in)
-	default:
+		// The instance stays in memory, because it has events for a worker.
+	case in.mayStayIdle(now):
 		if in.idleUntil.IsZero() {
 			in.idleUntil = now.Add(idleTimeout)
 		}
-		at = in.idleUntil
+		wakeTime = in.idleUntil
 		in.mailbox.setState(mailboxIdle)
+	default:
+		in.engine.remove(in)
 	}
-	in.mailbox.wakeAt(at)
+	in.mailbox.wakeAt(wakeTime)
+}
+
+// mayStayIdle reports whether an instance without work stays in memory, which saves its next request a read of the
+// store. The caller holds Engine.mu.
+func (in *instance) mayStayIdle(now time.Time) bool {
+	hasRecord := in.data.loaded() && in.data.rec.Exists()
+	expired := !in.idleUntil.IsZero() && !now.Before(in.idleUntil)
+	return hasRecord && !expired && in.engine.idle < maxIdle
 }
 
 // process does all that can be done without waiting for others.
@@ -156,19 +189,26 @@ func (in *instance) process() {
 	if len(in.backlog) > 0 {
 		in.idleUntil = time.Time{}
 	}
-	if !in.data.loaded() && (time.Now().Before(in.reloadAt) || !in.needsLoad()) {
-		return
+	if !in.data.loaded() {
+		inBackoff := time.Now().Before(in.reloadAt)
+		if inBackoff || !in.needsLoad() {
+			return
+		}
 	}
 	err := in.advance()
+	// The store may have refused a commit because of one unsaved event. See flushEach.
 	for permanent.FromStore(err) && len(in.data.unsaved) > 0 {
 		in.turns.abort()
-		if err = in.committer.flushEach(); err == nil {
+		err = in.committer.flushEach()
+		if err == nil {
 			err = in.advance()
 		}
 	}
 	if err != nil {
 		in.rollBack(err)
-	} else if in.data.loaded() && !in.needsRecovery() {
+		return
+	}
+	if in.data.loaded() && !in.needsRecovery() {
 		in.recovery.disarm()
 	}
 }
@@ -187,13 +227,16 @@ func (in *instance) advance() error {
 	if err := in.turns.handleAnswer(); err != nil {
 		return err
 	}
-	for before := -1; before != in.committer.commits; {
-		before = in.committer.commits
+	for {
+		before := in.committer.commits
 		if err := in.runBacklog(); err != nil {
 			return err
 		}
 		if err := in.transition(); err != nil {
 			return err
+		}
+		if in.committer.commits == before {
+			break
 		}
 	}
 	if in.turns.current == nil && in.turns.notBefore.IsZero() {
@@ -202,19 +245,24 @@ func (in *instance) advance() error {
 	return nil
 }
 
+// runBacklog runs each request of the backlog once. The parked ones stay in it. After a failure of the store or the
+// scheduler, so do the request that has failed and those behind it.
 func (in *instance) runBacklog() error {
 	var parked []*request
 	for i, r := range in.backlog {
 		if r.isAbandoned() {
 			continue
 		}
-		err := refusalIfPermanent(r.do(in))
-		switch _, refused := errors.AsType[refusal](err); {
-		case err == nil || refused:
+		err := r.do(in)
+		err = refusalIfPermanent(err)
+		switch {
+		case err == nil || isRefusal(err):
 			r.answered <- err
 		case errors.Is(err, errParked):
 			parked = append(parked, r)
-		case !errors.Is(err, errQueued):
+		case errors.Is(err, errQueued):
+			// The commit of its event answers the request.
+		default:
 			in.backlog = append(parked, in.backlog[i:]...)
 			return err
 		}
@@ -224,14 +272,12 @@ func (in *instance) runBacklog() error {
 }
 
 // rollBack forgets what is not committed, after a failure of the store or the scheduler. The requests run again
-// after a pause.
+// after a backoff.
 func (in *instance) rollBack(err error) {
 	in.turns.abort()
 	in.backlog = slices.Concat(in.data.unsaved, in.backlog)
-	if in.data.loaded() {
-		in.committer.markUnconfirmed()
-		in.data.unload()
-	} else if permanent.FromStore(err) { // the store takes no key with this id
+	if !in.data.loaded() && permanent.FromStore(err) {
+		// The store does not accept a key with this id, so no retry can load the record.
 		for _, r := range in.backlog {
 			r.answered <- refusalIfPermanent(err)
 		}
@@ -239,11 +285,16 @@ func (in *instance) rollBack(err error) {
 		in.committer.takeUnconfirmed()
 		return
 	}
+	if in.data.loaded() {
+		in.committer.markUnconfirmed()
+		in.data.unload()
+	}
 	if in.ctx.Err() != nil {
 		return
 	}
 	in.backlog = slices.DeleteFunc(in.backlog, func(r *request) bool {
-		if r.tries++; r.tries < maxTries {
+		r.tries++
+		if r.tries < maxTries {
 			return false
 		}
 		r.answered <- err

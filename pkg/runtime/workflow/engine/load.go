@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
@@ -16,7 +15,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
-// maxReplicaLag is how long a row of an unfinished instance must be missing to count as lost. A replica of the store may lag.
+// maxReplicaLag is how long a row of an unfinished instance must be missing to count as lost. Until then, the read may
+// have reached a replica of the store that lags behind.
 const maxReplicaLag = 5 * time.Second
 
 // Load reads an instance from the store. It needs no owner. With a *record.DamagedError, it returns what is left.
@@ -28,15 +28,19 @@ func (e *Engine) Load(ctx context.Context, id string) (*record.Instance, error) 
 	return rec, err
 }
 
-// read is the one way from the store. Its results are those of record.Store.Load.
+// read is the only function that loads a record from the store. It returns what record.Store.Load returns, but first
+// waits up to maxReplicaLag for missing rows.
 func (e *Engine) read(ctx context.Context, id string) (*record.Instance, error) {
 	if !e.canExist(id) {
 		return record.Blank(id), record.ErrNotFound
 	}
 	deadline := time.Now().Add(maxReplicaLag)
-	for retryDelays := (backoff.Doubling{First: minRetryDelay, Longest: time.Second}); ; {
+	retryDelays := backoff.Doubling{First: minRetryDelay, Longest: time.Second}
+	for {
 		rec, err := e.opts.Records.Load(ctx, id)
-		if damage, ok := errors.AsType[*record.DamagedError](err); !ok || !mayBeReplicaLag(damage, rec.Summary()) || time.Now().After(deadline) {
+		damage, damaged := errors.AsType[*record.DamagedError](err)
+		mayLag := damaged && mayBeReplicaLag(damage, rec.Summary())
+		if !mayLag || time.Now().After(deadline) {
 			return rec, err
 		}
 		if err := retryDelays.Wait(ctx); err != nil {
@@ -45,11 +49,12 @@ func (e *Engine) read(ctx context.Context, id string) (*record.Instance, error) 
 	}
 }
 
-// mayBeReplicaLag reports whether damage, which may be nil, is worth another read.
+// mayBeReplicaLag reports whether damage, which may be nil, is a missing row that another read might find.
 func mayBeReplicaLag(damage *record.DamagedError, s record.Summary) bool {
 	return damage != nil && damage.Cause == nil && !hasEnded(s.Status)
 }
 
+// canExist reports whether an id is valid as that of an actor.
 func (e *Engine) canExist(id string) bool {
 	return host.CheckActor(host.Actor{Type: e.workflowType, ID: id}) == nil
 }
@@ -64,38 +69,59 @@ func (in *instance) load() error {
 	if rec == nil {
 		return err
 	}
-	d := in.data
-	d.load(rec, in.engine.Verify(rec, err))
+	verifyErr := in.engine.Verify(rec, err)
+	in.data.load(rec, verifyErr)
 	in.outbox.caughtUp = false
 	in.recovery.noteLoad()
-	w := in.committer.takeUnconfirmed()
-	if w != nil && w.execution != "" && w.execution == executionOf(d.start) {
-		in.backlog = slices.DeleteFunc(in.backlog, func(r *request) bool {
-			taken := slices.Contains(w.taken, r)
-			if taken {
-				r.answered <- nil
-			}
-			return taken
-		})
+	write := in.committer.takeUnconfirmed()
+	if write.began(executionOf(in.data.start)) {
+		in.acknowledge(write.taken)
 	}
-	switch ended := d.index.Ended; {
-	case !rec.Exists():
-	case ended == nil && errors.Is(d.verifyErr, signing.ErrTampered):
+	if !rec.Exists() {
+		return nil
+	}
+	return in.repair(err, write)
+}
+
+// acknowledge answers those requests of the backlog whose events have turned out to be committed.
+func (in *instance) acknowledge(committed []*request) {
+	in.backlog = slices.DeleteFunc(in.backlog, func(r *request) bool {
+		if !slices.Contains(committed, r) {
+			return false
+		}
+		r.answered <- nil
+		return true
+	})
+}
+
+// repair fails an unfinished instance whose loaded record is unusable, and otherwise sends the work that may not have
+// been sent. damage is the error that came with the record, and write the failed write before the load. Both may be nil.
+func (in *instance) repair(damage error, write *unconfirmedWrite) error {
+	d := in.data
+	unfinished := d.index.Ended == nil
+	if unfinished && errors.Is(d.verifyErr, signing.ErrTampered) {
 		failure := signing.Failure(d.verifyErr)
 		d.verifyErr = nil
 		return in.turns.fail(failure)
-	case d.verifyErr != nil:
-	case ended == nil && (err != nil || d.start == nil):
-		if err == nil {
-			err = fmt.Errorf("the record of workflow instance %s is damaged: it has no event ExecutionStarted; purge the instance", in.id)
+	}
+	if d.verifyErr != nil {
+		return nil //nolint:nilerr // the record stays as it is, and advance refuses the requests
+	}
+	if unfinished {
+		if damage == nil && d.start == nil {
+			damage = fmt.Errorf("the record of workflow instance %s is damaged: it has no event ExecutionStarted; purge the instance", in.id)
 		}
-		return in.turns.fail(historyLost(err))
-	case ended == nil && rec.Summary().FromDapr:
-		return in.takeOver(true)
-	case w != nil && (w.ended == nil || !proto.Equal(w.ended, ended)):
+		if damage != nil {
+			return in.turns.fail(historyLost(damage))
+		}
+		if d.rec.Summary().FromDapr {
+			return in.takeOver(true)
+		}
+	}
+	if write.mayHaveAddedWork(d.index.Ended) {
 		return in.resend()
 	}
-	return nil //nolint:nilerr // an instance that has ended, or is refused, stays as it is
+	return nil
 }
 
 // checkCurrent returns an error if a former owner has committed a turn since a record was loaded.

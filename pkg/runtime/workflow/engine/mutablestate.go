@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
+	"google.golang.org/protobuf/proto"
 	"k8s.io/utils/clock"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -89,6 +91,22 @@ func (d *mutableState) waiting() []*event {
 		all = append(all, r.event)
 	}
 	return all
+}
+
+// hasStoredSignal reports whether the history or the inbox has the signal e already.
+func (d *mutableState) hasStoredSignal(e *event) bool {
+	s, _ := signalOf(e)
+	return d.index.signals[s] || slices.ContainsFunc(d.rec.Inbox, func(other *event) bool { return sameEvent(other, e) })
+}
+
+// hasUnsavedSignal reports whether the signal e waits for its commit already.
+func (d *mutableState) hasUnsavedSignal(e *event) bool {
+	return slices.ContainsFunc(d.unsaved, func(r *request) bool { return sameEvent(r.event, e) })
+}
+
+// sameEvent compares the timestamps first, because that is much cheaper than proto.Equal.
+func sameEvent(a, b *event) bool {
+	return a.GetTimestamp().GetNanos() == b.GetTimestamp().GetNanos() && proto.Equal(a, b)
 }
 
 // exists reports whether the instance is in the store, or its start waits for a commit.

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"errors"
-
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"google.golang.org/grpc/codes"
@@ -10,22 +8,25 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
-// A commit that is refused for good does not say which of its events is to blame, and some stores know their limits
-// only on the server. So the events from outside are saved one by one. If their turn is refused again, the worker's
-// answer is the cause.
+// When the store refuses a commit permanently, its error does not say which event is the cause. The engine cannot check
+// the events beforehand, because some stores know their limits only on the server. So it saves the events from outside
+// one by one. If the store then refuses their turn again, the worker's answer is the cause.
 
-// flushEach writes each unsaved event to the inbox in a commit of its own, and gives up those that are refused. The
-// caller has aborted the turn.
+// flushEach writes each unsaved event to the inbox in a commit of its own. The sender of an event that the store
+// refuses gets that error. After a temporary error, the remaining events stay unsaved. The caller has aborted the turn.
 func (c *committer) flushEach() error {
 	all := c.data.unsaved
 	for i, r := range all {
 		err := c.flushOne(r)
-		if _, _, isResult := dedup.Of(r.event); isResult && permanent.FromStore(err) {
+		if isResult(r.event) && permanent.FromStore(err) {
 			err = c.flushFailure(r, err)
 		}
-		if err = refusalIfPermanent(err); errors.As(err, new(refusal)) {
+		err = refusalIfPermanent(err)
+		if isRefusal(err) {
 			r.answered <- err
-		} else if err != nil {
+			continue
+		}
+		if err != nil {
 			c.data.setUnsaved(all[i:])
 			return err
 		}
@@ -34,41 +35,52 @@ func (c *committer) flushEach() error {
 	return nil
 }
 
+// flushOne writes the event of one request to the inbox. The commit answers the request.
 func (c *committer) flushOne(r *request) error {
-	if c.data.setUnsaved([]*request{r}); c.data.start == nil { // it has just been refused
+	c.data.setUnsaved([]*request{r})
+	if c.data.start == nil {
+		// The store has refused the start of the instance, which came before this event.
 		return errNotFound(c.id)
 	}
 	return c.flush()
 }
 
-// flushFailure saves a failure, which the workflow can catch, in place of a result that was refused.
-func (c *committer) flushFailure(r *request, why error) (err error) {
+// flushFailure saves a failure, which the workflow can catch, in place of a result that the store has refused with the
+// error why. A timer cannot fail, so for its firing flushFailure returns why.
+func (c *committer) flushFailure(r *request, why error) error {
 	kind, id, _ := dedup.Of(r.event)
-	signer, step := c.engine.opts.Signer, c.data.index.stepEvent(c.data.rec.History, id)
-	failure := &protos.TaskFailureDetails{ErrorType: failureResultRefused, ErrorMessage: "the result cannot be stored: " + why.Error(), IsNonRetriable: true}
-	other := *r // r runs again after a temporary error
-	other.event = &event{EventId: -1, Timestamp: r.event.GetTimestamp(), Router: r.event.GetRouter()}
-	switch task := step.GetTaskScheduled(); kind {
+	signer := c.engine.opts.Signer
+	step := c.data.index.stepEvent(c.data.rec.History, id)
+	details := &protos.TaskFailureDetails{ErrorType: failureResultRefused, ErrorMessage: "the result cannot be stored: " + why.Error(), IsNonRetriable: true}
+	failure := &event{EventId: -1, Timestamp: r.event.GetTimestamp(), Router: r.event.GetRouter()}
+	switch kind {
 	case dedup.KindTask:
-		other.event.EventType = &protos.HistoryEvent_TaskFailed{
-			TaskFailed: &protos.TaskFailedEvent{TaskScheduledId: id, TaskExecutionId: task.GetTaskExecutionId(), FailureDetails: failure},
+		task := step.GetTaskScheduled()
+		failure.EventType = &protos.HistoryEvent_TaskFailed{
+			TaskFailed: &protos.TaskFailedEvent{TaskScheduledId: id, TaskExecutionId: task.GetTaskExecutionId(), FailureDetails: details},
 		}
-		err = signer.AttestActivity(c.id, task.GetName(), task.GetInput(), other.event)
+		if err := signer.AttestActivity(c.id, task.GetName(), task.GetInput(), failure); err != nil {
+			return err
+		}
 	case dedup.KindChild:
-		other.event.EventType = &protos.HistoryEvent_ChildWorkflowInstanceFailed{
-			ChildWorkflowInstanceFailed: &protos.ChildWorkflowInstanceFailedEvent{TaskScheduledId: id, FailureDetails: failure},
+		failure.EventType = &protos.HistoryEvent_ChildWorkflowInstanceFailed{
+			ChildWorkflowInstanceFailed: &protos.ChildWorkflowInstanceFailedEvent{TaskScheduledId: id, FailureDetails: details},
 		}
-		err = signer.AttestChild(c.id, step.GetChildWorkflowInstanceCreated().GetInput(), other.event)
+		if err := signer.AttestChild(c.id, step.GetChildWorkflowInstanceCreated().GetInput(), failure); err != nil {
+			return err
+		}
 	default:
 		return why
 	}
-	if err == nil {
-		other.attesterCerts, err = signer.Admit(c.id, step, other.event, nil)
-	}
+	certs, err := signer.Admit(c.id, step, failure, nil)
 	if err != nil {
 		return err
 	}
-	return c.flushOne(&other)
+	// The request keeps its own event, because it runs again after a temporary error.
+	replacement := *r
+	replacement.event = failure
+	replacement.attesterCerts = certs
+	return c.flushOne(&replacement)
 }
 
 // refusalIfPermanent returns a refusal for a permanent error of the store, so that no caller repeats its request.

@@ -127,6 +127,11 @@ func refuse(code codes.Code, format string, a ...any) error {
 	return refusal{status.Newf(code, format, a...)}
 }
 
+func isRefusal(err error) bool {
+	_, ok := errors.AsType[refusal](err)
+	return ok
+}
+
 func (r refusal) Error() string { return r.s.Message() }
 
 func (r refusal) GRPCStatus() *status.Status { return r.s }
