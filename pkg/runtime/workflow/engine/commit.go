@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -16,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
-// commitTimeout limits a write. A move of the instance does not end it, because its outcome would be unknown.
+// commitTimeout limits a write. A move of the instance does not cancel the write, because its outcome would be unknown.
 const commitTimeout = time.Minute
 
 // committer makes all writes of an instance: with commit, flush, flushEach and purge. After an error of one of them
@@ -27,7 +26,7 @@ type committer struct {
 	recovery *recovery
 	data     *mutableState
 
-	// commits counts the writes, so that parked requests run again.
+	// commits counts the writes. When it has grown, instance.advance runs the parked requests again.
 	commits int
 	// unconfirmed is set from a failed write until the record is loaded again.
 	unconfirmed *unconfirmedWrite
@@ -71,63 +70,77 @@ type change struct {
 // transaction is a change with all that follows from it for the waiting events.
 type transaction struct {
 	record.Change
-	// acknowledged are the requests whose events it stores or makes obsolete. Those in unsaved go on waiting.
-	acknowledged, unsaved []*request
+	// acknowledged are the requests whose events it stores or makes obsolete.
+	acknowledged []*request
+	// unsaved are the requests that go on waiting for a commit.
+	unsaved []*request
 	// started is the ExecutionStarted of the new record.
 	started *event
-	// needsTurn says that it leaves events in the inbox which no suspension holds back.
+	// needsTurn says that it leaves events in the inbox of an instance that is not suspended.
 	needsTurn bool
 }
 
 // plan returns the transaction for a change.
 func plan(d *mutableState, c change) transaction {
 	fromInbox := min(c.taken, len(d.rec.Inbox))
-	tx := transaction{Change: c.Change, acknowledged: d.unsaved[:c.taken-fromInbox], unsaved: d.unsaved[c.taken-fromInbox:], started: d.start}
+	fromUnsaved := c.taken - fromInbox
+	tx := transaction{Change: c.Change, acknowledged: d.unsaved[:fromUnsaved], unsaved: d.unsaved[fromUnsaved:], started: d.start}
 	tx.DropInbox = fromInbox
-	inbox := d.rec.Inbox[fromInbox:]
+	keptInbox := d.rec.Inbox[fromInbox:]
+
 	ends := workflowhistory.ProgressOf(c.History).Ended != nil
-	over := c.Reset || ends
-	if over { // results belong to the execution that is over
-		tx.DropInbox, tx.Inbox, inbox = len(d.rec.Inbox), append(tx.Inbox, surviving(inbox, ends)...), nil
+	executionOver := c.Reset || ends
+	if executionOver {
+		// The inbox is written anew, without the events that only the old execution could use.
+		tx.DropInbox = len(d.rec.Inbox)
+		tx.Inbox = append(tx.Inbox, surviving(keptInbox, ends)...)
+		keptInbox = nil
 	}
-	if c.saveRest || over {
+	if c.saveRest || executionOver {
 		for _, r := range tx.unsaved {
-			if !over || survives(r.event, ends) {
+			if !executionOver || survives(r.event, ends) {
 				tx.Inbox = append(tx.Inbox, r.event)
 			}
 		}
-		tx.acknowledged, tx.unsaved = d.unsaved, nil
+		tx.acknowledged = d.unsaved
+		tx.unsaved = nil
 	}
+
 	before := d.index.Progress
 	if c.Reset {
-		before, tx.started = workflowhistory.Progress{}, firstStart(tx.History, tx.Inbox)
+		before = workflowhistory.Progress{}
+		tx.started = firstStart(tx.History, tx.Inbox)
 	}
-	tx.needsTurn = len(inbox)+len(tx.Inbox) > 0 && before.After(tx.History, inbox, tx.Inbox).Suspension == nil
+	hasInbox := len(keptInbox)+len(tx.Inbox) > 0
+	tx.needsTurn = hasInbox && before.After(tx.History, keptInbox, tx.Inbox).Suspension == nil
 	return tx
 }
 
-// survives reports whether a waiting event goes on waiting when its execution continues as new, or ends.
-func survives(e *event, ends bool) bool {
-	_, _, isResult := dedup.Of(e)
-	return !ends && !isResult
-}
+// survives reports whether a waiting event outlasts its execution. No event outlasts the end of the instance. After
+// continue-as-new, only the results are obsolete.
+func survives(e *event, ends bool) bool { return !ends && !isResult(e) }
 
 func surviving(events []*event, ends bool) []*event {
 	return slices.DeleteFunc(slices.Clone(events), func(e *event) bool { return !survives(e, ends) })
 }
 
-// commit is the one way to the store. It first creates the reminders that the new record depends on. After the write,
-// it sends what the new events ask for, and answers the requests whose events are safe.
+// commit is the only function that writes a record. It first creates the reminders that the new record depends on.
+// After the write, it sends what the new events ask for, and answers the requests whose events are stored.
 func (c *committer) commit(next change) error {
 	d := c.data
 	tx := plan(d, next)
 	if err := sign(c.engine.opts.Signer, d, &tx); err != nil {
 		return err
 	}
-	if !d.rec.Exists() || tx.Reset && d.index.Ended != nil {
-		defer c.recovery.checkFirstCommit(time.Now())
+	reusesID := tx.Reset && d.index.Ended != nil
+	if !d.rec.Exists() || reusesID {
+		began := time.Now()
+		defer c.recovery.checkFirstCommit(began)
 	}
-	if err := cmp.Or(c.ensureReminders(&tx), c.ctx.Err()); err != nil {
+	if err := c.ensureReminders(&tx); err != nil {
+		return err
+	}
+	if err := c.ctx.Err(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), commitTimeout)
@@ -139,7 +152,13 @@ func (c *committer) commit(next change) error {
 		}
 		return err
 	}
+	c.afterCommit(&tx, oldHistory)
+	return nil
+}
 
+// afterCommit brings the state in memory up to date with a transaction, sends its work, and answers its requests.
+func (c *committer) afterCommit(tx *transaction, oldHistory []*event) {
+	d := c.data
 	c.commits++
 	c.retryDelays.Reset()
 	c.recovery.noteCommit()
@@ -147,22 +166,23 @@ func (c *committer) commit(next change) error {
 		c.engine.deleteTimers(c.id, d.index.Started, oldHistory, d.index.steps.Open())
 		d.clearHistory()
 	}
-	cancelled := d.index.extend(tx.History)
+	cancelledTimers := d.index.extend(tx.History)
 	d.setUnsaved(tx.unsaved)
 	for _, r := range tx.acknowledged {
 		r.status = d.status()
-		if s, ok := signalOf(r.event); ok { // the history lacks it if its turn has continued as new
+		if s, ok := signalOf(r.event); ok {
+			// The history lacks the signal if its turn has continued as new, but the caller may still repeat it.
 			d.index.signals[s] = true
 		}
 		if kind, id, _ := dedup.Of(r.event); kind == dedup.KindTask {
 			c.outbox.forgetActivity(r.execution, id)
 		}
 	}
-	c.dispatch(len(d.rec.History)-len(tx.History), cancelled)
+	firstNew := len(d.rec.History) - len(tx.History)
+	c.dispatch(firstNew, cancelledTimers)
 	for _, r := range tx.acknowledged {
 		r.answered <- nil
 	}
-	return nil
 }
 
 // flush writes the unsaved events to the inbox.
@@ -182,8 +202,9 @@ func (c *committer) ensureReminders(tx *transaction) error {
 		case *protos.HistoryEvent_ExecutionTerminated:
 			needsRecovery = needsRecovery || t.ExecutionTerminated.GetRecurse()
 		case *protos.HistoryEvent_ExecutionCompleted:
-			reminders = c.engine.retentionReminders(e) // in place of the timers, which nothing awaits
-			needsRecovery = needsRecovery || tx.started.GetExecutionStarted().GetParentInstance() != nil
+			// This replaces the reminders of the timers, because an instance that has ended awaits none.
+			reminders = c.engine.retentionReminders(e)
+			needsRecovery = needsRecovery || parentOf(tx.started) != nil
 		}
 	}
 	switch {
@@ -200,31 +221,36 @@ func (c *committer) ensureReminders(tx *transaction) error {
 	return c.engine.createReminders(c.ctx, c.id, tx.started, reminders)
 }
 
-// dispatch sends what the committed events from an index on ask for. timers are the indexes of the cancelled ones.
-func (c *committer) dispatch(from int, timers []int) {
-	d, history, o := c.data, c.data.rec.History, c.engine.opts.Observer
+// dispatch sends what the committed events ask for, beginning at the index from of the history. It also deletes the
+// reminders of obsoleteTimers, which are indexes into the history too.
+func (c *committer) dispatch(from int, obsoleteTimers []int) {
 	if c.ctx.Err() != nil {
+		// The instance has moved during the write.
 		c.recovery.handOver()
 		return
 	}
+	d := c.data
+	history := d.rec.History
+	observer := c.engine.opts.Observer
 	for i := from; i < len(history); i++ {
 		e := history[i]
 		if kind, ok := workflowhistory.KindOf(e); ok && d.index.steps.Awaits(kind, e.GetEventId()) {
 			c.outbox.send(i, false)
 		} else if kind, id, ok := dedup.Of(e); ok && kind == dedup.KindChild {
+			// A child that has a result must not be created again.
 			c.outbox.cancel(workKey{executionOf(d.start), id, workCreateChild})
 		}
 		if e.GetExecutionStarted() != nil {
-			o.Began(e, history[from].GetTimestamp().AsTime())
+			observer.Began(e, history[from].GetTimestamp().AsTime())
 		}
 		if end := e.GetExecutionCompleted(); end != nil {
-			o.Ended(d.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
-			timers = append(timers, d.index.steps.Open()...)
+			observer.Ended(d.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
+			obsoleteTimers = append(obsoleteTimers, d.index.steps.Open()...)
 			c.outbox.caughtUp = true
 			c.outbox.sendEnd()
 		}
 	}
-	c.engine.deleteTimers(c.id, d.start, history, timers)
+	c.engine.deleteTimers(c.id, d.start, history, obsoleteTimers)
 }
 
 // purge deletes the instance, and gives up all its work. The caller has aborted the turn.
@@ -247,7 +273,7 @@ func (c *committer) purge() error {
 	return nil
 }
 
-// markUnconfirmed follows a failure, before the record is unloaded.
+// markUnconfirmed records that a write may have been executed despite its error. Call it before the record is unloaded.
 func (c *committer) markUnconfirmed() {
 	if c.unconfirmed == nil {
 		c.unconfirmed = new(unconfirmedWrite)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/protobuf/proto"
@@ -12,11 +13,11 @@ import (
 
 // This file has the turns that need no worker.
 
-// suspend keeps the waiting events of a suspended instance from the workers, and moves the suspension into the history.
-// Before the first turn, that stays in the inbox too: workers take the first event of a history for the start.
+// suspend moves a waiting suspension into the history, and all other waiting events into the inbox. Before the first
+// turn, the suspension stays in the inbox too, because workers expect a history to begin with the start.
 //
-// Workers differ in what they make of a suspension. So from its arrival on, the instance has no turn, and all other
-// events wait in the inbox. The resumption goes to a worker together with these.
+// The SDKs differ in how they handle a suspension. So a suspended instance has no turns, and a worker gets the
+// resumption together with the events that have arrived in the meantime.
 func (r *turnRunner) suspend() error {
 	r.abort()
 	d := r.data
@@ -36,38 +37,48 @@ func (r *turnRunner) suspend() error {
 // terminate ends the instance. It asks no worker, so it also ends one whose code hangs.
 func (r *turnRunner) terminate() error {
 	r.abort()
-	d, now := r.data, r.engine.opts.Clock.Now()
+	d := r.data
+	now := r.engine.opts.Clock.Now()
 	waiting := d.waiting()
 	events := d.index.newEvents(waiting)
-	events = events[:slices.IndexFunc(events, func(e *event) bool { return e.GetExecutionTerminated() != nil })+1]
-	how := events[len(events)-1].GetExecutionTerminated()
-	end := completedEvent(d.index.steps.NextID(), terminated, how.GetInput(), nil, now)
-	c := change{Change: record.Change{History: slices.Concat([]*event{turnStartedEvent(now)}, events, []*event{end})}, taken: len(waiting)}
+	last := slices.IndexFunc(events, func(e *event) bool { return e.GetExecutionTerminated() != nil })
+	termination := events[last].GetExecutionTerminated()
+	end := completedEvent(d.index.steps.NextID(), terminated, termination.GetInput(), nil, now)
+	c := change{taken: len(waiting)}
+	c.History = slices.Concat([]*event{turnStartedEvent(now)}, events[:last+1], []*event{end})
 	err := r.committer.commit(c)
 	if !permanent.FromStore(err) || len(d.unsaved) > 0 {
 		return err
 	}
-	// The inbox has a payload that the store no longer takes.
-	stop := eventAt(now)
-	stop.EventType = &protos.HistoryEvent_ExecutionTerminated{ExecutionTerminated: &protos.ExecutionTerminatedEvent{Recurse: how.GetRecurse()}}
-	c.History = []*event{turnStartedEvent(now)}
+	// The store refuses a payload that is in the inbox already. The termination must succeed anyway, so it is
+	// committed without any payloads.
+	c.History = bareTermination(d, termination.GetRecurse(), now)
+	return r.committer.commit(c)
+}
+
+// bareTermination returns the fewest events that terminate an instance. They have no inputs and no output.
+func bareTermination(d *mutableState, recurse bool, now time.Time) []*event {
+	events := []*event{turnStartedEvent(now)}
 	if d.index.Started == nil {
 		start := proto.CloneOf(d.start)
 		start.GetExecutionStarted().Input = nil
-		c.History = append(c.History, start)
+		events = append(events, start)
 	}
-	c.History = append(c.History, stop, completedEvent(d.index.steps.NextID(), terminated, nil, nil, now))
-	return r.committer.commit(c)
+	stop := eventAt(now)
+	stop.EventType = &protos.HistoryEvent_ExecutionTerminated{ExecutionTerminated: &protos.ExecutionTerminatedEvent{Recurse: recurse}}
+	return append(events, stop, completedEvent(d.index.steps.NextID(), terminated, nil, nil, now))
 }
 
 // fail ends the instance with a failure of the engine's own. Its waiting events are lost, except for its start.
 func (r *turnRunner) fail(failure *protos.TaskFailureDetails) error {
 	r.engine.opts.Log.Error("a workflow instance has failed", "instance", r.id, "error", failure.GetErrorMessage())
 	r.abort()
-	d, now := r.data, r.engine.opts.Clock.Now()
+	d := r.data
+	now := r.engine.opts.Clock.Now()
 	var events []*event
 	if d.index.Started == nil && d.start != nil {
 		events = append(events, turnStartedEvent(now), d.start)
 	}
-	return r.committer.commit(change{Change: record.Change{History: append(events, completedEvent(d.index.steps.NextID(), failed, nil, failure, now))}})
+	events = append(events, completedEvent(d.index.steps.NextID(), failed, nil, failure, now))
+	return r.committer.commit(change{Change: record.Change{History: events}})
 }

@@ -71,12 +71,14 @@ func decide(input turnInput, answer *protos.WorkflowResponse) decision {
 			return decision{stall: why}
 		}
 	}
-	recorded, reported := input.past.patches, appendNew(nil, answer.GetVersion().GetPatches())
+	version := answer.GetVersion()
+	recorded := input.past.patches
+	reported := appendNew(nil, version.GetPatches())
 	if why := patchMismatch(recorded, reported); why != nil {
 		return decision{stall: why}
 	}
 
-	// Some workers answer in the order of a map.
+	// Some SDKs keep their actions in a map, and send them in any order.
 	slices.SortStableFunc(actions, func(a, b *protos.WorkflowAction) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	var begun []*protos.WorkflowAction
 	var end *protos.WorkflowAction
@@ -92,9 +94,10 @@ func decide(input turnInput, answer *protos.WorkflowResponse) decision {
 	}
 	events := make([]*event, len(input.events), len(input.events)+len(actions))
 	copy(events, input.events)
-	if added, v := reported[len(recorded):], answer.GetVersion(); len(added) > 0 || v.GetName() != "" {
+	newPatches := reported[len(recorded):]
+	if len(newPatches) > 0 || version.GetName() != "" {
 		events[0] = turnStartedEvent(input.events[0].GetTimestamp().AsTime())
-		events[0].GetWorkflowStarted().Version = &protos.WorkflowVersion{Patches: added, Name: v.Name}
+		events[0].GetWorkflowStarted().Version = &protos.WorkflowVersion{Patches: newPatches, Name: version.Name}
 	}
 	all, err := input.apply(events, begun, end)
 	if err != nil {
@@ -103,9 +106,10 @@ func decide(input turnInput, answer *protos.WorkflowResponse) decision {
 	return decision{events: all}
 }
 
-// failure ends the instance after the events of a turn, because its answer is of no use.
+// failure ends the instance after the events of a turn, because the worker's answer is invalid.
 func (input turnInput) failure(events []*event, why error) decision {
-	return decision{events: append(slices.Clip(events), completedEvent(input.past.steps.NextID(), failed, nil, badAction(why), input.now))}
+	end := completedEvent(input.past.steps.NextID(), failed, nil, badAction(why), input.now)
+	return decision{events: append(slices.Clip(events), end)}
 }
 
 func badAction(why error) *protos.TaskFailureDetails {
@@ -115,12 +119,14 @@ func badAction(why error) *protos.TaskFailureDetails {
 // reportedStall returns the stall that an action asks for, or nil. The SDKs for Java and .NET ask by completing the
 // workflow as STALLED: the first for a version, the second with the details of a patch.
 func (input turnInput) reportedStall(a *protos.WorkflowAction) *protos.ExecutionStalledEvent {
-	switch end := a.GetCompleteWorkflow(); {
-	case end.GetWorkflowStatus() == stalled && end.GetFailureDetails().GetErrorType() == answers.TooLarge:
+	end := a.GetCompleteWorkflow()
+	endsAsStalled := end.GetWorkflowStatus() == stalled
+	switch {
+	case endsAsStalled && end.GetFailureDetails().GetErrorType() == answers.TooLarge:
 		return tooLargeStall(errors.New(end.GetFailureDetails().GetErrorMessage()))
-	case end.GetWorkflowStatus() == stalled && end.GetDetails().GetValue() != "":
+	case endsAsStalled && end.GetDetails().GetValue() != "":
 		return newStall(protos.StalledReason_PATCH_MISMATCH, "%.1000s", end.GetDetails().GetValue())
-	case end.GetWorkflowStatus() == stalled, a.GetWorkflowVersionNotAvailable() != nil:
+	case endsAsStalled || a.GetWorkflowVersionNotAvailable() != nil:
 		return newStall(protos.StalledReason_VERSION_NOT_AVAILABLE, "Version not available: %s", input.past.version)
 	}
 	return nil
@@ -135,7 +141,7 @@ func patchMismatch(recorded, reported []string) *protos.ExecutionStalledEvent {
 		strings.Join(recorded, ", "), strings.Join(reported, ", "))
 }
 
-// apply appends the events of actions. end may be nil.
+// apply appends the events of actions, which are sorted by id, unless the history has them already. end may be nil.
 func (input turnInput) apply(events []*event, actions []*protos.WorkflowAction, end *protos.WorkflowAction) ([]*event, error) {
 	for i, a := range actions {
 		e, err := input.eventOf(a)
@@ -143,15 +149,19 @@ func (input turnInput) apply(events []*event, actions []*protos.WorkflowAction, 
 			return nil, err
 		}
 		kind, _ := workflowhistory.KindOf(e)
-		s, known := input.past.steps.Get(a.GetId())
-		if s.Endless && !workflowhistory.Endless(e) {
+		step, known := input.past.steps.Get(a.GetId())
+		if step.Endless && !workflowhistory.Endless(e) {
+			// Another step may take the id of a timer that never fires.
 			known = false
 		}
-		switch {
-		case known && s.Kind != kind, i > 0 && actions[i-1].GetId() == a.GetId():
+		changesKind := known && step.Kind != kind
+		repeatsID := i > 0 && actions[i-1].GetId() == a.GetId()
+		if changesKind || repeatsID {
 			return nil, fmt.Errorf("the worker has used the number %d for two different steps, so the workflow's code does not fit its history: "+
 				"keep the code deterministic, and change it only with a patch or a new version. %s", a.GetId(), matching.Hint)
-		case !known || s.At < 0:
+		}
+		inHistory := known && step.At >= 0
+		if !inHistory {
 			events = append(events, e)
 		}
 	}
@@ -176,7 +186,7 @@ func (input turnInput) eventOf(a *protos.WorkflowAction) (*event, error) {
 	if timer := a.GetCreateTimer(); timer != nil && timer.GetFireAt().CheckValid() != nil {
 		return nil, fmt.Errorf("the timer %d has no time between the years 1 and 9999", a.GetId())
 	}
-	// The applier looks through all events of its state, so it gets an empty one.
+	// The applier scans all events of its state. An empty state keeps its cost independent of the history.
 	state := &protos.WorkflowRuntimeState{InstanceId: input.id, StartEvent: &protos.ExecutionStartedEvent{}}
 	_, err := runtimestate.NewApplier(input.appID, input.namespace).Actions(state, nil, []*protos.WorkflowAction{a}, input.trace, nil)
 	if err != nil || len(state.GetNewEvents()) != 1 {
@@ -184,17 +194,20 @@ func (input turnInput) eventOf(a *protos.WorkflowAction) (*event, error) {
 	}
 	e := state.GetNewEvents()[0]
 	e.Timestamp = timestamppb.New(input.now)
-	if child := a.GetCreateChildWorkflow(); child != nil { // the applier is older than the retries' link to their first attempt
-		more := new(added.CreateChildWorkflowAction)
-		if err := added.Read(child, more); err != nil {
-			return nil, err
-		}
-		return e, added.Write(e.GetChildWorkflowInstanceCreated(), &added.ChildWorkflowInstanceCreatedEvent{RetryParentInstanceInfo: more.GetRetryParentInstanceInfo()})
+	child := a.GetCreateChildWorkflow()
+	if child == nil {
+		return e, nil
 	}
-	return e, nil
+	// The applier does not know the field that links the retry of a child to its first attempt, so it is copied here.
+	more := new(added.CreateChildWorkflowAction)
+	if err := added.Read(child, more); err != nil {
+		return nil, err
+	}
+	err = added.Write(e.GetChildWorkflowInstanceCreated(), &added.ChildWorkflowInstanceCreatedEvent{RetryParentInstanceInfo: more.GetRetryParentInstanceInfo()})
+	return e, err
 }
 
-// restart returns the start of the next generation, and the events that the workflow takes along.
+// restart returns the start of the next generation, and the raised events that the workflow carries over.
 func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 	old := input.started.GetExecutionStarted()
 	start := startEvent(input.now, &protos.ExecutionStartedEvent{
@@ -207,7 +220,8 @@ func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 		if e.GetEventRaised() == nil {
 			continue
 		}
-		if e.GetTimestamp().CheckValid() != nil { // no JSON could show it
+		if e.GetTimestamp().CheckValid() != nil {
+			// An invalid timestamp could not be encoded as JSON.
 			e.Timestamp = start.GetTimestamp()
 		}
 		events = append(events, e)

@@ -16,7 +16,7 @@ import (
 
 // A detached workflow has no parent and reports no result, so a history cannot show whether it has been started.
 // Therefore it is started before its turn is committed, and nothing is left to recover afterwards. A turn that is
-// repeated gives it the same execution id, by which its owner knows the repetition.
+// repeated gives it the same execution id, by which its owner recognizes the repetition.
 
 // detachedEvent returns the event that records the start of a detached workflow.
 func (input turnInput) detachedEvent(a *protos.WorkflowAction) (*event, error) {
@@ -37,7 +37,8 @@ func detachedRouter(appID string, a *protos.WorkflowAction) *protos.TaskRouter {
 	router := &protos.TaskRouter{SourceAppID: appID}
 	for _, given := range []*protos.TaskRouter{a.GetCreateDetachedWorkflow().GetRouter(), a.GetRouter()} {
 		if given.GetTargetAppID() != "" || given.GetTargetAppNamespace() != "" {
-			router.TargetAppID, router.TargetAppNamespace = given.TargetAppID, given.TargetAppNamespace
+			router.TargetAppID = given.TargetAppID
+			router.TargetAppNamespace = given.TargetAppNamespace
 		}
 	}
 	return router
@@ -55,22 +56,23 @@ func (t *turn) newDetached(d decision) (all []*protos.WorkflowAction) {
 		if a.GetCreateDetachedWorkflow() == nil {
 			continue
 		}
-		if s, known := t.past.steps.Get(a.GetId()); recorded[a.GetId()] || d.restart != nil && (!known || s.Endless) {
+		// A turn that continues as new records no events, so only the past shows whether its action is new.
+		step, known := t.past.steps.Get(a.GetId())
+		isNew := !known || step.Endless
+		newBeforeRestart := d.restart != nil && isNew
+		if recorded[a.GetId()] || newBeforeRestart {
 			all = append(all, a)
 		}
 	}
 	return all
 }
 
-// startAllDetached starts the detached workflows of a turn in the background, and reports whether the turn must wait for that.
-// handleAnswer then gets it again, perhaps with an error.
-func (r *turnRunner) startAllDetached(t *turn, d decision) bool {
-	actions := t.newDetached(d)
-	if len(actions) == 0 {
-		return false
-	}
-	e, trace := r.engine, r.engine.opts.Observer.TraceContext(t.started)
-	// The executions that have continued as new in this turn get other ids if it is repeated.
+// startAllDetached starts the detached workflows of a turn in the background. When that is done, handleAnswer gets the
+// turn again, perhaps with an error.
+func (r *turnRunner) startAllDetached(t *turn, actions []*protos.WorkflowAction) {
+	e := r.engine
+	trace := e.opts.Observer.TraceContext(t.started)
+	// The origin has the committed execution, because those that began in this turn get other ids if it is repeated.
 	origin := fmt.Sprint(e.opts.AppID, " ", r.id, " ", executionOf(r.data.start), " ", len(t.continued))
 	t.state = turnStartingDetached
 	e.goroutines.Go(func() {
@@ -80,14 +82,18 @@ func (r *turnRunner) startAllDetached(t *turn, d decision) bool {
 			group.Go(func() error { return e.startDetached(t.ctx, r.id, origin, a, trace) })
 		}
 		err := group.Wait()
-		r.mailbox.post(func() { t.state, t.err = turnDetachedStarted, err })
+		r.mailbox.post(func() {
+			t.state = turnDetachedStarted
+			t.err = err
+		})
 	})
-	return true
 }
 
-// startDetached returns only errors that may pass. The workflow that asks for the start does not learn of a refusal.
+// startDetached starts one detached workflow for the instance with the id by. It returns only temporary errors. A
+// refusal is only logged, because a detached workflow reports nothing to the one that starts it.
 func (e *Engine) startDetached(ctx context.Context, by, origin string, a *protos.WorkflowAction, trace *protos.TraceContext) error {
-	d, router := a.GetCreateDetachedWorkflow(), detachedRouter(e.opts.AppID, a)
+	d := a.GetCreateDetachedWorkflow()
+	router := detachedRouter(e.opts.AppID, a)
 	executionID := cmp.Or(d.GetExecutionId().GetValue(), uuid.NewSHA1(uuid.Nil, fmt.Append(nil, origin, " ", a.GetId())).String())
 	start := startEvent(e.opts.Clock.Now(), &protos.ExecutionStartedEvent{
 		Name: d.GetName(), Version: d.GetVersion(), Input: d.GetInput(), Tags: d.GetTags(), ScheduledStartTimestamp: d.GetScheduledStartTimestamp(),

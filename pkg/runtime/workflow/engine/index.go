@@ -20,12 +20,14 @@ type historyIndex struct {
 	steps   workflowhistory.Steps
 	version string
 	patches []string
-	// signals has the events that came from callers, which may repeat them.
+	// signals has the events that came from callers, so that a repeated call can be recognized.
 	signals map[signal]bool
-	bytes   int
+	// bytes is the encoded size of the history.
+	bytes int
 }
 
-// signal identifies an event from outside. The sidecar that takes it gives it a time of its own.
+// signal identifies a raised event, a suspension or a resumption. The sidecar that takes the client's call gives the
+// event a unique timestamp, so two equal signals are repetitions of one call.
 type signal struct {
 	nanos int64
 	what  string
@@ -56,47 +58,58 @@ func newHistoryIndex(history []*event) *historyIndex {
 func (x *historyIndex) extend(events []*event) (cancelled []int) {
 	for _, e := range events {
 		x.Add(e)
-		if timer, ok := x.steps.Add(e); ok {
+		timer, cancels := x.steps.Add(e)
+		if cancels {
 			cancelled = append(cancelled, timer.At)
 		}
 		if s, ok := signalOf(e); ok {
 			x.signals[s] = true
 		}
 		if version := e.GetWorkflowStarted().GetVersion(); version != nil {
-			x.version, x.patches = cmp.Or(x.version, version.GetName()), appendNew(x.patches, version.GetPatches())
+			x.version = cmp.Or(x.version, version.GetName())
+			x.patches = appendNew(x.patches, version.GetPatches())
 		}
 		x.bytes += proto.Size(e)
 	}
 	return cancelled
 }
 
-// newEvents returns those of the waiting events that belong into the history: each result once, and only for an open step.
+// newEvents returns those of the waiting events that belong in the history: each result once, and only for an open step.
 //
-// Suspensions and resumptions follow only the start, so that a worker gets no event while it is suspended. Those that
-// change nothing are left out: SDKs lose what follows a second suspension, and Python's fails at a second resumption.
+// The start, suspensions and resumptions come before all other events, so that a worker gets no event while it is
+// suspended. Those that change nothing are left out: SDKs lose what follows a second suspension, and Python's fails at
+// a second resumption.
 func (x *historyIndex) newEvents(waiting []*event) []*event {
 	var first []*event
-	others, done, isSuspended := make([]*event, 0, len(waiting)), make(map[int32]bool), x.Suspension != nil
+	others := make([]*event, 0, len(waiting))
+	done := make(map[int32]bool)
+	isSuspended := x.Suspension != nil
 	for _, e := range waiting {
 		if kind, id, ok := dedup.Of(e); ok {
-			if !x.steps.Awaits(kind, id) || done[id] {
-				continue
-			}
-			done[id] = true
-		} else if id, ok := x.steps.TimeoutOf(e, done); ok {
-			done[id] = true
-		} else if e.GetExecutionStarted() != nil {
-			if x.Started == nil {
-				first = append(first, e)
-			}
-			continue
-		} else if isSuspendOrResume(e) {
-			if suspends := e.GetExecutionSuspended() != nil; suspends != isSuspended {
-				first, isSuspended = append(first, e), suspends
+			if x.steps.Awaits(kind, id) && !done[id] {
+				done[id] = true
+				others = append(others, e)
 			}
 			continue
 		}
-		others = append(others, e)
+		timeoutID, cancelsTimeout := x.steps.TimeoutOf(e, done)
+		switch {
+		case cancelsTimeout:
+			done[timeoutID] = true
+			others = append(others, e)
+		case e.GetExecutionStarted() != nil:
+			if x.Started == nil {
+				first = append(first, e)
+			}
+		case isSuspendOrResume(e):
+			suspends := e.GetExecutionSuspended() != nil
+			if suspends != isSuspended {
+				first = append(first, e)
+				isSuspended = suspends
+			}
+		default:
+			others = append(others, e)
+		}
 	}
 	return slices.Insert(others, 0, first...)
 }

@@ -22,7 +22,7 @@ type request struct {
 	event *event
 	// saveBy is when the event goes to the inbox, unless a turn has committed it.
 	saveBy time.Time
-	// caller is the app that sends a result, and attesterCerts the certificate chain of its attestation.
+	// caller is the app that sends the request. attesterCerts is the certificate chain of a result's attestation.
 	caller        string
 	attesterCerts []byte
 	// isPurge lets do run on a record that cannot be verified.
@@ -33,7 +33,9 @@ type request struct {
 	execution string
 	status    protos.OrchestrationStatus
 
-	tries     int
+	// tries counts the failures of the store or the scheduler that the request has seen.
+	tries int
+	// answered takes the one answer without blocking. abandoned is closed when the caller stops waiting.
 	answered  chan error
 	abandoned <-chan struct{}
 }
@@ -83,14 +85,16 @@ func (m *mailbox) setState(s mailboxState) {
 	if m.state == mailboxIdle {
 		m.engine.idle--
 	}
-	if m.state = s; s == mailboxIdle {
+	m.state = s
+	if s == mailboxIdle {
 		m.engine.idle++
 	}
 }
 
 func (m *mailbox) hasGoroutine() bool { return m.state == mailboxNotified || m.state == mailboxRunning }
 
-// notify makes the goroutine look at the mailbox. It reports whether there is none, so that the caller must be it.
+// notify makes the instance's goroutine look at the mailbox. It returns true if there is no such goroutine. The caller
+// must then start one, or continue as that goroutine itself.
 func (m *mailbox) notify() bool {
 	if m.state == mailboxClosed {
 		return false
@@ -101,9 +105,10 @@ func (m *mailbox) notify() bool {
 	return !had
 }
 
-// wake is notify, but starts the goroutine.
+// wake notifies the instance's goroutine, and starts it if there is none.
 func (m *mailbox) wake() {
-	if m.notify() {
+	needsGoroutine := m.notify()
+	if needsGoroutine {
 		m.engine.goroutines.Go(m.run)
 	}
 }
@@ -124,7 +129,8 @@ func (m *mailbox) post(callback func()) {
 	m.wake()
 }
 
-// postAndClaim is post for a caller that can go on as the instance's goroutine. It reports whether the caller must.
+// postAndClaim adds a callback like post, but starts no goroutine. If it returns true, the instance had none, and the
+// caller must continue as that goroutine. It takes the lock itself.
 func (m *mailbox) postAndClaim(callback func()) bool {
 	m.engine.mu.Lock()
 	defer m.engine.mu.Unlock()
@@ -134,8 +140,11 @@ func (m *mailbox) postAndClaim(callback func()) bool {
 
 // take empties the mailbox. Unless it is open, the goroutine must answer the requests and call markDrained.
 func (m *mailbox) take() (requests []*request, callbacks []func(), open bool) {
-	requests, callbacks, open = m.requests, m.callbacks, m.state != mailboxClosed
-	m.requests, m.callbacks = nil, nil
+	requests = m.requests
+	callbacks = m.callbacks
+	open = m.state != mailboxClosed
+	m.requests = nil
+	m.callbacks = nil
 	if open {
 		m.setState(mailboxRunning)
 	}
@@ -144,15 +153,17 @@ func (m *mailbox) take() (requests []*request, callbacks []func(), open bool) {
 
 // wakeAt wakes the instance at a time, or never if that is zero. Only the goroutine calls it.
 func (m *mailbox) wakeAt(at time.Time) {
-	switch {
-	case at.IsZero() && m.wakeTimer != nil:
-		m.wakeTimer.Stop()
-	case at.IsZero():
-	case m.wakeTimer == nil:
-		m.wakeTimer = time.AfterFunc(time.Until(at), func() { m.post(nil) })
-	default:
-		m.wakeTimer.Reset(time.Until(at))
+	if at.IsZero() {
+		if m.wakeTimer != nil {
+			m.wakeTimer.Stop()
+		}
+		return
 	}
+	if m.wakeTimer == nil {
+		m.wakeTimer = time.AfterFunc(time.Until(at), func() { m.post(nil) })
+		return
+	}
+	m.wakeTimer.Reset(time.Until(at))
 }
 
 // markDrained is the last call of the goroutine of a released instance. It needs no lock.

@@ -29,27 +29,34 @@ type mutableState struct {
 
 	// start is the ExecutionStarted, which may wait for the first turn, or for its commit.
 	start *event
-	// saveBy is the earliest one of unsaved.
+	// saveBy is the earliest request.saveBy of the unsaved events.
 	saveBy time.Time
 	// terminating says that an ExecutionTerminated waits.
 	terminating bool
-	// hasSuspendOrResume says that a suspension or a resumption waits, and suspended what holds after all of them.
-	hasSuspendOrResume, suspended bool
+	// hasSuspendOrResume says that a suspension or a resumption waits.
+	hasSuspendOrResume bool
+	// suspended says that the instance is suspended once all waiting events are applied.
+	suspended bool
 }
 
 func (d *mutableState) loaded() bool { return d.rec != nil }
 
 // load takes a record that was read from the store.
 func (d *mutableState) load(rec *record.Instance, verifyErr error) {
-	d.rec, d.index, d.verifyErr = rec, newHistoryIndex(rec.History), verifyErr
+	d.rec = rec
+	d.index = newHistoryIndex(rec.History)
+	d.verifyErr = verifyErr
 	d.setUnsaved(nil)
 }
 
 // unload forgets the record and the unsaved events.
 func (d *mutableState) unload() { *d = mutableState{startDue: d.startDue} }
 
-// clearHistory follows a write that has emptied the record's history. The caller then calls setUnsaved.
-func (d *mutableState) clearHistory() { d.index, d.startDue = newHistoryIndex(nil), false }
+// clearHistory resets the index after a write that has emptied the record's history. The caller then calls setUnsaved.
+func (d *mutableState) clearHistory() {
+	d.index = newHistoryIndex(nil)
+	d.startDue = false
+}
 
 // enqueue makes the event of a request wait for a turn.
 func (d *mutableState) enqueue(r *request) {
@@ -62,7 +69,10 @@ func (d *mutableState) enqueue(r *request) {
 
 // setUnsaved replaces the unsaved events, and derives again all that follows from the record and from them.
 func (d *mutableState) setUnsaved(requests []*request) {
-	d.start, d.terminating, d.hasSuspendOrResume, d.suspended = d.index.Started, false, false, d.index.Suspension != nil
+	d.start = d.index.Started
+	d.terminating = false
+	d.hasSuspendOrResume = false
+	d.suspended = d.index.Suspension != nil
 	for _, e := range d.rec.Inbox {
 		d.noteWaiting(e)
 	}
@@ -76,9 +86,12 @@ func (d *mutableState) noteWaiting(e *event) {
 	if d.start == nil && e.GetExecutionStarted() != nil {
 		d.start = e
 	}
-	d.terminating = d.terminating || e.GetExecutionTerminated() != nil
+	if e.GetExecutionTerminated() != nil {
+		d.terminating = true
+	}
 	if isSuspendOrResume(e) {
-		d.hasSuspendOrResume, d.suspended = true, e.GetExecutionSuspended() != nil
+		d.hasSuspendOrResume = true
+		d.suspended = e.GetExecutionSuspended() != nil
 	}
 }
 

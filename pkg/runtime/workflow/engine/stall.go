@@ -7,6 +7,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 // A stalled instance tries a turn when the workers have changed, and otherwise once in retryStalledEvery, because a
@@ -22,26 +23,38 @@ type turnAttempt struct {
 // stall records why the waiting events cannot be handled. They stay in the inbox.
 func (r *turnRunner) stall(why *protos.ExecutionStalledEvent) error {
 	r.retryStalled = false
-	c := change{saveRest: true}
-	// The size in a description grows with the event that records it.
-	if last := r.data.index.Stall.GetExecutionStalled(); last == nil || last.GetReason() != why.GetReason() ||
-		why.GetReason() != protos.StalledReason_PAYLOAD_SIZE_EXCEEDED && last.GetDescription() != why.GetDescription() {
-		r.engine.opts.Log.Warn("a workflow instance is stalled, and goes on when the cause is removed", "instance", r.id, "reason", why.GetDescription())
-		e := eventAt(r.engine.opts.Clock.Now())
-		e.EventType = &protos.HistoryEvent_ExecutionStalled{ExecutionStalled: why}
-		c.History = []*event{e}
-	} else if len(r.data.unsaved) == 0 {
-		return r.recovery.arm()
+	if sameStall(r.data.index.Stall.GetExecutionStalled(), why) {
+		if len(r.data.unsaved) == 0 {
+			return r.recovery.arm()
+		}
+		return r.committer.flush()
 	}
-	return r.committer.commit(c)
+	r.engine.opts.Log.Warn("a workflow instance is stalled, and goes on when the cause is removed", "instance", r.id, "reason", why.GetDescription())
+	e := eventAt(r.engine.opts.Clock.Now())
+	e.EventType = &protos.HistoryEvent_ExecutionStalled{ExecutionStalled: why}
+	return r.committer.commit(change{Change: record.Change{History: []*event{e}}, saveRest: true})
 }
 
-// updateStallRetry lets a stalled instance try another turn, if that might end otherwise.
+// sameStall reports whether a stall has the same cause as the recorded one, which may be nil.
+func sameStall(recorded, next *protos.ExecutionStalledEvent) bool {
+	if recorded == nil || recorded.GetReason() != next.GetReason() {
+		return false
+	}
+	if next.GetReason() == protos.StalledReason_PAYLOAD_SIZE_EXCEEDED {
+		// The description has the size of the history, which grows with each stall that is recorded.
+		return true
+	}
+	return recorded.GetDescription() == next.GetDescription()
+}
+
+// updateStallRetry lets a stalled instance try another turn, if that might resolve the stall.
 func (r *turnRunner) updateStallRetry() {
-	r.retryStalled = r.retryStalled || r.engine.mayResolveStall(r.last)
+	if !r.retryStalled {
+		r.retryStalled = r.engine.mayResolveStall(r.last)
+	}
 }
 
-// mayResolveStall reports whether a turn that has stalled might end otherwise.
+// mayResolveStall reports whether a new turn might succeed where an earlier one has stalled.
 func (e *Engine) mayResolveStall(a turnAttempt) bool {
 	return a.workers != e.opts.Workers.Changes() || time.Since(a.at) >= retryStalledEvery
 }
@@ -64,17 +77,24 @@ func (e *Engine) restoreStalled(in *instance) {
 	if s, ok := e.stalled[in.id]; ok {
 		delete(e.stalled, in.id)
 		in.stall = s.stall
-		in.recovery.reminder, in.turns.last, in.turns.retryStalled = s.reminder, s.last, e.mayResolveStall(s.last)
+		in.recovery.reminder = s.reminder
+		in.turns.last = s.last
+		in.turns.retryStalled = e.mayResolveStall(s.last)
 	}
 }
 
-// handleEvictedFiring handles the firing of a reminder without a read of the store, if it can.
+// handleEvictedFiring counts a firing of the recovery reminder of an evicted stalled instance, which saves a read of the
+// store. It returns false if the firing is another one, or if the instance must be loaded for it.
 func (e *Engine) handleEvictedFiring(id, reminder string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s, ok := e.stalled[id]
-	r := &s.reminder
-	if r.firings++; !ok || r.name != reminder || !r.slow && r.firings >= slowAfter || e.mayResolveStall(s.last) {
+	if !ok || s.reminder.name != reminder {
+		return false
+	}
+	s.reminder.firings++
+	mustSlowDown := !s.reminder.slow && s.reminder.firings >= slowAfter
+	if mustSlowDown || e.mayResolveStall(s.last) {
 		return false
 	}
 	e.stalled[id] = s

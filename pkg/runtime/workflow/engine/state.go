@@ -18,7 +18,7 @@ const (
 	stateAbsent
 	// stateScheduled waits for its start time, whose reminder leads to stateReady.
 	stateScheduled
-	// stateReady has events for a worker. It leads to stateInTurn, after a pause if the last turn has failed.
+	// stateReady has events for a worker. It leads to stateInTurn, after a backoff if the last turn has failed.
 	stateReady
 	// stateInTurn waits for a worker's answer. That leads to stateWaiting, stateStalled or stateEnded, and to
 	// stateReady if the worker fails or more events have arrived.
@@ -47,7 +47,8 @@ func (s instanceState) runnable() bool { return s == stateReady || s == stateInT
 func (s instanceState) needsTurn() bool { return s.runnable() || s == stateStalled }
 
 func (in *instance) state() instanceState {
-	switch d := in.data; {
+	d := in.data
+	switch {
 	case !d.loaded():
 		return stateUnloaded
 	case d.index.Ended != nil:
@@ -70,27 +71,38 @@ func (in *instance) state() instanceState {
 	return stateReady
 }
 
-// transition takes the waiting events further: into the history, to a worker, or into the inbox. The transitions out
-// of stateInTurn are in turnRunner.handleAnswer.
-func (in *instance) transition() (err error) {
-	d, now := in.data, time.Now()
-	switch state := in.state(); {
+// transition moves the waiting events into the history, to a worker, or into the inbox. The transitions out of
+// stateInTurn are in turnRunner.handleAnswer.
+func (in *instance) transition() error {
+	d := in.data
+	now := time.Now()
+	state := in.state()
+	switch {
 	case state.active() && d.terminating:
 		return in.turns.terminate()
 	case state == stateSuspended:
-		err = in.turns.suspend()
+		if err := in.turns.suspend(); err != nil {
+			return err
+		}
 	case state == stateReady && !now.Before(in.turns.notBefore):
-		err = in.turns.begin(now)
+		if err := in.turns.begin(now); err != nil {
+			return err
+		}
 	}
-	if err == nil && len(d.unsaved) > 0 && (in.turns.current == nil || !now.Before(d.saveBy)) {
-		return in.committer.flush()
+	// A running turn will commit the unsaved events, which saves a write if it ends in time.
+	turnMayCommit := in.turns.current != nil && now.Before(d.saveBy)
+	if len(d.unsaved) == 0 || turnMayCommit {
+		return nil
 	}
-	return err
+	return in.committer.flush()
 }
 
 // needsLoad reports whether the instance is in stateUnloaded, and has a reason to leave it.
 func (in *instance) needsLoad() bool {
-	return !in.data.loaded() && (in.committer.unconfirmed != nil || len(in.backlog) > 0)
+	if in.data.loaded() {
+		return false
+	}
+	return in.committer.unconfirmed != nil || len(in.backlog) > 0
 }
 
 // needsRecovery reports whether the instance has work that would be lost with the sidecar, and so needs its recovery

@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
-// maxRestarts is how often an instance continues as new before that is committed.
+// maxRestarts is how often an instance may continue as new within one turn. Then the turn is committed.
 const maxRestarts = 20
 
 // turnState says how far a turn has come. Continue-as-new leads from an answer back to turnPrepared.
@@ -37,6 +37,9 @@ const (
 	turnDetachedStarted
 )
 
+// canBeHandled reports whether the turn waits for turnRunner.handleAnswer.
+func (s turnState) canBeHandled() bool { return s == turnAnswered || s == turnDetachedStarted }
+
 // turn is one run of the workflow's code by a worker. Its request does not change once it is sent.
 type turn struct {
 	ctx    context.Context //nolint:containedctx // of the call of the worker
@@ -46,7 +49,7 @@ type turn struct {
 	// taken is how many of the waiting events it has.
 	taken   int
 	request *protos.WorkflowRequest
-	// past follows the request's past events, and started is its ExecutionStarted.
+	// past is the index of the request's past events, and started is its ExecutionStarted.
 	past    *historyIndex
 	started *event
 	// continued has the starts of the executions that have continued as new in this turn.
@@ -68,7 +71,7 @@ type turnRunner struct {
 
 	// current is the turn that has begun and is not committed, or nil.
 	current *turn
-	// notBefore is the end of the pause after a turn that has failed, or zero.
+	// notBefore is the end of the backoff after a turn that has failed, or zero.
 	notBefore time.Time
 	// last describes the last turn, and retryStalled lets a stalled instance try another one.
 	last         turnAttempt
@@ -85,7 +88,9 @@ func (r *turnRunner) begin(now time.Time) error {
 	}
 	t := &turn{began: now, taken: len(waiting), past: d.index, started: d.start}
 	t.ctx, t.cancel = context.WithCancel(r.ctx)
-	r.current, r.notBefore, r.last = t, time.Time{}, turnAttempt{r.engine.opts.Workers.Changes(), now}
+	r.current = t
+	r.notBefore = time.Time{}
+	r.last = turnAttempt{r.engine.opts.Workers.Changes(), now}
 	r.prepare(t, d.rec.History, events, d.rec.Propagated)
 	return nil
 }
@@ -111,11 +116,15 @@ func (r *turnRunner) takeUnsent() *turn {
 	return r.current
 }
 
-// send waits for a worker's answer. Its caller is not the instance's goroutine, so requests run in the meantime. It
-// reports whether the caller must go on as that goroutine.
+// send passes a turn to a worker, and waits for the answer. The caller does not count as the instance's goroutine
+// meanwhile, so that requests can run. If send returns true, the caller must continue as that goroutine.
 func (r *turnRunner) send(t *turn) bool {
 	answer, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
-	return r.mailbox.postAndClaim(func() { t.state, t.answer, t.err = turnAnswered, answer, err })
+	return r.mailbox.postAndClaim(func() {
+		t.state = turnAnswered
+		t.answer = answer
+		t.err = err
+	})
 }
 
 // abort gives up the current turn, if there is one. Its events go on waiting.
@@ -128,31 +137,38 @@ func (r *turnRunner) abort() {
 
 // handleAnswer acts on the worker's answer, if there is one.
 func (r *turnRunner) handleAnswer() error {
-	t, o := r.current, &r.engine.opts
-	if t == nil || t.state != turnAnswered && t.state != turnDetachedStarted {
+	t := r.current
+	if t == nil || !t.state.canBeHandled() {
 		return nil
 	}
 	var d decision
-	if mismatch, ok := errors.AsType[*matching.Error](t.err); ok {
+	mismatch, isMismatch := errors.AsType[*matching.Error](t.err)
+	switch {
+	case isMismatch:
 		d.stall = mismatchStall(mismatch.Mismatch)
-	} else if permanent.FromWorker(t.err) {
+	case permanent.FromWorker(t.err):
 		d.stall = tooLargeStall(t.err)
-	} else if t.err != nil {
+	case t.err != nil:
 		r.abort()
 		r.notBefore = r.committer.nextRetry()
 		r.troubles.add(ownWork, t.err)
 		return nil //nolint:nilerr // the turn is tried again
-	} else {
-		d = decide(turnInput{
-			appID: o.AppID, namespace: o.Namespace, id: r.id, past: t.past, events: t.request.GetNewEvents(), started: t.started,
-			trace: o.Observer.TraceContext(t.started), now: o.Clock.Now(),
-		}, t.answer)
+	default:
+		d = decide(r.inputOf(t), t.answer)
 	}
-	if d.stall == nil && t.state == turnAnswered {
-		if d.stall = r.checkActivities(t, d.events); d.stall == nil && r.startAllDetached(t, d) {
+
+	// A turn with detached workflows gets here twice: before they are started, and afterwards.
+	firstPass := t.state == turnAnswered
+	if firstPass && d.stall == nil {
+		d.stall = r.checkActivities(t, d.events)
+	}
+	if firstPass && d.stall == nil {
+		if actions := t.newDetached(d); len(actions) > 0 {
+			r.startAllDetached(t, actions)
 			return nil
 		}
 	}
+
 	if d.restart != nil {
 		return r.restart(t, d.restart)
 	}
@@ -161,26 +177,33 @@ func (r *turnRunner) handleAnswer() error {
 		return r.stall(d.stall)
 	}
 	// Each turn replays the code that sets the custom status, so an answer without one clears it.
-	return r.commit(t, record.Change{History: d.events, CustomStatus: wrapperspb.String(t.answer.GetCustomStatus().GetValue())}, t.request.GetPropagatedHistory())
+	customStatus := wrapperspb.String(t.answer.GetCustomStatus().GetValue())
+	return r.commit(t, record.Change{History: d.events, CustomStatus: customStatus}, t.request.GetPropagatedHistory())
 }
 
-// restart asks the worker about the next generation. So only the last of several quick ones is written.
-func (r *turnRunner) restart(t *turn, events []*event) error {
-	req := t.request
-	received := req.GetPropagatedHistory()
-	if received != nil {
-		var err error
-		if received, err = propagation.Carry(r.engine.opts.AppID, r.id, slices.Concat(req.GetPastEvents(), req.GetNewEvents()), received); err != nil {
-			return err
-		}
-		if err := r.engine.opts.Signer.SignPropagated(received); err != nil {
-			return err
-		}
+func (r *turnRunner) inputOf(t *turn) turnInput {
+	opts := &r.engine.opts
+	return turnInput{
+		appID: opts.AppID, namespace: opts.Namespace, id: r.id,
+		past: t.past, events: t.request.GetNewEvents(), started: t.started,
+		trace: opts.Observer.TraceContext(t.started), now: opts.Clock.Now(),
 	}
-	if err := r.engine.opts.Signer.KeepFirstInput(t.started.GetExecutionStarted(), events[0].GetExecutionStarted()); err != nil {
+}
+
+// restart handles continue-as-new. It sends the next generation to a worker within the same turn, so that of several
+// quick generations only the last is written.
+func (r *turnRunner) restart(t *turn, events []*event) error {
+	received, err := r.carryPropagated(t.request)
+	if err != nil {
 		return err
 	}
-	t.continued, t.started, t.past = append(t.continued, t.started), events[0], newHistoryIndex(nil)
+	start := events[0]
+	if err := r.engine.opts.Signer.KeepFirstInput(t.started.GetExecutionStarted(), start.GetExecutionStarted()); err != nil {
+		return err
+	}
+	t.continued = append(t.continued, t.started)
+	t.started = start
+	t.past = newHistoryIndex(nil)
 	if len(t.continued) < maxRestarts {
 		r.prepare(t, nil, events, received)
 		return nil
@@ -189,13 +212,32 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	return r.commit(t, record.Change{Inbox: events}, received)
 }
 
+// carryPropagated returns the propagated history for the generation after that of a request, or nil if it has none.
+func (r *turnRunner) carryPropagated(req *protos.WorkflowRequest) (*protos.PropagatedHistory, error) {
+	if req.GetPropagatedHistory() == nil {
+		return nil, nil
+	}
+	history := slices.Concat(req.GetPastEvents(), req.GetNewEvents())
+	carried, err := propagation.Carry(r.engine.opts.AppID, r.id, history, req.GetPropagatedHistory())
+	if err != nil {
+		return nil, err
+	}
+	if err := r.engine.opts.Signer.SignPropagated(carried); err != nil {
+		return nil, err
+	}
+	return carried, nil
+}
+
 // commit writes the outcome of a turn.
 func (r *turnRunner) commit(t *turn, c record.Change, received *protos.PropagatedHistory) error {
 	if len(t.continued) > 0 {
-		c.Reset, c.Generation, c.Propagated = true, max(r.data.rec.Generation, 1)+1, received
+		c.Reset = true
+		c.Generation = max(r.data.rec.Generation, 1) + 1
+		c.Propagated = received
 	}
 	err := r.committer.commit(change{Change: c, taken: t.taken})
-	if permanent.FromStore(err) && len(r.data.unsaved) == 0 { // the events from outside are stored, so the answer is the cause
+	if permanent.FromStore(err) && len(r.data.unsaved) == 0 {
+		// All events from outside are stored already, so the worker's answer is what the store refuses.
 		if errors.Is(err, record.ErrInvalid) {
 			return r.fail(badAction(err))
 		}
@@ -211,26 +253,26 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 	return nil
 }
 
-// checkActivities returns a stall if a new activity is too large for a worker.
+// checkActivities records the payload size of each new activity, and returns a stall if one is too large for a worker.
 func (r *turnRunner) checkActivities(t *turn, events []*event) *protos.ExecutionStalledEvent {
-	limit, req := r.engine.opts.Workers.MaxPayload(), t.request
-	size := t.past.bytes
+	limit := r.engine.opts.Workers.MaxPayload()
+	historySize := t.past.bytes
 	for _, e := range events {
-		own := proto.Size(e)
-		size += own
+		size := proto.Size(e)
+		historySize += size
 		task := e.GetTaskScheduled()
 		if task == nil {
 			continue
 		}
 		if propagation.Wanted(e) {
-			own += size
+			size += historySize
 			if task.GetHistoryPropagationScope() == protos.HistoryPropagationScope_HISTORY_PROPAGATION_SCOPE_LINEAGE {
-				own += proto.Size(req.GetPropagatedHistory())
+				size += proto.Size(t.request.GetPropagatedHistory())
 			}
 		}
-		r.engine.opts.Observer.ActivityPayload(t.started.GetExecutionStarted().GetName(), task.GetName(), own)
-		if own > limit {
-			return tooLargeStall(&workers.TooLargeError{What: "the activity " + task.GetName(), Size: own, Limit: limit})
+		r.engine.opts.Observer.ActivityPayload(t.started.GetExecutionStarted().GetName(), task.GetName(), size)
+		if size > limit {
+			return tooLargeStall(&workers.TooLargeError{What: "the activity " + task.GetName(), Size: size, Limit: limit})
 		}
 	}
 	return nil
