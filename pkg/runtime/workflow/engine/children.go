@@ -14,8 +14,10 @@ import (
 
 // startChild creates the child of an event. If that is refused, the parent gets a failure as its result.
 func (e *Engine) startChild(ctx context.Context, id string, parent, step *event, propagated *protos.PropagatedHistory) error {
-	child, router := step.GetChildWorkflowInstanceCreated(), step.GetRouter()
-	start := startEvent(step.GetTimestamp().AsTime(), &protos.ExecutionStartedEvent{ // sameCreation needs the time of the step
+	child := step.GetChildWorkflowInstanceCreated()
+	router := step.GetRouter()
+	// The start has the time of the step, because sameCreation compares it.
+	start := startEvent(step.GetTimestamp().AsTime(), &protos.ExecutionStartedEvent{
 		Name: child.GetName(), Version: child.GetVersion(), Input: child.GetInput(), ParentTraceContext: child.GetParentTraceContext(),
 		WorkflowInstance: newExecution(child.GetInstanceId()),
 		ParentInstance: &protos.ParentInstanceInfo{
@@ -55,7 +57,8 @@ func (e *Engine) submitResult(ctx context.Context, id, execution string, result 
 	return e.submit(ctx, id, r)
 }
 
-// childOf returns the address of the child that an event has created. It does not reach another instance with that id.
+// childOf returns the address of the child that an event has created. The address names the parent, so that a call
+// cannot reach an unrelated instance with the same id.
 func childOf(parent string, step *event) address {
 	return address{appID: step.GetRouter().GetTargetAppID(), id: step.GetChildWorkflowInstanceCreated().GetInstanceId(), expectation: expectation{parent: parent}}
 }

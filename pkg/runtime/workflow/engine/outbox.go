@@ -15,14 +15,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
-// maxSending limits the calls that one instance makes of others at once.
+// maxSending limits the concurrent calls from one instance to others.
 const maxSending = 64
 
 // workKind says what is done for a step.
 type workKind uint8
 
 const (
-	workOwn workKind = iota // no step: the instance's own turns and writes
+	workOwn workKind = iota // The instance's own turns and writes belong to no step.
 	workRunActivity
 	workCreateChild
 	workRaiseEvent
@@ -66,7 +66,8 @@ type outbox struct {
 // busy reports whether something has been sent and has no answer.
 func (o *outbox) busy() bool { return len(o.messages)+len(o.activities) > 0 }
 
-// sendMessage makes a call in the background, unless that runs already. after may be nil, or a message that must end first.
+// sendMessage makes a call in the background, unless one with the same key runs already. after may be nil, or a message
+// that must end first.
 func (o *outbox) sendMessage(key workKey, after *message, call func(ctx context.Context) error) {
 	if o.messages[key] != nil {
 		return
@@ -75,31 +76,14 @@ func (o *outbox) sendMessage(key workKey, after *message, call func(ctx context.
 		o.slots = make(chan struct{}, maxSending)
 	}
 	ctx, cancel := context.WithCancel(o.ctx)
-	m, slots := &message{cancel: cancel, done: make(chan struct{})}, o.slots
+	m := &message{cancel: cancel, done: make(chan struct{})}
 	o.messages[key] = m
 	o.engine.goroutines.Go(func() {
 		defer cancel()
 		if after != nil {
 			<-after.done
 		}
-		for retryDelays := newBackoff(); ; {
-			slots <- struct{}{}
-			err := ctx.Err()
-			if err == nil {
-				err = call(ctx)
-			}
-			<-slots
-			if err == nil || ctx.Err() != nil {
-				break
-			}
-			if permanent.FromInstance(err) {
-				o.engine.opts.Log.Warn("another instance has refused a message of a workflow", "instance", o.id, "error", err)
-				break
-			}
-			o.troubles.add(key, err)
-			o.mailbox.post(nil)       // a purge may wait for this call
-			_ = retryDelays.Wait(ctx) // the loop checks ctx
-		}
+		o.callWithRetries(ctx, key, call)
 		close(m.done)
 		o.troubles.resolve(key)
 		o.mailbox.post(func() {
@@ -110,7 +94,30 @@ func (o *outbox) sendMessage(key workKey, after *message, call func(ctx context.
 	})
 }
 
-// cancel gives up a message. It returns that, or nil.
+// callWithRetries repeats a call until it succeeds, it is refused, or ctx ends. It runs on the message's goroutine.
+func (o *outbox) callWithRetries(ctx context.Context, key workKey, call func(ctx context.Context) error) {
+	retryDelays := newBackoff()
+	for {
+		o.slots <- struct{}{}
+		err := ctx.Err()
+		if err == nil {
+			err = call(ctx)
+		}
+		<-o.slots
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if permanent.FromInstance(err) {
+			o.engine.opts.Log.Warn("another instance has refused a message of a workflow", "instance", o.id, "error", err)
+			return
+		}
+		o.troubles.add(key, err)
+		o.mailbox.post(nil)       // A purge that waits for this message must learn of the failure.
+		_ = retryDelays.Wait(ctx) // The next iteration checks ctx.
+	}
+}
+
+// cancel gives up the message with a key and returns it, or nil if there is none.
 func (o *outbox) cancel(key workKey) *message {
 	m := o.messages[key]
 	if m != nil {
@@ -120,7 +127,7 @@ func (o *outbox) cancel(key workKey) *message {
 	return m
 }
 
-// forgetActivity follows a result that is committed, or of no use.
+// forgetActivity stops waiting for an activity whose result is committed or obsolete.
 func (o *outbox) forgetActivity(execution string, id int32) {
 	delete(o.activities, workKey{execution, id, workRunActivity})
 }
@@ -140,7 +147,8 @@ func (o *outbox) reset() {
 	for key := range o.messages {
 		o.cancel(key)
 	}
-	if o.data.index.Ended == nil { // those that it has not awaited go on after a regular end
+	if o.data.index.Ended == nil {
+		// After a regular end, the activities that the workflow has not awaited keep running.
 		o.engine.opts.Activities.Cancel(o.id)
 	}
 	clear(o.activities)
@@ -169,94 +177,129 @@ func (o *outbox) sendUnfinished() {
 	o.caughtUp = true
 }
 
-// send starts the step that the event with an index has begun.
-func (o *outbox) send(index int, again bool) {
-	e, history, received := o.engine, o.data.rec.History[:index+1], o.data.rec.Propagated
-	step, started := history[index], o.data.start
-	key := workKey{execution: executionOf(started), id: step.GetEventId()}
-	passed := func() (*protos.PropagatedHistory, error) {
-		if !propagation.Wanted(step) {
-			return nil, nil
-		}
-		h, err := propagation.For(e.opts.AppID, o.id, history, received)
-		if err != nil {
-			return nil, err
-		}
-		return h, e.opts.Signer.SignPropagated(h)
-	}
-	switch t := step.GetEventType().(type) {
+// send starts the step that the event at an index of the history has begun. recovered says that the step may have been
+// started before. Timers are not sent, because their reminders are created before the commit.
+func (o *outbox) send(index int, recovered bool) {
+	history := o.data.rec.History[:index+1]
+	step := history[index]
+	switch step.GetEventType().(type) {
 	case *protos.HistoryEvent_TaskScheduled:
-		key.kind = workRunActivity
-		if _, ok := o.activities[key]; ok {
-			return
-		}
-		o.activities[key] = struct{}{}
-		propagated, err := passed()
-		if err != nil { // forgetLostActivities finds that it does not run
-			o.engine.opts.Log.Warn("an activity cannot be sent, and is tried again", "instance", o.id, "error", err)
-			return
-		}
-		e.opts.Activities.Start(activity.Task{
-			InstanceID: o.id, ExecutionID: key.execution, Generation: o.data.rec.Generation, Event: step, PropagatedHistory: propagated, Recovered: again,
-		})
+		o.sendActivity(step, history, recovered)
 	case *protos.HistoryEvent_ChildWorkflowInstanceCreated:
-		key.kind = workCreateChild
-		o.sendMessage(key, nil, func(ctx context.Context) error {
-			propagated, err := passed()
-			if err != nil {
-				return err
-			}
-			return e.startChild(ctx, o.id, started, step, propagated)
-		})
+		o.sendChild(step, history)
 	case *protos.HistoryEvent_EventSent:
-		key.kind = workRaiseEvent
-		// The events of one turn have the same time, by which the target would take equal ones for repetitions.
-		raised := eventAt(step.GetTimestamp().AsTime().Add(time.Duration(step.GetEventId())))
-		raised.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: t.EventSent.GetName(), Input: t.EventSent.GetInput()}}
-		o.sendMessage(key, nil, func(ctx context.Context) error {
-			return e.call(ctx, address{appID: step.GetRouter().GetTargetAppID(), id: t.EventSent.GetInstanceId()}, methodAddEvent, raised, nil)
-		})
+		o.sendEvent(step)
 	}
 }
 
-// sendEnd tells the parent and the children of an instance that it has ended.
+// keyOf returns the key of some work for a step of the current execution.
+func (o *outbox) keyOf(step *event, kind workKind) workKey {
+	return workKey{execution: executionOf(o.data.start), id: step.GetEventId(), kind: kind}
+}
+
+func (o *outbox) sendActivity(step *event, history []*event, recovered bool) {
+	key := o.keyOf(step, workRunActivity)
+	if _, ok := o.activities[key]; ok {
+		return
+	}
+	o.activities[key] = struct{}{}
+	propagated, err := o.historyToPropagate(step, history, o.data.rec.Propagated)
+	if err != nil {
+		// forgetLostActivities will notice that the activity does not run, and it is then sent again.
+		o.engine.opts.Log.Warn("an activity cannot be sent, and is tried again", "instance", o.id, "error", err)
+		return
+	}
+	o.engine.opts.Activities.Start(activity.Task{
+		InstanceID: o.id, ExecutionID: key.execution, Generation: o.data.rec.Generation, Event: step, PropagatedHistory: propagated, Recovered: recovered,
+	})
+}
+
+func (o *outbox) sendChild(step *event, history []*event) {
+	// The message's goroutine must not read o.data.
+	started := o.data.start
+	received := o.data.rec.Propagated
+	o.sendMessage(o.keyOf(step, workCreateChild), nil, func(ctx context.Context) error {
+		propagated, err := o.historyToPropagate(step, history, received)
+		if err != nil {
+			return err
+		}
+		return o.engine.startChild(ctx, o.id, started, step, propagated)
+	})
+}
+
+func (o *outbox) sendEvent(step *event) {
+	sent := step.GetEventSent()
+	// All events of one turn have the same time, so the target would take two equal ones for a repetition. Adding the
+	// id of the step as nanoseconds tells them apart.
+	raised := eventAt(step.GetTimestamp().AsTime().Add(time.Duration(step.GetEventId())))
+	raised.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: sent.GetName(), Input: sent.GetInput()}}
+	o.sendMessage(o.keyOf(step, workRaiseEvent), nil, func(ctx context.Context) error {
+		to := address{appID: step.GetRouter().GetTargetAppID(), id: sent.GetInstanceId()}
+		return o.engine.call(ctx, to, methodAddEvent, raised, nil)
+	})
+}
+
+// historyToPropagate returns the signed history that a step passes on, or nil if it passes none. history ends with the
+// step, and received is what was propagated to this instance. Any goroutine may call it.
+func (o *outbox) historyToPropagate(step *event, history []*event, received *protos.PropagatedHistory) (*protos.PropagatedHistory, error) {
+	if !propagation.Wanted(step) {
+		return nil, nil
+	}
+	propagated, err := propagation.For(o.engine.opts.AppID, o.id, history, received)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.engine.opts.Signer.SignPropagated(propagated); err != nil {
+		return nil, err
+	}
+	return propagated, nil
+}
+
+// sendEnd tells the parent of an instance that it has ended. After a termination, it also cancels the activities, and
+// terminates the children if the caller has asked for that.
 func (o *outbox) sendEnd() {
 	o.reportToParent()
-	how := o.data.index.Terminated
-	if how == nil {
+	termination := o.data.index.Terminated
+	if termination == nil {
 		return
 	}
 	o.engine.opts.Activities.Cancel(o.id)
 	clear(o.activities)
-	if !how.GetRecurse() {
+	if !termination.GetRecurse() {
 		return
 	}
 	for _, i := range o.data.index.steps.Open() {
 		step := o.data.rec.History[i]
-		if step.GetChildWorkflowInstanceCreated() == nil {
-			continue
+		if step.GetChildWorkflowInstanceCreated() != nil {
+			o.terminateChild(step, termination)
 		}
-		key := workKey{executionOf(o.data.start), step.GetEventId(), workCreateChild}
-		creation := o.cancel(key)
-		stop := eventAt(o.engine.uniqueTimestamp())
-		stop.Router, stop.EventType = step.GetRouter(), &protos.HistoryEvent_ExecutionTerminated{ExecutionTerminated: how}
-		key.kind = workTerminateChild
-		o.sendMessage(key, creation, func(ctx context.Context) error {
-			if err := o.engine.call(ctx, childOf(o.id, step), methodAddEvent, stop, nil); status.Code(err) != codes.NotFound {
-				return err
-			}
-			return nil
-		})
 	}
+}
+
+func (o *outbox) terminateChild(step *event, termination *protos.ExecutionTerminatedEvent) {
+	// The termination waits for a creation that is under way, which could otherwise arrive after it.
+	creation := o.cancel(o.keyOf(step, workCreateChild))
+	stop := eventAt(o.engine.uniqueTimestamp())
+	stop.Router = step.GetRouter()
+	stop.EventType = &protos.HistoryEvent_ExecutionTerminated{ExecutionTerminated: termination}
+	o.sendMessage(o.keyOf(step, workTerminateChild), creation, func(ctx context.Context) error {
+		err := o.engine.call(ctx, childOf(o.id, step), methodAddEvent, stop, nil)
+		if status.Code(err) == codes.NotFound {
+			return nil
+		}
+		return err
+	})
 }
 
 // reportToParent sends the result of an instance that has ended to its parent, if it has one.
 func (o *outbox) reportToParent() {
-	parent := o.data.start.GetExecutionStarted().GetParentInstance()
+	parent := parentOf(o.data.start)
 	if parent == nil {
 		return
 	}
-	e, result, to := o.engine, resultForParent(o.engine.opts.AppID, o.id, parent, o.data.index.Ended), parent.GetWorkflowInstance()
+	e := o.engine
+	result := resultForParent(o.engine.opts.AppID, o.id, parent, o.data.index.Ended)
+	to := parent.GetWorkflowInstance()
 	input := signing.FirstInput(o.data.start.GetExecutionStarted())
 	o.sendMessage(reportKey(o.data.start), nil, func(ctx context.Context) error {
 		if err := e.opts.Signer.AttestChild(to.GetInstanceId(), input, result); err != nil {

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +35,8 @@ func (e *Engine) Purge(ctx context.Context, id string, o PurgeOptions) (int, err
 }
 
 func (e *Engine) purge(ctx context.Context, to address, o PurgeOptions) (int, error) {
-	if o.Force && cmp.Or(to.appID, e.opts.AppID) == e.opts.AppID && !e.hasOwner(ctx, to.id) {
+	inThisApp := to.appID == "" || to.appID == e.opts.AppID
+	if o.Force && inThisApp && !e.hasOwner(ctx, to.id) {
 		return e.purgeOwnerless(ctx, to, o)
 	}
 	var res protos.PurgeInstancesResponse
@@ -44,75 +44,85 @@ func (e *Engine) purge(ctx context.Context, to address, o PurgeOptions) (int, er
 	return int(res.GetDeletedInstanceCount()), err
 }
 
-// servePurge answers methodPurge.
+// servePurge answers methodPurge. It returns how many instances it has deleted.
 func (e *Engine) servePurge(ctx context.Context, id string, expected expectation, o PurgeOptions) (int, error) {
 	children := 0
 	if o.Recursive {
 		var history []*event
-		err := e.submit(ctx, id, &request{isPurge: true, do: func(in *instance) error {
+		check := &request{isPurge: true, do: func(in *instance) error {
 			history = in.data.rec.History
 			return in.checkPurge(expected, o.Force)
-		}})
-		if err == nil {
-			children, err = e.purgeChildren(ctx, id, history, o)
+		}}
+		err := e.submit(ctx, id, check)
+		if err != nil {
+			return 0, err
 		}
+		children, err = e.purgeChildren(ctx, id, history, o)
 		if err != nil {
 			return children, err
 		}
 	}
 	r := &request{isPurge: true}
-	r.do = func(in *instance) error {
-		if r.tries > 0 && !in.data.exists() { // the write that has failed was executed
-			return in.purge()
-		}
-		if err := in.checkPurge(expected, o.Force); err != nil {
-			return err
-		}
-		unreported := in.data.index.Ended == nil || in.outbox.messages[reportKey(in.data.start)] != nil
-		if unreported && expected.parent == "" && in.data.checkVerified(e.opts.Signer) == nil { // a parent that purges its child goes too
-			if err := e.schedulePurgeNotice(in.ctx, id, in.data.start); err != nil {
-				return err
-			}
-		}
-		return in.purge()
-	}
+	r.do = func(in *instance) error { return in.admitPurge(r, expected, o.Force) }
 	if err := e.submit(ctx, id, r); err != nil {
 		return children, err
 	}
 	return children + 1, nil
 }
 
+// admitPurge deletes the instance, if it may be deleted. A parent that still waits for it gets a notice.
+func (in *instance) admitPurge(r *request, expected expectation, force bool) error {
+	d := in.data
+	if r.tries > 0 && !d.exists() {
+		// An earlier try has deleted the record, although the store has reported an error.
+		return in.purge()
+	}
+	if err := in.checkPurge(expected, force); err != nil {
+		return err
+	}
+	unreported := d.index.Ended == nil || in.outbox.messages[reportKey(d.start)] != nil
+	// A parent that purges its child is being purged itself, and needs no notice.
+	byParent := expected.parent != ""
+	if unreported && !byParent && d.checkVerified(in.engine.opts.Signer) == nil {
+		if err := in.engine.schedulePurgeNotice(in.ctx, in.id, d.start); err != nil {
+			return err
+		}
+	}
+	return in.purge()
+}
+
+// checkPurge returns nil if the instance may be purged at once.
 func (in *instance) checkPurge(expected expectation, force bool) error {
-	switch {
-	case !in.data.exists():
-		if err := in.engine.opts.Records.Purge(in.ctx, in.data.rec); err != nil { // the rest of one that was interrupted
+	d := in.data
+	if !d.exists() {
+		// A purge that was interrupted may have left rows behind.
+		if err := in.engine.opts.Records.Purge(in.ctx, d.rec); err != nil {
 			return err
 		}
 		return errNotFound(in.id)
-	case !expected.matches(in.data.start):
+	}
+	if !expected.matches(d.start) {
 		return errNotFound(in.id)
 	}
-	if err := in.engine.authorize(expected.caller, resource.WorkflowPurge, in.data.start); err != nil {
+	if err := in.engine.authorize(expected.caller, resource.WorkflowPurge, d.start); err != nil {
 		return err
 	}
 	switch {
 	case force:
 		return nil
-	case in.data.index.Ended != nil:
+	case d.index.Ended != nil:
 		return in.awaitOutbox()
-	case in.data.index.Stall != nil:
+	case d.index.Stall != nil:
 		return in.errStalled()
 	}
 	return refuse(codes.FailedPrecondition, "orchestration has not yet completed: terminate the instance %s first, or purge it by force", in.id)
 }
 
-// awaitOutbox returns nil if an instance that has ended has nothing more to tell others, so that its record may go.
+// awaitOutbox returns nil if an instance that has ended has delivered all its messages, so that its record may be
+// deleted. It returns errParked while they are on their way, and a refusal if they keep failing.
 func (in *instance) awaitOutbox() error {
-	d := in.data
-	concernsOthers := func(i int) bool {
-		return d.rec.History[i].GetChildWorkflowInstanceCreated() != nil || d.rec.History[i].GetEventSent() != nil
-	}
-	if !in.outbox.caughtUp && (d.start.GetExecutionStarted().GetParentInstance() != nil || slices.ContainsFunc(d.index.steps.Open(), concernsOthers)) {
+	if !in.outbox.caughtUp && mayHaveMessages(in.data) {
+		// A recovery reminder shows that a former owner has left work unfinished.
 		names, err := in.engine.reminderNames(in.ctx, in.id)
 		if err != nil {
 			return err
@@ -133,42 +143,61 @@ func (in *instance) awaitOutbox() error {
 	return errParked
 }
 
+// mayHaveMessages reports whether an instance has a parent, or an open step that calls another instance.
+func mayHaveMessages(d *mutableState) bool {
+	if parentOf(d.start) != nil {
+		return true
+	}
+	return slices.ContainsFunc(d.index.steps.Open(), func(i int) bool {
+		step := d.rec.History[i]
+		return step.GetChildWorkflowInstanceCreated() != nil || step.GetEventSent() != nil
+	})
+}
+
 func (in *instance) purge() error {
 	in.turns.abort()
 	return in.committer.purge()
 }
 
-// deleteAllReminders deletes all reminders of an instance. One that stays fires, finds nothing, and is gone.
+// deleteAllReminders deletes all reminders of an instance. It ignores errors, because a reminder that is left fires,
+// finds no instance, and is deleted then.
 func (e *Engine) deleteAllReminders(ctx context.Context, id string) {
-	s := e.opts.Scheduler
+	scheduler := e.opts.Scheduler
 	for _, actorType := range []string{e.workflowType, e.retentionType} {
-		if s.DeleteByMetadata(ctx, &schedulerv1.DeleteByMetadataRequest{Metadata: s.ReminderMetadata(actorType, id)}) != nil {
+		req := &schedulerv1.DeleteByMetadataRequest{Metadata: scheduler.ReminderMetadata(actorType, id)}
+		if err := scheduler.DeleteByMetadata(ctx, req); err != nil {
 			return
 		}
 	}
 }
 
-// purgeOwnerless is a forced purge, straight in the store. An owner that turns up cannot write afterwards.
+// purgeOwnerless purges by force an instance that has no owner, directly in the store. An owner that has loaded the
+// record in the meantime cannot write it afterwards, because its ETag does not match.
 func (e *Engine) purgeOwnerless(ctx context.Context, to address, o PurgeOptions) (int, error) {
 	rec, err := e.read(ctx, to.id)
 	if rec == nil {
 		return 0, err
 	}
 	if errors.Is(err, record.ErrNotFound) {
-		return 0, cmp.Or(e.opts.Records.Purge(ctx, rec), errNotFound(to.id))
+		// A purge that was interrupted may have left rows behind.
+		if err := e.opts.Records.Purge(ctx, rec); err != nil {
+			return 0, err
+		}
+		return 0, errNotFound(to.id)
 	}
 	start := firstStart(rec.History, rec.Inbox)
 	if !to.matches(start) {
 		return 0, errNotFound(to.id)
 	}
-	announce := to.parent == "" && !hasEnded(rec.Summary().Status) && e.Verify(rec, err) == nil
+	needsNotice := to.parent == "" && !hasEnded(rec.Summary().Status) && e.Verify(rec, err) == nil
 	children := 0
 	if o.Recursive {
-		if children, err = e.purgeChildren(ctx, to.id, rec.History, o); err != nil {
+		children, err = e.purgeChildren(ctx, to.id, rec.History, o)
+		if err != nil {
 			return children, err
 		}
 	}
-	if announce {
+	if needsNotice {
 		if err := e.schedulePurgeNotice(ctx, to.id, start); err != nil {
 			return children, err
 		}
@@ -180,29 +209,40 @@ func (e *Engine) purgeOwnerless(ctx context.Context, to address, o PurgeOptions)
 	return children + 1, nil
 }
 
+// purgeChildren purges each child of a history once, and returns how many instances it has deleted.
 func (e *Engine) purgeChildren(ctx context.Context, id string, history []*event, o PurgeOptions) (int, error) {
 	var count atomic.Int64
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxPurging)
 	seen := make(map[address]bool)
 	for _, step := range history {
-		if step.GetChildWorkflowInstanceCreated() == nil || seen[childOf(id, step)] {
+		if step.GetChildWorkflowInstanceCreated() == nil {
 			continue
 		}
 		child := childOf(id, step)
+		if seen[child] {
+			continue
+		}
 		seen[child] = true
 		group.Go(func() error {
 			n, err := e.purge(ctx, child, o)
 			count.Add(int64(n))
-			switch s, refused := status.FromError(err); {
-			case err == nil || s.Code() == codes.NotFound || s.Code() == codes.InvalidArgument:
-				return nil
-			case refused && s.Code() != codes.Internal:
-				return refuse(s.Code(), "failed to purge the child workflow %s: %s", child.id, s.Message())
-			}
-			return fmt.Errorf("failed to purge the child workflow %s: %w", child.id, err)
+			return childPurgeError(child.id, err)
 		})
 	}
 	err := group.Wait()
 	return int(count.Load()), err
+}
+
+// childPurgeError turns the result of a child's purge into that of the parent's. A child that does not exist, or cannot
+// exist, is no error.
+func childPurgeError(childID string, err error) error {
+	s, hasStatus := status.FromError(err)
+	switch {
+	case err == nil || s.Code() == codes.NotFound || s.Code() == codes.InvalidArgument:
+		return nil
+	case hasStatus && s.Code() != codes.Internal:
+		return refuse(s.Code(), "failed to purge the child workflow %s: %s", childID, s.Message())
+	}
+	return fmt.Errorf("failed to purge the child workflow %s: %w", childID, err)
 }

@@ -19,17 +19,17 @@ import (
 // by then. Its data is a GetInstanceHistoryResponse with two events: the child's start without its input, and the result.
 const purgedName = "purged-v1"
 
-// schedulePurgeNotice creates that reminder for the execution of a start event, if that has a parent. It comes before the
-// purge, and finishes that if the sidecar dies in between.
+// schedulePurgeNotice creates the reminder purgedName, if the execution of a start event has a parent. Call it before
+// the purge: if the sidecar dies in between, the firing completes the purge.
 func (e *Engine) schedulePurgeNotice(ctx context.Context, id string, start *event) error {
-	started, now := start.GetExecutionStarted(), e.opts.Clock.Now()
+	started := start.GetExecutionStarted()
+	now := e.opts.Clock.Now()
 	parent := started.GetParentInstance()
 	if parent == nil {
 		return nil
 	}
-	result := resultForParent(e.opts.AppID, id, parent, completedEvent(0, failed, nil, &protos.TaskFailureDetails{
-		ErrorType: FailurePurged, ErrorMessage: fmt.Sprintf("the child workflow %s was purged by force", id),
-	}, now))
+	failure := &protos.TaskFailureDetails{ErrorType: FailurePurged, ErrorMessage: fmt.Sprintf("the child workflow %s was purged by force", id)}
+	result := resultForParent(e.opts.AppID, id, parent, completedEvent(0, failed, nil, failure, now))
 	if err := e.opts.Signer.AttestChild(parent.GetWorkflowInstance().GetInstanceId(), signing.FirstInput(started), result); err != nil {
 		return err
 	}
@@ -40,23 +40,28 @@ func (e *Engine) schedulePurgeNotice(ctx context.Context, id string, start *even
 	if err != nil {
 		return err
 	}
-	// The purge deletes the reminders that have the instance's own id.
-	return e.createReminder(ctx, e.retentionType, "purged-"+fingerprint(id+" "+executionOf(start)), purgedName, &schedulerv1.Job{
+	// The reminder belongs to another actor id, because the purge deletes those of the instance's own.
+	actorID := "purged-" + fingerprint(id+" "+executionOf(start))
+	return e.createReminder(ctx, e.retentionType, actorID, purgedName, &schedulerv1.Job{
 		DueTime: new(now.UTC().Format(time.RFC3339Nano)), Data: data,
 	})
 }
 
-// deliverPurgeNotice handles the firing of that reminder.
+// deliverPurgeNotice handles a firing of the reminder purgedName. It completes the purge, and then tells the parent.
 func (e *Engine) deliverPurgeNotice(ctx context.Context, data *anypb.Any) error {
 	var notice protos.GetInstanceHistoryResponse
-	if err := data.UnmarshalTo(&notice); err != nil || len(notice.GetEvents()) != 2 {
+	err := data.UnmarshalTo(&notice)
+	if err != nil || len(notice.GetEvents()) != 2 {
 		e.opts.Log.Warn("the reminder of a purged child workflow is damaged, and is dropped", "error", err)
 		return nil
 	}
-	start, result := notice.GetEvents()[0], notice.GetEvents()[1]
-	id, parent := start.GetExecutionStarted().GetWorkflowInstance().GetInstanceId(), start.GetExecutionStarted().GetParentInstance()
+	start := notice.GetEvents()[0]
+	result := notice.GetEvents()[1]
+	id := start.GetExecutionStarted().GetWorkflowInstance().GetInstanceId()
+	parent := parentOf(start)
 	to := parent.GetWorkflowInstance()
-	_, err := e.purge(ctx, address{id: id, expectation: expectation{execution: executionOf(start), parent: to.GetInstanceId()}}, PurgeOptions{Force: true})
+	child := address{id: id, expectation: expectation{execution: executionOf(start), parent: to.GetInstanceId()}}
+	_, err = e.purge(ctx, child, PurgeOptions{Force: true})
 	if err == nil || status.Code(err) == codes.NotFound {
 		err = e.Deliver(ctx, parent.GetAppID(), to.GetInstanceId(), to.GetExecutionId().GetValue(), result)
 	}

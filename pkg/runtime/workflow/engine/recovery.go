@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// The recovery reminder fires every recoverEvery. After slowAfter firings without a commit, it slows down.
-	recoverEvery, slowRecoverEvery = 3 * time.Second, 30 * time.Second
-	slowAfter                      = 20
+	// The recovery reminder fires every recoverEvery. After slowAfter firings without a commit, it fires every
+	// slowRecoverEvery.
+	recoverEvery     = 3 * time.Second
+	slowRecoverEvery = 30 * time.Second
+	slowAfter        = 20
 )
 
 // recoveryReminder is the repeating reminder that this sidecar has created for an instance. The zero value is none.
@@ -49,8 +51,9 @@ func (r *recovery) arm() error {
 	return r.create()
 }
 
-// armForCommit is arm, but replaces a reminder that may be gone. Another owner deletes one only after a write of its
-// own, so a commit cannot succeed without a reminder that is younger than the loaded record.
+// armForCommit is arm, but also replaces a stale reminder, which another owner may have deleted. A reminder that is
+// younger than the loaded record is safe: another owner deletes it only after a write of its own, and that write makes
+// this sidecar's commit fail.
 func (r *recovery) armForCommit() error {
 	old := r.reminder
 	if !old.stale {
@@ -88,26 +91,29 @@ func (r *recovery) disarm() {
 	}
 }
 
-// forget is for a reminder that somebody else deletes.
+// forget drops the reminder from memory, but does not delete it in the scheduler.
 func (r *recovery) forget() { r.reminder = recoveryReminder{} }
 
 func (r *recovery) noteLoad() { r.reminder.stale = r.armed() }
 
 func (r *recovery) noteCommit() { r.reminder.firings = 0 }
 
-// noteFiring counts a firing. It reports whether the instance has made no progress for long, and then slows it down.
+// noteFiring counts a firing. After slowAfter firings without a commit, it slows the reminder down and returns true.
 func (r *recovery) noteFiring() (overdue bool) {
-	if r.reminder.firings++; r.reminder.firings < slowAfter {
+	r.reminder.firings++
+	if r.reminder.firings < slowAfter {
 		return false
 	}
 	if !r.reminder.slow {
-		r.reminder.slow = r.repeat(r.reminder.name, slowRecoverEvery) == nil
+		// After an error, the next firing tries again.
+		err := r.repeat(r.reminder.name, slowRecoverEvery)
+		r.reminder.slow = err == nil
 	}
 	return true
 }
 
-// checkFirstCommit follows the commit that begins an instance, whatever its outcome. If that was slow, another owner
-// may have got its reminders in the meantime. That one has found no instance, and so has dropped them.
+// checkFirstCommit runs after the commit that creates an instance, whatever its outcome. During a slow commit, the
+// reminders may have fired at another owner, which has found no instance and has deleted them.
 func (r *recovery) checkFirstCommit(began time.Time) {
 	if time.Since(began) > recoverEvery {
 		r.forget()
@@ -115,46 +121,52 @@ func (r *recovery) checkFirstCommit(began time.Time) {
 	}
 }
 
-// handOver tells the next owner of a commit that it may not have read.
+// handOver asks the current owner, in the background, to recover the instance. That owner may not have read this
+// sidecar's last commit.
 func (r *recovery) handOver() {
-	e, id := r.engine, r.id
+	e := r.engine
+	id := r.id
 	e.goroutines.Go(func() {
 		ctx, cancel := context.WithTimeout(e.ctx, commitTimeout)
 		defer cancel()
-		for retryDelays := newBackoff(); ctx.Err() == nil; {
-			if err := e.Recover(ctx, id); err == nil || permanent.FromInstance(err) {
+		retryDelays := newBackoff()
+		for ctx.Err() == nil {
+			err := e.Recover(ctx, id)
+			if err == nil || permanent.FromInstance(err) {
 				return
 			}
-			_ = retryDelays.Wait(ctx) // the loop checks ctx
+			_ = retryDelays.Wait(ctx) // The loop checks ctx.
 		}
 	})
 }
 
-// takeOver takes over from a former owner, which may be Dapr. It sends all that is unfinished.
+// takeOver sends all work that a former owner, which may be Dapr, has left unfinished. With withTimers, it also
+// creates the reminders of the open timers, or the retention reminder of an instance that has ended.
 func (in *instance) takeOver(withTimers bool) error {
 	d := in.data
 	if !d.rec.Exists() {
 		return nil
 	}
-	var reminders []reminder
-	switch {
-	case d.index.Ended != nil && withTimers:
-		return in.engine.createReminders(in.ctx, in.id, d.start, in.engine.retentionReminders(d.index.Ended))
-	case d.index.Ended != nil:
-		return in.resend()
-	case withTimers:
-		for _, i := range d.index.steps.Open() {
-			reminders = appendTimer(reminders, d.start, d.rec.History[i])
+	if d.index.Ended != nil {
+		if withTimers {
+			return in.engine.createReminders(in.ctx, in.id, d.start, in.engine.retentionReminders(d.index.Ended))
 		}
+		return in.resend()
 	}
-	if err := in.engine.createReminders(in.ctx, in.id, d.start, reminders); err != nil {
-		return err
+	if withTimers {
+		var timers []reminder
+		for _, i := range d.index.steps.Open() {
+			timers = appendTimer(timers, d.start, d.rec.History[i])
+		}
+		if err := in.engine.createReminders(in.ctx, in.id, d.start, timers); err != nil {
+			return err
+		}
 	}
 	in.turns.retryStalled = true
 	if err := in.resend(); err != nil {
 		return err
 	}
-	// The former owner may only be slow. This write keeps it from making one that nobody would follow up.
+	// The former owner may only be slow. This empty write fences it, so that it cannot commit work that nobody would send.
 	return in.committer.commit(change{})
 }
 

@@ -28,9 +28,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 )
 
-// The names of reminders, or how they begin, beside reserved.RecoveryPrefix.
-// Whoever owns an instance may be a former owner by the time that the
-// scheduler hears from it. So a name is never used for two purposes, and no call can replace or delete another's reminder.
+// These are the names of reminders, or their prefixes, beside reserved.RecoveryPrefix. A sidecar may have lost an
+// instance by the time its call reaches the scheduler. So no name is used for two purposes, and a late call cannot
+// replace or delete a reminder that the next owner needs.
 const (
 	timerPrefix   = "timer-"
 	startPrefix   = "start-"
@@ -38,11 +38,11 @@ const (
 )
 
 const (
-	// refireAfter is the pause after a firing that has failed.
+	// refireAfter is how long the scheduler waits before it repeats a firing that has failed.
 	refireAfter = time.Second
-	// minRetention lets a caller that has started a short workflow begin to wait for its output.
+	// minRetention gives the client of a short workflow time to ask for its output before it is purged.
 	minRetention = time.Second
-	// maxScheduling limits the calls that one instance makes of the scheduler at once.
+	// maxScheduling limits the concurrent calls from one instance to the scheduler.
 	maxScheduling = 32
 )
 
@@ -97,10 +97,11 @@ func (e *Engine) createReminders(ctx context.Context, id string, started *event,
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxScheduling)
 	for _, r := range reminders {
-		job, actorType := &schedulerv1.Job{DueTime: new(r.due.UTC().Format(time.RFC3339Nano))}, e.workflowType
+		job := &schedulerv1.Job{DueTime: new(r.due.UTC().Format(time.RFC3339Nano))}
+		actorType := e.workflowType
 		if r.retention {
 			actorType = e.retentionType
-			job.Data, _ = anypb.New(wrapperspb.String(executionOf(started))) // it came from a message
+			job.Data, _ = anypb.New(wrapperspb.String(executionOf(started))) // The id came from a valid message, so it can be encoded.
 		}
 		group.Go(func() error { return e.createReminder(ctx, actorType, id, r.name, job) })
 	}
@@ -120,7 +121,8 @@ func (e *Engine) createReminder(ctx context.Context, actorType, id, name string,
 		return nil
 	}
 	failure := fmt.Errorf("create the reminder %s of workflow instance %s: %s", name, id, status.Convert(err).Message())
-	if permanent.FromScheduler(err) { // so the commit that needs it can never succeed
+	if permanent.FromScheduler(err) {
+		// The commit that needs this reminder can never succeed, so it counts as refused by the store.
 		return fmt.Errorf("%w: %w", record.ErrInvalid, failure)
 	}
 	return failure
@@ -142,13 +144,15 @@ func (e *Engine) reminderNames(ctx context.Context, id string) (names []string, 
 // Unscheduled returns the ids of the events of an instance's open timers that have no reminder, and that of its
 // ExecutionStarted if the start time has none. With an error, it returns all that need one.
 func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*protos.HistoryEvent) (ids []int32, err error) {
-	started, needed := firstStart(history, inbox), make(map[string]int32)
+	started := firstStart(history, inbox)
+	needed := make(map[string]int32)
 	for _, step := range steps.Open(slices.Concat(history, inbox)) {
 		for _, r := range appendTimer(nil, started, step) {
 			needed[r.name] = step.GetEventId()
 		}
 	}
-	if started.GetExecutionStarted().GetScheduledStartTimestamp() != nil && slices.Contains(inbox, started) && workflowhistory.ProgressOf(inbox).Suspension == nil {
+	waitsForStartTime := started.GetExecutionStarted().GetScheduledStartTimestamp() != nil && slices.Contains(inbox, started)
+	if waitsForStartTime && workflowhistory.ProgressOf(inbox).Suspension == nil {
 		needed[startReminder(started).name] = -1
 	}
 	if len(needed) == 0 {
@@ -156,7 +160,8 @@ func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*p
 	}
 	names, err := e.reminderNames(ctx, id)
 	for _, name := range names {
-		if isRecoveryReminder(name) { // it takes over when the start time has come
+		if isRecoveryReminder(name) {
+			// Once the start time has come, the recovery reminder replaces that of the start.
 			name = startReminder(started).name
 		}
 		delete(needed, name)
@@ -164,16 +169,17 @@ func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*p
 	return slices.Sorted(maps.Values(needed)), err
 }
 
-// deleteReminders deletes reminders in the background. One that stays does no harm.
+// deleteReminders deletes reminders in the background. It ignores errors, because an obsolete firing does no harm.
 func (e *Engine) deleteReminders(id string, names ...string) {
 	if len(names) == 0 {
 		return
 	}
-	about := e.opts.Scheduler.ReminderMetadata(e.workflowType, id)
-	for part := range slices.Chunk(names, (len(names)+maxScheduling-1)/maxScheduling) {
+	metadata := e.opts.Scheduler.ReminderMetadata(e.workflowType, id)
+	perGoroutine := (len(names) + maxScheduling - 1) / maxScheduling
+	for part := range slices.Chunk(names, perGoroutine) {
 		e.goroutines.Go(func() {
 			for _, name := range part {
-				if e.opts.Scheduler.Delete(e.ctx, &schedulerv1.DeleteJobRequest{Name: name, Metadata: about}) != nil {
+				if err := e.opts.Scheduler.Delete(e.ctx, &schedulerv1.DeleteJobRequest{Name: name, Metadata: metadata}); err != nil {
 					return
 				}
 			}
@@ -181,7 +187,7 @@ func (e *Engine) deleteReminders(id string, names ...string) {
 	}
 }
 
-// deleteTimers deletes the reminders of the timers among the events with some indexes.
+// deleteTimers deletes the reminders of the timers at some indexes of a history. It skips other events.
 func (e *Engine) deleteTimers(id string, started *event, history []*event, indexes []int) {
 	var names []string
 	for _, i := range indexes {
@@ -195,19 +201,14 @@ func (e *Engine) deleteTimers(id string, started *event, history []*event, index
 // handleReminder handles the firing of a reminder.
 func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 	name := c.Reminder.GetName()
-	if c.Type == e.retentionType && name == purgedName {
-		return e.deliverPurgeNotice(ctx, c.Reminder.GetData())
-	}
 	if c.Type == e.retentionType {
-		var execution wrapperspb.StringValue
-		_ = c.Reminder.GetData().UnmarshalTo(&execution) // Dapr's have none
-		err := e.call(ctx, address{id: c.ID, expectation: expectation{execution: execution.GetValue()}}, methodPurge, &protos.PurgeInstancesRequest{}, nil)
-		if code := status.Code(err); code == codes.NotFound || code == codes.FailedPrecondition { // the id is in use again
-			return nil
+		if name == purgedName {
+			return e.deliverPurgeNotice(ctx, c.Reminder.GetData())
 		}
-		return err
+		return e.purgeExpired(ctx, c.ID, c.Reminder.GetData())
 	}
-	if e.handleEvictedFiring(c.ID, name) {
+	handled := e.handleEvictedFiring(c.ID, name)
+	if handled {
 		return nil
 	}
 	r := new(request)
@@ -215,19 +216,31 @@ func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 	return e.submit(ctx, c.ID, r)
 }
 
+// purgeExpired handles the firing of a retention reminder, whose data is the id of the execution that has ended.
+func (e *Engine) purgeExpired(ctx context.Context, id string, data *anypb.Any) error {
+	var execution wrapperspb.StringValue
+	_ = data.UnmarshalTo(&execution) // Dapr's reminders have no data, and apply to any execution.
+	to := address{id: id, expectation: expectation{execution: execution.GetValue()}}
+	err := e.call(ctx, to, methodPurge, &protos.PurgeInstancesRequest{}, nil)
+	if code := status.Code(err); code == codes.NotFound || code == codes.FailedPrecondition {
+		// The instance is gone already, or its id is in use again.
+		return nil
+	}
+	return err
+}
+
 // admitReminder handles the firing of a reminder of WorkflowType. One that it does not know is a former owner's.
 func (in *instance) admitReminder(r *request, name string) error {
 	d := in.data
-	if name == in.recovery.reminder.name { // so this sidecar is alive
-		in.turns.updateStallRetry()
-		if in.recovery.noteFiring() && in.outbox.forgetLostActivities() {
-			in.outbox.sendUnfinished()
-		}
+	if name == in.recovery.reminder.name {
+		in.handleOwnRecoveryFiring()
 		return nil
 	}
-	if timer, over := timerOf(d, name); over {
+	timer, obsolete := timerOf(d, name)
+	if obsolete {
 		return nil
-	} else if timer != nil {
+	}
+	if timer != nil {
 		fired := eventAt(in.engine.opts.Clock.Now())
 		fired.EventType = &protos.HistoryEvent_TimerFired{
 			TimerFired: &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: timer.GetTimerCreated().GetFireAt()},
@@ -242,7 +255,8 @@ func (in *instance) admitReminder(r *request, name string) error {
 		in.engine.opts.Log.Warn("a reminder belongs to a workflow instance that is not in the state store: its start has failed, it was purged, or the store has lost it",
 			"instance", in.id, "reminder", name)
 	}
-	if err := in.takeOver(!isRecoveryReminder(name)); err != nil {
+	withTimers := !isRecoveryReminder(name)
+	if err := in.takeOver(withTimers); err != nil {
 		return err
 	}
 	if isRecoveryReminder(name) {
@@ -251,13 +265,34 @@ func (in *instance) admitReminder(r *request, name string) error {
 	return nil
 }
 
-// timerOf returns the event of the timer with a reminder's name, or nil. over says that the timer needs no firing.
-func timerOf(d *mutableState, name string) (timer *event, over bool) {
+// handleOwnRecoveryFiring handles the recovery reminder that this sidecar has created. No owner has died then, so it
+// only retries a stall, and activities that were lost.
+func (in *instance) handleOwnRecoveryFiring() {
+	in.turns.updateStallRetry()
+	overdue := in.recovery.noteFiring()
+	if !overdue {
+		return
+	}
+	lost := in.outbox.forgetLostActivities()
+	if lost {
+		in.outbox.sendUnfinished()
+	}
+}
+
+// timerOf returns the event of the timer with a reminder's name, or nil. obsolete says that the timer needs no firing.
+func timerOf(d *mutableState, name string) (timer *event, obsolete bool) {
 	number, _, _ := strings.Cut(strings.TrimPrefix(name, timerPrefix), "-")
 	id, err := strconv.ParseInt(number, 10, 32)
-	s, ok := d.index.steps.Get(int32(id))
-	if err != nil || !ok || s.Kind != dedup.KindTimer || s.At < 0 || timerName(d.start, d.rec.History[s.At]) != name {
+	if err != nil {
 		return nil, false
 	}
-	return d.rec.History[s.At], s.Done || d.index.Ended != nil
+	step, known := d.index.steps.Get(int32(id))
+	if !known || step.Kind != dedup.KindTimer || step.At < 0 {
+		return nil, false
+	}
+	timer = d.rec.History[step.At]
+	if timerName(d.start, timer) != name {
+		return nil, false
+	}
+	return timer, step.Done || d.index.Ended != nil
 }
