@@ -17,7 +17,7 @@ import (
 )
 
 // The request of a client may name another app in its router. It then goes to the instance's owner in the same way as
-// the calls of a parent, and the owner asks its access policies.
+// the calls of a parent, and the owner checks its access policies.
 
 // When says when Describe answers.
 type When string
@@ -51,14 +51,20 @@ func (e *Engine) Describe(ctx context.Context, req *protos.GetInstanceRequest, w
 	case !e.canExist(to.id):
 		return nil, errNotFound(to.id)
 	}
+	return e.describeInOtherApp(ctx, to, when)
+}
+
+func (e *Engine) describeInOtherApp(ctx context.Context, to address, when When) (*protos.WorkflowState, error) {
 	for first := true; ; first = false {
 		state, err := e.describeAtOwner(ctx, to, when)
 		refused := permanent.FromInstance(err) || status.Code(err) == codes.FailedPrecondition || status.Code(err) == codes.ResourceExhausted
-		// A wait outlasts moves and restarts, once it has found the app.
-		if err == nil || when == AtOnce || refused || first && errors.Is(err, ErrNoWorker) {
+		// A wait outlasts moves and restarts, but only once it has found the app.
+		appNotFound := first && errors.Is(err, ErrNoWorker)
+		if err == nil || when == AtOnce || refused || appNotFound {
 			return state, err
 		}
-		if !backoff.Sleep(ctx, pollEvery) {
+		slept := backoff.Sleep(ctx, pollEvery)
+		if !slept {
 			return nil, ctx.Err()
 		}
 	}
@@ -68,17 +74,21 @@ func (e *Engine) describeAtOwner(ctx context.Context, to address, when When) (*p
 	ctx, cancel := context.WithTimeout(ctx, recheckEvery)
 	defer cancel()
 	state := new(protos.WorkflowState)
-	return state, e.call(ctx, to, methodDescribe, wrapperspb.String(string(when)), state)
+	err := e.call(ctx, to, methodDescribe, wrapperspb.String(string(when)), state)
+	return state, err
 }
 
-// serveDescribe answers methodDescribe. It asks the policies before it waits, and again afterwards, because the id may be
-// that of another workflow by then.
+// serveDescribe answers methodDescribe. It checks the access policies before it waits, and again afterwards,
+// because the id may be that of another workflow by then.
 func (e *Engine) serveDescribe(ctx context.Context, id, caller string, when When) (proto.Message, error) {
 	state, err := e.Get(ctx, id)
 	if err == nil {
 		err = e.authorizeName(caller, resource.WorkflowGet, state.GetName())
 	}
-	if when == AtOnce || err == nil && reached(string(when), state.GetWorkflowStatus()) || err != nil && status.Code(err) != codes.NotFound {
+	notReached := err == nil && !reached(string(when), state.GetWorkflowStatus())
+	notCreated := status.Code(err) == codes.NotFound
+	mustWait := notReached || notCreated
+	if when == AtOnce || !mustWait {
 		return state, err
 	}
 	awaited, err := e.serveWait(ctx, id, string(when))

@@ -2,8 +2,8 @@
 // then sends what the turn has asked for.
 //
 // Placement gives each instance to one sidecar, and the exported methods call that one. There, an instance with work
-// has one goroutine, which takes whatever has arrived into the next turn. The store is the only truth: after a crash, a
-// reminder makes the next owner send again what the history shows as unfinished.
+// has one goroutine, which takes whatever has arrived into the next turn. The store is the source of truth: after a crash,
+// a reminder makes the next owner send again what the history shows as unfinished.
 //
 // docs/workflow-engine.md has the states, the course of a turn and the invariants. In the code, begin at instance.
 package engine
@@ -91,7 +91,7 @@ type Options struct {
 	Observer *observe.Observer
 	// Clock gives the times of events. It must be the scheduler's. Nil means the real one.
 	Clock clock.PassiveClock
-	// ClockJumps makes a recovery reminder fire once for all the firings that a jump of a test run passes.
+	// ClockJumps makes a recovery reminder fire only once when a test advances the clock past several firings.
 	ClockJumps bool
 	// Log may be nil.
 	Log *slog.Logger
@@ -128,7 +128,8 @@ var (
 
 // New returns an Engine. End it with Close.
 func New(o Options) *Engine {
-	o.Namespace, o.Log = cmp.Or(o.Namespace, "default"), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	o.Namespace = cmp.Or(o.Namespace, "default")
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
@@ -136,7 +137,8 @@ func New(o Options) *Engine {
 		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
 		stalled: make(map[string]stalledInstance),
 	}
-	e.warnUnverified.Interval, e.warnPurged.Interval = warnEvery, warnEvery
+	e.warnUnverified.Interval = warnEvery
+	e.warnPurged.Interval = warnEvery
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	o.Observer.WatchStalls(e.countStalled)
 	return e
@@ -188,11 +190,12 @@ func (e *Engine) Count(actorType string) int {
 
 // submit passes a request to an instance of this sidecar, and waits for its answer.
 func (e *Engine) submit(ctx context.Context, id string, r *request) error {
-	r.answered, r.abandoned = make(chan error, 1), ctx.Done()
+	r.answered = make(chan error, 1)
+	r.abandoned = ctx.Done()
 	e.mu.Lock()
 	in := e.instances[id]
 	if in == nil {
-		// With the lock, so that Release either finds the instance or has come before.
+		// Ownership is checked under the lock. So either Release finds the new instance, or Owns is false already.
 		if e.ctx.Err() != nil || !e.opts.Actors.Owns(host.Actor{Type: e.workflowType, ID: id}) {
 			e.mu.Unlock()
 			return host.ErrMoved
@@ -207,6 +210,7 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 	case err := <-r.answered:
 		return err
 	case <-ctx.Done():
+		// The instance wakes up to remove the abandoned request from its backlog.
 		in.mailbox.post(nil)
 		return ctx.Err()
 	}
@@ -219,11 +223,14 @@ func (e *Engine) remove(in *instance) {
 	in.cancel()
 }
 
-// uniqueTimestamp returns the time for an event from outside. No two are equal, so that a repeated event can be recognized.
+// uniqueTimestamp returns the time for an event from outside. No two are equal, so that the owner can tell a
+// repeated call from a second event.
 func (e *Engine) uniqueTimestamp() time.Time {
 	for {
 		last := e.lastTimestamp.Load()
-		if next := max(last+1, e.opts.Clock.Now().UnixNano()); e.lastTimestamp.CompareAndSwap(last, next) {
+		next := max(last+1, e.opts.Clock.Now().UnixNano())
+		swapped := e.lastTimestamp.CompareAndSwap(last, next)
+		if swapped {
 			return time.Unix(0, next)
 		}
 	}

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -17,9 +16,13 @@ import (
 //
 // Like the other operations that take a request, it is about the app that the request's router names.
 func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) error {
-	id, more := req.GetInstanceId(), new(added.CreateInstanceRequest)
+	id := req.GetInstanceId()
 	to, err := e.addressOf(req, id)
-	if err := cmp.Or(err, added.Read(req, more)); err != nil {
+	if err != nil {
+		return err
+	}
+	more := new(added.CreateInstanceRequest)
+	if err := added.Read(req, more); err != nil {
 		return err
 	}
 	start := startEvent(e.opts.Clock.Now(), &protos.ExecutionStartedEvent{
@@ -35,11 +38,15 @@ func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) 
 		method = methodCreateUnique
 	}
 	var state protos.WorkflowState
-	err = e.call(ctx, to, method, &protos.CreateWorkflowInstanceRequest{StartEvent: start}, &state)
-	if err == nil && to.appID == "" && state.GetWorkflowStatus() == pending && req.GetScheduledStartTimestamp() == nil {
-		_, err = e.WaitStarted(ctx, id)
+	if err := e.call(ctx, to, method, &protos.CreateWorkflowInstanceRequest{StartEvent: start}, &state); err != nil {
+		return err
 	}
-	return err
+	awaitsFirstTurn := state.GetWorkflowStatus() == pending && req.GetScheduledStartTimestamp() == nil
+	if to.appID == "" && awaitsFirstTurn {
+		_, err = e.WaitStarted(ctx, id)
+		return err
+	}
+	return nil
 }
 
 // Raise returns once an event is stored. An instance that has ended ignores it, and a stalled one refuses it. That also
@@ -71,12 +78,17 @@ func (e *Engine) Resume(ctx context.Context, req *protos.ResumeRequest) error {
 
 func (e *Engine) suspendOrResume(ctx context.Context, req proto.Message, id string, s *event) error {
 	to, err := e.addressOf(req, id)
-	if err == nil {
-		err = e.call(ctx, to, methodAddEvent, s, nil)
+	if err != nil {
+		return err
 	}
-	if err == nil && to.appID == "" { // another app may not allow reading
-		_, err = e.wait(ctx, id, untilApplied)
+	if err := e.call(ctx, to, methodAddEvent, s, nil); err != nil {
+		return err
 	}
+	if to.appID != "" {
+		// The policies of another app may not allow this one to read the status.
+		return nil
+	}
+	_, err = e.wait(ctx, id, untilApplied)
 	return err
 }
 

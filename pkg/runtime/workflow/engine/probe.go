@@ -7,8 +7,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 )
 
-// Probe implements testhooks.Prober. Clients count as waiters at the instance's owner, and not where they have called, so
-// that none counts after the end of its instance.
+// Probe implements testhooks.Prober. A waiting client is counted at the instance's owner, and not at the sidecar that
+// it has called, so that it stops counting as soon as the instance ends.
 func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -42,7 +42,7 @@ func (e *Engine) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 	}
 }
 
-// hasPendingWork reports whether the instance goes on without a timer, an event or the result of an activity.
+// hasPendingWork reports whether the instance will make progress without a timer, an event or an activity's result.
 func (in *instance) hasPendingWork() bool {
 	if !in.data.loaded() {
 		return in.needsLoad()

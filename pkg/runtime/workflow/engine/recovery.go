@@ -140,6 +140,16 @@ func (r *recovery) handOver() {
 	})
 }
 
+// serveRecover answers methodRecover.
+func (e *Engine) serveRecover(ctx context.Context, id string) error {
+	return e.submit(ctx, id, &request{do: func(in *instance) error {
+		if !in.data.exists() {
+			return errNotFound(in.id)
+		}
+		return in.takeOver(true)
+	}})
+}
+
 // takeOver sends all work that a former owner, which may be Dapr, has left unfinished. With withTimers, it also
 // creates the reminders of the open timers, or the retention reminder of an instance that has ended.
 func (in *instance) takeOver(withTimers bool) error {

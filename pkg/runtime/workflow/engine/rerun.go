@@ -24,17 +24,21 @@ func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRe
 	if err != nil {
 		return "", err
 	}
-	return id, e.call(ctx, to, methodRerun, req, nil)
+	err = e.call(ctx, to, methodRerun, req, nil)
+	return id, err
 }
 
-// serveRerun answers methodRerun. The owner of the new instance reads the source itself, which may be too large for a call.
+// serveRerun answers methodRerun. The owner of the new instance reads the source itself, because the source's history
+// may be too large for a call.
 func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.RerunWorkflowFromEventRequest) error {
 	source, err := e.readVerified(ctx, req.GetSourceInstanceID())
 	if errors.Is(err, record.ErrNotFound) {
 		return refusal{status.Convert(rerun.NoSource(req.GetSourceInstanceID()))}
-	} else if _, damaged := errors.AsType[*record.DamagedError](err); damaged {
+	}
+	if _, damaged := errors.AsType[*record.DamagedError](err); damaged {
 		return refuse(codes.FailedPrecondition, "%v", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	if err := e.authorize(caller, resource.WorkflowRerun, firstStart(source.History, source.Inbox)); err != nil {
@@ -51,7 +55,8 @@ func (e *Engine) serveRerun(ctx context.Context, id, caller string, req *protos.
 		switch {
 		case !in.data.exists():
 			return in.committer.commit(change{Change: record.Change{Reset: true, History: history, Propagated: source.Propagated}})
-		case executionOf(in.data.start) == executionOf(firstStart(history, nil)): // a write that has failed was executed
+		case executionOf(in.data.start) == executionOf(firstStart(history, nil)):
+			// An earlier try has created the instance, although the store has reported an error.
 			return nil
 		}
 		return refusal{status.Convert(rerun.Exists(id))}

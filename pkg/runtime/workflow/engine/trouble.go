@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// The log names what has failed warnAfter times in a row, once in warnEvery for each instance.
-	warnAfter, warnEvery = 2, time.Minute
+	// Work that has failed warnAfter times in a row is logged, at most once in warnEvery for each instance.
+	warnAfter = 2
+	warnEvery = time.Minute
 	// maxTroubles limits the result of Engine.Troubles.
 	maxTroubles = 1000
 )
@@ -61,7 +62,8 @@ func (l *troubleLog) add(key workKey, err error) {
 	}
 	t.Error = err.Error()
 	t.attempts++
-	warn := (t.attempts >= warnAfter || errors.Is(err, ErrNoWorker)) && time.Since(l.warned) > warnEvery && l.ctx.Err() == nil
+	persistent := t.attempts >= warnAfter || errors.Is(err, ErrNoWorker)
+	warn := persistent && time.Since(l.warned) > warnEvery && l.ctx.Err() == nil
 	if warn {
 		l.warned = time.Now()
 	}
@@ -77,7 +79,7 @@ func (l *troubleLog) resolve(key workKey) {
 	delete(l.byKey, key)
 }
 
-// lastError returns that of some work, or "".
+// lastError returns the error of the last failed attempt at some work, or "".
 func (l *troubleLog) lastError(key workKey) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

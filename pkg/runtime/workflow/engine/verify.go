@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
-// This file has what the engine asks of the packages signing and access.
+// This file verifies and signs histories with the package signing, and authorizes callers with the package access.
 
 // Verify checks a record that the store has returned together with damage, which may be nil. The error is
 // signing.ErrTampered or signing.ErrSetup.
@@ -37,15 +37,24 @@ func (e *Engine) Verify(rec *record.Instance, damage error) error {
 	if _, err := s.VerifyPropagated(rec.Propagated); err != nil {
 		return err
 	}
+	return verifyInbox(s, rec)
+}
+
+// verifyInbox checks the attestations of the results in a record's inbox.
+func verifyInbox(s *signing.Signer, rec *record.Instance) error {
 	var index *historyIndex
 	for _, waiting := range rec.Inbox {
-		if kind, id, ok := dedup.Of(waiting); ok && kind != dedup.KindTimer {
-			if index == nil {
-				index = newHistoryIndex(rec.History)
-			}
-			if _, err := s.Admit(rec.ID, index.stepEvent(rec.History, id), proto.CloneOf(waiting), rec.ExternalCertificates); err != nil {
-				return err
-			}
+		kind, id, endsStep := dedup.Of(waiting)
+		if !endsStep || kind == dedup.KindTimer {
+			continue
+		}
+		if index == nil {
+			index = newHistoryIndex(rec.History)
+		}
+		step := index.stepEvent(rec.History, id)
+		// Admit changes the event, so it gets a copy.
+		if _, err := s.Admit(rec.ID, step, proto.CloneOf(waiting), rec.ExternalCertificates); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -59,7 +68,8 @@ func errUnverified(id string, why error) error {
 	return refuse(codes.FailedPrecondition, "workflow instance %s: %v", id, why)
 }
 
-// readVerified is read for those who only look at an instance. While signing is off, they may also see a signed one.
+// readVerified reads a record for a caller that does not change it. It verifies the record only while signing is on, so
+// a signed instance stays readable after signing is turned off.
 func (e *Engine) readVerified(ctx context.Context, id string) (*record.Instance, error) {
 	rec, err := e.read(ctx, id)
 	if rec != nil && e.opts.Signer.On() {
@@ -70,24 +80,34 @@ func (e *Engine) readVerified(ctx context.Context, id string) (*record.Instance,
 	return rec, err
 }
 
-// summary is record.Store.Get. With signing it reads all rows, because the store's summary is not signed.
+// summary returns what record.Store.Get returns. With signing it reads all rows, because the store's summary is not signed.
 func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error) {
-	if !e.opts.Signer.On() {
-		s, err := e.opts.Records.Get(ctx, id)
-		if !mayBeReplicaLag(s.Damage, s) {
-			return s, err
-		}
-		if rec, err := e.read(ctx, id); rec == nil { // it waits for the row
-			return s, err
-		}
-		return e.opts.Records.Get(ctx, id)
+	if e.opts.Signer.On() {
+		return e.verifiedSummary(ctx, id)
 	}
+	s, err := e.opts.Records.Get(ctx, id)
+	if !mayBeReplicaLag(s.Damage, s) {
+		return s, err
+	}
+	// The record is read only because read waits for missing rows.
+	rec, err := e.read(ctx, id)
+	if rec == nil {
+		return s, err
+	}
+	return e.opts.Records.Get(ctx, id)
+}
+
+func (e *Engine) verifiedSummary(ctx context.Context, id string) (record.Summary, error) {
 	rec, err := e.readVerified(ctx, id)
 	if rec == nil || !rec.Exists() {
 		return record.Summary{}, err
 	}
-	s, index := rec.Summary(), newHistoryIndex(rec.History)
-	s.Start, s.End, s.CustomStatus, s.Status = firstStart(rec.History, rec.Inbox), index.Ended, rec.CustomStatus, index.Status(rec.Inbox)
+	s := rec.Summary()
+	index := newHistoryIndex(rec.History)
+	s.Start = firstStart(rec.History, rec.Inbox)
+	s.End = index.Ended
+	s.CustomStatus = rec.CustomStatus
+	s.Status = index.Status(rec.Inbox)
 	s.FirstTurn = rec.FirstTurn()
 	return s, nil
 }
@@ -97,7 +117,10 @@ func (e *Engine) summary(ctx context.Context, id string) (record.Summary, error)
 func (in *instance) refuseAll(why error) {
 	in.turns.abort()
 	all := slices.Concat(in.data.unsaved, in.backlog)
-	in.data.unsaved, in.backlog, in.outbox.caughtUp = nil, nil, true // nothing may be sent for this history
+	in.data.unsaved = nil
+	in.backlog = nil
+	// A purge must not send the unfinished work of a history that cannot be verified.
+	in.outbox.caughtUp = true
 	for _, r := range all {
 		err := errParked
 		if r.isPurge {
@@ -118,21 +141,27 @@ func sign(signer *signing.Signer, d *mutableState, tx *transaction) error {
 	var stored int
 	var known, foreign [][]byte
 	if !tx.Reset {
-		chain, stored, known = chainOf(d.rec), len(d.rec.History), d.rec.ExternalCertificates
+		chain = chainOf(d.rec)
+		stored = len(d.rec.History)
+		known = d.rec.ExternalCertificates
 	}
-	if signing.Condemned(tx.History) || !tx.Reset && d.failedAsTampered() { // a signature would vouch for what is before it
+	extendsTampered := !tx.Reset && d.failedAsTampered()
+	if signing.Condemned(tx.History) || extendsTampered {
+		// A signature would vouch for the tampered events before it.
 		return nil
 	}
 	added, encoded, err := signer.Sign(chain, stored, tx.History)
-	tx.RawHistory, tx.Signatures, tx.Certificates = encoded, added.Signatures, added.Certificates
+	tx.RawHistory = encoded
+	tx.Signatures = added.Signatures
+	tx.Certificates = added.Certificates
 	if err != nil || !signer.On() {
 		return err
 	}
 	for _, chunk := range tx.Propagated.GetChunks() {
 		foreign = append(foreign, chunk.GetSigningCertChains()...)
 	}
-	for _, r := range tx.acknowledged {
-		if !tx.Reset {
+	if !tx.Reset {
+		for _, r := range tx.acknowledged {
 			foreign = append(foreign, r.attesterCerts)
 		}
 	}
@@ -141,17 +170,20 @@ func sign(signer *signing.Signer, d *mutableState, tx *transaction) error {
 }
 
 // verifyResult checks a result for an open step. It ends the instance if the attestation is wrong.
-func (in *instance) verifyResult(r *request, result *event) (err error) {
-	o := &in.engine.opts
+func (in *instance) verifyResult(r *request, result *event) error {
+	e := in.engine
 	_, id, _ := dedup.Of(result)
 	step := in.data.index.stepEvent(in.data.rec.History, id)
-	if caller := r.caller; caller != o.AppID && caller != step.GetRouter().GetTargetAppID() && in.engine.mustCheckCaller(caller) {
-		return refuse(codes.PermissionDenied, "the workflow instance %s has not called the app %.100q, and takes no result from it", in.id, caller)
+	expectedCaller := r.caller == e.opts.AppID || r.caller == step.GetRouter().GetTargetAppID()
+	if !expectedCaller && e.mustCheckCaller(r.caller) {
+		return refuse(codes.PermissionDenied, "the workflow instance %s has not called the app %.100q, and takes no result from it", in.id, r.caller)
 	}
-	if r.attesterCerts != nil { // from an earlier try, which has taken it out of the event
+	if r.attesterCerts != nil {
+		// An earlier try has verified the result, and has taken the certificates out of the event.
 		return nil
 	}
-	r.attesterCerts, err = o.Signer.Admit(in.id, step, result, nil)
+	certs, err := e.opts.Signer.Admit(in.id, step, result, nil)
+	r.attesterCerts = certs
 	if failure := signing.Failure(err); failure != nil {
 		return in.turns.fail(failure)
 	}
@@ -161,8 +193,8 @@ func (in *instance) verifyResult(r *request, result *event) (err error) {
 	return nil
 }
 
-// mustCheckCaller reports whether a caller may act only in its own name. Without mTLS, a sidecar of Dapr may name no app,
-// which passes unless there is a policy.
+// mustCheckCaller reports whether a caller may act only in its own name. Without mTLS, a sidecar of Dapr may name
+// no app. Such a caller is accepted, unless signing is on or an access policy restricts it.
 func (e *Engine) mustCheckCaller(caller string) bool {
 	return caller != "" || e.opts.Signer.On() || e.opts.Access.Restricts(caller)
 }
@@ -170,19 +202,21 @@ func (e *Engine) mustCheckCaller(caller string) bool {
 // authorizeStart checks who creates an instance, and the history that comes with it.
 func (e *Engine) authorizeStart(caller string, req *protos.CreateWorkflowInstanceRequest) error {
 	started := req.GetStartEvent().GetExecutionStarted()
-	history, err := e.opts.Signer.Evidence(req.GetPropagatedHistory())
+	history, historyErr := e.opts.Signer.Evidence(req.GetPropagatedHistory())
 	if err := e.opts.Access.WorkflowAfter(caller, resource.WorkflowSchedule, started.GetName(), history); err != nil {
 		return refusal{status.Convert(err)}
 	}
-	// The result would reach the parent in the name of this app.
-	if parent := started.GetParentInstance(); parent != nil && caller != e.opts.AppID && caller != parent.GetAppID() && e.mustCheckCaller(caller) {
+	// A caller must not name a parent in a third app, because the result would reach it in the name of this app.
+	parent := started.GetParentInstance()
+	foreignParent := parent != nil && caller != e.opts.AppID && caller != parent.GetAppID()
+	if foreignParent && e.mustCheckCaller(caller) {
 		return refuse(codes.PermissionDenied, "the app %.100q can start children only for its own workflows", caller)
 	}
 	switch {
-	case errors.Is(err, signing.ErrTampered):
-		return refuse(codes.PermissionDenied, "%v", err)
-	case err != nil:
-		return refuse(codes.FailedPrecondition, "%v", err)
+	case errors.Is(historyErr, signing.ErrTampered):
+		return refuse(codes.PermissionDenied, "%v", historyErr)
+	case historyErr != nil:
+		return refuse(codes.FailedPrecondition, "%v", historyErr)
 	}
 	return nil
 }

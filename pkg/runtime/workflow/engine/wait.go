@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// creationTimeout is how long a wait lets an instance take to exist, such as a child that is about to be created.
+	// creationTimeout is how long a wait tolerates a missing instance, such as a child that is about to be created.
 	creationTimeout = 10 * time.Second
 	// pollEvery is how often a wait reads the store while the instance has no owner.
 	pollEvery = 250 * time.Millisecond
 	// recheckEvery is how often it does so otherwise. The owner does not notice the commits of a former one.
 	recheckEvery = 30 * time.Second
-	// lookupTimeout limits the wait for placement where the store can answer too.
+	// lookupTimeout limits the wait for placement in the operations that can fall back to the store.
 	lookupTimeout = time.Second
 )
 
@@ -54,7 +54,8 @@ func (e *Engine) Get(ctx context.Context, id string) (*protos.WorkflowState, err
 }
 
 func stateOf(s record.Summary) *protos.WorkflowState {
-	start, end := s.Start.GetExecutionStarted(), s.End.GetExecutionCompleted()
+	start := s.Start.GetExecutionStarted()
+	end := s.End.GetExecutionCompleted()
 	state := &protos.WorkflowState{
 		InstanceId: s.ID, Name: s.Name, Version: start.GetVersion(), WorkflowStatus: s.Status, Tags: start.GetTags(),
 		ExecutionId: start.GetWorkflowInstance().GetExecutionId(), ScheduledStartTimestamp: start.GetScheduledStartTimestamp(),
@@ -72,7 +73,8 @@ func stateOf(s record.Summary) *protos.WorkflowState {
 		}
 	}
 	if s.Damage != nil && end == nil {
-		state.WorkflowStatus, state.FailureDetails = failed, historyLost(s.Damage)
+		state.WorkflowStatus = failed
+		state.FailureDetails = historyLost(s.Damage)
 	}
 	return state
 }
@@ -88,12 +90,17 @@ func (e *Engine) WaitEnded(ctx context.Context, id string) (*protos.WorkflowStat
 	return e.wait(ctx, id, untilEnded)
 }
 
+// wait returns the state of an instance once a condition holds. It waits at the owner, and polls the store while there
+// is none.
 func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
-	for deadline := time.Now().Add(creationTimeout); ; {
+	creationDeadline := time.Now().Add(creationTimeout)
+	for {
 		if e.hasOwner(ctx, id) {
-			if state, err := e.waitAtOwner(ctx, id, condition); err == nil {
-				return state, nil
-			} else if permanent.FromInstance(err) || status.Code(err) == codes.FailedPrecondition {
+			answer, err := e.waitAtOwner(ctx, id, condition)
+			if err == nil {
+				return answer, nil
+			}
+			if permanent.FromInstance(err) || status.Code(err) == codes.FailedPrecondition {
 				return nil, err
 			}
 		}
@@ -101,30 +108,57 @@ func (e *Engine) wait(ctx context.Context, id, condition string) (*protos.Workfl
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case err == nil && (condition == untilApplied || reached(condition, stored.GetWorkflowStatus())):
-			return stored, nil
 		case err == nil:
-			deadline = time.Time{}
-		case condition == untilApplied, errors.Is(err, state.ErrNoActorStore), status.Code(err) == codes.FailedPrecondition,
-			status.Code(err) == codes.NotFound && time.Now().After(deadline):
+			if condition == untilApplied || reached(condition, stored.GetWorkflowStatus()) {
+				return stored, nil
+			}
+			// The instance has existed, so a later NotFound means that it was purged.
+			creationDeadline = time.Time{}
+		case condition == untilApplied || endsWait(err, creationDeadline):
 			return nil, err
 		}
 		backoff.Sleep(ctx, pollEvery)
 	}
 }
 
+// endsWait reports whether an error of Get makes further polling useless.
+func endsWait(err error, creationDeadline time.Time) bool {
+	if errors.Is(err, state.ErrNoActorStore) || status.Code(err) == codes.FailedPrecondition {
+		return true
+	}
+	return status.Code(err) == codes.NotFound && time.Now().After(creationDeadline)
+}
+
 func (e *Engine) waitAtOwner(ctx context.Context, id, condition string) (*protos.WorkflowState, error) {
-	if condition != untilApplied { // the store cannot answer that one
+	// The timeout makes wait read the store again. That would not help with untilApplied, which only the owner can tell.
+	if condition != untilApplied {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, recheckEvery)
 		defer cancel()
 	}
 	state := new(protos.WorkflowState)
-	return state, e.call(ctx, address{id: id}, methodWait, wrapperspb.String(condition), state)
+	err := e.call(ctx, address{id: id}, methodWait, wrapperspb.String(condition), state)
+	return state, err
 }
 
+// reached reports whether a status ends a wait for a condition.
 func reached(condition string, s protos.OrchestrationStatus) bool {
-	return hasEnded(s) || condition == untilStarted && s != pending
+	if hasEnded(s) {
+		return true
+	}
+	return condition == untilStarted && s != pending
+}
+
+// satisfies reports whether a condition of methodWait holds for an instance that is in the store.
+func (in *instance) satisfies(condition string) bool {
+	if reached(condition, in.data.status()) {
+		return true
+	}
+	if condition != untilApplied {
+		return false
+	}
+	resuming := in.state().runnable() && slices.ContainsFunc(in.data.rec.Inbox, isSuspendOrResume)
+	return !resuming
 }
 
 // serveWait answers methodWait.
@@ -144,12 +178,14 @@ func (e *Engine) serveWait(ctx context.Context, id, condition string) (proto.Mes
 			return errParked
 		}
 		deadline = time.Time{}
-		resuming := func() bool { return in.state().runnable() && slices.ContainsFunc(d.rec.Inbox, isSuspendOrResume) }
-		if !reached(condition, d.status()) && (condition != untilApplied || resuming()) {
+		if !in.satisfies(condition) {
 			return errParked
 		}
 		s := d.rec.Summary()
-		s.Start, s.End, s.FirstTurn, s.CustomStatus = d.start, d.index.Ended, d.rec.FirstTurn(), d.rec.CustomStatus
+		s.Start = d.start
+		s.End = d.index.Ended
+		s.FirstTurn = d.rec.FirstTurn()
+		s.CustomStatus = d.rec.CustomStatus
 		state = stateOf(s)
 		return nil
 	}})

@@ -62,8 +62,9 @@ type address struct {
 	expectation
 }
 
-// expectation has the id of the execution and that of the parent, or is empty where any will do.
+// expectation says which instance a caller means, since an id can be used again.
 type expectation struct {
+	// execution and parent are the ids of the execution and of the parent instance. An empty one matches any.
 	execution, parent string
 	// force says that the instance may be stalled.
 	force bool
@@ -73,8 +74,9 @@ type expectation struct {
 
 // matches reports whether an ExecutionStarted, which may be nil, is that of the expected instance.
 func (x expectation) matches(started *event) bool {
-	parent := started.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId()
-	return (x.execution == "" || x.execution == executionOf(started)) && (x.parent == "" || x.parent == parent)
+	executionMatches := x.execution == "" || x.execution == executionOf(started)
+	parentMatches := x.parent == "" || x.parent == parentOf(started).GetWorkflowInstance().GetInstanceId()
+	return executionMatches && parentMatches
 }
 
 func expectationOf(h http.Header) expectation {
@@ -141,7 +143,8 @@ func errNotFound(id string) error { return refuse(codes.NotFound, "no such insta
 // Turn implements host.Handler for WorkflowType and RetentionType, which must be concurrent types.
 func (e *Engine) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
 	if c.Reminder != nil {
-		if id := c.Caller.ID; id != nil && id.AppID != e.opts.AppID { // without a certificate, a firing names no app
+		// Without mTLS, a firing has no identity that could be checked.
+		if id := c.Caller.ID; id != nil && id.AppID != e.opts.AppID {
 			return nil, fmt.Errorf("%w: only replicas of %s may pass on the reminders of its workflows", host.ErrDenied, e.opts.AppID)
 		}
 		return nil, e.handleReminder(ctx, c)
@@ -162,50 +165,59 @@ func (*Engine) Deactivate(context.Context, host.Actor, host.Reason) error { retu
 
 // serve runs a method of an instance that this sidecar owns.
 func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error) {
-	expected, method := expectationOf(c.Request.Header), c.Request.Path
+	if c.Type != e.workflowType {
+		return nil, errNoMethod(c)
+	}
+	expected := expectationOf(c.Request.Header)
 	expected.caller = c.Caller.AppID
-	switch {
-	case c.Type != e.workflowType:
-	case method == methodAddEvent:
+	method := c.Request.Path
+	switch method {
+	case methodAddEvent:
 		return decodeAndServe(c, func(sent *event) (proto.Message, error) { return nil, e.serveAddEvent(ctx, c.ID, expected, sent) })
-	case method == methodCreate || method == methodCreateUnique:
+	case methodCreate, methodCreateUnique:
 		return decodeAndServe(c, func(req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
-			more := new(added.CreateWorkflowInstanceRequest) // a sidecar of Dapr 1.19 sends it
+			// A sidecar of Dapr 1.19 asks for a unique id with a field, and not with methodCreateUnique.
+			more := new(added.CreateWorkflowInstanceRequest)
 			if err := added.Read(req, more); err != nil {
 				return nil, refusal{status.Convert(err)}
 			}
-			return e.serveCreate(ctx, c.ID, c.Caller.AppID, req, method == methodCreateUnique || more.GetEnforceUniqueInstanceId())
+			unique := method == methodCreateUnique || more.GetEnforceUniqueInstanceId()
+			return e.serveCreate(ctx, c.ID, c.Caller.AppID, req, unique)
 		})
-	case method == methodPurge:
+	case methodPurge:
 		return decodeAndServe(c, func(req *protos.PurgeInstancesRequest) (proto.Message, error) {
 			n, err := e.servePurge(ctx, c.ID, expected, PurgeOptions{Recursive: req.GetRecursive(), Force: req.GetForce()})
 			return &protos.PurgeInstancesResponse{DeletedInstanceCount: int32(n)}, err
 		})
-	case method == methodDescribe:
+	case methodDescribe:
 		return decodeAndServe(c, func(when *wrapperspb.StringValue) (proto.Message, error) {
 			return e.serveDescribe(ctx, c.ID, c.Caller.AppID, When(when.GetValue()))
 		})
-	case method == methodRerun:
+	case methodRerun:
 		return decodeAndServe(c, func(req *protos.RerunWorkflowFromEventRequest) (proto.Message, error) {
 			return nil, e.serveRerun(ctx, c.ID, c.Caller.AppID, req)
 		})
-	case c.Caller.AppID != e.opts.AppID:
+	}
+
+	// Other apps may not call the remaining methods.
+	if c.Caller.AppID != e.opts.AppID {
 		return nil, refuse(codes.PermissionDenied, "only the app %s itself may call the method %.100q of its workflows", e.opts.AppID, method)
-	case method == methodWait:
+	}
+	switch method {
+	case methodWait:
 		return decodeAndServe(c, func(condition *wrapperspb.StringValue) (proto.Message, error) {
 			return e.serveWait(ctx, c.ID, condition.GetValue())
 		})
-	case method == methodRecover:
-		return nil, e.submit(ctx, c.ID, &request{do: func(in *instance) error {
-			if !in.data.exists() {
-				return errNotFound(in.id)
-			}
-			return in.takeOver(true)
-		}})
-	case method == methodTroubles:
+	case methodRecover:
+		return nil, e.serveRecover(ctx, c.ID)
+	case methodTroubles:
 		return e.serveTroubles(c.ID)
 	}
-	return nil, refuse(codes.Unimplemented, "the type %s has no method %.100q", c.Type, method)
+	return nil, errNoMethod(c)
+}
+
+func errNoMethod(c *host.Call) error {
+	return refuse(codes.Unimplemented, "the type %s has no method %.100q", c.Type, c.Request.Path)
 }
 
 // decodeAndServe passes the body of a call to a function.
