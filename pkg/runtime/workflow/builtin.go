@@ -89,7 +89,11 @@ func (w turnWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReques
 	return w.matcher.RunWorkflow(ctx, req)
 }
 
-// runActivity has the contract of workers.Pool.RunActivity, also for a built-in activity.
+// runActivity runs an activity for the activity.Runner: a built-in one in the sidecar, and any other on a worker. It
+// blocks until there is a result, and does not change the request. ctx ends only the wait before the activity begins.
+//
+// A *workers.TooLargeError is permanent, and the caller tries again after other errors. After workers.ErrWorkerGone, the
+// activity may have run. With onCodeMismatch set to stall, a worker that lacks the activity causes an error too.
 func (b *Block) runActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if b.o.MCP == nil || !mcpworkflow.Reserved(req.GetName()) {
 		res, err := b.pool.RunActivity(ctx, req)

@@ -99,11 +99,17 @@ type Settings struct {
 	Unplaced bool
 }
 
-// Placement says where actors live. *placementclient.Client implements it, and has the contracts. Its callbacks
-// must call Host.Moved and Host.Lost.
+// Placement says where actors live. *placementclient.Client implements it. The Host calls it from many goroutines, for
+// each call of an actor. Its callbacks must call Host.Moved and Host.Lost.
 type Placement interface {
+	// Lookup returns the host of an actor. It blocks while the actor moves or there are no tables. If ctx or a timeout ends
+	// that wait, the error wraps placementclient.ErrMoving or ErrNoPlacement. For a type without hosts, it wraps ErrNoHost.
 	Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error)
+	// Owns reports whether this sidecar may begin a turn of an actor. It must not block. After true, the loss of the actor
+	// must lead to a call of Host.Moved or Host.Lost.
 	Owns(actorType, id string) bool
+	// Serving returns nil while the sidecar has valid tables, and otherwise an error that wraps
+	// placementclient.ErrNoPlacement. It must not block.
 	Serving() error
 }
 

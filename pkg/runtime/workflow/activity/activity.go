@@ -69,22 +69,39 @@ func (k key) actorID() string {
 	return k.instanceID + "::" + strconv.Itoa(int(k.taskID)) + "::" + strconv.FormatUint(k.generation, 10)
 }
 
-// Workers are those of this sidecar. *workers.Pool implements it, and has the contracts.
+// Workers are those of this sidecar. *workers.Pool implements it. The Runner calls it from many goroutines.
 type Workers interface {
+	// RunActivity gives an activity to a worker, and blocks until that answers or disconnects. ctx ends only the wait
+	// before a worker has the activity. RunActivity must not change the request, and the result belongs to the caller.
+	//
+	// A *workers.TooLargeError is permanent. All other errors are temporary: after workers.ErrNoWorker the activity was
+	// not sent, and after workers.ErrWorkerGone it may have run.
 	RunActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error)
+	// CompleteActivity passes a worker's result to the RunActivity that waits for it, which then owns the result. It does
+	// not block. The error wraps workers.ErrUnknown if nothing on this sidecar waits for the result.
 	CompleteActivity(res *protos.ActivityResponse) error
+	// CompleteWorkflow does the same for the answer to a turn.
 	CompleteWorkflow(res *protos.WorkflowResponse) error
 }
 
-// Placement says where activities run. *placementclient.Client implements it, and has the contracts.
+// Placement says where activities run. *placementclient.Client implements it. The Runner calls it from many goroutines.
 type Placement interface {
+	// Lookup returns the host of an actor. It blocks while the actor moves or there are no tables. If ctx or a timeout ends
+	// that wait, the error wraps placementclient.ErrMoving or ErrNoPlacement. For a type without hosts, it wraps ErrNoHost.
 	Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error)
+	// Owns reports whether this sidecar hosts an actor at the moment. It must not block.
 	Owns(actorType, id string) bool
+	// Hosts returns all hosts of a type, also those that are joining or leaving, in a slice that belongs to the caller. It
+	// blocks while there are no tables. If ctx or a timeout ends that wait, the error wraps placementclient.ErrNoPlacement.
 	Hosts(ctx context.Context, actorType string) ([]placementclient.Host, error)
 }
 
-// Peers calls other sidecars. *host.Host implements it, and has the contract.
+// Peers calls other sidecars. *host.Host implements it. The Runner calls it from many goroutines.
 type Peers interface {
+	// CallAt makes one attempt to call a method on another sidecar. It blocks until that sidecar answers or stops hosting
+	// the type, or until ctx ends, which for an activity may take hours. It may change the header of the request. The
+	// response has its bytes in Data. An error is one of package host, or has the gRPC status that the other sidecar has
+	// sent. After an error, the method may have run.
 	CallAt(ctx context.Context, to placementclient.Host, c host.Call) (*app.Response, error)
 }
 

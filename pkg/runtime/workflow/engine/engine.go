@@ -33,40 +33,78 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
-// Workers run turns. *workers.Pool implements it, and has the contracts. A *matching.Error stalls the instance.
+// Workers run the turns of instances. *workers.Pool implements it. The engine calls it from many goroutines, and only
+// RunWorkflow may block.
 type Workers interface {
+	// RunWorkflow gives a turn to a worker, and blocks until that answers or ctx ends. The request shares its events
+	// with the engine's record, so RunWorkflow must not change it, or use it after it has returned. The answer belongs to
+	// the engine, which changes it.
+	//
+	// A *matching.Error or a *workers.TooLargeError stalls the instance. After any other error, the engine tries the
+	// turn again with a backoff.
 	RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error)
+	// MaxPayload returns the limit for a work item in bytes. An activity over it stalls its instance.
 	MaxPayload() int
+	// Changes returns a number that grows whenever a turn may find other workers than before. Stalled instances then try
+	// again. The engine may hold its lock during the call, so Changes must not call the engine.
 	Changes() uint64
+	// Delayed describes the turn of an instance, if that has waited unusually long for an answer.
 	Delayed(instanceID string) (workers.Delay, bool)
 }
 
-// Activities runs activities, and passes their results to Engine.Deliver. *activity.Runner implements it, and has the
-// contracts.
+// Activities runs activities in the background, and passes their results to Engine.Deliver. *activity.Runner implements
+// it. The engine calls it from many goroutines. No method may block or wait for the engine.
 type Activities interface {
+	// Start runs an activity until its result is delivered, unless it runs already. An activity that can never run gets a
+	// TaskFailed as its result. The task's event belongs to the history: Start may keep it, but must not change it.
 	Start(t activity.Task)
+	// Cancel gives up the activities of an instance that was terminated or purged. Those that no worker has yet do not run.
 	Cancel(instanceID string)
+	// Moved says which instances have left this sidecar. Their activities are not started or repeated from here, until
+	// Start names them again. Those that run go on, and their results are delivered.
 	Moved(gone func(instanceID string) bool)
+	// Unfinished describes the started activities of an instance whose results are not delivered yet. If it returns
+	// none while the engine waits for some, the engine eventually starts them again.
 	Unfinished(instanceID string) []activity.Status
 }
 
-// Actors reaches the owners of instances. *host.Host implements it, and has the contracts.
+// Actors reaches the owners of instances. *host.Host implements it. The engine calls it from many goroutines.
 type Actors interface {
+	// Call runs Engine.Turn at the owner of an actor, which may be this sidecar, and blocks until that has answered. It
+	// follows an actor that moves, and may change the header of the request. The response has its bytes in Data.
+	//
+	// The error wraps placementclient.ErrNoHost if no sidecar hosts the type. The engine does not repeat a call after an
+	// error that permanent.FromInstance accepts. After any other error, the call may have run.
 	Call(ctx context.Context, c host.Call) (*app.Response, error)
+	// Owns reports whether this sidecar hosts an actor at the moment. After true, a move of the actor must lead to
+	// Engine.Release. The engine holds its lock during the call, so Owns must not block or call the engine.
 	Owns(a host.Actor) bool
 }
 
-// Placement says whether an instance has an owner. *placementclient.Client implements it, and has the contract.
+// Placement says whether an instance has an owner. *placementclient.Client implements it. The engine calls it from many
+// goroutines, before a wait or a forced purge.
 type Placement interface {
+	// Lookup returns the host of an actor. It may block while the actor moves or there are no tables, until ctx ends. After
+	// any error, the engine assumes that the instance has no owner, and uses the store directly.
 	Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error)
 }
 
-// Scheduler keeps reminders. *schedulerclient.Client implements it, and has the contracts.
+// Scheduler keeps reminders, whose firings must reach Engine.Turn. *schedulerclient.Client implements it. The engine
+// calls it from many goroutines.
+//
+// The methods with a context block until the scheduler has answered or ctx ends, and must not change their requests.
+// Their errors have a gRPC status. After an error, the call may have taken effect.
 type Scheduler interface {
+	// ReminderMetadata returns the metadata for requests about the reminders of an actor. It does not block.
 	ReminderMetadata(actorType, id string) *schedulerv1.JobMetadata
+	// Schedule returns once a reminder is stored. The engine takes InvalidArgument as permanent, and retries after any
+	// other error.
 	Schedule(ctx context.Context, req *schedulerv1.ScheduleJobRequest) error
+	// List returns the reminders of an actor. A name may be a whole key, whose last part follows a "|".
 	List(ctx context.Context, req *schedulerv1.ListJobsRequest) ([]*schedulerv1.NamedJob, error)
+	// Delete deletes one reminder, and succeeds if there is none. The engine does not retry it.
 	Delete(ctx context.Context, req *schedulerv1.DeleteJobRequest) error
+	// DeleteByMetadata deletes all reminders of an actor. The engine does not retry it.
 	DeleteByMetadata(ctx context.Context, req *schedulerv1.DeleteByMetadataRequest) error
 }
 

@@ -6,8 +6,12 @@ import (
 	"fmt"
 )
 
-// Scheduler counts what runs on all replicas of the app. *schedulerclient.Client implements it, and has the contract.
+// Scheduler counts what runs on all replicas of the app. *schedulerclient.Client implements it. The Pool calls it from
+// many goroutines, before it sends a work item that has a limit for all replicas.
 type Scheduler interface {
+	// Acquire blocks until fewer than limit callers hold a key, or until ctx ends. The caller then holds the key until it
+	// calls release, which must not block. After errors.ErrUnsupported, the Pool applies the limit to this sidecar alone.
+	// After any other error, it does not send the item, and returns the error to its own caller.
 	Acquire(ctx context.Context, key string, limit int) (release func(), err error)
 }
 

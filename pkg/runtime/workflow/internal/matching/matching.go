@@ -36,10 +36,19 @@ type Error struct{ replay.Mismatch }
 // Error implements error.
 func (e *Error) Error() string { return e.String() }
 
-// Workers are those of this sidecar. *workers.Pool implements it, and has the contracts.
+// Workers are those of this sidecar. *workers.Pool implements it. The Matcher calls it from many goroutines, and only
+// RunWorkflowOn may block.
 type Workers interface {
+	// RunWorkflowOn gives a turn to a worker, and blocks until that answers or ctx ends. It returns the answer, which
+	// belongs to the caller, and the id of the worker. It must not change the request, or use it after it has returned.
+	//
+	// It prefers the worker with the given id, unless that is 0. With only, it takes no other worker, and PastEvents may be
+	// a part of the history. The error is workers.ErrNoWorker, workers.ErrWorkerGone, a *workers.TooLargeError, that of
+	// ctx, or that of the scheduler.
 	RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, worker uint64, only bool) (*protos.WorkflowResponse, uint64, error)
+	// Responsive returns the ids of the workers that are not stuck, the oldest first. The caller may change the slice.
 	Responsive() []uint64
+	// Changes returns a number that grows whenever a worker connects or disconnects.
 	Changes() uint64
 }
 
@@ -72,8 +81,12 @@ func New(o Options) *Matcher {
 // Changes returns a number that grows whenever a turn may find other workers than before.
 func (m *Matcher) Changes() uint64 { return m.o.Workers.Changes() + m.tables.Load() }
 
-// RunWorkflow has the contract of workers.Pool.RunWorkflow. With the setting, the error may also be an *Error. Without
-// it, any worker answers, and a failure by a mismatch names the setting.
+// RunWorkflow gives a turn of the engine to a worker, and blocks until that answers or ctx ends. It does not change the
+// request, whose PastEvents must be the whole committed history. The answer belongs to the caller. The error is
+// workers.ErrNoWorker, workers.ErrWorkerGone, a *workers.TooLargeError, that of ctx, or that of the scheduler.
+//
+// While Options.Stalls is true, it looks for a worker whose code fits the history, also on other replicas, and returns an
+// *Error if it finds none. Otherwise any worker of this sidecar answers, and a failure by a mismatch names the setting.
 func (m *Matcher) RunWorkflow(ctx context.Context, req *protos.WorkflowRequest) (*protos.WorkflowResponse, error) {
 	if !m.o.Stalls() {
 		res, _, err := m.o.Workers.RunWorkflowOn(ctx, req, 0, false)

@@ -29,13 +29,19 @@ const (
 	replicaTimeout = 2 * time.Minute
 )
 
-// Placement knows the replicas. *placementclient.Client implements it, and has the contract.
+// Placement knows the replicas. *placementclient.Client implements it. The Matcher calls it from many goroutines, when
+// no worker of this sidecar fits a history.
 type Placement interface {
+	// Hosts returns all hosts of a type, in a slice that the caller may change. It may block while there are no tables,
+	// until ctx ends. After an error, the Matcher asks no other replica.
 	Hosts(ctx context.Context, actorType string) ([]placementclient.Host, error)
 }
 
-// Peers calls other sidecars. *host.Host implements it, and has the contract.
+// Peers calls other sidecars. *host.Host implements it. The Matcher calls it from many goroutines.
 type Peers interface {
+	// CallAt makes one attempt to call a method on another sidecar, and blocks until that answers or ctx ends. It may
+	// change the header of the request. The response has its bytes in Data. After any error, the Matcher goes on as if
+	// that replica had no worker that fits.
 	CallAt(ctx context.Context, to placementclient.Host, c host.Call) (*app.Response, error)
 }
 
