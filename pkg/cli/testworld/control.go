@@ -32,7 +32,7 @@ var errInput = errors.New("wrong request")
 // control serves the routes for tests.
 type control struct {
 	clock      *testclock.Clock
-	users      *users
+	overlap    *overlapDetector
 	url, token string
 	server     *http.Server
 	served     chan struct{}
@@ -45,7 +45,7 @@ func (r *testRun) startControl(clock *testclock.Clock, found *resources) (*contr
 	if err != nil {
 		return nil, err
 	}
-	c := &control{clock: clock, users: newUsers(), url: "http://" + l.Addr().String(), token: rand.Text(), served: make(chan struct{})}
+	c := &control{clock: clock, overlap: newOverlapDetector(), url: "http://" + l.Addr().String(), token: rand.Text(), served: make(chan struct{})}
 	mux := http.NewServeMux()
 	handle(mux, "GET /clock", func(*http.Request, struct{}) (any, error) { return c.now(), nil })
 	handle(mux, "POST /advance", c.advance)
@@ -87,7 +87,7 @@ func (c *control) authorized(mux *http.ServeMux) http.Handler {
 			answer(w, http.StatusNotFound, failure{fmt.Sprintf(
 				"there is no route %s %s: use GET /clock, /events, /calls or /received, POST /advance, /quiet, /reset, /mocks, /trigger, /configure, /faults or /environments, or DELETE /faults, /mocks or /environment", r.Method, r.URL.Path)})
 		default:
-			c.users.serve(w, r, mux)
+			c.overlap.serve(w, r, mux)
 		}
 	})
 }

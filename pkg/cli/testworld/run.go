@@ -186,7 +186,7 @@ func (r *testRun) live(asked, forced context.Context) (result Result, err error)
 			failed, err = failed || crash != nil, errors.Join(err, crash)
 		}
 		if failed {
-			result.Report = slices.Concat(logLines(r.group.Members()), crashed, r.failedTraces(asked), dead, r.control.users.hint(), others)
+			result.Report = slices.Concat(logLines(r.group.Members()), crashed, r.failedTraces(asked), dead, r.control.overlap.hint(), others)
 		}
 	}
 	return result, errors.Join(err, r.leftovers.Wait(), r.close(forced))

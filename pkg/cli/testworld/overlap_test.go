@@ -19,16 +19,16 @@ func TestOnlyInterleavedTestsAreRefused(t *testing.T) {
 		"ABab":     "ABa",      // two files start at once
 		"AaBbAaBa": "AaBbAaBa", // or meet later
 	} {
-		u := newUsers()
-		u.alive = func(pid int) bool { return pid != 'x' }
-		u.descends = func(pid, ancestor int) bool { return pid == 'c' && ancestor == 'a' }
+		d := newOverlapDetector()
+		d.alive = func(pid int) bool { return pid != 'x' }
+		d.descends = func(pid, ancestor int) bool { return pid == 'c' && ancestor == 'a' }
 		got := ""
 		for i, call := range strings.ToLower(calls) {
 			pid := int(call)
 			if call == '?' {
 				pid = 0
 			}
-			if err := u.admit(pid, calls[i] != byte(call)); err != nil && got == "" {
+			if err := d.admit(pid, calls[i] != byte(call)); err != nil && got == "" {
 				got = calls[:i+1]
 				assert.ErrorContains(t, err, "POST $DAPR_TEST_URL/environments")
 			}
