@@ -78,7 +78,7 @@ func (w *world) isolate(apps []runner.RunOptions, found *resources, o *Options, 
 	warnings = portWarnings(apps, runningSidecars(apps[0].Layout.Instances()), o)
 	for i := range apps {
 		app := &apps[i]
-		found.outside = append(found.outside, found.realParts(app, o)...)
+		found.otherReal = append(found.otherReal, found.realParts(app, o)...)
 		mocked := slices.Contains(o.Mock, app.AppID)
 		if mocked {
 			app.AppPort, app.FreeAppPort = 0, false

@@ -17,89 +17,113 @@ import (
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// checkMocks refuses names that cannot be mocked.
-func (r *resources) checkMocks(names, kept []string) error {
+// checkMocks returns an error if one of the names cannot be mocked.
+func (r *resources) checkMocks(mockNames, realNames []string) error {
 	known := slices.Collect(maps.Keys(r.byApp))
 	for _, all := range r.byApp {
 		for _, one := range all {
-			if c, ok := one.(*resource.Component); ok && category(c) == "bindings" || one.Head().Kind == resource.KindHTTPEndpoint {
+			if isBinding(one) || one.Head().Kind == resource.KindHTTPEndpoint {
 				known = append(known, one.Head().Name())
 			}
 		}
 	}
 	slices.Sort(known)
-	for _, name := range names {
+	for _, name := range mockNames {
 		switch {
 		case !slices.Contains(known, name):
 			return fmt.Errorf("cannot mock %s: no app, HTTPEndpoint or binding has this name%s", name, nearest.Hint(name, known))
-		case slices.Contains(kept, name):
+		case slices.Contains(realNames, name):
 			return fmt.Errorf("--mock %s contradicts --real %s: leave out one of them", name, name)
 		}
 	}
 	return nil
 }
 
+func isBinding(r resource.Resource) bool {
+	c, ok := r.(*resource.Component)
+	return ok && category(c) == "bindings"
+}
+
 // mockApp lets the sidecar of an app call a mock in place of the app.
 func (r *resources) mockApp(app *runner.RunOptions) (err error) {
-	kind, protocol := mocks.HTTPApp, "http"
+	kind := mocks.HTTPApp
+	protocol := "http"
 	if strings.HasPrefix(app.AppProtocol, "grpc") {
-		kind, protocol = mocks.GRPCApp, "grpc"
+		kind = mocks.GRPCApp
+		protocol = "grpc"
 	}
-	app.Command, app.DependsOn, app.Restart = nil, nil, ""
-	app.AppProtocol, app.AppSSL, app.AppChannelAddress, app.EnableAppHealthCheck = protocol, false, "", false
+	app.Command = nil
+	app.DependsOn = nil
+	app.Restart = ""
+	app.AppProtocol = protocol
+	app.AppSSL = false
+	app.AppChannelAddress = ""
+	app.EnableAppHealthCheck = false
 	app.Isolation.Env = append(app.Isolation.Env, "APP_API_TOKEN="+r.mocks.Token)
+	// A mock records and answers single events.
 	for _, s := range resource.Select[*resource.Subscription](r.byApp[app.AppID]) {
-		s.Spec.BulkSubscribe = resource.BulkSubscribe{} // a mock records and answers single events
+		s.Spec.BulkSubscribe = resource.BulkSubscribe{}
 	}
 	r.mocked = append(r.mocked, app.AppID+" (app)")
 	app.AppPort, err = r.mocks.Serve(app.AppID, kind)
 	return err
 }
 
-// mockResources leads the named endpoints and bindings of an app to their mocks. They keep no address and no secret.
-func (r *resources) mockResources(app string, names []string) error {
-	setting := func(name, text string) resource.NameValuePair {
-		return resource.NameValuePair{Name: name, Value: new(resource.Value(text))}
-	}
-	for _, e := range resource.Select[*resource.HTTPEndpoint](r.byApp[app]) {
-		if !slices.Contains(names, e.Name()) {
+// mockResources points the named endpoints and bindings of an app at their mocks. They keep no address and no secret.
+func (r *resources) mockResources(appID string, mockNames []string) error {
+	for _, e := range resource.Select[*resource.HTTPEndpoint](r.byApp[appID]) {
+		if !slices.Contains(mockNames, e.Name()) {
 			continue
 		}
-		port, err := r.mocks.Serve(e.Name(), mocks.Endpoint)
-		if err != nil {
+		if err := r.mockEndpoint(appID, e); err != nil {
 			return err
 		}
-		headers := slices.DeleteFunc(e.Spec.Headers, func(p resource.NameValuePair) bool { return p.SecretKeyRef != nil || p.EnvRef != "" })
-		e.Auth, e.Spec = resource.Auth{}, resource.HTTPEndpointSpec{
-			BaseURL: "http://" + loopback(port), Headers: append(without(headers, mockapi.TokenHeader, mocks.CallerHeader),
-				setting(mockapi.TokenHeader, r.mocks.Token), setting(mocks.CallerHeader, app)),
-		}
-		r.mocked = append(r.mocked, e.Name()+" (HTTPEndpoint)")
 	}
-	for _, c := range resource.Select[*resource.Component](r.byApp[app]) {
-		if category(c) != "bindings" || !slices.Contains(names, c.Name()) {
+	for _, c := range resource.Select[*resource.Component](r.byApp[appID]) {
+		if !isBinding(c) || !slices.Contains(mockNames, c.Name()) {
 			continue
 		}
-		port, err := r.mocks.Serve(c.Name(), mocks.Binding)
-		if err != nil {
+		if err := r.mockBinding(appID, c); err != nil {
 			return err
 		}
-		r.mocked = append(r.mocked, c.Name()+" ("+c.Spec.Type+")")
-		r.left = slices.DeleteFunc(r.left, func(other *resource.Component) bool { return other == c })
-		settings := slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool {
-			return !strings.EqualFold(p.Name, "direction") && !strings.EqualFold(p.Name, "route")
-		})
-		// The driver of the type is never opened. The sidecar only checks the settings against it.
-		c.Spec = resource.ComponentSpec{Type: "bindings.http", Version: "v1", Metadata: append(settings,
-			setting(mockapi.URLSetting, "http://"+loopback(port)+"/?from="+url.QueryEscape(app)), setting(mockapi.TokenSetting, r.mocks.Token))}
 	}
 	return nil
 }
 
-func without(all []resource.NameValuePair, names ...string) []resource.NameValuePair {
-	return slices.DeleteFunc(all, func(p resource.NameValuePair) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, p.Name) })
+func (r *resources) mockEndpoint(appID string, e *resource.HTTPEndpoint) error {
+	port, err := r.mocks.Serve(e.Name(), mocks.Endpoint)
+	if err != nil {
+		return err
+	}
+	headers := slices.DeleteFunc(e.Spec.Headers, func(p resource.NameValuePair) bool {
+		mayBeSecret := p.SecretKeyRef != nil || p.EnvRef != ""
+		return mayBeSecret || hasName(p, mockapi.TokenHeader, mocks.CallerHeader)
 	})
+	headers = append(headers, setting(mockapi.TokenHeader, r.mocks.Token), setting(mocks.CallerHeader, appID))
+	e.Auth = resource.Auth{}
+	e.Spec = resource.HTTPEndpointSpec{BaseURL: "http://" + loopback(port), Headers: headers}
+	r.mocked = append(r.mocked, e.Name()+" (HTTPEndpoint)")
+	return nil
+}
+
+func (r *resources) mockBinding(appID string, c *resource.Component) error {
+	port, err := r.mocks.Serve(c.Name(), mocks.Binding)
+	if err != nil {
+		return err
+	}
+	r.mocked = append(r.mocked, nameAndType(c))
+	r.realComponents = slices.DeleteFunc(r.realComponents, func(other *resource.Component) bool { return other == c })
+	settings := slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return !hasName(p, "direction", "route") })
+	address := "http://" + loopback(port) + "/?from=" + url.QueryEscape(appID)
+	settings = append(settings, setting(mockapi.URLSetting, address), setting(mockapi.TokenSetting, r.mocks.Token))
+	// The sidecar never opens the driver of this type. It only checks the settings against it.
+	c.Spec = resource.ComponentSpec{Type: "bindings.http", Version: "v1", Metadata: settings}
+	return nil
+}
+
+// hasName reports whether a setting or a header has one of the names, in upper or lower case.
+func hasName(p resource.NameValuePair, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, p.Name) })
 }
 
 // trigger is the body of POST /trigger.

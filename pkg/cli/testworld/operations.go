@@ -33,7 +33,7 @@ type Advanced struct {
 // handleOperations adds the routes for faults, for what has happened, for configuration items, and for the reset.
 func handleOperations(mux *http.ServeMux, ops *testops.Ops, found *resources) {
 	handle(mux, "POST /configure", func(r *http.Request, c testops.Configuration) (any, error) {
-		return struct{}{}, ops.Configure(r.Context(), c, found.ports["configuration"])
+		return struct{}{}, ops.Configure(r.Context(), c, found.redisPorts["configuration"])
 	})
 	handle(mux, "POST /faults", func(r *http.Request, f testapi.Fault) (any, error) { return struct{}{}, ops.Inject(r.Context(), f) })
 	handle(mux, "DELETE /faults", func(r *http.Request, _ struct{}) (any, error) { return struct{}{}, ops.ClearFaults(r.Context()) })

@@ -5,10 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -18,94 +16,118 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/variables"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
-// keptSettings has the categories whose components are replaced, and the settings, in lower case, that say how
-// the sidecar uses them. All others describe a server.
-var keptSettings = map[string][]string{
-	"state": {
-		"actorstatestore", "keyprefix", "primaryencryptionkey", "secondaryencryptionkey", "ttlinseconds",
-		"outboxdiscardwhenmissingstate", "outboxinternaltopic", "outboxpublishpubsub", "outboxpublishtopic", "outboxpubsub",
-	},
-	"pubsub":        {"concurrencymode", "consumerid", "allowedtopics", "protectedtopics", "publishingscopes", "subscriptionscopes"},
-	"lock":          {"keyprefix"},
-	"configuration": nil,
-}
-
-// resources are those of the apps. The sidecars read only what is written from here, and no file of the project, so
-// they cannot find a component that was not looked at.
+// resources are the components and other resources of the apps of one environment. The sidecars read only copies that
+// are written from here, and no file of the project, so they cannot find a component that has escaped replacement.
 type resources struct {
 	byApp map[string][]resource.Resource
-	// replaced and left have the components of byApp.
-	replaced, left []*resource.Component
-	// denied has the components that are left out, because the Configuration of their app denies their type.
+
+	// Each component that was loaded is in one of these lists, unless it is mocked.
+	replaced       []*resource.Component
+	realComponents []*resource.Component
+	// denied has the components whose type the Configuration of their app denies.
 	denied []*resource.Component
 	// omitted has the components that seal has left out.
 	omitted []*resource.Component
-	// ports has the port of each stand-in for Redis, by the category and the name of its component. replace sets it.
-	ports map[string]map[string]int
-	// mocks, and the descriptions of what is mocked and of what is real without being a component, are set by isolate.
-	mocks           *mocks.Set
-	mocked, outside []string
+
+	// redisPorts has the port of each stand-in for Redis, by the category and the name of its component. replace sets it.
+	redisPorts map[string]map[string]int
+
+	// environment.isolate sets the remaining fields.
+	mocks *mocks.Set
+	// mocked describes what is mocked, for the summary.
+	mocked []string
+	// otherReal describes what is real without being a component, for the summary.
+	otherReal []string
 }
 
-// loadResources reads the resources of the apps. wanted has the names of the components that stay real.
-func loadResources(ctx context.Context, apps []runner.RunOptions, wanted []string, warn func(format string, args ...any)) (*resources, error) {
-	all, warned := &resources{byApp: make(map[string][]resource.Resource)}, make(map[string]bool)
-	for i, app := range apps {
-		loaded, err := resource.Disk{Folders: app.ResourcesPaths, Filter: resource.Filter{AppID: app.AppID, Namespace: namespaceOf(&apps[i])}}.Load(ctx)
+// loadResources reads the resources of the apps. realNames has the names of the components that must not be replaced.
+func loadResources(ctx context.Context, apps []runner.RunOptions, realNames []string, warn func(format string, args ...any)) (*resources, error) {
+	r := &resources{byApp: make(map[string][]resource.Resource)}
+	warned := make(map[string]bool) // Apps often share their files.
+	for i := range apps {
+		app := &apps[i]
+		disk := resource.Disk{Folders: app.ResourcesPaths, Filter: resource.Filter{AppID: app.AppID, Namespace: namespaceOf(app)}}
+		loaded, err := disk.Load(ctx)
 		if err != nil {
 			return nil, err
 		}
 		for _, mistake := range slices.Concat(loaded.Mistakes, loaded.Warnings) {
-			if text := mistake.Error(); !warned[text] {
+			text := mistake.Error()
+			if !warned[text] {
 				warned[text] = true
 				warn("%s", text)
 			}
 		}
-		if all.byApp[app.AppID], err = all.usable(loaded.Resources, &app); err != nil {
+		if err := r.addApp(app, loaded.Resources, realNames); err != nil {
 			return nil, err
 		}
-		for _, c := range resource.Select[*resource.Component](all.byApp[app.AppID]) {
-			switch _, replaceable := keptSettings[category(c)]; {
-			case replaceable && !slices.Contains(wanted, c.Name()):
-				all.replaced = append(all.replaced, c)
-			case replaceable && slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == local.BrokerURLEnv }):
-				return nil, fmt.Errorf(`--real %s: this component uses the broker of "dapr run", which a test run cannot reach: `+
-					"leave out the flag, or give the component the address of another broker", c.Name())
-			default:
-				all.left = append(all.left, c)
-			}
-		}
 	}
-	known := distinct(slices.Concat(all.replaced, all.left), (*resource.Component).Name)
-	for _, name := range wanted {
+	known := distinct(slices.Concat(r.replaced, r.realComponents), (*resource.Component).Name)
+	for _, name := range realNames {
 		if !slices.Contains(known, name) {
 			return nil, fmt.Errorf("--real %s: no app has this component%s", name, nearest.Hint(name, known))
 		}
 	}
-	return all, nil
+	return r, nil
 }
 
-// usable returns the resources that have an effect with the Configuration of an app. The sidecar
-// cannot apply its list of denied types, because it sees those of the replacements.
-func (r *resources) usable(all []resource.Resource, app *runner.RunOptions) (_ []resource.Resource, err error) {
+// addApp adds the resources of an app, and decides which of its components are replaced.
+func (r *resources) addApp(app *runner.RunOptions, loaded []resource.Resource, realNames []string) error {
+	effective, err := r.applyConfiguration(app, loaded)
+	if err != nil {
+		return err
+	}
+	r.byApp[app.AppID] = effective
+	for _, c := range resource.Select[*resource.Component](effective) {
+		switch {
+		case !isReplaceable(c):
+			r.realComponents = append(r.realComponents, c)
+		case !slices.Contains(realNames, c.Name()):
+			r.replaced = append(r.replaced, c)
+		case usesLocalBroker(c):
+			return fmt.Errorf(`--real %s: this component uses the broker of "dapr run", which a test run cannot reach: `+
+				"leave out the flag, or give the component the address of another broker", c.Name())
+		default:
+			r.realComponents = append(r.realComponents, c)
+		}
+	}
+	return nil
+}
+
+// applyConfiguration returns the resources that have an effect with the Configuration of an app, and records the denied
+// components. The sidecar cannot apply the list of denied types itself, because it sees the types of the replacements.
+func (r *resources) applyConfiguration(app *runner.RunOptions, all []resource.Resource) ([]resource.Resource, error) {
 	config := resource.NewConfiguration()
 	if app.Config != "" {
-		if config, err = resource.LoadConfigurationWith(variables.In(app.Env, app.Isolation.Env), app.Config); err != nil {
+		var err error
+		config, err = resource.LoadConfigurationWith(variables.In(app.Env, app.Isolation.Env), app.Config)
+		if err != nil {
 			return nil, err
 		}
 	}
-	return slices.DeleteFunc(all, func(one resource.Resource) bool {
-		if c, ok := one.(*resource.Component); ok && config.Denies(c.Spec.Type, c.Spec.Version) {
+	var effective []resource.Resource
+	for _, one := range all {
+		c, isComponent := one.(*resource.Component)
+		if isComponent && config.Denies(c.Spec.Type, c.Spec.Version) {
 			r.denied = append(r.denied, c)
-			return true
+			continue
 		}
-		return one.Head().Kind == resource.KindConfiguration // those in a folder have no effect
-	}), nil
+		// A Configuration in a folder of resources has no effect.
+		if one.Head().Kind != resource.KindConfiguration {
+			effective = append(effective, one)
+		}
+	}
+	return effective, nil
 }
 
+// usesLocalBroker reports whether a component connects to the broker of "dapr run".
+func usesLocalBroker(c *resource.Component) bool {
+	return slices.ContainsFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.EnvRef == local.BrokerURLEnv })
+}
+
+// category returns the first part of a component's type, such as "state".
 func category(c *resource.Component) string {
 	name, _, _ := strings.Cut(c.Spec.Type, ".")
 	return name
@@ -121,90 +143,54 @@ func distinct(all []*resource.Component, text func(*resource.Component) string) 
 	return slices.Compact(texts)
 }
 
-// summary says in one line what is replaced, real and mocked.
-func (r *resources) summary() string {
-	list := func(texts ...[]string) string {
-		all := slices.Concat(texts...)
-		slices.Sort(all)
-		return cmp.Or(strings.Join(slices.Compact(all), ", "), "none")
+// seal leaves out all resources that lead out of the environment, except for the secret stores in realNames.
+func (r *resources) seal(realNames []string) error {
+	for _, c := range r.realComponents {
+		switch {
+		case !slices.Contains(realNames, c.Name()):
+			r.omitted = append(r.omitted, c)
+		case category(c) != "secretstores":
+			return fmt.Errorf("--real %s: only a secret store can stay real, and this is a %s", c.Name(), c.Spec.Type)
+		}
 	}
-	withType := func(c *resource.Component) string { return c.Name() + " (" + c.Spec.Type + ")" }
-	line := fmt.Sprintf("Replaced by empty local components: %s. Real: %s.", list(distinct(r.replaced, (*resource.Component).Name)), list(distinct(r.left, withType), r.outside))
-	if len(r.mocked) > 0 {
-		line += " Mocked: " + list(r.mocked) + "."
-	}
-	if len(r.denied) > 0 {
-		line += " Denied by the Configuration: " + list(distinct(r.denied, withType)) + "."
-	}
-	if len(r.omitted) > 0 {
-		line += " Left out: " + list(distinct(r.omitted, withType)) + "."
-	}
-	return line
-}
-
-// replace turns the replaced components into empty local ones, whose drivers follow the clock of the world. Those with
-// the same name share their data. newStore returns the port of a new stand-in for Redis.
-func (r *resources) replace(newStore func() (port int, err error)) error {
-	brokers := distinct(slices.DeleteFunc(slices.Clone(r.replaced), func(c *resource.Component) bool { return category(c) != "pubsub" }), (*resource.Component).Name)
-	r.ports = map[string]map[string]int{"state": {}, "lock": {}, "configuration": {}}
+	r.realComponents = slices.DeleteFunc(r.realComponents, func(c *resource.Component) bool { return slices.Contains(r.omitted, c) })
+	// The secret stores may be left out, and an empty store needs no encryption key.
 	for _, c := range r.replaced {
-		kind := category(c)
-		settings := slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool {
-			return !slices.Contains(keptSettings[kind], strings.ToLower(p.Name))
+		c.Spec.Metadata = slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.SecretKeyRef != nil })
+	}
+	for id, all := range r.byApp {
+		r.byApp[id] = slices.DeleteFunc(all, func(one resource.Resource) bool {
+			c, isComponent := one.(*resource.Component)
+			return !isComponent || slices.Contains(r.omitted, c)
 		})
-		set := func(name, text string) {
-			settings = append(settings, resource.NameValuePair{Name: name, Value: new(resource.Value(text))})
-		}
-		driver := kind + ".redis"
-		if kind == "pubsub" {
-			driver = "pubsub.jetstream"
-			settings = append(settings, resource.NameValuePair{Name: "natsURL", EnvRef: local.BrokerURLEnv}, resource.NameValuePair{Name: "seedKey", EnvRef: local.BrokerKeyEnv})
-			set("jwt", "none")
-			set("streamName", "topics")
-			if len(brokers) > 1 {
-				set(testapi.TopicPrefixSetting, fmt.Sprintf("pubsub%d.", slices.Index(brokers, c.Name())))
-			}
-		} else {
-			ports := r.ports[kind]
-			if ports[c.Name()] == 0 {
-				port, err := newStore()
-				if err != nil {
-					return fmt.Errorf("replace the component %s: %w", c.Name(), err)
-				}
-				ports[c.Name()] = port
-			}
-			set("redisHost", loopback(ports[c.Name()]))
-		}
-		c.Spec = resource.ComponentSpec{Type: driver, Version: "v1", InitTimeout: c.Spec.InitTimeout, Metadata: settings}
 	}
 	return nil
 }
 
-// forDashboard returns the components with which one folder opens the data of all apps: the replacements, and the
-// secret stores that have their keys.
-func (r *resources) forDashboard() (all []resource.Resource) {
-	for _, id := range slices.Sorted(maps.Keys(r.byApp)) {
-		own := resource.Select[*resource.Component](r.byApp[id])
-		for _, c := range own {
-			hasKeys := slices.ContainsFunc(own, func(store *resource.Component) bool {
-				return slices.Contains(r.replaced, store) && store.SecretStore("") == c.Name()
-			})
-			if !hasKeys && !slices.Contains(r.replaced, c) {
-				continue
-			}
-			i := slices.IndexFunc(all, func(known resource.Resource) bool {
-				other := known.(*resource.Component)
-				return other.Name() == c.Name() && other.Auth == c.Auth && reflect.DeepEqual(other.Spec, c.Spec)
-			})
-			if i < 0 {
-				shared := *c
-				shared.Scopes, shared.Metadata.Namespace = nil, ""
-				i, all = len(all), append(all, &shared)
-			}
-			all[i].Head().Scopes = append(all[i].Head().Scopes, id)
-		}
+// summary says in one line what is replaced, real and mocked.
+func (r *resources) summary() string {
+	replacedNames := distinct(r.replaced, (*resource.Component).Name)
+	allReal := slices.Concat(distinct(r.realComponents, nameAndType), r.otherReal)
+	line := fmt.Sprintf("Replaced by empty local components: %s. Real: %s.", sortedList(replacedNames), sortedList(allReal))
+	if len(r.mocked) > 0 {
+		line += " Mocked: " + sortedList(r.mocked) + "."
 	}
-	return all
+	if len(r.denied) > 0 {
+		line += " Denied by the Configuration: " + sortedList(distinct(r.denied, nameAndType)) + "."
+	}
+	if len(r.omitted) > 0 {
+		line += " Left out: " + sortedList(distinct(r.omitted, nameAndType)) + "."
+	}
+	return line
+}
+
+func nameAndType(c *resource.Component) string { return c.Name() + " (" + c.Spec.Type + ")" }
+
+// sortedList joins the distinct texts with commas. It returns "none" for an empty list.
+func sortedList(texts []string) string {
+	sorted := slices.Sorted(slices.Values(texts))
+	sorted = slices.Compact(sorted)
+	return cmp.Or(strings.Join(sorted, ", "), "none")
 }
 
 // writeResources creates a folder with these resources.
@@ -213,13 +199,19 @@ func writeResources(folder string, all []resource.Resource) error {
 		return err
 	}
 	for i, r := range all {
-		text, err := json.Marshal(r)
-		if err == nil {
-			err = os.WriteFile(filepath.Join(folder, fmt.Sprintf("%05d.yaml", i)), text, 0o600)
-		}
-		if err != nil {
+		file := filepath.Join(folder, fmt.Sprintf("%05d.yaml", i))
+		if err := writeJSONFile(file, r); err != nil {
 			return fmt.Errorf("%s: copy the %s %s: %w", r.Head().Source, r.Head().Kind, r.Head().Name(), err)
 		}
 	}
 	return nil
+}
+
+// writeJSONFile writes a file that only the user can read.
+func writeJSONFile(path string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, text, 0o600)
 }

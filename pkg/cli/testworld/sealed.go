@@ -11,34 +11,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
 // Launch starts the command of a sealed run with more variables. It gets a free APP_PORT, which its sidecar does not
 // call. Call kill, also if the command has ended: it ends all processes that the command has started.
 type Launch func(env []string, output io.Writer) (p *process.Process, kill func() error, err error)
-
-// seal leaves out all resources that lead out of the world, except for the wanted secret stores.
-func (r *resources) seal(wanted []string) error {
-	for _, c := range r.left {
-		if !slices.Contains(wanted, c.Name()) {
-			r.omitted = append(r.omitted, c)
-		} else if category(c) != "secretstores" {
-			return fmt.Errorf("--real %s: only a secret store can stay real, and this is a %s", c.Name(), c.Spec.Type)
-		}
-	}
-	r.left = slices.DeleteFunc(r.left, func(c *resource.Component) bool { return slices.Contains(r.omitted, c) })
-	for _, c := range r.replaced { // an empty store needs no encryption key
-		c.Spec.Metadata = slices.DeleteFunc(c.Spec.Metadata, func(p resource.NameValuePair) bool { return p.SecretKeyRef != nil })
-	}
-	for id, all := range r.byApp {
-		r.byApp[id] = slices.DeleteFunc(all, func(one resource.Resource) bool {
-			c, ok := one.(*resource.Component)
-			return !ok || slices.Contains(r.omitted, c)
-		})
-	}
-	return nil
-}
 
 func (r *testRun) drive(ctx context.Context) error {
 	port, err := r.reservePort()
