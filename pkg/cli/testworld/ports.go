@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
@@ -31,5 +32,8 @@ func (w *world) reservePort() (int, error) {
 	}
 	return 0, fmt.Errorf("no port from %d to %d is free", firstPort, lastPort)
 }
+
+// namesPort reports whether the user has chosen the port of an app.
+func namesPort(app *runner.RunOptions) bool { return app.AppPort > 0 && !app.FreeAppPort }
 
 func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }

@@ -61,6 +61,15 @@ type Options struct {
 	Info, Warn func(format string, args ...any)
 }
 
+// isMocked reports whether a mock replaces the app, HTTPEndpoint or binding with this name.
+func (o *Options) isMocked(name string) bool { return slices.Contains(o.Mock, name) }
+
+// canChangePort reports whether an environment may give an app another port than the one that it names. Only an app that
+// the environment starts can learn its port from APP_PORT.
+func (o *Options) canChangePort(app *runner.RunOptions) bool {
+	return !o.FixedAppPorts && len(app.Command) > 0
+}
+
 // Result tells how a test run has ended.
 type Result struct {
 	// Code is the exit code of the command, or 128 plus the number of the signal that has ended the run.
