@@ -25,9 +25,6 @@ const (
 	maxName = 200
 )
 
-// errConflict is in the error for a request that the state of the run does not allow.
-var errConflict = errors.New("conflict")
-
 // environments are those that the tests of a run have asked for. They end before the first one does.
 type environments struct {
 	o       *Options

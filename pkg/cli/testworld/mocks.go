@@ -1,10 +1,8 @@
 package testworld
 
 import (
-	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -14,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 
 // checkMocks returns an error if one of the names cannot be mocked.
@@ -124,37 +121,4 @@ func (r *resources) mockBinding(appID string, c *resource.Component) error {
 // hasName reports whether a setting or a header has one of the names, in upper or lower case.
 func hasName(p resource.NameValuePair, names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, p.Name) })
-}
-
-// trigger is the body of POST /trigger.
-type trigger struct {
-	mocks.Event
-	Wait
-}
-
-// handleMocks adds the routes for mocks.
-func handleMocks(mux *http.ServeMux, w *testapi.World, set *mocks.Set) {
-	handle(mux, "POST /mocks", func(_ *http.Request, a mocks.Answer) (any, error) { return struct{}{}, set.Add(a) })
-	handle(mux, "DELETE /mocks", func(r *http.Request, _ struct{}) (any, error) {
-		if err := onlyParameters(r, "mock"); err != nil {
-			return nil, err
-		}
-		return struct{}{}, set.Clear(r.URL.Query().Get("mock"))
-	})
-	handle(mux, "GET /received", func(r *http.Request, _ struct{}) (any, error) {
-		if err := onlyParameters(r, "mock"); err != nil {
-			return nil, err
-		}
-		return set.Received(r.URL.Query().Get("mock"))
-	})
-	handle(mux, "POST /trigger", func(r *http.Request, in trigger) (any, error) {
-		timeout, err := in.timeout()
-		if err != nil {
-			return nil, err
-		}
-		ctx, cancel := context.WithTimeout(r.Context(), timeout)
-		defer cancel()
-		outcomes, err := set.Trigger(ctx, w, in.Event)
-		return map[string]any{"items": outcomes}, err
-	})
 }

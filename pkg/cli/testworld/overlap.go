@@ -77,7 +77,7 @@ func (d *overlapDetector) serve(w http.ResponseWriter, r *http.Request, next htt
 	c := r.Context().Value(clientKey{}).(*client)
 	d.identify(c, isReset)
 	if err := d.admit(c.pid, isReset); err != nil {
-		answer(w, http.StatusConflict, failure{err.Error()})
+		writeError(w, http.StatusConflict, err.Error())
 		return
 	}
 	next.ServeHTTP(w, r)

@@ -135,7 +135,7 @@ type testRun struct {
 	others *environments
 	// lease is nil if the environment has a command.
 	lease   *lease
-	control *control
+	control *apiServer
 	group   *runner.Group
 	// ready tells that all apps have started.
 	ready bool
@@ -270,11 +270,11 @@ func (r *testRun) start(ctx context.Context, clock *testclock.Clock) error {
 	if err := r.connect(apps, found); err != nil {
 		return err
 	}
-	if r.control, err = r.startControl(clock, found); err != nil {
+	if r.control, err = r.startAPI(clock, found); err != nil {
 		return err
 	}
 	for i := range apps {
-		apps[i].Env = append(apps[i].Env, r.control.env()...)
+		apps[i].Env = append(apps[i].Env, r.control.variables()...)
 	}
 	// The programs of the sidecars and of the local service load at the same time.
 	release, err := r.api.HoldSidecars()
