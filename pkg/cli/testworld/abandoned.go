@@ -2,7 +2,6 @@ package testworld
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -15,79 +14,94 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
 
-// The files by which a later run finds a world that was killed with its watchdog, or that had none, as on Windows.
+// An environment is abandoned if its run was killed together with the watchdog, or had no watchdog, as on Windows. A later
+// run finds it by these files in its folder.
 const (
-	// lockFile is locked while the run lasts, and removed at its end.
+	// lockFile is locked while the environment lasts, and removed at its end.
 	lockFile = "run.lock"
-	// recordFile has a record. It is written after the lock is taken.
+	// recordFile has a folderRecord. It is written after the lock is taken.
 	recordFile = "run.json"
-
-	recordVersion = 1
 )
 
-type record struct {
+// recordVersion is the version of a folderRecord and of an addressRecord.
+const recordVersion = 1
+
+// folderRecord has what a later run needs to clean up after an environment.
+type folderRecord struct {
 	Version int `json:"version"`
-	// Run is in the marker of all processes of the world.
+	// Run is in the marker of all processes of the environment.
 	Run  uuid.UUID `json:"run"`
 	Keep bool      `json:"keep"`
 }
 
-// claim marks the folder as that of a running world, until unlock is called.
-func (w *world) claim() (err error) {
-	if w.unlock, err = filelock.Acquire(filepath.Join(w.folder, lockFile)); err != nil {
-		return err
-	}
-	text, err := json.Marshal(record{Version: recordVersion, Run: uuid.MustParse(w.footprint.Run), Keep: w.keep})
+// lockFolder marks the folder as that of a running environment, until unlockFolder is called.
+func (e *environment) lockFolder() (err error) {
+	e.unlockFolder, err = filelock.Acquire(filepath.Join(e.folder, lockFile))
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(w.folder, recordFile), text, 0o600)
+	record := folderRecord{Version: recordVersion, Run: uuid.MustParse(e.footprint.Run), Keep: e.opts.Keep}
+	return writeJSONFile(filepath.Join(e.folder, recordFile), record)
 }
 
-// ownFolders lists the user's worlds in the temporary folder.
-func ownFolders(temporary string) (all []string) {
-	entries, _ := os.ReadDir(temporary) // some systems let nobody list it
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), testtime.Prefix) && e.IsDir() && isOwn(e) {
-			all = append(all, filepath.Join(temporary, e.Name()))
+// environmentFolders lists the folders of the user's environments in the system's temporary folder.
+func environmentFolders(temporary string) []string {
+	entries, _ := os.ReadDir(temporary) // Some systems let nobody list it.
+	var folders []string
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), testtime.Prefix) && entry.IsDir() && belongsToUser(entry) {
+			folders = append(folders, filepath.Join(temporary, entry.Name()))
 		}
 	}
-	return all
+	return folders
 }
 
-// sweep ends and removes the user's abandoned worlds.
-func (w *world) sweep(warn func(format string, args ...any)) {
-	for _, folder := range ownFolders(filepath.Dir(w.folder)) {
-		if folder == w.folder {
+// removeAbandoned cleans up after all abandoned environments of the user.
+func (e *environment) removeAbandoned() {
+	for _, folder := range environmentFolders(filepath.Dir(e.folder)) {
+		if folder == e.folder {
 			continue
 		}
-		var r record
-		if text, err := os.ReadFile(filepath.Join(folder, recordFile)); err != nil || json.Unmarshal(text, &r) != nil || r.Version != recordVersion || r.Run == uuid.Nil {
-			continue
-		}
-		unlock, abandoned := filelock.TryAcquire(filepath.Join(folder, lockFile))
-		if !abandoned {
-			continue
-		}
-		err := errors.Join(w.kill(r.Run), unlock())
-		if !r.Keep {
-			err = errors.Join(err, os.RemoveAll(folder))
-		}
-		if err != nil {
-			warn("A killed test run has left %s: %v", folder, err)
+		if err := e.removeIfAbandoned(folder); err != nil {
+			e.opts.Warn("A killed test run has left %s: %v", folder, err)
 		}
 	}
 }
 
-// kill ends the processes of another world without grace.
-func (w *world) kill(run uuid.UUID) error {
-	footprint := process.NewFootprint(w.layout.Instances(), 0, nil)
-	footprint.Run = run.String()
-	supervisor, err := process.NewSupervisor(footprint, w.session)
+// removeIfAbandoned kills the processes of an abandoned environment, and removes its folder unless that is kept.
+func (e *environment) removeIfAbandoned(folder string) error {
+	record, ok := readFolderRecord(folder)
+	if !ok {
+		return nil
+	}
+	unlock, abandoned := filelock.TryAcquire(filepath.Join(folder, lockFile))
+	if !abandoned {
+		return nil
+	}
+	killErr := e.killAbandoned(record.Run)
+	unlockErr := unlock()
+	var removeErr error
+	if !record.Keep {
+		removeErr = os.RemoveAll(folder)
+	}
+	return errors.Join(killErr, unlockErr, removeErr)
+}
+
+// readFolderRecord returns false if a folder has no valid record of this version.
+func readFolderRecord(folder string) (record folderRecord, ok bool) {
+	if err := readJSONFile(filepath.Join(folder, recordFile), &record); err != nil {
+		return record, false
+	}
+	return record, record.Version == recordVersion && record.Run != uuid.Nil
+}
+
+// killAbandoned kills the processes that have the marker of another environment.
+func (e *environment) killAbandoned(marker uuid.UUID) error {
+	footprint := e.newFootprint()
+	footprint.Run = marker.String()
+	supervisor, err := process.NewSupervisor(footprint, e.run.session)
 	if err != nil {
 		return err
 	}
-	ended, end := context.WithCancel(context.Background())
-	end()
-	return errors.Join(supervisor.End(ended), supervisor.Close())
+	return killProcesses(context.Background(), supervisor)
 }

@@ -44,7 +44,7 @@ type apiServer struct {
 }
 
 // startAPI starts the test API on a free port. Call close on the result.
-func (r *testRun) startAPI(clock *testclock.Clock, res *resources) (*apiServer, error) {
+func (e *environment) startAPI(clock *testclock.Clock, res *resources) (*apiServer, error) {
 	listener, err := freeport.Listen("127.0.0.1", 0, "")
 	if err != nil {
 		return nil, err
@@ -57,13 +57,13 @@ func (r *testRun) startAPI(clock *testclock.Clock, res *resources) (*apiServer, 
 	}
 	mux := http.NewServeMux()
 	addClockRoutes(mux, clock)
-	handle(mux, "POST /environments", r.others.add)
+	handle(mux, "POST /environments", e.run.addEnvironment)
 	handle(mux, "DELETE /environment", func(_ *http.Request, in returnRequest) (any, error) {
-		s.deleteRequested.Store(r.lease != nil)
-		return r.takeBack(in)
+		s.deleteRequested.Store(e.owner != nil)
+		return e.serveDelete(in)
 	})
-	addOperationRoutes(mux, testops.New(r.api, clock), res)
-	addMockRoutes(mux, r.api, res.mocks)
+	addOperationRoutes(mux, testops.New(e.testMode, clock), res)
+	addMockRoutes(mux, e.testMode, res.mocks)
 	s.server = &http.Server{Handler: s.guard(mux), ReadHeaderTimeout: time.Minute, ConnContext: withClient}
 	go func() {
 		defer close(s.stopped)

@@ -1,6 +1,8 @@
 package testworld
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,38 +13,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/system/pathflag"
-	"github.com/hyperdapr/dapr/pkg/testapi"
-)
-
-// The variables of the command and of the apps.
-const (
-	// URLEnv is the address of the routes for tests, and TokenEnv their bearer token.
-	URLEnv   = "DAPR_TEST_URL"
-	TokenEnv = "DAPR_TEST_TOKEN"
-
-	httpPrefix = "DAPR_TEST_HTTP_"
-	grpcPrefix = "DAPR_TEST_GRPC_"
 )
 
 // envKeys lists the variables that components may read. If it is empty, they may read all.
 const envKeys = "DAPR_ENV_KEYS"
 
-// outerVariables would lead an app, a sidecar or a "dapr" in a test out of the world.
-var outerVariables = []string{
-	"APP_PORT", "DAPR_HTTP_ENDPOINT", "DAPR_GRPC_ENDPOINT", "DAPR_HOST", "DAPR_HOST_IP", "DAPR_RUNTIME_HOST", "DAPR_RUNTIME_PATH",
-	"DAPR_PLACEMENT_HOST_ADDRESS", "DAPR_SCHEDULER_HOST_ADDRESS", "DAPR_KUBERNETES", "DAPR_UNIX_DOMAIN_SOCKET",
-	"DAPR_GRPC_HOST", "DAPR_SIDECAR_IP", "DAPR_SCHEDULER_HOST_ADDRESS_DNS_A", localservice.FolderEnv, localservice.StarterEnv,
-	"DAPR_CLIENT_HTTPENDPOINT", "DAPR_CLIENT_GRPCENDPOINT", "DAPR_CLIENT_HTTPPORT", "DAPR_CLIENT_GRPCPORT", // of Spring Boot
-	local.BrokerURLEnv, local.BrokerKeyEnv, testapi.Env, URLEnv, TokenEnv,
-}
-
-// overrides is the Configuration that each sidecar reads after its own. It needs the port for traces and the registry.
+// overrides is the Configuration that each sidecar reads after its own. Its arguments are the port for traces and
+// the folder of the registry of sidecars.
 const overrides = `apiVersion: dapr.io/v1alpha1
 kind: Configuration
 metadata: {name: test}
@@ -60,93 +44,209 @@ spec:
 
 const portAdvice = "If the app does not read its port from APP_PORT, use --fixed-app-ports"
 
-func withoutOuter(env []string) []string {
-	return slices.DeleteFunc(slices.Clone(env), func(entry string) bool {
-		name, _, _ := strings.Cut(strings.ToUpper(entry), "=") // Windows ignores the case of names
-		return slices.Contains(outerVariables, name) || strings.HasPrefix(name, httpPrefix) || strings.HasPrefix(name, grpcPrefix)
-	})
+// startApps starts the test API and the apps, and waits until they are ready.
+func (e *environment) startApps(ctx context.Context, clock *testclock.Clock) error {
+	tooLate := fmt.Errorf("not ready after %s (--start-timeout)", e.opts.StartTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, e.opts.StartTimeout, tooLate)
+	defer cancel()
+
+	apps := slices.Clone(e.opts.Apps) // All environments of the run share the originals.
+	res, err := loadResources(ctx, apps, e.opts.Real, e.opts.Warn)
+	if err != nil {
+		return err
+	}
+	if e.opts.Drive != nil {
+		if err := res.seal(e.opts.Real); err != nil {
+			return err
+		}
+	}
+	warnings, err := e.isolate(apps, res, clock.Now)
+	if err != nil {
+		return err
+	}
+	e.opts.Info("%s", res.summary())
+	if e.isFirst { // A further environment would repeat the same warnings.
+		for _, text := range warnings {
+			e.opts.Warn("%s", text)
+		}
+	}
+	if err := e.configureSidecars(apps, res); err != nil {
+		return err
+	}
+
+	e.api, err = e.startAPI(clock, res)
+	if err != nil {
+		return err
+	}
+	for i := range apps {
+		apps[i].Env = append(apps[i].Env, e.api.variables()...)
+	}
+
+	if err := e.launchApps(ctx, apps); err != nil {
+		return err
+	}
+	err = e.apps.Await(ctx)
+	if errors.Is(err, runner.ErrNotListening) && !e.opts.FixedAppPorts {
+		return fmt.Errorf("%w. %s", err, portAdvice)
+	}
+	return err
 }
 
-// isolate puts the apps into the world, and starts their mocks. It returns warnings about the ports outside that
-// they may still call. now is the clock of the world.
-func (w *world) isolate(apps []runner.RunOptions, found *resources, o *Options, now func() time.Time) (warnings []string, err error) {
-	if err := found.checkMocks(o.Mock, o.Real); err != nil {
+// launchApps starts the processes of the apps, and waits for the local service. To save time, the sidecars' programs load
+// while the local service starts, and are held back until it serves.
+func (e *environment) launchApps(ctx context.Context, apps []runner.RunOptions) error {
+	release, err := e.testMode.HoldSidecars()
+	if err != nil {
+		return err
+	}
+	e.apps, err = runner.StartGroup(ctx, apps, e.opts.Warn)
+	if err == nil {
+		err = e.awaitService(ctx)
+	}
+	releaseErr := release()
+	return errors.Join(err, releaseErr)
+}
+
+// isolate changes the apps so that they run in the environment, and starts their mocks. It returns warnings about the
+// ports outside that they may still call. now returns the virtual time.
+func (e *environment) isolate(apps []runner.RunOptions, res *resources, now func() time.Time) (warnings []string, err error) {
+	if err := res.checkMocks(e.opts.Mock, e.opts.Real); err != nil {
 		return nil, err
 	}
-	found.mocks = mocks.New(now, o.Warn)
-	w.reserved = append(w.reserved, found.mocks, watchURLs(w.api, o.Warn))
-	warnings = portWarnings(apps, runningSidecars(apps[0].Layout.Instances()), o)
+	res.mocks = mocks.New(now, e.opts.Warn)
+	watch := watchURLs(e.testMode, e.opts.Warn)
+	e.closers = append(e.closers, res.mocks, watch)
+
+	outerSidecars := runningSidecars(apps[0].Layout.Instances())
+	warnings = portWarnings(apps, outerSidecars, e.opts)
 	for i := range apps {
-		app := &apps[i]
-		found.otherReal = append(found.otherReal, found.realParts(app, o)...)
-		mocked := slices.Contains(o.Mock, app.AppID)
-		if mocked {
-			app.AppPort, app.FreeAppPort = 0, false
-		}
-		app.DependsOn = maps.Clone(app.DependsOn)
-		maps.DeleteFunc(app.DependsOn, func(id string, stage runner.Stage) bool {
-			return stage == runner.Completed && slices.Contains(o.Mock, id)
-		})
-		err := errors.Join(w.move(app, o.FixedAppPorts), found.mockResources(app.AppID, o.Mock))
-		if err == nil && mocked {
-			err = found.mockApp(app)
-		}
-		if err != nil {
+		if err := e.isolateApp(&apps[i], res); err != nil {
 			return nil, err
 		}
 	}
 	return warnings, nil
 }
 
-// move puts an app into the world: nothing that it listens on or writes to is shared with another run.
-func (w *world) move(app *runner.RunOptions, fixedAppPort bool) (err error) {
-	app.Layout, app.LogFolder, app.AppLog, app.SidecarLog = w.layout, "", runner.ToBoth, runner.ToFile
-	app.HTTPPort, app.GRPCPort, app.InternalGRPCPort, app.MetricsPort, app.ProfilePort = 0, 0, 0, 0, 0
-	app.ListenAddresses, app.UnixDomainSocket, app.PlacementHostAddress, app.SchedulerHostAddress = "", "", "", ""
-	app.Watch = nil
-	app.Env = append(w.footprint.Mark(withoutOuter(app.Env)), "DAPR_RUNTIME_PATH="+w.folder)
-	app.Isolation.Session = w.session
-	app.Isolation.Env = append(withoutOuter(app.Isolation.Env), w.api.Env(), "OTEL_EXPORTER_OTLP_ENDPOINT=", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=")
-	switch {
-	case app.FreeAppPort, app.AppPort > 0 && !fixedAppPort && len(app.Command) > 0:
-		if !app.FreeAppPort {
-			app.Isolation.FormerPort, app.Isolation.PortAdvice = app.AppPort, portAdvice
-		}
+// isolateApp changes an app so that it shares nothing that it listens on or writes to with another environment.
+func (e *environment) isolateApp(app *runner.RunOptions, res *resources) error {
+	res.otherReal = append(res.otherReal, res.realParts(app, e.opts)...)
+	mocked := e.opts.isMocked(app.AppID)
+	if mocked {
+		app.AppPort = 0
 		app.FreeAppPort = false
-		app.AppPort, err = w.reservePort()
-	case app.AppPort > 0 && app.AppPortAnswers():
-		err = fmt.Errorf("another program listens on port %d of the app %s, and would get its calls: stop it, or let the app take a free port from APP_PORT", app.AppPort, app.AppID)
+	}
+	// A mock never completes, so an app that waited for that would never start.
+	app.DependsOn = maps.Clone(app.DependsOn)
+	maps.DeleteFunc(app.DependsOn, func(id string, stage runner.Stage) bool {
+		return stage == runner.Completed && e.opts.isMocked(id)
+	})
+	e.overrideRunOptions(app)
+	portErr := e.assignAppPort(app)
+	mockErr := res.mockResources(app.AppID, e.opts.Mock)
+	if err := errors.Join(portErr, mockErr); err != nil {
+		return err
+	}
+	if mocked {
+		return res.mockApp(app)
+	}
+	return nil
+}
+
+// overrideRunOptions replaces the folders, addresses and variables that the user has chosen for "dapr run".
+func (e *environment) overrideRunOptions(app *runner.RunOptions) {
+	app.Layout = e.layout
+	app.LogFolder = ""
+	app.AppLog = runner.ToBoth
+	app.SidecarLog = runner.ToFile
+	app.Watch = nil
+
+	app.HTTPPort = 0
+	app.GRPCPort = 0
+	app.InternalGRPCPort = 0
+	app.MetricsPort = 0
+	app.ProfilePort = 0
+	app.ListenAddresses = ""
+	app.UnixDomainSocket = ""
+	app.PlacementHostAddress = ""
+	app.SchedulerHostAddress = ""
+
+	app.Env = e.footprint.Mark(withoutOuter(app.Env))
+	app.Env = append(app.Env, "DAPR_RUNTIME_PATH="+e.folder)
+	app.Isolation.Session = e.run.session
+	app.Isolation.Env = append(withoutOuter(app.Isolation.Env), e.testMode.Env(), "OTEL_EXPORTER_OTLP_ENDPOINT=", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=")
+}
+
+// assignAppPort gives an app a port of the environment. If the app must keep its port, it checks that the port is free.
+func (e *environment) assignAppPort(app *runner.RunOptions) (err error) {
+	switch {
+	case app.FreeAppPort:
+		app.FreeAppPort = false
+		app.AppPort, err = e.reservePort()
+	case app.AppPort > 0 && e.opts.canChangePort(app):
+		app.Isolation.FormerPort = app.AppPort
+		app.Isolation.PortAdvice = portAdvice
+		app.AppPort, err = e.reservePort()
+	case app.AppPort > 0:
+		taken := app.AppPortAnswers()
+		if taken {
+			err = fmt.Errorf("another program listens on port %d of the app %s, and would get its calls: stop it, or let the app take a free port from APP_PORT", app.AppPort, app.AppID)
+		}
 	}
 	return err
 }
 
-// connect leads the sidecars to the broker, the stores and the collector of traces that the local service will have.
-func (w *world) connect(apps []runner.RunOptions, found *resources) error {
-	port, err := w.addServer("traces")
+// configureSidecars writes the Configuration and the resources that point the sidecars at the broker, the stores and the
+// collector of traces. The local service starts these servers later.
+func (e *environment) configureSidecars(apps []runner.RunOptions, res *resources) error {
+	tracesPort, err := e.addServer("traces")
 	if err != nil {
 		return err
 	}
-	config := filepath.Join(w.folder, "overrides.yaml")
-	if err := os.WriteFile(config, fmt.Appendf(nil, overrides, port, w.layout.Instances()), 0o600); err != nil {
+	config := filepath.Join(e.folder, "overrides.yaml")
+	if err := os.WriteFile(config, fmt.Appendf(nil, overrides, tracesPort, e.layout.Instances()), 0o600); err != nil {
 		return err
 	}
-	if err := found.replace(func() (int, error) { return w.addServer("redis") }); err != nil {
+	newRedis := func() (int, error) { return e.addServer("redis") }
+	if err := res.replace(newRedis); err != nil {
 		return err
 	}
 	for i := range apps {
 		app := &apps[i]
-		folder := filepath.Join(w.folder, "resources", strconv.Itoa(i)) // ids may differ only in case
-		if err := writeResources(folder, found.byApp[app.AppID]); err != nil {
+		// The app id cannot name the folder, because two ids may differ only in case.
+		folder := filepath.Join(e.folder, "resources", strconv.Itoa(i))
+		if err := writeResources(folder, res.byApp[app.AppID]); err != nil {
 			return err
 		}
-		app.ResourcesPaths, app.Isolation.Args = []string{folder}, []string{"--config", pathflag.Quote(config)}
-		app.Isolation.Env = append(app.Isolation.Env, local.BrokerURLEnv+"=nats://"+w.broker, local.BrokerKeyEnv+"="+w.brokerKey)
-		if allowed := strings.Fields(process.Lookup(slices.Concat(app.Env, app.Isolation.Env), envKeys)); len(allowed) > 0 {
-			app.Isolation.Env = append(app.Isolation.Env, envKeys+"="+strings.Join(append(allowed, local.BrokerURLEnv, local.BrokerKeyEnv), " "))
-		}
+		app.ResourcesPaths = []string{folder}
+		app.Isolation.Args = []string{"--config", pathflag.Quote(config)}
+		e.addBrokerVariables(app)
 	}
-	if !w.keep {
+	if !e.opts.Keep {
 		return nil
 	}
-	return writeResources(w.layout.Components(), found.forDashboard())
+	return writeResources(e.layout.Components(), res.forDashboard())
+}
+
+// addBrokerVariables gives a sidecar the address and the key of the broker, and lets its components read them.
+func (e *environment) addBrokerVariables(app *runner.RunOptions) {
+	app.Isolation.Env = append(app.Isolation.Env, local.BrokerURLEnv+"=nats://"+e.broker, local.BrokerKeyEnv+"="+e.brokerKey)
+	allowed := strings.Fields(sidecarVariable(app, envKeys))
+	if len(allowed) == 0 {
+		return
+	}
+	allowed = append(allowed, local.BrokerURLEnv, local.BrokerKeyEnv)
+	app.Isolation.Env = append(app.Isolation.Env, envKeys+"="+strings.Join(allowed, " "))
+}
+
+// sidecarVariable returns the value that a variable has for the sidecar of an app, or "".
+func sidecarVariable(app *runner.RunOptions, name string) string {
+	return process.Lookup(slices.Concat(app.Env, app.Isolation.Env), name)
+}
+
+// namespaceOf returns the namespace of an app's sidecar, or "".
+func namespaceOf(app *runner.RunOptions) string { return sidecarVariable(app, "NAMESPACE") }
+
+// scopeOf returns what finds and calls the sidecars in the namespace of an app.
+func scopeOf(app *runner.RunOptions) actors.Scope {
+	return actors.Scope{Namespace: cmp.Or(namespaceOf(app), "default"), Token: process.Lookup(app.Env, "DAPR_API_TOKEN")}
 }

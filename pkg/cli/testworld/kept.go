@@ -1,12 +1,79 @@
 package testworld
 
 import (
+	"context"
 	"maps"
 	"reflect"
 	"slices"
 
+	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
+
+// This file writes what "dapr dashboard --kept" needs to open the folder of an environment that has ended.
+
+// maxKeptActors limits the active actors of a type that a kept run lists.
+const maxKeptActors = 1000
+
+// describeKeptApps saves what the dashboard would otherwise ask the running sidecars. It is called after the start and
+// before the end, so an app that has ended in between keeps its first description.
+func (e *environment) describeKeptApps(ctx context.Context) {
+	if !e.opts.Keep {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	for i := range e.opts.Apps {
+		app := &e.opts.Apps[i]
+		scope := scopeOf(app)
+		scope.AppID = app.AppID
+		found, err := actors.OnMachine(e.layout, scope)
+		if err != nil {
+			continue // The app has ended.
+		}
+		describe := func(c sidecarapi.Client) (keptapp.App, error) { return describeApp(ctx, c) }
+		kept, err := sidecars.Ask(ctx, found.Set[0], describe)
+		if err == nil {
+			err = kept.Write(keptapp.File(e.layout.Root, app.AppID))
+		}
+		if err != nil {
+			e.opts.Warn("The kept run may not show the dead letters and actors of %s: %v", app.AppID, err)
+		}
+	}
+}
+
+// describeApp asks a sidecar for its subscriptions with dead letters, and for its active actors.
+func describeApp(ctx context.Context, c sidecarapi.Client) (keptapp.App, error) {
+	kept := keptapp.App{Actors: make(map[string][]string)}
+	m, err := c.Metadata(ctx)
+	if err != nil {
+		return kept, err
+	}
+	for _, s := range m.Subscriptions {
+		if s.DeadLetterTopic != "" {
+			kept.Subscriptions = append(kept.Subscriptions, keptapp.Subscription{PubSub: s.Pubsub, Topic: s.Topic, DeadLetterTopic: s.DeadLetterTopic})
+		}
+	}
+	for _, t := range m.Actors.Hosted {
+		if actors.IsInternal(t.Type) {
+			continue
+		}
+		listed, err := c.Actors(ctx, t.Type, maxKeptActors)
+		if err != nil {
+			return kept, err
+		}
+		var ids []string
+		for _, a := range listed.Active {
+			ids = append(ids, a.ID)
+		}
+		slices.Sort(ids)
+		kept.Actors[t.Type] = ids
+	}
+	return kept, nil
+}
 
 // forDashboard returns the components with which the dashboard opens the data of all apps from one folder: the
 // replacements, and the secret stores that have their keys. Apps with equal components share one, through its scopes.

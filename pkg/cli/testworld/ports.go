@@ -17,18 +17,21 @@ const (
 	lastPort  = 32767
 )
 
-// reservePort returns a free TCP port that no other world has. A port belongs to the world that has bound the same
-// number for UDP.
-func (w *world) reservePort() (int, error) {
-	for _, n := range rand.Perm(lastPort - firstPort + 1) {
-		reservation, err := net.ListenPacket("udp", loopback(firstPort+n))
+// reservePort returns a free TCP port that no other environment has. An environment reserves a port, also against those of
+// other processes, by binding the same number for UDP.
+func (e *environment) reservePort() (int, error) {
+	for _, offset := range rand.Perm(lastPort - firstPort + 1) {
+		port := firstPort + offset
+		reservation, err := net.ListenPacket("udp", loopback(port))
 		if err != nil {
 			continue
 		}
-		w.reserved = append(w.reserved, reservation)
-		if l, err := freeport.Listen("127.0.0.1", firstPort+n, ""); err == nil {
-			return firstPort + n, l.Close()
+		e.closers = append(e.closers, reservation)
+		probe, err := freeport.Listen("127.0.0.1", port, "")
+		if err != nil {
+			continue
 		}
+		return port, probe.Close()
 	}
 	return 0, fmt.Errorf("no port from %d to %d is free", firstPort, lastPort)
 }

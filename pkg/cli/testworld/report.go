@@ -3,14 +3,17 @@ package testworld
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
-	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
+	"github.com/hyperdapr/dapr/pkg/cli/testops"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
@@ -19,7 +22,7 @@ import (
 const (
 	// maxReported limits the failed traces in a report, and the dead letters of each subscription.
 	maxReported = 10
-	// reportTimeout limits the search for dead letters.
+	// reportTimeout limits the search for dead letters, and the description of kept apps.
 	reportTimeout = time.Minute
 )
 
@@ -29,6 +32,19 @@ type Section struct {
 	Lines []string
 }
 
+// reportText formats a report for an answer of the test API. Each section begins with a line break.
+func reportText(report []Section) string {
+	var b strings.Builder
+	for _, s := range report {
+		b.WriteString("\n" + s.Title + ":")
+		for _, line := range s.Lines {
+			b.WriteString("\n  " + line)
+		}
+	}
+	return b.String()
+}
+
+// logLines returns the last lines of each app, and the first warnings of its sidecar.
 func logLines(apps []runner.Member) (all []Section) {
 	for _, m := range apps {
 		if len(m.LastLines) > 0 {
@@ -41,25 +57,64 @@ func logLines(apps []runner.Member) (all []Section) {
 	return all
 }
 
-// failedTraces describes each of the newest failed traces by the failure that began last, which is usually its cause.
-func (w *world) failedTraces(ctx context.Context) []Section {
-	if w.service.Ended() {
+// crashes returns an error that names the programs of a stopped group that have crashed. The report has those of their
+// last lines that logLines lacks: the lines of a sidecar, and those of an app that has started again.
+func crashes(g *runner.Group) (report []Section, err error) {
+	for _, c := range g.Crashes() {
+		err = errors.Join(err, c)
+		inLogLines := slices.ContainsFunc(g.Members(), func(m runner.Member) bool { return slices.Equal(m.LastLines, c.LastLines) })
+		if len(c.LastLines) > 0 && !inLogLines {
+			report = append(report, Section{"Last lines of " + c.Program + " before its crash", c.LastLines})
+		}
+	}
+	return report, err
+}
+
+// reportUnusedFaults warns of each fault that has never hit, because the test that has injected it may prove nothing.
+// It returns the same for the answer to DELETE /environment.
+func (e *environment) reportUnusedFaults(ctx context.Context) []Section {
+	if e.service.Ended() {
 		return nil
 	}
-	traces, err := local.Traces(ctx, w.layout, nil, local.TraceQuery{Failed: true, Limit: maxReported})
+	unused, err := testops.New(e.testMode, nil).UnusedFaults(ctx)
+	if err != nil {
+		e.opts.Warn("The unused faults cannot be read: %v", err)
+	}
+	if unused.Count == 0 {
+		return nil
+	}
+	s := Section{Title: fmt.Sprintf("Faults that were never used (%d)", unused.Count)}
+	for _, f := range unused.Faults {
+		text, _ := json.Marshal(f) // The fault was decoded from JSON, so it can be encoded.
+		s.Lines = append(s.Lines, string(text))
+		e.opts.Warn("A fault was never used, because it has hit no call: %s", string(text))
+	}
+	if more := unused.Count - len(unused.Faults); more > 0 {
+		e.opts.Warn("%d more faults were never used", more)
+	}
+	return []Section{s}
+}
+
+// failedTraces describes each of the newest failed traces by the failure that began last, which is usually its cause.
+func (e *environment) failedTraces(ctx context.Context) []Section {
+	if e.service.Ended() {
+		return nil
+	}
+	traces, err := local.Traces(ctx, e.layout, nil, local.TraceQuery{Failed: true, Limit: maxReported})
 	if err != nil {
 		return []Section{{"The traces cannot be read", []string{err.Error()}}}
 	}
 	s := Section{Title: "Failed traces, the newest first"}
 	for _, spans := range traces {
-		spans = slices.DeleteFunc(spans, func(span zipkin.Span) bool {
-			_, failed := span.Tags[zipkin.ErrorTag]
-			return !failed
+		failed := slices.DeleteFunc(spans, func(span zipkin.Span) bool {
+			_, hasError := span.Tags[zipkin.ErrorTag]
+			return !hasError
 		})
-		if len(spans) > 0 {
-			span := slices.MaxFunc(spans, func(a, b zipkin.Span) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
-			s.Lines = append(s.Lines, fmt.Sprintf("%.8s %s %s: %.300s", span.TraceID, span.Service(), span.Name, span.Tags[zipkin.ErrorTag]))
+		if len(failed) == 0 {
+			continue
 		}
+		last := slices.MaxFunc(failed, func(a, b zipkin.Span) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+		s.Lines = append(s.Lines, fmt.Sprintf("%.8s %s %s: %.300s", last.TraceID, last.Service(), last.Name, last.Tags[zipkin.ErrorTag]))
 	}
 	if len(s.Lines) == 0 {
 		return nil
@@ -67,29 +122,32 @@ func (w *world) failedTraces(ctx context.Context) []Section {
 	return []Section{s}
 }
 
-// deadLetters asks the sidecars of the apps, which must still run.
-func (w *world) deadLetters(ctx context.Context, apps []runner.RunOptions) (all []Section) {
-	if w.service.Ended() {
+// deadLetters returns a section for each subscription with dead letters. The sidecars must still run.
+func (e *environment) deadLetters(ctx context.Context) (all []Section) {
+	if e.service.Ended() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	asked := make(map[actors.Scope]bool)
-	for i := range apps {
-		scope := actors.Scope{Namespace: cmp.Or(namespaceOf(&apps[i]), "default"), Token: process.Lookup(apps[i].Env, "DAPR_API_TOKEN")}
-		if !asked[scope] {
-			asked[scope], all = true, append(all, w.deadLettersIn(ctx, scope)...)
+	for i := range e.opts.Apps {
+		scope := scopeOf(&e.opts.Apps[i])
+		if asked[scope] {
+			continue
 		}
+		asked[scope] = true
+		sections := e.deadLettersIn(ctx, scope)
+		all = append(all, sections...)
 	}
 	return all
 }
 
-func (w *world) deadLettersIn(ctx context.Context, scope actors.Scope) (all []Section) {
-	sidecars, err := actors.OnMachine(w.layout, scope)
+func (e *environment) deadLettersIn(ctx context.Context, scope actors.Scope) (all []Section) {
+	sidecars, err := actors.OnMachine(e.layout, scope)
 	if err != nil {
-		return nil // no sidecar has started
+		return nil // No sidecar has started.
 	}
-	subscribers, _ := topics.List(ctx, sidecars, topics.Selection{}) // a sidecar may have ended, and the others have answered
+	subscribers, _ := topics.List(ctx, sidecars, topics.Selection{}) // If a sidecar has ended, the answers of the others still count.
 	for _, sub := range subscribers {
 		if sub.DeadLetters == nil || sub.DeadLetters.Events == 0 {
 			continue
@@ -101,10 +159,10 @@ func (w *world) deadLettersIn(ctx context.Context, scope actors.Scope) (all []Se
 		if err != nil {
 			s.Lines = append(s.Lines, err.Error())
 		}
-		for _, e := range page.Events {
-			line := fmt.Sprintf("%s %.200s", e.ID, []byte(e.Data))
-			if e.Origin != nil && e.Origin.Reason != "" {
-				line += ": " + e.Origin.Summary()
+		for _, event := range page.Events {
+			line := fmt.Sprintf("%s %.200s", event.ID, []byte(event.Data))
+			if event.Origin != nil && event.Origin.Reason != "" {
+				line += ": " + event.Origin.Summary()
 			}
 			s.Lines = append(s.Lines, line)
 		}

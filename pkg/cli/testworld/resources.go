@@ -3,7 +3,6 @@ package testworld
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -205,13 +204,4 @@ func writeResources(folder string, all []resource.Resource) error {
 		}
 	}
 	return nil
-}
-
-// writeJSONFile writes a file that only the user can read.
-func writeJSONFile(path string, value any) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, text, 0o600)
 }

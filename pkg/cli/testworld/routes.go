@@ -147,8 +147,8 @@ func addOperationRoutes(mux *http.ServeMux, ops *testops.Ops, res *resources) {
 	})
 }
 
-// triggerRequest is the body of POST /trigger.
-type triggerRequest struct {
+// trigger is the body of POST /trigger.
+type trigger struct {
 	mocks.Event
 	Wait
 }
@@ -170,7 +170,7 @@ func addMockRoutes(mux *http.ServeMux, testMode *testapi.World, set *mocks.Set) 
 		}
 		return set.Received(r.URL.Query().Get("mock"))
 	})
-	handle(mux, "POST /trigger", func(r *http.Request, in triggerRequest) (any, error) {
+	handle(mux, "POST /trigger", func(r *http.Request, in trigger) (any, error) {
 		timeout, err := in.timeout()
 		if err != nil {
 			return nil, err

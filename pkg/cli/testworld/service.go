@@ -24,31 +24,36 @@ import (
 )
 
 // launchService starts the local service, and does not wait for it.
-func (w *world) launchService(daprd string, env []string) error {
-	folder := w.layout.LocalService()
+func (e *environment) launchService() error {
+	folder := e.layout.LocalService()
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err
 	}
-	if err := w.chooseBroker(); err != nil {
+	if err := e.chooseBroker(); err != nil {
 		return fmt.Errorf("prepare the broker: %w", err)
 	}
 	log, err := os.Create(localservice.Log(folder))
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the service has its own copy
-	cmd := exec.Command(filepath.Join(filepath.Dir(daprd), layout.ExecutableName(layout.ControlPlane)), "local", "--folder", folder)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(withoutOuter(env), w.api.Env()), log, log
-	if w.service, err = process.Start(w.supervisor, process.AppPart, cmd); err != nil {
+	defer log.Close() // The service has its own handle of the file.
+	program := filepath.Join(filepath.Dir(e.opts.Apps[0].Daprd), layout.ExecutableName(layout.ControlPlane))
+	cmd := exec.Command(program, "local", "--folder", folder)
+	cmd.Env = append(withoutOuter(e.opts.Env), e.testMode.Env())
+	cmd.Stdout = log
+	cmd.Stderr = log
+	e.service, err = process.Start(e.supervisor, process.AppPart, cmd)
+	if err != nil {
 		return fmt.Errorf(`start the local service ("dapr init" installs it): %w`, err)
 	}
-	w.serviceCmd = cmd
+	e.serviceCmd = cmd
 	return nil
 }
 
-// chooseBroker lets the sidecars start before the service does: it keeps the broker that its description has.
-func (w *world) chooseBroker() error {
-	port, err := w.reservePort()
+// chooseBroker chooses the address and the key of the broker, so that the sidecars can start before the local service
+// does. It writes them into the service's description, where the service looks for those of its previous start.
+func (e *environment) chooseBroker() error {
+	port, err := e.reservePort()
 	if err != nil {
 		return err
 	}
@@ -60,52 +65,62 @@ func (w *world) chooseBroker() error {
 	if err != nil {
 		return err
 	}
-	w.broker, w.brokerKey = loopback(port), string(seed)
-	return localservice.Service{Broker: w.broker, BrokerKey: w.brokerKey}.Write(w.layout.LocalService())
+	e.broker = loopback(port)
+	e.brokerKey = string(seed)
+	return localservice.Service{Broker: e.broker, BrokerKey: e.brokerKey}.Write(e.layout.LocalService())
 }
 
-// addServer returns the port on which openService will start a server, "redis" or "traces".
-func (w *world) addServer(kind string) (port int, err error) {
-	if port, err = w.reservePort(); err == nil {
-		w.servers[port] = kind
+// addServer returns the port on which awaitService will start a server. kind is "redis" or "traces".
+func (e *environment) addServer(kind string) (int, error) {
+	port, err := e.reservePort()
+	if err != nil {
+		return port, err
 	}
-	return port, err
+	e.servers[port] = kind
+	return port, nil
 }
 
-// openService waits for the local service, starts its servers, and keeps it in use until it ends.
-func (w *world) openService(ctx context.Context) (err error) {
+// awaitService waits for the local service, starts its servers, and keeps it in use until it ends.
+func (e *environment) awaitService(ctx context.Context) (err error) {
 	var s localservice.Service
 	for s.API == "" {
-		if !backoff.Sleep(ctx, 2*time.Millisecond) {
+		slept := backoff.Sleep(ctx, 2*time.Millisecond)
+		if !slept {
 			return fmt.Errorf("wait for the local service: %w", context.Cause(ctx))
 		}
-		if s, err = localservice.Read(w.layout.LocalService()); err != nil {
+		s, err = localservice.Read(e.layout.LocalService())
+		if err != nil {
 			return err
 		}
 	}
-	if s.Broker != w.broker {
-		return fmt.Errorf("another program has taken the port of the broker, %s: try again", w.broker)
+	if s.Broker != e.broker {
+		return fmt.Errorf("another program has taken the port of the broker, %s: try again", e.broker)
 	}
+	// On a busy machine, a single call may time out. It is repeated, because only --start-timeout limits the start.
 	for {
-		// On a busy machine, one call may take too long. Only the time-out of the start counts.
-		err := w.startServers(ctx, s)
+		err := e.startServers(ctx, s)
 		if ctx.Err() != nil {
 			return fmt.Errorf("wait for the local service: %w", context.Cause(ctx))
 		}
-		if late, ok := errors.AsType[net.Error](err); !ok || !late.Timeout() {
+		if !isTimeout(err) {
 			return err
 		}
 	}
 }
 
-// startServers can be repeated.
-func (w *world) startServers(ctx context.Context, s localservice.Service) error {
+func isTimeout(err error) bool {
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout()
+}
+
+// startServers asks the local service to start the servers of addServer. It is safe to call it again.
+func (e *environment) startServers(ctx context.Context, s localservice.Service) error {
 	wait, err := s.Use(context.WithoutCancel(ctx))
 	if err != nil {
 		return fmt.Errorf("use the local service: %w", err)
 	}
 	go wait()
-	for port, kind := range w.servers {
+	for port, kind := range e.servers {
 		if err := s.Call(ctx, http.MethodPut, "/"+kind+"/"+strconv.Itoa(port), nil); err != nil {
 			return fmt.Errorf("start the server for %s: %w", kind, err)
 		}
@@ -114,7 +129,7 @@ func (w *world) startServers(ctx context.Context, s localservice.Service) error 
 	if err := s.Call(ctx, http.MethodGet, "/status", &status); err != nil {
 		return fmt.Errorf("ask the local service: %w", err)
 	}
-	for port := range w.servers {
+	for port := range e.servers {
 		if !slices.Contains(status.Redis, port) && !slices.Contains(status.Traces, port) {
 			return fmt.Errorf("another program has taken the port %d: try again", port)
 		}
@@ -122,19 +137,22 @@ func (w *world) startServers(ctx context.Context, s localservice.Service) error 
 	return nil
 }
 
-// serviceEnded returns the error about a local service that has ended by itself.
-func (w *world) serviceEnded() error {
-	text, _ := os.ReadFile(localservice.Log(w.layout.LocalService())) // it only explains the end
-	text = bytes.TrimSpace(text)
-	return fmt.Errorf("the local service, which has the broker and the stores, has ended (%s); its last line: %s", w.service.State, text[bytes.LastIndexByte(text, '\n')+1:])
+// serviceExitError returns the error about a local service that has ended by itself.
+func (e *environment) serviceExitError() error {
+	log, _ := os.ReadFile(localservice.Log(e.layout.LocalService())) // Without the log, the error only lacks its last line.
+	log = bytes.TrimSpace(log)
+	lastLine := log[bytes.LastIndexByte(log, '\n')+1:]
+	return fmt.Errorf("the local service, which has the broker and the stores, has ended (%s); its last line: %s", e.service.State, lastLine)
 }
 
-// stopService ends the local service. Only that of a kept world gets the time to save its data.
-func (w *world) stopService(ctx context.Context) (err error) {
-	if s, _ := localservice.Read(w.layout.LocalService()); w.keep && s.API != "" && ctx.Err() == nil && !w.service.Ended() {
-		err = local.Stop(ctx, w.layout)
+// stopService ends the local service. Only that of a kept environment gets the time to save its data.
+func (e *environment) stopService(ctx context.Context) (err error) {
+	s, _ := localservice.Read(e.layout.LocalService()) // A service that cannot be reached is only killed.
+	shouldSave := e.opts.Keep && ctx.Err() == nil
+	if shouldSave && s.API != "" && !e.service.Ended() {
+		err = local.Stop(ctx, e.layout)
 	}
-	_ = w.serviceCmd.Process.Kill() // fails if it has ended
-	<-w.service.Done
+	_ = e.serviceCmd.Process.Kill() // It fails if the service has ended already.
+	<-e.service.Done
 	return err
 }

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// isOwn reports whether an entry of the temporary folder belongs to the user.
-func isOwn(e fs.DirEntry) bool {
+// belongsToUser reports whether an entry of the temporary folder belongs to the user.
+func belongsToUser(e fs.DirEntry) bool {
 	info, err := e.Info()
 	return err == nil && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid()
 }

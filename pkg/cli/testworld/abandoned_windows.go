@@ -1,0 +1,6 @@
+package testworld
+
+import "io/fs"
+
+// belongsToUser returns true, because each user has a temporary folder of their own.
+func belongsToUser(fs.DirEntry) bool { return true }
