@@ -42,8 +42,8 @@ func answerOf(err error) []byte {
 	return nil
 }
 
-// startOf reads the start of an error response.
-func startOf(resp *app.Response) []byte {
+// readErrorBody reads the start of an error response.
+func readErrorBody(resp *app.Response) []byte {
 	if resp.Body == nil {
 		return resp.Data
 	}

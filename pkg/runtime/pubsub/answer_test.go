@@ -36,11 +36,11 @@ func deadLetterOf(t *testing.T, protocol app.Protocol, l net.Listener, bulk bool
 	s, err := newSubscription(spec, declaredType)
 	require.NoError(t, err)
 	f, br := new(fake), plain()
-	br.target, br.PubSub = new(outbound.Target), struct {
+	br.publishTarget, br.PubSub = new(outbound.Target), struct {
 		*fake
 		Inspector
 	}{fake: f}
-	require.True(t, handle(t.Context(), t, b.toApp(br, s), `{"id":"1"}`))
+	require.True(t, handle(t.Context(), t, b.newAppConsumer(br, s), `{"id":"1"}`))
 	require.Len(t, f.published, 1)
 	header := http.Header{}
 	app.SetHeader(header, OriginKey, f.published[0].Metadata[OriginKey])

@@ -20,7 +20,7 @@ import (
 
 // sender passes an event to the app and waits for the answer. The error is nil if the app
 // has processed the event. Otherwise it can wrap one of the errors below.
-type sender func(ctx context.Context, s *subscription, path string, e *received) error
+type sender func(ctx context.Context, s *subscription, path string, e *cloudEvent) error
 
 var (
 	// errDropped means that the app does not want the event, now or later.
@@ -45,25 +45,25 @@ const maxAnswer = 16 << 20
 // cloudEventType is the content type of a CloudEvent.
 const cloudEventType = "application/cloudevents+json"
 
-// toApp returns the consumer for the app's protocol and for the subscription.
-func (b *Block) toApp(br *broker, s *subscription) (c *consumer) {
+// newAppConsumer returns the consumer for the app's protocol and for the subscription.
+func (b *Block) newAppConsumer(br *broker, s *subscription) (c *consumer) {
 	switch {
 	case s.BulkSubscribe.Enabled:
-		q := b.newBatches(br, s)
+		q := b.newBatcher(br, s)
 		c = b.newConsumer(br, s, q.send)
-		c.batches = q
+		c.batcher = q
 	case b.o.App.Protocol().IsHTTP():
 		c = b.newConsumer(br, s, b.sendHTTP)
 	default:
 		c = b.newConsumer(br, s, b.sendGRPC)
 	}
 	if b.o.Sessions != nil {
-		c.joined = &sessionSlots{all: make(map[*sessions.Session]*slots)}
+		c.sessionSlots = &sessionSlots{all: make(map[*sessions.Session]*slots)}
 	}
 	return c
 }
 
-func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *received) error {
+func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
 	body, err := b.post(ctx, path, e.header(s), cloudEventType, e.body)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *r
 	if len(body) == 0 || json.Unmarshal(body, &answer) != nil {
 		return nil //nolint:nilerr // many apps answer with nothing, or with text such as OK
 	}
-	return withAnswer(outcome(answer.Status), body)
+	return withAnswer(statusToError(answer.Status), body)
 }
 
 // post sends a request to an HTTP app. It returns the body of a successful answer, of at most
@@ -81,14 +81,14 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 	header["Content-Type"] = []string{contentType}
 	resp, err := joined.App(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: data, ContentLength: int64(len(data))})
 	if err != nil {
-		return nil, unreachable(ctx, err)
+		return nil, classifyCallError(ctx, err)
 	}
 	defer resp.Close()
 	switch {
 	case resp.Status == http.StatusNotFound:
-		return nil, withAnswer(fmt.Errorf("%w: POST %s answered 404", errDropped, path), startOf(resp))
+		return nil, withAnswer(fmt.Errorf("%w: POST %s answered 404", errDropped, path), readErrorBody(resp))
 	case resp.Status < 200 || resp.Status > 299:
-		return nil, withAnswer(fmt.Errorf("POST %s answered %d", path, resp.Status), startOf(resp))
+		return nil, withAnswer(fmt.Errorf("POST %s answered %d", path, resp.Status), readErrorBody(resp))
 	}
 	if resp.Body == nil {
 		return resp.Data, nil
@@ -103,19 +103,19 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 	return body, nil
 }
 
-func (b *Block) sendGRPC(ctx context.Context, s *subscription, path string, e *received) error {
+func (b *Block) sendGRPC(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
 	answer, err := app.Callback(withHeader(ctx, e.header(s)), joined.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
 	if status.Code(err) == codes.Unimplemented {
 		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, err)
 	}
 	if err != nil {
-		return unreachable(ctx, err)
+		return classifyCallError(ctx, err)
 	}
-	return outcome(answer.GetStatus().String())
+	return statusToError(answer.GetStatus().String())
 }
 
-// outcome converts the status in the app's answer.
-func outcome(status string) error {
+// statusToError converts the status in the app's answer.
+func statusToError(status string) error {
 	switch status {
 	case "", runtimev1.TopicEventResponse_SUCCESS.String():
 		return nil
@@ -127,8 +127,8 @@ func outcome(status string) error {
 	return fmt.Errorf("the app answered with the status %.50q: use SUCCESS, RETRY or DROP", status)
 }
 
-// unreachable marks errors that do not come from the app.
-func unreachable(ctx context.Context, err error) error {
+// classifyCallError marks errors that do not come from the app.
+func classifyCallError(ctx context.Context, err error) error {
 	if status.Code(err) == codes.ResourceExhausted {
 		return fmt.Errorf("%w: raise the limit with --max-body-size", err)
 	}

@@ -56,7 +56,7 @@ func TestNonsenseInTheListOfSubscriptions(t *testing.T) {
 
 // plain returns a broker without declared policies.
 func plain() *broker {
-	return &broker{name: "p", events: outbound.FromComponent(nil, component.Spec{Name: "p", Type: "pubsub.fake"}, nil)}
+	return &broker{name: "p", appTarget: outbound.FromComponent(nil, component.Spec{Name: "p", Type: "pubsub.fake"}, nil)}
 }
 
 func TestTheLogNamesAnAppThatDoesNotAnswer(t *testing.T) {
@@ -65,7 +65,7 @@ func TestTheLogNamesAnAppThatDoesNotAnswer(t *testing.T) {
 		b := New(Options{AppID: "app1", Log: telemetry.NewLogger(&log, telemetry.LogOptions{}), Metrics: telemetry.NewMetrics("app1")})
 		s, err := newSubscription(resource.SubscriptionSpec{PubsubName: "p", Topic: "t", Routes: resource.Routes{Default: "/t"}}, declaredType)
 		require.NoError(t, err)
-		c := b.newConsumer(plain(), s, func(context.Context, *subscription, string, *received) error {
+		c := b.newConsumer(plain(), s, func(context.Context, *subscription, string, *cloudEvent) error {
 			time.Sleep(time.Minute)
 			return nil
 		})
@@ -79,7 +79,7 @@ func TestAnAppThatNeverAnswersDoesNotBlockTheNextSubscription(t *testing.T) {
 		b := New(Options{AppID: "app1", Grace: 5 * time.Second, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
 		s, err := newSubscription(resource.SubscriptionSpec{PubsubName: "p", Topic: "t", DeadLetterTopic: "dead", Routes: resource.Routes{Default: "/t"}}, declaredType)
 		require.NoError(t, err)
-		c := b.newConsumer(plain(), s, func(ctx context.Context, _ *subscription, _ string, _ *received) error {
+		c := b.newConsumer(plain(), s, func(ctx context.Context, _ *subscription, _ string, _ *cloudEvent) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})
@@ -95,7 +95,7 @@ func TestAnAppThatNeverAnswersDoesNotBlockTheNextSubscription(t *testing.T) {
 func TestABulkRequestDoesNotWaitForEventsThatCannotArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const parallel = 10
-		q := (&Block{o: Options{App: new(app.Channel)}}).newBatches(&broker{Behaviour: Behaviour{Parallel: parallel, ParallelSetting: "concurrency"}}, new(subscription))
+		q := (&Block{o: Options{App: new(app.Channel)}}).newBatcher(&broker{Behaviour: Behaviour{Parallel: parallel, ParallelSetting: "concurrency"}}, new(subscription))
 		var sizes []int
 		q.call = func(_ context.Context, _ *subscription, _ string, entries []*entry) error {
 			sizes = append(sizes, len(entries))
@@ -104,7 +104,7 @@ func TestABulkRequestDoesNotWaitForEventsThatCannotArrive(t *testing.T) {
 		start := time.Now()
 		var group sync.WaitGroup
 		for range parallel {
-			group.Go(func() { assert.NoError(t, q.send(t.Context(), new(subscription), "/", new(received))) })
+			group.Go(func() { assert.NoError(t, q.send(t.Context(), new(subscription), "/", new(cloudEvent))) })
 		}
 		group.Wait()
 		require.Equal(t, []int{parallel}, sizes)
@@ -115,10 +115,10 @@ func TestABulkRequestDoesNotWaitForEventsThatCannotArrive(t *testing.T) {
 func TestABulkRequestInOrderHardlyWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &subscription{orderedBy: []string{"subject"}}
-		q := (&Block{o: Options{App: new(app.Channel)}}).newBatches(new(broker), s)
+		q := (&Block{o: Options{App: new(app.Channel)}}).newBatcher(new(broker), s)
 		q.call = func(context.Context, *subscription, string, []*entry) error { return nil }
 		start := time.Now()
-		require.NoError(t, q.send(t.Context(), s, "/", new(received)))
+		require.NoError(t, q.send(t.Context(), s, "/", new(cloudEvent)))
 		require.Equal(t, orderedWait, time.Since(start))
 	})
 }
@@ -134,15 +134,15 @@ func TestEventsThatTheAppNeverGetsAreNoDeadLetters(t *testing.T) {
 			"{policies: {circuitBreakers: {DefaultCircuitBreakerPolicy: {trip: consecutiveFailures >= 1, timeout: 1h}}}}"))
 		require.NoError(t, err)
 		f := new(fake)
-		br := &broker{PubSub: f, name: "p", target: new(outbound.Target), events: outbound.FromComponent(rules, component.Spec{Name: "p", Type: "pubsub.fake"}, nil)}
+		br := &broker{PubSub: f, name: "p", publishTarget: new(outbound.Target), appTarget: outbound.FromComponent(rules, component.Spec{Name: "p", Type: "pubsub.fake"}, nil)}
 		var answer error
-		c := b.newConsumer(br, s, func(context.Context, *subscription, string, *received) error { return answer })
+		c := b.newConsumer(br, s, func(context.Context, *subscription, string, *cloudEvent) error { return answer })
 		acknowledged := func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			return handle(ctx, t, c, `{"id":"1"}`)
 		}
-		for _, answer = range []error{errAppUnavailable, errEnded, unreachable(t.Context(), app.ErrBusy), errUnimplemented} {
+		for _, answer = range []error{errAppUnavailable, errStreamEnded, classifyCallError(t.Context(), app.ErrBusy), errUnimplemented} {
 			require.False(t, acknowledged())
 		}
 		require.Empty(t, f.published)

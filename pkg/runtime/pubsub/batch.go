@@ -29,18 +29,18 @@ const (
 	maxBatch = 10_000
 )
 
-// batches passes events to the app several at a time.
-type batches struct {
+// batcher passes events to the app several at a time.
+type batcher struct {
 	call func(ctx context.Context, s *subscription, path string, entries []*entry) error
-	// most is how many events a batch can have. The next ones arrive only after these.
-	most int
+	// maxSize is how many events a batch can have. The next ones arrive only after these.
+	maxSize int
 
 	mu      sync.Mutex
-	pending map[destination]*batch
+	pending map[batchKey]*batch
 }
 
-// destination is what the events of a batch share.
-type destination struct {
+// batchKey is what the events of a batch share.
+type batchKey struct {
 	path, topic string
 	session     *sessions.Session // nil for the pod's app
 }
@@ -60,13 +60,13 @@ type batch struct {
 type entry struct {
 	// id is unique beyond the batch, because SDKs take it for the ID of a raw payload.
 	id     string
-	event  *received
+	event  *cloudEvent
 	result error
 }
 
-func (b *Block) newBatches(br *broker, s *subscription) *batches {
+func (b *Block) newBatcher(br *broker, s *subscription) *batcher {
 	parallel, _ := br.parallel(s)
-	q := &batches{call: b.callHTTP, most: min(s.batchSize(), parallel, cmp.Or(br.Window, maxBatch)), pending: make(map[destination]*batch)}
+	q := &batcher{call: b.callHTTP, maxSize: min(s.batchSize(), parallel, cmp.Or(br.Window, maxBatch)), pending: make(map[batchKey]*batch)}
 	if !b.o.App.Protocol().IsHTTP() {
 		q.call = b.callGRPC
 	}
@@ -75,9 +75,9 @@ func (b *Block) newBatches(br *broker, s *subscription) *batches {
 
 // send is a sender. The first event of a batch waits for others, then it calls the app for
 // all of them.
-func (q *batches) send(ctx context.Context, s *subscription, path string, e *received) error {
-	item, to := &entry{id: uuid.NewString(), event: e}, destination{path, e.topic, joined.Session(ctx)}
-	b, first := q.add(to, item)
+func (q *batcher) send(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
+	item, key := &entry{id: uuid.NewString(), event: e}, batchKey{path, e.topic, joined.Session(ctx)}
+	b, first := q.add(key, item)
 	if !first {
 		select {
 		case <-b.done:
@@ -96,8 +96,8 @@ func (q *batches) send(ctx context.Context, s *subscription, path string, e *rec
 	case <-ctx.Done():
 	}
 	q.mu.Lock()
-	if q.pending[to] == b {
-		delete(q.pending, to)
+	if q.pending[key] == b {
+		delete(q.pending, key)
 	}
 	q.mu.Unlock()
 	defer close(b.done)
@@ -109,19 +109,19 @@ func (q *batches) send(ctx context.Context, s *subscription, path string, e *rec
 	return item.result
 }
 
-// add puts the event into the pending batch for the destination. first says that the event has
+// add puts the event into the pending batch with the key. first says that the event has
 // begun a new batch.
-func (q *batches) add(to destination, e *entry) (b *batch, first bool) {
+func (q *batcher) add(key batchKey, e *entry) (b *batch, first bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	b = q.pending[to]
+	b = q.pending[key]
 	if b == nil {
 		b, first = &batch{full: make(chan struct{}), done: make(chan struct{})}, true
-		q.pending[to] = b
+		q.pending[key] = b
 	}
 	b.entries = append(b.entries, e)
-	if len(b.entries) >= q.most {
-		delete(q.pending, to)
+	if len(b.entries) >= q.maxSize {
+		delete(q.pending, key)
 		close(b.full)
 	}
 	return b, first
@@ -133,7 +133,7 @@ func setResults(entries []*entry, statuses map[string]string) {
 		if status := statuses[e.id]; status == "" {
 			e.result = errRetry
 		} else {
-			e.result = outcome(status)
+			e.result = statusToError(status)
 		}
 	}
 }
@@ -200,7 +200,7 @@ func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entr
 		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, err)
 	}
 	if err != nil {
-		return unreachable(ctx, err)
+		return classifyCallError(ctx, err)
 	}
 	statuses := make(map[string]string, len(entries))
 	for _, s := range answer.GetStatuses() {

@@ -24,18 +24,18 @@ import (
 // broker is an open pub/sub component.
 type broker struct {
 	contrib.PubSub
-	name     string
-	target   *outbound.Target  // for publishing
-	events   *outbound.Target  // for the app
-	secrets  *credential.Hider // for the errors of calls without a target
-	features []contrib.Feature
-	scopes   scopes
+	name          string
+	publishTarget *outbound.Target  // for publishing
+	appTarget     *outbound.Target  // for the app
+	secrets       *credential.Hider // for the errors of calls without a target
+	features      []contrib.Feature
+	scopes        scopes
 	// consumerID is the app's name at the broker.
 	consumerID string
 	// prefix is put before the names of topics.
 	prefix string
-	// internal has an *internalTopic for the name of each topic that other blocks use.
-	internal sync.Map
+	// internalTopics has an *internalTopic for the name of each topic that other blocks use.
+	internalTopics sync.Map
 	// hooks is nil outside "dapr test".
 	hooks testhooks.Hooks
 	// natsURL tells the broker of a test run from others. It may be empty.
@@ -57,8 +57,8 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 		return nil, fmt.Errorf("open pub/sub component %s: %w", spec.LogName(), err)
 	}
 	br := &broker{
-		PubSub: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
-		events: outbound.FromComponent(b.o.Rules, spec, nil), secrets: spec.Hider(),
+		PubSub: driver, name: spec.Name, publishTarget: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
+		appTarget: outbound.FromComponent(b.o.Rules, spec, nil), secrets: spec.Hider(),
 		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 		hooks: b.o.Hooks, natsURL: Setting(properties, "natsURL"),
 	}
@@ -97,27 +97,27 @@ func (br *broker) checkTopic(topic string, subscribe bool) error {
 
 // parallel returns how many events of the subscription the app gets at the same time: usually, and if all
 // of them are slow.
-func (br *broker) parallel(s *subscription) (least, most int) {
-	least = cmp.Or(br.Parallel, maxHeld)
+func (br *broker) parallel(s *subscription) (minLimit, maxLimit int) {
+	minLimit = cmp.Or(br.Parallel, maxHeld)
 	if br.ParallelSetting != "" {
-		return least, least
+		return minLimit, minLimit
 	}
 	if s.internal && br.SerialInternal {
 		return 1, maxSlots
 	}
 	if s.orderedBy != nil {
-		least = max(least, maxSlots)
+		minLimit = max(minLimit, maxSlots)
 	}
 	if s.BulkSubscribe.Enabled {
-		least = max(least, s.batchSize())
-		return least, max(2*least, maxSlots)
+		minLimit = max(minLimit, s.batchSize())
+		return minLimit, max(2*minLimit, maxSlots)
 	}
-	return least, max(least, maxSlots)
+	return minLimit, max(minLimit, maxSlots)
 }
 
 // declaredRetries returns the policy with which the user has said how often the app gets an event, or nil.
 func (br *broker) declaredRetries() *resiliency.Policy {
-	if p := br.events.Declared(); p != nil {
+	if p := br.appTarget.Declared(); p != nil {
 		return p.Retry
 	}
 	return nil
@@ -130,7 +130,7 @@ func (br *broker) deliveryTarget(s *subscription) *outbound.Target {
 	if s.orderedBy == nil {
 		target.Timeout = br.TimeLimit
 	}
-	if p := br.events.Declared(); p != nil {
+	if p := br.appTarget.Declared(); p != nil {
 		once := *p
 		once.Retry = nil
 		target.Declared = func() *resiliency.Policies { return &once }

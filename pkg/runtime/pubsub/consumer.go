@@ -35,14 +35,14 @@ type consumer struct {
 	broker *broker
 	topic  string
 	send   sender
-	// batches is nil unless the subscription is a bulk one.
-	batches *batches
+	// batcher is nil unless the subscription is a bulk one.
+	batcher *batcher
 	// current can be replaced while events are processed.
 	current atomic.Pointer[subscription]
 
 	slots *slots
-	// joined is nil unless sessions of "dapr run --join" can get the events.
-	joined *sessionSlots
+	// sessionSlots is nil unless sessions of "dapr run --join" can get the events.
+	sessionSlots *sessionSlots
 	// memory limits the size of the events in memory, in bytes. Each event counts as at least minSize.
 	memory  *semaphore.Weighted
 	minSize int
@@ -51,23 +51,23 @@ type consumer struct {
 	// tracker is nil outside "dapr test".
 	tracker *tracker
 
-	// endSession ends the current subscription at the broker.
-	endSession atomic.Pointer[context.CancelCauseFunc]
-	// replaying is held during a replay of dead letters, and counted is their last count.
+	// unsubscribe ends the current subscription at the broker.
+	unsubscribe atomic.Pointer[context.CancelCauseFunc]
+	// replaying is held during a replay of dead letters, and lastCount is their last count.
 	replaying *semaphore.Weighted
-	counted   atomic.Pointer[deadLetterCount]
+	lastCount atomic.Pointer[deadLetterCount]
 
 	// These keep a flood of failures out of the log.
-	warnings   *rate.Limiter
+	warnLimit  *rate.Limiter
 	blockedLog rate.Sometimes
 }
 
 func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer {
-	least, most := br.parallel(s)
+	minLimit, maxLimit := br.parallel(s)
 	c := &consumer{
-		block: b, broker: br, topic: s.Topic, send: send, slots: newSlots(least, most),
-		memory: semaphore.NewWeighted(maxHeldBytes), minSize: maxHeldBytes / max(maxHeld, most),
-		warnings: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute}, replaying: semaphore.NewWeighted(1),
+		block: b, broker: br, topic: s.Topic, send: send, slots: newSlots(minLimit, maxLimit),
+		memory: semaphore.NewWeighted(maxHeldBytes), minSize: maxHeldBytes / max(maxHeld, maxLimit),
+		warnLimit: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute}, replaying: semaphore.NewWeighted(1),
 	}
 	c.current.Store(s)
 	return c
@@ -81,12 +81,12 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 	defer c.block.running.add(c)()
 	defer c.startTracking()()
 	for ctx.Err() == nil {
-		session, cancel := context.WithCancelCause(ctx)
-		c.endSession.Store(&cancel)
+		subscriptionCtx, cancel := context.WithCancelCause(ctx)
+		c.unsubscribe.Store(&cancel)
 		var events iter.Seq2[*Delivery, error]
 		var end func()
-		err := outbound.Do(session, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
-			events, end, err = c.broker.receive(session, c.current.Load())
+		err := outbound.Do(subscriptionCtx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
+			events, end, err = c.broker.openSubscription(subscriptionCtx, c.current.Load())
 			if err = c.broker.secrets.Err(err); err != nil && ctx.Err() == nil {
 				c.block.log.Error("cannot subscribe; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
 			}
@@ -95,14 +95,14 @@ func (c *consumer) run(ctx context.Context, subscribed func(error)) {
 		})
 		if err == nil {
 			c.tracker.setSubscribed(true)
-			err = c.broker.secrets.Err(c.dispatch(session, cancel, events))
+			err = c.broker.secrets.Err(c.dispatch(subscriptionCtx, cancel, events))
 			c.tracker.setSubscribed(false)
 			end()
 		}
 		cancel(nil)
 		switch {
-		case ctx.Err() != nil, errors.Is(context.Cause(session), errPurged):
-		case errors.Is(context.Cause(session), errAppUnavailable):
+		case ctx.Err() != nil, errors.Is(context.Cause(subscriptionCtx), errPurged):
+		case errors.Is(context.Cause(subscriptionCtx), errAppUnavailable):
 			c.block.log.Warn("the app is away, so its events wait at the broker", "component", c.broker.name, "topic", c.topic)
 			_ = c.block.o.App.WaitListening(ctx) // fails only at the end
 		default:
@@ -128,8 +128,8 @@ func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 		if err != nil {
 			return err
 		}
-		e.endSession = cancel
-		release := c.admit(ctx, len(d.Data))
+		e.unsubscribe = cancel
+		release := c.reserveMemory(ctx, len(d.Data))
 		if release == nil {
 			break
 		}
@@ -147,7 +147,7 @@ func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 			e.acquireSlot(ctx)
 			running.Go(process)
 		}
-		if session := e.wantedBy(); session != nil {
+		if session := e.pickSession(); session != nil {
 			bySession.add(session.Name, start) // the events behind it must not wait for a breakpoint
 			continue
 		}
@@ -162,15 +162,15 @@ func (c *consumer) newEvent(d *Delivery) (*event, error) {
 	if c.broker.Matches != nil && d.Topic != "" {
 		topic = strings.TrimPrefix(d.Topic, c.broker.prefix)
 	}
-	r, err := receive(d, s.PubsubName, topic, s.raw)
+	r, err := toCloudEvent(d, s.PubsubName, topic, s.raw)
 	if err != nil {
 		return nil, err
 	}
-	return &event{received: r, consumer: c, delivery: d}, nil
+	return &event{cloudEvent: r, consumer: c, delivery: d}, nil
 }
 
-// admit waits until the sidecar has memory for an event. It returns nil if ctx ends first.
-func (c *consumer) admit(ctx context.Context, size int) (release func()) {
+// reserveMemory waits until the sidecar has memory for an event. It returns nil if ctx ends first.
+func (c *consumer) reserveMemory(ctx context.Context, size int) (release func()) {
 	weight := int64(min(max(size, c.minSize), maxHeldBytes))
 	if !c.memory.TryAcquire(weight) {
 		// A sidecar that is only busy has memory again soon.
@@ -205,7 +205,7 @@ func (c *consumer) admit(ctx context.Context, size int) (release func()) {
 // logSaturated says in the log that the app has all events that it may have at the same time.
 func (c *consumer) logSaturated() {
 	c.logBlocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s",
-		c.slots.most, longestStall, cmp.Or(c.broker.ParallelSetting, "the sidecar")))
+		c.slots.maxLimit, longestStall, cmp.Or(c.broker.ParallelSetting, "the sidecar")))
 }
 
 func (c *consumer) logBlocked(reason string) {
@@ -214,8 +214,8 @@ func (c *consumer) logBlocked(reason string) {
 	})
 }
 
-// receive subscribes to a topic in the best way that the driver has.
-func (br *broker) receive(ctx context.Context, s *subscription) (events iter.Seq2[*Delivery, error], end func(), err error) {
+// openSubscription subscribes to a topic in the best way that the driver has.
+func (br *broker) openSubscription(ctx context.Context, s *subscription) (events iter.Seq2[*Delivery, error], end func(), err error) {
 	req := contrib.SubscribeRequest{Topic: br.prefix + s.Topic, Metadata: s.Metadata}
 	if r, ok := br.PubSub.(Receiver); ok {
 		return r.Receive(ctx, req, s.orderedBy != nil)

@@ -31,12 +31,12 @@ type deadLetters struct {
 	*consumer
 	inspector Inspector
 	s         *subscription
-	settled   *settled
+	replayed  *replayRecord
 }
 
 // deadLetterEvent is a dead letter as the event that the app has failed.
 type deadLetterEvent struct {
-	*received
+	*cloudEvent
 	stored *Stored
 	origin topicapi.Origin
 	// traceParent is that of the failure.
@@ -46,7 +46,7 @@ type deadLetterEvent struct {
 // deadLetterCount is a count of dead letters that the next request continues.
 type deadLetterCount struct {
 	topicapi.Count
-	of      string // the dead-letter topic and the record of settled ones
+	of      string // the dead-letter topic and the replay record
 	begun   time.Time
 	scanned Position
 }
@@ -58,7 +58,7 @@ func (c *consumer) deadLetters(ctx context.Context, in Inspector) (*deadLetters,
 	}
 	note, err := in.Note(ctx, d.deadLetterTopic(), d.noteName())
 	if err == nil {
-		d.settled, err = parseSettled(note)
+		d.replayed, err = parseReplayRecord(note)
 	}
 	return d, err
 }
@@ -75,7 +75,7 @@ func (d *deadLetters) scan(ctx context.Context, after Position, visit func(*dead
 			if err != nil {
 				return after, false, err
 			}
-			if after, again = d.settled.end(stored.Position); again {
+			if after, again = d.replayed.spanEnd(stored.Position); again {
 				break
 			}
 			l, err := d.decode(stored)
@@ -94,7 +94,7 @@ func (d *deadLetters) scan(ctx context.Context, after Position, visit func(*dead
 func (d *deadLetters) decode(stored *Stored) (*deadLetterEvent, error) {
 	br, o := d.broker, originOf(stored.Metadata)
 	if o == nil {
-		o = &origin{Consumer: br.consumerID, Subscribed: d.topic, Topic: (&received{body: objectOf(stored.Data)}).text(contrib.TopicField)}
+		o = &origin{Consumer: br.consumerID, Subscribed: d.topic, Topic: (&cloudEvent{body: objectOf(stored.Data)}).text(contrib.TopicField)}
 		if o.Topic != "" && o.Topic != d.topic && (br.Matches == nil || !br.Matches(d.topic, o.Topic)) {
 			return nil, nil
 		}
@@ -107,19 +107,19 @@ func (d *deadLetters) decode(stored *Stored) (*deadLetterEvent, error) {
 	m.Topic, m.Metadata = br.prefix+topic, maps.Clone(m.Metadata)
 	delete(m.Metadata, OriginKey)
 	if br.IgnoresKnownIDs && !d.s.raw { // event.deadLetter has changed the ID
-		if id, ok := strings.CutSuffix((&received{body: objectOf(m.Data)}).id(), "-"+d.s.DeadLetterTopic); ok {
+		if id, ok := strings.CutSuffix((&cloudEvent{body: objectOf(m.Data)}).id(), "-"+d.s.DeadLetterTopic); ok {
 			if restored, err := completeEnvelope(m.Data, nil, map[string]string{contrib.IDField: id}); err == nil {
 				m.Data = restored
 			}
 		}
 	}
-	r, err := receive(&Delivery{NewMessage: &m, ID: cmp.Or(o.Delivery, stored.ID)}, br.name, topic, d.s.raw)
+	r, err := toCloudEvent(&Delivery{NewMessage: &m, ID: cmp.Or(o.Delivery, stored.ID)}, br.name, topic, d.s.raw)
 	return &deadLetterEvent{r, stored, o.describe(), o.TraceParent}, err
 }
 
 func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {
-	t := deadLetterCount{of: d.s.DeadLetterTopic + " " + d.settled.note(), begun: time.Now()}
-	if old := d.counted.Load(); old != nil && old.of == t.of && time.Since(old.begun) < recountAfter {
+	t := deadLetterCount{of: d.s.DeadLetterTopic + " " + d.replayed.note(), begun: time.Now()}
+	if old := d.lastCount.Load(); old != nil && old.of == t.of && time.Since(old.begun) < recountAfter {
 		t = *old
 	}
 	var err error
@@ -130,7 +130,7 @@ func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {
 		return true
 	})
 	if err == nil {
-		d.counted.Store(&t)
+		d.lastCount.Store(&t)
 	}
 	return t.Count, err
 }
@@ -197,7 +197,7 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 		}
 		if failure != nil {
 			left, result.Error = at, failure.Error()
-		} else if err := d.settle(ctx, left, at); err != nil {
+		} else if err := d.markReplayed(ctx, left, at); err != nil {
 			answer.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, d.broker.secrets.Err(err))
 			return false
 		}
@@ -215,7 +215,7 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 
 // resend makes one attempt, through the routes and within the limits of the subscription.
 func (d *deadLetters) resend(ctx context.Context, l *deadLetterEvent) error {
-	e := &event{received: l.received, consumer: d.consumer}
+	e := &event{cloudEvent: l.cloudEvent, consumer: d.consumer}
 	e.trace.Parent = cmp.Or(l.traceParent, e.trace.Parent)
 	waiting, cancel := context.WithTimeout(ctx, slotTimeout)
 	defer cancel()
@@ -228,11 +228,11 @@ func (d *deadLetters) resend(ctx context.Context, l *deadLetterEvent) error {
 	return e.attempt(ctx, &s)
 }
 
-func (d *deadLetters) settle(ctx context.Context, after, last Position) error {
+func (d *deadLetters) markReplayed(ctx context.Context, after, last Position) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inspectTimeout)
 	defer cancel()
-	if err := d.settled.add(after, last); err != nil {
+	if err := d.replayed.add(after, last); err != nil {
 		return err
 	}
-	return d.inspector.SetNote(ctx, d.deadLetterTopic(), d.noteName(), d.settled.note())
+	return d.inspector.SetNote(ctx, d.deadLetterTopic(), d.noteName(), d.replayed.note())
 }

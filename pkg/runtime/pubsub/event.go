@@ -23,17 +23,17 @@ import (
 
 // event is a delivery on its way to the app. One goroutine uses it at a time.
 type event struct {
-	*received
+	*cloudEvent
 	consumer *consumer
 	delivery *Delivery
 	// session is the session of "dapr run --join" whose slot the event has, or last had. Nil means the pod's app.
 	session *sessions.Session
 	// release frees the slot of the event. It is nil while the event has none.
 	release func(failed bool)
-	// endSession hands all events of the subscription back to the broker.
-	endSession context.CancelCauseFunc
-	// attempted is the traceparent of the last attempt, if that had a span.
-	attempted string
+	// unsubscribe hands all events of the subscription back to the broker.
+	unsubscribe context.CancelCauseFunc
+	// lastTraceParent is the traceparent of the last attempt, if that had a span.
+	lastTraceParent string
 }
 
 // The results of an event in the metrics.
@@ -54,7 +54,7 @@ var errExpired = errors.New("the event has expired")
 // acquireSlot waits for a slot of the process that gets the event. A session can begin or end meanwhile.
 func (e *event) acquireSlot(ctx context.Context) bool {
 	for ctx.Err() == nil {
-		if session := e.wantedBy(); session != e.session {
+		if session := e.pickSession(); session != e.session {
 			e.releaseSlot(false)
 			e.session = session
 		}
@@ -117,7 +117,7 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 		return statusDrop
 	}
 	if e.delivery.Failures == 0 {
-		c.block.watchers.received(topicName{c.broker.name, c.topic}, e.received)
+		c.block.watchers.received(topicName{c.broker.name, c.topic}, e.cloudEvent)
 	}
 	var outage appOutage
 	var again bool // the app has had the event, and a fault repeats it
@@ -142,7 +142,7 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 		if ctx.Err() != nil && (next != drop || !errors.Is(err, errDropped)) {
 			break // the stop may be the cause of the failure
 		}
-		e.report(next, s, err)
+		e.logFailure(next, s, err)
 		switch next {
 		case drop:
 			return statusDrop
@@ -191,7 +191,7 @@ func (e *event) waitForApp(ctx context.Context, outage *appOutage, err error) {
 		outage.since = time.Now()
 	}
 	if c.broker.Durable && errors.Is(err, app.ErrNotListening) && time.Since(outage.since) >= longOutage {
-		e.endSession(errAppUnavailable)
+		e.unsubscribe(errAppUnavailable)
 	}
 	backoff.Sleep(ctx, resiliency.Persistent.Wait(outage.attempts))
 }
@@ -209,8 +209,8 @@ func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Du
 	return pause
 }
 
-// report says in the log what happens after a failure.
-func (e *event) report(next action, s *subscription, err error) {
+// logFailure says in the log what happens after a failure.
+func (e *event) logFailure(next action, s *subscription, err error) {
 	switch {
 	case errors.Is(err, errNoRoute):
 		e.log(slog.LevelDebug, "event dropped", "reason", err)
@@ -232,7 +232,7 @@ func (e *event) report(next action, s *subscription, err error) {
 // warn logs something that can happen to each of many events again and again.
 func (e *event) warn(message string, args ...any) {
 	level := slog.LevelDebug
-	if e.consumer.warnings.Allow() {
+	if e.consumer.warnLimit.Allow() {
 		level = slog.LevelWarn
 	}
 	e.log(level, message, args...)
@@ -254,7 +254,7 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 	}
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	path, err := s.route(running, e.received)
+	path, err := s.route(running, e.cloudEvent)
 	if err != nil {
 		return err
 	}
@@ -262,20 +262,20 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 	// notices such an app itself after the grace period.
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(c.block.o.Grace+time.Second, cancel) })()
 	defer time.AfterFunc(slowAnswer, func() { e.warn(fmt.Sprintf("the app has not answered an event for %s", slowAnswer)) }).Stop()
-	sent := *e.received
+	sent := *e.cloudEvent
 	if t := c.block.o.Tracer; t.On() {
 		var link tracing.Link
 		var span trace.Span
 		running, link, span = t.Start(running, trace.SpanKindConsumer, "pubsub/"+c.topic, tracing.Link(e.trace),
 			attribute.String("messaging.system", "pubsub"), attribute.String("messaging.destination.name", e.topic))
-		sent.trace, e.attempted = Trace(link), link.Parent
+		sent.trace, e.lastTraceParent = Trace(link), link.Parent
 		defer func() { tracing.End(span, err) }()
 	}
 	target := c.broker.deliveryTarget(s)
 	if e.session != nil {
 		target = new(outbound.Target) // a breakpoint must not run into a time-out, or open the pod's circuit breaker
 	}
-	if e.session != nil || c.joined != nil && c.block.o.Sessions.IsHolder() {
+	if e.session != nil || c.sessionSlots != nil && c.block.o.Sessions.IsHolder() {
 		running = joined.With(running, e.session)
 	}
 	if !s.internal {

@@ -35,7 +35,7 @@ func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) 
 	subscribed, unsubscribe := context.WithCancel(context.WithoutCancel(ctx))
 	deliveries := make(chan *Delivery)
 	var acknowledged component.Events
-	giveUp := context.AfterFunc(ctx, unsubscribe)
+	stopWatching := context.AfterFunc(ctx, unsubscribe)
 	err = subscribe(subscribed, func(driver context.Context, m *contrib.NewMessage) error {
 		call := &handlerCall{ctx: driver, result: make(chan error, 1)}
 		select {
@@ -57,7 +57,7 @@ func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) 
 			return <-call.result
 		}
 	})
-	giveUp()
+	stopWatching()
 	if err != nil {
 		unsubscribe()
 		return nil, nil, err

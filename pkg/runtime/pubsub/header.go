@@ -28,7 +28,7 @@ const (
 )
 
 // batchHeader returns the part of an event's header that is also right for a batch that begins with it.
-func (e *received) batchHeader(s *subscription) http.Header {
+func (e *cloudEvent) batchHeader(s *subscription) http.Header {
 	h := make(http.Header, 2*len(e.message.Metadata)+5)
 	app.SetHeader(h, "Pubsubname", s.PubsubName)
 	app.SetHeader(h, traceParent, cmp.Or(e.trace.Parent, noTrace))
@@ -38,7 +38,7 @@ func (e *received) batchHeader(s *subscription) http.Header {
 
 // header returns the header of a call for the event. It has the metadata of the message twice: the SDK for
 // Go reads it with the prefix, and the others without.
-func (e *received) header(s *subscription) http.Header {
+func (e *cloudEvent) header(s *subscription) http.Header {
 	h, all := e.batchHeader(s), e.message.Metadata
 	app.SetHeader(h, baggage, e.baggage)
 	if len(all) == 0 {

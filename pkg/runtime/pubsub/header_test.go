@@ -27,9 +27,9 @@ const someTrace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
 var onBus = &subscription{SubscriptionSpec: resource.SubscriptionSpec{PubsubName: "bus", BulkSubscribe: resource.BulkSubscribe{MaxMessagesCount: 1}}}
 
-func arrived(t *testing.T, data string, metadata map[string]string) *received {
+func arrived(t *testing.T, data string, metadata map[string]string) *cloudEvent {
 	t.Helper()
-	e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data), Metadata: metadata}}, "bus", "dead", false)
+	e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data), Metadata: metadata}}, "bus", "dead", false)
 	require.NoError(t, err)
 	return e
 }
@@ -64,7 +64,7 @@ func TestLongMetadataIsSentOnce(t *testing.T) {
 
 func TestRawPayloadsHaveTheirTrace(t *testing.T) {
 	m := &contrib.NewMessage{Data: []byte("x"), Metadata: map[string]string{"traceparent": someTrace, "tracestate": "a=b"}}
-	e, err := receive(&Delivery{NewMessage: m}, "bus", "t", true)
+	e, err := toCloudEvent(&Delivery{NewMessage: m}, "bus", "t", true)
 	require.NoError(t, err)
 	h := e.header(&subscription{raw: true})
 	assert.Equal(t, []string{someTrace, "a=b"}, []string{e.text("traceid"), e.text("tracestate")})
@@ -132,7 +132,7 @@ func TestWhatGRPCAppsGet(t *testing.T) {
 	}
 	assert.Len(t, got.md["grpc-trace-bin"], 1)
 
-	q, ids := b.newBatches(plain(), onBus), make(map[string]bool)
+	q, ids := b.newBatcher(plain(), onBus), make(map[string]bool)
 	for range 2 {
 		require.NoError(t, q.send(t.Context(), onBus, path, e))
 		got = <-calls
@@ -158,6 +158,6 @@ func TestWhatHTTPAppsGetInABatch(t *testing.T) {
 		w.Write([]byte(`{"statuses":[{"entryId":"` + got.Entries[0].EntryID + `","status":"SUCCESS"}]}`))
 	}))
 	defer server.Close()
-	q := blockFor(t, app.HTTP, server.Listener).newBatches(plain(), onBus)
+	q := blockFor(t, app.HTTP, server.Listener).newBatcher(plain(), onBus)
 	require.NoError(t, q.send(t.Context(), onBus, "/", arrived(t, `{"traceparent":"`+someTrace+`"}`, nil)))
 }

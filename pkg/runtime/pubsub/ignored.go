@@ -10,15 +10,15 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// warnings are the last warnings about subscriptions, so that a reload does not repeat them.
-type warnings struct {
+// ignoredWarnings are the last warnings about ignored subscriptions, so that a reload does not repeat them.
+type ignoredWarnings struct {
 	mu   sync.Mutex
 	last map[string]bool
 	// brokers is true for the names of the brokers in the settings, which are opened later.
 	brokers map[string]bool
 }
 
-func (w *warnings) setBrokers(set *resource.Settings) {
+func (w *ignoredWarnings) setBrokers(set *resource.Settings) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.brokers = make(map[string]bool)
@@ -29,11 +29,11 @@ func (w *warnings) setBrokers(set *resource.Settings) {
 
 // warnIgnored logs one warning for each subscription that gets no events.
 func (b *Block) warnIgnored() {
-	b.warned.mu.Lock()
-	defer b.warned.mu.Unlock()
+	b.ignored.mu.Lock()
+	defer b.ignored.mu.Unlock()
 	l := &b.subscriptions
 	l.mu.RLock()
-	all, effective := slices.Concat(l.declared, l.programmatic), l.shown
+	all, effective := slices.Concat(l.declared, l.programmatic), l.effective
 	l.mu.RUnlock()
 	used := make(map[topicName]*subscription, len(effective))
 	for _, s := range effective {
@@ -41,17 +41,17 @@ func (b *Block) warnIgnored() {
 	}
 	current := make(map[string]bool)
 	for _, s := range all {
-		reason := b.whyIgnored(s, used[topicName{s.PubsubName, s.Topic}], b.warned.brokers[s.PubsubName])
+		reason := b.whyIgnored(s, used[topicName{s.PubsubName, s.Topic}], b.ignored.brokers[s.PubsubName])
 		if reason == "" {
 			continue
 		}
-		text := fmt.Sprintf("the subscription to topic %.300s through pubsub=%.300s (%s) gets no events, because %s", s.Topic, s.PubsubName, s.origin(), reason)
-		if !b.warned.last[text] && !current[text] {
+		text := fmt.Sprintf("the subscription to topic %.300s through pubsub=%.300s (%s) gets no events, because %s", s.Topic, s.PubsubName, s.label(), reason)
+		if !b.ignored.last[text] && !current[text] {
 			b.log.Warn(text)
 		}
 		current[text] = true
 	}
-	b.warned.last = current
+	b.ignored.last = current
 }
 
 // whyIgnored says why s gets no events and what to do, or returns "". used is the subscription that counts for the topic.
@@ -66,13 +66,13 @@ func (b *Block) whyIgnored(s, used *subscription, hasBroker bool) string {
 		}
 		return fmt.Sprintf("the app has no pub/sub component %.300s: %s", s.PubsubName, cmp.Or(reason, "add one with this name to its resources, or correct pubsubname"))
 	case used != s && (!slices.Equal(s.Routes.Rules, used.Routes.Rules) || s.Routes.Default != used.Routes.Default || s.DeadLetterTopic != used.DeadLetterTopic):
-		return fmt.Sprintf("a topic has only one subscription, and another one counts (%s): merge them with routes.rules, or use a second component with its own consumerID", used.origin())
+		return fmt.Sprintf("a topic has only one subscription, and another one counts (%s): merge them with routes.rules, or use a second component with its own consumerID", used.label())
 	}
 	return ""
 }
 
-// origin tells the user which subscription is meant.
-func (s *subscription) origin() string {
+// label tells the user which subscription is meant.
+func (s *subscription) label() string {
 	var paths []string
 	for _, r := range s.routes {
 		paths = append(paths, r.path)

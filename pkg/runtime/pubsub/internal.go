@@ -37,9 +37,9 @@ type internalTopic struct {
 }
 
 func (br *broker) internalTopic(name string) *internalTopic {
-	t, ok := br.internal.Load(name)
+	t, ok := br.internalTopics.Load(name)
 	if !ok {
-		t, _ = br.internal.LoadOrStore(name, &internalTopic{subscribed: make(chan struct{})})
+		t, _ = br.internalTopics.LoadOrStore(name, &internalTopic{subscribed: make(chan struct{})})
 	}
 	return t.(*internalTopic)
 }
@@ -95,7 +95,7 @@ func (b *Block) ReceiveInternal(ctx context.Context, pubsub, topic string, handl
 		if name != pubsub {
 			return
 		}
-		b.newConsumer(br, s, func(ctx context.Context, _ *subscription, _ string, e *received) error {
+		b.newConsumer(br, s, func(ctx context.Context, _ *subscription, _ string, e *cloudEvent) error {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
 			defer context.AfterFunc(receiving, cancel)()

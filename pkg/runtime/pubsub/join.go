@@ -22,25 +22,25 @@ func (c *consumer) slotsOf(session *sessions.Session) *slots {
 	if session == nil {
 		return c.slots
 	}
-	c.joined.mu.Lock()
-	defer c.joined.mu.Unlock()
-	if c.joined.all[session] == nil {
-		maps.DeleteFunc(c.joined.all, func(old *sessions.Session, _ *slots) bool { return closed(old.Done()) })
-		c.joined.all[session] = newSlots(c.slots.least, c.slots.most)
+	c.sessionSlots.mu.Lock()
+	defer c.sessionSlots.mu.Unlock()
+	if c.sessionSlots.all[session] == nil {
+		maps.DeleteFunc(c.sessionSlots.all, func(old *sessions.Session, _ *slots) bool { return isClosed(old.Done()) })
+		c.sessionSlots.all[session] = newSlots(c.slots.minLimit, c.slots.maxLimit)
 	}
-	return c.joined.all[session]
+	return c.sessionSlots.all[session]
 }
 
-// wantedBy returns the session that would get the event now, or nil for the pod's app.
-func (e *event) wantedBy() *sessions.Session {
+// pickSession returns the session that would get the event now, or nil for the pod's app.
+func (e *event) pickSession() *sessions.Session {
 	c := e.consumer
-	if c.joined == nil {
+	if c.sessionSlots == nil {
 		return nil
 	}
 	values := e.baggage
 	// A raw subscription can get a CloudEvent, whose baggage is then a part of the data.
 	if c.current.Load().raw && values == "" && bytes.Contains(e.message.Data, []byte(joinapi.BaggageKey)) && objectOf(e.message.Data) != nil {
-		values = (&received{body: e.message.Data}).text(baggage)
+		values = (&cloudEvent{body: e.message.Data}).text(baggage)
 	}
 	return c.block.o.Sessions.Pick(values)
 }

@@ -36,7 +36,7 @@ func (b *Block) list(ctx context.Context, tried func()) {
 	_ = outbound.Do(ctx, &outbound.Target{Timeout: listTimeout, Retry: resiliency.Persistent}, 0, func(ctx context.Context) error { // fails only at the end
 		specs, err := ask(ctx)
 		if err == nil {
-			b.subscriptions.setProgrammatic(b.check(specs))
+			b.subscriptions.setProgrammatic(b.validSubscriptions(specs))
 			b.warnIgnored()
 		} else if ctx.Err() == nil {
 			b.log.Warn("cannot get the list of subscriptions from the app; trying again", "error", err)
@@ -46,8 +46,8 @@ func (b *Block) list(ctx context.Context, tried func()) {
 	})
 }
 
-// check leaves out subscriptions with a mistake and logs the reason.
-func (b *Block) check(specs []resource.SubscriptionSpec) []*subscription {
+// validSubscriptions leaves out subscriptions with a mistake and logs the reason.
+func (b *Block) validSubscriptions(specs []resource.SubscriptionSpec) []*subscription {
 	var all []*subscription
 	for _, spec := range specs {
 		s, err := newSubscription(spec, programmaticType)

@@ -12,14 +12,14 @@ import (
 
 // metrics count the events that were published ("egress") and received ("ingress").
 type metrics struct {
-	namespace                   string
-	egress, ingress             *prometheus.CounterVec
-	egressLatency, ingressTimes *prometheus.HistogramVec
-	bulk, bulkEvents            *prometheus.CounterVec
-	bulkLatency                 *prometheus.HistogramVec
-	bulkTopics                  telemetry.Label
-	published                   telemetry.Cache[egressLabels, series]
-	received                    telemetry.Cache[ingressLabels, series]
+	namespace                     string
+	egress, ingress               *prometheus.CounterVec
+	egressLatency, ingressLatency *prometheus.HistogramVec
+	bulk, bulkEvents              *prometheus.CounterVec
+	bulkLatency                   *prometheus.HistogramVec
+	bulkTopics                    telemetry.Label
+	published                     telemetry.Cache[egressLabels, series]
+	received                      telemetry.Cache[ingressLabels, series]
 }
 
 type egressLabels struct {
@@ -51,14 +51,14 @@ func newMetrics(m *telemetry.Metrics, namespace string) *metrics {
 	out := []string{"component", "namespace", "success", "topic"}
 	in := []string{"component", "namespace", "process_status", "status", "topic"}
 	return &metrics{
-		namespace:     namespace,
-		egress:        count("egress", "The number of events published.", out...),
-		egressLatency: latency("egress", "The time until the broker has accepted an event, in milliseconds.", out...),
-		bulk:          count("egress_bulk", "The number of bulk requests published.", out...),
-		bulkEvents:    count("egress_bulk_event", "The number of events in the bulk requests published.", out...),
-		bulkLatency:   latency("egress_bulk", "The time until the broker has accepted a bulk request, in milliseconds.", out...),
-		ingress:       count("ingress", "The number of events passed to the app.", in...),
-		ingressTimes:  latency("ingress", "The time until the app has processed an event, in milliseconds.", in...),
+		namespace:      namespace,
+		egress:         count("egress", "The number of events published.", out...),
+		egressLatency:  latency("egress", "The time until the broker has accepted an event, in milliseconds.", out...),
+		bulk:           count("egress_bulk", "The number of bulk requests published.", out...),
+		bulkEvents:     count("egress_bulk_event", "The number of events in the bulk requests published.", out...),
+		bulkLatency:    latency("egress_bulk", "The time until the broker has accepted a bulk request, in milliseconds.", out...),
+		ingress:        count("ingress", "The number of events passed to the app.", in...),
+		ingressLatency: latency("ingress", "The time until the app has processed an event, in milliseconds.", in...),
 	}
 }
 
@@ -87,7 +87,7 @@ func (m *metrics) publishBulk(component, topic string, start time.Time, events, 
 func (m *metrics) receive(component, topic, status string, start time.Time) {
 	m.received.Get(ingressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), status}, func(r ingressLabels) series {
 		labels := []string{r.component, m.namespace, r.status, r.status, r.topic}
-		return series{m.ingress.WithLabelValues(labels...), m.ingressTimes.WithLabelValues(labels...)}
+		return series{m.ingress.WithLabelValues(labels...), m.ingressLatency.WithLabelValues(labels...)}
 	}).add(start)
 }
 

@@ -32,7 +32,7 @@ func (b *Block) operatorRoutes() []httpapi.Route {
 			Handler: func(w http.ResponseWriter, r *http.Request) error {
 				ctx, cancel := context.WithCancel(r.Context())
 				defer cancel()
-				defer context.AfterFunc(b.ending, cancel)()
+				defer context.AfterFunc(b.shutdown, cancel)()
 				if method == http.MethodGet {
 					defer time.AfterFunc(inspectTimeout, cancel).Stop()
 				}
@@ -95,9 +95,9 @@ func (b *Block) checkRead(br *broker, topic string) error {
 	return nil
 }
 
-// shown returns the running consumers of a broker by topic. For the subscriptions of a kept app, it adds consumers
+// visibleConsumers returns the running consumers of a broker by topic. For the subscriptions of a kept app, it adds consumers
 // that never run and have no sender.
-func (b *Block) shown(br *broker) map[string][]*consumer {
+func (b *Block) visibleConsumers(br *broker) map[string][]*consumer {
 	all := b.running.of(br)
 	if b.o.Kept == nil {
 		return all
@@ -122,7 +122,7 @@ func (b *Block) listOwn(r *http.Request) (any, error) {
 		_, inspectable := br.PubSub.(Inspector)
 		scoped := br.scopes.subscribe.restricted || len(br.scopes.allowed)+len(br.scopes.protected) > 0
 		l.Brokers = append(l.Brokers, topicapi.Broker{Name: name, Inspectable: inspectable, Scoped: scoped})
-		for topic, consumers := range b.shown(br) {
+		for topic, consumers := range b.visibleConsumers(br) {
 			if c := consumers[0]; wanted == "" || wanted == topic || wanted == c.current.Load().DeadLetterTopic {
 				l.Subscriptions = append(l.Subscriptions, c.status(r.Context()))
 			}
@@ -227,7 +227,7 @@ func (b *Block) peek(r *http.Request, br *broker, in Inspector) (any, error) {
 
 // deadLetterConsumer returns the consumer of a topic that has a dead-letter topic.
 func (b *Block) deadLetterConsumer(br *broker, topic string) (*consumer, error) {
-	consumers := b.shown(br)[topic]
+	consumers := b.visibleConsumers(br)[topic]
 	if len(consumers) == 0 || consumers[0].current.Load().DeadLetterTopic == "" {
 		return nil, errOperator(http.StatusConflict, "the app has no running subscription with a deadLetterTopic to the topic %s of pubsub %s", topic, br.name)
 	}
@@ -278,7 +278,7 @@ func (b *Block) purge(r *http.Request, br *broker, in Inspector) (any, error) {
 	if err := b.checkRead(br, req.Topic); err != nil {
 		return nil, err
 	}
-	if _, internal := br.internal.Load(req.Topic); internal {
+	if _, internal := br.internalTopics.Load(req.Topic); internal {
 		return nil, errOperator(http.StatusConflict, "the topic %s belongs to the sidecar itself, and cannot be purged", req.Topic)
 	}
 	defer func() {

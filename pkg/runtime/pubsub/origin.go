@@ -70,7 +70,7 @@ func (e *event) withOrigin(reason error) map[string]string {
 	}
 	text, _ := json.Marshal(origin{ // it has only strings, bytes and a number
 		Version: originVersion, AppID: c.block.o.AppID, Consumer: c.broker.consumerID, Subscribed: c.topic, Topic: e.topic,
-		Reason: fmt.Sprintf("%.*s", maxReason, reason), Answer: answerOf(reason), TraceParent: e.attempted, Delivery: e.delivery.ID,
+		Reason: fmt.Sprintf("%.*s", maxReason, reason), Answer: answerOf(reason), TraceParent: e.lastTraceParent, Delivery: e.delivery.ID,
 	})
 	metadata := make(map[string]string)
 	maps.Copy(metadata, e.message.Metadata)

@@ -41,7 +41,7 @@ func (br *broker) peek(topic string, events iter.Seq2[*Stored, error], p *pager)
 		}
 		published := strings.TrimPrefix(stored.Topic, br.prefix)
 		if published == topic || br.scopes.mayReceive(published, br.Matches) {
-			r, err := receive(&stored.Delivery, br.name, published, false)
+			r, err := toCloudEvent(&stored.Delivery, br.name, published, false)
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ func (br *broker) peek(topic string, events iter.Seq2[*Stored, error], p *pager)
 }
 
 // describe returns the event for a page. A traceParent that is not "" takes the place of the event's.
-func (e *received) describe(stored *Stored, traceParent string) topicapi.Event {
+func (e *cloudEvent) describe(stored *Stored, traceParent string) topicapi.Event {
 	d := topicapi.Event{
 		Position: stored.Position.String(), ID: e.id(), Time: stored.Time, Topic: e.topic, MaybeDone: stored.MaybeDone,
 		Source: e.text(contrib.SourceField), Type: e.text(contrib.TypeField), ContentType: e.text(contrib.DataContentTypeField),

@@ -24,9 +24,9 @@ var _ testhooks.Prober = (*Block)(nil)
 
 // trackers has the tracker of each running consumer under "dapr test".
 type trackers struct {
-	mu    sync.Mutex
-	all   map[*tracker]struct{}
-	count uint64
+	mu      sync.Mutex
+	all     map[*tracker]struct{}
+	changes uint64
 }
 
 // tracker has the events of a consumer. The methods that the consumer always calls do nothing if it is nil.
@@ -78,7 +78,7 @@ func (t *tracker) change(f func()) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.count++
+	t.changes++
 	f()
 }
 
@@ -139,7 +139,7 @@ func (b *Block) Probe(ctx context.Context, p testhooks.Probe, s *testhooks.Statu
 	}
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	s.Count += ts.count
+	s.Count += ts.changes
 }
 
 func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Status) {
@@ -164,7 +164,7 @@ func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 	}
 	pausedKeys, active := t.endPauses(p.Retry)
 	kind := testhooks.Running
-	if unsettled <= len(t.events) && c.batches.collected(active, p.Flush) {
+	if unsettled <= len(t.events) && c.batcher.collected(active, p.Flush) {
 		kind = testhooks.Collected
 	}
 	for _, held := range t.events {
@@ -206,7 +206,7 @@ func (t *tracker) endPauses(all bool) (pausedKeys map[string]bool, active int) {
 }
 
 // collected reports whether the pending batches have so many events, and then sends them if flush is set. q may be nil.
-func (q *batches) collected(events int, flush bool) bool {
+func (q *batcher) collected(events int, flush bool) bool {
 	if q == nil {
 		return false
 	}

@@ -148,7 +148,7 @@ func (b *Block) send(ctx context.Context, br *broker, req *contrib.PublishReques
 	attempt := func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) }
 	var err error
 	if br.hooks == nil {
-		err = outbound.Do(ctx, br.target, 0, attempt)
+		err = outbound.Do(ctx, br.publishTarget, 0, attempt)
 	} else {
 		err = br.publishUnderTest(ctx, topic, req, attempt)
 	}

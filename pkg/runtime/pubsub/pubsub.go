@@ -79,13 +79,13 @@ type Block struct {
 	subscriptions subscriptions
 	watchers      watchers
 	running       runningConsumers
-	warned        warnings
+	ignored       ignoredWarnings
 	trackers      trackers
 	// onBulkTopicEvent remembers which name a gRPC app has for it.
 	onBulkTopicEvent *app.Renamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse]
-	// ending is closed when streams must end, because the sidecar ends.
-	ending context.Context //nolint:containedctx // it ends with the block
-	end    context.CancelFunc
+	// shutdown is canceled when the sidecar shuts down, which ends all streams.
+	shutdown      context.Context //nolint:containedctx // it ends with the block
+	beginShutdown context.CancelFunc
 }
 
 var (
@@ -109,7 +109,7 @@ func New(o Options) *Block {
 	b.onBulkTopicEvent = app.NewRenamed[*runtimev1.TopicEventBulkRequest, runtimev1.TopicEventBulkResponse](
 		runtimev1.AppCallback_OnBulkTopicEvent_FullMethodName, runtimev1.AppCallbackAlpha_OnBulkTopicEventAlpha1_FullMethodName)
 	b.subscriptions.changed = make(chan struct{})
-	b.ending, b.end = context.WithCancel(context.Background())
+	b.shutdown, b.beginShutdown = context.WithCancel(context.Background())
 	b.brokers = component.NewSet(component.Kind[*broker]{
 		Category: "pubsub", Check: Drivers.Check, Open: b.openBroker, Capabilities: (*broker).capabilities, Log: b.log,
 	})
@@ -150,14 +150,14 @@ func (b *Block) Apply(_ context.Context, set *resource.Settings) error {
 		declared = append(declared, s)
 	}
 	b.subscriptions.setDeclared(declared)
-	b.warned.setBrokers(set)
+	b.ignored.setBrokers(set)
 	b.warnIgnored()
 	return nil
 }
 
 // EndStreams ends the subscriptions of streams, which would otherwise keep the server
 // from stopping.
-func (b *Block) EndStreams() { b.end() }
+func (b *Block) EndStreams() { b.beginShutdown() }
 
 // open returns the broker with the name. The caller must release it.
 func (b *Block) open(name string) (*component.Instance[*broker], error) {

@@ -217,7 +217,7 @@ func TestRoutes(t *testing.T) {
 		`{"type":"x","data":{"amount":1,"gift":"no boolean"}}`: "/rest",
 		`{"type":"x","data":"text"}`:                           "/rest",
 	} {
-		e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data)}}, "p", "t", false)
+		e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data)}}, "p", "t", false)
 		require.NoError(t, err)
 		got, err := s.route(t.Context(), e)
 		require.NoError(t, err)
@@ -282,7 +282,7 @@ func TestOrderedBy(t *testing.T) {
 	_, err := with("data.")
 	require.ErrorContains(t, err, `orderedBy is "data."; write a field of the event, such as subject or data.orderId`)
 
-	e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(`{"subject":"x","data":{"order":{"id":12345678901234567890}}}`)}}, "p", "t", false)
+	e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(`{"subject":"x","data":{"order":{"id":12345678901234567890}}}`)}}, "p", "t", false)
 	require.NoError(t, err)
 	for field, key := range map[string]string{"subject": `"x"`, "data.order.id": "12345678901234567890", "data.other": "", "subject.x": ""} {
 		s, err := with(field)
@@ -301,7 +301,7 @@ func TestOrderedBy(t *testing.T) {
 
 func TestCloudEventsInBinaryMode(t *testing.T) {
 	for _, data := range []string{"\x00", `{"id":"other"}`} {
-		e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data), Metadata: map[string]string{
+		e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(data), Metadata: map[string]string{
 			"content-type": "application/octet-stream", "ce_specversion": "1.0", "ce_id": "1", "ce_type": "order", "ce_source": "/shop", "ce_traceparent": "p", "other": "x",
 		}}}, "p", "t", false)
 		require.NoError(t, err)
@@ -323,7 +323,7 @@ func TestDataOfCloudEventsInBinaryMode(t *testing.T) {
 		{"application/cloudevents+json", `{"id":"own","data":2}`, "2", "own"},
 	} {
 		headers := map[string]string{"content-type": tt.contentType, "ce_specversion": "1.0", "ce_id": "1"}
-		e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(tt.body), Metadata: headers}}, "p", "t", false)
+		e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(tt.body), Metadata: headers}}, "p", "t", false)
 		require.NoError(t, err)
 		require.Equal(t, tt.id, e.id(), tt)
 		require.Equal(t, tt.data, string(e.at("data")), tt)
@@ -349,7 +349,7 @@ func FuzzData(f *testing.F) {
 		}
 		body, err := newEnvelope("app", new(broker), "t", &Event{Data: data, ContentType: contentType})
 		require.NoError(t, err)
-		e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: body}}, "p", "t", false)
+		e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: body}}, "p", "t", false)
 		require.NoError(t, err)
 		require.Equal(t, string(data), string(e.data()))
 	})
@@ -357,7 +357,7 @@ func FuzzData(f *testing.F) {
 
 // The first release wrote these types as text, and brokers still have such events.
 func TestOtherJSONTypesAsText(t *testing.T) {
-	e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(`{"datacontenttype":"application/ld+json","data":"{\"a\": 1}"}`)}}, "p", "t", false)
+	e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: []byte(`{"datacontenttype":"application/ld+json","data":"{\"a\": 1}"}`)}}, "p", "t", false)
 	require.NoError(t, err)
 	require.Equal(t, `{"a": 1}`, string(e.data()))
 }
@@ -388,7 +388,7 @@ func TestIDsOfDeadLetters(t *testing.T) {
 	br.Component.IgnoresKnownIDs = true
 	s, err := newSubscription(resource.SubscriptionSpec{PubsubName: "pubsub", Topic: "t", DeadLetterTopic: "dead", Routes: resource.Routes{Default: "/"}}, declaredType)
 	require.NoError(t, err)
-	c := b.newConsumer(br.Component, s, func(context.Context, *subscription, string, *received) error { return errDropped })
+	c := b.newConsumer(br.Component, s, func(context.Context, *subscription, string, *cloudEvent) error { return errDropped })
 	for data, want := range map[string]string{
 		`{"id":"1","specversion":"1.0"}`: `{"id":"1-dead","specversion":"1.0"}`,
 		`{"id":"1"}`:                     `{"id":"1"}`, // the app's own data

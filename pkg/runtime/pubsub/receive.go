@@ -38,14 +38,14 @@ func (b *Block) Receive(ctx context.Context) {
 func (b *Block) reconcile(ctx context.Context, br *broker, ready func()) {
 	var group sync.WaitGroup
 	defer group.Wait()
-	topics := make(map[string]*task)
+	topics := make(map[string]*consumerTask)
 	// ended has, by topic, a channel that is closed when its last consumer has ended.
 	ended := make(map[string]chan struct{})
 	var logged chan struct{} // is closed when the last change is in the log
 	for {
 		var attempts sync.WaitGroup
 		wanted, changed := b.subscriptions.of(br.name)
-		maps.DeleteFunc(ended, func(_ string, c chan struct{}) bool { return closed(c) })
+		maps.DeleteFunc(ended, func(_ string, c chan struct{}) bool { return isClosed(c) })
 		topicsChanged := false
 		for topic, t := range topics {
 			s := wanted[topic]
@@ -60,7 +60,7 @@ func (b *Block) reconcile(ctx context.Context, br *broker, ready func()) {
 			}
 		}
 		for topic, s := range wanted {
-			t := b.newTask(ctx, br, s)
+			t := b.newConsumerTask(ctx, br, s)
 			topics[topic] = t
 			topicsChanged = true
 			if t.refused != "" {
@@ -83,7 +83,7 @@ func (b *Block) reconcile(ctx context.Context, br *broker, ready func()) {
 		// Users and tools publish when they see this line. Some brokers drop events that come before the
 		// subscription, so the line waits for the attempts. Lines keep the order of the changes.
 		if topicsChanged || logged == nil {
-			list, earlier, done := names(topics), logged, make(chan struct{})
+			list, earlier, done := subscribedTopics(topics), logged, make(chan struct{})
 			logged = done
 			group.Go(func() {
 				defer close(done)
@@ -107,7 +107,7 @@ func (b *Block) reconcile(ctx context.Context, br *broker, ready func()) {
 	}
 }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true
@@ -116,8 +116,8 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// task is a consumer in its own goroutine.
-type task struct {
+// consumerTask is a consumer in its own goroutine.
+type consumerTask struct {
 	*consumer
 	// refused says why the app must not subscribe. It is empty if the consumer runs.
 	refused string
@@ -126,15 +126,15 @@ type task struct {
 	ended   chan struct{}
 }
 
-func (b *Block) newTask(ctx context.Context, br *broker, s *subscription) *task {
-	t := &task{consumer: b.toApp(br, s), refused: b.refusal(br, s), ended: make(chan struct{})}
+func (b *Block) newConsumerTask(ctx context.Context, br *broker, s *subscription) *consumerTask {
+	t := &consumerTask{consumer: b.newAppConsumer(br, s), refused: b.refusal(br, s), ended: make(chan struct{})}
 	t.ctx, t.cancel = context.WithCancel(ctx)
 	return t
 }
 
 // replace uses the new routes for the next events, without a new subscription. It returns
 // false if that is not possible.
-func (t *task) replace(s *subscription) bool {
+func (t *consumerTask) replace(s *subscription) bool {
 	old := t.current.Load()
 	if old == s {
 		return true
@@ -175,8 +175,8 @@ func (br *broker) checkNames(s *subscription) error {
 	return nil
 }
 
-// names returns the topics to which the app is subscribed.
-func names(topics map[string]*task) []string {
+// subscribedTopics returns the topics to which the app is subscribed.
+func subscribedTopics(topics map[string]*consumerTask) []string {
 	all := []string{}
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		if topics[topic].refused == "" {

@@ -43,7 +43,7 @@ var errNoRoute = errors.New("no rule matches the event")
 
 // route returns the app's path for the event. A rule that cannot be evaluated does not
 // match, for example because the event does not have the field.
-func (s *subscription) route(ctx context.Context, e *received) (string, error) {
+func (s *subscription) route(ctx context.Context, e *cloudEvent) (string, error) {
 	for _, r := range s.routes {
 		if r.program == nil {
 			return r.path, nil

@@ -44,7 +44,7 @@ var errPurged = errors.New("the waiting events were purged")
 
 // resubscribe subscribes again, and so drops the events in memory that the broker does not deliver again.
 func (c *consumer) resubscribe() {
-	if end := c.endSession.Load(); end != nil {
+	if end := c.unsubscribe.Load(); end != nil {
 		(*end)(errPurged)
 	}
 }

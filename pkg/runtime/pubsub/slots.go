@@ -22,8 +22,8 @@ const (
 // them are slow, so that they do not hold up quick ones.
 type slots struct {
 	// taken has a value for each running event, and one for each slot above the limit.
-	taken       chan struct{}
-	least, most int
+	taken              chan struct{}
+	minLimit, maxLimit int
 
 	// waitingForApp counts the events that keep their slot while they wait for the app. More slots would not help.
 	waitingForApp atomic.Int64
@@ -35,9 +35,9 @@ type slots struct {
 	retriesEnd time.Time
 }
 
-func newSlots(least, most int) *slots {
-	p := &slots{taken: make(chan struct{}, most), least: least, most: most, limit: least, changed: time.Now()}
-	for range most - least {
+func newSlots(minLimit, maxLimit int) *slots {
+	p := &slots{taken: make(chan struct{}, maxLimit), minLimit: minLimit, maxLimit: maxLimit, limit: minLimit, changed: time.Now()}
+	for range maxLimit - minLimit {
 		p.taken <- struct{}{}
 	}
 	return p
@@ -67,7 +67,7 @@ func (p *slots) acquire(ctx context.Context, saturated func()) (release func(fai
 }
 
 // running returns the number of slots that events have. The caller holds the lock.
-func (p *slots) running() int { return len(p.taken) - (p.most - p.limit) }
+func (p *slots) running() int { return len(p.taken) - (p.maxLimit - p.limit) }
 
 func (p *slots) wait(ctx context.Context, saturated func()) bool {
 	check := time.NewTicker(stallPerSlot / 2)
@@ -93,11 +93,11 @@ func (p *slots) grow() (saturated bool) {
 	if p.waitingForApp.Load() > 0 {
 		p.changed = time.Now()
 	}
-	if p.limit == p.most {
+	if p.limit == p.maxLimit {
 		return time.Since(p.changed) >= longestStall
 	}
 	if time.Since(p.changed) >= stallTimeout(p.limit) {
-		for range min(p.limit, p.most-p.limit) {
+		for range min(p.limit, p.maxLimit-p.limit) {
 			<-p.taken
 			p.limit++
 		}
@@ -114,7 +114,7 @@ func (p *slots) release(took time.Duration, failed bool) {
 	if progress {
 		p.changed = time.Now()
 	}
-	if p.limit > p.least && (progress && took >= stallTimeout(p.least) || 2*p.running() < p.limit) {
+	if p.limit > p.minLimit && (progress && took >= stallTimeout(p.minLimit) || 2*p.running() < p.limit) {
 		p.limit-- // the value stays in the channel
 		return
 	}

@@ -49,7 +49,7 @@ func (r rpc) SubscribeTopicEventsAlpha1(stream runtimev1.Dapr_SubscribeTopicEven
 	return r.block.serve(&eventStream{Dapr_SubscribeTopicEventsAlpha1Server: stream, started: make(chan struct{}), waiting: make(map[string]*pendingAck)}, s)
 }
 
-var errEnding = status.Error(codes.Unavailable, "the sidecar is shutting down")
+var errShuttingDown = status.Error(codes.Unavailable, "the sidecar is shutting down")
 
 // receiveFirst receives the first message of a stream.
 func (b *Block) receiveFirst(stream runtimev1.Dapr_SubscribeTopicEventsAlpha1Server) (*runtimev1.SubscribeTopicEventsRequestAlpha1, error) {
@@ -63,8 +63,8 @@ func (b *Block) receiveFirst(stream runtimev1.Dapr_SubscribeTopicEventsAlpha1Ser
 	select {
 	case err := <-received:
 		return in, err
-	case <-b.ending.Done():
-		return nil, errEnding
+	case <-b.shutdown.Done():
+		return nil, errShuttingDown
 	}
 }
 
@@ -108,7 +108,7 @@ func (b *Block) serve(stream *eventStream, s *subscription) error {
 
 	receiving, pause := context.WithCancel(ctx)
 	defer pause()
-	defer context.AfterFunc(b.ending, pause)()
+	defer context.AfterFunc(b.shutdown, pause)()
 	defer b.subscriptions.addStreaming(s)()
 	start := sync.OnceFunc(func() {
 		if err := stream.start(); err != nil {
@@ -134,8 +134,8 @@ func (b *Block) serve(stream *eventStream, s *subscription) error {
 	if err := context.Cause(ctx); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if b.ending.Err() != nil {
-		return errEnding
+	if b.shutdown.Err() != nil {
+		return errShuttingDown
 	}
 	return nil
 }
@@ -150,11 +150,11 @@ func (s *eventStream) start() error {
 	})
 }
 
-// errEnded means that the client left without an answer.
-var errEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
+// errStreamEnded means that the client left without an answer.
+var errStreamEnded = fmt.Errorf("%w: the stream has ended", errAppUnavailable)
 
 // send is a sender.
-func (s *eventStream) send(ctx context.Context, sub *subscription, path string, e *received) error {
+func (s *eventStream) send(ctx context.Context, sub *subscription, path string, e *cloudEvent) error {
 	event := e.request(sub, path)
 	sent, err := s.register(ctx, event.GetId())
 	if err != nil {
@@ -164,7 +164,7 @@ func (s *eventStream) send(ctx context.Context, sub *subscription, path string, 
 	select {
 	case <-s.started:
 	case <-s.ended:
-		return errEnded
+		return errStreamEnded
 	}
 	s.sending.Lock()
 	err = s.Send(&runtimev1.SubscribeTopicEventsResponseAlpha1{
@@ -172,13 +172,13 @@ func (s *eventStream) send(ctx context.Context, sub *subscription, path string, 
 	})
 	s.sending.Unlock()
 	if err != nil {
-		return fmt.Errorf("%w: %w", errEnded, err) // gRPC ends it after any error of Send
+		return fmt.Errorf("%w: %w", errStreamEnded, err) // gRPC ends it after any error of Send
 	}
 	select {
 	case err := <-sent.answer:
 		return err
 	case <-s.ended:
-		return errEnded
+		return errStreamEnded
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -227,7 +227,7 @@ func (s *eventStream) read() error {
 		s.mu.Lock()
 		if sent := s.waiting[processed.GetId()]; sent != nil {
 			select {
-			case sent.answer <- outcome(processed.GetStatus().GetStatus().String()):
+			case sent.answer <- statusToError(processed.GetStatus().GetStatus().String()):
 			default: // already answered
 			}
 		}

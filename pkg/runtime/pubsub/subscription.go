@@ -95,7 +95,7 @@ type subscriptions struct {
 	mu                     sync.RWMutex
 	declared, programmatic []*subscription
 	streaming              []*subscription
-	shown                  []*subscription // declared and listed ones for the metadata API
+	effective              []*subscription // declared and listed ones for the metadata API
 	changed                chan struct{}   // closed and replaced at every change
 }
 
@@ -103,7 +103,7 @@ func (l *subscriptions) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
-	l.shown = l.oldestFirst(l.effective())
+	l.effective = l.oldestFirst(l.merged())
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
@@ -111,8 +111,8 @@ func (l *subscriptions) update(change func()) {
 // oldestFirst moves the subscriptions for new topics behind the others.
 func (l *subscriptions) oldestFirst(all []*subscription) []*subscription {
 	before := make(map[topicName]int) // 0 for new topics
-	for i, s := range l.shown {
-		before[topicName{s.PubsubName, s.Topic}] = i - len(l.shown)
+	for i, s := range l.effective {
+		before[topicName{s.PubsubName, s.Topic}] = i - len(l.effective)
 	}
 	age := func(s *subscription) int { return before[topicName{s.PubsubName, s.Topic}] }
 	slices.SortStableFunc(all, func(a, b *subscription) int { return age(a) - age(b) })
@@ -133,10 +133,10 @@ func (l *subscriptions) addStreaming(s *subscription) (remove func()) {
 	}
 }
 
-// effective returns the subscriptions that the app has listed or declared. If several are
+// merged returns the subscriptions that the app has listed or declared. If several are
 // for the same topic, the last one that the app lists counts, or else the first one that is
 // declared. The caller holds the lock.
-func (l *subscriptions) effective() []*subscription {
+func (l *subscriptions) merged() []*subscription {
 	var all []*subscription
 	index := make(map[topicName]int)
 	for _, s := range slices.Concat(l.declared, l.programmatic) {
@@ -158,7 +158,7 @@ func (l *subscriptions) of(pubsub string) (byTopic map[string]*subscription, cha
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	byTopic = make(map[string]*subscription)
-	for _, s := range l.shown {
+	for _, s := range l.effective {
 		if s.PubsubName == pubsub {
 			byTopic[s.Topic] = s
 		}
@@ -172,7 +172,7 @@ func (b *Block) Subscriptions() []*runtimev1.PubsubSubscription {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	var all []*runtimev1.PubsubSubscription
-	for _, s := range slices.Concat(l.shown, l.streaming) {
+	for _, s := range slices.Concat(l.effective, l.streaming) {
 		all = append(all, s.describe())
 	}
 	return all

@@ -26,7 +26,7 @@ func (br *broker) chooseClock() {
 	if br.virtualTime = br.hooks.OwnsBroker(br.natsURL); br.virtualTime {
 		return
 	}
-	for _, target := range []*outbound.Target{br.target, br.events} {
+	for _, target := range []*outbound.Target{br.publishTarget, br.appTarget} {
 		shortened := target.Declared
 		target.Declared = func() *resiliency.Policies { return shortened().InRealTime() }
 	}
@@ -35,15 +35,15 @@ func (br *broker) chooseClock() {
 // publishUnderTest publishes under "dapr test": it applies the faults and records the event. topic is the name that apps
 // use, and attempt calls the driver.
 func (br *broker) publishUnderTest(ctx context.Context, topic string, req *contrib.PublishRequest, attempt func(context.Context) error) error {
-	target, start := *br.target, br.hooks.Now() // an event comes before those that it causes
+	target, start := *br.publishTarget, br.hooks.Now() // an event comes before those that it causes
 	target.Fault = outbound.Inject(br.hooks, testhooks.Site{Component: br.name, Name: topic})
 	err := outbound.Do(context.WithValue(ctx, eraKey{}, br.hooks.Era()), &target, 0, attempt)
-	if _, internal := br.internal.Load(topic); err != nil || internal {
+	if _, internal := br.internalTopics.Load(topic); err != nil || internal {
 		return err
 	}
 	published := testhooks.Event{Time: start, Pubsub: br.name, Topic: topic}
 	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
-	if e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, br.name, topic, raw); err == nil {
+	if e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, br.name, topic, raw); err == nil {
 		published.Data, published.CloudEvent = e.at(contrib.DataField), e.body
 	}
 	br.hooks.RecordEvent(published)
@@ -68,7 +68,7 @@ func (b *Block) Drain(context.Context) (found int, err error) {
 		if br := t.consumer.broker; len(t.events) > 0 && br.hooks.Drops(br.natsURL) {
 			found += len(t.events)
 		}
-		t.consumer.counted.Store(nil)
+		t.consumer.lastCount.Store(nil)
 		for _, held := range t.events {
 			if held.pause != nil && t.consumer.broker.virtualTime {
 				held.pause.end()

@@ -83,7 +83,7 @@ func (l *watchers) subscribe(name topicName) (end func()) {
 }
 
 // received shows an event that arrives for the app.
-func (l *watchers) received(name topicName, e *received) {
+func (l *watchers) received(name topicName, e *cloudEvent) {
 	if all := l.all.Load(); all != nil {
 		broadcast(*all, name, e.body)
 	}
@@ -103,7 +103,7 @@ func (l *watchers) published(name topicName, req *contrib.PublishRequest) {
 		return
 	}
 	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
-	if e, err := receive(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, name.pubsub, name.topic, raw); err == nil {
+	if e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, name.pubsub, name.topic, raw); err == nil {
 		broadcast(*all, name, e.body)
 	}
 }
@@ -149,7 +149,7 @@ func (b *Block) watch(w http.ResponseWriter, r *http.Request) error {
 	control := http.NewResponseController(w)
 	// A client that reads nothing must not keep the server from stopping.
 	limited := make(chan struct{})
-	stop := context.AfterFunc(b.ending, func() {
+	stop := context.AfterFunc(b.shutdown, func() {
 		defer close(limited)
 		_ = control.SetWriteDeadline(time.Now().Add(time.Second))
 	})
@@ -170,7 +170,7 @@ func (b *Block) watch(w http.ResponseWriter, r *http.Request) error {
 			_, _ = w.Write(event) // Flush returns the error
 		case <-r.Context().Done():
 			return nil
-		case <-b.ending.Done():
+		case <-b.shutdown.Done():
 			return nil
 		}
 	}

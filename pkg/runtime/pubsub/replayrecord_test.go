@@ -7,15 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSettledHasExactlyWhatWasAdded(t *testing.T) {
+func TestReplayRecordHasExactlyWhatWasAdded(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 50 {
 		note, want := "", map[uint64]bool{}
 		for range 20 {
-			s, err := parseSettled(note)
+			s, err := parseReplayRecord(note)
 			require.NoError(t, err)
 			for p := range uint64(70) {
-				last, has := s.end(Position{Major: p})
+				last, has := s.spanEnd(Position{Major: p})
 				require.Equal(t, want[p], has)
 				require.False(t, has && want[last.Major+1], "spans that touch are one")
 			}
@@ -29,13 +29,13 @@ func TestSettledHasExactlyWhatWasAdded(t *testing.T) {
 	}
 }
 
-func TestSettledFormat(t *testing.T) {
+func TestReplayRecordFormat(t *testing.T) {
 	const stored = `{"version":1,"spans":[["0","1700000000000-2"]]}`
-	s, err := parseSettled(stored)
+	s, err := parseReplayRecord(stored)
 	require.NoError(t, err)
 	require.Equal(t, [][2]Position{{{}, {1700000000000, 2}}}, s.Spans)
 	require.JSONEq(t, stored, s.note())
-	_, err = parseSettled(`{"version":2}`)
+	_, err = parseReplayRecord(`{"version":2}`)
 	require.ErrorContains(t, err, "upgrade")
 }
 

@@ -20,8 +20,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
-// received is a message of a broker as a CloudEvent.
-type received struct {
+// cloudEvent is a message of a broker as a CloudEvent.
+type cloudEvent struct {
 	message *contrib.NewMessage
 	body    []byte // the CloudEvent as JSON
 	// topic is the one to which the message was published. The subscription can have a wildcard instead.
@@ -30,15 +30,15 @@ type received struct {
 	expiration string
 	baggage    string
 	trace      Trace
-	all        map[string]any // nil until it is needed
+	fields     map[string]any // nil until it is needed
 }
 
-// receive returns the message as a CloudEvent. A message that is not a JSON object comes
+// toCloudEvent returns the message as a CloudEvent. A message that is not a JSON object comes
 // from another program: the app gets it like a raw payload. The other fields of the event can be
 // in the headers of the message, which is the binary mode of CloudEvents.
-func receive(d *Delivery, pubsub, topic string, raw bool) (*received, error) {
+func toCloudEvent(d *Delivery, pubsub, topic string, raw bool) (*cloudEvent, error) {
 	m := d.NewMessage
-	e := &received{message: m, body: m.Data, topic: strings.ToValidUTF8(topic, "\uFFFD")}
+	e := &cloudEvent{message: m, body: m.Data, topic: strings.ToValidUTF8(topic, "\uFFFD")}
 	isObject := !raw && objectOf(m.Data) != nil
 	if !isObject || e.isBinaryMode() {
 		var err error
@@ -71,7 +71,7 @@ func receive(d *Delivery, pubsub, topic string, raw bool) (*received, error) {
 
 // isBinaryMode reports whether the headers of a message have the fields of its CloudEvent, so that the JSON
 // object in its body is only the data.
-func (e *received) isBinaryMode() bool {
+func (e *cloudEvent) isBinaryMode() bool {
 	headers := e.message.Metadata
 	if headers["ce_specversion"] == "" || isCloudEvent(headers["content-type"]) {
 		return false
@@ -108,7 +108,7 @@ func wrap(d *Delivery, pubsub, topic string, raw bool) ([]byte, error) {
 }
 
 // at returns the field at a path as JSON, or nil.
-func (e *received) at(path ...string) json.RawMessage {
+func (e *cloudEvent) at(path ...string) json.RawMessage {
 	found := json.RawMessage(e.body)
 	for _, wanted := range path {
 		object := found
@@ -123,12 +123,12 @@ func (e *received) at(path ...string) json.RawMessage {
 }
 
 // text returns a field that is a string, or "" if its value is something else.
-func (e *received) text(name string) string { return text(e.at(name)) }
+func (e *cloudEvent) text(name string) string { return text(e.at(name)) }
 
 // id returns the event's ID for logs.
-func (e *received) id() string { return e.text(contrib.IDField) }
+func (e *cloudEvent) id() string { return e.text(contrib.IDField) }
 
-func (e *received) expired(hooks testhooks.Hooks) bool {
+func (e *cloudEvent) expired(hooks testhooks.Hooks) bool {
 	if e.expiration == "" {
 		return false
 	}
@@ -137,16 +137,16 @@ func (e *received) expired(hooks testhooks.Hooks) bool {
 }
 
 // decoded returns all fields as Go values.
-func (e *received) decoded() (map[string]any, error) {
-	if e.all != nil {
-		return e.all, nil
+func (e *cloudEvent) decoded() (map[string]any, error) {
+	if e.fields != nil {
+		return e.fields, nil
 	}
-	err := json.Unmarshal(e.body, &e.all)
-	return e.all, err
+	err := json.Unmarshal(e.body, &e.fields)
+	return e.fields, err
 }
 
 // data returns the event's data as the publisher has sent it.
-func (e *received) data() []byte {
+func (e *cloudEvent) data() []byte {
 	if encoded := e.text(contrib.DataBase64Field); encoded != "" {
 		if data, err := base64.StdEncoding.DecodeString(encoded); err == nil {
 			return data
@@ -166,7 +166,7 @@ func (e *received) data() []byte {
 
 // extensions returns the fields that the messages of the protocol do not have. The topic and the component are among
 // them: those of a dead letter say where it was first published.
-func (e *received) extensions() *structpb.Struct {
+func (e *cloudEvent) extensions() *structpb.Struct {
 	all, err := e.decoded()
 	if err != nil {
 		return nil
@@ -186,7 +186,7 @@ func (e *received) extensions() *structpb.Struct {
 }
 
 // request returns the event for an app that speaks gRPC.
-func (e *received) request(s *subscription, path string) *runtimev1.TopicEventRequest {
+func (e *cloudEvent) request(s *subscription, path string) *runtimev1.TopicEventRequest {
 	return &runtimev1.TopicEventRequest{
 		Id: e.id(), Source: e.text(contrib.SourceField), Type: e.text(contrib.TypeField), SpecVersion: e.text(contrib.SpecVersionField),
 		DataContentType: e.text(contrib.DataContentTypeField), Data: e.data(), Topic: e.topic,
