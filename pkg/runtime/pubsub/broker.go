@@ -62,11 +62,11 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 		hooks: b.o.Hooks, natsURL: Setting(properties, "natsURL"),
 	}
-	if br.hooks != nil {
-		br.chooseClock()
-	}
 	if d, ok := driver.(Declarer); ok {
 		br.Behaviour = d.Behaviour()
+	}
+	if br.hooks != nil {
+		br.chooseClock()
 	}
 	if _, ok := driver.(Ordered); ok {
 		br.KeepsOrder = true

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 
@@ -128,12 +127,13 @@ func (e *cloudEvent) text(name string) string { return text(e.at(name)) }
 // id returns the event's ID for logs.
 func (e *cloudEvent) id() string { return e.text(contrib.IDField) }
 
-func (e *cloudEvent) expired(hooks testhooks.Hooks) bool {
+// expired reports whether the event is past its expiration. It reads the clock only for an event that has one.
+func (e *cloudEvent) expired(now func() time.Time) bool {
 	if e.expiration == "" {
 		return false
 	}
 	end, err := time.Parse(time.RFC3339, e.expiration)
-	return err == nil && end.Before(testhooks.Now(hooks))
+	return err == nil && end.Before(now())
 }
 
 // decoded returns all fields as Go values.

@@ -1,7 +1,6 @@
 package pubsub
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +47,8 @@ type consumer struct {
 	minSize int
 	// overdue counts the events that the sidecar has had for longer than blockedAfter.
 	overdue atomic.Int64
+	// hooks is never nil.
+	hooks deliveryHooks
 	// tracker is nil outside "dapr test".
 	tracker *tracker
 
@@ -70,6 +71,7 @@ func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer 
 		warnLimit: rate.NewLimiter(1, 100), blockedLog: rate.Sometimes{Interval: time.Minute}, replaying: semaphore.NewWeighted(1),
 	}
 	c.current.Store(s)
+	c.hooks = newDeliveryHooks(c)
 	return c
 }
 
@@ -144,7 +146,7 @@ func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 			continue
 		}
 		start := func() {
-			e.acquireSlot(ctx)
+			_ = e.acquireSlot(ctx) // process notices that ctx has ended
 			running.Go(process)
 		}
 		if session := e.pickSession(); session != nil {
@@ -200,12 +202,6 @@ func (c *consumer) reserveMemory(ctx context.Context, size int) (release func())
 		}
 		c.memory.Release(weight)
 	}
-}
-
-// logSaturated says in the log that the app has all events that it may have at the same time.
-func (c *consumer) logSaturated() {
-	c.logBlocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s",
-		c.slots.maxLimit, longestStall, cmp.Or(c.broker.ParallelSetting, "the sidecar")))
 }
 
 func (c *consumer) logBlocked(reason string) {

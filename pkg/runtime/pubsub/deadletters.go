@@ -108,9 +108,7 @@ func (d *deadLetters) decode(stored *Stored) (*deadLetterEvent, error) {
 	delete(m.Metadata, OriginKey)
 	if br.IgnoresKnownIDs && !d.s.raw { // event.deadLetter has changed the ID
 		if id, ok := strings.CutSuffix((&cloudEvent{body: objectOf(m.Data)}).id(), "-"+d.s.DeadLetterTopic); ok {
-			if restored, err := completeEnvelope(m.Data, nil, map[string]string{contrib.IDField: id}); err == nil {
-				m.Data = restored
-			}
+			m.Data = withID(m.Data, id)
 		}
 	}
 	r, err := toCloudEvent(&Delivery{NewMessage: &m, ID: cmp.Or(o.Delivery, stored.ID)}, br.name, topic, d.s.raw)
@@ -220,7 +218,7 @@ func (d *deadLetters) resend(ctx context.Context, l *deadLetterEvent) error {
 	waiting, cancel := context.WithTimeout(ctx, slotTimeout)
 	defer cancel()
 	defer e.releaseSlot(false)
-	if !e.acquireSlot(waiting) {
+	if err := e.acquireSlot(waiting); err != nil {
 		return fmt.Errorf("%w: it has not finished its other events within %s", errAppUnavailable, slotTimeout)
 	}
 	s := *d.s

@@ -86,6 +86,15 @@ func isCloudEvent(contentType string) bool {
 	return strings.EqualFold(mediaType, contenttype.CloudEventContentType) || strings.EqualFold(mediaType, "application/cloudevents")
 }
 
+// withID returns the CloudEvent with another ID. It returns the data unchanged if that is not a JSON object.
+func withID(data []byte, id string) []byte {
+	changed, err := completeEnvelope(data, nil, map[string]string{contrib.IDField: id})
+	if err != nil {
+		return data
+	}
+	return changed
+}
+
 // completeEnvelope adds the defaults for missing fields to an app's CloudEvent, and sets
 // the fields that are not empty. The mark of a session is also added to baggage that the event has.
 func completeEnvelope(data []byte, defaults, set map[string]string) ([]byte, error) {

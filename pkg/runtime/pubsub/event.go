@@ -11,11 +11,6 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -26,14 +21,16 @@ type event struct {
 	*cloudEvent
 	consumer *consumer
 	delivery *Delivery
-	// session is the session of "dapr run --join" whose slot the event has, or last had. Nil means the pod's app.
-	session *sessions.Session
+	// recipient is the process whose slot the event has, or last had. acquireSlot sets it.
+	recipient recipient
 	// release frees the slot of the event. It is nil while the event has none.
 	release func(failed bool)
 	// unsubscribe hands all events of the subscription back to the broker.
 	unsubscribe context.CancelCauseFunc
 	// lastTraceParent is the traceparent of the last attempt, if that had a span.
 	lastTraceParent string
+	// outage counts the attempts in a row that have not reached the app.
+	outage appOutage
 }
 
 // The results of an event in the metrics.
@@ -46,58 +43,28 @@ const (
 // slowAnswer is when the log mentions that the app does not answer.
 const slowAnswer = 30 * time.Second
 
-// longOutage is how long the sidecar keeps events for an app that does not listen.
-const longOutage = 5 * time.Second
-
 var errExpired = errors.New("the event has expired")
 
-// acquireSlot waits for a slot of the process that gets the event. A session can begin or end meanwhile.
-func (e *event) acquireSlot(ctx context.Context) bool {
-	for ctx.Err() == nil {
-		if session := e.pickSession(); session != e.session {
-			e.releaseSlot(false)
-			e.session = session
-		}
-		if e.release != nil {
-			return true
-		}
-		saturated := e.consumer.logSaturated
-		if e.session != nil {
-			saturated = func() {} // the topic goes on
-		}
-		e.release = e.consumer.slotsOf(e.session).acquire(ctx, saturated)
-	}
-	return false
-}
-
-func (e *event) releaseSlot(failed bool) {
-	if e.release != nil {
-		e.release(failed)
-		e.release = nil
-	}
-}
-
-// process acknowledges the event only if the app or the dead-letter topic has it, or if the app does not
-// want it. ctx ends with the subscription.
+// process delivers the event. It acknowledges the event only if the app or the dead-letter topic has it, or if the app
+// does not want it. ctx ends with the subscription.
 func (e *event) process(ctx context.Context) {
 	defer e.releaseSlot(false)
-	c, wanted := e.consumer, ctx
+	c := e.consumer
+	// A driver that waits in a handler can take its event back before the subscription ends.
+	eventCtx := ctx
 	if h := e.delivery.handler; h != nil {
 		var cancel context.CancelFunc
-		wanted, cancel = context.WithCancel(ctx)
+		eventCtx, cancel = context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(h.ctx, cancel)()
-		defer func() {
-			if err := h.ctx.Err(); err != nil {
-				h.answer(err)
-			}
-		}()
+		stopWatching := context.AfterFunc(h.ctx, cancel)
+		defer stopWatching()
+		defer h.answerIfCanceled()
 	}
-	if wanted.Err() != nil {
+	if eventCtx.Err() != nil {
 		return
 	}
 	start := time.Now()
-	status := e.deliver(ctx, wanted)
+	status := e.deliver(ctx, eventCtx)
 	e.releaseSlot(false)
 	c.block.metrics.receive(c.broker.name, c.topic, status, start)
 	if status == statusRetry {
@@ -108,9 +75,9 @@ func (e *event) process(ctx context.Context) {
 	}
 }
 
-// deliver sends the event to the app until it is done or back at the broker. No attempt begins after wanted
-// has ended, which can be earlier than ctx.
-func (e *event) deliver(ctx, wanted context.Context) (status string) {
+// deliver sends the event to the app if the scopes allow that. No attempt begins after eventCtx has ended, which can
+// be earlier than ctx.
+func (e *event) deliver(ctx, eventCtx context.Context) (status string) {
 	c := e.consumer
 	if e.topic != c.topic && !c.broker.scopes.mayReceive(e.topic, c.broker.Matches) {
 		e.log(slog.LevelDebug, "event withheld, because its topic "+e.topic+" is one of the protectedTopics")
@@ -119,28 +86,35 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 	if e.delivery.Failures == 0 {
 		c.block.watchers.received(topicName{c.broker.name, c.topic}, e.cloudEvent)
 	}
-	var outage appOutage
-	var again bool // the app has had the event, and a fault repeats it
-	for count := e.delivery.Failures; e.acquireSlot(wanted); {
-		s, start := c.current.Load(), time.Now()
-		if c.broker.hooks != nil && c.broker.hooks.Drops(c.broker.natsURL) {
+	status = e.sendWithRetries(ctx, eventCtx, e.delivery.Failures)
+	if status != statusSuccess {
+		return status
+	}
+	return c.hooks.afterSuccess(ctx, eventCtx, e)
+}
+
+// sendWithRetries makes attempts until the event is done or back at the broker. failures is how often the event has
+// failed before.
+func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) (status string) {
+	c := e.consumer
+	for {
+		if err := e.acquireSlot(eventCtx); err != nil {
+			return statusRetry
+		}
+		s := c.current.Load()
+		start := time.Now()
+		if c.hooks.discardsEvents() {
 			return statusDrop
 		}
 		err := e.attempt(ctx, s)
-		if err == nil && !again && e.duplicated(ctx, s) {
-			again, count = true, 0
-			continue
-		}
 		if err == nil {
 			return statusSuccess
 		}
-		f := failure{
-			err: err, count: count + 1, declared: c.broker.declaredRetries(), deadLetters: s.DeadLetterTopic != "", ordered: s.orderedBy != nil,
-			redelivery: c.broker.Redelivery, volatile: c.broker.Volatile,
-		}
+		f := c.broker.newFailure(s, err, failures+1)
 		next, declared := decide(f)
-		if ctx.Err() != nil && (next != drop || !errors.Is(err, errDropped)) {
-			break // the stop may be the cause of the failure
+		droppedByApp := next == drop && errors.Is(err, errDropped)
+		if ctx.Err() != nil && !droppedByApp {
+			return statusRetry // the end of the subscription may have caused the failure
 		}
 		e.logFailure(next, s, err)
 		switch next {
@@ -150,63 +124,137 @@ func (e *event) deliver(ctx, wanted context.Context) (status string) {
 			e.releaseSlot(true)
 			return e.deadLetter(ctx, s, err)
 		case waitForApp:
-			e.waitForApp(wanted, &outage, err)
+			e.waitForApp(eventCtx, err)
 			continue
 		}
-		count, outage = count+1, appOutage{}
+		failures++
+		e.outage = appOutage{}
 		pause := e.retryDelay(f, declared, time.Since(start))
 		e.releaseSlot(true)
-		if c.broker.virtualTime {
-			c.tracker.sleepVirtual(wanted, e, count, pause, err)
-			continue
-		}
 		if next == postpone {
-			if err = e.delivery.Postpone(pause); err == nil {
-				break
+			err = e.delivery.Postpone(pause)
+			if err == nil {
+				return statusRetry
 			}
 			e.warn("the broker cannot take a failed event back, so the sidecar keeps it", "error", c.broker.secrets.Err(err))
 		}
-		c.tracker.sleepReal(wanted, e, count, pause, err)
+		c.hooks.sleep(eventCtx, e, failures, pause, err)
 	}
-	return statusRetry
 }
 
-// appOutage is a series of attempts that have not reached the app.
-type appOutage struct {
-	attempts int
-	since    time.Time
+// attempt sends the event to the app once, in a span that continues the trace of the publisher. The call goes
+// on after ctx has ended.
+func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
+	c := e.consumer
+	if e.expired(c.hooks.now) {
+		return errExpired
+	}
+	callCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	path, err := s.route(callCtx, e.cloudEvent)
+	if err != nil {
+		return err
+	}
+	// An app that never answers must not block the next subscription. When the sidecar ends, it
+	// notices such an app itself after the grace period.
+	stopWatching := context.AfterFunc(ctx, func() { time.AfterFunc(c.block.o.Grace+time.Second, cancel) })
+	defer stopWatching()
+	slowWarning := time.AfterFunc(slowAnswer, func() { e.warn(fmt.Sprintf("the app has not answered an event for %s", slowAnswer)) })
+	defer slowWarning.Stop()
+
+	sent := *e.cloudEvent // each attempt has its own trace context
+	if t := c.block.o.Tracer; t.On() {
+		var link tracing.Link
+		var span trace.Span
+		callCtx, link, span = t.Start(callCtx, trace.SpanKindConsumer, "pubsub/"+c.topic, tracing.Link(e.trace),
+			attribute.String("messaging.system", "pubsub"), attribute.String("messaging.destination.name", e.topic))
+		sent.trace = Trace(link)
+		e.lastTraceParent = link.Parent
+		defer func() { tracing.End(span, err) }()
+	}
+	callCtx, target := e.recipient.prepareCall(callCtx, c.broker.deliveryTarget(s))
+	target.Fault = c.hooks.beforeCall(e)
+	return outbound.Do(callCtx, target, 0, func(ctx context.Context) error { return c.send(ctx, s, path, &sent) })
 }
 
 // waitForApp waits before the next attempt. The event keeps its slot, so that no more events are read.
-func (e *event) waitForApp(ctx context.Context, outage *appOutage, err error) {
-	c := e.consumer
-	waiting := &c.slotsOf(e.session).waitingForApp
+func (e *event) waitForApp(ctx context.Context, err error) {
+	waiting := &e.recipient.slots(e.consumer).waitingForApp
 	waiting.Add(1)
 	defer waiting.Add(-1)
-	if e.session != nil {
-		joined.Wait(ctx, e.session)
-		return
-	}
-	if outage.attempts++; outage.attempts == 1 {
-		outage.since = time.Now()
-	}
-	if c.broker.Durable && errors.Is(err, app.ErrNotListening) && time.Since(outage.since) >= longOutage {
-		e.unsubscribe(errAppUnavailable)
-	}
-	backoff.Sleep(ctx, resiliency.Persistent.Wait(outage.attempts))
+	e.recipient.waitInOutage(ctx, e, err)
 }
 
-// retryDelay returns the time until the next attempt.
+// retryDelay returns the time until the next attempt, and reports the retry to the policy.
 func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Duration {
 	policy := &resiliency.Persistent
 	if declared {
 		policy = f.declared
 	}
-	pause := max(policy.Wait(f.count), e.consumer.slotsOf(e.session).minRetryDelay(took))
+	policyDelay := policy.Wait(f.count)
+	loadDelay := e.recipient.slots(e.consumer).reserveRetry(took)
+	pause := max(policyDelay, loadDelay)
 	if policy.OnRetry != nil {
 		policy.OnRetry(f.err, pause)
 	}
 	return pause
+}
+
+// deadLetter publishes the message to the dead-letter topic. It tries again until that works, or until ctx ends.
+func (e *event) deadLetter(ctx context.Context, s *subscription, reason error) (status string) {
+	c := e.consumer
+	data := e.deadLetterData(s)
+	err := outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(ctx context.Context) error {
+		err := c.block.send(ctx, c.broker, &contrib.PublishRequest{
+			Data: data, Topic: s.DeadLetterTopic, Metadata: e.withOrigin(reason), ContentType: e.message.ContentType,
+		})
+		if err != nil {
+			c.block.log.Error("cannot publish to the dead-letter topic; trying again", "component", c.broker.name, "topic", s.DeadLetterTopic, "error", err)
+		}
+		return err
+	})
+	if err != nil {
+		return statusRetry
+	}
+	return statusDrop
+}
+
+// deadLetterData returns the message for the dead-letter topic. For a broker that ignores known IDs, the name of that
+// topic is appended to the ID of a CloudEvent.
+func (e *event) deadLetterData(s *subscription) []byte {
+	data := e.message.Data
+	if !e.consumer.broker.IgnoresKnownIDs || s.raw {
+		return data
+	}
+	id := e.id()
+	if id == "" || e.text(contrib.SpecVersionField) == "" {
+		return data
+	}
+	return withID(data, id+"-"+s.DeadLetterTopic)
+}
+
+// acquireSlot waits for a slot of the event's recipient. It picks the recipient again after each wait, because that
+// can change meanwhile. It fails only if ctx ends.
+func (e *event) acquireSlot(ctx context.Context) error {
+	c := e.consumer
+	for ctx.Err() == nil {
+		if r := e.pickRecipient(); r != e.recipient {
+			e.releaseSlot(false)
+			e.recipient = r
+		}
+		if e.release != nil {
+			return nil
+		}
+		e.release = e.recipient.slots(c).acquire(ctx, func() { e.recipient.logSaturated(c) })
+	}
+	return ctx.Err()
+}
+
+func (e *event) releaseSlot(failed bool) {
+	if e.release != nil {
+		e.release(failed)
+		e.release = nil
+	}
 }
 
 // logFailure says in the log what happens after a failure.
@@ -229,81 +277,20 @@ func (e *event) logFailure(next action, s *subscription, err error) {
 	}
 }
 
-// warn logs something that can happen to each of many events again and again.
+// warn logs a warning. Above a rate limit it uses the debug level, because every event of a topic can cause the same one.
 func (e *event) warn(message string, args ...any) {
 	level := slog.LevelDebug
-	if e.consumer.warnLimit.Allow() {
+	withinLimit := e.consumer.warnLimit.Allow()
+	if withinLimit {
 		level = slog.LevelWarn
 	}
 	e.log(level, message, args...)
 }
 
 func (e *event) log(level slog.Level, message string, args ...any) {
-	c, ctx := e.consumer, context.Background()
+	c := e.consumer
+	ctx := context.Background()
 	if c.block.log.Enabled(ctx, level) {
 		c.block.log.Log(ctx, level, message, append([]any{"component", c.broker.name, "topic", c.topic, "id", e.id()}, args...)...)
 	}
-}
-
-// attempt sends the event to the app once, in a span that continues the trace of the publisher. The call goes
-// on after ctx has ended.
-func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
-	c := e.consumer
-	if e.expired(c.broker.hooks) {
-		return errExpired
-	}
-	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	path, err := s.route(running, e.cloudEvent)
-	if err != nil {
-		return err
-	}
-	// An app that never answers must not block the next subscription. When the sidecar ends, it
-	// notices such an app itself after the grace period.
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(c.block.o.Grace+time.Second, cancel) })()
-	defer time.AfterFunc(slowAnswer, func() { e.warn(fmt.Sprintf("the app has not answered an event for %s", slowAnswer)) }).Stop()
-	sent := *e.cloudEvent
-	if t := c.block.o.Tracer; t.On() {
-		var link tracing.Link
-		var span trace.Span
-		running, link, span = t.Start(running, trace.SpanKindConsumer, "pubsub/"+c.topic, tracing.Link(e.trace),
-			attribute.String("messaging.system", "pubsub"), attribute.String("messaging.destination.name", e.topic))
-		sent.trace, e.lastTraceParent = Trace(link), link.Parent
-		defer func() { tracing.End(span, err) }()
-	}
-	target := c.broker.deliveryTarget(s)
-	if e.session != nil {
-		target = new(outbound.Target) // a breakpoint must not run into a time-out, or open the pod's circuit breaker
-	}
-	if e.session != nil || c.sessionSlots != nil && c.block.o.Sessions.IsHolder() {
-		running = joined.With(running, e.session)
-	}
-	if !s.internal {
-		target.Fault = outbound.Inject(c.broker.hooks, testhooks.Site{Name: e.topic})
-	}
-	return outbound.Do(running, target, 0, func(ctx context.Context) error { return c.send(ctx, s, path, &sent) })
-}
-
-// deadLetter publishes the message to the dead-letter topic. It tries again until that works, or until ctx ends.
-func (e *event) deadLetter(ctx context.Context, s *subscription, reason error) (status string) {
-	c, m := e.consumer, e.message
-	data := m.Data
-	if id := e.id(); c.broker.IgnoresKnownIDs && !s.raw && id != "" && e.text(contrib.SpecVersionField) != "" {
-		if renamed, err := completeEnvelope(m.Data, nil, map[string]string{contrib.IDField: id + "-" + s.DeadLetterTopic}); err == nil {
-			data = renamed
-		}
-	}
-	err := outbound.Do(ctx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(ctx context.Context) error {
-		err := c.block.send(ctx, c.broker, &contrib.PublishRequest{
-			Data: data, Topic: s.DeadLetterTopic, Metadata: e.withOrigin(reason), ContentType: m.ContentType,
-		})
-		if err != nil {
-			c.block.log.Error("cannot publish to the dead-letter topic; trying again", "component", c.broker.name, "topic", s.DeadLetterTopic, "error", err)
-		}
-		return err
-	})
-	if err != nil {
-		return statusRetry
-	}
-	return statusDrop
 }

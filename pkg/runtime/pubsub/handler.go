@@ -25,6 +25,13 @@ func (h *handlerCall) answer(err error) {
 	}
 }
 
+// answerIfCanceled lets the handler return if the driver has taken the event back.
+func (h *handlerCall) answerIfCanceled() {
+	if err := h.ctx.Err(); err != nil {
+		h.answer(err)
+	}
+}
+
 // ErrPostponed is what the handler of Pull returns for an event that the driver must deliver again.
 var ErrPostponed = errors.New("the event has failed")
 

@@ -2,47 +2,90 @@ package pubsub
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
-// sessionSlots has the slots of each session of "dapr run --join", so that a breakpoint takes none from the pod's app.
-type sessionSlots struct {
-	mu  sync.Mutex
-	all map[*sessions.Session]*slots
+// pickRecipient returns the process that gets the event at this moment. A session of "dapr run --join" can begin or
+// end at any time.
+func (e *event) pickRecipient() recipient {
+	if session := e.pickSession(); session != nil {
+		return sessionApp{session}
+	}
+	if c := e.consumer; c.sessionSlots != nil && c.block.o.Sessions.IsHolder() {
+		return holderApp{}
+	}
+	return ownApp{}
 }
 
-// slotsOf returns the slots of a session, or those of the pod's app for nil.
-func (c *consumer) slotsOf(session *sessions.Session) *slots {
-	if session == nil {
-		return c.slots
-	}
-	c.sessionSlots.mu.Lock()
-	defer c.sessionSlots.mu.Unlock()
-	if c.sessionSlots.all[session] == nil {
-		maps.DeleteFunc(c.sessionSlots.all, func(old *sessions.Session, _ *slots) bool { return isClosed(old.Done()) })
-		c.sessionSlots.all[session] = newSlots(c.slots.minLimit, c.slots.maxLimit)
-	}
-	return c.sessionSlots.all[session]
-}
-
-// pickSession returns the session that would get the event now, or nil for the pod's app.
+// pickSession returns the session that gets the event at this moment, or nil for the sidecar's own app.
 func (e *event) pickSession() *sessions.Session {
 	c := e.consumer
 	if c.sessionSlots == nil {
 		return nil
 	}
 	values := e.baggage
-	// A raw subscription can get a CloudEvent, whose baggage is then a part of the data.
-	if c.current.Load().raw && values == "" && bytes.Contains(e.message.Data, []byte(joinapi.BaggageKey)) && objectOf(e.message.Data) != nil {
-		values = (&cloudEvent{body: e.message.Data}).text(baggage)
+	if c.current.Load().raw && values == "" {
+		values = baggageInPayload(e.message.Data)
 	}
 	return c.block.o.Sessions.Pick(values)
+}
+
+// baggageInPayload returns the baggage of a CloudEvent that a raw subscription gets as its data. It returns "" for
+// data that cannot have the mark of a session.
+func baggageInPayload(data []byte) string {
+	if !bytes.Contains(data, []byte(joinapi.BaggageKey)) || objectOf(data) == nil {
+		return ""
+	}
+	return (&cloudEvent{body: data}).text(baggage)
+}
+
+// sessionApp is the recipient that runs on a developer's machine, beside the pod's app.
+type sessionApp struct{ session *sessions.Session }
+
+func (a sessionApp) slots(c *consumer) *slots { return c.sessionSlots.of(a.session, c.slots) }
+
+// logSaturated logs nothing, because the other events of the topic still reach the pod's app.
+func (sessionApp) logSaturated(*consumer) {}
+
+// prepareCall drops the policies, because a breakpoint must not run into a time-out or open the pod's circuit breaker.
+func (a sessionApp) prepareCall(ctx context.Context, _ *outbound.Target) (context.Context, *outbound.Target) {
+	return joined.With(ctx, a.session), new(outbound.Target)
+}
+
+func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) { joined.Wait(ctx, a.session) }
+
+// holderApp is the recipient of a sidecar whose own app is a session.
+type holderApp struct{ ownApp }
+
+// prepareCall marks the call, so that it counts as a failure only if the developer's app has answered it.
+func (holderApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
+	return joined.With(ctx, nil), target
+}
+
+// sessionSlots has the slots of each session, so that a breakpoint takes none from the pod's app.
+type sessionSlots struct {
+	mu  sync.Mutex
+	all map[*sessions.Session]*slots
+}
+
+// of returns the slots of a session. They have the same limits as those of the pod's app.
+func (s *sessionSlots) of(session *sessions.Session, pod *slots) *slots {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all[session] == nil {
+		maps.DeleteFunc(s.all, func(old *sessions.Session, _ *slots) bool { return isClosed(old.Done()) })
+		s.all[session] = newSlots(pod.minLimit, pod.maxLimit)
+	}
+	return s.all[session]
 }
 
 // JoinWarnings returns a sentence for each topic whose events cannot reach a session of "dapr run --join", and for

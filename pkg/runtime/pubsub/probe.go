@@ -105,8 +105,7 @@ func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, pause t
 	t.change(func() { t.events[e].pause = nil })
 }
 
-// sleepVirtual waits before the next attempt of an event, in virtual time. The broker does not get the event back,
-// because its redelivery would not follow the clock.
+// sleepVirtual waits before the next attempt of an event, in virtual time.
 func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
 	hooks := t.consumer.block.o.Hooks
 	t.change(func() { t.events[e].failures, t.events[e].err = failures, err })

@@ -20,6 +20,15 @@ type failure struct {
 	volatile   bool
 }
 
+// newFailure describes the failed attempt with the number count, for an event of the subscription.
+func (br *broker) newFailure(s *subscription, err error, count int) failure {
+	return failure{
+		err: err, count: count, declared: br.declaredRetries(),
+		deadLetters: s.DeadLetterTopic != "", ordered: s.orderedBy != nil,
+		redelivery: br.Redelivery, volatile: br.Volatile,
+	}
+}
+
 // action is what happens to an event after a failure.
 type action int
 

@@ -121,9 +121,10 @@ func (p *slots) release(took time.Duration, failed bool) {
 	<-p.taken
 }
 
-// minRetryDelay returns the least pause before the next attempt of an event whose last one took so long. It is 0 unless
-// retries would take more than half of the slots. Brokers send retries first, so new events would starve.
-func (p *slots) minRetryDelay(took time.Duration) time.Duration {
+// reserveRetry books the next attempt of an event whose last one took so long, and returns the shortest pause before
+// it. That is 0 unless retries would take more than half of the slots. Brokers send retries first, so new events
+// would starve.
+func (p *slots) reserveRetry(took time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()

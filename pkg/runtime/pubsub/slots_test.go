@@ -75,13 +75,13 @@ func TestEventsThatFailSlowlyAddSlots(t *testing.T) {
 func TestRetriesTakeHalfOfTheSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newSlots(10, 100)
-		require.Zero(t, p.minRetryDelay(time.Second))
+		require.Zero(t, p.reserveRetry(time.Second))
 		time.Sleep(time.Second)
-		require.Zero(t, p.minRetryDelay(time.Second), "one event keeps its pause")
+		require.Zero(t, p.reserveRetry(time.Second), "one event keeps its pause")
 		time.Sleep(time.Second)
 		var pause time.Duration
 		for range 1000 {
-			pause = p.minRetryDelay(time.Second)
+			pause = p.reserveRetry(time.Second)
 		}
 		require.Equal(t, 999*200*time.Millisecond, pause)
 	})

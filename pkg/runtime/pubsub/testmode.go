@@ -2,14 +2,87 @@ package pubsub
 
 import (
 	"context"
+	"time"
 
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
+
+// deliveryHooks are the points at which "dapr test" changes the delivery of a consumer's events. The goroutine of each
+// event calls them, so they are safe for concurrent use. Only the methods with a context block.
+type deliveryHooks interface {
+	// now returns the time by which events expire.
+	now() time.Time
+	// discardsEvents reports whether events are acknowledged without a further attempt.
+	discardsEvents() bool
+	// beforeCall returns the outbound.Target.Fault for one attempt, or nil.
+	beforeCall(e *event) func(context.Context) error
+	// afterSuccess is called once, when the app has processed the event, with the contexts of event.deliver. It may
+	// send the event again, and returns its final status.
+	afterSuccess(ctx, eventCtx context.Context, e *event) (status string)
+	// sleep waits before the next attempt of an event that the sidecar keeps, or until ctx ends. The event has
+	// failed so many times, and err is the last error.
+	sleep(ctx context.Context, e *event, failures int, pause time.Duration, err error)
+}
+
+func newDeliveryHooks(c *consumer) deliveryHooks {
+	if c.broker.hooks == nil {
+		return noHooks{}
+	}
+	return testHooks{c}
+}
+
+// noHooks are the deliveryHooks outside "dapr test".
+type noHooks struct{}
+
+func (noHooks) now() time.Time                                     { return time.Now() }
+func (noHooks) discardsEvents() bool                               { return false }
+func (noHooks) beforeCall(*event) func(context.Context) error      { return nil }
+func (noHooks) afterSuccess(_, _ context.Context, _ *event) string { return statusSuccess }
+
+func (noHooks) sleep(ctx context.Context, _ *event, _ int, pause time.Duration, _ error) {
+	backoff.Sleep(ctx, pause)
+}
+
+// testHooks are the deliveryHooks under "dapr test". Faults do not hit the messages of other blocks.
+type testHooks struct{ *consumer }
+
+func (h testHooks) now() time.Time { return h.broker.hooks.Now() }
+
+// discardsEvents is true while a reset empties the broker.
+func (h testHooks) discardsEvents() bool { return h.broker.hooks.Drops(h.broker.natsURL) }
+
+func (h testHooks) beforeCall(e *event) func(context.Context) error {
+	if h.current.Load().internal {
+		return nil
+	}
+	return outbound.Inject(h.broker.hooks, testhooks.Site{Name: e.topic})
+}
+
+// afterSuccess sends the event a second time if a fault asks for a duplicate. The duplicate has its own retries.
+func (h testHooks) afterSuccess(ctx, eventCtx context.Context, e *event) string {
+	if h.current.Load().internal {
+		return statusSuccess
+	}
+	duplicate := h.broker.hooks.Duplicates(ctx, testhooks.Site{Component: h.broker.name, Name: e.topic})
+	if !duplicate {
+		return statusSuccess
+	}
+	return e.sendWithRetries(ctx, eventCtx, 0)
+}
+
+func (h testHooks) sleep(ctx context.Context, e *event, failures int, pause time.Duration, err error) {
+	if h.broker.virtualTime {
+		h.tracker.sleepVirtual(ctx, e, failures, pause, err)
+		return
+	}
+	h.tracker.sleepReal(ctx, e, failures, pause, err)
+}
 
 type eraKey struct{}
 
@@ -21,9 +94,12 @@ func Era(ctx context.Context) string {
 }
 
 // chooseClock puts the broker of a test run on virtual time. One that --real keeps is retried as it is outside a test,
-// because that is what the user wants to test.
+// because that is what the user wants to test. The caller has set the broker's Behaviour.
 func (br *broker) chooseClock() {
-	if br.virtualTime = br.hooks.OwnsBroker(br.natsURL); br.virtualTime {
+	br.virtualTime = br.hooks.OwnsBroker(br.natsURL)
+	if br.virtualTime {
+		// The sidecar keeps failed events, because the broker's redelivery would not follow the virtual clock.
+		br.Redelivery = Never
 		return
 	}
 	for _, target := range []*outbound.Target{br.publishTarget, br.appTarget} {
@@ -48,12 +124,6 @@ func (br *broker) publishUnderTest(ctx context.Context, topic string, req *contr
 	}
 	br.hooks.RecordEvent(published)
 	return nil
-}
-
-// duplicated reports whether a fault makes the app get the event again.
-func (e *event) duplicated(ctx context.Context, s *subscription) bool {
-	br := e.consumer.broker
-	return br.hooks != nil && !s.internal && br.hooks.Duplicates(ctx, testhooks.Site{Component: br.name, Name: e.topic})
 }
 
 var _ testhooks.Drainer = (*Block)(nil)

@@ -1,0 +1,65 @@
+package pubsub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
+)
+
+// recipient is the process that gets an event: the sidecar's own app, or one of those in join.go. The goroutine of an
+// event calls its methods, and only waitInOutage blocks. Two values are equal if they stand for the same process.
+type recipient interface {
+	// slots returns the limit of the consumer's events that the process has at the same time.
+	slots(c *consumer) *slots
+	// logSaturated is called from time to time while all those slots are taken and none is released.
+	logSaturated(c *consumer)
+	// prepareCall returns the context and the target for one call of the process, given those for the sidecar's
+	// own app. The caller may change the target that it gets.
+	prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target)
+	// waitInOutage waits between two attempts, after one that failed with err and has not reached the process.
+	// It returns early if ctx ends.
+	waitInOutage(ctx context.Context, e *event, err error)
+}
+
+// ownApp is the recipient that runs beside the sidecar.
+type ownApp struct{}
+
+func (ownApp) slots(c *consumer) *slots { return c.slots }
+
+func (ownApp) logSaturated(c *consumer) {
+	c.logBlocked(fmt.Sprintf("the app has processed none of its %d events for %s; that is the limit of %s",
+		c.slots.maxLimit, longestStall, cmp.Or(c.broker.ParallelSetting, "the sidecar")))
+}
+
+func (ownApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
+	return ctx, target
+}
+
+// longOutage is how long the sidecar keeps events for an app that does not listen.
+const longOutage = 5 * time.Second
+
+// appOutage is a series of attempts that have not reached the app.
+type appOutage struct {
+	attempts int
+	since    time.Time
+}
+
+// waitInOutage backs off. After a long outage it leaves the events to a durable broker, so that other instances of
+// the app get them.
+func (ownApp) waitInOutage(ctx context.Context, e *event, err error) {
+	e.outage.attempts++
+	if e.outage.attempts == 1 {
+		e.outage.since = time.Now()
+	}
+	if e.consumer.broker.Durable && errors.Is(err, app.ErrNotListening) && time.Since(e.outage.since) >= longOutage {
+		e.unsubscribe(errAppUnavailable)
+	}
+	backoff.Sleep(ctx, resiliency.Persistent.Wait(e.outage.attempts))
+}
