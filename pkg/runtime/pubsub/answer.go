@@ -36,7 +36,7 @@ func withAnswer(err error, body []byte) error {
 
 // answerOf returns what withAnswer has added, or nil.
 func answerOf(err error) []byte {
-	if e := (*answerError)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*answerError](err); ok {
 		return e.answer
 	}
 	return nil
@@ -47,7 +47,8 @@ func readErrorBody(resp *app.Response) []byte {
 	if resp.Body == nil {
 		return resp.Data
 	}
-	defer time.AfterFunc(answerWait, func() { _ = resp.Close() }).Stop() // it ends the read
-	body, _ := io.ReadAll(io.LimitReader(resp.Reader(), maxKeptAnswer))  // the status is the failure, whatever follows
+	timeout := time.AfterFunc(answerWait, func() { _ = resp.Close() }) // closing ends the read
+	defer timeout.Stop()
+	body, _ := io.ReadAll(io.LimitReader(resp.Reader(), maxKeptAnswer)) // the status is the failure, so a read error adds nothing
 	return body
 }

@@ -39,7 +39,7 @@ func appUnavailable(err error) bool {
 	return errors.Is(err, errAppUnavailable) || errors.Is(err, resiliency.ErrRefused) || errors.Is(err, joined.ErrNoAnswer)
 }
 
-// maxAnswer is how much of the app's answer to a request can have statuses, in bytes.
+// maxAnswer is how much of the app's answer the sidecar reads to find the statuses, in bytes.
 const maxAnswer = 16 << 20
 
 // cloudEventType is the content type of a CloudEvent.
@@ -69,8 +69,11 @@ func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *c
 		return err
 	}
 	var answer struct{ Status string }
-	if len(body) == 0 || json.Unmarshal(body, &answer) != nil {
-		return nil //nolint:nilerr // many apps answer with nothing, or with text such as OK
+	if len(body) == 0 {
+		return nil
+	}
+	if err := json.Unmarshal(body, &answer); err != nil {
+		return nil //nolint:nilerr // many apps answer with text such as OK
 	}
 	return withAnswer(statusToError(answer.Status), body)
 }
@@ -86,9 +89,11 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 	defer resp.Close()
 	switch {
 	case resp.Status == http.StatusNotFound:
-		return nil, withAnswer(fmt.Errorf("%w: POST %s answered 404", errDropped, path), readErrorBody(resp))
+		body := readErrorBody(resp)
+		return nil, withAnswer(fmt.Errorf("%w: POST %s answered 404", errDropped, path), body)
 	case resp.Status < 200 || resp.Status > 299:
-		return nil, withAnswer(fmt.Errorf("POST %s answered %d", path, resp.Status), readErrorBody(resp))
+		body := readErrorBody(resp)
+		return nil, withAnswer(fmt.Errorf("POST %s answered %d", path, resp.Status), body)
 	}
 	if resp.Body == nil {
 		return resp.Data, nil
@@ -114,7 +119,7 @@ func (b *Block) sendGRPC(ctx context.Context, s *subscription, path string, e *c
 	return statusToError(answer.GetStatus().String())
 }
 
-// statusToError converts the status in the app's answer.
+// statusToError converts the status in the app's answer to the error of a sender.
 func statusToError(status string) error {
 	switch status {
 	case "", runtimev1.TopicEventResponse_SUCCESS.String():
@@ -127,7 +132,8 @@ func statusToError(status string) error {
 	return fmt.Errorf("the app answered with the status %.50q: use SUCCESS, RETRY or DROP", status)
 }
 
-// classifyCallError marks errors that do not come from the app.
+// classifyCallError wraps the error of a call that the app has not answered, so that appUnavailable recognizes it.
+// For a message that is too large, it adds what to change.
 func classifyCallError(ctx context.Context, err error) error {
 	if status.Code(err) == codes.ResourceExhausted {
 		return fmt.Errorf("%w: raise the limit with --max-body-size", err)

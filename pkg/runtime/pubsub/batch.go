@@ -32,7 +32,7 @@ const (
 // batcher passes events to the app several at a time.
 type batcher struct {
 	call func(ctx context.Context, s *subscription, path string, entries []*entry) error
-	// maxSize is how many events a batch can have. The next ones arrive only after these.
+	// maxSize is how many events a batch can have. It is no more than the sidecar gets before it acknowledges one.
 	maxSize int
 
 	mu      sync.Mutex
@@ -57,6 +57,7 @@ type batch struct {
 	done    chan struct{} // closed when each entry has its result
 }
 
+// entry is an event in a batch.
 type entry struct {
 	// id is unique beyond the batch, because SDKs take it for the ID of a raw payload.
 	id     string
@@ -66,7 +67,8 @@ type entry struct {
 
 func (b *Block) newBatcher(br *broker, s *subscription) *batcher {
 	parallel, _ := br.parallel(s)
-	q := &batcher{call: b.callHTTP, maxSize: min(s.batchSize(), parallel, cmp.Or(br.Window, maxBatch)), pending: make(map[batchKey]*batch)}
+	maxSize := min(s.batchSize(), parallel, cmp.Or(br.Window, maxBatch))
+	q := &batcher{call: b.callHTTP, maxSize: maxSize, pending: make(map[batchKey]*batch)}
 	if !b.o.App.Protocol().IsHTTP() {
 		q.call = b.callGRPC
 	}
@@ -76,7 +78,8 @@ func (b *Block) newBatcher(br *broker, s *subscription) *batcher {
 // send is a sender. The first event of a batch waits for others, then it calls the app for
 // all of them.
 func (q *batcher) send(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
-	item, key := &entry{id: uuid.NewString(), event: e}, batchKey{path, e.topic, joined.Session(ctx)}
+	item := &entry{id: uuid.NewString(), event: e}
+	key := batchKey{path, e.topic, joined.Session(ctx)}
 	b, first := q.add(key, item)
 	if !first {
 		select {
@@ -116,8 +119,9 @@ func (q *batcher) add(key batchKey, e *entry) (b *batch, first bool) {
 	defer q.mu.Unlock()
 	b = q.pending[key]
 	if b == nil {
-		b, first = &batch{full: make(chan struct{}), done: make(chan struct{})}, true
+		b = &batch{full: make(chan struct{}), done: make(chan struct{})}
 		q.pending[key] = b
+		first = true
 	}
 	b.entries = append(b.entries, e)
 	if len(b.entries) >= q.maxSize {
@@ -140,6 +144,7 @@ func setResults(entries []*entry, statuses map[string]string) {
 
 const octetStream = "application/octet-stream"
 
+// callHTTP sends a batch to an HTTP app. It sets the result of each entry, unless it returns an error.
 func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entries []*entry) error {
 	type item struct {
 		EntryID     string            `json:"entryId"`
@@ -154,11 +159,15 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 		PubsubName string            `json:"pubsubname"`
 		Topic      string            `json:"topic"`
 		Type       string            `json:"type"`
-	}{ID: uuid.NewString(), Metadata: map[string]string{pubsubNameKey: s.PubsubName}, PubsubName: s.PubsubName, Topic: entries[0].event.topic, Type: contrib.DefaultBulkEventType}
+	}{
+		ID: uuid.NewString(), Metadata: map[string]string{pubsubNameKey: s.PubsubName}, PubsubName: s.PubsubName,
+		Topic: entries[0].event.topic, Type: contrib.DefaultBulkEventType,
+	}
 	for _, e := range entries {
 		i := item{e.id, json.RawMessage(e.event.body), cloudEventType, e.event.message.Metadata}
 		if s.raw {
-			i.Event, i.ContentType = e.event.message.Data, octetStream
+			i.Event = e.event.message.Data
+			i.ContentType = octetStream
 		}
 		body.Entries = append(body.Entries, i)
 	}
@@ -187,6 +196,7 @@ func (b *Block) callHTTP(ctx context.Context, s *subscription, path string, entr
 	return nil
 }
 
+// callGRPC sends a batch to a gRPC app. It sets the result of each entry, unless it returns an error.
 func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entries []*entry) error {
 	request := &runtimev1.TopicEventBulkRequest{
 		Id: uuid.NewString(), Metadata: map[string]string{pubsubNameKey: s.PubsubName}, Topic: entries[0].event.topic, PubsubName: s.PubsubName,
@@ -216,7 +226,8 @@ func (e *entry) message(s *subscription) *runtimev1.TopicEventBulkRequestEntry {
 		m.Metadata[strings.ToValidUTF8(name, "\uFFFD")] = strings.ToValidUTF8(value, "\uFFFD")
 	}
 	if s.raw {
-		m.ContentType, m.Event = octetStream, &runtimev1.TopicEventBulkRequestEntry_Bytes{Bytes: e.event.message.Data}
+		m.ContentType = octetStream
+		m.Event = &runtimev1.TopicEventBulkRequestEntry_Bytes{Bytes: e.event.message.Data}
 		return m
 	}
 	single := e.event.request(s, "")

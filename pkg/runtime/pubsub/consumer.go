@@ -54,8 +54,9 @@ type consumer struct {
 
 	// unsubscribe ends the current subscription at the broker.
 	unsubscribe atomic.Pointer[context.CancelCauseFunc]
-	// replaying is held during a replay of dead letters, and lastCount is their last count.
+	// replaying is held during a replay of dead letters.
 	replaying *semaphore.Weighted
+	// lastCount is the last count of dead letters, or nil.
 	lastCount atomic.Pointer[deadLetterCount]
 
 	// These keep a flood of failures out of the log.
@@ -75,43 +76,55 @@ func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer 
 	return c
 }
 
-// run subscribes to the topic and tries again until that works. It reports each attempt. If the
-// connection to the broker fails, it begins again with the events that are not acknowledged.
+// run subscribes to the topic and tries again until that works. It calls tried with the result of each attempt. If
+// the connection to the broker fails, it begins again with the events that are not acknowledged.
 // It returns when the context has ended and the running events are processed.
-func (c *consumer) run(ctx context.Context, subscribed func(error)) {
-	defer c.block.watchers.subscribe(topicName{c.broker.name, c.topic})()
-	defer c.block.running.add(c)()
-	defer c.startTracking()()
+func (c *consumer) run(ctx context.Context, tried func(error)) {
+	removeSubscriber := c.block.watchers.addSubscriber(topicName{c.broker.name, c.topic})
+	defer removeSubscriber()
+	removeConsumer := c.block.running.add(c)
+	defer removeConsumer()
+	stopTracking := c.startTracking()
+	defer stopTracking()
 	for ctx.Err() == nil {
-		subscriptionCtx, cancel := context.WithCancelCause(ctx)
-		c.unsubscribe.Store(&cancel)
-		var events iter.Seq2[*Delivery, error]
-		var end func()
-		err := outbound.Do(subscriptionCtx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
-			events, end, err = c.broker.openSubscription(subscriptionCtx, c.current.Load())
-			if err = c.broker.secrets.Err(err); err != nil && ctx.Err() == nil {
-				c.block.log.Error("cannot subscribe; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
-			}
-			subscribed(err)
-			return err
-		})
-		if err == nil {
-			c.tracker.setSubscribed(true)
-			err = c.broker.secrets.Err(c.dispatch(subscriptionCtx, cancel, events))
-			c.tracker.setSubscribed(false)
-			end()
-		}
-		cancel(nil)
-		switch {
-		case ctx.Err() != nil, errors.Is(context.Cause(subscriptionCtx), errPurged):
-		case errors.Is(context.Cause(subscriptionCtx), errAppUnavailable):
-			c.block.log.Warn("the app is away, so its events wait at the broker", "component", c.broker.name, "topic", c.topic)
-			_ = c.block.o.App.WaitListening(ctx) // fails only at the end
-		default:
-			c.block.log.Error("cannot receive events; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
-			backoff.Sleep(ctx, backoff.Jitter(time.Second))
-		}
+		c.consume(ctx, tried)
 	}
+}
+
+// consume subscribes and processes events until that subscription ends. Then it waits until another one makes sense.
+func (c *consumer) consume(ctx context.Context, tried func(error)) {
+	subscriptionCtx, cancel := context.WithCancelCause(ctx)
+	c.unsubscribe.Store(&cancel)
+	var events iter.Seq2[*Delivery, error]
+	var end func()
+	err := outbound.Do(subscriptionCtx, &outbound.Target{Retry: resiliency.Persistent}, 0, func(context.Context) (err error) {
+		events, end, err = c.broker.openSubscription(subscriptionCtx, c.current.Load())
+		err = c.broker.secrets.Err(err)
+		if err != nil && ctx.Err() == nil {
+			c.block.log.Error("cannot subscribe; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
+		}
+		tried(err)
+		return err
+	})
+	if err == nil {
+		c.tracker.setSubscribed(true)
+		err = c.dispatch(subscriptionCtx, cancel, events)
+		err = c.broker.secrets.Err(err)
+		c.tracker.setSubscribed(false)
+		end()
+	}
+	cancel(nil)
+	cause := context.Cause(subscriptionCtx)
+	if ctx.Err() != nil || errors.Is(cause, errPurged) {
+		return
+	}
+	if errors.Is(cause, errAppUnavailable) {
+		c.block.log.Warn("the app is away, so its events wait at the broker", "component", c.broker.name, "topic", c.topic)
+		_ = c.block.o.App.WaitListening(ctx) // it fails only if ctx ends
+		return
+	}
+	c.block.log.Error("cannot receive events; trying again", "component", c.broker.name, "topic", c.topic, "error", err)
+	backoff.Sleep(ctx, backoff.Jitter(time.Second))
 }
 
 // dispatch sends events to the app until there are no more, or until an error. It returns when no event is
@@ -158,9 +171,10 @@ func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 	return nil
 }
 
-// newEvent reads a message of the broker.
+// newEvent converts a message of the broker. With a wildcard, its topic can differ from that of the subscription.
 func (c *consumer) newEvent(d *Delivery) (*event, error) {
-	s, topic := c.current.Load(), c.topic
+	s := c.current.Load()
+	topic := c.topic
 	if c.broker.Matches != nil && d.Topic != "" {
 		topic = strings.TrimPrefix(d.Topic, c.broker.prefix)
 	}
@@ -172,36 +186,47 @@ func (c *consumer) newEvent(d *Delivery) (*event, error) {
 }
 
 // reserveMemory waits until the sidecar has memory for an event. It returns nil if ctx ends first.
+// Until release is called, the event also counts for the warning that slow events fill the broker's window.
 func (c *consumer) reserveMemory(ctx context.Context, size int) (release func()) {
 	weight := int64(min(max(size, c.minSize), maxHeldBytes))
-	if !c.memory.TryAcquire(weight) {
-		// A sidecar that is only busy has memory again soon.
-		defer time.AfterFunc(blockedAfter, func() {
+	acquired := c.memory.TryAcquire(weight)
+	if !acquired {
+		// The warning is delayed, because a sidecar that is only busy has memory again soon.
+		warning := time.AfterFunc(blockedAfter, func() {
 			c.logBlocked(fmt.Sprintf("the sidecar keeps at most %d events or %d MiB of a topic, and all of them fail, are slow, or wait for such an event with the same %s",
 				maxHeld, maxHeldBytes>>20, orderedByKey))
-		}).Stop()
-		if c.memory.Acquire(ctx, weight) != nil {
+		})
+		defer warning.Stop()
+		if err := c.memory.Acquire(ctx, weight); err != nil {
 			return nil
 		}
 	}
-	window, reason := c.broker.Window, c.broker.WindowReason
-	if c.broker.OrderedReason != "" && c.current.Load().orderedBy != nil {
-		window, reason = 1, c.broker.OrderedReason
-	}
+	window, reason := c.window()
 	if window == 0 {
 		return func() { c.memory.Release(weight) }
 	}
 	late := time.AfterFunc(blockedAfter, func() {
-		if c.overdue.Add(1) >= int64(window) {
+		overdue := c.overdue.Add(1)
+		if overdue >= int64(window) {
 			c.logBlocked(reason)
 		}
 	})
 	return func() {
-		if !late.Stop() {
+		inTime := late.Stop()
+		if !inTime {
 			c.overdue.Add(-1)
 		}
 		c.memory.Release(weight)
 	}
+}
+
+// window returns the number of unacknowledged events after which the broker stops sending, or 0, and the
+// explanation for the user.
+func (c *consumer) window() (size int, reason string) {
+	if c.broker.OrderedReason != "" && c.current.Load().orderedBy != nil {
+		return 1, c.broker.OrderedReason
+	}
+	return c.broker.Window, c.broker.WindowReason
 }
 
 func (c *consumer) logBlocked(reason string) {

@@ -17,6 +17,24 @@ type handlerCall struct {
 	result chan error
 }
 
+// delivery returns the message as a Delivery whose acknowledgment or postponement lets the handler return.
+func (h *handlerCall) delivery(m *contrib.NewMessage, acknowledged *component.Events) *Delivery {
+	return &Delivery{
+		NewMessage: m,
+		handler:    h,
+		Acknowledge: func() error {
+			return acknowledged.Process(func() error {
+				h.answer(nil)
+				return nil
+			})
+		},
+		Postpone: func(time.Duration) error {
+			h.answer(ErrPostponed)
+			return nil
+		},
+	}
+}
+
 // answer lets the handler return. Only the first answer counts.
 func (h *handlerCall) answer(err error) {
 	select {
@@ -46,11 +64,7 @@ func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) 
 	err = subscribe(subscribed, func(driver context.Context, m *contrib.NewMessage) error {
 		call := &handlerCall{ctx: driver, result: make(chan error, 1)}
 		select {
-		case deliveries <- &Delivery{
-			NewMessage: m, handler: call,
-			Acknowledge: func() error { return acknowledged.Process(func() error { call.answer(nil); return nil }) },
-			Postpone:    func(time.Duration) error { call.answer(ErrPostponed); return nil },
-		}:
+		case deliveries <- call.delivery(m, &acknowledged):
 		case <-driver.Done():
 			return driver.Err()
 		case <-subscribed.Done():
@@ -60,7 +74,7 @@ func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) 
 		case err := <-call.result:
 			return err
 		case <-subscribed.Done():
-			call.answer(subscribed.Err())
+			call.answer(subscribed.Err()) // an earlier answer wins
 			return <-call.result
 		}
 	})
@@ -69,10 +83,11 @@ func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) 
 		unsubscribe()
 		return nil, nil, err
 	}
-	return Channel(ctx, deliveries, nil), func() {
+	end = func() {
 		acknowledged.End()
 		unsubscribe()
-	}, nil
+	}
+	return Channel(ctx, deliveries, nil), end, nil
 }
 
 // Channel returns the events of a channel for Receiver.Receive. They end with the context, or with the first

@@ -33,15 +33,16 @@ func (b *Block) warnIgnored() {
 	defer b.ignored.mu.Unlock()
 	l := &b.subscriptions
 	l.mu.RLock()
-	all, effective := slices.Concat(l.declared, l.programmatic), l.effective
+	all := slices.Concat(l.declared, l.programmatic)
+	effective := l.effective
 	l.mu.RUnlock()
 	used := make(map[topicName]*subscription, len(effective))
 	for _, s := range effective {
-		used[topicName{s.PubsubName, s.Topic}] = s
+		used[s.topicName()] = s
 	}
 	current := make(map[string]bool)
 	for _, s := range all {
-		reason := b.whyIgnored(s, used[topicName{s.PubsubName, s.Topic}], b.ignored.brokers[s.PubsubName])
+		reason := b.whyIgnored(s, used[s.topicName()], b.ignored.brokers[s.PubsubName])
 		if reason == "" {
 			continue
 		}
@@ -65,10 +66,17 @@ func (b *Block) whyIgnored(s, used *subscription, hasBroker bool) string {
 			reason = b.o.WhyAbsent(s.PubsubName)
 		}
 		return fmt.Sprintf("the app has no pub/sub component %.300s: %s", s.PubsubName, cmp.Or(reason, "add one with this name to its resources, or correct pubsubname"))
-	case used != s && (!slices.Equal(s.Routes.Rules, used.Routes.Rules) || s.Routes.Default != used.Routes.Default || s.DeadLetterTopic != used.DeadLetterTopic):
+	case used != s && !s.routesLike(used):
 		return fmt.Sprintf("a topic has only one subscription, and another one counts (%s): merge them with routes.rules, or use a second component with its own consumerID", used.label())
 	}
 	return ""
+}
+
+// routesLike reports whether both subscriptions send each event to the same path and dead-letter topic.
+func (s *subscription) routesLike(other *subscription) bool {
+	return slices.Equal(s.Routes.Rules, other.Routes.Rules) &&
+		s.Routes.Default == other.Routes.Default &&
+		s.DeadLetterTopic == other.DeadLetterTopic
 }
 
 // label tells the user which subscription is meant.

@@ -16,10 +16,11 @@ import (
 // MayPublish returns an error if the app cannot publish to the topic.
 func (b *Block) MayPublish(pubsub, topic string) error {
 	open, err := b.openTopic(pubsub, topic)
-	if err == nil {
-		open.Release()
+	if err != nil {
+		return err
 	}
-	return err
+	open.Release()
+	return nil
 }
 
 // PublishCloudEvent publishes a CloudEvent and adds the fields that it lacks.
@@ -36,6 +37,7 @@ type internalTopic struct {
 	once       sync.Once
 }
 
+// internalTopic returns the topic with the name, and marks it as internal the first time.
 func (br *broker) internalTopic(name string) *internalTopic {
 	t, ok := br.internalTopics.Load(name)
 	if !ok {
@@ -53,10 +55,8 @@ func (t *internalTopic) tried(err error) {
 
 // wait returns nil as soon as this sidecar has subscribed.
 func (t *internalTopic) wait(ctx context.Context) error {
-	select {
-	case <-t.subscribed: // the usual case needs no timer
+	if isClosed(t.subscribed) { // the usual case needs no timer
 		return nil
-	default:
 	}
 	select {
 	case <-t.subscribed:
@@ -77,7 +77,8 @@ func (b *Block) SendInternal(ctx context.Context, pubsub, topic string, data []b
 		return err
 	}
 	defer open.Release()
-	if err := open.Component.internalTopic(topic).wait(ctx); err != nil {
+	t := open.Component.internalTopic(topic)
+	if err := t.wait(ctx); err != nil {
 		return errPublish(pubsub, topic, err)
 	}
 	contentType := "application/json"
@@ -95,11 +96,15 @@ func (b *Block) ReceiveInternal(ctx context.Context, pubsub, topic string, handl
 		if name != pubsub {
 			return
 		}
-		b.newConsumer(br, s, func(ctx context.Context, _ *subscription, _ string, e *cloudEvent) error {
+		send := func(ctx context.Context, _ *subscription, _ string, e *cloudEvent) error {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
-			defer context.AfterFunc(receiving, cancel)()
+			stopWatching := context.AfterFunc(receiving, cancel)
+			defer stopWatching()
 			return handle(ctx, e.body)
-		}).run(receiving, br.internalTopic(topic).tried)
+		}
+		c := b.newConsumer(br, s, send)
+		t := br.internalTopic(topic)
+		c.run(receiving, t.tried)
 	})
 }

@@ -33,10 +33,12 @@ func (b *Block) list(ctx context.Context, tried func()) {
 	if !b.o.App.Protocol().IsHTTP() {
 		ask = b.listGRPC
 	}
-	_ = outbound.Do(ctx, &outbound.Target{Timeout: listTimeout, Retry: resiliency.Persistent}, 0, func(ctx context.Context) error { // fails only at the end
+	target := &outbound.Target{Timeout: listTimeout, Retry: resiliency.Persistent}
+	_ = outbound.Do(ctx, target, 0, func(ctx context.Context) error { // it fails only if ctx ends
 		specs, err := ask(ctx)
 		if err == nil {
-			b.subscriptions.setProgrammatic(b.validSubscriptions(specs))
+			valid := b.validSubscriptions(specs)
+			b.subscriptions.setProgrammatic(valid)
 			b.warnIgnored()
 		} else if ctx.Err() == nil {
 			b.log.Warn("cannot get the list of subscriptions from the app; trying again", "error", err)

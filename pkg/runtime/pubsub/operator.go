@@ -120,8 +120,7 @@ func (b *Block) listOwn(r *http.Request) (any, error) {
 		}
 		br := open.Component
 		_, inspectable := br.PubSub.(Inspector)
-		scoped := br.scopes.subscribe.restricted || len(br.scopes.allowed)+len(br.scopes.protected) > 0
-		l.Brokers = append(l.Brokers, topicapi.Broker{Name: name, Inspectable: inspectable, Scoped: scoped})
+		l.Brokers = append(l.Brokers, topicapi.Broker{Name: name, Inspectable: inspectable, Scoped: br.scopes.restrictReading()})
 		for topic, consumers := range b.visibleConsumers(br) {
 			if c := consumers[0]; wanted == "" || wanted == topic || wanted == c.current.Load().DeadLetterTopic {
 				l.Subscriptions = append(l.Subscriptions, c.status(r.Context()))

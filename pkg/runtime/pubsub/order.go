@@ -13,30 +13,31 @@ type keyedQueues struct {
 }
 
 // add returns before the event has been processed.
-func (l *keyedQueues) add(key string, process func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if waiting, busy := l.waiting[key]; busy {
-		l.waiting[key] = append(waiting, process)
+func (q *keyedQueues) add(key string, process func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if waiting, busy := q.waiting[key]; busy {
+		q.waiting[key] = append(waiting, process)
 		return
 	}
-	l.waiting[key] = nil
-	l.running.Go(func() {
-		for ; process != nil; process = l.next(key) {
+	q.waiting[key] = nil
+	q.running.Go(func() {
+		for process != nil {
 			process()
+			process = q.next(key)
 		}
 	})
 }
 
-// next returns the next event with the key, or nil.
-func (l *keyedQueues) next(key string) func() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	waiting := l.waiting[key]
+// next removes and returns the next event with the key, or nil.
+func (q *keyedQueues) next(key string) func() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	waiting := q.waiting[key]
 	if len(waiting) == 0 {
-		delete(l.waiting, key)
+		delete(q.waiting, key)
 		return nil
 	}
-	l.waiting[key] = waiting[1:]
+	q.waiting[key] = waiting[1:]
 	return waiting[0]
 }

@@ -13,11 +13,13 @@ func (b *Block) Receive(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	listed := make(chan struct{})
+	markListed := sync.OnceFunc(func() { close(listed) })
 	list := sync.OnceFunc(func() {
-		group.Go(func() { b.list(ctx, sync.OnceFunc(func() { close(listed) })) })
+		group.Go(func() { b.list(ctx, markListed) })
 	})
 	subscribed := func() {}
-	if b.o.Hooks != nil { // after a pause of the app, the sidecar is ready without its subscriptions
+	if b.o.Hooks != nil {
+		// A test cannot rely on readiness: after a pause of the app, the sidecar is ready before it has subscribed.
 		subscribed = b.o.Hooks.Begin("the subscriptions are not ready")
 		defer subscribed()
 	}
@@ -36,75 +38,105 @@ func (b *Block) Receive(ctx context.Context) {
 // reconcile subscribes to the topics of one broker, and follows changes of the subscriptions.
 // It calls ready when the first ones were tried.
 func (b *Block) reconcile(ctx context.Context, br *broker, ready func()) {
-	var group sync.WaitGroup
-	defer group.Wait()
-	topics := make(map[string]*consumerTask)
-	// ended has, by topic, a channel that is closed when its last consumer has ended.
-	ended := make(map[string]chan struct{})
-	var logged chan struct{} // is closed when the last change is in the log
+	r := &reconciler{block: b, broker: br, ready: ready, tasks: make(map[string]*consumerTask), ended: make(map[string]chan struct{})}
+	defer r.group.Wait()
 	for {
-		var attempts sync.WaitGroup
 		wanted, changed := b.subscriptions.of(br.name)
-		maps.DeleteFunc(ended, func(_ string, c chan struct{}) bool { return isClosed(c) })
-		topicsChanged := false
-		for topic, t := range topics {
-			s := wanted[topic]
-			if s != nil && t.replace(s) {
-				delete(wanted, topic)
-				continue
-			}
-			t.cancel()
-			if s == nil {
-				delete(topics, topic)
-				topicsChanged = true
-			}
-		}
-		for topic, s := range wanted {
-			t := b.newConsumerTask(ctx, br, s)
-			topics[topic] = t
-			topicsChanged = true
-			if t.refused != "" {
-				b.log.Error(fmt.Sprintf("the app is not subscribed to topic %.300s through pubsub=%s: %s", topic, br.name, t.refused))
-				continue
-			}
-			old := ended[topic]
-			ended[topic] = t.ended
-			attempts.Add(1)
-			tried := sync.OnceFunc(attempts.Done)
-			group.Go(func() {
-				defer close(t.ended)
-				defer tried()
-				if old != nil {
-					<-old // no event is delivered twice, or overtaken
-				}
-				t.run(t.ctx, func(error) { tried() })
-			})
-		}
-		// Users and tools publish when they see this line. Some brokers drop events that come before the
-		// subscription, so the line waits for the attempts. Lines keep the order of the changes.
-		if topicsChanged || logged == nil {
-			list, earlier, done := subscribedTopics(topics), logged, make(chan struct{})
-			logged = done
-			group.Go(func() {
-				defer close(done)
-				attempts.Wait()
-				if earlier != nil {
-					<-earlier
-				}
-				if topicsChanged && ctx.Err() == nil {
-					b.log.Info(fmt.Sprintf("app is subscribed to the following topics: [%s] through pubsub=%s", list, br.name))
-				}
-				if earlier == nil {
-					ready()
-				}
-			})
-		}
+		r.apply(ctx, wanted)
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// reconciler keeps one consumer running for each subscription of a broker. Only one goroutine calls its methods.
+type reconciler struct {
+	block  *Block
+	broker *broker
+	ready  func()
+	group  sync.WaitGroup
+	// tasks has the current task of each topic.
+	tasks map[string]*consumerTask
+	// ended has, by topic, a channel that is closed when its last consumer has ended.
+	ended map[string]chan struct{}
+	// logged is closed when the last change is in the log. It is nil before the first one.
+	logged chan struct{}
+}
+
+// apply stops, updates and starts consumers until they match the wanted subscriptions. It changes that map.
+func (r *reconciler) apply(ctx context.Context, wanted map[string]*subscription) {
+	maps.DeleteFunc(r.ended, func(_ string, c chan struct{}) bool { return isClosed(c) })
+	topicsChanged := false
+	for topic, t := range r.tasks {
+		s := wanted[topic]
+		switch {
+		case s == nil:
+			t.cancel()
+			delete(r.tasks, topic)
+			topicsChanged = true
+		case t.canSwitchTo(s):
+			t.current.Store(s)
+			delete(wanted, topic)
+		default:
+			t.cancel() // the next loop replaces it
+		}
+	}
+	var attempts sync.WaitGroup
+	for topic, s := range wanted {
+		r.start(ctx, topic, s, &attempts)
+		topicsChanged = true
+	}
+	if topicsChanged || r.logged == nil {
+		r.announce(ctx, topicsChanged, &attempts)
+	}
+}
+
+// start runs a consumer for the subscription, unless that is refused. attempts waits for its first attempt to subscribe.
+func (r *reconciler) start(ctx context.Context, topic string, s *subscription, attempts *sync.WaitGroup) {
+	t := r.block.newConsumerTask(ctx, r.broker, s)
+	r.tasks[topic] = t
+	if t.refusal != "" {
+		r.block.log.Error(fmt.Sprintf("the app is not subscribed to topic %.300s through pubsub=%s: %s", topic, r.broker.name, t.refusal))
+		return
+	}
+	previousEnded := r.ended[topic]
+	r.ended[topic] = t.ended
+	attempts.Add(1)
+	tried := sync.OnceFunc(attempts.Done)
+	r.group.Go(func() {
+		defer close(t.ended)
+		defer tried()
+		if previousEnded != nil {
+			<-previousEnded // two consumers at once could deliver an event twice, or out of order
+		}
+		t.run(t.ctx, func(error) { tried() })
+	})
+}
+
+// announce logs the subscribed topics if they have changed, and calls ready the first time.
+//
+// Users and tools publish when they see that line. Some brokers drop events that come before the
+// subscription, so the line waits for the attempts. Lines keep the order of the changes.
+func (r *reconciler) announce(ctx context.Context, topicsChanged bool, attempts *sync.WaitGroup) {
+	topics := subscribedTopics(r.tasks)
+	previous := r.logged
+	logged := make(chan struct{})
+	r.logged = logged
+	r.group.Go(func() {
+		defer close(logged)
+		attempts.Wait()
+		if previous != nil {
+			<-previous
+		}
+		if topicsChanged && ctx.Err() == nil {
+			r.block.log.Info(fmt.Sprintf("app is subscribed to the following topics: [%s] through pubsub=%s", topics, r.broker.name))
+		}
+		if previous == nil {
+			r.ready()
+		}
+	})
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -119,31 +151,26 @@ func isClosed(c <-chan struct{}) bool {
 // consumerTask is a consumer in its own goroutine.
 type consumerTask struct {
 	*consumer
-	// refused says why the app must not subscribe. It is empty if the consumer runs.
-	refused string
+	// refusal says why the app must not subscribe. It is empty if the consumer runs.
+	refusal string
 	ctx     context.Context //nolint:containedctx // it ends with the task
 	cancel  context.CancelFunc
 	ended   chan struct{}
 }
 
 func (b *Block) newConsumerTask(ctx context.Context, br *broker, s *subscription) *consumerTask {
-	t := &consumerTask{consumer: b.newAppConsumer(br, s), refused: b.refusal(br, s), ended: make(chan struct{})}
+	t := &consumerTask{consumer: b.newAppConsumer(br, s), refusal: b.refusal(br, s), ended: make(chan struct{})}
 	t.ctx, t.cancel = context.WithCancel(ctx)
 	return t
 }
 
-// replace uses the new routes for the next events, without a new subscription. It returns
-// false if that is not possible.
-func (t *consumerTask) replace(s *subscription) bool {
+// canSwitchTo reports whether the consumer can use s for its next events, without subscribing again.
+func (t *consumerTask) canSwitchTo(s *subscription) bool {
 	old := t.current.Load()
 	if old == s {
 		return true
 	}
-	if t.refused != "" || old.needsRestart(s) || t.block.refusal(t.broker, s) != "" {
-		return false
-	}
-	t.current.Store(s)
-	return true
+	return t.refusal == "" && !old.needsRestart(s) && t.block.refusal(t.broker, s) == ""
 }
 
 // refusal says why the app must not have the subscription, or returns "".
@@ -152,7 +179,7 @@ func (b *Block) refusal(br *broker, s *subscription) string {
 		return err.Error()
 	}
 	switch {
-	case !br.scopes.maySubscribe(s.Topic) || !br.scopes.mayReceive(s.Topic, br.Matches):
+	case !br.mayRead(s.Topic):
 		return fmt.Sprintf("the component does not allow it for app id %s: see its subscriptionScopes, allowedTopics and protectedTopics", b.o.AppID)
 	case s.DeadLetterTopic != "" && !br.scopes.mayPublish(s.DeadLetterTopic):
 		return fmt.Sprintf("the component does not allow app id %s to publish to the dead-letter topic %s", b.o.AppID, s.DeadLetterTopic)
@@ -166,8 +193,11 @@ func (b *Block) refusal(br *broker, s *subscription) string {
 
 // checkNames returns an error if the broker cannot have a topic of the subscription.
 func (br *broker) checkNames(s *subscription) error {
-	if err := br.checkTopic(s.Topic, true); err != nil || s.DeadLetterTopic == "" {
+	if err := br.checkTopic(s.Topic, true); err != nil {
 		return err
+	}
+	if s.DeadLetterTopic == "" {
+		return nil
 	}
 	if err := br.checkTopic(s.DeadLetterTopic, false); err != nil {
 		return fmt.Errorf("deadLetterTopic: %w", err)
@@ -179,7 +209,7 @@ func (br *broker) checkNames(s *subscription) error {
 func subscribedTopics(topics map[string]*consumerTask) []string {
 	all := []string{}
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
-		if topics[topic].refused == "" {
+		if topics[topic].refusal == "" {
 			all = append(all, topic)
 		}
 	}
@@ -205,7 +235,7 @@ func (b *Block) newStartup(subscribed func()) *startup {
 			s.brokers[name] = true
 		}
 	}
-	s.done("")
+	s.done("") // without an open broker, the app is ready at once
 	return s
 }
 

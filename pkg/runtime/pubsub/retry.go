@@ -52,21 +52,39 @@ func decide(f failure) (next action, declared bool) {
 	switch {
 	case appUnavailable(f.err):
 		return waitForApp, false
-	case errors.Is(f.err, errNoRoute), unwanted && !f.deadLetters:
+	case errors.Is(f.err, errNoRoute):
 		return drop, false
+	case unwanted && f.deadLetters:
+		return deadLetter, false
 	case unwanted:
-		return deadLetter, false
-	}
-	p := f.declared
-	declared = p != nil && (p.MaxRetries < 0 || f.count <= p.MaxRetries) && (p.Retryable == nil || p.Retryable(f.err))
-	last := !declared && !errors.Is(f.err, errUnimplemented)
-	switch {
-	case last && f.deadLetters:
-		return deadLetter, false
-	case last && f.volatile && p != nil:
 		return drop, false
-	case f.ordered, f.redelivery == Never, f.redelivery == Uncounted && declared:
+	}
+	declared = f.hasDeclaredRetry()
+	// A missing callback never uses up the retries, because the next version of the app may have it.
+	exhausted := !declared && !errors.Is(f.err, errUnimplemented)
+	switch {
+	case exhausted && f.deadLetters:
+		return deadLetter, false
+	case exhausted && f.volatile && f.declared != nil:
+		return drop, false
+	case f.ordered: // later events must not overtake it
+		return keep, declared
+	case f.redelivery == Never:
+		return keep, declared
+	case f.redelivery == Uncounted && declared: // only the sidecar can count the attempts
 		return keep, declared
 	}
 	return postpone, declared
+}
+
+// hasDeclaredRetry reports whether the user's policy allows another attempt.
+func (f failure) hasDeclaredRetry() bool {
+	p := f.declared
+	if p == nil {
+		return false
+	}
+	if p.MaxRetries >= 0 && f.count > p.MaxRetries {
+		return false
+	}
+	return p.Retryable == nil || p.Retryable(f.err)
 }

@@ -32,9 +32,10 @@ func newRoute(rule resource.Rule) (route, error) {
 		return r, nil
 	}
 	env, err := celEnv()
-	if err == nil {
-		r.program, err = condition.Compile(env, rule.Match, `event.type == "order"`)
+	if err != nil {
+		return r, err
 	}
+	r.program, err = condition.Compile(env, rule.Match, `event.type == "order"`)
 	return r, err
 }
 

@@ -29,11 +29,12 @@ func (r *runningConsumers) of(br *broker) map[string][]*consumer {
 	defer r.mu.Unlock()
 	byTopic := make(map[string][]*consumer)
 	for _, c := range r.all {
-		switch {
-		case c.broker != br:
-		case c.current.Load().DeadLetterTopic != "":
+		if c.broker != br {
+			continue
+		}
+		if c.current.Load().DeadLetterTopic != "" {
 			byTopic[c.topic] = slices.Insert(byTopic[c.topic], 0, c)
-		default:
+		} else {
 			byTopic[c.topic] = append(byTopic[c.topic], c)
 		}
 	}
@@ -44,7 +45,7 @@ var errPurged = errors.New("the waiting events were purged")
 
 // resubscribe subscribes again, and so drops the events in memory that the broker does not deliver again.
 func (c *consumer) resubscribe() {
-	if end := c.unsubscribe.Load(); end != nil {
-		(*end)(errPurged)
+	if unsubscribe := c.unsubscribe.Load(); unsubscribe != nil {
+		(*unsubscribe)(errPurged)
 	}
 }

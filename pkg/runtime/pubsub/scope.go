@@ -11,7 +11,7 @@ import (
 type scopes struct {
 	// allowed, if not empty, are the only topics that any app may use.
 	allowed []string
-	// protected are topics that only the apps may use that publish and subscribe name.
+	// protected are topics that an app may use only if its publish or subscribe scope lists them.
 	protected []string
 	// publish and subscribe restrict this app.
 	publish, subscribe scope
@@ -46,7 +46,8 @@ func newScopes(spec component.Spec, appID string) scopes {
 func splitList(s, separator string) []string {
 	var items []string
 	for item := range strings.SplitSeq(s, separator) {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}
@@ -60,9 +61,24 @@ func (s *scopes) maySubscribe(topic string) bool { return s.may(&s.subscribe, to
 // mayReceive reports whether a subscription that the app may have can get an event of the topic. With wildcards,
 // that is another name than that of the subscription. matches is Behaviour.Matches.
 func (s *scopes) mayReceive(topic string, matches func(pattern, topic string) bool) bool {
-	return slices.Contains(s.subscribe.topics, topic) || !slices.ContainsFunc(s.protected, func(protected string) bool {
-		return (protected == topic || matches != nil && matches(protected, topic)) && !slices.Contains(s.subscribe.topics, protected)
-	})
+	if slices.Contains(s.subscribe.topics, topic) {
+		return true
+	}
+	for _, protected := range s.protected {
+		covers := protected == topic
+		if !covers && matches != nil {
+			covers = matches(protected, topic)
+		}
+		if covers && !slices.Contains(s.subscribe.topics, protected) {
+			return false
+		}
+	}
+	return true
+}
+
+// restrictReading reports whether the scopes can hide a topic from the app.
+func (s *scopes) restrictReading() bool {
+	return s.subscribe.restricted || len(s.allowed) > 0 || len(s.protected) > 0
 }
 
 func (s *scopes) may(app *scope, topic string) bool {

@@ -21,26 +21,26 @@ const (
 // slots limits how many events of a topic the app has at the same time. The limit doubles while all of
 // them are slow, so that they do not hold up quick ones.
 type slots struct {
-	// taken has a value for each running event, and one for each slot above the limit.
+	// taken is a semaphore. It holds a token for each running event, and one for each slot above the current limit.
 	taken              chan struct{}
 	minLimit, maxLimit int
 
 	// waitingForApp counts the events that keep their slot while they wait for the app. More slots would not help.
 	waitingForApp atomic.Int64
 
-	mu      sync.Mutex
-	limit   int
-	changed time.Time // when the app has last made progress or been idle, or the limit has grown
+	mu           sync.Mutex
+	limit        int
+	stalledSince time.Time // is reset when the app makes progress or has been idle, and when the limit grows
 	// retriesEnd is when the failed events will have had their next attempt, at half of the app's speed.
 	retriesEnd time.Time
 }
 
 func newSlots(minLimit, maxLimit int) *slots {
-	p := &slots{taken: make(chan struct{}, maxLimit), minLimit: minLimit, maxLimit: maxLimit, limit: minLimit, changed: time.Now()}
+	s := &slots{taken: make(chan struct{}, maxLimit), minLimit: minLimit, maxLimit: maxLimit, limit: minLimit, stalledSince: time.Now()}
 	for range maxLimit - minLimit {
-		p.taken <- struct{}{}
+		s.taken <- struct{}{}
 	}
-	return p
+	return s
 }
 
 func stallTimeout(limit int) time.Duration {
@@ -49,86 +49,92 @@ func stallTimeout(limit int) time.Duration {
 
 // acquire waits for a slot, and returns the function that releases it, once. It returns nil if ctx ends first. It calls
 // saturated from time to time while the app makes no progress and there cannot be more slots.
-func (p *slots) acquire(ctx context.Context, saturated func()) (release func(failed bool)) {
+func (s *slots) acquire(ctx context.Context, saturated func()) (release func(failed bool)) {
 	select {
-	case p.taken <- struct{}{}:
+	case s.taken <- struct{}{}:
 	default:
-		if !p.wait(ctx, saturated) {
+		if err := s.wait(ctx, saturated); err != nil {
 			return nil
 		}
 	}
 	start := time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.running() == 1 {
-		p.changed = start
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running() == 1 {
+		s.stalledSince = start
 	}
-	return func(failed bool) { p.release(time.Since(start), failed) }
+	return func(failed bool) { s.release(time.Since(start), failed) }
 }
 
 // running returns the number of slots that events have. The caller holds the lock.
-func (p *slots) running() int { return len(p.taken) - (p.maxLimit - p.limit) }
+func (s *slots) running() int { return len(s.taken) - (s.maxLimit - s.limit) }
 
-func (p *slots) wait(ctx context.Context, saturated func()) bool {
+func (s *slots) wait(ctx context.Context, saturated func()) error {
 	check := time.NewTicker(stallPerSlot / 2)
 	defer check.Stop()
 	for {
 		select {
-		case p.taken <- struct{}{}:
-			return true
+		case s.taken <- struct{}{}:
+			return nil
 		case <-ctx.Done():
-			return false
+			return ctx.Err()
 		case <-check.C:
-			if p.grow() {
+			atMaximum := s.grow()
+			if atMaximum {
 				saturated()
 			}
 		}
 	}
 }
 
-// grow doubles the limit if the app has made no progress for a while. It reports whether it should, but cannot.
-func (p *slots) grow() (saturated bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.waitingForApp.Load() > 0 {
-		p.changed = time.Now()
+// grow doubles the limit if the app has made no progress for a while. It reports whether the app has stalled
+// although the limit is at its maximum.
+func (s *slots) grow() (atMaximum bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.waitingForApp.Load() > 0 {
+		s.stalledSince = time.Now()
 	}
-	if p.limit == p.maxLimit {
-		return time.Since(p.changed) >= longestStall
+	if s.limit == s.maxLimit {
+		return time.Since(s.stalledSince) >= longestStall
 	}
-	if time.Since(p.changed) >= stallTimeout(p.limit) {
-		for range min(p.limit, p.maxLimit-p.limit) {
-			<-p.taken
-			p.limit++
+	if time.Since(s.stalledSince) >= stallTimeout(s.limit) {
+		for range min(s.limit, s.maxLimit-s.limit) {
+			<-s.taken
+			s.limit++
 		}
-		p.changed = time.Now()
+		s.stalledSince = time.Now()
 	}
 	return false
 }
 
-func (p *slots) release(took time.Duration, failed bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (s *slots) release(took time.Duration, failed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	// An event that fails slowly holds up the others like one that hangs.
 	progress := !failed || took < stallPerSlot
 	if progress {
-		p.changed = time.Now()
+		s.stalledSince = time.Now()
 	}
-	if p.limit > p.minLimit && (progress && took >= stallTimeout(p.minLimit) || 2*p.running() < p.limit) {
-		p.limit-- // the value stays in the channel
+	// The limit shrinks when one of the slow events that raised it is done, or when most slots are unused.
+	slowEventDone := progress && took >= stallTimeout(s.minLimit)
+	mostlyUnused := 2*s.running() < s.limit
+	shrink := slowEventDone || mostlyUnused
+	if shrink && s.limit > s.minLimit {
+		s.limit-- // the event's token stays in the channel, and blocks the slot
 		return
 	}
-	<-p.taken
+	<-s.taken
 }
 
 // reserveRetry books the next attempt of an event whose last one took so long, and returns the shortest pause before
 // it. That is 0 unless retries would take more than half of the slots. Brokers send retries first, so new events
 // would starve.
-func (p *slots) reserveRetry(took time.Duration) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (s *slots) reserveRetry(took time.Duration) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	now := time.Now()
-	pause := max(p.retriesEnd.Sub(now), 0)
-	p.retriesEnd = now.Add(pause + max(2*took/time.Duration(p.limit), minRetryCost))
+	pause := max(s.retriesEnd.Sub(now), 0)
+	s.retriesEnd = now.Add(pause + max(2*took/time.Duration(s.limit), minRetryCost))
 	return pause
 }

@@ -46,7 +46,8 @@ func (r rpc) SubscribeTopicEventsAlpha1(stream runtimev1.Dapr_SubscribeTopicEven
 	if err != nil {
 		return err
 	}
-	return r.block.serve(&eventStream{Dapr_SubscribeTopicEventsAlpha1Server: stream, started: make(chan struct{}), waiting: make(map[string]*pendingAck)}, s)
+	client := &eventStream{Dapr_SubscribeTopicEventsAlpha1Server: stream, started: make(chan struct{}), waiting: make(map[string]*pendingAck)}
+	return r.block.serve(client, s)
 }
 
 var errShuttingDown = status.Error(codes.Unavailable, "the sidecar is shutting down")
@@ -57,7 +58,7 @@ func (b *Block) receiveFirst(stream runtimev1.Dapr_SubscribeTopicEventsAlpha1Ser
 	received := make(chan error, 1)
 	go func() {
 		var err error
-		in, err = stream.Recv() // it returns when the method has returned
+		in, err = stream.Recv() // Recv returns at the latest when the gRPC method has returned
 		received <- err
 	}()
 	select {
@@ -104,32 +105,39 @@ func (b *Block) serve(stream *eventStream, s *subscription) error {
 	ctx, stop := context.WithCancelCause(stream.Context())
 	defer stop(nil)
 	stream.ended = ctx.Done()
-	go func() { stop(stream.read()) }() // Recv returns when this method has returned
+	go func() {
+		err := stream.read() // it returns at the latest when the gRPC method has returned
+		stop(err)
+	}()
 
-	receiving, pause := context.WithCancel(ctx)
-	defer pause()
-	defer context.AfterFunc(b.shutdown, pause)()
-	defer b.subscriptions.addStreaming(s)()
+	// A shutdown ends only the subscription, so that the client can still answer the events that it has.
+	receiving, stopReceiving := context.WithCancel(ctx)
+	defer stopReceiving()
+	stopWatching := context.AfterFunc(b.shutdown, stopReceiving)
+	defer stopWatching()
+	removeSubscription := b.subscriptions.addStreaming(s)
+	defer removeSubscription()
 	start := sync.OnceFunc(func() {
 		if err := stream.start(); err != nil {
 			stop(err)
 		}
 	})
+	tried := func(err error) {
+		if err == nil {
+			start()
+			return
+		}
+		// After the first success, the consumer subscribes again without telling the client.
+		if !isClosed(stream.started) {
+			stop(status.Errorf(codes.Internal, "cannot subscribe to topic %s: %v", s.Topic, err))
+		}
+	}
 	b.brokers.Follow(receiving, func(receiving context.Context, name string, br *broker) {
 		if name != s.PubsubName {
 			return
 		}
-		b.newConsumer(br, s, stream.send).run(receiving, func(err error) {
-			if err == nil {
-				start()
-				return
-			}
-			select {
-			case <-stream.started: // the client need not know
-			default:
-				stop(status.Errorf(codes.Internal, "cannot subscribe to topic %s: %v", s.Topic, err))
-			}
-		})
+		c := b.newConsumer(br, s, stream.send)
+		c.run(receiving, tried)
 	})
 	if err := context.Cause(ctx); err != nil && !errors.Is(err, io.EOF) {
 		return err

@@ -36,6 +36,9 @@ type subscription struct {
 	orderedBy []string
 }
 
+// topicName identifies a topic among all brokers.
+type topicName struct{ pubsub, topic string }
+
 // orderedByKey is the name of the subscription's metadata for orderedBy.
 const orderedByKey = "orderedBy"
 
@@ -73,6 +76,8 @@ func newSubscription(spec resource.SubscriptionSpec, typ runtimev1.PubsubSubscri
 	return s, nil
 }
 
+func (s *subscription) topicName() topicName { return topicName{s.PubsubName, s.Topic} }
+
 // needsRestart reports whether the broker must know about the change from s to other.
 func (s *subscription) needsRestart(other *subscription) bool {
 	return !reflect.DeepEqual(s.Metadata, other.Metadata) || s.BulkSubscribe != other.BulkSubscribe
@@ -95,7 +100,7 @@ type subscriptions struct {
 	mu                     sync.RWMutex
 	declared, programmatic []*subscription
 	streaming              []*subscription
-	effective              []*subscription // declared and listed ones for the metadata API
+	effective              []*subscription // the declared or programmatic one that counts for each topic
 	changed                chan struct{}   // closed and replaced at every change
 }
 
@@ -110,12 +115,12 @@ func (l *subscriptions) update(change func()) {
 
 // oldestFirst moves the subscriptions for new topics behind the others.
 func (l *subscriptions) oldestFirst(all []*subscription) []*subscription {
-	before := make(map[topicName]int) // 0 for new topics
+	// Known topics get negative ranks in their old order, so new ones sort last with the rank 0.
+	ranks := make(map[topicName]int)
 	for i, s := range l.effective {
-		before[topicName{s.PubsubName, s.Topic}] = i - len(l.effective)
+		ranks[s.topicName()] = i - len(l.effective)
 	}
-	age := func(s *subscription) int { return before[topicName{s.PubsubName, s.Topic}] }
-	slices.SortStableFunc(all, func(a, b *subscription) int { return age(a) - age(b) })
+	slices.SortStableFunc(all, func(a, b *subscription) int { return ranks[a.topicName()] - ranks[b.topicName()] })
 	return all
 }
 
@@ -140,8 +145,9 @@ func (l *subscriptions) merged() []*subscription {
 	var all []*subscription
 	index := make(map[topicName]int)
 	for _, s := range slices.Concat(l.declared, l.programmatic) {
-		name := topicName{s.PubsubName, s.Topic}
-		switch i, known := index[name]; {
+		name := s.topicName()
+		i, known := index[name]
+		switch {
 		case !known:
 			index[name] = len(all)
 			all = append(all, s)

@@ -27,8 +27,6 @@ type watchers struct {
 	subscribed map[topicName]int
 }
 
-type topicName struct{ pubsub, topic string }
-
 type watcher struct {
 	topicName
 	events  chan []byte
@@ -66,15 +64,16 @@ func (l *watchers) change(f func([]*watcher) []*watcher) {
 	l.all.Store(&all)
 }
 
-// subscribe notes that events of the topic arrive until end is called.
-func (l *watchers) subscribe(name topicName) (end func()) {
+// addSubscriber notes that the app receives the events of the topic, until remove is called.
+func (l *watchers) addSubscriber(name topicName) (remove func()) {
 	count := func(n int) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.subscribed == nil {
 			l.subscribed = make(map[topicName]int)
 		}
-		if l.subscribed[name] += n; l.subscribed[name] == 0 {
+		l.subscribed[name] += n
+		if l.subscribed[name] == 0 {
 			delete(l.subscribed, name)
 		}
 	}
