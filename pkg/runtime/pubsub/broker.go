@@ -26,7 +26,7 @@ type broker struct {
 	contrib.PubSub
 	name          string
 	publishTarget *outbound.Target  // for publishing
-	appTarget     *outbound.Target  // for the app
+	appTarget     *outbound.Target  // for calls of the app with events
 	secrets       *credential.Hider // for the errors of calls without a target
 	features      []contrib.Feature
 	scopes        scopes
@@ -71,10 +71,12 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 	if _, ok := driver.(Ordered); ok {
 		br.KeepsOrder = true
 	}
-	if br.Matches == nil && br.has(contrib.FeatureSubscribeWildcards) { // but it does not say which
+	if br.Matches == nil && br.has(contrib.FeatureSubscribeWildcards) {
+		// The driver has wildcards, but does not say which. With Matches set, each event keeps its own topic.
 		br.Matches = func(pattern, topic string) bool { return pattern == topic }
 	}
-	if br.prefix = Setting(properties, testhooks.TopicPrefixSetting); br.prefix != "" && br.hooks == nil && b.o.Kept == nil {
+	br.prefix = Setting(properties, testhooks.TopicPrefixSetting)
+	if br.prefix != "" && br.hooks == nil && b.o.Kept == nil {
 		b.log.Warn(testhooks.TopicPrefixSetting+` has no effect outside "dapr test": remove it`, "component", spec.LogName())
 		br.prefix = ""
 	}
@@ -95,8 +97,8 @@ func (br *broker) checkTopic(topic string, subscribe bool) error {
 	return br.CheckTopic(br.prefix+topic, subscribe)
 }
 
-// parallel returns how many events of the subscription the app gets at the same time: usually, and if all
-// of them are slow.
+// parallel returns how many events of the subscription the app gets at the same time. The limit is usually
+// minLimit, and grows to maxLimit while all of them are slow.
 func (br *broker) parallel(s *subscription) (minLimit, maxLimit int) {
 	minLimit = cmp.Or(br.Parallel, maxHeld)
 	if br.ParallelSetting != "" {

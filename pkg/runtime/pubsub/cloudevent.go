@@ -29,7 +29,7 @@ type cloudEvent struct {
 	expiration string
 	baggage    string
 	trace      Trace
-	fields     map[string]any // nil until it is needed
+	fields     map[string]any // nil until decoded is called
 }
 
 // toCloudEvent returns the message as a CloudEvent. A message that is not a JSON object comes
@@ -41,10 +41,19 @@ func toCloudEvent(d *Delivery, pubsub, topic string, raw bool) (*cloudEvent, err
 	isObject := !raw && objectOf(m.Data) != nil
 	if !isObject || e.isBinaryMode() {
 		var err error
-		if e.body, err = wrap(d, pubsub, topic, raw); err != nil {
+		e.body, err = wrap(d, pubsub, topic, raw)
+		if err != nil {
 			return nil, err
 		}
 	}
+	e.readFields()
+	return e, nil
+}
+
+// readFields sets the expiration, the trace context and the baggage in one pass over the body. The metadata of the
+// message supplies a trace context or baggage that the body lacks.
+func (e *cloudEvent) readFields() {
+	m := e.message
 	var traceID json.RawMessage
 	for name, value := range members(e.body) {
 		switch string(name) {
@@ -65,7 +74,6 @@ func toCloudEvent(d *Delivery, pubsub, topic string, raw bool) (*cloudEvent, err
 	}
 	e.trace.State = cmp.Or(e.trace.State, m.Metadata[traceState])
 	e.baggage = joinapi.Carry(m.Metadata[baggage], cmp.Or(e.baggage, m.Metadata[baggage]))
-	return e, nil
 }
 
 // isBinaryMode reports whether the headers of a message have the fields of its CloudEvent, so that the JSON
@@ -82,12 +90,13 @@ func (e *cloudEvent) isBinaryMode() bool {
 // wrap returns a CloudEvent whose data is the message.
 func wrap(d *Delivery, pubsub, topic string, raw bool) ([]byte, error) {
 	event := contrib.FromRawPayload(d.Data, topic, pubsub)
-	if d.ID != "" { // the app can tell that it had the event before
+	if d.ID != "" { // with a stable ID, the app can recognize a redelivery
 		event[contrib.IDField] = uuid.NewSHA1(uuid.Nil, []byte(topic+" "+d.ID)).String()
 	}
 	if raw {
 		if parent := d.Metadata[traceParent]; parent != "" {
-			event[contrib.TraceIDField], event[contrib.TraceStateField] = parent, d.Metadata[traceState]
+			event[contrib.TraceIDField] = parent
+			event[contrib.TraceStateField] = d.Metadata[traceState]
 		}
 		return json.Marshal(event)
 	}
@@ -157,8 +166,9 @@ func (e *cloudEvent) data() []byte {
 	if !bytes.HasPrefix(data, []byte(`"`)) || contenttype.IsJSONContentType(contentType) {
 		return data
 	}
+	inner := unquote(data)
 	// Some publishers write the other JSON types, such as application/problem+json, as text.
-	if inner := unquote(data); !jsontext.IsType(contentType) || json.Valid(inner) && bytes.ContainsAny(bytes.TrimSpace(inner)[:1], "{[") {
+	if !jsontext.IsType(contentType) || isObjectOrArray(inner) {
 		return inner
 	}
 	return data

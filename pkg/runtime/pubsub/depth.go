@@ -12,7 +12,7 @@ const maxDepth = 10000
 
 // tooDeep reports whether the event is JSON, and its CloudEvent would have more than maxDepth levels.
 func (e *Event) tooDeep() bool {
-	if bytes.Count(e.Data, []byte("["))+bytes.Count(e.Data, []byte("{")) < maxDepth { // much quicker than nesting
+	if bytes.Count(e.Data, []byte("["))+bytes.Count(e.Data, []byte("{")) < maxDepth { // counting is much quicker than nesting
 		return false
 	}
 	if isCloudEvent(e.ContentType) {
@@ -23,7 +23,8 @@ func (e *Event) tooDeep() bool {
 
 // nesting returns the number of levels in JSON text, which need not be valid.
 func nesting(data []byte) (deepest int) {
-	depth, inString := 0, false
+	depth := 0
+	inString := false
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
 		case c == '"':

@@ -28,7 +28,7 @@ const overridePrefix = "cloudevent."
 func newEnvelope(appID string, br *broker, topic string, e *Event) ([]byte, error) {
 	parent := cmp.Or(e.Metadata[overridePrefix+traceParent], e.Trace.Parent, noTrace)
 	state := cmp.Or(e.Metadata[overridePrefix+traceState], e.Trace.State)
-	values := joinapi.Carry(e.Baggage, cmp.Or(e.Metadata[overridePrefix+baggage], e.Baggage))
+	eventBaggage := joinapi.Carry(e.Baggage, cmp.Or(e.Metadata[overridePrefix+baggage], e.Baggage))
 	now := testhooks.Now(br.hooks)
 	expiration := ""
 	if ttl, ok, _ := contribmetadata.TryGetTTL(e.Metadata); ok && !br.has(contrib.FeatureMessageTTL) {
@@ -40,23 +40,15 @@ func newEnvelope(appID string, br *broker, topic string, e *Event) ([]byte, erro
 			contrib.SpecVersionField: contrib.CloudEventsSpecVersion, contrib.IDField: uuid.NewString(),
 			contrib.TimeField: now.Format(time.RFC3339), contrib.TraceIDField: parent, contrib.TraceParentField: parent, contrib.TraceStateField: state,
 		}
-		if values != "" {
-			defaults[baggage] = values
+		if eventBaggage != "" {
+			defaults[baggage] = eventBaggage
 		}
 		return completeEnvelope(e.Data, defaults, map[string]string{contrib.TopicField: topic, contrib.PubsubField: br.name, contrib.ExpirationField: expiration})
 	}
 	object := append(make([]byte, 0, len(e.Data)+512), '{')
-	data := bytes.NewBuffer(append(object, `"data":`...))
-	switch {
-	case !utf8.Valid(e.Data), contenttype.IsBinaryContentType(e.ContentType), contenttype.IsCloudEventProtobuf(e.ContentType, e.Data):
-		object = appendMember(object, contrib.DataBase64Field, base64.StdEncoding.EncodeToString(e.Data))
-	case jsontext.IsType(e.ContentType) && json.Compact(data, e.Data) == nil:
-		object = append(data.Bytes(), ',')
-	default:
-		object = appendMember(object, contrib.DataField, string(e.Data))
-	}
+	object = appendData(object, e)
 	for _, field := range [...]struct{ name, value string }{
-		{baggage, values},
+		{baggage, eventBaggage},
 		{contrib.DataContentTypeField, cmp.Or(e.ContentType, contrib.DefaultCloudEventDataContentType)},
 		{contrib.ExpirationField, expiration},
 		{contrib.IDField, cmp.Or(e.Metadata[overridePrefix+contrib.IDField], uuid.NewString())},
@@ -79,6 +71,20 @@ func newEnvelope(appID string, br *broker, topic string, e *Event) ([]byte, erro
 	return object, nil
 }
 
+// appendData adds the event's data and a comma to the text of an object: as base64, as JSON or as a string.
+func appendData(object []byte, e *Event) []byte {
+	if !utf8.Valid(e.Data) || contenttype.IsBinaryContentType(e.ContentType) || contenttype.IsCloudEventProtobuf(e.ContentType, e.Data) {
+		return appendMember(object, contrib.DataBase64Field, base64.StdEncoding.EncodeToString(e.Data))
+	}
+	if jsontext.IsType(e.ContentType) {
+		withData := bytes.NewBuffer(append(object, `"data":`...))
+		if err := json.Compact(withData, e.Data); err == nil {
+			return append(withData.Bytes(), ',')
+		}
+	}
+	return appendMember(object, contrib.DataField, string(e.Data))
+}
+
 // isCloudEvent reports whether the app has sent a complete CloudEvent.
 func isCloudEvent(contentType string) bool {
 	mediaType, _, _ := strings.Cut(contentType, ";")
@@ -95,8 +101,8 @@ func withID(data []byte, id string) []byte {
 	return changed
 }
 
-// completeEnvelope adds the defaults for missing fields to an app's CloudEvent, and sets
-// the fields that are not empty. The mark of a session is also added to baggage that the event has.
+// completeEnvelope adds the defaults for missing fields to an app's CloudEvent, and overwrites fields with
+// the values of set that are not empty. The mark of a session is also added to baggage that the event has.
 func completeEnvelope(data []byte, defaults, set map[string]string) ([]byte, error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(data, &fields); err != nil {
@@ -108,8 +114,9 @@ func completeEnvelope(data []byte, defaults, set map[string]string) ([]byte, err
 	if _, traced := fields[contrib.TraceIDField]; traced {
 		delete(defaults, contrib.TraceParentField)
 	}
-	if own := text(fields[baggage]); joinapi.Marked(defaults[baggage]) != "" && len(fields[baggage]) > 0 {
-		fields[baggage], _ = json.Marshal(joinapi.Carry(defaults[baggage], own))
+	if joinapi.Marked(defaults[baggage]) != "" && len(fields[baggage]) > 0 {
+		marked := joinapi.Carry(defaults[baggage], text(fields[baggage]))
+		fields[baggage], _ = json.Marshal(marked)
 	}
 	for name, value := range defaults {
 		if old := fields[name]; len(old) == 0 || string(old) == "null" {

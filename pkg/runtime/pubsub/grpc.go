@@ -29,7 +29,7 @@ type rpc struct {
 // PublishEvent implements the Dapr service.
 func (r rpc) PublishEvent(ctx context.Context, in *runtimev1.PublishEventRequest) (*emptypb.Empty, error) {
 	err := r.block.Publish(ctx, in.GetPubsubName(), in.GetTopic(), Event{
-		Data: in.GetData(), ContentType: in.GetDataContentType(), Metadata: in.GetMetadata(), Trace: traceOf(ctx), Baggage: baggageOfCall(ctx),
+		Data: in.GetData(), ContentType: in.GetDataContentType(), Metadata: in.GetMetadata(), Trace: traceOfCall(ctx), Baggage: baggageOfCall(ctx),
 	})
 	if err != nil {
 		return nil, err
@@ -39,11 +39,12 @@ func (r rpc) PublishEvent(ctx context.Context, in *runtimev1.PublishEventRequest
 
 // BulkPublishEvent implements the Dapr service.
 func (r rpc) BulkPublishEvent(ctx context.Context, in *runtimev1.BulkPublishRequest) (*runtimev1.BulkPublishResponse, error) {
-	trace, values := traceOf(ctx), baggageOfCall(ctx)
+	trace := traceOfCall(ctx)
+	callBaggage := baggageOfCall(ctx)
 	entries := make([]Entry, len(in.GetEntries()))
 	for i, e := range in.GetEntries() {
 		entries[i] = Entry{ID: e.GetEntryId(), Event: Event{
-			Data: e.GetEvent(), ContentType: e.GetContentType(), Metadata: merge(in.GetMetadata(), e.GetMetadata()), Trace: trace, Baggage: values,
+			Data: e.GetEvent(), ContentType: e.GetContentType(), Metadata: merge(in.GetMetadata(), e.GetMetadata()), Trace: trace, Baggage: callBaggage,
 		}}
 	}
 	failed, err := r.block.BulkPublish(ctx, in.GetPubsubName(), in.GetTopic(), entries)
@@ -75,8 +76,8 @@ func baggageOfCall(ctx context.Context) string {
 	return strings.Join(metadata.ValueFromIncomingContext(ctx, baggage), ",")
 }
 
-// traceOf returns the trace context of a gRPC call.
-func traceOf(ctx context.Context) Trace {
+// traceOfCall returns the trace context of a gRPC call.
+func traceOfCall(ctx context.Context) Trace {
 	first := func(name string) string {
 		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
 			return values[0]

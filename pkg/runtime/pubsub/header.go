@@ -39,7 +39,8 @@ func (e *cloudEvent) batchHeader(s *subscription) http.Header {
 // header returns the header of a call for the event. It has the metadata of the message twice: the SDK for
 // Go reads it with the prefix, and the others without.
 func (e *cloudEvent) header(s *subscription) http.Header {
-	h, all := e.batchHeader(s), e.message.Metadata
+	h := e.batchHeader(s)
+	all := e.message.Metadata
 	app.SetHeader(h, baggage, e.baggage)
 	if len(all) == 0 {
 		return h
@@ -50,13 +51,15 @@ func (e *cloudEvent) header(s *subscription) http.Header {
 		app.SetHeader(h, metadataPrefix+name, value)
 		room -= len(metadataPrefix) + size(name)
 	}
+	// Small entries come first, so that as many as possible fit.
 	names := slices.AppendSeq(make([]string, 0, 8), maps.Keys(all))
 	slices.SortFunc(names, func(a, b string) int { return cmp.Or(size(a)-size(b), strings.Compare(a, b)) })
 	for _, name := range names {
 		if reserved(name) || h.Get(name) != "" {
 			continue
 		}
-		if room -= size(name); room < 0 {
+		room -= size(name)
+		if room < 0 {
 			break
 		}
 		app.SetHeader(h, name, all[name])
@@ -70,7 +73,7 @@ func (e *cloudEvent) header(s *subscription) http.Header {
 // reserved reports whether a publisher must not choose the header, because the app or its server takes it for
 // a statement of the sidecar or of the protocol.
 func reserved(name string) bool {
-	// CGI and its heirs do not tell these characters from a dash.
+	// Servers that follow CGI treat these characters like a dash.
 	name = strings.Map(func(r rune) rune {
 		if r == '_' || r == '.' {
 			return '-'
@@ -83,7 +86,8 @@ func reserved(name string) bool {
 		traceParent, traceState, baggage:
 		return true
 	}
-	return slices.ContainsFunc([]string{"dapr-", "x-dapr", "grpc-", "proxy-", "x-forwarded-"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	prefixes := []string{"dapr-", "x-dapr", "grpc-", "proxy-", "x-forwarded-"}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // withHeader returns the context for a call of a gRPC app. Unlike in a service invocation, names such as "date" stay

@@ -45,8 +45,7 @@ func (b *Block) publish(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	err = b.Publish(r.Context(), httpapi.Param(r, "pubsub"), httpapi.Param(r, "topic"), Event{
-		Data: body, ContentType: r.Header.Get("Content-Type"), Metadata: httpapi.Metadata(r), Trace: Trace{r.Header.Get(traceParent), r.Header.Get(traceState)},
-		Baggage: baggageOf(r),
+		Data: body, ContentType: r.Header.Get("Content-Type"), Metadata: httpapi.Metadata(r), Trace: traceOfRequest(r), Baggage: baggageOfRequest(r),
 	})
 	if err != nil {
 		return err
@@ -54,7 +53,11 @@ func (b *Block) publish(w http.ResponseWriter, r *http.Request) error {
 	return httpapi.Empty(w)
 }
 
-func baggageOf(r *http.Request) string { return strings.Join(r.Header.Values(baggage), ",") }
+func traceOfRequest(r *http.Request) Trace {
+	return Trace{r.Header.Get(traceParent), r.Header.Get(traceState)}
+}
+
+func baggageOfRequest(r *http.Request) string { return strings.Join(r.Header.Values(baggage), ",") }
 
 // bulkEntry is an Entry as JSON.
 type bulkEntry struct {
@@ -65,28 +68,29 @@ type bulkEntry struct {
 }
 
 func (b *Block) publishBulk(w http.ResponseWriter, r *http.Request) error {
-	pubsub, topic := httpapi.Param(r, "pubsub"), httpapi.Param(r, "topic")
+	pubsub := httpapi.Param(r, "pubsub")
+	topic := httpapi.Param(r, "topic")
 	body, err := httpapi.ReadBody(r)
 	if err != nil {
 		return err
 	}
-	open, err := b.openTopic(pubsub, topic) // this error comes first
-	if err != nil {
+	// An error about the topic takes precedence over one about the body.
+	if err := b.MayPublish(pubsub, topic); err != nil {
 		return err
 	}
-	open.Release()
 	var list []bulkEntry
 	if err := json.Unmarshal(body, &list); err != nil {
 		return errList(pubsub, topic, b.o.AppID, err)
 	}
-	query, trace := httpapi.Metadata(r), Trace{r.Header.Get(traceParent), r.Header.Get(traceState)}
+	query := httpapi.Metadata(r)
+	trace := traceOfRequest(r)
 	entries := make([]Entry, len(list))
 	for i, e := range list {
 		data, err := e.data()
 		if err != nil {
 			return errEnvelope(pubsub, topic, b.o.AppID, err)
 		}
-		entries[i] = Entry{ID: e.EntryID, Event: Event{Data: data, ContentType: e.ContentType, Metadata: merge(query, e.Metadata), Trace: trace, Baggage: baggageOf(r)}}
+		entries[i] = Entry{ID: e.EntryID, Event: Event{Data: data, ContentType: e.ContentType, Metadata: merge(query, e.Metadata), Trace: trace, Baggage: baggageOfRequest(r)}}
 	}
 	failed, err := b.BulkPublish(r.Context(), pubsub, topic, entries)
 	if err != nil {
@@ -115,7 +119,7 @@ func (e *bulkEntry) data() ([]byte, error) {
 		return e.Event, nil
 	}
 	var text string
-	if json.Unmarshal(e.Event, &text) != nil {
+	if err := json.Unmarshal(e.Event, &text); err != nil {
 		if jsontext.IsType(e.ContentType) {
 			return e.Event, nil
 		}

@@ -19,7 +19,8 @@ func members(object []byte) iter.Seq2[[]byte, json.RawMessage] {
 			return
 		}
 		var name []byte
-		depth, value := 0, 0 // value is where that of the name begins, or 0
+		depth := 0
+		valueStart := 0 // is 0 until the colon after a name
 		for i := 0; i < len(object); i++ {
 			switch object[i] {
 			case '"':
@@ -29,21 +30,21 @@ func members(object []byte) iter.Seq2[[]byte, json.RawMessage] {
 						i++
 					}
 				}
-				if depth == 1 && value == 0 {
+				if depth == 1 && valueStart == 0 {
 					name = object[begin : i+1]
 				}
 			case ':':
 				if depth == 1 {
-					value = i + 1
+					valueStart = i + 1
 				}
 			case '{', '[':
 				depth++
 			case ',', '}', ']':
-				if depth == 1 && value > 0 {
-					if !yield(unquote(name), bytes.TrimSpace(object[value:i])) {
+				if depth == 1 && valueStart > 0 {
+					if !yield(unquote(name), bytes.TrimSpace(object[valueStart:i])) {
 						return
 					}
-					value = 0
+					valueStart = 0
 				}
 				if object[i] != ',' {
 					depth--
@@ -53,9 +54,22 @@ func members(object []byte) iter.Seq2[[]byte, json.RawMessage] {
 	}
 }
 
+// objectOf returns the data if it is a JSON object, and otherwise nil.
+func objectOf(data []byte) []byte {
+	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) && json.Valid(data) {
+		return data
+	}
+	return nil
+}
+
+func isObjectOrArray(data []byte) bool {
+	return json.Valid(data) && bytes.ContainsAny(bytes.TrimSpace(data)[:1], "{[")
+}
+
 // text returns the value of a JSON string, or "" for other values.
 func text(value json.RawMessage) string { return string(unquote(value)) }
 
+// unquote returns the content of a valid JSON string, or nil for other values. It copies only if it must.
 func unquote(value []byte) []byte {
 	if len(value) < 2 || value[0] != '"' {
 		return nil
@@ -70,6 +84,9 @@ func unquote(value []byte) []byte {
 
 // appendMember adds a field and a comma to the text of an object.
 func appendMember(object []byte, name, value string) []byte {
-	object = append(append(append(object, '"'), name...), `":`...)
-	return append(jsontext.AppendString(object, value), ',')
+	object = append(object, '"')
+	object = append(object, name...)
+	object = append(object, `":`...)
+	object = jsontext.AppendString(object, value)
+	return append(object, ',')
 }

@@ -63,10 +63,12 @@ func newMetrics(m *telemetry.Metrics, namespace string) *metrics {
 }
 
 func (m *metrics) publish(component, topic string, start time.Time, err error) {
-	m.published.Get(egressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), err == nil}, func(p egressLabels) series {
+	key := egressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), err == nil}
+	s := m.published.Get(key, func(p egressLabels) series {
 		labels := []string{p.component, m.namespace, strconv.FormatBool(p.success), p.topic}
 		return series{m.egress.WithLabelValues(labels...), m.egressLatency.WithLabelValues(labels...)}
-	}).add(start)
+	})
+	s.add(start)
 }
 
 // publishBulk counts a bulk request. Its events are also counted one by one.
@@ -85,10 +87,12 @@ func (m *metrics) publishBulk(component, topic string, start time.Time, events, 
 }
 
 func (m *metrics) receive(component, topic, status string, start time.Time) {
-	m.received.Get(ingressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), status}, func(r ingressLabels) series {
+	key := ingressLabels{component, strings.ToValidUTF8(topic, "\uFFFD"), status}
+	s := m.received.Get(key, func(r ingressLabels) series {
 		labels := []string{r.component, m.namespace, r.status, r.status, r.topic}
 		return series{m.ingress.WithLabelValues(labels...), m.ingressLatency.WithLabelValues(labels...)}
-	}).add(start)
+	})
+	s.add(start)
 }
 
 func (s series) add(start time.Time) {

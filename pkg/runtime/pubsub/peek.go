@@ -1,7 +1,6 @@
 package pubsub
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"iter"
@@ -95,12 +94,4 @@ func traceID(parent string) string {
 		return parts[1]
 	}
 	return ""
-}
-
-// objectOf returns the data if it is a JSON object, and else nil.
-func objectOf(data []byte) []byte {
-	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) && json.Valid(data) {
-		return data
-	}
-	return nil
 }

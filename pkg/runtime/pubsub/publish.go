@@ -87,7 +87,8 @@ func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries [
 	var failed []Failure
 	start := time.Now()
 	for _, m := range messages {
-		if !errors.Is(err, outbound.ErrTimeout) { // or each of the others would take as long
+		// After a time-out, the remaining events fail with the same error, because each of them would take as long.
+		if !errors.Is(err, outbound.ErrTimeout) {
 			err = b.send(ctx, br, &contrib.PublishRequest{Data: m.Event, Topic: topic, Metadata: m.Metadata, ContentType: &m.ContentType})
 		}
 		if err != nil {
@@ -105,11 +106,12 @@ func (b *Block) openTopic(pubsub, topic string) (*component.Instance[*broker], e
 	if err != nil {
 		return nil, err
 	}
-	switch rule := open.Component.checkTopic(topic, false); {
+	invalid := open.Component.checkTopic(topic, false)
+	switch {
 	case topic == "":
 		err = errNoTopic(pubsub)
-	case rule != nil:
-		err = errTopic(pubsub, topic, rule)
+	case invalid != nil:
+		err = errTopic(pubsub, topic, invalid)
 	case !open.Component.scopes.mayPublish(topic):
 		err = errForbidden(pubsub, topic, b.o.AppID)
 	default:
@@ -142,9 +144,11 @@ func (b *Block) encode(br *broker, topic string, e *Event) ([]byte, error) {
 
 // send publishes a message. The topic in the request is the one that apps use.
 func (b *Block) send(ctx context.Context, br *broker, req *contrib.PublishRequest) error {
-	start, topic := time.Now(), req.Topic
+	start := time.Now()
+	topic := req.Topic
 	tracing.Describe(ctx, "", attribute.String("messaging.destination.name", topic))
-	req.PubsubName, req.Topic = br.name, br.prefix+topic
+	req.PubsubName = br.name
+	req.Topic = br.prefix + topic
 	attempt := func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) }
 	var err error
 	if br.hooks == nil {
@@ -157,6 +161,12 @@ func (b *Block) send(ctx context.Context, br *broker, req *contrib.PublishReques
 		b.watchers.published(topicName{br.name, topic}, req)
 	}
 	return err
+}
+
+// publishedEvent returns a published message as a subscriber gets it. topic is the name that apps use.
+func publishedEvent(req *contrib.PublishRequest, pubsub, topic string) (*cloudEvent, error) {
+	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
+	return toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, pubsub, topic, raw)
 }
 
 // Trace is a W3C trace context.

@@ -2,7 +2,7 @@
 // events of subscribed topics to the app.
 //
 // An event is acknowledged to the broker only when the app or the dead-letter topic has
-// it. Until then the app gets it again: decide says from whom.
+// it. Until then it is retried, by the broker or by the sidecar: see decide.
 package pubsub
 
 import (
@@ -130,8 +130,8 @@ func (b *Block) CheckResource(r resource.Resource) *resource.Error {
 		return nil
 	}
 	_, err := newSubscription(s.Spec, declaredType)
-	var wrong *fieldError
-	if !errors.As(err, &wrong) {
+	wrong, ok := errors.AsType[*fieldError](err)
+	if !ok {
 		return nil
 	}
 	at := s.At(wrong.field)

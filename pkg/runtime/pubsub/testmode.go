@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
@@ -111,16 +110,20 @@ func (br *broker) chooseClock() {
 // publishUnderTest publishes under "dapr test": it applies the faults and records the event. topic is the name that apps
 // use, and attempt calls the driver.
 func (br *broker) publishUnderTest(ctx context.Context, topic string, req *contrib.PublishRequest, attempt func(context.Context) error) error {
-	target, start := *br.publishTarget, br.hooks.Now() // an event comes before those that it causes
+	start := br.hooks.Now() // the record must be older than those of the events that this one causes
+	target := *br.publishTarget
 	target.Fault = outbound.Inject(br.hooks, testhooks.Site{Component: br.name, Name: topic})
 	err := outbound.Do(context.WithValue(ctx, eraKey{}, br.hooks.Era()), &target, 0, attempt)
-	if _, internal := br.internalTopics.Load(topic); err != nil || internal {
+	if err != nil {
 		return err
 	}
+	if _, internal := br.internalTopics.Load(topic); internal {
+		return nil
+	}
 	published := testhooks.Event{Time: start, Pubsub: br.name, Topic: topic}
-	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
-	if e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, br.name, topic, raw); err == nil {
-		published.Data, published.CloudEvent = e.at(contrib.DataField), e.body
+	if e, err := publishedEvent(req, br.name, topic); err == nil {
+		published.Data = e.at(contrib.DataField)
+		published.CloudEvent = e.body
 	}
 	br.hooks.RecordEvent(published)
 	return nil

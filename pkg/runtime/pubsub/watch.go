@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	contribmetadata "github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -57,7 +56,8 @@ func (l *watchers) change(f func([]*watcher) []*watcher) {
 	if old := l.all.Load(); old != nil {
 		all = slices.Clone(*old)
 	}
-	if all = f(all); len(all) == 0 {
+	all = f(all)
+	if len(all) == 0 {
 		l.all.Store(nil)
 		return
 	}
@@ -101,8 +101,7 @@ func (l *watchers) published(name topicName, req *contrib.PublishRequest) {
 	if arrives {
 		return
 	}
-	raw, _ := contribmetadata.IsRawPayload(req.Metadata) // encode has checked it
-	if e, err := toCloudEvent(&Delivery{NewMessage: &contrib.NewMessage{Data: req.Data}}, name.pubsub, name.topic, raw); err == nil {
+	if e, err := publishedEvent(req, name.pubsub, name.topic); err == nil {
 		broadcast(*all, name, e.body)
 	}
 }
@@ -114,21 +113,27 @@ func broadcast(all []*watcher, name topicName, event []byte) {
 			continue
 		}
 		var line bytes.Buffer
-		if json.Compact(&line, event) != nil {
+		if err := json.Compact(&line, event); err != nil {
 			continue
 		}
 		line.WriteByte('\n')
-		size := int64(line.Len())
-		if w.waiting.Add(size)-size < maxWaitingBytes {
-			select {
-			case w.events <- line.Bytes():
-				continue
-			default:
-			}
-		}
-		w.waiting.Add(-size)
-		w.missed.Add(1)
+		w.offer(line.Bytes())
 	}
+}
+
+// offer queues a line for the watcher, or counts it as missed if the queue is full.
+func (w *watcher) offer(line []byte) {
+	size := int64(len(line))
+	total := w.waiting.Add(size)
+	if total-size < maxWaitingBytes { // a line of any size fits into an empty queue
+		select {
+		case w.events <- line:
+			return
+		default:
+		}
+	}
+	w.waiting.Add(-size)
+	w.missed.Add(1)
 }
 
 // watch answers with the events of a topic, one CloudEvent in a line, until the client or the
@@ -147,23 +152,28 @@ func (b *Block) watch(w http.ResponseWriter, r *http.Request) error {
 	defer remove()
 	control := http.NewResponseController(w)
 	// A client that reads nothing must not keep the server from stopping.
-	limited := make(chan struct{})
+	deadlineSet := make(chan struct{})
 	stop := context.AfterFunc(b.shutdown, func() {
-		defer close(limited)
+		defer close(deadlineSet)
 		_ = control.SetWriteDeadline(time.Now().Add(time.Second))
 	})
 	defer func() {
-		if !stop() {
-			<-limited // another request gets the writer after this one
+		stopped := stop()
+		if !stopped {
+			<-deadlineSet // the deadline must not hit the next request that gets the writer
 		}
 	}()
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.WriteHeader(http.StatusOK)
-	for control.Flush() == nil {
+	for {
+		if err := control.Flush(); err != nil {
+			return nil //nolint:nilerr // the client is gone
+		}
 		select {
 		case event := <-watcher.events:
 			watcher.waiting.Add(-int64(len(event)))
-			if missed := watcher.missed.Swap(0); missed > 0 {
+			missed := watcher.missed.Swap(0)
+			if missed > 0 {
 				fmt.Fprintf(w, "%d\n", missed)
 			}
 			_, _ = w.Write(event) // Flush returns the error
@@ -173,5 +183,4 @@ func (b *Block) watch(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 	}
-	return nil
 }
