@@ -24,12 +24,13 @@ var _ testhooks.Prober = (*Block)(nil)
 
 // trackers has the tracker of each running consumer under "dapr test".
 type trackers struct {
-	mu      sync.Mutex
-	all     map[*tracker]struct{}
+	mu  sync.Mutex
+	all map[*tracker]struct{}
+	// changes counts the changes of all trackers, so that a probe notices work that began and ended since the last one.
 	changes uint64
 }
 
-// tracker has the events of a consumer. The methods that the consumer always calls do nothing if it is nil.
+// tracker has the events of a consumer that are not done. setSubscribed, add and remove do nothing on a nil tracker.
 type tracker struct {
 	*trackers // its lock protects the tracker
 	consumer  *consumer
@@ -42,16 +43,15 @@ type tracker struct {
 type trackedEvent struct {
 	id string
 	// key is shared by the events that keep their order, if the subscription is ordered.
-	key     string
-	ordered bool
-	// err is that of the last attempt.
+	key      string
+	ordered  bool
 	failures int
-	err      error
-	pause    *longPause // or nil
+	err      error       // is that of the last attempt
+	pause    *retryPause // is nil unless the event waits for a retry
 }
 
-// longPause is the pause of an event that keeps failing. Its fields are set only on virtual time.
-type longPause struct {
+// retryPause is the pause of a failed event, during which a test run counts as idle. Its fields are set only on virtual time.
+type retryPause struct {
 	until time.Time
 	end   context.CancelFunc
 }
@@ -89,7 +89,8 @@ func (t *tracker) add(e *event) {
 	t.change(func() {
 		held := &trackedEvent{id: e.id()}
 		if by := t.consumer.current.Load().orderedBy; by != nil {
-			held.key, held.ordered = string(e.at(by...)), true
+			held.key = string(e.at(by...))
+			held.ordered = true
 		}
 		t.events[e] = held
 	})
@@ -99,7 +100,9 @@ func (t *tracker) add(e *event) {
 func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, pause time.Duration, err error) {
 	t.change(func() {
 		held := t.events[e]
-		held.failures, held.err, held.pause = failures, err, new(longPause)
+		held.failures = failures
+		held.err = err
+		held.pause = new(retryPause)
 	})
 	backoff.Sleep(ctx, pause)
 	t.change(func() { t.events[e].pause = nil })
@@ -108,14 +111,18 @@ func (t *tracker) sleepReal(ctx context.Context, e *event, failures int, pause t
 // sleepVirtual waits before the next attempt of an event, in virtual time.
 func (t *tracker) sleepVirtual(ctx context.Context, e *event, failures int, usual time.Duration, err error) {
 	hooks := t.consumer.block.o.Hooks
-	t.change(func() { t.events[e].failures, t.events[e].err = failures, err })
+	t.change(func() {
+		held := t.events[e]
+		held.failures = failures
+		held.err = err
+	})
 	if failures <= testhooks.QuickRetries {
 		backoff.Sleep(ctx, testhooks.Shorten(failures, usual))
 		return
 	}
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	p := &longPause{until: hooks.Now().Add(usual), end: end}
+	p := &retryPause{until: hooks.Now().Add(usual), end: end}
 	t.change(func() { t.events[e].pause = p })
 	hooks.SleepUntil(ctx, p.until)
 	t.change(func() { t.events[e].pause = nil })
@@ -156,18 +163,22 @@ func (t *tracker) probe(ctx context.Context, p testhooks.Probe, s *testhooks.Sta
 		s.Add(testhooks.Running, "the subscription to "+topic+" is not ready")
 	case err != nil:
 		s.Add(testhooks.Running, fmt.Sprintf("the events of %s cannot be counted: %v", topic, err))
-	case unsettled > len(t.events) && !c.broker.virtualTime: // a failed one may wait there for any time
+	case unsettled > len(t.events) && !c.broker.virtualTime: // a real broker may hold a failed event for any time
 		s.Add(testhooks.Waiting, "events of "+topic+" wait at the broker")
 	case unsettled > len(t.events):
 		s.Add(testhooks.Running, "events of "+topic+" wait at the broker")
 	}
 	pausedKeys, active := t.endPauses(p.Retry)
 	kind := testhooks.Running
-	if unsettled <= len(t.events) && c.batcher.collected(active, p.Flush) {
-		kind = testhooks.Collected
+	if unsettled <= len(t.events) && c.batcher != nil {
+		collected := c.batcher.flushIfCollected(active, p.Flush)
+		if collected {
+			kind = testhooks.Collected
+		}
 	}
 	for _, held := range t.events {
-		switch event := "the event " + held.id + " of " + topic; {
+		event := "the event " + held.id + " of " + topic
+		switch {
 		case held.pause != nil:
 			s.Add(testhooks.Waiting, event+held.failure())
 		case held.err != nil:
@@ -184,15 +195,25 @@ func (e *trackedEvent) failure() string {
 	return fmt.Sprintf(" has failed %d times: %v", e.failures, e.err)
 }
 
+// endPause ends a pause on virtual time. The caller holds the lock of the tracker.
+func (e *trackedEvent) endPause() {
+	e.pause.end()
+	e.pause = nil
+}
+
 // endPauses ends the virtual pauses that are over, or all. It returns the keys of the ordered events that still pause,
 // and counts the events that neither pause nor wait for such an event. The caller holds the lock.
 func (t *tracker) endPauses(all bool) (pausedKeys map[string]bool, active int) {
-	now, pausedKeys := t.consumer.block.o.Hooks.Now(), make(map[string]bool)
+	now := t.consumer.block.o.Hooks.Now()
+	pausedKeys = make(map[string]bool)
 	for _, held := range t.events {
-		if pause := held.pause; pause != nil && t.consumer.broker.virtualTime && (all || !pause.until.After(now)) {
-			pause.end()
-			held.pause = nil
-		} else if pause != nil && held.ordered {
+		if held.pause == nil {
+			continue
+		}
+		due := all || !held.pause.until.After(now)
+		if due && t.consumer.broker.virtualTime {
+			held.endPause()
+		} else if held.ordered {
 			pausedKeys[held.key] = true
 		}
 	}
@@ -204,21 +225,21 @@ func (t *tracker) endPauses(all bool) (pausedKeys map[string]bool, active int) {
 	return pausedKeys, active
 }
 
-// collected reports whether the pending batches have so many events, and then sends them if flush is set. q may be nil.
-func (q *batcher) collected(events int, flush bool) bool {
-	if q == nil {
-		return false
-	}
+// flushIfCollected reports whether the pending batches hold at least so many events. If they do and flush is set, it
+// sends them.
+func (q *batcher) flushIfCollected(events int, flush bool) (collected bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	pending := 0
 	for _, b := range q.pending {
-		events -= len(b.entries)
+		pending += len(b.entries)
 	}
-	if events <= 0 && flush {
+	collected = pending >= events
+	if collected && flush {
 		for _, b := range q.pending {
 			close(b.full)
 		}
 		clear(q.pending)
 	}
-	return events <= 0
+	return collected
 }

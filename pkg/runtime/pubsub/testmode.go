@@ -144,8 +144,7 @@ func (b *Block) Drain(context.Context) (found int, err error) {
 		t.consumer.lastCount.Store(nil)
 		for _, held := range t.events {
 			if held.pause != nil && t.consumer.broker.virtualTime {
-				held.pause.end()
-				held.pause = nil
+				held.endPause()
 			}
 		}
 	}
