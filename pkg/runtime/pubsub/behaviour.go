@@ -84,7 +84,9 @@ type Receiver interface {
 // Ordered is implemented by drivers whose Subscribe does not keep the order of events, and that are no
 // Receiver.
 type Ordered interface {
-	// Events is Receiver.Receive for an ordered subscription.
+	// Events subscribes to a topic, and returns its events in their order, those first that were delivered before
+	// and are not acknowledged. They end with the context, or with an error, after which the block subscribes
+	// again. The block calls end when it will settle no event any more. end hands the others back to the broker.
 	Events(ctx context.Context, topic string) (events iter.Seq2[*Delivery, error], end func(), err error)
 }
 

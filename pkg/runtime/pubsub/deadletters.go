@@ -46,7 +46,8 @@ type deadLetterEvent struct {
 // deadLetterCount is a count of dead letters that the next request continues.
 type deadLetterCount struct {
 	topicapi.Count
-	of      string // the dead-letter topic and the replay record
+	// key has the dead-letter topic and the replay record. The count is out of date if either changes.
+	key     string
 	begun   time.Time
 	scanned Position
 }
@@ -57,9 +58,10 @@ func (c *consumer) deadLetters(ctx context.Context, in Inspector) (*deadLetters,
 		return nil, errForbidden(c.broker.name, d.s.DeadLetterTopic, c.block.o.AppID)
 	}
 	note, err := in.Note(ctx, d.deadLetterTopic(), d.noteName())
-	if err == nil {
-		d.replayed, err = parseReplayRecord(note)
+	if err != nil {
+		return nil, err
 	}
+	d.replayed, err = parseReplayRecord(note)
 	return d, err
 }
 
@@ -69,60 +71,85 @@ func (d *deadLetters) noteName() string        { return d.broker.consumerID + "|
 // scan calls visit with the dead letters after a position until it returns false. It returns the position that it
 // has reached, and whether more can follow.
 func (d *deadLetters) scan(ctx context.Context, after Position, visit func(*deadLetterEvent) bool) (reached Position, more bool, err error) {
-	for scanned, again := 0, true; again; {
-		again = false
+	scanned := 0
+	for {
+		inSpan := false
 		for stored, err := range d.inspector.Stored(ctx, d.deadLetterTopic(), after) {
 			if err != nil {
 				return after, false, err
 			}
-			if after, again = d.replayed.spanEnd(stored.Position); again {
-				break
+			after, inSpan = d.replayed.spanEnd(stored.Position)
+			if inSpan {
+				break // reading begins again behind the span of replayed events
 			}
 			l, err := d.decode(stored)
 			if err != nil {
 				return after, false, err
 			}
-			if scanned++; l != nil && !visit(l) || scanned == maxScanned {
+			scanned++
+			wantsMore := true
+			if l != nil {
+				wantsMore = visit(l)
+			}
+			if !wantsMore || scanned == maxScanned {
 				return after, true, nil
 			}
 		}
+		if !inSpan {
+			return after, false, nil
+		}
 	}
-	return after, false, nil
 }
 
-// decode returns nil for an event that is known to come from elsewhere.
+// decode restores the event that the app has failed. It returns nil for a dead letter that is known to come from
+// another subscription.
 func (d *deadLetters) decode(stored *Stored) (*deadLetterEvent, error) {
-	br, o := d.broker, originOf(stored.Metadata)
+	br := d.broker
+	o := originOf(stored.Metadata)
 	if o == nil {
-		o = &origin{Consumer: br.consumerID, Subscribed: d.topic, Topic: (&cloudEvent{body: objectOf(stored.Data)}).text(contrib.TopicField)}
-		if o.Topic != "" && o.Topic != d.topic && (br.Matches == nil || !br.Matches(d.topic, o.Topic)) {
+		// Without an origin, only the topic in the CloudEvent can show that the dead letter is not ours.
+		published := (&cloudEvent{body: objectOf(stored.Data)}).text(contrib.TopicField)
+		if published != "" && !d.subscribesTo(published) {
 			return nil, nil
 		}
+		o = &origin{Consumer: br.consumerID, Subscribed: d.topic, Topic: published}
 	}
 	topic := cmp.Or(o.Topic, d.topic)
 	if o.Consumer != br.consumerID || o.Subscribed != d.topic || !br.scopes.mayReceive(topic, br.Matches) {
 		return nil, nil
 	}
 	m := *stored.NewMessage
-	m.Topic, m.Metadata = br.prefix+topic, maps.Clone(m.Metadata)
+	m.Topic = br.prefix + topic
+	m.Metadata = maps.Clone(m.Metadata)
 	delete(m.Metadata, OriginKey)
-	if br.IgnoresKnownIDs && !d.s.raw { // event.deadLetter has changed the ID
-		if id, ok := strings.CutSuffix((&cloudEvent{body: objectOf(m.Data)}).id(), "-"+d.s.DeadLetterTopic); ok {
+	if br.IgnoresKnownIDs && !d.s.raw { // event.deadLetterData has changed the ID
+		changedID := (&cloudEvent{body: objectOf(m.Data)}).id()
+		if id, ok := strings.CutSuffix(changedID, "-"+d.s.DeadLetterTopic); ok {
 			m.Data = withID(m.Data, id)
 		}
 	}
-	r, err := toCloudEvent(&Delivery{NewMessage: &m, ID: cmp.Or(o.Delivery, stored.ID)}, br.name, topic, d.s.raw)
-	return &deadLetterEvent{r, stored, o.describe(), o.TraceParent}, err
+	e, err := toCloudEvent(&Delivery{NewMessage: &m, ID: cmp.Or(o.Delivery, stored.ID)}, br.name, topic, d.s.raw)
+	return &deadLetterEvent{e, stored, o.describe(), o.TraceParent}, err
 }
 
+// subscribesTo reports whether the consumer's topic is that one, or a pattern that matches it.
+func (c *consumer) subscribesTo(topic string) bool {
+	if topic == c.topic {
+		return true
+	}
+	return c.broker.Matches != nil && c.broker.Matches(c.topic, topic)
+}
+
+// count counts the dead letters. It continues a recent count, so that polling reads only the new ones.
 func (d *deadLetters) count(ctx context.Context) (topicapi.Count, error) {
-	t := deadLetterCount{of: d.s.DeadLetterTopic + " " + d.replayed.note(), begun: time.Now()}
-	if old := d.lastCount.Load(); old != nil && old.of == t.of && time.Since(old.begun) < recountAfter {
+	t := deadLetterCount{key: d.s.DeadLetterTopic + " " + d.replayed.note(), begun: time.Now()}
+	if old := d.lastCount.Load(); old != nil && old.key == t.key && time.Since(old.begun) < recountAfter {
 		t = *old
 	}
 	var err error
 	t.scanned, t.AtLeast, err = d.scan(ctx, t.scanned, func(l *deadLetterEvent) bool {
-		if t.Events++; t.Events == 1 {
+		t.Events++
+		if t.Events == 1 {
 			t.Oldest = l.stored.Time
 		}
 		return true
@@ -148,12 +175,15 @@ func (d *deadLetters) peek(ctx context.Context, after Position, p *pager) error 
 // checkUnambiguous returns an error if one of the names is the position of a dead letter and the id of another. Brokers
 // number their events, and so do many apps.
 func (d *deadLetters) checkUnambiguous(ctx context.Context, names []string) (err error) {
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return new(Position).UnmarshalText([]byte(name)) != nil })
-	positions, ids := make(map[string]bool), make(map[string]bool)
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isPosition(name) })
+	positions := make(map[string]bool)
+	ids := make(map[string]bool)
 	var after Position
-	for more := len(names) > 0; more && err == nil; {
+	more := len(names) > 0
+	for more && err == nil {
 		after, more, err = d.scan(ctx, after, func(l *deadLetterEvent) bool {
-			position, id := l.stored.Position.String(), l.id()
+			position := l.stored.Position.String()
+			id := l.id()
 			if slices.Contains(names, position) {
 				positions[position] = true
 			}
@@ -171,18 +201,28 @@ func (d *deadLetters) checkUnambiguous(ctx context.Context, names []string) (err
 	return err
 }
 
+func isPosition(text string) bool {
+	_, err := parsePosition(text)
+	return err == nil
+}
+
+// selects reports whether a request for a replay includes the dead letter. One without IDs includes all.
+func selects(req *topicapi.Replay, id, position string) bool {
+	byID := req.By != topicapi.ByPosition && slices.Contains(req.IDs, id)
+	byPosition := req.By != topicapi.ByID && slices.Contains(req.IDs, position)
+	return len(req.IDs) == 0 || byID || byPosition
+}
+
 // replay sends dead letters to the app. Each is recorded only after the app has processed it, so that an
 // interruption can repeat one, but not lose it.
 func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Position) (topicapi.Replayed, error) {
 	answer := topicapi.Replayed{Results: []topicapi.Result{}}
-	left := after // the last dead letter that stays one
+	lastKept := after // is the last event that remains a dead letter, so a span of replayed ones begins behind it
 	reached, more, err := d.scan(ctx, after, func(l *deadLetterEvent) bool {
 		at := l.stored.Position
 		result := topicapi.Result{Position: at.String(), ID: l.id()}
-		byID := req.By != topicapi.ByPosition && slices.Contains(req.IDs, result.ID)
-		byPosition := req.By != topicapi.ByID && slices.Contains(req.IDs, result.Position)
-		if len(req.IDs) > 0 && !byID && !byPosition {
-			left = at
+		if !selects(req, result.ID, result.Position) {
+			lastKept = at
 			return true
 		}
 		var failure error
@@ -194,8 +234,9 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 			return false
 		}
 		if failure != nil {
-			left, result.Error = at, failure.Error()
-		} else if err := d.markReplayed(ctx, left, at); err != nil {
+			lastKept = at
+			result.Error = failure.Error()
+		} else if err := d.markReplayed(ctx, lastKept, at); err != nil {
 			answer.Stopped = fmt.Sprintf("the event %s is done, but stays a dead letter: %v", result.ID, d.broker.secrets.Err(err))
 			return false
 		}
@@ -206,7 +247,8 @@ func (d *deadLetters) replay(ctx context.Context, req *topicapi.Replay, after Po
 		answer.Next = reached.String()
 	}
 	if err != nil && len(answer.Results) > 0 {
-		answer.Stopped, err = d.broker.secrets.Text(err.Error()), nil
+		answer.Stopped = d.broker.secrets.Text(err.Error())
+		err = nil // the client needs the results so far
 	}
 	return answer, err
 }
@@ -226,6 +268,7 @@ func (d *deadLetters) resend(ctx context.Context, l *deadLetterEvent) error {
 	return e.attempt(ctx, &s)
 }
 
+// markReplayed stores that the positions behind after, up to last, are done. It does so even if the request has ended.
 func (d *deadLetters) markReplayed(ctx context.Context, after, last Position) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inspectTimeout)
 	defer cancel()

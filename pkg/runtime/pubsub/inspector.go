@@ -20,9 +20,9 @@ type Inspector interface {
 	Subscribers(ctx context.Context, topic string) ([]Subscriber, error)
 	// Backlog counts the events that the subscriber has not acknowledged.
 	Backlog(ctx context.Context, s Subscriber) (topicapi.Count, error)
-	// Waiting returns those of them that come after a position, in order. They end with the first error.
+	// Waiting returns the subscriber's unacknowledged events after a position, in order. They end with the first error.
 	Waiting(ctx context.Context, s Subscriber, after Position) iter.Seq2[*Stored, error]
-	// Stored is Waiting for all events of a topic, which needs no subscriber.
+	// Stored returns all events of a topic after a position, in order. They end with the first error.
 	Stored(ctx context.Context, topic string, after Position) iter.Seq2[*Stored, error]
 	// Purge acknowledges all events of a topic for the driver's own consumer.
 	Purge(ctx context.Context, topic string) error
@@ -41,7 +41,7 @@ type Stored struct {
 	Position Position
 	// Time is when the broker got it.
 	Time time.Time
-	// MaybeDone is that of topicapi.Event.
+	// MaybeDone says that the broker cannot tell whether the subscriber has acknowledged the event.
 	MaybeDone bool
 }
 
@@ -66,9 +66,10 @@ func (p Position) MarshalText() ([]byte, error) { return []byte(p.String()), nil
 
 // UnmarshalText reads what String returns. No text is the zero value.
 func (p *Position) UnmarshalText(text []byte) (err error) {
-	major, minor, two := strings.Cut(cmp.Or(string(text), "0"), "-")
+	major, minor, hasMinor := strings.Cut(cmp.Or(string(text), "0"), "-")
 	*p = Position{}
-	if p.Major, err = strconv.ParseUint(major, 10, 63); err == nil && two {
+	p.Major, err = strconv.ParseUint(major, 10, 63)
+	if err == nil && hasMinor {
 		p.Minor, err = strconv.ParseUint(minor, 10, 63)
 	}
 	if err != nil {

@@ -32,9 +32,11 @@ func (b *Block) operatorRoutes() []httpapi.Route {
 			Handler: func(w http.ResponseWriter, r *http.Request) error {
 				ctx, cancel := context.WithCancel(r.Context())
 				defer cancel()
-				defer context.AfterFunc(b.shutdown, cancel)()
+				stopWatching := context.AfterFunc(b.shutdown, cancel)
+				defer stopWatching()
 				if method == http.MethodGet {
-					defer time.AfterFunc(inspectTimeout, cancel).Stop()
+					timeout := time.AfterFunc(inspectTimeout, cancel)
+					defer timeout.Stop()
 				}
 				answer, err := h(r.WithContext(ctx))
 				if err != nil {
@@ -57,7 +59,7 @@ func errOperator(status int, format string, args ...any) *apierror.Error {
 	return apierror.New("ERR_PUBSUB_INSPECT", status, codes.FailedPrecondition, format, args...)
 }
 
-// inspecting opens the broker of a request.
+// inspecting returns a handler that opens the broker of a request for h, and turns errors of the driver into errors of the API.
 func (b *Block) inspecting(h func(*http.Request, *broker, Inspector) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		name := httpapi.Param(r, "pubsub")
@@ -71,7 +73,8 @@ func (b *Block) inspecting(h func(*http.Request, *broker, Inspector) (any, error
 			return nil, errOperator(http.StatusNotImplemented, "pubsub %s: %s", name, cannotInspect)
 		}
 		answer, err := h(r, open.Component, in)
-		if known := (*apierror.Error)(nil); err != nil && !errors.As(err, &known) {
+		_, isAPIError := errors.AsType[*apierror.Error](err)
+		if err != nil && !isAPIError {
 			err = errOperator(http.StatusInternalServerError, "pubsub %s: %w", name, open.Component.secrets.Err(err))
 		}
 		return answer, err
@@ -84,11 +87,12 @@ func (br *broker) mayRead(topic string) bool {
 }
 
 func (b *Block) checkRead(br *broker, topic string) error {
-	switch rule := br.checkTopic(topic, true); {
+	invalid := br.checkTopic(topic, true)
+	switch {
 	case topic == "":
 		return errNoTopic(br.name)
-	case rule != nil:
-		return errTopic(br.name, topic, rule)
+	case invalid != nil:
+		return errTopic(br.name, topic, invalid)
 	case !br.mayRead(topic):
 		return errForbidden(br.name, topic, b.o.AppID)
 	}
@@ -111,8 +115,10 @@ func (b *Block) visibleConsumers(br *broker) map[string][]*consumer {
 	return all
 }
 
+// listOwn lists the subscriptions of this app, on all brokers.
 func (b *Block) listOwn(r *http.Request) (any, error) {
-	l, wanted := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}, httpapi.Query(r, "topic")
+	l := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}
+	wanted := httpapi.Query(r, "topic")
 	for _, name := range b.brokers.Names() {
 		open, err := b.brokers.Get(name)
 		if err != nil {
@@ -122,7 +128,8 @@ func (b *Block) listOwn(r *http.Request) (any, error) {
 		_, inspectable := br.PubSub.(Inspector)
 		l.Brokers = append(l.Brokers, topicapi.Broker{Name: name, Inspectable: inspectable, Scoped: br.scopes.restrictReading()})
 		for topic, consumers := range b.visibleConsumers(br) {
-			if c := consumers[0]; wanted == "" || wanted == topic || wanted == c.current.Load().DeadLetterTopic {
+			c := consumers[0]
+			if wanted == "" || wanted == topic || wanted == c.current.Load().DeadLetterTopic {
 				l.Subscriptions = append(l.Subscriptions, c.status(r.Context()))
 			}
 		}
@@ -143,11 +150,7 @@ func (c *consumer) status(ctx context.Context) topicapi.Subscription {
 	if s.DeadLetterTopic == "" {
 		return status
 	}
-	var count topicapi.Count
-	d, err := c.deadLetters(ctx, in)
-	if err == nil {
-		count, err = d.count(ctx)
-	}
+	count, err := c.countDeadLetters(ctx, in)
 	if err == nil {
 		status.DeadLetters = &count
 	} else if status.Problem == "" {
@@ -156,19 +159,31 @@ func (c *consumer) status(ctx context.Context) topicapi.Subscription {
 	return status
 }
 
-func (br *broker) countWaiting(ctx context.Context, in Inspector, s *topicapi.Subscription) {
-	if count, err := in.Backlog(ctx, Subscriber{br.prefix + s.Topic, s.Consumer}); err == nil {
-		s.Waiting = &count
-	} else {
-		s.Problem = "cannot count the waiting events: " + br.secrets.Text(err.Error())
+func (c *consumer) countDeadLetters(ctx context.Context, in Inspector) (topicapi.Count, error) {
+	d, err := c.deadLetters(ctx, in)
+	if err != nil {
+		return topicapi.Count{}, err
 	}
+	return d.count(ctx)
 }
 
+// countWaiting sets the backlog in s, or else the reason why it is unknown.
+func (br *broker) countWaiting(ctx context.Context, in Inspector, s *topicapi.Subscription) {
+	count, err := in.Backlog(ctx, Subscriber{br.prefix + s.Topic, s.Consumer})
+	if err != nil {
+		s.Problem = "cannot count the waiting events: " + br.secrets.Text(err.Error())
+		return
+	}
+	s.Waiting = &count
+}
+
+// listAll lists the subscribers that one broker has, of all apps.
 func (b *Block) listAll(r *http.Request, br *broker, in Inspector) (any, error) {
-	l, wanted := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}, httpapi.Query(r, "topic")
+	l := topicapi.Listing{Subscriptions: []topicapi.Subscription{}}
+	wanted := httpapi.Query(r, "topic")
 	if wanted != "" {
 		if b.checkRead(br, wanted) != nil {
-			return l, nil //nolint:nilerr // it is a filter
+			return l, nil //nolint:nilerr // the topic is only a filter, which then matches nothing
 		}
 		wanted = br.prefix + wanted
 	}
@@ -191,7 +206,8 @@ func parsePosition(text string) (p Position, err error) {
 }
 
 func (b *Block) peek(r *http.Request, br *broker, in Inspector) (any, error) {
-	ctx, topic := r.Context(), httpapi.Query(r, "topic")
+	ctx := r.Context()
+	topic := httpapi.Query(r, "topic")
 	if err := b.checkRead(br, topic); err != nil {
 		return nil, err
 	}
@@ -206,22 +222,30 @@ func (b *Block) peek(r *http.Request, br *broker, in Inspector) (any, error) {
 	}
 	switch of := httpapi.Query(r, "of"); of {
 	case "", topicapi.Waiting:
-		err = br.peek(topic, in.Waiting(ctx, Subscriber{br.prefix + topic, cmp.Or(httpapi.Query(r, "consumer"), br.consumerID)}, after), p)
+		consumerID := cmp.Or(httpapi.Query(r, "consumer"), br.consumerID)
+		events := in.Waiting(ctx, Subscriber{br.prefix + topic, consumerID}, after)
+		err = br.peek(topic, events, p)
 	case topicapi.Stored:
-		err = br.peek(topic, in.Stored(ctx, br.prefix+topic, after), p)
+		events := in.Stored(ctx, br.prefix+topic, after)
+		err = br.peek(topic, events, p)
 	case topicapi.DeadLetters:
-		var c *consumer
-		var d *deadLetters
-		if c, err = b.deadLetterConsumer(br, topic); err == nil {
-			d, err = c.deadLetters(ctx, in)
-		}
-		if err == nil {
-			err = d.peek(ctx, after, p)
-		}
+		err = b.peekDeadLetters(ctx, br, in, topic, after, p)
 	default:
 		err = errOperator(http.StatusBadRequest, "of is %.50q: use %s, %s or %s", of, topicapi.Waiting, topicapi.DeadLetters, topicapi.Stored)
 	}
 	return p.Page, err
+}
+
+func (b *Block) peekDeadLetters(ctx context.Context, br *broker, in Inspector, topic string, after Position, p *pager) error {
+	c, err := b.deadLetterConsumer(br, topic)
+	if err != nil {
+		return err
+	}
+	d, err := c.deadLetters(ctx, in)
+	if err != nil {
+		return err
+	}
+	return d.peek(ctx, after, p)
 }
 
 // deadLetterConsumer returns the consumer of a topic that has a dead-letter topic.
@@ -260,11 +284,13 @@ func (b *Block) replay(r *http.Request, br *broker, in Inspector) (any, error) {
 	}
 	defer c.replaying.Release(1)
 	d, err := c.deadLetters(r.Context(), in)
-	if err == nil && req.By == "" && req.After == "" { // later pages have been checked with the first
-		err = d.checkUnambiguous(r.Context(), req.IDs)
-	}
 	if err != nil {
 		return nil, err
+	}
+	if req.By == "" && req.After == "" { // later pages have been checked with the first
+		if err := d.checkUnambiguous(r.Context(), req.IDs); err != nil {
+			return nil, err
+		}
 	}
 	return d.replay(r.Context(), &req, after)
 }
@@ -289,11 +315,12 @@ func (b *Block) purge(r *http.Request, br *broker, in Inspector) (any, error) {
 		return topicapi.Purged{}, nil
 	}
 	count, err := in.Backlog(r.Context(), Subscriber{br.prefix + req.Topic, br.consumerID})
-	if err == nil {
-		err = in.Purge(r.Context(), br.prefix+req.Topic)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		b.log.Warn("the waiting events were purged", "component", br.name, "topic", req.Topic, "events", count.Events)
+	if err := in.Purge(r.Context(), br.prefix+req.Topic); err != nil {
+		return nil, err
 	}
-	return topicapi.Purged{Removed: count.Events, AtLeast: count.AtLeast}, err
+	b.log.Warn("the waiting events were purged", "component", br.name, "topic", req.Topic, "events", count.Events)
+	return topicapi.Purged{Removed: count.Events, AtLeast: count.AtLeast}, nil
 }

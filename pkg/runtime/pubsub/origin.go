@@ -38,7 +38,8 @@ type origin struct {
 // originOf returns nil if the metadata has no origin that this version understands.
 func originOf(metadata map[string]string) *origin {
 	o := new(origin)
-	if json.Unmarshal([]byte(metadata[OriginKey]), o) != nil || o.Version != originVersion {
+	err := json.Unmarshal([]byte(metadata[OriginKey]), o)
+	if err != nil || o.Version != originVersion {
 		return nil
 	}
 	return o
@@ -61,8 +62,8 @@ func FailedBy(metadata map[string]string) string {
 	return fmt.Sprintf("%q %q", o.Consumer, o.Subscribed)
 }
 
-// withOrigin returns the metadata for the event's dead letter. Other brokers may give metadata a meaning, or
-// limit it, so they get only what the event had.
+// withOrigin returns the metadata for the event's dead letter. Brokers without an Inspector may give metadata a
+// meaning, or limit it, so they get only what the event had.
 func (e *event) withOrigin(reason error) map[string]string {
 	c := e.consumer
 	if _, ok := c.broker.PubSub.(Inspector); !ok {

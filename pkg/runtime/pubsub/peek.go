@@ -27,7 +27,8 @@ func (p *pager) add(e topicapi.Event) bool {
 		p.Next = p.Events[len(p.Events)-1].Position
 		return false
 	}
-	p.Events, p.size = append(p.Events, e), p.size+len(e.Data)+len(e.Binary)
+	p.Events = append(p.Events, e)
+	p.size += len(e.Data) + len(e.Binary)
 	return true
 }
 
@@ -40,26 +41,38 @@ func (br *broker) peek(topic string, events iter.Seq2[*Stored, error], p *pager)
 		}
 		published := strings.TrimPrefix(stored.Topic, br.prefix)
 		if published == topic || br.scopes.mayReceive(published, br.Matches) {
-			r, err := toCloudEvent(&stored.Delivery, br.name, published, false)
+			e, err := br.describeStored(stored, published)
 			if err != nil {
 				return err
 			}
-			e := r.describe(stored, "")
-			if o := originOf(stored.Metadata); o != nil {
-				e.TraceID, e.Origin = cmp.Or(traceID(o.TraceParent), e.TraceID), new(o.describe())
-			} else if first := r.text(contrib.TopicField); first != "" && first != published {
-				e.Origin = &topicapi.Origin{Topic: first}
-			}
-			if !p.add(e) {
+			added := p.add(e)
+			if !added {
 				break
 			}
 		}
-		if scanned++; scanned == maxScanned {
+		scanned++
+		if scanned == maxScanned {
 			p.Next = stored.Position.String()
 			break
 		}
 	}
 	return nil
+}
+
+// describeStored returns an event of the topic for a page. That of a dead letter also says where it comes from.
+func (br *broker) describeStored(stored *Stored, topic string) (topicapi.Event, error) {
+	e, err := toCloudEvent(&stored.Delivery, br.name, topic, false)
+	if err != nil {
+		return topicapi.Event{}, err
+	}
+	d := e.describe(stored, "")
+	if o := originOf(stored.Metadata); o != nil {
+		d.TraceID = cmp.Or(traceID(o.TraceParent), d.TraceID)
+		d.Origin = new(o.describe())
+	} else if first := e.text(contrib.TopicField); first != "" && first != topic {
+		d.Origin = &topicapi.Origin{Topic: first}
+	}
+	return d, nil
 }
 
 // describe returns the event for a page. A traceParent that is not "" takes the place of the event's.
@@ -88,7 +101,7 @@ func (e *cloudEvent) describe(stored *Stored, traceParent string) topicapi.Event
 	return d
 }
 
-// traceID returns "" if there is no trace.
+// traceID returns the trace ID in a traceparent, or "" if there is no trace.
 func traceID(parent string) string {
 	if parts := strings.Split(parent, "-"); len(parts) >= 4 && len(parts[1]) == 32 && strings.Trim(parts[1], "0") != "" {
 		return parts[1]

@@ -50,13 +50,14 @@ func (r *replayRecord) spanEnd(p Position) (last Position, ok bool) {
 	return p, false
 }
 
-// add adds the positions after one up to the last. After an error, the record must not be stored.
+// add adds the positions behind after, up to last, and merges spans that touch. After an error, the record must not be stored.
 func (r *replayRecord) add(after, last Position) error {
 	all := append(slices.Clone(r.Spans), [2]Position{after, last})
 	slices.SortFunc(all, func(a, b [2]Position) int { return a[0].Compare(b[0]) })
 	r.Spans = nil
 	for _, span := range all {
-		switch n := len(r.Spans) - 1; {
+		n := len(r.Spans) - 1
+		switch {
 		case n < 0 || r.Spans[n][1].Compare(span[0]) < 0:
 			r.Spans = append(r.Spans, span)
 		case r.Spans[n][1].Compare(span[1]) < 0:
