@@ -120,13 +120,17 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 // matches reports whether a subscription includes the topic. "orders*" stands for all
 // longer topics that begin with "orders".
 func matches(pattern, topic string) bool {
+	if pattern == topic {
+		return true
+	}
 	prefix, wildcard := strings.CutSuffix(pattern, "*")
-	return pattern == topic || wildcard && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix)
+	return wildcard && len(topic) > len(prefix) && strings.HasPrefix(topic, prefix)
 }
 
 func (s *subscriber) delivery(m *contrib.NewMessage, failures int) *pubsub.Delivery {
 	return &pubsub.Delivery{NewMessage: m, Failures: failures, Acknowledge: func() error { return nil }, Postpone: func(pause time.Duration) error {
-		if s.failedSize.Add(size(m)) > maxFailed {
+		total := s.failedSize.Add(size(m))
+		if total > maxFailed {
 			s.failedSize.Add(-size(m))
 			return fmt.Errorf("it has %d MiB of failed events", maxFailed>>20)
 		}
@@ -146,7 +150,10 @@ func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, ha
 	d.running.Go(func() {
 		defer end()
 		for event, err := range events {
-			if err == nil && handler(ctx, event.NewMessage) != nil {
+			if err != nil {
+				continue
+			}
+			if err := handler(ctx, event.NewMessage); err != nil {
 				_ = event.Postpone(time.Second) // nobody can be told that the memory is full
 			}
 		}
@@ -166,7 +173,11 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	s := &subscriber{topic: req.Topic, waiting: make(chan *pubsub.Delivery, maxWaiting), failed: delay.New[*pubsub.Delivery](), ended: ctx.Done()}
 	d.subscribers = append(slices.Clip(d.subscribers), s)
 	d.running.Go(func() {
-		for m, ok := s.failed.Next(ctx); ok; m, ok = s.failed.Next(ctx) {
+		for {
+			m, ok := s.failed.Next(ctx)
+			if !ok {
+				return
+			}
 			s.failedSize.Add(-size(m.NewMessage))
 			select {
 			case s.waiting <- m:

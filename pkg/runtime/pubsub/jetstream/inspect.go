@@ -28,7 +28,8 @@ func (d *driver) stream(ctx context.Context, topic string) (s jetstream.Stream, 
 	}
 	name := d.settings.StreamName
 	if name == "" {
-		if name, err = d.js.StreamNameBySubject(ctx, topic); err != nil {
+		name, err = d.js.StreamNameBySubject(ctx, topic)
+		if err != nil {
 			return nil, fmt.Errorf("find the stream of the topic %s: %w", topic, err)
 		}
 	}
@@ -58,7 +59,9 @@ func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Su
 		}
 		list := stream.ListConsumers(ctx)
 		for info := range list.Info() {
-			if app := appOf(&info.Config); app != "" && (topic == "" || topic == info.Config.FilterSubject) {
+			app := appOf(&info.Config)
+			wanted := topic == "" || topic == info.Config.FilterSubject
+			if app != "" && wanted {
 				all = append(all, pubsub.Subscriber{Topic: info.Config.FilterSubject, Consumer: app})
 			}
 		}
@@ -76,7 +79,10 @@ func appOf(c *jetstream.ConsumerConfig) string {
 	escaped, _, _ := strings.Cut(c.Durable, ":")
 	first, _ := url.PathUnescape(strings.ReplaceAll(escaped, "=", "%"))
 	for _, app := range []string{c.Description, readable, first} {
-		if app != "" && (c.Durable == consumerName(app, c.FilterSubject) || c.Durable == firstConsumerName(app, c.FilterSubject)) {
+		if app == "" {
+			continue
+		}
+		if c.Durable == consumerName(app, c.FilterSubject) || c.Durable == firstConsumerName(app, c.FilterSubject) {
 			return app
 		}
 	}
@@ -113,7 +119,8 @@ func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Cou
 	count := topicapi.Count{Events: int64(info.NumPending) + int64(info.NumAckPending)}
 	if count.Events > 0 {
 		var first *pubsub.Stored
-		if first, err = next(ctx, stream, s.Topic, ackFloor(info)); first != nil {
+		first, err = next(ctx, stream, s.Topic, ackFloor(info))
+		if first != nil {
 			count.Oldest = first.Time
 		}
 	}
@@ -152,10 +159,14 @@ func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position
 		stream, err := d.stream(ctx, topic)
 		for err == nil {
 			var e *pubsub.Stored
-			if e, err = next(ctx, stream, topic, after.Major); err != nil {
+			e, err = next(ctx, stream, topic, after.Major)
+			if err != nil {
 				break
 			}
-			if e == nil || !yield(e, nil) {
+			if e == nil {
+				return
+			}
+			if !yield(e, nil) {
 				return
 			}
 			after = e.Position
@@ -174,7 +185,8 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 			return
 		}
 		info := consumer.CachedInfo()
-		done, delivered := ackFloor(info), info.Delivered.Stream
+		done := ackFloor(info)
+		delivered := info.Delivered.Stream
 		known := slices.DeleteFunc(slices.Sorted(maps.Keys(d.unsettled(s))), func(n uint64) bool { return n <= done || n > delivered })
 		first, err := next(ctx, stream, s.Topic, done)
 		if first != nil && first.Position.Major <= delivered && !slices.Contains(known, first.Position.Major) {
@@ -187,7 +199,8 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 				at = max(at, delivered)
 			}
 			var e *pubsub.Stored
-			if e, err = next(ctx, stream, s.Topic, at); err != nil {
+			e, err = next(ctx, stream, s.Topic, at)
+			if err != nil {
 				break
 			}
 			if e == nil {
@@ -195,7 +208,8 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 			}
 			at = e.Position.Major
 			_, sure := slices.BinarySearch(known, at)
-			if e.MaybeDone = !sure && at <= delivered; !yield(e, nil) {
+			e.MaybeDone = !sure && at <= delivered
+			if !yield(e, nil) {
 				return
 			}
 		}
@@ -232,7 +246,8 @@ func (d *driver) Purge(ctx context.Context, topic string) error {
 	}
 	// Servers before 2.14 cannot reset a consumer, and none can with the deliverPolicy new or last.
 	for more := true; more; {
-		if more, err = drain(ctx, consumer, last); err != nil {
+		more, err = drain(ctx, consumer, last)
+		if err != nil {
 			return err
 		}
 	}
@@ -262,7 +277,8 @@ func drain(ctx context.Context, consumer jetstream.Consumer, last uint64) (more 
 	}
 	for m := range fetched.Messages() {
 		about, failed := m.Metadata()
-		if more = failed == nil && about.Sequence.Stream <= last; more {
+		more = failed == nil && about.Sequence.Stream <= last
+		if more {
 			failed = m.DoubleAck(ctx)
 		} else if failed == nil {
 			failed = m.Nak()

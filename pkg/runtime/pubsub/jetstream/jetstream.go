@@ -54,15 +54,19 @@ func New(l logger.Logger) contrib.PubSub { return &driver{log: l} }
 
 // Init connects to the server.
 func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
-	d.metadata, d.app = m, pubsub.Setting(m.Properties, contrib.RuntimeConsumerIDKey)
-	if d.settings, err = decode(m.Properties); err != nil {
+	d.metadata = m
+	d.app = pubsub.Setting(m.Properties, contrib.RuntimeConsumerIDKey)
+	d.settings, err = decode(m.Properties)
+	if err != nil {
 		return err
 	}
 	d.connection, d.cancelConnection = context.WithCancel(context.Background())
-	if d.conn, err = d.settings.connect(d.disconnected); err != nil {
+	d.conn, err = d.settings.connect(d.disconnected)
+	if err != nil {
 		return err
 	}
-	if d.js, err = d.settings.jetStream(d.conn); err != nil {
+	d.js, err = d.settings.jetStream(d.conn)
+	if err != nil {
 		d.conn.Close()
 	}
 	return err
@@ -107,7 +111,8 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 	case "":
 		b.SerialInternal = true
 	case contrib.Single:
-		b.Parallel, b.ParallelSetting = 1, contrib.ConcurrencyKey
+		b.Parallel = 1
+		b.ParallelSetting = contrib.ConcurrencyKey
 	case contrib.Parallel:
 		b.Parallel = 100
 	}
@@ -115,17 +120,21 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 	case !s.isForPull():
 		b.Redelivery = pubsub.Uncounted
 		if s.mode() != contrib.Parallel {
-			b.Window, b.WindowReason = 1, namedConsumer
+			b.Window = 1
+			b.WindowReason = namedConsumer
 		}
 	case s.AckPolicy == "none":
 		b.Redelivery = pubsub.Never
 	case s.AckPolicy == "all":
-		b.Redelivery, b.Window, b.WindowReason = pubsub.Never, 1, "with the ackPolicy all, a later event would acknowledge a slow or failed one"
+		b.Redelivery = pubsub.Never
+		b.Window = 1
+		b.WindowReason = "with the ackPolicy all, a later event would acknowledge a slow or failed one"
 	case !s.countsDeliveries():
 		b.Redelivery = pubsub.Uncounted
 	}
 	if b.Window == 0 && s.isForPull() && s.AckPolicy != "none" && s.MaxAckPending > 0 {
-		b.Window, b.WindowReason = s.MaxAckPending, fmt.Sprintf("%d events fail or are slow, which is the limit maxAckPending", s.MaxAckPending)
+		b.Window = s.MaxAckPending
+		b.WindowReason = fmt.Sprintf("%d events fail or are slow, which is the limit maxAckPending", s.MaxAckPending)
 	}
 	return b
 }
@@ -137,7 +146,8 @@ const namedConsumer = "a consumer with a durableName or a queueGroupName gets on
 func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
 	var event struct{ ID, Source, SpecVersion string }
 	var options []jetstream.PublishOpt
-	if json.Unmarshal(req.Data, &event) == nil && event.ID != "" && event.SpecVersion != "" {
+	err := json.Unmarshal(req.Data, &event)
+	if err == nil && event.ID != "" && event.SpecVersion != "" {
 		// The topics of a stream share their IDs, and a header cannot have all characters.
 		parts := []string{req.Topic, event.Source, event.ID}
 		if by := pubsub.FailedBy(req.Metadata); by != "" {
@@ -213,7 +223,8 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 
 // subscribeWithLibrary returns a driver of the library for one subscription.
 func (d *driver) subscribeWithLibrary(ctx context.Context, req contrib.SubscribeRequest, ordered bool, handler contrib.Handler) (contrib.PubSub, error) {
-	one, m := library.NewJetStream(d.log), d.metadata
+	one := library.NewJetStream(d.log)
+	m := d.metadata
 	if ordered {
 		m.Properties = maps.Clone(m.Properties)
 		pubsub.Replace(m.Properties, contrib.ConcurrencyKey, string(contrib.Single))

@@ -28,10 +28,11 @@ func (s *settings) checkTopic(topic string, subscribe bool) error {
 	}
 	parts := strings.Split(topic, ".")
 	for i, part := range parts {
+		wildcard := part == "*" || part == ">"
 		switch {
 		case part == "":
 			return errors.New("a topic in NATS must not begin or end with a dot, or have two dots in a row")
-		case !subscribe && (part == "*" || part == ">"):
+		case !subscribe && wildcard:
 			return errors.New("the parts * and > of a topic are wildcards in NATS, which only subscriptions can have")
 		case part == ">" && i < len(parts)-1:
 			return errors.New("the wildcard > must be the last part of a topic in NATS")
@@ -67,7 +68,9 @@ func matches(pattern, topic string) bool {
 func consumerName(app, topic string) string {
 	readable := func(name string) string {
 		name = strings.Map(func(r rune) rune {
-			if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' {
+			letter := 'a' <= r && r <= 'z'
+			digit := '0' <= r && r <= '9'
+			if letter || digit {
 				return r
 			}
 			return '-'

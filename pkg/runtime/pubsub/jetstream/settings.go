@@ -46,7 +46,7 @@ type settings struct {
 }
 
 func decode(properties map[string]string) (s settings, err error) {
-	if err = kitmetadata.DecodeMetadata(properties, &s); err != nil {
+	if err := kitmetadata.DecodeMetadata(properties, &s); err != nil {
 		return s, err
 	}
 	_, known := deliverPolicies[s.DeliverPolicy]

@@ -59,13 +59,15 @@ func (d *driver) newSession(ctx context.Context, topic string) (s *session, err 
 	defer cancel()
 	stream := d.settings.StreamName
 	if stream == "" {
-		if stream, err = d.js.StreamNameBySubject(ctx, topic); err != nil {
+		stream, err = d.js.StreamNameBySubject(ctx, topic)
+		if err != nil {
 			return nil, err
 		}
 	}
 	config := d.settings.consumer(topic)
 	config.Description = d.app
-	if config.Durable, err = d.findConsumer(ctx, stream, d.app, topic); err != nil {
+	config.Durable, err = d.findConsumer(ctx, stream, d.app, topic)
+	if err != nil {
 		return nil, err
 	}
 	if d.settings.AckWait == 0 && config.Durable == firstConsumerName(d.app, topic) {
@@ -112,7 +114,8 @@ func (d *driver) findConsumer(ctx context.Context, stream, app, topic string) (s
 		if name == "" {
 			continue
 		}
-		switch consumer, err := d.js.Consumer(ctx, stream, name); {
+		consumer, err := d.js.Consumer(ctx, stream, name)
+		switch {
 		case err == nil && consumer.CachedInfo().Config.FilterSubject == topic:
 			return name, nil
 		case err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound):
@@ -128,7 +131,10 @@ func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.De
 		defer cancel()
 		send := func(events iter.Seq[*held]) bool {
 			for event := range events {
-				if connected.Err() == nil && !yield(&event.Delivery, nil) {
+				if connected.Err() != nil {
+					continue
+				}
+				if !yield(&event.Delivery, nil) {
 					return false
 				}
 			}
@@ -137,18 +143,26 @@ func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.De
 		var err error
 		if ordered {
 			var left []*held
-			if left, err = s.unacknowledged(connected); err == nil && !send(slices.Values(left)) {
-				return
+			left, err = s.unacknowledged(connected)
+			if err == nil {
+				more := send(slices.Values(left))
+				if !more {
+					return
+				}
 			}
 		}
 		for err == nil && connected.Err() == nil {
 			var fetched jetstream.MessageBatch
-			if fetched, err = s.consumer.Fetch(batch, jetstream.FetchContext(connected)); err == nil {
-				if !send(s.hold(fetched)) {
-					return
-				}
-				err = fetched.Error()
+			fetched, err = s.consumer.Fetch(batch, jetstream.FetchContext(connected))
+			if err != nil {
+				break
 			}
+			events := s.hold(fetched)
+			more := send(events)
+			if !more {
+				return
+			}
+			err = fetched.Error()
 		}
 		if ctx.Err() == nil {
 			yield(nil, cmp.Or(context.Cause(connected), err))
@@ -165,7 +179,8 @@ func (s *session) unacknowledged(ctx context.Context) (all []*held, err error) {
 		if err != nil {
 			return err
 		}
-		all = slices.AppendSeq(all, s.hold(fetched))
+		events := s.hold(fetched)
+		all = slices.AppendSeq(all, events)
 		return fetched.Error()
 	}
 	// After a stop, they are all there. Take no more than one new event, because it would have to wait.
@@ -174,7 +189,8 @@ func (s *session) unacknowledged(ctx context.Context) (all []*held, err error) {
 			return nil, err
 		}
 		if len(all) == n || all[n].number > s.info.Delivered.Stream {
-			if backoff.Sleep(ctx, s.info.Config.AckWait+time.Second); ctx.Err() != nil {
+			backoff.Sleep(ctx, s.info.Config.AckWait+time.Second)
+			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
 			err = fetch(pending)
@@ -198,7 +214,8 @@ func (s *session) hold(fetched jetstream.MessageBatch) iter.Seq[*held] {
 	s.running.Go(func() {
 		defer close(events)
 		for m := range messages {
-			if event := s.take(m); event != nil {
+			event := s.take(m)
+			if event != nil {
 				events <- event
 			}
 		}
@@ -266,19 +283,24 @@ func deliveryID(number uint64, stored time.Time) string {
 
 // keepInProgress tells the server again and again not to send the held events to anybody else.
 func (s *session) keepInProgress(ctx context.Context) {
-	for ; ctx.Err() == nil; backoff.Sleep(ctx, cmp.Or(s.info.Config.AckWait, standardAckWait)/5) {
+	for ctx.Err() == nil {
 		s.mu.Lock()
 		for _, m := range s.held {
 			_ = m.InProgress() // without a connection, the next one counts
 		}
 		s.mu.Unlock()
+		backoff.Sleep(ctx, cmp.Or(s.info.Config.AckWait, standardAckWait)/5)
 	}
 }
 
 // watch says in the log when the server sends no new events, because too many are not acknowledged.
 func (s *session) watch(ctx context.Context) {
 	ackFloor := s.info.AckFloor.Stream
-	for backoff.Sleep(ctx, watchInterval); ctx.Err() == nil; backoff.Sleep(ctx, watchInterval) {
+	for {
+		backoff.Sleep(ctx, watchInterval)
+		if ctx.Err() != nil {
+			return
+		}
 		consumer, err := s.js.Consumer(ctx, s.info.Stream, s.info.Name)
 		if err != nil {
 			continue

@@ -54,14 +54,17 @@ func (d *driver) consumerRefOf(ctx context.Context, topic string) (ref consumerR
 	}
 	name := d.settings.StreamName
 	if name == "" {
-		if name, err = d.js.StreamNameBySubject(ctx, topic); err != nil {
+		name, err = d.js.StreamNameBySubject(ctx, topic)
+		if err != nil {
 			return ref, err
 		}
 	}
-	if ref.stream, err = d.js.Stream(ctx, name); err != nil {
+	ref.stream, err = d.js.Stream(ctx, name)
+	if err != nil {
 		return ref, err
 	}
-	if ref.consumer, err = d.findConsumer(ctx, name, d.app, topic); err == nil {
+	ref.consumer, err = d.findConsumer(ctx, name, d.app, topic)
+	if err == nil {
 		d.consumers.Store(topic, ref)
 	}
 	return ref, err

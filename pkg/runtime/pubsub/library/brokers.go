@@ -17,7 +17,8 @@ import (
 
 // rule returns a check of topics: they must match allowed, and must not match forbidden, which may be empty.
 func rule(allowed, forbidden, text string) func(string, bool) error {
-	yes, no := regexp.MustCompile(allowed), regexp.MustCompile(cmp.Or(forbidden, `^$`))
+	yes := regexp.MustCompile(allowed)
+	no := regexp.MustCompile(cmp.Or(forbidden, `^$`))
 	return func(topic string, _ bool) error {
 		if !yes.MatchString(topic) || no.MatchString(topic) {
 			return errors.New(text)
@@ -49,7 +50,8 @@ var SNSSQS = Description{Behaviour: func(settings map[string]string) pubsub.Beha
 	}
 	var b pubsub.Behaviour
 	if pubsub.Setting(settings, contrib.ConcurrencyKey) == string(contrib.Single) {
-		b.Window, b.WindowReason = 1, "an event is slow, and concurrencyMode is single"
+		b.Window = 1
+		b.WindowReason = "an event is slow, and concurrencyMode is single"
 	} else if pubsub.Setting(settings, "concurrencyLimit") != "" {
 		b = limited(settings, "concurrencyLimit", 0)
 	}
@@ -68,7 +70,8 @@ var EventHubs = Description{LosesFailed: true, Behaviour: func(settings map[stri
 	b := pubsub.Behaviour{Matches: strings.EqualFold, CheckTopic: rule(`^[[:alnum:]][\w.-]{0,255}$`, `[_.-]$`,
 		"a topic in Event Hubs has at most 256 of the characters a-z, A-Z, 0-9, _, - and dot, and begins and ends with a letter or digit")}
 	if kitstrings.IsTruthy(pubsub.Setting(settings, inOrder)) {
-		b.KeepsOrder, b.Window = true, 1
+		b.KeepsOrder = true
+		b.Window = 1
 		b.WindowReason = "an event fails or is slow, and Event Hubs has one position for each partition, so the later events of its partition wait; a deadLetterTopic avoids this"
 	}
 	return b
@@ -117,7 +120,9 @@ var Solace = Description{OwnDriver: true, LosesFailed: true, NoTTL: true, Behavi
 	return pubsub.Behaviour{
 		KeepsOrder: true, Window: 1, WindowReason: "an event fails or is slow, and the driver delivers one event at a time; a deadLetterTopic avoids this",
 		CheckTopic: func(topic string, subscribe bool) error {
-			if protected && (strings.HasPrefix(topic, "topic:") || subscribe && strings.ContainsAny(topic, "*>")) {
+			wildcard := subscribe && strings.ContainsAny(topic, "*>")
+			ambiguous := wildcard || strings.HasPrefix(topic, "topic:")
+			if protected && ambiguous {
 				return errors.New("with protectedTopics, a topic in Solace must not have a wildcard or begin with topic:, which could stand for a protected one")
 			}
 			return name(topic, subscribe)

@@ -109,7 +109,8 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 
 // Receive implements pubsub.Receiver.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	subscriber, closeOwn := d.PubSub, func() {}
+	subscriber := d.PubSub
+	closeOwn := func() {}
 	if d.description.OwnDriver {
 		subscriber = d.newDriver()
 		closeOwn = func() { component.CloseFailed(subscriber) }

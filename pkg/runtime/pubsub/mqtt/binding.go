@@ -55,7 +55,8 @@ func (b *binding) Init(ctx context.Context, m bindings.Metadata) error {
 	if err := d.configure(); err != nil {
 		return err
 	}
-	b.producer, b.consumer = d.newLink(s.ConsumerID+"-producer", s.CleanSession), d.newLink(s.ConsumerID+"-consumer", s.CleanSession)
+	b.producer = d.newLink(s.ConsumerID+"-producer", s.CleanSession)
+	b.consumer = d.newLink(s.ConsumerID+"-consumer", s.CleanSession)
 	return nil
 }
 
@@ -74,7 +75,8 @@ func (b *binding) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bin
 	if err != nil {
 		return nil, err
 	}
-	return nil, conn.wait(ctx, conn.Publish(cmp.Or(req.Metadata["topic"], b.settings.Topic), bindingQoS, b.settings.Retain, req.Data))
+	token := conn.Publish(cmp.Or(req.Metadata["topic"], b.settings.Topic), bindingQoS, b.settings.Retain, req.Data)
+	return nil, conn.wait(ctx, token)
 }
 
 // Read implements bindings.InputBinding. It returns before it has subscribed.

@@ -78,7 +78,8 @@ func (l *link) connect(ctx context.Context) (*connection, error) {
 	})
 	o.SetDefaultPublishHandler(func(_ client.Client, m client.Message) { c.onMessage(m) })
 	c.Client = client.NewClient(&o)
-	if err := c.wait(ctx, c.Connect()); err != nil {
+	token := c.Connect()
+	if err := c.wait(ctx, token); err != nil {
 		c.end(err)
 		c.Disconnect(0)
 		return nil, fmt.Errorf("connect to the MQTT server: %w", err)
@@ -147,7 +148,10 @@ func (c *connection) take(topic string) (*inboxMessage, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.inbox {
-		if m.owner == "" && (!c.shared || matches(topic, m.Topic())) {
+		if m.owner != "" {
+			continue
+		}
+		if !c.shared || matches(topic, m.Topic()) {
 			m.owner = topic
 			return m, nil
 		}

@@ -67,14 +67,16 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	if d.ClientID == "" {
 		// A server closes the older one of two connections with the same ID.
 		d.publisher = d.newLink(d.ConsumerID+"-"+uuid.NewString(), true)
-		if _, err = d.publisher.connect(ctx); !refusesID(err) {
+		_, err = d.publisher.connect(ctx)
+		if !refusesID(err) {
 			return err
 		}
 	}
 	chosen := d.ClientID != ""
 	d.ClientID = cmp.Or(d.ClientID, d.ConsumerID)
 	d.publisher = d.newLink(d.ClientID, d.CleanSession)
-	if _, err = d.publisher.connect(ctx); err == nil && !chosen {
+	_, err = d.publisher.connect(ctx)
+	if err == nil && !chosen {
 		d.log.Infof("the MQTT server accepts only the client ID %s, so all topics share one connection", d.ClientID)
 	}
 	return err
@@ -133,7 +135,8 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	retain := d.Retain
 	if given := req.Metadata["retain"]; given != "" {
 		var err error
-		if retain, err = strconv.ParseBool(given); err != nil {
+		retain, err = strconv.ParseBool(given)
+		if err != nil {
 			return fmt.Errorf("metadata retain is %q: use true or false", given)
 		}
 	}
@@ -141,7 +144,8 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 	if err != nil {
 		return err
 	}
-	return conn.wait(ctx, conn.Publish(req.Topic, d.QoS, retain, req.Data))
+	token := conn.Publish(req.Topic, d.QoS, retain, req.Data)
+	return conn.wait(ctx, token)
 }
 
 // Subscribe is not used, because this driver has Receive.
@@ -152,10 +156,12 @@ func (*driver) Subscribe(context.Context, contrib.SubscribeRequest, contrib.Hand
 // Receive implements pubsub.Receiver. The server keeps the events while the app is away, unless
 // the component has the metadata cleanSession.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	if _, used := d.topics.LoadOrStore(req.Topic, true); used {
+	_, used := d.topics.LoadOrStore(req.Topic, true)
+	if used {
 		return nil, nil, fmt.Errorf("the app is already subscribed to the topic %s", req.Topic) // with the same client ID
 	}
-	l, leave := d.publisher, func() {}
+	l := d.publisher
+	leave := func() {}
 	if d.ClientID == "" {
 		l = d.newLink(d.ConsumerID+"-"+req.Topic, d.CleanSession)
 		leave = l.close

@@ -33,7 +33,7 @@ func checkTopic(topic string, subscribe bool) error {
 	switch first := levels[0]; {
 	case len(levels) > maxLevels:
 		return fmt.Errorf("a topic in MQTT has at most %d levels", maxLevels)
-	case subscribe && first == "$share" && (len(levels) < 3 || levels[1] == "" || strings.ContainsAny(levels[1], "+#") || filter(topic) == ""):
+	case subscribe && first == "$share" && malformedShare(topic, levels):
 		return errors.New("a shared subscription in MQTT has the form $share/GROUP/TOPIC")
 	case subscribe:
 	case strings.HasPrefix(first, "$SYS") || strings.HasPrefix(first, "$CONTROL") || strings.HasPrefix(first, "$share"):
@@ -42,11 +42,17 @@ func checkTopic(topic string, subscribe bool) error {
 		return errors.New("+ and # are wildcards in MQTT, which only subscriptions can have")
 	}
 	for i, level := range levels {
-		if strings.ContainsAny(level, "+#") && level != "+" && (level != "#" || i < len(levels)-1) {
+		finalHash := level == "#" && i == len(levels)-1
+		if strings.ContainsAny(level, "+#") && level != "+" && !finalHash {
 			return errors.New("a wildcard in MQTT is a whole level between slashes, and # must be the last one")
 		}
 	}
 	return nil
+}
+
+// malformedShare reports whether a shared subscription lacks a valid group or a topic.
+func malformedShare(topic string, levels []string) bool {
+	return len(levels) < 3 || levels[1] == "" || strings.ContainsAny(levels[1], "+#") || filter(topic) == ""
 }
 
 // filter returns the topic of a subscription without the part that makes several clients share it.

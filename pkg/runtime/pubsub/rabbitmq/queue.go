@@ -80,7 +80,8 @@ func (d *driver) declareQueue(channel *amqp.Channel, req contrib.SubscribeReques
 		if err != nil || n < 0 {
 			return fmt.Errorf("metadata %s is %q: write a number", setting, given)
 		}
-		if args[arg] = n; setting == "maxPriority" {
+		args[arg] = n
+		if setting == "maxPriority" {
 			args[arg] = uint8(min(n, math.MaxUint8))
 		}
 	}

@@ -87,11 +87,13 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 	b := pubsub.Behaviour{Redelivery: pubsub.Counted, KeepsOrder: true, Parallel: d.PrefetchCount, CheckTopic: d.checkTopic}
 	b.Durable = !d.DeletedWhenUnused && !d.AutoAck
 	if d.PrefetchCount > 0 {
-		b.ParallelSetting, b.Window = "prefetchCount", d.PrefetchCount
+		b.ParallelSetting = "prefetchCount"
+		b.Window = d.PrefetchCount
 		b.WindowReason = fmt.Sprintf("%d events are slow or wait for an earlier one, which is the limit prefetchCount", d.PrefetchCount)
 	}
 	if d.ConcurrencyMode == contrib.Single {
-		b.Parallel, b.ParallelSetting = 1, contrib.ConcurrencyKey
+		b.Parallel = 1
+		b.ParallelSetting = contrib.ConcurrencyKey
 	}
 	return b
 }
@@ -150,7 +152,8 @@ func store(ctx context.Context, channel *amqp.Channel, exchange, key string, man
 	if err != nil || stored == nil {
 		return err
 	}
-	switch ok, err := stored.WaitContext(ctx); {
+	ok, err := stored.WaitContext(ctx)
+	switch {
 	case err != nil || ok:
 		return err
 	case channel.IsClosed():
@@ -171,7 +174,8 @@ func (d *driver) open(ctx context.Context, topic string) (*amqp.Channel, error) 
 		if err != nil {
 			return nil, err
 		}
-		d.channel, d.topics = channel, make(map[string]bool)
+		d.channel = channel
+		d.topics = make(map[string]bool)
 	}
 	if d.topics[topic] {
 		return d.channel, nil
@@ -206,11 +210,13 @@ func (d *driver) declare(channel *amqp.Channel, topic string) error {
 // newChannel opens a channel of the connection for publishing. The caller holds the lock.
 func (d *driver) newChannel(confirm bool) (channel *amqp.Channel, err error) {
 	if d.conn == nil || d.conn.IsClosed() {
-		if d.conn, err = d.dial(); err != nil {
+		d.conn, err = d.dial()
+		if err != nil {
 			return nil, err
 		}
 	}
-	if channel, err = d.conn.Channel(); err == nil && confirm {
+	channel, err = d.conn.Channel()
+	if err == nil && confirm {
 		err = channel.Confirm(false)
 	}
 	return channel, err

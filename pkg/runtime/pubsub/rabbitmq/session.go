@@ -54,8 +54,8 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	}
 	// With the connection, the server takes back all events that are not acknowledged.
 	disconnect := func() { _ = conn.CloseDeadline(time.Now().Add(time.Second)) }
-	giveUp := context.AfterFunc(ctx, disconnect)
-	defer giveUp()
+	stopWatching := context.AfterFunc(ctx, disconnect)
+	defer stopWatching()
 	queue := d.queueName(req)
 	s := &session{driver: d, topic: req.Topic, retryQueue: derive(queue, ".retry-")}
 	channel, fresh, err := consume(conn, queue, d.PrefetchCount, d.AutoAck, func(c *amqp.Channel) error { return d.declareQueue(c, req, queue) })
@@ -73,7 +73,8 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	deliveries, lost := make(chan *pubsub.Delivery), make(chan error, 2)
+	deliveries := make(chan *pubsub.Delivery)
+	lost := make(chan error, 2)
 	send := func(event *pubsub.Delivery) {
 		select {
 		case deliveries <- event:
@@ -96,7 +97,11 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 			waiting.Add(s.delivery(ctx, m, false), time.Until(time.UnixMilli(due)))
 		})
 		running.Go(func() {
-			for event, ok := waiting.Next(ctx); ok; event, ok = waiting.Next(ctx) {
+			for {
+				event, ok := waiting.Next(ctx)
+				if !ok {
+					return
+				}
 				send(event)
 			}
 		})
@@ -104,7 +109,8 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	return pubsub.Channel(ctx, deliveries, lost), func() {
 		stop()
 		// The server drops acknowledgments that a channel has not processed when the connection ends.
-		defer time.AfterFunc(closeTimeout, disconnect).Stop()
+		timeout := time.AfterFunc(closeTimeout, disconnect)
+		defer timeout.Stop()
 		for _, c := range []*amqp.Channel{channel, retryChannel, s.retries} {
 			if c != nil {
 				_ = c.Close() // it fails if the connection was lost
@@ -149,7 +155,9 @@ func (s *session) delivery(ctx context.Context, m amqp.Delivery, acknowledged bo
 	event.Postpone = func(pause time.Duration) error {
 		headers := amqp.Table{}
 		maps.Copy(headers, m.Headers)
-		headers[dueHeader], headers[failuresHeader], headers[idHeader] = time.Now().Add(pause).UnixMilli(), failures+1, event.ID
+		headers[dueHeader] = time.Now().Add(pause).UnixMilli()
+		headers[failuresHeader] = failures + 1
+		headers[idHeader] = event.ID
 		err := s.postpone(ctx, amqp.Publishing{
 			Headers: headers, Body: m.Body, DeliveryMode: m.DeliveryMode,
 			ContentType: m.ContentType, MessageId: m.MessageId, CorrelationId: m.CorrelationId, Type: m.Type,
@@ -169,12 +177,14 @@ func (s *session) postpone(ctx context.Context, message amqp.Publishing) (err er
 	}
 	s.mu.Lock()
 	if s.retries == nil || s.retries.IsClosed() {
-		if s.retries, err = s.newChannel(true); err == nil {
+		s.retries, err = s.newChannel(true)
+		if err == nil {
 			// The client stops reading while this channel is full. Each held event can add one.
 			s.returned = s.retries.NotifyReturn(make(chan amqp.Return, 2000))
 		}
 	}
-	channel, returned := s.retries, s.returned
+	channel := s.retries
+	returned := s.returned
 	s.mu.Unlock()
 	if err == nil && len(returned) == 0 {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), postponeTimeout)

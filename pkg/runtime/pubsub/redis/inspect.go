@@ -35,7 +35,8 @@ func (d *driver) inspector(ctx context.Context) (c *redisclient.Client, err erro
 	d.inspection.mu.Lock()
 	defer d.inspection.mu.Unlock()
 	if d.inspection.client == nil {
-		if c, err = redisclient.ForStore(ctx, pubsub.WithDefaults(d.metadata.Properties, map[string]string{"readTimeout": "30s"})); err != nil {
+		c, err = redisclient.ForStore(ctx, pubsub.WithDefaults(d.metadata.Properties, map[string]string{"readTimeout": "30s"}))
+		if err != nil {
 			return nil, err
 		}
 		d.inspection.client = c
@@ -48,7 +49,8 @@ func (d *driver) Close() (err error) {
 	d.inspection.mu.Lock()
 	defer d.inspection.mu.Unlock()
 	if c := d.inspection.client; c != nil {
-		d.inspection.client, err = nil, c.Close()
+		err = c.Close()
+		d.inspection.client = nil
 	}
 	return errors.Join(err, d.PubSub.Close())
 }
@@ -61,7 +63,8 @@ func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Su
 	}
 	topics := map[string]bool{topic: true}
 	if topic == "" {
-		if topics, err = streams(ctx, c); err != nil {
+		topics, err = streams(ctx, c)
+		if err != nil {
 			return nil, fmt.Errorf("list the streams, which needs Redis 6: %w", err)
 		}
 	}
@@ -130,13 +133,15 @@ func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Cou
 	if err != nil {
 		return topicapi.Count{}, err
 	}
-	count, delivered := topicapi.Count{Events: g.Pending + max(g.Lag, 0)}, position(g.LastDeliveredID)
+	count := topicapi.Count{Events: g.Pending + max(g.Lag, 0)}
+	delivered := position(g.LastDeliveredID)
 	if g.Lag <= 0 { // before version 7, and after some deletions, Redis does not know it
 		for _, err := range d.Stored(ctx, s.Topic, delivered) {
 			if err != nil {
 				return count, err
 			}
-			if count.AtLeast = count.Events == g.Pending+maxCounted; count.AtLeast {
+			count.AtLeast = count.Events == g.Pending+maxCounted
+			if count.AtLeast {
 				break
 			}
 			count.Events++
@@ -180,10 +185,15 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 			more = len(ids) == peekBatch
 			for _, id := range ids {
 				var found []redis.XMessage // none if the stream was trimmed
-				if found, err = c.XRange(ctx, s.Topic, id, id).Result(); err != nil {
+				found, err = c.XRange(ctx, s.Topic, id, id).Result()
+				if err != nil {
 					break
 				}
-				if after = position(id); len(found) > 0 && !yield(stored(s.Topic, found[0]), nil) {
+				after = position(id)
+				if len(found) == 0 {
+					continue
+				}
+				if !yield(stored(s.Topic, found[0]), nil) {
 					return
 				}
 			}
@@ -208,7 +218,8 @@ func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position
 			var messages []redis.XMessage
 			messages, err = c.XRangeN(ctx, topic, following(after), "+", n).Result()
 			for _, m := range messages {
-				if after = position(m.ID); !yield(stored(topic, m), nil) {
+				after = position(m.ID)
+				if !yield(stored(topic, m), nil) {
 					return
 				}
 			}

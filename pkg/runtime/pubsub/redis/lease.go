@@ -44,7 +44,8 @@ func (s *session) lease(consumer string) time.Duration {
 
 // heartbeat waits, and then claims the session's own events, which resets their idle time.
 func (s *session) heartbeat(ctx context.Context) error {
-	if !backoff.Sleep(ctx, s.lease(s.name)/5) {
+	slept := backoff.Sleep(ctx, s.lease(s.name)/5)
+	if !slept {
 		return ctx.Err()
 	}
 	s.heartbeating.Lock()
@@ -86,7 +87,8 @@ func (s *session) claimAll(ctx context.Context, from, to string, idle time.Durat
 			}
 		}
 		claimed, err := s.claim(ctx, to, idle, chosen, options...)
-		if all = append(all, claimed...); err != nil || len(pending) < page {
+		all = append(all, claimed...)
+		if err != nil || len(pending) < page {
 			return all, err
 		}
 		at, number := splitID(pending[len(pending)-1].ID)
@@ -114,10 +116,12 @@ func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 		if err != nil {
 			return err
 		}
-		if all = append(all, reclaimed...); !ordered || !unsure {
+		all = append(all, reclaimed...)
+		if !ordered || !unsure {
 			break
 		}
-		if !backoff.Sleep(ctx, s.wait) {
+		slept := backoff.Sleep(ctx, s.wait)
+		if !slept {
 			return ctx.Err()
 		}
 	}
@@ -127,7 +131,8 @@ func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 
 // reclaimLater waits, and then reclaims the events that others have left since.
 func (s *session) reclaimLater(ctx context.Context) error {
-	if !backoff.Sleep(ctx, cmp.Or(s.interval, longestLease)) {
+	slept := backoff.Sleep(ctx, cmp.Or(s.interval, longestLease))
+	if !slept {
 		return ctx.Err()
 	}
 	reclaimed, _, err := s.reclaim(ctx, false, 0)
@@ -165,7 +170,8 @@ func (s *session) reclaim(ctx context.Context, waiting bool, recent time.Duratio
 		}
 		failures := make(map[string]int)
 		claimed, err := s.claimAll(ctx, consumer, s.name, lease, func(p redis.XPendingExt) bool {
-			unsure = unsure || recent < p.Idle && p.Idle < lease
+			silent := recent < p.Idle && p.Idle < lease
+			unsure = unsure || silent
 			if consumer == s.group && p.Idle >= forever {
 				failures[p.ID] = int(p.RetryCount)
 			}
@@ -194,7 +200,8 @@ func (s *session) others(ctx context.Context) (map[string]time.Duration, error) 
 	for name := range summary.Consumers {
 		others[name] = unknown
 	}
-	if delete(others, s.name); len(others) == 0 {
+	delete(others, s.name)
+	if len(others) == 0 {
 		return nil, nil
 	}
 	for _, c := range s.conn.XInfoConsumers(ctx, s.topic, s.group).Val() { // the account may lack this command
@@ -236,7 +243,7 @@ func (s *session) end(ctx context.Context) {
 	defer s.client.Close()
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
-	if s.release(ctx, s.name) != nil {
+	if err := s.release(ctx, s.name); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.unreleased[s.topic] = append(s.unreleased[s.topic], s.name)

@@ -45,10 +45,12 @@ func New(l logger.Logger) contrib.PubSub {
 func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	m.Properties = pubsub.WithDefaults(m.Properties, map[string]string{"queueDepth": "20"})
 	d.metadata = m
-	if d.timeout, err = duration(m.Properties, "processingTimeout", time.Minute); err != nil {
+	d.timeout, err = duration(m.Properties, "processingTimeout", time.Minute)
+	if err != nil {
 		return err
 	}
-	if d.interval, err = duration(m.Properties, "redeliverInterval", time.Second); err != nil {
+	d.interval, err = duration(m.Properties, "redeliverInterval", time.Second)
+	if err != nil {
 		return err
 	}
 	return d.PubSub.Init(ctx, m)

@@ -53,10 +53,11 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 		return nil, nil, err
 	}
 	// The session must look alive as long as the app has its events, which can be longer than ctx.
-	alive, die := context.WithCancel(context.WithoutCancel(ctx))
+	alive, stopHeartbeat := context.WithCancel(context.WithoutCancel(ctx))
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	deliveries, failed := make(chan *pubsub.Delivery), make(chan error, 1)
+	deliveries := make(chan *pubsub.Delivery)
+	failed := make(chan error, 1)
 	repeat := func(ctx context.Context, step func(context.Context) error) {
 		running.Go(func() {
 			var err error
@@ -106,7 +107,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 	}
 	return pubsub.Channel(ctx, deliveries, failed), func() {
 		stop()
-		die()
+		stopHeartbeat()
 		running.Wait()
 		s.end(context.WithoutCancel(ctx))
 	}, nil
@@ -153,7 +154,8 @@ func (s *session) readNew(ctx context.Context) (all []*pubsub.Delivery, err erro
 	}
 	for _, stream := range streams {
 		for _, m := range stream.Messages {
-			all = append(all, s.hold(ctx, m, entry{id: m.ID, since: time.Now()}))
+			event := s.hold(ctx, m, entry{id: m.ID, since: time.Now()})
+			all = append(all, event)
 		}
 	}
 	return all, nil
@@ -193,7 +195,8 @@ func message(topic string, m redis.XMessage) *contrib.NewMessage {
 }
 
 func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.Delivery {
-	id, failures := e.id, e.failures
+	id := e.id
+	failures := e.failures
 	s.held.Store(id, true)
 	converted := message(s.topic, m)
 	delete(converted.Metadata, pubsub.OriginKey) // it is not for the subscribers of a dead-letter topic
