@@ -32,6 +32,10 @@ func public(path string) bool {
 	return strings.HasPrefix(path, module+"pkg/") && !strings.Contains(path+"/", "/internal/")
 }
 
+// archives has the files of compiled packages by import path. The loaders share it, because each "go list" reads the
+// whole module graph. So their tests must not run in parallel.
+var archives = make(map[string]string)
+
 // loader checks the declarations of this module's source, without compiling it. The types of all other
 // packages come from the build cache, in the versions of today's go.mod.
 type loader struct {
@@ -39,20 +43,20 @@ type loader struct {
 	fset     *token.FileSet
 	sources  map[string][]*ast.File // by import path
 	checked  map[string]*types.Package
-	archives map[string]string // by import path; empty until "go list" has named the file
+	external map[string]bool // the import paths of other modules that the loader needs
 	compiled types.Importer
 }
 
 // load reads the public packages below root as they are on Linux, and those of the module that they import.
 func load(t *testing.T, root string) *loader {
 	t.Helper()
-	l := &loader{t: t, fset: token.NewFileSet(), sources: map[string][]*ast.File{}, checked: map[string]*types.Package{}, archives: map[string]string{}}
+	l := &loader{t: t, fset: token.NewFileSet(), sources: map[string][]*ast.File{}, checked: map[string]*types.Package{}, external: map[string]bool{}}
 	l.compiled = importer.ForCompiler(l.fset, "gc", func(path string) (io.ReadCloser, error) {
-		if l.archives[path] == "" {
-			l.archives[path] = ""
+		if archives[path] == "" {
+			l.external[path] = true
 			l.findArchives()
 		}
-		return os.Open(l.archives[path])
+		return os.Open(archives[path])
 	})
 	require.NoError(t, fs.WalkDir(os.DirFS(root), "pkg", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
@@ -70,7 +74,7 @@ func load(t *testing.T, root string) *loader {
 func (l *loader) parse(root, path string) {
 	folder, ours := strings.CutPrefix(path, module)
 	if !ours {
-		l.archives[path] = ""
+		l.external[path] = true
 	}
 	if !ours || l.sources[path] != nil {
 		return
@@ -92,22 +96,29 @@ func (l *loader) parse(root, path string) {
 	}
 }
 
-// runGo uses the settings of the Makefile, so that Go has compiled the packages already.
+// runGo uses the settings of the Makefile and the caller's GOFLAGS, so that Go has compiled the packages already.
 func runGo(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("go", args...)
 	var stderr strings.Builder
-	cmd.Env, cmd.Stderr = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath -tags=grpcnotrace"), &stderr
+	cmd.Stderr = &stderr
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath -tags=grpcnotrace "+os.Getenv("GOFLAGS"))
 	out, err := cmd.Output()
 	require.NoError(t, err, "go %s: %s", args[0], &stderr)
 	return string(out)
 }
 
+// findArchives adds the external packages that archives lacks, and those that they import.
 func (l *loader) findArchives() {
 	list := []string{"list", "-deps", "-export", "-f", "{{.ImportPath}}={{.Export}}"}
-	for line := range strings.Lines(runGo(l.t, slices.AppendSeq(list, maps.Keys(l.archives))...)) {
+	for path := range l.external {
+		if archives[path] == "" {
+			list = append(list, path)
+		}
+	}
+	for line := range strings.Lines(runGo(l.t, list...)) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), "=")
-		l.archives[path] = file
+		archives[path] = file
 	}
 }
 
