@@ -74,11 +74,22 @@ func fields(m *machine) (all []string) {
 		for node := range ast.Preorder(file) {
 			if f, ok := node.(*ast.Field); ok && f.Tag != nil && strings.HasPrefix(folder, "pkg/cli/") {
 				if name, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ","); name != "" && name != "-" {
-					all, tags[folder] = append(all, folder+": "+name), append(tags[folder], name)
+					tags[folder] = append(tags[folder], name)
 				}
 			}
 		}
 	})
+	for folder, names := range tags {
+		if strings.Contains(folder, "/internal/") { // such a package may be renamed or split
+			folder = "pkg/cli/internal"
+		}
+		for _, name := range names {
+			all = append(all, folder+": "+name)
+		}
+	}
+	if *record != "" { // which package imports which is no promise
+		return all
+	}
 	for folder, internal := range imports { // a type may move inward
 		for _, from := range internal {
 			for _, name := range tags[from] {
