@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/dapr/durabletask-go/client"
@@ -52,8 +53,16 @@ type durableApp struct {
 	mended bool
 }
 
-// runDurable starts an app with its sidecar. Its actor type has the name of the app.
+// runDurable starts an app with its sidecar and its worker.
 func (m *machine) runDurable(id, version string, flags ...string) *durableApp {
+	m.t.Helper()
+	a := m.runWithoutWorker(id, version, flags...)
+	a.work(a.orders())
+	return a
+}
+
+// runWithoutWorker starts an app with its sidecar. Its actor type has the name of the app.
+func (m *machine) runWithoutWorker(id, version string, flags ...string) *durableApp {
 	m.t.Helper()
 	a := &durableApp{id: id, version: version}
 	mux := http.NewServeMux()
@@ -62,6 +71,7 @@ func (m *machine) runDurable(id, version string, flags ...string) *durableApp {
 		io.WriteString(w, `[{"pubsubname":"pubsub","topic":"orders","route":"/orders","deadLetterTopic":"failed"}]`)
 	})
 	mux.HandleFunc("/actors/", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("/actors/{type}/{id}/method/total", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "30") })
 	mux.HandleFunc("/actors/{type}/{id}/method/remind/{name}", func(_ http.ResponseWriter, r *http.Request) {
 		a.note("reminder", r.PathValue("id")+"/"+r.PathValue("name"), dataOf(r))
 	})
@@ -83,7 +93,6 @@ func (m *machine) runDurable(id, version string, flags ...string) *durableApp {
 	server := httptest.NewServer(mux)
 	m.t.Cleanup(server.Close)
 	a.sidecar = m.run(id, append(flags, "--app-port", server.URL[strings.LastIndexByte(server.URL, ':')+1:])...)
-	a.work()
 	return a
 }
 
@@ -93,8 +102,8 @@ func dataOf(r *http.Request) string {
 	return string(body.Data)
 }
 
-// work connects the worker, until the sidecar is stopped.
-func (a *durableApp) work() {
+// orders returns the workflow "order" and its activities.
+func (a *durableApp) orders() *task.TaskRegistry {
 	registry := task.NewTaskRegistry()
 	require.NoError(a.t, registry.AddWorkflowN("order", order))
 	require.NoError(a.t, registry.AddActivityN("fast", func(task.ActivityContext) (any, error) { return a.version, nil }))
@@ -104,19 +113,35 @@ func (a *durableApp) work() {
 		}
 		return a.version, nil
 	}))
-	conn, err := flows.Dial("127.0.0.1:" + a.grpcPort)
-	require.NoError(a.t, err)
-	log := logger.NewLogger("worker of " + a.url)
-	log.SetOutput(io.Discard)
-	ctx, cancel := context.WithCancel(a.t.Context())
+	return registry
+}
+
+// work connects a worker, until the sidecar is stopped.
+func (a *durableApp) work(registry *task.TaskRegistry) {
+	disconnect := connectWorker(a.t, a.grpcPort, registry)
 	stopSidecar := a.stop
 	a.stop = func() {
 		stopSidecar()
+		disconnect()
+	}
+	a.t.Cleanup(a.stop)
+}
+
+// connectWorker connects a worker to a gRPC port of this machine.
+func connectWorker(t *testing.T, port string, registry *task.TaskRegistry) (disconnect func()) {
+	t.Helper()
+	conn, err := flows.Dial("127.0.0.1:" + port)
+	require.NoError(t, err)
+	log := logger.NewLogger("worker of port " + port)
+	log.SetOutput(io.Discard)
+	ctx, cancel := context.WithCancel(t.Context())
+	disconnect = func() {
 		cancel()
 		conn.Close()
 	}
-	a.t.Cleanup(a.stop)
-	require.NoError(a.t, client.NewTaskHubGrpcClient(conn, log).StartWorkItemListener(ctx, registry))
+	t.Cleanup(disconnect)
+	require.NoError(t, client.NewTaskHubGrpcClient(conn, log).StartWorkItemListener(ctx, registry))
+	return disconnect
 }
 
 // order calls an activity, and then waits for what its input names. It returns both results.

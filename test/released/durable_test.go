@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
@@ -24,17 +25,19 @@ const durableFixture = "durable.tar.gz"
 // dueCalls are the jobs and reminders that have become due since the recording.
 var dueCalls = []string{`job once {"order":7}`, `job repeated 2`, `job retried 3`, `reminder 1/once "tea"`}
 
-// runBoth starts two apps. The first has its jobs in bbolt, its actors in SQLite and its events in NATS. The second
-// has its jobs in etcd, and the rest in the stand-in for Redis.
-func (m *machine) runBoth(version string) (apps []*durableApp, stop func()) {
+// runBoth starts two apps. The app shop has its jobs in bbolt, its actors in SQLite and its events in NATS. The app
+// depot has its jobs in etcd, and the rest in the stand-in for Redis.
+//
+// It calls beforeApp when an app's scheduler runs and its sidecar does not, so the scheduler has only what was stored.
+func (m *machine) runBoth(version string, beforeApp func(appID string, scheduler *grpc.ClientConn)) (apps []*durableApp, stop func()) {
 	port, health := servers.FreePort(m.t), servers.FreePort(m.t)
 	stopScheduler := m.start("http://127.0.0.1:"+health+"/healthz", "controlplane", "scheduler", "--listen-address", "127.0.0.1", "--port", port,
 		"--healthz-listen-address", "127.0.0.1", "--healthz-port", health, "--enable-metrics=false", "--admin-port", "0", "--etcd-client-port", "0",
 		"--etcd-data-dir", "etcd", "--etcd-initial-cluster", "dapr-scheduler-server-0=http://127.0.0.1:"+servers.FreePort(m.t))
-	apps = []*durableApp{
-		m.runDurable("shop", version),
-		m.runDurable("depot", version, "--resources-path", "depot", "--scheduler-host-address", "127.0.0.1:"+port),
-	}
+	beforeApp("depot", m.dialScheduler(port))
+	depot := m.runDurable("depot", version, "--resources-path", "depot", "--scheduler-host-address", "127.0.0.1:"+port)
+	beforeApp("shop", m.dialLocalScheduler()) // depot has started the local service
+	apps = []*durableApp{m.runDurable("shop", version), depot}
 	return apps, func() {
 		for _, a := range apps {
 			a.stop()
@@ -96,20 +99,29 @@ func (a *durableApp) lasting() map[string]any {
 	return answers
 }
 
+// writeRedisResources fills a folder with a store for actors and a broker, both in the stand-in for Redis.
+func (m *machine) writeRedisResources(folder string) {
+	for name, kind := range map[string]string{"statestore": "state", "pubsub": "pubsub"} {
+		m.write(folder+"/"+name+".yaml", fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: %s}\nspec:\n  type: %s.redis\n  version: v1\n"+
+			"  metadata:\n  - {name: redisHost, value: \"localhost:%s\"}\n%s", name, kind, m.redisPort,
+			map[string]string{"state": "  - {name: actorStateStore, value: \"true\"}\n"}[kind]))
+	}
+}
+
 func writeDurable(t *testing.T) {
 	t.Helper()
 	m := newMachine(t)
 	m.initialise()
-	for name, kind := range map[string]string{"statestore": "state", "pubsub": "pubsub"} {
-		m.write("depot/"+name+".yaml", fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: %s}\nspec:\n  type: %s.redis\n  version: v1\n"+
-			"  metadata:\n  - {name: redisHost, value: \"localhost:%s\"}\n%s", name, kind, m.redisPort,
-			map[string]string{"state": "  - {name: actorStateStore, value: \"true\"}\n"}[kind]))
-	}
-	apps, stop := m.runBoth(before)
+	m.writeRedisResources("depot")
+	schedulers := make(map[string]*grpc.ClientConn)
+	apps, stop := m.runBoth(before, func(appID string, scheduler *grpc.ClientConn) { schedulers[appID] = scheduler })
 	began, answers := time.Now(), make(map[string]any)
 	for _, a := range apps {
 		a.begin()
 		answers[a.id] = a.lasting()
+	}
+	if afterSecondRelease() {
+		m.writeNotes(schedulers)
 	}
 	m.output("dapr", "scheduler", "export", "--output-file", "jobs.backup")
 	stop()
@@ -133,7 +145,7 @@ func TestUnfinishedWorkGoesOn(t *testing.T) {
 		var answers map[string]map[string]any
 		require.NoError(m.t, json.Unmarshal([]byte(m.read("noted.json")), &answers))
 		for _, check := range []func(*durableApp) []string{checkFirstStart, checkSecondStart} {
-			apps, stop := m.runBoth(after)
+			apps, stop := m.runBoth(after, m.checkNotes)
 			want := make(map[*durableApp][]string)
 			for _, a := range apps {
 				assert.Subset(m.t, jsonValues("", a.lasting()), jsonValues("", answers[a.id]), a.id)
@@ -226,16 +238,25 @@ func durableOutput(m *machine) (all []string) {
 	eventually.True(m.t, func() bool {
 		return strings.Contains(m.output("dapr", "scheduler", "get", "app/shop/repeated", "--output", "json"), "lastTrigger")
 	}, "the scheduler counts the first firing")
-	for _, path := range []string{
+	paths := []string{
 		"/v1.0/jobs/later", "/v1.0/actors/shop/1/reminders/later", "/v1.0/workflows/dapr/done", "/v1.0-alpha1/actors", "/v1.0-alpha1/topics",
 		instances, instances + "/parent", instances + "/parent/history",
-	} {
-		all = append(all, m.fieldsOf("GET "+path, a.call(http.MethodGet, path, "").body)...)
 	}
-	for _, command := range []string{
+	commands := []string{
 		"scheduler get app/shop/later", "scheduler list --filter app", "actor list", "actor state shop 1", "actor reminders shop", "workflow list",
 		"workflow history parent", "workflow explain event", "topics", "topics peek orders --dead-letters", "topics replay orders",
-	} {
+	}
+	if afterSecondRelease() {
+		a.call(http.MethodPut, "/v1.0/actors/shop/1/timers/later", `{"dueTime":"1h","period":"1h","ttl":"9h","callback":"add","data":"tea"}`)
+		paths = append(paths, "/v1.0/actors/shop/1/timers/later", "/v1.0/actors/shop/1/timers", "/v1.0/actors/shop/1/reminders")
+		commands = append([]string{"topics purge orders a --dead-letters --yes"}, commands...) // the replay leaves none
+		commands = append(commands, "jobs get app/shop/later", "actor invoke shop 1 total", "actor deactivate shop 1",
+			"state set k 1 --ttl 1h", "state get k", "state list k", "state delete k", "invoke --app-id shop --method dapr/config --verb GET")
+	}
+	for _, path := range paths {
+		all = append(all, m.fieldsOf("GET "+path, a.call(http.MethodGet, path, "").body)...)
+	}
+	for _, command := range commands {
 		all = append(all, m.fieldsOf("dapr "+command, m.output(strings.Fields("dapr "+command+" --output json")...))...)
 	}
 	return all

@@ -37,8 +37,15 @@ var (
 	source = flag.String("source", "../..", "root of their source")
 )
 
-// firstRelease has no jobs, actors or workflows.
-const firstRelease = "0c7786f"
+const (
+	// firstRelease has no jobs, actors or workflows.
+	firstRelease = "0c7786f"
+	// secondRelease has no saved histories, stalls by onCodeMismatch, notes of the scheduler, store ids or mocks.
+	secondRelease = "718692ba"
+)
+
+// afterSecondRelease reports whether the programs under test are newer than secondRelease.
+func afterSecondRelease() bool { return *record != firstRelease && *record != secondRelease }
 
 var programFolder = sync.OnceValues(func() (string, error) {
 	if *given != "" {
@@ -52,7 +59,8 @@ type machine struct {
 	t                   *testing.T
 	home                string
 	redisPort, spanPort string
-	races               string // the variable of programs.WatchRaces
+	races               string   // the variable of programs.WatchRaces
+	env                 []string // further variables of each command
 }
 
 func newMachine(t *testing.T) *machine {
@@ -80,7 +88,8 @@ func (m *machine) command(line ...string) *exec.Cmd {
 	folder, err := programFolder()
 	require.NoError(m.t, err)
 	cmd := exec.Command(filepath.Join(folder, line[0]), line[1:]...)
-	cmd.Dir, cmd.Env = m.home, []string{"HOME=" + m.home, "PATH=" + os.Getenv("PATH"), m.races}
+	cmd.Dir = m.home
+	cmd.Env = append([]string{"HOME=" + m.home, "PATH=" + os.Getenv("PATH"), m.races}, m.env...)
 	return cmd
 }
 
@@ -143,6 +152,7 @@ func (m *machine) stopService() {
 type sidecar struct {
 	t             *testing.T
 	url, grpcPort string
+	token         string // for the header Authorization, if it is not empty
 	stop          func()
 }
 
@@ -165,6 +175,9 @@ func (s *sidecar) try(method, path, body string) answer {
 	req, err := http.NewRequest(method, s.url+path, strings.NewReader(body))
 	require.NoError(s.t, err)
 	req.Header.Set("Content-Type", "application/json")
+	if s.token != "" {
+		req.Header.Set("Authorization", "Bearer "+s.token)
+	}
 	res, err := http.DefaultClient.Do(req)
 	require.NoError(s.t, err)
 	defer res.Body.Close()

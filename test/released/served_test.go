@@ -38,24 +38,34 @@ func TestEverythingIsStillServed(t *testing.T) {
 	if *record != firstRelease {
 		lists["durable-output"] = durableOutput
 	}
+	if afterSecondRelease() {
+		lists["test-output"] = testOutput
+	}
 	for name, list := range lists {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			file, today := filepath.Join("testdata", name+".txt"), slices.Compact(slices.Sorted(slices.Values(list(newMachine(t)))))
-			text, err := os.ReadFile(file)
-			released := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
-			if *record != "" {
-				both := slices.Compact(slices.Sorted(slices.Values(append(released, today...))))
-				require.NoError(t, os.WriteFile(file, []byte(strings.Join(both, "\n")+"\n"), 0o644))
-				return
-			}
-			require.NoError(t, err)
-			for _, line := range released {
-				if _, found := slices.BinarySearch(today, line); !found {
-					t.Errorf("a released version has this, and today's has not: %s", line)
-				}
-			}
+			checkList(t, name, list(newMachine(t)))
 		})
+	}
+}
+
+// checkList checks that today's lines include those of the list with this name in testdata. A recording adds them to it.
+func checkList(t *testing.T, name string, today []string) {
+	t.Helper()
+	file := filepath.Join("testdata", name+".txt")
+	text, err := os.ReadFile(file)
+	released := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+	if *record != "" {
+		both := slices.Compact(slices.Sorted(slices.Values(append(released, today...))))
+		require.NoError(t, os.WriteFile(file, []byte(strings.Join(both, "\n")+"\n"), 0o644))
+		return
+	}
+	require.NoError(t, err)
+	slices.Sort(today)
+	for _, line := range released {
+		if _, found := slices.BinarySearch(today, line); !found {
+			t.Errorf("a released version has this, and today's has not: %s", line)
+		}
 	}
 }
 
@@ -125,6 +135,7 @@ const paths = `/v1.0/healthz /v1.0/healthz/outbound /v1.0/metadata /v1.0/metadat
 	/v1.0-beta1/workflows/dapr/ID/resume /v1.0-beta1/workflows/dapr/ID/terminate /v1.0-beta1/workflows/dapr/ID/purge
 	/v1.0-alpha1/workflows/dapr/NAME/start /v1.0-alpha1/workflows/dapr/ID /v1.0-alpha1/workflows/dapr/ID/raiseEvent/NAME /v1.0-alpha1/workflows/dapr/ID/pause
 	/v1.0-alpha1/workflows/dapr/ID/resume /v1.0-alpha1/workflows/dapr/ID/terminate /v1.0-alpha1/workflows/dapr/ID/purge
+	/v1.0/actors/TYPE/ID/reminders /v1.0/actors/TYPE/ID/timers /v1.0/actors/TYPE/ID/state/KEY/REST
 	/v1.0-alpha1/pause /v1.0/shutdown`
 
 // bare starts a sidecar without components, whose log names the operation of each request.
@@ -164,7 +175,8 @@ func methods(m *machine) (all []string) {
 	conn, err := grpc.NewClient("127.0.0.1:"+m.bare().grpcPort, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(m.t, err)
 	defer conn.Close()
-	var names []string
+	// Dapr 1.19 adds these two, so the descriptions of the services lack them.
+	names := []string{"/dapr.proto.runtime.v1.Dapr/GetActorTimer", "/dapr.proto.runtime.v1.Dapr/ListActorTimers"}
 	for _, service := range []grpc.ServiceDesc{runtimev1.Dapr_ServiceDesc, protos.TaskHubSidecarService_ServiceDesc} {
 		for _, s := range service.Streams {
 			if s.StreamName != "GetWorkItems" { // it never answers; the worker of durableApp calls it
