@@ -127,18 +127,18 @@ test-first-cluster:
 test-second-cluster:
 	$(SETTINGS) test/cluster/run.sh sh -c 'test/cluster/smoke.sh && "$$@"' sh $(CLUSTER_TEST) -skip '$(FIRST_HALF)'
 
-EMULATED_TEST := $(TEST) -tags emulated,$(TAG) -timeout 30m -v ./test/emulated
+EMULATED_TEST := $(TEST) -tags emulated,$(TAG) -timeout 30m -v ./test/portable
 
 test-windows: payload-windows_amd64 ## test the programs for Windows with wine, on Linux
 	@.ci/deps windows
 	GOOS=windows GOARCH=amd64 $(GOBUILD) -tags payload,$(TAG) -o dist/windows_amd64/ ./cmd/dapr
-	test/emulated/with.sh windows_amd64 test/emulated/windows-packages.sh
-	$(SETTINGS) test/emulated/with.sh windows_amd64 $(EMULATED_TEST)
+	test/portable/with.sh windows_amd64 test/portable/windows-packages.sh
+	$(SETTINGS) test/portable/with.sh windows_amd64 $(EMULATED_TEST)
 
 test-archives: ## run the archives in RELEASE_DIR (dist) for Linux arm64 with qemu-user, and for Windows with wine
 	@.ci/deps arm64 windows
 	for target in $(or $(TARGET),linux_arm64 windows_amd64); do \
-		RELEASE_DIR=$(abspath $(or $(RELEASE_DIR),dist)) $(SETTINGS) test/emulated/with.sh $$target $(EMULATED_TEST) || exit; \
+		RELEASE_DIR=$(abspath $(or $(RELEASE_DIR),dist)) $(SETTINGS) test/portable/with.sh $$target $(EMULATED_TEST) || exit; \
 	done
 
 lint: ## run golangci-lint, shellcheck, actionlint, ESLint, tsc and ruff, and check the code for other platforms

@@ -1,6 +1,6 @@
-//go:build emulated
+//go:build unix
 
-package emulated
+package portable
 
 import (
 	"path/filepath"
@@ -13,7 +13,7 @@ import (
 func TestMainJob(t *testing.T) {
 	m := newMachine(t)
 	require.Contains(t, m.succeeds("init"), "Success!")
-	app := []string{targetPath(filepath.Join(programs, executable("testapp"))), "say", "marked-main-job", "subscribe", "orders", "actors", "workflows", "serve"}
+	app := []string{targetPath(filepath.Join(programFolder, executable("testapp"))), "say", "marked-main-job", "subscribe", "orders", "actors", "workflows", "serve"}
 	stop := func(s *started) {
 		require.Contains(t, m.succeeds("stop", "--app-id", "main-job"), "app stopped successfully")
 		s.waitForExit()
@@ -26,6 +26,10 @@ func TestMainJob(t *testing.T) {
 
 	m.succeeds("publish", "--publish-app-id", "main-job", "--pubsub", "pubsub", "--topic", "orders", "--data", `{"item":"coat"}`)
 	s.waitFor(`"data":{"item":"coat"}`)
+
+	// A second app calls the first through both sidecars.
+	called := m.succeeds("run", "--app-id", "caller", "--", app[0], "call", "main-job", "echo")
+	require.Contains(t, called, "200 POST")
 
 	m.waitFor("Counter", "actor", "list")
 	require.Regexp(t, `^2\n`, m.succeeds("actor", "invoke", "Counter", "ann", "add", "--data", "2"))

@@ -1,17 +1,18 @@
-//go:build emulated
+//go:build unix
 
-// Package emulated tests the programs of another platform: those for Windows under Wine, and those for Linux on
-// another processor under qemu-user. Start it with with.sh. docs/contributing.md lists what it cannot test.
-package emulated
+// Package portable runs the main job with real processes and no server. By default it tests the programs of this
+// machine. Started with with.sh, it tests those of another platform: for Windows under Wine, and for Linux on
+// another processor under qemu-user. docs/contributing.md lists what it cannot test there.
+package portable
 
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
+	"github.com/hyperdapr/dapr/test/programs"
 )
 
 // timeout is long, because emulated programs are slow.
@@ -32,13 +34,13 @@ const timeout = 4 * time.Minute
 const root = "../.."
 
 var (
-	// target is the platform of the programs, such as linux_arm64.
+	// target is the platform of the programs, such as linux_arm64. It is empty for this machine.
 	target = os.Getenv("EMULATED_TARGET")
 	// drive has all files of the tests. For Wine, it is drive C:.
 	drive = os.Getenv("EMULATED_DRIVE")
-	// programs is the folder with the programs under test. Its path contains a space.
-	programs = filepath.Join(drive, "Program Files", "dapr")
-	windows  = strings.HasPrefix(target, "windows_")
+	// programFolder has the programs under test. For another platform, its path contains a space.
+	programFolder = filepath.Join(drive, "Program Files", "dapr")
+	windows       = strings.HasPrefix(target, "windows_")
 )
 
 func TestMain(m *testing.M) {
@@ -49,20 +51,21 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// install builds the app, and takes dapr from the archive in RELEASE_DIR, or else from dist/TARGET.
-func install() error {
+// install builds the app. For another platform, it takes dapr from the archive in RELEASE_DIR, or else from dist/TARGET.
+func install() (err error) {
 	if target == "" {
-		return errors.New(`EMULATED_TARGET is not set: run "make test-archives" or "make test-windows"`)
+		programFolder, err = programs.Build(root, "./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/e2e/testapp")
+		return err
 	}
 	goos, goarch, _ := strings.Cut(target, "_")
-	build := exec.Command("go", "build", "-o", filepath.Join(programs, executable("testapp")), root+"/test/e2e/testapp")
+	build := exec.Command("go", "build", "-o", filepath.Join(programFolder, executable("testapp")), root+"/test/e2e/testapp")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+goos, "GOARCH="+goarch)
 
-	get := exec.Command("cp", filepath.Join(root, "dist", target, executable("dapr")), programs)
+	get := exec.Command("cp", filepath.Join(root, "dist", target, executable("dapr")), programFolder)
 	if release := os.Getenv("RELEASE_DIR"); release != "" && windows {
-		get = exec.Command("unzip", "-oq", filepath.Join(release, "dapr_"+target+".zip"), "-d", programs)
+		get = exec.Command("unzip", "-oq", filepath.Join(release, "dapr_"+target+".zip"), "-d", programFolder)
 	} else if release != "" {
-		get = exec.Command("tar", "-xf", filepath.Join(release, "dapr_"+target+".tar.gz"), "-C", programs)
+		get = exec.Command("tar", "-xf", filepath.Join(release, "dapr_"+target+".tar.gz"), "-C", programFolder)
 	}
 	for _, cmd := range []*exec.Cmd{build, get} {
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -92,12 +95,18 @@ type machine struct {
 	t *testing.T
 	// home and folder are the same folder, for the programs and for the test.
 	home, folder string
+	// races is the variable that makes the test fail on a report of the race detector.
+	races string
 }
 
 func newMachine(t *testing.T) machine {
 	t.Helper()
-	folder := filepath.Join(drive, "Ada "+strings.ReplaceAll(t.Name(), "/", " "))
-	m := machine{t: t, home: targetPath(folder), folder: folder}
+	parent := drive
+	if target == "" {
+		parent = t.TempDir()
+	}
+	folder := filepath.Join(parent, "Ada "+strings.ReplaceAll(t.Name(), "/", " "))
+	m := machine{t: t, home: targetPath(folder), folder: folder, races: programs.WatchRaces(t)}
 	require.NoError(t, os.Mkdir(m.folder, 0o755))
 	t.Cleanup(func() {
 		for _, i := range m.list() {
@@ -109,15 +118,15 @@ func newMachine(t *testing.T) machine {
 }
 
 func (m machine) command(args ...string) *exec.Cmd {
-	dapr := targetPath(filepath.Join(programs, executable("dapr")))
+	dapr := targetPath(filepath.Join(programFolder, executable("dapr")))
 	cmd := exec.Command(dapr, args...)
 	if windows {
 		cmd = exec.Command("wine", append([]string{dapr}, args...)...)
 	}
-	cmd.Dir = programs
+	cmd.Dir = programFolder
 	// The processes of wine keep the pipes open.
 	cmd.WaitDelay = time.Second
-	cmd.Env = append(os.Environ(), "HOME="+m.folder, "DAPR_RUNTIME_PATH="+m.home)
+	cmd.Env = append(os.Environ(), "HOME="+m.folder, "DAPR_RUNTIME_PATH="+m.home, m.races)
 	return cmd
 }
 
@@ -250,20 +259,34 @@ func (s *started) waitForExit() {
 // processes returns the command lines of the programs under test that contain the text.
 func processes(t *testing.T, text string) []string {
 	t.Helper()
+	var found []string
+	for _, line := range commandLines(t) {
+		if strings.Contains(line, text) && strings.Contains(line, executable("")) {
+			found = append(found, line)
+		}
+	}
+	return found
+}
+
+// commandLines returns those of all processes. macOS has no /proc, and a small Linux has no ps.
+func commandLines(t *testing.T) []string {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		out, err := exec.Command("ps", "-A", "-ww", "-o", "command=").Output()
+		require.NoError(t, err)
+		return strings.Split(string(out), "\n")
+	}
 	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	require.NoError(t, err)
-	var found []string
+	var lines []string
 	for _, f := range files {
 		line, err := os.ReadFile(f)
 		if err != nil {
 			continue // the process has ended
 		}
-		words := strings.ReplaceAll(string(line), "\x00", " ")
-		if strings.Contains(words, text) && strings.Contains(words, executable("")) {
-			found = append(found, words)
-		}
+		lines = append(lines, strings.ReplaceAll(string(line), "\x00", " "))
 	}
-	return found
+	return lines
 }
 
 // nothingLeft waits until no command line contains the text.

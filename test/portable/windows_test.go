@@ -1,6 +1,6 @@
 //go:build emulated
 
-package emulated
+package portable
 
 import (
 	"encoding/json"
@@ -96,7 +96,7 @@ func TestControlC(t *testing.T) {
 // Only Ctrl-C makes the JVM run its shutdown hooks. Wine delivers no Ctrl-Break, so an app that cleans up got Ctrl-C.
 func TestJavaAppShutsDown(t *testing.T) {
 	m := newWindows(t)
-	require.NoError(t, os.Link(filepath.Join(programs, "testapp.exe"), filepath.Join(m.folder, "java.exe")))
+	require.NoError(t, os.Link(filepath.Join(programFolder, "testapp.exe"), filepath.Join(m.folder, "java.exe")))
 	java := []string{m.home + `\java.exe`, "careful", "130", "say", "marked-java", "serve"}
 	s := m.start(true, "java", java...)
 	m.succeeds("stop", "--app-id", "java")
