@@ -13,7 +13,7 @@ builds:
     targets: &targets [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64, windows_arm64]
     env: [CGO_ENABLED=0]
     # Use the same flags as the Makefile, so that Go compiles each package only once.
-    flags: [-trimpath, -buildvcs=false]
+    flags: [-trimpath, -buildvcs=false, -gcflags=all=-dwarf=false]
     ldflags: ["-s -w {{ .Env.VERSION_FLAGS }}"]
     tags: [payload, ownpayload, grpcnotrace]
     # goreleaser does not set the time of the commit by itself.

@@ -10,14 +10,15 @@ COMMIT      ?= $(shell git rev-parse HEAD 2>/dev/null)
 COMMIT_TIME ?= $(shell git log -1 --format=%cI 2>/dev/null)
 GIT_VERSION ?= $(shell git describe --tags --always --abbrev=12 --match 'v*' 2>/dev/null)
 
-# All builds use these settings, so that Go compiles each package only once. The tests with the
-# race detector are the exception. The tag leaves out a part of gRPC that nobody uses: it needs
-# html/template, with which the linker keeps all methods, and daprd would be a third larger.
+# All builds use these settings, so that Go compiles each package only once, in all checkouts. The tag
+# leaves out a part of gRPC that nobody uses: it needs html/template, with which the linker keeps all
+# methods, and daprd would be a third larger. The linker drops debug information, so none is compiled.
 TAG      := grpcnotrace
-SETTINGS := CGO_ENABLED=0 GOFLAGS='-trimpath -tags=$(TAG)'
-RUN      := $(SETTINGS) go run
-# The compiler and the linker are faster if they collect their garbage less often.
-LESS_GC  := -toolexec="env GOGC=400 GOMEMLIMIT=4GiB"
+GO_FLAGS := -trimpath -tags=$(TAG) -gcflags=all=-dwarf=false
+SETTINGS := CGO_ENABLED=0 GOFLAGS='$(GO_FLAGS)'
+# The compiler and the linker are faster if they collect their garbage only near a limit.
+LESS_GC  := -toolexec="env GOGC=off GOMEMLIMIT=3GiB"
+RUN      := $(SETTINGS) go run $(LESS_GC)
 # "make lint" runs vet. By default, "go test" repeats it for all packages and dependencies.
 TEST     := go test $(LESS_GC) -vet=off -count=1
 
@@ -45,6 +46,12 @@ WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs tes
 WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./test/e2e ./test/sdks ./test/install ./test/brokers/raced ./...))
 # Many tests wait for timers and servers, so run more packages at once than there are cores.
 PARALLEL = -p $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 2)))
+# The tests with the race detector need a second build of their dependencies. These flags make it cheaper.
+# - Large libraries in which the tests spend little time compile a third faster without inlining.
+# - SQLite is translated C, whose memory lies outside Go's heap. The detector cannot watch it, and would only make it slow.
+NOT_INLINED := k8s.io/... github.com/aws/... github.com/google/gnostic-models/... github.com/redis/rueidis/... github.com/twmb/... golang.org/x/tools/...
+NOT_WATCHED := modernc.org/libc modernc.org/sqlite/lib
+RACE_SETTINGS := CGO_ENABLED=1 GOFLAGS='$(GO_FLAGS) $(foreach p,$(NOT_INLINED),"-gcflags=$(p)=-dwarf=false -l") $(foreach p,$(NOT_WATCHED),"-gcflags=$(p)=-dwarf=false -race=false")'
 # With the race detector, Go uses the linker of the C compiler by default, which is slower.
 RACE_FLAGS := -race $(if $(filter linux_%,$(HOST)),-ldflags=-linkmode=internal)
 
@@ -102,10 +109,10 @@ test-compile:
 	@.ci/deps test
 	@echo 'compiling the tests'
 	@$(SETTINGS) go list $(LESS_GC) -buildvcs=false -export -test ./cmd/... $(WITHOUT_RACE) >/dev/null
-	@CGO_ENABLED=1 go list $(LESS_GC) -buildvcs=false -race -export -test ./cmd/daprd ./cmd/controlplane $(WITH_RACE) >/dev/null
+	@$(RACE_SETTINGS) go list $(LESS_GC) -buildvcs=false -race -export -test ./cmd/daprd ./cmd/controlplane $(WITH_RACE) >/dev/null
 
 test-with-race:
-	CGO_ENABLED=1 go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 14m $(WITH_RACE)
+	$(RACE_SETTINGS) go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 14m $(WITH_RACE)
 
 test-without-race:
 	$(SETTINGS) $(TEST) $(PARALLEL) -timeout 14m $(WITHOUT_RACE)

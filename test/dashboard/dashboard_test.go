@@ -41,8 +41,8 @@ func TestStories(t *testing.T) {
 		require.NoError(t, err)
 	}
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "DAPR_") })
-	env = append(env, "DAPR_RUNTIME_PATH="+home, "CHROMIUM="+chromium, "TRACES_PORT="+servers.FreePort(t), "PATH="+bin+":"+os.Getenv("PATH"),
-		"CGO_ENABLED=0", "GOFLAGS=-trimpath") // the sample in Go finds its packages compiled
+	env = append(env, "DAPR_RUNTIME_PATH="+home, "CHROMIUM="+chromium, "TRACES_PORT="+servers.FreePort(t), "PATH="+bin+":"+os.Getenv("PATH"))
+	env = append(env, programs.Settings()...) // the sample in Go finds its packages compiled
 
 	node := exec.CommandContext(t.Context(), "node", "browser.js")
 	node.Env, node.Stdout, node.Stderr, node.WaitDelay = env, t.Output(), t.Output(), time.Minute

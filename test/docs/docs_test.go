@@ -66,7 +66,7 @@ func newPage(t *testing.T, path string) *page {
 	p.env = append(p.env, "HOME="+home, "PATH="+bin+string(filepath.ListSeparator)+os.Getenv("PATH"), "LC_ALL=C.UTF-8", programs.WatchRaces(t))
 	p.env = append(p.env, "DAPR_CLIENT_TIMEOUT_SECONDS=120") // the Go SDK gives up after 5 seconds
 	// .ci/deps has compiled the Go SDK with these settings.
-	p.env = append(p.env, "CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=grpcnotrace")
+	p.env = append(p.env, programs.Settings()...)
 	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOPATH"} { // by default in the home folder
 		value, err := exec.Command("go", "env", name).Output()
 		require.NoError(t, err)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/programs"
 )
 
 // TestOneVersion sets the version with the linker flags of the Makefile, and runs a test that
@@ -19,10 +21,11 @@ func TestOneVersion(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(makefile), "-X $(VERSION_PACKAGE).version=$(VERSION)", "the test must use the same flags as the Makefile")
 
-	cmd := exec.Command("go", "test", "-vet=off", "-trimpath", "-tags=grpcnotrace", "-ldflags=-X "+modulePath()+"/pkg/version.version="+version,
+	cmd := exec.Command("go", "test", "-vet=off", "-ldflags=-X "+modulePath()+"/pkg/version.version="+version,
 		"-count=1", "-v", "-run=^TestEverythingHasTheBuildsVersion$", "./pkg/cli/installer")
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "WANT_VERSION="+version)
+	cmd.Env = append(os.Environ(), programs.Settings()...)
+	cmd.Env = append(cmd.Env, "WANT_VERSION="+version)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "--- PASS: TestEverythingHasTheBuildsVersion")

@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/version"
+	"github.com/hyperdapr/dapr/test/programs"
 )
 
 const module = "github.com/" + version.Owner + "/dapr/"
@@ -96,13 +97,13 @@ func (l *loader) parse(root, path string) {
 	}
 }
 
-// runGo uses the settings of the Makefile and the caller's GOFLAGS, so that Go has compiled the packages already.
+// runGo uses the settings of the Makefile, so that Go has compiled the packages already.
 func runGo(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.Command("go", args...)
 	var stderr strings.Builder
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false "+programs.GoFlags)
 	cmd.Stderr = &stderr
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath -tags=grpcnotrace "+os.Getenv("GOFLAGS"))
 	out, err := cmd.Output()
 	require.NoError(t, err, "go %s: %s", args[0], &stderr)
 	return string(out)

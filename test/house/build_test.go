@@ -1,0 +1,60 @@
+package house
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/mod/modfile"
+
+	"github.com/hyperdapr/dapr/test/programs"
+)
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, name))
+	require.NoError(t, err)
+	return string(text)
+}
+
+// With other flags, Go compiles all dependencies a second time, which takes minutes and fails no test.
+func TestBuildsShareTheirFlags(t *testing.T) {
+	for name, prefix := range map[string]string{
+		"Makefile":                   "GO_FLAGS := ",
+		".ci/deps":                   "GOFLAGS='",
+		".github/workflows/test.yml": "GOFLAGS: ",
+	} {
+		text := strings.ReplaceAll(readFile(t, name), "$(TAG)", "grpcnotrace")
+		found := strings.Contains(text, prefix+programs.GoFlags)
+		assert.True(t, found, "%s must set GOFLAGS to %s", name, programs.GoFlags)
+	}
+}
+
+// With other versions, Go compiles gRPC and Dapr's protocol a second time for the programs in docs/.
+func TestGoSDKSharesOurModules(t *testing.T) {
+	ours := requiredModules(t, "go.mod")
+	shared := 0
+	for module, version := range requiredModules(t, "test/docs/gosdk/go.mod") {
+		if ours[module] == "" {
+			continue
+		}
+		shared++
+		assert.Equal(t, ours[module], version, "run: go get -C test/docs/gosdk %s@%s", module, ours[module])
+	}
+	require.NotZero(t, shared)
+}
+
+// requiredModules returns the version of each module that a go.mod file requires.
+func requiredModules(t *testing.T, name string) map[string]string {
+	t.Helper()
+	file, err := modfile.ParseLax(name, []byte(readFile(t, name)), nil)
+	require.NoError(t, err)
+	versions := make(map[string]string)
+	for _, required := range file.Require {
+		versions[required.Mod.Path] = required.Mod.Version
+	}
+	return versions
+}
