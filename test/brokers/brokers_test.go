@@ -15,8 +15,9 @@ import (
 
 func TestMain(m *testing.M) {
 	pubsub.Drivers.Register("pubsub.kafka", components.Library(kafka.NewPubSub))
-	// The tests wait more than they work. The command line overrides this value.
-	if err := flag.Set("test.parallel", "8"); err != nil {
+	// Each broker's test runs about ten of its own at once, so more brokers at a time would only starve each other.
+	// The command line overrides this value.
+	if err := flag.Set("test.parallel", "3"); err != nil {
 		panic(err)
 	}
 	m.Run()

@@ -21,11 +21,9 @@ import (
 // failing is by default more than the sidecar keeps in memory, and more than brokers leave unacknowledged.
 var failing = flag.Int("failing", 1200, "the number of events that always fail")
 
-// runIsolated runs the tests that have apps and topics of their own. They mostly wait, so they run at the same time.
+// runIsolated runs the tests that have apps and topics of their own. Most of them mostly wait, so they run at the same time.
 func (b *Broker) runIsolated(t *testing.T) {
 	tests := map[string]func(*testing.T){
-		"failing events hold up no others":                    func(t *testing.T) { b.poison(t, "poison", "") },
-		"nor with declared retries":                           func(t *testing.T) { b.poison(t, "poison-declared", "{policy: constant, duration: 10ms}") },
 		"slow events hold up no others":                       b.hanging,
 		"the app gets an event as often as declared":          b.counted,
 		"data, source and baggage arrive as they were sent":   b.contents,
@@ -52,6 +50,11 @@ func (b *Broker) runIsolated(t *testing.T) {
 		group.Go(func() { t.Run(name, test) })
 	}
 	group.Wait()
+
+	// These two retry as fast as they can until their good events have arrived. Beside other tests that takes many
+	// times as long, and uses all the CPU time that the others need.
+	t.Run("failing events hold up no others", func(t *testing.T) { b.poison(t, "poison", "") })
+	t.Run("nor with declared retries", func(t *testing.T) { b.poison(t, "poison-declared", "{policy: constant, duration: 10ms}") })
 }
 
 // send publishes events whose IDs are the prefix and a number.
