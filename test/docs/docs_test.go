@@ -31,10 +31,24 @@ import (
 
 const root = "../.."
 
-// programFolder returns the folder with the programs under test. Only the pages with sessions need them.
-var programFolder = sync.OnceValues(func() (string, error) {
-	return programs.Build(root, "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
-})
+var allPrograms = []string{"./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane"}
+
+// Only the pages with sessions need the programs.
+var (
+	realPrograms  = sync.OnceValues(func() (string, error) { return programs.Build(root, allPrograms...) })
+	withLaunchers = sync.OnceValues(func() (string, error) { return programs.BuildWithLaunchers(root, allPrograms...) })
+)
+
+// installation matches the commands whose subject is the installed programs.
+var installation = regexp.MustCompile(`(?m)^\$ dapr (init|doctor)\b`)
+
+// programsFor returns the folder with the programs for the text of a page.
+func programsFor(text []byte) (string, error) {
+	if installation.Match(text) {
+		return realPrograms()
+	}
+	return withLaunchers()
+}
 
 // page is the environment in which the commands of a page run.
 type page struct {
@@ -52,7 +66,9 @@ var portNumber = regexp.MustCompile(`(?:localhost:|127\.0\.0\.1:|port[= ]|PORT=)
 // newPage creates a home folder that contains only the samples, in ~/dapr.
 func newPage(t *testing.T, path string) *page {
 	t.Helper()
-	bin, err := programFolder()
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	bin, err := programsFor(text)
 	require.NoError(t, err)
 	home := t.TempDir()
 	p := &page{home: home, folder: home, ports: make(map[string]string)}
@@ -72,8 +88,6 @@ func newPage(t *testing.T, path string) *page {
 		require.NoError(t, err)
 		p.env = append(p.env, name+"="+strings.TrimSpace(string(value)))
 	}
-	text, err := os.ReadFile(path)
-	require.NoError(t, err)
 	for _, m := range portNumber.FindAllStringSubmatch(string(text), -1) {
 		if p.ports[m[1]] == "" {
 			p.ports[m[1]] = servers.FreePort(t)

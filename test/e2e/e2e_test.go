@@ -17,14 +17,17 @@ import (
 	"github.com/hyperdapr/dapr/test/signals"
 )
 
-// bin is the folder of the programs under test. It lacks daprd-all, whose size would slow down every story.
+// bin is the folder of the programs under test. It has launchers in place of those that dapr installs, and lacks daprd-all.
 var bin string
+
+// usualPrograms are the packages of the programs in bin.
+var usualPrograms = []string{"./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/e2e/testapp"}
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	// The stories wait more than they work, so more of them run at once than the
-	// machine has processors.
-	if err := flag.Set("test.parallel", "8"); err != nil {
+	// The stories also wait, so more of them run at once than a small machine has processors. Linux shares the
+	// CPU equally between sessions, so with many more, their daemons would starve the other suites.
+	if err := flag.Set("test.parallel", "5"); err != nil {
 		panic(err)
 	}
 	os.Exit(run(m))
@@ -37,7 +40,7 @@ func run(m *testing.M) int {
 	}
 	signals.RestoreDefaults()
 	var err error
-	if bin, err = programs.Build("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/e2e/testapp"); err != nil {
+	if bin, err = programs.BuildWithLaunchers("../..", usualPrograms...); err != nil {
 		fmt.Println(err)
 		return 1
 	}
@@ -67,16 +70,19 @@ func TestStories(t *testing.T) {
 			"hangup":      hangUp,
 			"eventually":  repeatCommand,
 			"broker":      broker,
-			"alldrivers":  allDrivers,
+			"alldrivers":  useInstallable("./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane"),
+			"installable": useInstallable(usualPrograms...),
 		},
 	})
 }
 
-// allDrivers puts programs into PATH that have daprd-all beside them.
-func allDrivers(ts *testscript.TestScript, _ bool, _ []string) {
-	folder, err := programs.Build("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
-	ts.Check(err)
-	ts.Setenv("PATH", folder+string(filepath.ListSeparator)+ts.Getenv("PATH"))
+// useInstallable returns a command that puts a folder without launchers into PATH, so that dapr installs the real programs.
+func useInstallable(packages ...string) func(*testscript.TestScript, bool, []string) {
+	return func(ts *testscript.TestScript, _ bool, _ []string) {
+		folder, err := programs.Build("../..", packages...)
+		ts.Check(err)
+		ts.Setenv("PATH", folder+string(filepath.ListSeparator)+ts.Getenv("PATH"))
+	}
 }
 
 const grace = "DAPR_GRACE_PERIOD"

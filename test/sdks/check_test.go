@@ -27,7 +27,7 @@ import (
 )
 
 var checkPrograms = sync.OnceValues(func() (string, error) {
-	return programs.Build("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/sdks/orders")
+	return programs.BuildWithLaunchers("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/controlplane", "./test/sdks/orders")
 })
 
 // shop is an app with a worker "orders", which each SDK has. The worker's arguments are the activities of the workflow

@@ -1,0 +1,57 @@
+package programs
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+	"github.com/hyperdapr/dapr/pkg/system/filelock"
+)
+
+// installed are the programs that dapr copies into a new runtime folder.
+var installed = []string{"daprd", "daprd-all", "controlplane"}
+
+// BuildWithLaunchers is [Build] for tests that give dapr many empty homes, on Unix. In place of each program that
+// dapr installs, the folder has a script that executes it.
+//
+// To hash and copy the real programs takes seconds for each home, and the copies are never run, because dapr prefers
+// the programs beside it. A test of the installation itself, or of "dapr doctor", needs [Build].
+func BuildWithLaunchers(root string, packages ...string) (folder string, err error) {
+	built, err := Build(root, packages...)
+	if err != nil {
+		return "", err
+	}
+	folder = built + "-launchers"
+	release, err := filelock.Acquire(folder + ".lock")
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, release()) }()
+	if err := os.MkdirAll(folder, 0o755); err != nil {
+		return "", err
+	}
+	for _, p := range packages {
+		name := filepath.Base(p)
+		place := link
+		if slices.Contains(installed, name) {
+			place = writeLauncher
+		}
+		if err := place(filepath.Join(built, name), filepath.Join(folder, name)); err != nil {
+			return "", err
+		}
+	}
+	return folder, nil
+}
+
+// writeLauncher leaves a script as it is if it is up to date, because another test may be using it.
+func writeLauncher(program, path string) error {
+	quoted := "'" + strings.ReplaceAll(program, "'", `'\''`) + "'"
+	script := "#!/bin/sh\nexec " + quoted + ` "$@"` + "\n"
+	if old, err := os.ReadFile(path); err == nil && string(old) == script {
+		return nil
+	}
+	return atomicfile.WriteFile(path, []byte(script), 0o755)
+}
