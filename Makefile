@@ -38,22 +38,28 @@ PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 
 # The packages whose tests run without the race detector. They link all drivers or Helm, and to compile
 # these a second time would take several minutes. With the detector, pkg/system/socket does nothing, and
-# the library's driver for Kafka fails. The slowest packages start first.
+# the library's driver for Kafka fails. The last line has tools, which run none of the product's goroutines.
+# The slowest packages start first.
 WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs test/dashboard test/brokers cmd/daprd-all docs/gen docs/man \
 	embed/packchart pkg/cli/doctor pkg/cli/helm pkg/cli/installer $(addprefix pkg/cli/,dashboard dashboard/source dashboard/traffic) $(addprefix pkg/cli/cmd/,dashboard doctor initcmd root uninstall upgrade) \
-	pkg/runtime/components/all pkg/system/socket test/released/goapi)
+	pkg/runtime/components/all pkg/system/socket test/released/goapi \
+	embed/pack embed/packlicenses embed/internal/operands $(addprefix test/,house check platforms release))
 # "go test" also compiles the packages that have no tests, so leave them out. The slowest packages start first.
-WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./test/daprd ./test/e2e ./test/sdks ./test/install ./test/brokers/raced ./...))
-# Many tests wait for timers and servers, so run more packages at once than there are cores.
-PARALLEL = -p $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 2)))
+WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(addprefix ./test/,daprd e2e workflows actors sdks released install clock brokers/raced stores/raced) ./...))
+# Many tests wait for timers and servers, so run one more package at once than there are cores.
+PARALLEL = -p $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 1)))
 # The tests with the race detector need a second build of their dependencies. These flags make it cheaper.
 # - Large libraries in which the tests spend little time compile a third faster without inlining.
 # - SQLite is translated C, whose memory lies outside Go's heap. The detector cannot watch it, and would only make it slow.
-NOT_INLINED := k8s.io/... github.com/aws/... github.com/google/gnostic-models/... github.com/redis/rueidis/... github.com/twmb/... golang.org/x/tools/...
+NOT_INLINED := k8s.io/... github.com/aws/... github.com/google/gnostic-models/... github.com/redis/rueidis/... github.com/twmb/...
 NOT_WATCHED := modernc.org/libc modernc.org/sqlite/lib
 RACE_SETTINGS := CGO_ENABLED=1 GOFLAGS='$(GO_FLAGS) $(foreach p,$(NOT_INLINED),"-gcflags=$(p)=-dwarf=false -l") $(foreach p,$(NOT_WATCHED),"-gcflags=$(p)=-dwarf=false -race=false")'
 # With the race detector, Go uses the linker of the C compiler by default, which is slower.
-RACE_FLAGS := -race $(if $(filter linux_%,$(HOST)),-ldflags=-linkmode=internal)
+RACE_FLAGS := -race $(if $(filter linux_%,$(HOST)),-ldflags='-s -w -linkmode=internal')
+
+# The programs that tests start. test/programs looks for them in .cache/programs.
+PLAIN_PROGRAMS := $(addprefix ./cmd/,dapr daprd daprd-all controlplane) ./test/e2e/testapp ./test/sdks/orders ./test/flows/worker
+RACED_PROGRAMS := ./cmd/daprd ./cmd/controlplane
 
 LINT := .cache/bin/golangci-lint
 RUFF := .cache/python/ruff/bin/ruff
@@ -102,20 +108,22 @@ check: ## test and lint what depends on the changes since BASE (main); SLOW=1 ad
 	@$(RUN) ./test/check -base '$(BASE)' -linter $(LINT) $(if $(SLOW),-slow)
 
 test: test-compile ## run all tests that need no cluster, with the race detector
-	@$(MAKE) --no-print-directory --keep-going -j1 test-with-race test-without-race
+	@PREBUILT_PROGRAMS='$(PLAIN_PROGRAMS)' $(MAKE) --no-print-directory --keep-going -j1 test-with-race test-without-race
 
 # Compile the tests and the programs that they build first, so that no test shares the cores with a compiler.
 test-compile:
 	@.ci/deps test
 	@echo 'compiling the tests'
-	@$(SETTINGS) go list $(LESS_GC) -buildvcs=false -export -test ./cmd/... $(WITHOUT_RACE) >/dev/null
-	@$(RACE_SETTINGS) go list $(LESS_GC) -buildvcs=false -race -export -test ./cmd/daprd ./cmd/controlplane $(WITH_RACE) >/dev/null
+	@$(SETTINGS) go list $(LESS_GC) -buildvcs=false -export -test $(WITHOUT_RACE) >/dev/null
+	@$(SETTINGS) go build $(LESS_GC) -buildvcs=false -ldflags='-s -w' -o .cache/programs/plain/ $(PLAIN_PROGRAMS)
+	@$(RACE_SETTINGS) go list $(LESS_GC) -buildvcs=false -race -export -test $(WITH_RACE) >/dev/null
+	@$(RACE_SETTINGS) go build $(LESS_GC) -buildvcs=false $(RACE_FLAGS) -o .cache/programs/race/ $(RACED_PROGRAMS)
 
 test-with-race:
-	$(RACE_SETTINGS) go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 14m $(WITH_RACE)
+	$(RACE_SETTINGS) go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 25m $(WITH_RACE)
 
 test-without-race:
-	$(SETTINGS) $(TEST) $(PARALLEL) -timeout 14m $(WITHOUT_RACE)
+	$(SETTINGS) $(TEST) $(PARALLEL) -timeout 25m $(WITHOUT_RACE)
 
 fuzz: ## run every fuzz test for FUZZTIME (1m)
 	@.ci/fuzz
