@@ -69,7 +69,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test test-compile test-with-race test-without-race fuzz test-kubernetes test-first-cluster test-second-cluster lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
+.PHONY: help deps build payload image check test-quick test test-compile test-with-race test-without-race fuzz test-kubernetes test-first-cluster test-second-cluster lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -106,6 +106,17 @@ BASE ?= main
 check: ## test and lint what depends on the changes since BASE (main); SLOW=1 adds the slow tests
 	@.ci/deps lint
 	@$(RUN) ./test/check -base '$(BASE)' -linter $(LINT) $(if $(SLOW),-slow)
+
+# The core of each program, after the main job. A package belongs here only if it needs no server and no fake
+# of Kubernetes' clientset, which takes a minute to compile. The slowest packages start first.
+QUICK := ./test/portable ./pkg/cli/standalone/runner \
+	$(addprefix ./pkg/controlplane/,placement scheduler sentry injector operator local) \
+	$(addprefix ./pkg/runtime/,invoke workflow/engine state state/sqlite pubsub actor actor/host binding secret resiliency httpapi grpcapi sidecar) \
+	$(addprefix ./pkg/cli/,cmd/run runfile lint standalone/install standalone/process) ./pkg/resource ./pkg/security
+
+# In the default folder of macOS, the paths of unix domain sockets would be too long.
+test-quick: ## test the core of all programs, and the main job with real processes (needs only Go)
+	$(if $(filter darwin_%,$(HOST)),TMPDIR=/private/tmp) $(SETTINGS) $(TEST) $(PARALLEL) $(QUICK)
 
 test: test-compile ## run all tests that need no cluster, with the race detector
 	@PREBUILT_PROGRAMS='$(PLAIN_PROGRAMS)' $(MAKE) --no-print-directory --keep-going -j1 test-with-race test-without-race
