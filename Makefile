@@ -36,14 +36,15 @@ HOST      := $(shell go env GOOS)_$(shell go env GOARCH)
 EXE       := $(shell go env GOEXE)
 PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64
 
-# The packages whose tests run without the race detector. They link all drivers or Helm, and to compile
+# The packages whose tests run without the race detector. Most link all drivers or Helm, and to compile
 # these a second time would take several minutes. With the detector, pkg/system/socket does nothing, and
-# the library's driver for Kafka fails. The last line has tools, which run none of the product's goroutines.
-# The slowest packages start first.
-WITHOUT_RACE := $(addprefix $(MODULE)/,test/stores test/components test/docs test/dashboard test/brokers cmd/daprd-all docs/gen docs/man \
-	embed/packchart pkg/cli/doctor pkg/cli/helm pkg/cli/installer $(addprefix pkg/cli/,dashboard dashboard/source dashboard/traffic) $(addprefix pkg/cli/cmd/,dashboard doctor initcmd root uninstall upgrade) \
-	pkg/runtime/components/all pkg/system/socket test/released/goapi \
-	embed/pack embed/packlicenses embed/internal/operands $(addprefix test/,house check platforms release))
+# the library's driver for Kafka fails. The tools in embed/ and test/ run none of the product's goroutines.
+# The two slowest packages start first. The suites of the drivers start last, because they miss their
+# deadlines beside the many daemons of these two.
+WITHOUT_RACE := $(addprefix $(MODULE)/,test/dashboard test/docs cmd/daprd-all docs/gen docs/man \
+	$(addprefix embed/,pack packchart packlicenses internal/operands) $(addprefix test/,house check platforms release released/goapi) \
+	$(addprefix pkg/cli/,doctor helm installer dashboard dashboard/source dashboard/traffic) $(addprefix pkg/cli/cmd/,dashboard doctor initcmd root uninstall upgrade) \
+	pkg/runtime/components/all pkg/system/socket test/components test/stores test/brokers)
 # "go test" also compiles the packages that have no tests, so leave them out. The slowest packages start first.
 WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(addprefix ./test/,daprd e2e workflows actors sdks released install clock brokers/raced stores/raced) ./...))
 # Many tests wait for timers and servers, so run one more package at once than there are cores.
