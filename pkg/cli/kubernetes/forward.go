@@ -49,7 +49,7 @@ func (c *Client) forward(ctx context.Context, program, namespace, pod string, po
 	go func() { ended <- forwarder.ForwardPorts() }()
 	stop = func() {
 		cancel()
-		<-ended //nolint:errcheck // nobody needs the connection any more
+		<-ended // nobody needs the connection any more
 	}
 	select {
 	case err := <-ended:

@@ -77,7 +77,7 @@ func newUpdates(previous, t tables, version uint64, replication int64) *updates 
 		return sync.OnceValue(func() *placementv1.PlacementOrder {
 			return &placementv1.PlacementOrder{Operation: operation, Version: version, Tables: &placementv1.PlacementTables{
 				Entries: entries(), ReplicationFactor: replication,
-				Version: strconv.FormatUint(version, 10), //nolint:staticcheck // old sidecars only read this field
+				Version: strconv.FormatUint(version, 10), // old sidecars only read this field
 			}}
 		})
 	}

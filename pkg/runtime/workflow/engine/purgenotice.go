@@ -53,7 +53,7 @@ func (e *Engine) deliverPurgeNotice(ctx context.Context, data *anypb.Any) error 
 	err := data.UnmarshalTo(&notice)
 	if err != nil || len(notice.GetEvents()) != 2 {
 		e.opts.Log.Warn("the reminder of a purged child workflow is damaged, and is dropped", "error", err)
-		return nil
+		return nil //nolint:nilerr // after an error the reminder would fire again, and fail again
 	}
 	start := notice.GetEvents()[0]
 	result := notice.GetEvents()[1]
