@@ -29,15 +29,15 @@ const (
 	surveyEvery, surveyClusterEvery = 5 * time.Second, 30 * time.Second
 	// scansAtOnce is how many apps count their workflows at the same time. They often share a store.
 	scansAtOnce = 4
-	// maxConcerns is the length of the list, of which the first openConcerns are not folded.
-	maxConcerns  = 100
-	openConcerns = 6
+	// maxAttentionItems is the length of the list, of which the first unfoldedItems are not folded.
+	maxAttentionItems = 100
+	unfoldedItems     = 6
 	// codeNoWorkflows is the error of a sidecar that has no store for workflows.
 	codeNoWorkflows = "ERR_ACTOR_RUNTIME_NOT_FOUND"
 )
 
-// concern is something that needs attention, or that could not be read.
-type concern struct {
+// attentionItem is something that needs attention, or that could not be read.
+type attentionItem struct {
 	Tone, Icon, Title, Text, Link string
 	// Button is the form of an action that helps, or "".
 	Button template.HTML
@@ -45,7 +45,7 @@ type concern struct {
 
 // attention is the list with which the overview begins.
 type attention struct {
-	Open, Folded []concern
+	Open, Folded []attentionItem
 	Total        int
 	// Pending names what has not been read yet.
 	Pending []string
@@ -53,24 +53,24 @@ type attention struct {
 
 // namespaceState is what the overview remembers of a namespace.
 type namespaceState struct {
-	seen               sightings
-	letters, workflows shared[[]concern]
+	seen               lastSeen
+	letters, workflows shared[[]attentionItem]
 }
 
-func unread(what string, cause any, link string) concern {
-	return concern{Tone: "warn", Icon: "alert", Title: "Could not read " + what, Text: fmt.Sprint(cause), Link: link}
+func unread(what string, cause any, link string) attentionItem {
+	return attentionItem{Tone: "warn", Icon: "alert", Title: "Could not read " + what, Text: fmt.Sprint(cause), Link: link}
 }
 
 // survey adds dead letters, workflows and the findings of doctor. It never waits for them: they are read in the
 // background, and the more slowly, the less often.
-func (a *attention) survey(ctx context.Context, r *request, state *namespaceState, running []traffic.App) (found []concern) {
+func (a *attention) survey(ctx context.Context, r *request, state *namespaceState, running []traffic.App) (found []attentionItem) {
 	every := surveyEvery
 	if r.Source.InCluster() {
 		every = surveyClusterEvery
 	}
-	add := func(what string, from *shared[[]concern], find func(context.Context, *request, []traffic.App) []concern) {
-		concerns, ok := from.latest(ctx, every, func(ctx context.Context) []concern { return find(ctx, r, running) })
-		if found = append(found, concerns...); !ok {
+	add := func(what string, from *shared[[]attentionItem], find func(context.Context, *request, []traffic.App) []attentionItem) {
+		items, ok := from.latest(ctx, every, func(ctx context.Context) []attentionItem { return find(ctx, r, running) })
+		if found = append(found, items...); !ok {
 			a.Pending = append(a.Pending, what)
 		}
 	}
@@ -80,22 +80,22 @@ func (a *attention) survey(ctx context.Context, r *request, state *namespaceStat
 	if !ok {
 		a.Pending = append(a.Pending, "diagnostics")
 	} else if len(f.Problems) > 0 {
-		found = append(found, concern{Tone: "warn", Icon: "alert", Title: "Diagnostics found " + quantity.Count(len(f.Problems), "problem"), Text: f.Problems[0].Found, Link: "#diagnostics"})
+		found = append(found, attentionItem{Tone: "warn", Icon: "alert", Title: "Diagnostics found " + quantity.Count(len(f.Problems), "problem"), Text: f.Problems[0].Found, Link: "#diagnostics"})
 	}
 	return found
 }
 
 // list puts errors before warnings, and otherwise keeps the order.
-func (a *attention) list(all []concern) {
-	slices.SortStableFunc(all, func(a, b concern) int { return cmp.Compare(a.Tone, b.Tone) })
-	open := min(len(all), openConcerns)
-	a.Total, a.Open, a.Folded = len(all), all[:open], all[open:min(len(all), maxConcerns)]
+func (a *attention) list(all []attentionItem) {
+	slices.SortStableFunc(all, func(a, b attentionItem) int { return cmp.Compare(a.Tone, b.Tone) })
+	open := min(len(all), unfoldedItems)
+	a.Total, a.Open, a.Folded = len(all), all[:open], all[open:min(len(all), maxAttentionItems)]
 }
 
 // ofApps returns the apps that are not healthy, or whose figures are missing.
-func (a *attention) ofApps(r *request, rows []appRow) (found []concern) {
+func (a *attention) ofApps(r *request, rows []appRow) (found []attentionItem) {
 	for _, row := range rows {
-		c := concern{Tone: row.Health.Tone, Icon: "app", Title: row.ID + ": " + strings.ToLower(row.Health.Label), Text: row.Health.Why, Link: link("app", "id", row.ID)}
+		c := attentionItem{Tone: row.Health.Tone, Icon: "app", Title: row.ID + ": " + strings.ToLower(row.Health.Label), Text: row.Health.Why, Link: link("app", "id", row.ID)}
 		if row.Startable {
 			c.Button = r.Button("Start", "play", "small", link("app-start", "id", row.ID))
 		}
@@ -112,7 +112,7 @@ func (a *attention) ofApps(r *request, rows []appRow) (found []concern) {
 }
 
 // failingCalls returns the edges with recent failures, and the apps that fail requests which have no edge.
-func failingCalls(rows []appRow, edges map[traffic.Edge]traffic.Rate) (found []concern) {
+func failingCalls(rows []appRow, edges map[traffic.Edge]traffic.Rate) (found []attentionItem) {
 	counts := func(r traffic.Rate) string { return number(r.Failed) + " of " + number(r.Total) + " failed." }
 	explained := make(map[traffic.Node]bool)
 	for _, e := range slices.SortedFunc(maps.Keys(edges), compareEdges) {
@@ -124,13 +124,13 @@ func failingCalls(rows []appRow, edges map[traffic.Edge]traffic.Rate) (found []c
 			what = "Events"
 		}
 		explained[e.To] = true
-		found = append(found, concern{
+		found = append(found, attentionItem{
 			Tone: "bad", Icon: "traces", Title: what + " from " + e.From.Name + " to " + e.To.Name + " are failing", Text: counts(edges[e]), Link: edgeLink(e, edges[e]),
 		})
 	}
 	for _, row := range rows {
 		if row.Now.Failing && !explained[traffic.Node{Kind: traffic.KindApp, Name: row.ID}] {
-			found = append(found, concern{
+			found = append(found, attentionItem{
 				Tone: "bad", Icon: "traces", Title: "Requests to " + row.ID + " are failing", Text: counts(row.Now.Rate), Link: link("traces", "app", row.ID, "errors", "1"),
 			})
 		}
@@ -148,7 +148,7 @@ func answering(running []traffic.App, fits func(traffic.Sidecar) bool) (ids []st
 	return ids
 }
 
-func findDeadLetters(ctx context.Context, r *request, running []traffic.App) (found []concern) {
+func findDeadLetters(ctx context.Context, r *request, running []traffic.App) (found []attentionItem) {
 	ids := answering(running, func(s traffic.Sidecar) bool {
 		for _, sub := range s.Metadata.Subscriptions {
 			if sub.DeadLetterTopic != "" {
@@ -173,7 +173,7 @@ func findDeadLetters(ctx context.Context, r *request, running []traffic.App) (fo
 			if s.DeadLetters.AtLeast {
 				count = "at least " + count
 			}
-			found = append(found, concern{Tone: "bad", Icon: "events", Title: s.AppID + " has " + count, Text: "From the topic " + s.Topic + ".", Link: view})
+			found = append(found, attentionItem{Tone: "bad", Icon: "events", Title: s.AppID + " has " + count, Text: "From the topic " + s.Topic + ".", Link: view})
 		} else if s.DeadLetterTopic != "" && s.DeadLetters == nil {
 			found = append(found, unread("the dead letters of "+s.AppID+" from "+s.Topic, s.Problem, view))
 		}
@@ -184,9 +184,9 @@ func findDeadLetters(ctx context.Context, r *request, running []traffic.App) (fo
 	return found
 }
 
-func findWorkflows(ctx context.Context, r *request, running []traffic.App) []concern {
+func findWorkflows(ctx context.Context, r *request, running []traffic.App) []attentionItem {
 	ids := answering(running, func(traffic.Sidecar) bool { return true }) // instances outlive their workers
-	found := make([][]concern, len(ids))
+	found := make([][]attentionItem, len(ids))
 	var group errgroup.Group
 	group.SetLimit(scansAtOnce)
 	for i, id := range ids {
@@ -199,17 +199,17 @@ func findWorkflows(ctx context.Context, r *request, running []traffic.App) []con
 	return slices.Concat(found...)
 }
 
-func workflowsOf(ctx context.Context, r *request, id string) (found []concern) {
+func workflowsOf(ctx context.Context, r *request, id string) (found []attentionItem) {
 	statuses := []string{"FAILED", "STALLED"}
 	counts, err := withWorkflows(ctx, r, id, func(app *workflows.App) (map[string]int, error) {
 		return countWorkflows(ctx, app, workflowapi.Query{}, statuses...)
 	})
 	if err != nil && sidecarapi.ErrorCode(err) != codeNoWorkflows && !errors.As(err, new(*notice)) { // a notice: it has just stopped
-		return []concern{unread("the workflows of "+id, err, link("workflows", "app", id))}
+		return []attentionItem{unread("the workflows of "+id, err, link("workflows", "app", id))}
 	}
 	for _, status := range statuses {
 		if n := counts[status]; n > 0 {
-			found = append(found, concern{
+			found = append(found, attentionItem{
 				Tone: "bad", Icon: "workflows", Title: id + " has " + quantity.Count(n, strings.ToLower(status)+" workflow"), Link: link("workflows", "app", id, "status", status),
 			})
 		}

@@ -103,11 +103,11 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 	for _, row := range o.Rows {
 		o.add(row)
 	}
-	concerns := slices.Concat(o.Attention.ofApps(r, o.Rows), failingCalls(o.Rows, edges), o.Attention.survey(ctx, r, state, running))
+	items := slices.Concat(o.Attention.ofApps(r, o.Rows), failingCalls(o.Rows, edges), o.Attention.survey(ctx, r, state, running))
 	if failed != nil {
-		concerns = append(concerns, unread("the stopped apps", failed, "#diagnostics"))
+		items = append(items, unread("the stopped apps", failed, "#diagnostics"))
 	}
-	o.Attention.list(concerns)
+	o.Attention.list(items)
 	o.Map = draw(o.Rows, edges, r.Get("focus"))
 	o.Rows, o.Next = pageOf(r, o.Rows)
 	return o, nil

@@ -54,14 +54,14 @@ func healthOfAbsent(a absent.App) health {
 	return health{"done", "Finished", "It exited with code 0."}
 }
 
-// sightings remembers when apps last had a sidecar. Its zero value works.
-type sightings struct {
+// lastSeen remembers when apps last had a sidecar. Its zero value works.
+type lastSeen struct {
 	mu   sync.Mutex
 	last map[string]time.Time
 }
 
 // update notes the running apps, and returns all that have run within traffic.History.
-func (s *sightings) update(running []traffic.App, now time.Time) map[string]time.Time {
+func (s *lastSeen) update(running []traffic.App, now time.Time) map[string]time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last == nil {

@@ -46,8 +46,8 @@ type ending struct {
 	disowned bool
 }
 
-// chores are the work in the background.
-type chores struct {
+// cleanupQueue has the deactivations and the deletions of owner keys that run in the background.
+type cleanupQueue struct {
 	due       []*mailbox      // to deactivate
 	released  []*fenced.State // whose owner keys are to delete
 	workers   int
@@ -90,7 +90,7 @@ func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool)
 		// A deactivation may call an actor that moves too. That call waits for the end of the round.
 		for wait := drain + stallTimeout; wait > 0 && backoff.Sleep(ctx, wait); {
 			h.mu.Lock()
-			wait = stallTimeout - time.Since(h.chores.lastMoved)
+			wait = stallTimeout - time.Since(h.cleanup.lastMoved)
 			h.mu.Unlock()
 		}
 		cancel()
@@ -214,18 +214,18 @@ func (h *Host) deactivateSoon(m *mailbox) {
 	if m.ending.cut != nil {
 		m.ending.cut.Stop()
 	}
-	h.chores.due = append(h.chores.due, m)
+	h.cleanup.due = append(h.cleanup.due, m)
 	h.startWorker()
 }
 
 func (h *Host) startWorker() {
-	if !h.chores.closed && h.chores.workers < maxWorkers {
-		h.chores.workers++
+	if !h.cleanup.closed && h.cleanup.workers < maxWorkers {
+		h.cleanup.workers++
 		h.working.Go(h.work)
 	}
 }
 
-// work does chores until there are none.
+// work empties the cleanup queue.
 func (h *Host) work() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -236,13 +236,13 @@ func (h *Host) work() {
 			break
 		}
 	}
-	h.chores.workers--
+	h.cleanup.workers--
 	h.wakeSweeper()
 }
 
 // nextDue returns the next actor to deactivate, or nil. An idle one takes calls until a worker is free for it.
 func (h *Host) nextDue() *mailbox {
-	c := &h.chores
+	c := &h.cleanup
 	if len(c.due) == 0 {
 		c.due = nil
 		m := h.longestIdle()
@@ -269,11 +269,11 @@ func (h *Host) deactivate(m *mailbox) {
 		m.active, m.known = false, false
 		m.of.active--
 	}
-	if m.state != nil && len(h.chores.released) < h.o.MaxActive { // or else the key stays, as after a failed deletion
-		h.chores.released = append(h.chores.released, m.state)
+	if m.state != nil && len(h.cleanup.released) < h.o.MaxActive { // or else the key stays, as after a failed deletion
+		h.cleanup.released = append(h.cleanup.released, m.state)
 	}
 	if e.why != Idle {
-		h.chores.lastMoved = time.Now()
+		h.cleanup.lastMoved = time.Now()
 	}
 	m.state, m.ending = nil, nil
 	close(e.done)
@@ -290,7 +290,7 @@ func (h *Host) makeForget(ctx context.Context, handler Handler, a Actor, why Rea
 
 // releaseNext deletes an owner key, if there is one to delete. It gives up the lock meanwhile.
 func (h *Host) releaseNext() bool {
-	c := &h.chores
+	c := &h.cleanup
 	if len(c.released) == 0 {
 		c.released = nil
 		return false

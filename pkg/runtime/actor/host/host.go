@@ -164,7 +164,7 @@ type Host struct {
 	turns     map[string]*turn // the running ones, by name
 	overruns  map[Actor][]*overrun
 	lastTurn  uint64
-	chores    chores
+	cleanup   cleanupQueue
 	closed    bool
 }
 
@@ -260,7 +260,7 @@ func (h *Host) Close(ctx context.Context) error {
 	h.Unregister(ctx, names...)
 
 	h.mu.Lock()
-	h.chores.closed = true
+	h.cleanup.closed = true
 	h.mu.Unlock()
 	defer context.AfterFunc(ctx, h.stop)()
 	h.working.Wait()

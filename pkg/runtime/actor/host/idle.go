@@ -40,8 +40,8 @@ func (m *mailbox) due() time.Time { return m.idleSince.Add(m.of.settings.IdleTim
 // rest makes an actor idle.
 func (h *Host) rest(m *mailbox) {
 	m.of.idle.add(m, h.o.Clock.Now())
-	if next := h.chores.nextSweep; next.IsZero() || m.due().Before(next) {
-		h.chores.nextSweep = m.due()
+	if next := h.cleanup.nextSweep; next.IsZero() || m.due().Before(next) {
+		h.cleanup.nextSweep = m.due()
 		h.wakeSweeper()
 	}
 }
@@ -75,7 +75,7 @@ func (h *Host) sweep() {
 				next = time.Time{}
 			}
 		}
-		h.chores.nextSweep = next
+		h.cleanup.nextSweep = next
 		h.mu.Unlock()
 		h.sleepUntil(next)
 	}

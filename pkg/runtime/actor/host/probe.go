@@ -22,7 +22,7 @@ func (h *Host) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status) 
 	if idle != nil {
 		s.Due(idle.due())
 	}
-	if h.chores.workers > 0 || idle != nil && !idle.due().After(h.o.Clock.Now()) {
+	if h.cleanup.workers > 0 || idle != nil && !idle.due().After(h.o.Clock.Now()) {
 		s.Add(testhooks.Running, "actors are being deactivated")
 	}
 }

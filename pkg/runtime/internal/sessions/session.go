@@ -127,7 +127,7 @@ func (s *Session) serve(conn net.Conn, changed func()) {
 
 // close tells the client why the session has ended, and frees its connections.
 func (s *Session) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), farewell)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if s.App != nil {
 		s.gate.SetClosed(true)

@@ -237,8 +237,8 @@ func (r *Registry) Close(context.Context) error {
 	return nil
 }
 
-// farewell is how long the end of a session waits for the client, and for its calls to fail.
-const farewell = time.Second
+// closeTimeout is how long the end of a session waits for the client, and for its calls to fail.
+const closeTimeout = time.Second
 
 // recent remembers the ids of the latest runs.
 type recent []string

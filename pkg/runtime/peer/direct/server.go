@@ -37,8 +37,8 @@ const (
 	maxSecret = 1 << 10
 	// idleAfter is how long a connection without requests stays open.
 	idleAfter = 5 * time.Minute
-	// farewell limits the time to tell a client that the server ends.
-	farewell = time.Second
+	// goAwayTimeout limits the time to tell a client that the server ends.
+	goAwayTimeout = time.Second
 )
 
 // Handler answers a call. The server calls it from many goroutines, cancels ctx when the caller leaves,
@@ -250,7 +250,7 @@ func (p *directPeer) greet() bool {
 // sayGoodbye ends the connection in such a way that the client can read the message. If it has sent a
 // request at the same time, it sends that again elsewhere.
 func (p *directPeer) sayGoodbye() {
-	_ = p.SetDeadline(time.Now().Add(farewell))
+	_ = p.SetDeadline(time.Now().Add(goAwayTimeout))
 	if writeBytes(p, kindGoodbye, nil) != nil {
 		return
 	}
