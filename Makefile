@@ -63,6 +63,8 @@ PLAIN_PROGRAMS := $(addprefix ./cmd/,dapr daprd daprd-all controlplane) ./test/e
 RACED_PROGRAMS := ./cmd/daprd ./cmd/controlplane
 
 LINT := .cache/bin/golangci-lint
+# The linter's cache has the absolute paths of its findings. In another checkout, no exclusion would match them.
+export GOLANGCI_LINT_CACHE := $(CURDIR)/.cache/golangci-lint
 RUFF := .cache/python/ruff/bin/ruff
 HUGO := .cache/bin/hugo
 
