@@ -4,6 +4,7 @@ package actors
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -16,8 +17,10 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -186,7 +189,13 @@ func TestSchedulersInAnEtcdOfTheUser(t *testing.T) {
 	require.Equal(t, []string{"dapr/jobs/app||default||shop||theirs", "hyperdapr/jobs/app||default||shop||ours"}, keys)
 	require.NoDirExists(t, filepath.Join(leader.home, "data"))
 
-	_, err = etcd.UserAdd(ctx, "root", "secret")
+	_, err = etcd.UserAdd(ctx, "root", "")
+	require.NoError(t, err)
+	// With the race detector, etcd needs seconds to check a password whose hash has the usual cost.
+	hash, err := bcrypt.GenerateFromPassword([]byte("secret"), bcrypt.MinCost)
+	require.NoError(t, err)
+	password := &etcdserverpb.AuthUserChangePasswordRequest{Name: "root", HashedPassword: base64.StdEncoding.EncodeToString(hash)}
+	_, err = etcdserverpb.NewAuthClient(etcd.ActiveConnection()).UserChangePassword(ctx, password)
 	require.NoError(t, err)
 	_, err = etcd.UserGrantRole(ctx, "root", "root")
 	require.NoError(t, err)
