@@ -62,9 +62,7 @@ RACE_FLAGS := -race $(if $(filter linux_%,$(HOST)),-ldflags='-s -w -linkmode=int
 PLAIN_PROGRAMS := $(addprefix ./cmd/,dapr daprd daprd-all controlplane) ./test/e2e/testapp ./test/sdks/orders ./test/flows/worker
 RACED_PROGRAMS := ./cmd/daprd ./cmd/controlplane
 
-LINT := .cache/bin/golangci-lint
-# The linter's cache has the absolute paths of its findings. In another checkout, no exclusion would match them.
-export GOLANGCI_LINT_CACHE := $(CURDIR)/.cache/golangci-lint
+LINT := .ci/golangci-lint
 RUFF := .cache/python/ruff/bin/ruff
 HUGO := .cache/bin/hugo
 
