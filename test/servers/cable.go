@@ -1,10 +1,11 @@
 package servers
 
 import (
-	"io"
+	"bytes"
 	"net"
 	"sync"
 	"testing"
+	"time"
 )
 
 // Relay accepts clients, opens a connection to the server for each, and calls join with both. It
@@ -33,36 +34,154 @@ func Relay(tb testing.TB, server string, join func(client, server net.Conn)) (ad
 	return l.Addr().String()
 }
 
-// Cable connects clients to a server until it is pulled.
+// Cable connects clients to a server until it is pulled. It counts connections, requests and round trips.
 type Cable struct {
 	Address string // for the clients
 
 	mu     sync.Mutex
 	pulled bool
-	conns  []net.Conn
+	open   map[net.Conn]net.Conn // the server's end for each client's end
+	delay  time.Duration
+
+	requests    int
+	lastRequest time.Time
+	// counting is true during RoundTrips. The next request begins a round trip if answered is true.
+	counting, answered bool
+	roundTrips         int
 }
+
+// silence is how long the clients must send nothing before RoundTrips assumes that they wait for an answer.
+const silence = 10 * time.Millisecond
 
 // NewCable returns a cable to the server at the address, host:port.
 func NewCable(tb testing.TB, server string) *Cable {
 	tb.Helper()
-	c := new(Cable)
-	c.Address = Relay(tb, server, func(in, out net.Conn) {
+	c := &Cable{open: make(map[net.Conn]net.Conn)}
+	c.Address = Relay(tb, server, func(client, server net.Conn) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.pulled {
-			_, _ = in.Close(), out.Close()
+			_, _ = client.Close(), server.Close()
 			return
 		}
-		c.conns = append(c.conns, in, out)
-		for _, pair := range [][2]net.Conn{{in, out}, {out, in}} {
-			go func() {
-				_, _ = io.Copy(pair[0], pair[1])
-				_ = pair[0].Close()
-			}()
-		}
+		c.open[client] = server
+		go c.passRequests(client, server)
+		go c.passAnswers(client, server)
 	})
 	tb.Cleanup(c.Pull)
 	return c
+}
+
+// readChunks calls pass with each read from the connection, until either fails.
+func readChunks(from net.Conn, pass func([]byte) error) {
+	buffer := make([]byte, 32<<10)
+	for {
+		n, err := from.Read(buffer)
+		if err != nil {
+			return
+		}
+		if err := pass(buffer[:n]); err != nil {
+			return
+		}
+	}
+}
+
+func (c *Cable) passRequests(client, server net.Conn) {
+	readChunks(client, func(data []byte) error {
+		c.countRequest()
+		_, err := server.Write(data)
+		return err
+	})
+	_ = server.Close()
+}
+
+func (c *Cable) countRequest() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.requests++
+	c.lastRequest = time.Now()
+	if c.answered {
+		c.roundTrips++
+		c.answered = false
+	}
+}
+
+func (c *Cable) passAnswers(client, server net.Conn) {
+	type answer struct {
+		data    []byte
+		arrival time.Time
+	}
+	answers := make(chan answer, 1024) // the delays of consecutive answers overlap
+	go func() {
+		defer close(answers)
+		readChunks(server, func(data []byte) error {
+			answers <- answer{bytes.Clone(data), time.Now()}
+			return nil
+		})
+	}()
+	for a := range answers {
+		for wait := c.release(a.arrival); wait > 0; wait = c.release(a.arrival) {
+			time.Sleep(wait)
+		}
+		if _, err := client.Write(a.data); err != nil {
+			_ = server.Close() // this ends the answers
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.open, client)
+	_, _ = client.Close(), server.Close()
+}
+
+// release returns how much longer an answer must wait. If that is not positive, the answer counts as delivered.
+func (c *Cable) release(arrival time.Time) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	wait := c.delay - time.Since(arrival)
+	if c.counting {
+		wait = max(wait, silence-time.Since(c.lastRequest))
+	}
+	if wait <= 0 {
+		c.answered = true
+	}
+	return wait
+}
+
+// RoundTrips returns how often the clients wait for the server while f runs. The cable holds all answers until the
+// clients are silent, so a pipeline counts once, and so do simultaneous requests on several connections. A busy machine
+// can split a pipeline, so compare the result with a generous limit, such as 50 for 500 entries.
+func (c *Cable) RoundTrips(f func()) int {
+	c.mu.Lock()
+	c.counting = true
+	c.answered = true
+	before := c.roundTrips
+	c.mu.Unlock()
+	f()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.counting = false
+	return c.roundTrips - before
+}
+
+// Requests returns how often clients have sent something so far. Writes in quick succession can count as one.
+func (c *Cable) Requests() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.requests
+}
+
+// Connections returns the number of open connections.
+func (c *Cable) Connections() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.open)
+}
+
+// SetDelay makes each round trip take that much longer, as with a distant server. It does not limit the throughput.
+func (c *Cable) SetDelay(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.delay = d
 }
 
 // Pull closes all connections, and new ones until Plug is called.
@@ -70,10 +189,10 @@ func (c *Cable) Pull() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pulled = true
-	for _, conn := range c.conns {
-		_ = conn.Close()
+	for client, server := range c.open {
+		_, _ = client.Close(), server.Close()
 	}
-	c.conns = nil
+	clear(c.open)
 }
 
 // Plug lets clients connect again.
