@@ -117,8 +117,15 @@ func (c *Component) Reads(name string) bool {
 	return slices.ContainsFunc(c.Settings, same) || slices.ContainsFunc(c.AlsoRead, same)
 }
 
-// CheckSettings finds unknown names in spec.metadata. A near miss of a setting that is not set is
-// probably misspelled. Other mistakes are harmless: the driver ignores the name.
+// guards are the settings, beyond those of resource.Protects, without which a driver would connect without
+// encryption or verification, or would admit more.
+var guards = strings.Fields(`
+	audience caCert enableHostVerification forceHTTPS hostPublicKey issuer keys knownHostsFile MTLSRootCA
+	pemPath publicKey sslRootCert strictSandbox tlsEnable`)
+
+// CheckSettings finds unknown names in spec.metadata. A near miss of a setting that is not set has that setting
+// in Meant. The mistakes are harmless, because the driver ignores the name, unless the setting is
+// required, restricts access or encrypts.
 func CheckSettings(c *resource.Component) []*resource.Error {
 	known := Find(c.Spec.Type, c.Spec.Version)
 	if known == nil || len(known.Settings) == 0 {
@@ -126,18 +133,26 @@ func CheckSettings(c *resource.Component) []*resource.Error {
 	}
 	var mistakes []*resource.Error
 	for i, item := range c.Spec.Metadata {
-		if known.Reads(item.Name) || slices.ContainsFunc(unlisted, func(name string) bool { return sameSetting(name, item.Name) }) {
+		if known.Reads(item.Name) || lists(unlisted, item.Name) {
 			continue
 		}
 		mistake := mistakeAt(c, fmt.Sprintf("spec.metadata[%d].name", i), "%s does not use %s", c.Spec.Type, item.Name)
 		mistake.Harmless = true
 		if likely := nearest.Name(item.Name, known.Settings); likely != "" && !sets(c, likely) {
 			mistake.Message += fmt.Sprintf("; did you mean %s?", likely)
-			mistake.Harmless = !nearest.IsTypo(item.Name, likely) && !resource.Protects(likely)
+			mistake.Harmless = !resource.Protects(likely)
+			if nearest.IsTypo(item.Name, likely) {
+				mistake.Meant = likely
+				mistake.Harmless = mistake.Harmless && !lists(guards, likely) && !lists(known.missing(c), likely)
+			}
 		}
 		mistakes = append(mistakes, mistake)
 	}
 	return mistakes
+}
+
+func lists(settings []string, name string) bool {
+	return slices.ContainsFunc(settings, func(setting string) bool { return sameSetting(setting, name) })
 }
 
 func sets(c *resource.Component, name string) bool {
@@ -181,12 +196,18 @@ func CheckRequired(c *resource.Component) []*resource.Error {
 		return nil
 	}
 	var mistakes []*resource.Error
-	for _, name := range known.Required {
-		if !sets(c, name) && !slices.ContainsFunc(known.Alternatives[name], func(other string) bool { return sets(c, other) }) {
-			mistakes = append(mistakes, mistakeAt(c, "spec.metadata", "%s needs %s", c.Spec.Type, name))
-		}
+	for _, name := range known.missing(c) {
+		mistakes = append(mistakes, mistakeAt(c, "spec.metadata", "%s needs %s", c.Spec.Type, name))
 	}
 	return mistakes
+}
+
+// missing returns the required settings that a component of the type lacks.
+func (c *Component) missing(declared *resource.Component) []string {
+	isSet := func(name string) bool { return sets(declared, name) }
+	return slices.DeleteFunc(slices.Clone(c.Required), func(name string) bool {
+		return isSet(name) || slices.ContainsFunc(c.Alternatives[name], isSet)
+	})
 }
 
 func mistakeAt(c *resource.Component, field, format string, args ...any) *resource.Error {

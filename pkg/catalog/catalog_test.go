@@ -53,7 +53,26 @@ func TestMisspelledMetadata(t *testing.T) {
 		mistakes := catalog.CheckSettings(c)
 		require.Len(t, mistakes, 1, tt.name)
 		require.Equal(t, tt.message, mistakes[0].Message)
-		require.Equal(t, tt.name == "colour", mistakes[0].Harmless)
+		require.Equal(t, tt.name == "colour", mistakes[0].Meant == "", tt.name)
+	}
+}
+
+func TestWhichTyposAreHarmless(t *testing.T) {
+	for _, tt := range []struct {
+		typ, name string
+		harmless  bool
+	}{
+		{"secretstores.local.file", "nestedSeperator", true},
+		{"state.redis", "redisPasword", true},
+		{"state.redis", "redisHots", false},
+		{"state.redis", "enableTSL", false},
+		{"state.redis", "primaryEncryptionKy", false},
+		{"state.mysql", "pemPth", false},
+		{"pubsub.redis", "alowedTopics", false},
+	} {
+		mistakes := catalog.CheckSettings(withMetadata(tt.typ, "v1", tt.name))
+		require.Len(t, mistakes, 1, tt.name)
+		require.Equal(t, tt.harmless, mistakes[0].Harmless, tt.name)
 	}
 }
 

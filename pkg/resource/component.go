@@ -51,10 +51,13 @@ func (c *Component) validate(d *decoder) {
 	validatePairs(d, "spec.metadata", c.Spec.Metadata)
 	earlier := make(map[string]int)
 	for i, p := range c.Spec.Metadata {
-		if Protects(p.Name) && p.Value == nil && p.EnvRef == "" && p.SecretKeyRef == nil {
-			// An unknown field, such as valueFrom, has the value: the component would run without the protection.
+		if Protects(p.Name) {
+			// A typo, or an unknown field such as valueFrom, has the value: the component would run without the protection.
+			empty := p.Value == nil && p.EnvRef == "" && p.SecretKeyRef == nil
 			for _, e := range d.errs {
-				e.Harmless = e.Harmless && !strings.HasPrefix(e.Field, fmt.Sprintf("spec.metadata[%d].", i))
+				if strings.HasPrefix(e.Field, fmt.Sprintf("spec.metadata[%d].", i)) && (empty || e.Meant != "") {
+					e.Harmless = false
+				}
 			}
 		}
 		if first, repeated := earlier[p.Name]; !repeated {

@@ -126,8 +126,8 @@ func TestLoadConfigurationNamesEveryMistake(t *testing.T) {
 		want []string
 	}{
 		"typo": {
-			"  tracing:\n    samplngRate: \"1\"\n",
-			[]string{":7: spec.tracing.samplngRate: unknown field; did you mean samplingRate?"},
+			"  wasm:\n    strictSandbx: true\n",
+			[]string{":7: spec.wasm.strictSandbx: unknown field; did you mean strictSandbox?"},
 		},
 		"values": {
 			"  secrets:\n    scopes:\n    - {storeName: a, defaultAccess: dney}\n    - {storeName: a, defaultAccess: Deny}\n  api:\n    denied:\n    - {name: state, version: v1, protocol: udp}\n",

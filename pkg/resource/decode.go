@@ -23,8 +23,6 @@ type decoder struct {
 	// document is the whole resource. It is nil for other files.
 	document *yaml.Node
 	errs     []*Error
-	// misspelled is true after a near miss of a field. Missing fields are not reported then.
-	misspelled bool
 }
 
 // maxMistakes limits the errors and warnings about one document.
@@ -69,9 +67,16 @@ func (d *decoder) harmless(field string) {
 	}
 }
 
-// require reports a missing field.
+// require reports a missing field, or turns the typo that explains it into an error.
 func (d *decoder) require(field string, present bool) {
-	if !present && !d.misspelled {
+	if present {
+		return
+	}
+	typos := d.typosOf(field)
+	for _, typo := range typos {
+		typo.Harmless = false
+	}
+	if len(typos) == 0 {
 		d.problem(field, "missing")
 	}
 }
@@ -150,7 +155,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, path string) {
 		return
 	}
 	fields := fieldsOf(v.Type())
-	var unknown []*yaml.Node
+	var unknown []pair
 	set := make(map[string]bool)
 	for _, p := range pairs(n) {
 		name := sameField(p.key.Value, fields)
@@ -162,11 +167,11 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, path string) {
 			d.header.lines[field] = p.key.Line
 			d.value(p.value, v.FieldByIndex(index), field)
 		case !ignores(v, name) && !yamlfile.IsExtension(name):
-			unknown = append(unknown, p.key)
+			unknown = append(unknown, p)
 		}
 	}
-	for _, key := range unknown {
-		d.unknown(key, path, slices.Sorted(maps.Keys(fields)), set)
+	for _, p := range unknown {
+		d.unknown(p, path, slices.Sorted(maps.Keys(fields)), set)
 	}
 }
 
@@ -181,58 +186,6 @@ func sameField(name string, fields map[string][]int) string {
 		}
 	}
 	return name
-}
-
-// unknown reports an unknown field of the mapping at the path. It is an error only if ignoring it
-// would drop a setting that the user has meant, or would allow more than the user has meant.
-func (d *decoder) unknown(key *yaml.Node, path string, known []string, set map[string]bool) {
-	if len(d.errs) > maxMistakes {
-		return
-	}
-	field, hint := child(path, key.Value), ""
-	likely, nearMiss := yamlfile.Likely(key.Value, known)
-	misplaced := d.root == reflect.TypeFor[Configuration]() && restrictsAccess("spec."+key.Value+".")
-	if _, top := fieldsOf(d.root)[key.Value]; likely != "" {
-		hint = fmt.Sprintf("; did you mean %s?", likely)
-	} else if top {
-		hint = fmt.Sprintf("; did you mean the top-level %s, beside spec?", key.Value)
-	} else if misplaced {
-		hint = "; it restricts access only directly below spec, so correct its indentation"
-	} else if restrictsAccess(field) {
-		hint = " in a section that restricts access; known are " + strings.Join(known, ", ")
-	}
-	d.fail(key.Line, field, "unknown field%s", hint)
-	if nearMiss && !set[likely] {
-		d.misspelled = true
-	} else if !misplaced && !restrictsAccess(field) {
-		d.harmless(field)
-	}
-}
-
-// restrictsAccess reports whether a field is inside a section that says who may do what. A Configuration,
-// a WorkflowAccessPolicy and an MCPServer have such sections.
-func restrictsAccess(field string) bool {
-	sections := []string{
-		"spec.accessControl.", "spec.api.", "spec.components.", "spec.secrets.", "spec.mtls.tokenValidators[", "spec.rules[",
-		"spec.middleware.before", "spec.middleware.after",
-	}
-	return slices.ContainsFunc(sections, func(section string) bool {
-		return len(field) >= len(section) && strings.EqualFold(field[:len(section)], section)
-	})
-}
-
-// holdsProtection reports whether the value of a field has a section that restricts access, or the name
-// of a setting that Protects.
-func holdsProtection(field string, n *yaml.Node) bool {
-	switch n = followAlias(n); {
-	case restrictsAccess(field + "."):
-		return true
-	case n.Kind == yaml.MappingNode:
-		return slices.ContainsFunc(pairs(n), func(p pair) bool { return holdsProtection(child(field, p.key.Value), p.value) })
-	case n.Kind == yaml.SequenceNode:
-		return slices.ContainsFunc(n.Content, func(item *yaml.Node) bool { return holdsProtection(field+"[]", item) })
-	}
-	return strings.HasPrefix(field, "spec.metadata[") && strings.HasSuffix(field, "].name") && Protects(n.Value)
 }
 
 func (d *decoder) mapping(n *yaml.Node, v reflect.Value, path string) {

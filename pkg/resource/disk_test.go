@@ -89,13 +89,13 @@ func TestLoadFoldersFilters(t *testing.T) {
 
 // What is wrong with a resource of another app is that app's business.
 func TestLoadFoldersLeavesMistakesToTheirApp(t *testing.T) {
-	dir := folder(t, map[string]string{"1.yaml": store("mine", ""), "2.yaml": store("broken", "scopes: [app2]\natuh: {}\n")})
+	dir := folder(t, map[string]string{"1.yaml": store("mine", ""), "2.yaml": store("broken", "scopes: [app2]\nauth: []\n")})
 	loaded, err := LoadFolders([]string{dir}, Filter{AppID: "app1"})
 	require.NoError(t, err)
 	assert.Equal(t, []string{"mine"}, names(loaded))
 
 	loaded, err = LoadFolders([]string{dir}, Filter{AppID: "app2"})
-	assert.EqualError(t, err, filepath.Join(dir, "2.yaml")+":6: atuh: unknown field; did you mean auth?")
+	assert.EqualError(t, err, filepath.Join(dir, "2.yaml")+":6: auth: must be a mapping, not a list")
 	assert.Equal(t, []string{"mine"}, names(loaded))
 }
 
@@ -116,7 +116,7 @@ func TestDiskLoadsGoodResourcesBesideBadOnes(t *testing.T) {
 	dir := folder(t, map[string]string{
 		"good.yaml":   store("good", ""),
 		"syntax.yaml": "metadata: {name: [ }\n",
-		"typo.yaml":   store("typo", "atuh: {}\n"),
+		"typo.yaml":   store("typo", "scope: [a]\n"),
 	})
 	loaded, err := Disk{Folders: []string{dir}}.Load(t.Context())
 	require.NoError(t, err)
@@ -124,7 +124,7 @@ func TestDiskLoadsGoodResourcesBesideBadOnes(t *testing.T) {
 	require.Len(t, loaded.Mistakes, 2)
 	assert.Equal(t, filepath.Join(dir, "syntax.yaml"), loaded.Mistakes[0].File)
 	assert.Equal(t, "typo", loaded.Mistakes[1].Name)
-	assert.Equal(t, filepath.Join(dir, "typo.yaml")+":5: atuh: unknown field; did you mean auth?", loaded.Mistakes[1].Error())
+	assert.Equal(t, filepath.Join(dir, "typo.yaml")+":5: scope: unknown field; did you mean scopes?", loaded.Mistakes[1].Error())
 }
 
 func TestKeepOld(t *testing.T) {
@@ -147,11 +147,11 @@ func TestKeepOld(t *testing.T) {
 		want  []string
 	}{
 		"no mistake":        {map[string]string{"1": store("a", "")}, []string{"a"}},
-		"mistake":           {map[string]string{"1": store("a", "atuh: {}\n")}, []string{"a"}},
-		"moved, with typo":  {map[string]string{"9": store("a", "atuh: {}\n")}, []string{"a"}},
+		"mistake":           {map[string]string{"1": store("a", "scope: [a]\n")}, []string{"a"}},
+		"moved, with typo":  {map[string]string{"9": store("a", "scope: [a]\n")}, []string{"a"}},
 		"invalid YAML":      {map[string]string{"3": "a: [ }\n"}, []string{"c", "d"}},
 		"partly invalid":    {map[string]string{"3": store("c", "") + "---\na: [ }\n"}, []string{"c", "d"}},
-		"new, with mistake": {map[string]string{"1": store("e", "atuh: {}\n")}, nil},
+		"new, with mistake": {map[string]string{"1": store("e", "scope: [a]\n")}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			assert.Equal(t, tt.want, names(load(tt.files).KeepOld(old).Resources))

@@ -61,8 +61,7 @@ func (d *Document) Add(field string, err error) {
 	}
 }
 
-// Require reports a missing field, unless the document has a near miss, which is probably
-// the missing one.
+// Require reports a missing field. If the document has a typo of it, that becomes the error.
 func (d *Document) Require(field string, present bool) { d.decoder.require(field, present) }
 
 // OneOf reports a value that is not allowed. It ignores case and empty values.
@@ -73,14 +72,18 @@ func (d *Document) OneOf(field, value string, allowed ...string) {
 // Err returns an error that joins an *Error for each mistake that is no warning, in the order of the
 // lines.
 func (d *Document) Err() error {
-	sortByLine(d.decoder.errs)
-	errs, _ := separate(d.decoder.errs)
+	errs, _ := d.mistakes()
 	return join(errs)
 }
 
 // Warnings returns the harmless mistakes, in the order of the lines.
 func (d *Document) Warnings() []*Error {
-	sortByLine(d.decoder.errs)
-	_, warnings := separate(d.decoder.errs)
+	_, warnings := d.mistakes()
 	return warnings
+}
+
+func (d *Document) mistakes() (errs, warnings []*Error) {
+	blameTypos(d.decoder.errs)
+	sortByLine(d.decoder.errs)
+	return separate(d.decoder.errs)
 }

@@ -27,6 +27,9 @@ type Error struct {
 	// Harmless is true for a warning: the resource can be used without fixing the mistake, such as
 	// most unknown fields.
 	Harmless bool
+	// Meant is the path of the field, or the name of the setting, that a misspelled one stands for. It is empty
+	// for other mistakes. "dapr lint" fails on a misspelled name even if it is harmless.
+	Meant string
 }
 
 // Error returns "file:line: field: message", with escapes in the place of control characters.
@@ -53,7 +56,7 @@ func repeatedKeys(file string, doc yamlfile.Document) []*Error {
 	var mistakes []*Error
 	for i, w := range doc.Warnings {
 		e := fromYAML(file, w)
-		e.Harmless = !holdsProtection(e.Field, doc.Replaced[i])
+		e.Harmless = !holds(e.Field, doc.Replaced[i], isProtection)
 		mistakes = append(mistakes, e)
 	}
 	return mistakes

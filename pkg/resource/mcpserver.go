@@ -233,7 +233,8 @@ func (s *MCPServer) mistakesInCluster() []*Error {
 func (e MCPEndpoint) validate(d *decoder) {
 	h, field := e.HTTP()
 	switch {
-	case h == nil && e.Stdio == nil && d.misspelled:
+	case h == nil && e.Stdio == nil && len(d.typosOf("spec.endpoint")) > 0:
+		d.require("spec.endpoint", false)
 	case (h == nil) == (e.Stdio == nil), e.SSE != nil && e.StreamableHTTP != nil:
 		d.problem("spec.endpoint", "give exactly one of streamableHTTP, sse and stdio, with its url or command")
 	case h != nil:

@@ -78,6 +78,7 @@ func parse(file string, data []byte, defaultKind string) []document {
 // add completes the mistakes of the document.
 func (d *document) add(mistakes []*Error) {
 	d.errs = append(d.errs, mistakes...)
+	blameTypos(d.errs)
 	sortByLine(d.errs)
 	if d.resource == nil {
 		return

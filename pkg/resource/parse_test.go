@@ -23,11 +23,11 @@ func TestParseNamesEveryMistake(t *testing.T) {
 		want []string
 	}{
 		"typo in a field": {
-			componentText("  type: state.redis\n  metdata: []\n"),
+			componentText("  type: state.redis\n  metdata: [{name: enableTLS, value: true}]\n"),
 			[]string{"f.yaml:7: spec.metdata: unknown field; did you mean metadata?"},
 		},
 		"typo deep inside": {
-			componentText("  type: state.redis\n  metadata:\n  - name: a\n    valeu: 1\n"),
+			componentText("  type: state.redis\n  metadata:\n  - name: enableTLS\n    valeu: 1\n"),
 			[]string{"f.yaml:9: spec.metadata[0].valeu: unknown field; did you mean value?"},
 		},
 		"all mistakes at once": {
@@ -113,10 +113,6 @@ func TestParseNamesEveryMistake(t *testing.T) {
 		"subscription": {
 			"apiVersion: dapr.io/v1alpha1\nkind: Subscription\nmetadata: {name: s}\nspec:\n  topic: t\n",
 			[]string{"f.yaml:4: spec.pubsubname: missing"},
-		},
-		"subscription with fields of another version": {
-			"apiVersion: dapr.io/v1alpha1\nkind: Subscription\nmetadata: {name: s}\nspec:\n  topic: t\n  pubsubname: p\n  routes: {default: /}\n",
-			[]string{"f.yaml:7: spec.routes: unknown field; did you mean route?"},
 		},
 		"resiliency": {
 			"apiVersion: dapr.io/v1alpha1\nkind: Resiliency\nmetadata: {name: r}\nspec:\n  policies:\n    retries:\n      a:\n        policy: linear\n        maxRetries: many\n    timeouts:\n      b: 5\n",

@@ -41,7 +41,7 @@ func (p NameValuePair) needsSecret() bool {
 func validatePairs(d *decoder, field string, pairs []NameValuePair) {
 	for i, p := range pairs {
 		item := fmt.Sprintf("%s[%d]", field, i)
-		if p.Name == "" && !d.misspelled {
+		if p.Name == "" && len(d.typosOf(item+".name")) == 0 {
 			d.problem(item+".name", "missing")
 			d.harmless(item + ".name")
 		}

@@ -170,7 +170,7 @@ func (r WorkflowAccessRule) validate(d *decoder, field string) {
 			validateRequires(d, at+".requires", *grant.Requires)
 		}
 	}
-	if len(r.Workflows)+len(r.Activities) == 0 && !d.misspelled {
+	if len(r.Workflows)+len(r.Activities) == 0 && len(d.typosOf(field)) == 0 {
 		d.problem(field, allowsNothing)
 	}
 }

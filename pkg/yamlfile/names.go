@@ -53,7 +53,7 @@ func IsExtension(key string) bool {
 
 // Likely returns the known name that an unknown field probably means, or "". nearMiss is true if the
 // field is a typo of it: apart from case, "-" and "_", one letter differs, or two of at least eight. A near
-// miss is an error unless the known name is set too. Other unknown fields are warnings.
+// miss fails "dapr lint", unless the known name is set too.
 func Likely(name string, known []string) (likely string, nearMiss bool) {
 	const longestName = 100
 	if len(name) > longestName {

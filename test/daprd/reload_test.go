@@ -71,13 +71,13 @@ func TestABrokenReloadKeepsTheOldConfiguration(t *testing.T) {
 	t.Parallel()
 	s := start(t, "a", rig.Given{Resources: store("mem"), Config: configuration("  features: []\n")})
 	require.Equal(t, http.StatusNoContent, s.Call(http.MethodPost, "/v1.0/state/mem", `[{"key":"k","value":"kept"}]`).Status)
-	replaceFile(t, s.ConfigFile, configuration("  featurse: []\n"))
+	replaceFile(t, s.ConfigFile, configuration("  accessContrl: {defaultAction: deny}\n"))
 	s.Signal(syscall.SIGHUP)
 	s.WaitLog("reload refused")
 	refused := s.Lines("reload refused")[0]
 	require.Contains(t, refused, "level=error")
 	require.Contains(t, refused, s.ConfigFile+":6")
-	require.Contains(t, refused, "did you mean features?")
+	require.Contains(t, refused, "did you mean accessControl?")
 	require.Equal(t, `"kept"`, s.Call(http.MethodGet, "/v1.0/state/mem/k", "").Body, "nothing was opened anew")
 
 	replaceFile(t, s.ConfigFile, configuration("  features: []\n"))

@@ -131,7 +131,7 @@ spec:
 	write("three.yaml", component("three", "state.rediss"))
 	write("four.yaml", component("four", "state.redis"))
 	config := filepath.Join(t.TempDir(), "config.yaml")
-	require.NoError(t, os.WriteFile(config, []byte(configuration("  nameResolutoin:\n    component: mdns\n")), 0o600))
+	require.NoError(t, os.WriteFile(config, []byte(configuration("  accessContrl:\n    defaultAction: deny\n")), 0o600))
 
 	code, out := finished(t, "", []string{"--app-id", "a", "--dapr-http-port", "0", "--dapr-grpc-port", "0", "--resources-path", dir, "--config", config}, nil)
 	require.Equal(t, 1, code)
@@ -142,7 +142,7 @@ spec:
 	require.Contains(t, out, filepath.Join(dir, "four.yaml")+":6: spec.metadata: state.redis needs redisHost")
 	fatal := regexp.MustCompile(`level=fatal.*`).FindString(out)
 	require.Contains(t, fatal, config+":6")
-	require.Contains(t, fatal, "did you mean nameResolution?")
+	require.Contains(t, fatal, "did you mean accessControl?")
 }
 
 func TestAResourcesPathThatDoesNotExist(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 )
 
@@ -89,7 +90,7 @@ func BindFlags(cmd *cobra.Command, env Env, configPath func() (string, error)) e
 	if err != nil {
 		return nil //nolint:nilerr // a command that needs the runtime folder reports it
 	}
-	config, err := readConfig(cmd.Root(), path)
+	config, err := readConfig(cmd, path)
 	if config == nil || err != nil {
 		return err
 	}
@@ -156,8 +157,8 @@ func eachUnset(cmd *cobra.Command, do func(*pflag.Flag) error) error {
 	return errors.Join(errs...)
 }
 
-// readConfig returns nil when there is no file.
-func readConfig(root *cobra.Command, path string) (*viper.Viper, error) {
+// readConfig returns nil when there is no file. It prints a warning for each key that it ignores.
+func readConfig(cmd *cobra.Command, path string) (*viper.Viper, error) {
 	text, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil //nolint:nilnil // no file is no error
@@ -169,14 +170,19 @@ func readConfig(root *cobra.Command, path string) (*viper.Viper, error) {
 	if err := config.ReadConfig(bytes.NewReader(text)); err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
-	if err := checkKeys(root, config.AllSettings(), nil); err != nil {
+	warn := func(text string) { cmd.PrintErrln(printable.Line("Warning: " + path + ": " + text)) }
+	if err := checkKeys(cmd.Root(), config.AllSettings(), nil, warn); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return config, nil
 }
 
-// checkKeys returns an error for every key that is neither a flag nor a command.
-func checkKeys(cmd *cobra.Command, settings map[string]any, at []string) error {
+// guarded are the flags whose loss would send a command to another cluster or namespace, or would drop a
+// restriction or an encryption.
+var guarded = strings.Fields(`app-ssl context enable-mtls kubeconfig kubernetes namespace read-only unix-domain-socket`)
+
+// checkKeys reports the keys that are neither a flag nor a command. They are errors only if a guarded flag would get lost.
+func checkKeys(cmd *cobra.Command, settings map[string]any, at []string, warn func(string)) error {
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		where := append(slices.Clone(at), key)
@@ -184,14 +190,30 @@ func checkKeys(cmd *cobra.Command, settings map[string]any, at []string) error {
 		sub := findCommand(cmd, key)
 		switch {
 		case isSection && sub != nil:
-			errs = append(errs, checkKeys(sub, section, where))
+			errs = append(errs, checkKeys(sub, section, where, warn))
 		case key == "runtime-path":
 			errs = append(errs, fmt.Errorf("%s: this file is in the runtime folder, so it cannot choose that folder; use DAPR_RUNTIME_PATH", strings.Join(where, ".")))
 		case isSection || !slices.Contains(flagNames(cmd), key):
-			errs = append(errs, fmt.Errorf("%s: no flag or command has this name%s", strings.Join(where, "."), didYouMean(cmd, key)))
+			text := strings.Join(where, ".") + ": no flag or command has this name" + didYouMean(cmd, key)
+			if holdsGuarded(key, settings[key]) {
+				errs = append(errs, errors.New(text))
+			} else {
+				warn(text)
+			}
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// holdsGuarded reports whether a key, or one in its section, is a guarded flag or a typo of one.
+func holdsGuarded(key string, value any) bool {
+	section, _ := value.(map[string]any)
+	for inner, value := range section {
+		if holdsGuarded(inner, value) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(guarded, func(flag string) bool { return nearest.IsTypo(key, flag) })
 }
 
 func didYouMean(cmd *cobra.Command, key string) string {

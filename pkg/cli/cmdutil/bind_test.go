@@ -3,6 +3,7 @@ package cmdutil
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,7 @@ type given struct {
 	paths       []string
 	asJSON      bool
 	changed     bool // --log-level
+	warnings    string
 }
 
 // bound runs "dapr run" with arguments, an environment and a file.
@@ -50,7 +52,10 @@ func bound(t *testing.T, args []string, env Env, file string) (given, error) {
 	require.NoError(t, stop.MarkFlagRequired("app-id"))
 	root.AddCommand(run, stop)
 	root.SetArgs(args)
+	var warnings strings.Builder
+	root.SetErr(&warnings)
 	err := root.ExecuteContext(t.Context())
+	g.warnings = warnings.String()
 	return g, err
 }
 
@@ -140,12 +145,11 @@ func TestMistakesAreNamedWithTheirPlace(t *testing.T) {
 		"value in the environment": {env: Env{"DAPR_APP_PORT=many"}, want: []string{"environment variable DAPR_APP_PORT", "many"}},
 		"value in the file":        {file: "run:\n  app-port: many\n", want: []string{"cli.yaml: run.app-port", "many"}},
 		"list for a single value":  {file: "app-port: [1]\n", want: []string{"cli.yaml: app-port", "does not take a list or a section"}},
-		"unknown flag":             {file: "run:\n  app-prot: 1\n", want: []string{"run.app-prot", `did you mean "app-port"?`}},
-		"unknown command":          {file: "rnu:\n  app-port: 1\n", want: []string{"rnu", `did you mean "run"?`}},
-		"another command's flag":   {file: "stop:\n  app-port: 1\n", want: []string{"stop.app-port: no flag"}},
+		"a guarded flag":           {file: "run:\n  contxt: a\n", want: []string{"run.contxt: no flag"}},
+		"a section that has one":   {file: "rnu:\n  namespace: a\n", want: []string{"rnu", `did you mean "run"?`}},
 		"the file's own place":     {file: "runtime-path: /x\n", want: []string{"DAPR_RUNTIME_PATH"}},
 		"not YAML":                 {file: "run: [\n", want: []string{"cli.yaml"}},
-		"two mistakes, both named": {file: "a-b-c: 1\nx-y-z: 1\n", want: []string{"a-b-c", "x-y-z"}},
+		"two mistakes, both named": {file: "contxt: 1\nnamespce: 1\n", want: []string{"contxt", "namespce"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -154,5 +158,18 @@ func TestMistakesAreNamedWithTheirPlace(t *testing.T) {
 				require.ErrorContains(t, err, want)
 			}
 		})
+	}
+}
+
+func TestUnknownKeysAreWarnings(t *testing.T) {
+	for file, want := range map[string]string{
+		"run:\n  app-prot: 1\n":  `cli.yaml: run.app-prot: no flag or command has this name; did you mean "app-port"?`,
+		"rnu:\n  app-port: 1\n":  `cli.yaml: rnu: no flag or command has this name; did you mean "run"?`,
+		"stop:\n  app-port: 1\n": "cli.yaml: stop.app-port: no flag",
+	} {
+		g, err := bound(t, []string{"run"}, nil, file+"log-level: debug\n")
+		require.NoError(t, err)
+		require.Contains(t, g.warnings, want)
+		require.Equal(t, "debug", g.logLevel)
 	}
 }

@@ -257,14 +257,14 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, AppPort: servers.FreePortNumber(m.t)})
 		}, Warning, "the app orders does not listen on port ", "--app-port PORT", false},
 		{"a mistake in a component", "resources", func(m testMachine) {
-			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), strings.Replace(yamlOf("s", "state.redis", "[]"), "metadata: []", "metdata: []", 1))
+			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), strings.Replace(yamlOf("s", "state.redis", "[]"), "metadata: []", "metdata: [{name: enableTLS}]", 1))
 		}, Error, "did you mean metadata?", "edit line 7 of ", false},
-		{"a mistake in the Configuration", "resources", func(m testMachine) { write(m.t, m.Layout.Config(), "spec: {tracig: {}}\n") },
-			Error, "did you mean tracing?", "edit line 1 of ", false},
+		{"a mistake in the Configuration", "resources", func(m testMachine) { write(m.t, m.Layout.Config(), "spec: {secrts: {}}\n") },
+			Error, "did you mean secrets?", "edit line 1 of ", false},
 		{"a variable in the Configuration", "resources", func(m testMachine) {
-			m.Env = append(m.Env, "SECTION=tracig")
+			m.Env = append(m.Env, "SECTION=secrts")
 			write(m.t, m.Layout.Config(), "spec:\n  ${SECTION}: {}\n")
-		}, Error, "did you mean tracing?", "edit line 2 of ", false},
+		}, Error, "did you mean secrets?", "edit line 2 of ", false},
 		{"an unknown category", "resources", func(m testMachine) {
 			write(m.t, filepath.Join(m.Layout.Components(), "s.yaml"), yamlOf("s", "stat.redis", "[]"))
 		}, Error, `unknown category "stat"; did you mean state?`, "edit line 5 of ", false},

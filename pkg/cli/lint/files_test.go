@@ -11,8 +11,8 @@ import (
 )
 
 func TestWhichFilesCount(t *testing.T) {
-	good, bad := component("s", "state.in-memory", "[]", ""), component("t", "state.in-memory", "[]", "atuh: {}\n")
-	const typo = "c.yaml:7: atuh: unknown field; did you mean auth?\n"
+	good, bad := component("s", "state.in-memory", "[]", ""), component("t", "state.in-memory", "[]", "scope: [a]\n")
+	const typo = "c.yaml:7: scope: unknown field; did you mean scopes?\n"
 	const config = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: c}\n"
 	for name, tt := range map[string]struct {
 		files map[string]string

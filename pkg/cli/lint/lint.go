@@ -22,7 +22,7 @@ type Result struct {
 	Files int
 	// Resources is the number of resources that could be read.
 	Resources int
-	// Mistakes are sorted by file and line. The harmless ones are warnings.
+	// Mistakes are sorted by file and line. The harmless ones do not keep a sidecar from using the resource.
 	Mistakes []*resource.Error
 }
 

@@ -44,7 +44,7 @@ func TestComponents(t *testing.T) {
 		{"pluggable type", component("s", "state.mystore", redis, ""), "warning: c.yaml:5: spec.type: no driver for type state.mystore, so it must be a pluggable component\n"},
 		{"type that cannot be pluggable", component("s", "lock.mine", redis, ""), "c.yaml:5: spec.type: no driver for type lock.mine; known types: lock.redis\n"},
 		{"version", component("s", "state.redis", redis, "  version: v2\n"), "c.yaml:5: spec.type: type state.redis has no version v2; use v1\n"},
-		{"setting", component("s", "state.redis", "[{name: redisHost, value: h}, {name: redisPasword}]", ""), "c.yaml:6: spec.metadata[1].name: state.redis does not use redisPasword; did you mean redisPassword?\n"},
+		{"setting", component("s", "state.redis", "[{name: redisHost, value: h}, {name: redisPasword}]", ""), "warning: c.yaml:6: spec.metadata[1].name: state.redis does not use redisPasword; did you mean redisPassword?\n"},
 		{"strange setting", component("s", "state.redis", "[{name: redisHost, value: h}, {name: colour}]", ""), "warning: c.yaml:6: spec.metadata[1].name: state.redis does not use colour\n"},
 		{"missing setting", component("s", "state.redis", "[]", ""), "c.yaml:6: spec.metadata: state.redis needs redisHost\n"},
 		{"field", component("s", "state.redis", redis, "spek: {}\n"), "warning: c.yaml:7: spek: unknown field; did you mean spec?\n"},
@@ -80,7 +80,7 @@ func TestRunFile(t *testing.T) {
 		"c.yaml":    component("s", "state.in-memory", "[]", "scopes: [order, orders]\n"),
 	}
 	require.Equal(t, "warning: c.yaml:7: scopes[0]: no run file has an app \"order\"; did you mean orders?\n"+
-		"dapr.yaml:5: apps[0].comand: unknown field; did you mean command?\n", check(t, files))
+		"warning: dapr.yaml:5: apps[0].comand: unknown field; did you mean command?\n", check(t, files))
 }
 
 func TestPolicies(t *testing.T) {

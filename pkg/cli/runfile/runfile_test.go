@@ -196,6 +196,7 @@ dapr.yaml:11: apps[1].daprHTTPPort: 3000 is also apps[0].appPort
 dapr.yaml:12: apps[1].appLogDestination: "nowhere" is not one of fileAndConsole, file, console
 dapr.yaml:13: apps[2].appDirPath: FOLDER/missing does not exist
 dapr.yaml:14: apps[2].appPort: must be a whole number, not a string
+dapr.yaml:15: apps[3].appDirPath: missing
 dapr.yaml:16: apps[3].command: must be a list, not a string
 dapr.yaml:17: apps[4].appDirPath: ~/x is in the home folder, but the environment does not name one: set HOME
 dapr.yaml:18: apps[4].env: must be a mapping, not a list`, "FOLDER", folder))

@@ -38,12 +38,16 @@ func (s *Sidecar) load(ctx context.Context) (*resource.Settings, error) {
 	declared := loaded.Resources
 	loaded, unknown := s.withoutMistakes(loaded)
 	errs := []error{err}
-	if s.o.StrictComponents && s.settings.Load() == nil {
-		for _, mistake := range unknown {
+	strictStart := s.o.StrictComponents && s.settings.Load() == nil
+	components := componentsByName(declared)
+	for _, mistake := range unknown {
+		c := components[mistake.Name]
+		optional := mistake.Kind == resource.KindComponent && c != nil && c.Spec.IgnoreErrors
+		if strictStart && !optional {
 			errs = append(errs, mistake)
+		} else {
+			loaded.Mistakes = append(loaded.Mistakes, mistake)
 		}
-	} else {
-		loaded.Mistakes = append(loaded.Mistakes, unknown...)
 	}
 	s.reportMistakes(loaded)
 	s.opener.SetIgnored(componentsWith(loaded.Mistakes, declared))
@@ -86,57 +90,74 @@ func (s *Sidecar) apply(ctx context.Context, set *resource.Settings) error {
 	return errors.Join(errs...)
 }
 
-// withoutMistakes removes the components that have no driver or a misspelled name in
-// their metadata, and what the blocks refuse. It returns the mistakes. In strict mode, a
-// misspelled name is only a warning, because the component may have worked for a long time.
+// withoutMistakes removes the components that have no driver or lose too much through a typo, and what the
+// blocks refuse. It returns the mistakes.
 func (s *Sidecar) withoutMistakes(loaded resource.Loaded) (resource.Loaded, []*resource.Error) {
-	var mistakes []*resource.Error
+	var all []*resource.Error
 	loaded.Resources = slices.DeleteFunc(slices.Clone(loaded.Resources), func(r resource.Resource) bool {
-		c, ok := r.(*resource.Component)
-		if !ok {
-			known := len(mistakes)
-			each(s.blocks, func(b block.ResourceChecker) {
-				if mistake := b.CheckResource(r); mistake != nil {
-					mistakes = append(mistakes, mistake)
-				}
-			})
-			return len(mistakes) > known
+		mistakes, usable := s.mistakesIn(r)
+		all = append(all, mistakes...)
+		if !usable {
+			s.reportWarnings(r.Head()) // a typo among them can be the cause
 		}
-		spec := specOf(c)
-		spec.Sockets = s.o.sockets()
-		owner := s.owners[spec.Category()]
-		if owner == nil {
-			return false
-		}
-		err := owner.Check(spec)
+		return !usable
+	})
+	return loaded, all
+}
+
+// mistakesIn returns why a resource cannot be used. It logs the harmless mistakes in the settings of a component.
+func (s *Sidecar) mistakesIn(r resource.Resource) (mistakes []*resource.Error, usable bool) {
+	c, ok := r.(*resource.Component)
+	if !ok {
+		each(s.blocks, func(b block.ResourceChecker) {
+			if mistake := b.CheckResource(r); mistake != nil {
+				mistakes = append(mistakes, mistake)
+			}
+		})
+		return mistakes, len(mistakes) == 0
+	}
+	spec := specOf(c)
+	spec.Sockets = s.o.sockets()
+	owner := s.owners[spec.Category()]
+	if owner == nil {
+		return nil, true
+	}
+	if err := owner.Check(spec); err != nil {
 		if errors.Is(err, component.ErrOnlyInAll) {
 			err = adviseAll(err)
 		}
-		switch {
-		case err != nil && c.Spec.IgnoreErrors:
+		if c.Spec.IgnoreErrors {
 			s.warnOnce(err.Error() + "; ignored, because spec.ignoreErrors is set")
-		case err != nil:
-			at := c.At("spec.type")
-			mistakes = append(mistakes, &resource.Error{File: at.File, Line: at.Line, Kind: c.Kind, Name: c.Name(), Message: err.Error()})
+			return nil, false
 		}
-		if err != nil {
-			return true
+		at := c.At("spec.type")
+		return []*resource.Error{{File: at.File, Line: at.Line, Kind: c.Kind, Name: c.Name(), Message: err.Error()}}, false
+	}
+	missing := catalog.CheckRequired(c)
+	for _, mistake := range missing {
+		s.warnOnce(mistake.Error()) // the driver may say less, and only after a while
+	}
+	for _, typo := range c.Warnings {
+		if typo.Meant == "spec.metadata" && len(missing) > 0 { // for this type, the field is not optional
+			mistakes = append(mistakes, typo)
 		}
-		for _, mistake := range catalog.CheckRequired(c) {
-			s.warnOnce(mistake.Error()) // the driver may say less, and only after a while
+	}
+	for _, mistake := range catalog.CheckSettings(c) {
+		// In strict mode a mistake ends the sidecar, so a mere resemblance is not enough.
+		doubtful := s.o.StrictComponents && mistake.Meant == ""
+		if mistake.Harmless || doubtful {
+			s.warnOnce(mistake.Error())
+		} else {
+			mistakes = append(mistakes, mistake)
 		}
-		misspelled := false
-		for _, mistake := range catalog.CheckSettings(c) {
-			if mistake.Harmless || s.o.StrictComponents {
-				s.warnOnce(mistake.Error())
-			} else {
-				mistakes = append(mistakes, mistake)
-				misspelled = true
-			}
-		}
-		return misspelled
-	})
-	return loaded, mistakes
+	}
+	return mistakes, len(mistakes) == 0
+}
+
+func (s *Sidecar) reportWarnings(h *resource.Header) {
+	for _, mistake := range h.Warnings {
+		s.warnOnce(fmt.Sprintf("%s %s: %s", h.Kind, h.Name(), mistake))
+	}
 }
 
 // reportMistakes logs the mistakes in resources. A resource with a mistake is not
@@ -151,9 +172,7 @@ func (s *Sidecar) reportMistakes(loaded resource.Loaded) {
 		}
 	}
 	for _, r := range loaded.Resources {
-		for _, mistake := range r.Head().Warnings {
-			s.warnOnce(fmt.Sprintf("%s %s: %s", r.Head().Kind, r.Head().Name(), mistake))
-		}
+		s.reportWarnings(r.Head())
 	}
 	logged := make(map[resource.Error]bool, len(s.loaded.Mistakes))
 	for _, old := range s.loaded.Mistakes {

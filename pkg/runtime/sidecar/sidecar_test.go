@@ -44,6 +44,19 @@ type running struct {
 	reload chan struct{}
 	base   string
 	stop   func() error
+	ended  chan struct{} // closed when Run has returned
+	signal func()
+}
+
+// wait returns the result of a sidecar that ends by itself.
+func (r *running) wait() error {
+	r.t.Helper()
+	select {
+	case <-r.ended:
+	case <-time.After(time.Minute):
+		r.t.Fatal("the sidecar still runs")
+	}
+	return r.stop()
 }
 
 // startSidecar starts a sidecar with the resource files.
@@ -73,7 +86,11 @@ func startWith(t *testing.T, more []block.Block, home string, resources map[stri
 	r.base = fmt.Sprintf("http://127.0.0.1:%d", portOf(r.s.listeners.http...))
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // the sidecar ends after the test's cleanup
 	done := make(chan error, 1)
-	go func() { done <- r.s.Run(ctx, r.reload) }()
+	r.ended, r.signal = make(chan struct{}), cancel
+	go func() {
+		defer close(r.ended)
+		done <- r.s.Run(ctx, r.reload)
+	}()
 	var once sync.Once
 	var result error
 	r.stop = func() error {
@@ -332,7 +349,9 @@ func TestMistakesInResourcesAreReportedAndTheOthersLoad(t *testing.T) {
 		"c.yaml": strings.Replace(memoryStore, "name: statestore", "name: good", 1),
 	}, "--app-id", "a")
 	r.waitReady("/v1.0/healthz")
-	require.Contains(t, r.log.String(), "a.yaml:8: spec.vesrion: unknown field; did you mean version?; the document is ignored")
+	require.Contains(t, r.log.String(), "a.yaml:8: spec.vesrion: unknown field; did you mean version?\"")
+	status, _ := r.call("GET", "/v1.0/state/statestore/k", "")
+	require.Equal(t, http.StatusNoContent, status)
 	require.Contains(t, r.log.String(), "b.yaml:7: component typo: no driver for type state.in-memroy; did you mean state.in-memory?; the document is ignored")
 	code, _ := r.call("GET", "/v1.0/state/good/k", "")
 	require.Equal(t, http.StatusNoContent, code)
@@ -350,25 +369,30 @@ func TestMistakesInResourcesAreReportedAndTheOthersLoad(t *testing.T) {
 }
 
 func TestMisspelledMetadata(t *testing.T) {
+	named := func(name string) string { return strings.Replace(memoryStore, "name: statestore", "name: "+name, 1) }
 	files := map[string]string{
-		"a.yaml": memoryStore,
-		"b.yaml": strings.Replace(memoryStore, "name: statestore", "name: typo", 1) + "  metadata:\n  - {name: keyPrefx, value: name}\n  - {name: colour, value: red}\n",
+		"a.yaml": named("typo") + "  metadata:\n  - {name: keyPrefx, value: name}\n  - {name: colour, value: red}\n",
+		"b.yaml": named("plain") + "  metadata:\n  - {name: primaryEncryptionKy, value: abc}\n",
+		"c.yaml": strings.Replace(named("lost"), "state.in-memory", "state.redis", 1) + "  metdata: [{name: redisHost, value: h}]\n",
 	}
-	const mistake = "b.yaml:10: spec.metadata[0].name: state.in-memory does not use keyPrefx; did you mean keyPrefix?"
+	const mistake = "a.yaml:10: spec.metadata[0].name: state.in-memory does not use keyPrefx; did you mean keyPrefix?\""
 	r := startSidecar(t, t.TempDir(), files, "--app-id", "a")
 	r.waitReady("/v1.0/healthz")
-	require.Contains(t, r.log.String(), mistake+"; the document is ignored")
-	require.Contains(t, r.log.String(), "b.yaml:11: spec.metadata[1].name: state.in-memory does not use colour\"")
-	code, _ := r.call("GET", "/v1.0/state/typo/k", "")
-	require.Equal(t, http.StatusBadRequest, code)
-	code, _ = r.call("GET", "/v1.0/state/statestore/k", "")
-	require.Equal(t, http.StatusNoContent, code)
+	require.Contains(t, r.log.String(), mistake)
+	require.Contains(t, r.log.String(), "a.yaml:11: spec.metadata[1].name: state.in-memory does not use colour\"")
+	require.Contains(t, r.log.String(), "did you mean primaryEncryptionKey?; the document is ignored")
+	require.Contains(t, r.log.String(), "did you mean metadata?; the document is ignored")
+	for store, want := range map[string]int{"typo": http.StatusNoContent, "plain": http.StatusBadRequest, "lost": http.StatusBadRequest} {
+		code, _ := r.call("GET", "/v1.0/state/"+store+"/k", "")
+		require.Equal(t, want, code, store)
+	}
 
-	r = startSidecar(t, t.TempDir(), files, "--app-id", "a", "--strict-components")
+	r = startSidecar(t, t.TempDir(), map[string]string{"a.yaml": files["a.yaml"]}, "--app-id", "a", "--strict-components")
 	r.waitReady("/v1.0/healthz")
 	require.Contains(t, r.log.String(), mistake)
-	code, _ = r.call("GET", "/v1.0/state/typo/k", "")
-	require.Equal(t, http.StatusNoContent, code)
+
+	r = startSidecar(t, t.TempDir(), map[string]string{"b.yaml": files["b.yaml"]}, "--app-id", "a", "--strict-components")
+	require.ErrorContains(t, r.wait(), "did you mean primaryEncryptionKey?")
 }
 
 func TestInStrictModeAnUnknownTypeEndsTheStart(t *testing.T) {

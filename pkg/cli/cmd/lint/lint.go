@@ -88,7 +88,7 @@ func lintRun(opts *lintOptions) error {
 	mistakes, errors, warnings := make([]mistake, len(result.Mistakes)), 0, 0
 	for i, m := range result.Mistakes {
 		mistakes[i] = mistake{File: m.File, Line: m.Line, Severity: "error", Kind: m.Kind, Name: m.Name, Field: m.Field, Message: m.Message}
-		if m.Harmless && !opts.strict {
+		if m.Harmless && m.Meant == "" && !opts.strict {
 			mistakes[i].Severity = "warning"
 			warnings++
 		} else {

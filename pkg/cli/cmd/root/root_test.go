@@ -247,8 +247,13 @@ func TestConfigFile(t *testing.T) {
 
 	write("versoin:\n  output: json\n")
 	_, errOut, code := p.run("version")
-	require.Equal(t, 1, code)
+	require.Zero(t, code)
 	require.Contains(t, errOut, `cli.yaml: versoin: no flag or command has this name; did you mean "version"?`)
+
+	write("kubeconfg: other\n")
+	_, errOut, code = p.run("version")
+	require.Equal(t, 1, code)
+	require.Contains(t, errOut, `did you mean "kubeconfig"?`)
 	_, _, code = p.run("version", "--help")
 	require.Zero(t, code)
 }

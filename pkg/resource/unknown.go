@@ -1,0 +1,127 @@
+package resource
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
+)
+
+// unknown reports an unknown field of the mapping at the path. It is a warning, unless ignoring it would
+// allow more than the user has meant. If it stands for a required field, require turns it into an error.
+func (d *decoder) unknown(p pair, path string, known []string, set map[string]bool) {
+	if len(d.errs) > maxMistakes {
+		return
+	}
+	name := p.key.Value
+	field, hint := child(path, name), ""
+	likely, nearMiss := yamlfile.Likely(name, known)
+	inConfiguration := d.root == reflect.TypeFor[Configuration]()
+	misplaced := inConfiguration && restrictsAccess("spec."+name+".")
+	if _, top := fieldsOf(d.root)[name]; likely != "" {
+		hint = fmt.Sprintf("; did you mean %s?", likely)
+	} else if top {
+		hint = fmt.Sprintf("; did you mean the top-level %s, beside spec?", name)
+	} else if misplaced {
+		hint = "; it restricts access only directly below spec, so correct its indentation"
+	} else if restrictsAccess(field) {
+		hint = " in a section that restricts access; known are " + strings.Join(known, ", ")
+	}
+	d.fail(p.key.Line, field, "unknown field%s", hint)
+	if len(d.errs) > maxMistakes {
+		return
+	}
+	e := d.errs[len(d.errs)-1]
+	e.Harmless = !misplaced && !restrictsAccess(field)
+	if !nearMiss || set[likely] {
+		return
+	}
+	e.Meant = child(path, likely)
+	selectsApps := !inConfiguration && holds(e.Meant, p.value, isSelector)
+	protects := restrictsAccess(e.Meant+"[") || holds(e.Meant, p.value, isProtection) || holds(e.Meant, p.value, isGuard)
+	if selectsApps || protects {
+		e.Harmless = false
+	}
+}
+
+// typosOf returns the typos that stand for the field, for a section above it, or for a field below it.
+func (d *decoder) typosOf(field string) []*Error {
+	within := func(inner, outer string) bool {
+		return inner == outer || strings.HasPrefix(inner, outer+".") || strings.HasPrefix(inner, outer+"[")
+	}
+	var typos []*Error
+	for _, e := range d.errs {
+		if e.Meant != "" && (within(field, e.Meant) || within(e.Meant, field)) {
+			typos = append(typos, e)
+		}
+	}
+	return typos
+}
+
+// blameTypos turns the typos of a document that cannot be used into errors, because they may be the cause.
+func blameTypos(mistakes []*Error) {
+	if !slices.ContainsFunc(mistakes, func(e *Error) bool { return !e.Harmless }) {
+		return
+	}
+	for _, e := range mistakes {
+		e.Harmless = e.Harmless && e.Meant == ""
+	}
+}
+
+// restrictsAccess reports whether a field is inside a section that says who may do what. A Configuration,
+// a WorkflowAccessPolicy and an MCPServer have such sections.
+func restrictsAccess(field string) bool {
+	sections := []string{
+		"spec.accessControl.", "spec.api.", "spec.components.", "spec.secrets.", "spec.mtls.tokenValidators[", "spec.rules[",
+		"spec.middleware.before", "spec.middleware.after",
+	}
+	return slices.ContainsFunc(sections, func(section string) bool {
+		return len(field) >= len(section) && strings.EqualFold(field[:len(section)], section)
+	})
+}
+
+// holds reports whether is accepts a field with its value, or a field within that value.
+func holds(field string, n *yaml.Node, is func(field string, n *yaml.Node) bool) bool {
+	switch n = followAlias(n); {
+	case is(field, n):
+		return true
+	case n.Kind == yaml.MappingNode:
+		return slices.ContainsFunc(pairs(n), func(p pair) bool { return holds(child(field, p.key.Value), p.value, is) })
+	case n.Kind == yaml.SequenceNode:
+		return slices.ContainsFunc(n.Content, func(item *yaml.Node) bool { return holds(field+"[]", item, is) })
+	}
+	return false
+}
+
+// isProtection accepts a section that restricts access, and the name of a setting that Protects.
+func isProtection(field string, n *yaml.Node) bool {
+	namesSetting := strings.HasPrefix(field, "spec.metadata[") && strings.HasSuffix(field, "].name")
+	return restrictsAccess(field+".") || namesSetting && Protects(n.Value)
+}
+
+// isSelector accepts the fields that keep a resource from other apps.
+func isSelector(field string, n *yaml.Node) bool {
+	return n.Value != "" && (field == "scopes" || field == "scopes[]" || field == "metadata.namespace")
+}
+
+// guards matches the single fields that restrict access or encrypt. A middleware can be an access check.
+var guards = sync.OnceValue(func() *regexp.Regexp {
+	const (
+		configuration = `spec\.(mtls\.enabled|tracing\.otel\.isSecure|wasm\.strictSandbox|(app)?httpPipeline\.handlers\[\d*\]\.(name|type))`
+		endpoint      = `spec\.clientTLS\.(rootCA|certificate|privateKey)(\..*)?`
+		runFile       = `(common|apps\[\d*\])\.(appSSL|unixDomainSocket|env\.(DAPR|APP)_API_TOKEN)`
+	)
+	return regexp.MustCompile(`(?i)^(` + configuration + `|` + endpoint + `|` + runFile + `)$`)
+})
+
+// isGuard accepts a field of guards that is turned on.
+func isGuard(field string, n *yaml.Node) bool {
+	on := n.Value != "" && !strings.EqualFold(n.Value, "false")
+	return on && guards().MatchString(field)
+}
