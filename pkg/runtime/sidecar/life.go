@@ -29,8 +29,16 @@ var errForced = errors.New("the shutdown API was asked to end the sidecar at onc
 // their files does. It takes new settings in place, and refuses settings with a
 // mistake. Run returns nil after a clean end.
 func (s *Sidecar) Run(ctx context.Context, reload <-chan struct{}) error {
-	ctx, s.end = context.WithCancelCause(ctx)
-	defer s.end(nil)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	s.asked = make(chan error, 1)
+	s.end = func(cause error) {
+		select {
+		case s.asked <- cause:
+		default: // the first request counts
+		}
+		cancel(cause)
+	}
 	s.log.Info(fmt.Sprintf("Starting Dapr Runtime -- version %s -- commit %s", build.Version(), build.Commit()),
 		"go", runtime.Version())
 	s.log.Info(s.o.Mode + " mode configured")
@@ -122,7 +130,7 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 		if err == nil && s.o.BlockShutdown > 0 {
 			each(s.blocks, func(b block.Streamer) { b.EndStreams() })
 			go stopReceiving() //nolint:errcheck // its error is read below
-			s.blockShutdown()
+			err = s.blockShutdown()
 		}
 	}
 	end()
@@ -246,9 +254,12 @@ func (s *Sidecar) announceReady(ctx context.Context) error {
 }
 
 // blockShutdown keeps serving after a signal for
-// --dapr-block-shutdown-duration, or until the app is unhealthy. The app gets no new
-// events in this time.
-func (s *Sidecar) blockShutdown() {
+// --dapr-block-shutdown-duration, or until the app is unhealthy or calls the shutdown API. The app
+// gets no new events in this time. The error is errForced or nil.
+func (s *Sidecar) blockShutdown() error {
+	if len(s.asked) > 0 {
+		return <-s.asked
+	}
 	wait := s.o.BlockShutdown
 	s.log.Info(fmt.Sprintf("shutdown is blocked for %s, or until the app is unhealthy", wait))
 	deadline := time.After(wait)
@@ -257,10 +268,12 @@ func (s *Sidecar) blockShutdown() {
 	for {
 		select {
 		case <-deadline:
-			return
+			return nil
+		case cause := <-s.asked:
+			return cause
 		case <-poll.C:
 			if s.app != nil && s.app.Health() != nil && !s.app.Health().Healthy() {
-				return
+				return nil
 			}
 		}
 	}

@@ -92,6 +92,8 @@ type Sidecar struct {
 
 	// end ends Run: gracefully with nil, at once with errForced.
 	end context.CancelCauseFunc
+	// asked has the cause of the first call of end. After a signal, the context of Run cannot tell it.
+	asked chan error
 }
 
 // New opens the ports, adds the sidecar to the registry of this machine and
