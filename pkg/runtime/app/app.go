@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -96,6 +97,7 @@ func (o *Options) setDefaults() error {
 	if o.Protocol == "" {
 		o.Protocol = HTTP
 	}
+	o.Host = strings.Trim(o.Host, "[]") // users write an IPv6 address as in a URL
 	if o.Host == "" {
 		o.Host = loopback
 	}

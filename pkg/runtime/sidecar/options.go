@@ -300,6 +300,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	o.InternalPort, o.PublicPort = int(internalPort), int(publicPort)
 	o.ProfilePort, o.MetricsPort, o.metricsPortGiven = int(profilePort), int(metricsPort), given("metrics-port")
 	o.InternalAddress = strings.Trim(o.InternalAddress, "[]")
+	o.MetricsAddress = strings.Trim(o.MetricsAddress, "[]")
 	o.MaxBodySize, o.ReadBufferSize = int64(maxBody), int64(readBuffer)
 	o.BlockShutdown = blockShutdown
 	if o.BindingOptionsTimeout <= 0 {

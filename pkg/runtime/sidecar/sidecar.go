@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -253,7 +254,7 @@ func (s *Sidecar) announcedAddress() string {
 // of the default route, or 127.0.0.1.
 func (s *Sidecar) hostAddress() string {
 	if ip := s.lookupEnv.get("DAPR_HOST_IP"); ip != "" {
-		return ip
+		return strings.Trim(ip, "[]")
 	}
 	// Connecting a UDP socket sends nothing. It only selects a source address.
 	conn, err := net.Dial("udp", "192.0.2.1:9") // reserved for documentation by RFC 5737

@@ -9,18 +9,19 @@ import (
 	"net"
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
 )
 
-// Listen listens on host and port. An empty host means all addresses, and port 0 any
-// free port. If the port is in use, the error names the process that uses it, if
+// Listen listens on host and port. An IPv6 address may be in brackets. An empty host means all addresses,
+// and port 0 any free port. If the port is in use, the error names the process that uses it, if
 // known, and flag, the command-line flag to choose another port. The flag may be
 // empty.
 func Listen(host string, port int, flag string) (net.Listener, error) {
 	if port < 0 || port > 65535 {
 		return nil, fmt.Errorf("port %d is out of range: use 0 to 65535%s", port, with(flag))
 	}
-	l, err := listenAlone(runtime.GOOS, net.Listen, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+	l, err := listenAlone(runtime.GOOS, net.Listen, "tcp", net.JoinHostPort(strings.Trim(host, "[]"), strconv.Itoa(port)))
 	switch {
 	case err == nil:
 		return l, nil
@@ -37,7 +38,7 @@ var ErrInUse = errors.New("address already in use")
 
 // IsLoopback reports whether only this machine can reach the host, which is a name or an address.
 func IsLoopback(host string) bool {
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
+	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")).IsLoopback()
 }
 
 // Answers reports whether a program accepts connections at a host:port of this machine.

@@ -93,7 +93,7 @@ func (c *Config) servePeers() (*peerServer, error) {
 		return nil, err
 	}
 	if !freeport.IsLoopback(host) { // the name may not resolve yet
-		host = c.ListenAddress
+		host = strings.Trim(c.ListenAddress, "[]")
 	}
 	// freeport also finds an overlapping listener, and names the program that has the port.
 	l, err := freeport.Listen(host, port, "--etcd-initial-cluster")

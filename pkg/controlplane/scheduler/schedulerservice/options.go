@@ -235,13 +235,14 @@ func (o *options) self() (etcdmember.Peer, bool) {
 // host returns the name or address at which others reach this replica.
 func (o *options) host(env service.LookupEnv) string {
 	self, listed := o.self()
+	address := strings.Trim(o.address, "[]")
 	switch {
-	case o.address != "" && !net.ParseIP(o.address).IsUnspecified():
-		return o.address
+	case address != "" && !net.ParseIP(address).IsUnspecified():
+		return address
 	case listed && !freeport.IsLoopback(self.Host()):
 		return self.Host()
 	case env.Get("DAPR_HOST_IP") != "":
-		return env.Get("DAPR_HOST_IP")
+		return strings.Trim(env.Get("DAPR_HOST_IP"), "[]")
 	case o.kubernetes():
 		return fmt.Sprintf("%s.dapr-scheduler-server.%s.svc", o.id, o.namespace)
 	}
