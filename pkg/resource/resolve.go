@@ -74,6 +74,8 @@ type Env struct {
 	// Secret reads a secret. It may wait for the network. It returns an error that
 	// wraps ErrNoSecretStore if the store is not open.
 	Secret func(ctx context.Context, store, name string) (map[string]string, error)
+	// Used is called with each value that is taken from the result of Secret. It may be nil.
+	Used func(store string, ref SecretKeyRef, value string)
 	// Log receives a warning if an envRef names a variable that is not set, or if a secretKeyRef
 	// has no secret store. It may be nil.
 	Log *slog.Logger
@@ -270,6 +272,9 @@ func (r *resolver) secret(ctx context.Context, ref SecretKeyRef) (string, error)
 	value, ok := data[key]
 	if !ok {
 		return "", &SecretError{Store: r.store, Secret: ref.Name, Key: key, Err: errors.New("the secret does not have this key")}
+	}
+	if r.env.Used != nil {
+		r.env.Used(r.store, SecretKeyRef{Name: ref.Name, Key: key}, value)
 	}
 	return value, nil
 }

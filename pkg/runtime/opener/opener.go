@@ -52,6 +52,9 @@ type Resource struct {
 
 	// Open opens the resource, or replaces its old version. It must return when the context ends.
 	Open func(context.Context) error
+	// WaitStale is called after each successful Open, by the same goroutine. It blocks until the resource must be
+	// opened again, and then returns true. It must return when the context ends. It may be nil.
+	WaitStale func(context.Context) bool
 	// NotOpen receives the reason why the resource is not open.
 	NotOpen func(reason error)
 	// Close closes the resource.
@@ -190,14 +193,14 @@ func (o *Opener) change(ctx context.Context, all map[string]*opening, list []Res
 	for _, s := range started { // all contains every secret store now
 		openCtx, cancel := context.WithCancel(ctx)
 		s.cancel = cancel
-		go o.keepTrying(openCtx, s, all[s.SecretStore], failed)
+		go o.keepOpen(openCtx, s, all[s.SecretStore], failed)
 	}
 	return started
 }
 
-// keepTrying opens one resource after the first attempt to open its secret
-// store. It tries again until that works or the context ends.
-func (o *Opener) keepTrying(ctx context.Context, s, store *opening, failed chan<- error) {
+// keepOpen opens one resource after the first attempt to open its secret store, and again whenever
+// it is stale. It retries until that works or the context ends.
+func (o *Opener) keepOpen(ctx context.Context, s, store *opening, failed chan<- error) {
 	defer close(s.done)
 	firstTry := sync.OnceFunc(func() { close(s.tried) })
 	defer firstTry()
@@ -217,7 +220,13 @@ func (o *Opener) keepTrying(ctx context.Context, s, store *opening, failed chan<
 		switch {
 		case err == nil:
 			o.loaded(s.Resource)
-			return
+			firstTry()
+			if s.WaitStale == nil || !s.WaitStale(ctx) {
+				return
+			}
+			failed = nil // the old version works, so a failure must not end the sidecar
+			pauses.Reset()
+			continue
 		case ctx.Err() != nil:
 			return
 		case failed != nil && !s.Optional:

@@ -44,10 +44,10 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 		NotOpen: func(reason error) { owner.NotOpen(c.Name(), reason) },
 		Close:   func(ctx context.Context) error { return owner.Close(ctx, c.Name()) },
 	}
-	d.Open = func(ctx context.Context) error {
+	return s.withRotation(d, func(ctx context.Context, env resource.Env) error {
 		resolveCtx, cancel := context.WithTimeout(ctx, openTimeout)
 		defer cancel()
-		resolved, err := c.Resolve(resolveCtx, s.env(s.secrets.Resolve))
+		resolved, err := c.Resolve(resolveCtx, env)
 		if err != nil {
 			return err
 		}
@@ -56,8 +56,7 @@ func (s *Sidecar) declaredComponent(c *resource.Component) opener.Resource {
 		defer cancel()
 		secrets := resolved.Hider() // before the driver can change the settings
 		return secrets.Err(owner.Open(openCtx, resolved))
-	}
-	return d
+	})
 }
 
 func componentTarget(name string) string {
@@ -78,27 +77,27 @@ func specOf(c *resource.Component) component.Spec {
 }
 
 func (s *Sidecar) declaredEndpoint(e *resource.HTTPEndpoint) opener.Resource {
-	return opener.Resource{
+	d := opener.Resource{
 		Target: "HTTP endpoint " + e.Name(), Label: e.Name() + " (HTTPEndpoint)", Content: []any{e.Spec, e.Auth},
 		SecretStore: componentTarget(e.SecretStore(s.defaultSecretStore())),
 		// An endpoint has no ignoreErrors, and every app of the namespace gets one without scopes.
 		Optional: s.o.Mode == ModeKubernetes,
-		Open: func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, openTimeout)
-			defer cancel()
-			resolved, err := e.Resolve(ctx, s.env(s.secrets.Resolve))
-			if err != nil {
-				return err
-			}
-			endpoint, err := endpointOf(resolved)
-			if err != nil {
-				return err
-			}
-			return s.invoke.OpenEndpoint(ctx, endpoint)
-		},
-		NotOpen: func(reason error) { s.invoke.EndpointNotOpen(e.Name(), reason) },
-		Close:   func(ctx context.Context) error { return s.invoke.CloseEndpoint(ctx, e.Name()) },
+		NotOpen:  func(reason error) { s.invoke.EndpointNotOpen(e.Name(), reason) },
+		Close:    func(ctx context.Context) error { return s.invoke.CloseEndpoint(ctx, e.Name()) },
 	}
+	return s.withRotation(d, func(ctx context.Context, env resource.Env) error {
+		ctx, cancel := context.WithTimeout(ctx, openTimeout)
+		defer cancel()
+		resolved, err := e.Resolve(ctx, env)
+		if err != nil {
+			return err
+		}
+		endpoint, err := endpointOf(resolved)
+		if err != nil {
+			return err
+		}
+		return s.invoke.OpenEndpoint(ctx, endpoint)
+	})
 }
 
 // endpointOf converts a resolved resource for the invocation block.

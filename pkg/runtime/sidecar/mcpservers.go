@@ -15,14 +15,6 @@ func (s *Sidecar) declaredMCPServer(m *resource.MCPServer) opener.Resource {
 	d := opener.Resource{
 		// The hooks are not part of the content: their change needs no new connection.
 		Target: "MCP server " + m.Name(), Label: m.Name() + " (MCPServer)", Content: []any{spec.Endpoint, spec.IgnoreErrors}, Optional: spec.IgnoreErrors,
-		Open: func(ctx context.Context) error {
-			o := mcpclient.Options{Env: s.env(s.secrets.Resolve), MaxMessage: s.o.messageLimit() / 10 * 9, Log: telemetry.Scope(s.base, "dapr.runtime.mcp")}
-			o.Patient = s.o.StrictComponents && !spec.IgnoreErrors // an error would end the sidecar, and the server may be starting beside it
-			if s.identity != nil {
-				o.JWT = s.identity.provider.JWT
-			}
-			return s.mcp.Open(ctx, m, o)
-		},
 		NotOpen: func(reason error) { s.mcp.NotOpen(m.Name(), reason) },
 		Close: func(context.Context) error {
 			s.mcp.Remove(m.Name())
@@ -32,5 +24,12 @@ func (s *Sidecar) declaredMCPServer(m *resource.MCPServer) opener.Resource {
 	if store, _, refs := spec.Endpoint.Secrets(); len(refs) > 0 {
 		d.SecretStore = componentTarget(cmp.Or(store, mcpclient.DefaultSecretStore))
 	}
-	return d
+	return s.withRotation(d, func(ctx context.Context, env resource.Env) error {
+		o := mcpclient.Options{Env: env, MaxMessage: s.o.messageLimit() / 10 * 9, Log: telemetry.Scope(s.base, "dapr.runtime.mcp")}
+		o.Patient = s.o.StrictComponents && !spec.IgnoreErrors // an error would end the sidecar, and the server may be starting beside it
+		if s.identity != nil {
+			o.JWT = s.identity.provider.JWT
+		}
+		return s.mcp.Open(ctx, m, o)
+	})
 }

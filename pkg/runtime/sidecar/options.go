@@ -93,6 +93,9 @@ type Options struct {
 	// DisableInitEndpoints are endpoints of the app that the sidecar does not call at
 	// the start: "config" and "subscribe".
 	DisableInitEndpoints []string
+	// SecretRefresh is how often the secrets of open resources are read again. At 0 it depends on the
+	// store, and below 0 they are never read again.
+	SecretRefresh time.Duration
 	// ComponentSockets is the folder with the sockets of pluggable components, from
 	// DAPR_COMPONENTS_SOCKETS_FOLDER. Empty means /tmp/dapr-components-sockets.
 	ComponentSockets string
@@ -283,6 +286,8 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.StringSliceVar(&o.JWTAudiences, "sentry-request-jwt-audiences", nil, "audiences of the JWTs that the certificate authority issues")
 	f.BoolVar(&o.DisableBuiltinSecretStore, "disable-builtin-k8s-secret-store", false, "do not add the secret store named kubernetes")
 
+	f.DurationVar(&o.SecretRefresh, secretRefreshFlag, 0, "how often the secrets of components are read again; 0s means never; the default depends on the secret store")
+
 	services := o.addServiceFlags(f)
 
 	if err := onedash.Parse(f, args); err != nil {
@@ -335,6 +340,9 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		}
 	}
 
+	if err := o.readSecretRefresh(f, env); err != nil {
+		return nil, err
+	}
 	var err error
 	if o.LogLevel, err = telemetry.ParseLevel(logLevel); err != nil {
 		return nil, &UsageError{"--log-level: " + err.Error()}
@@ -343,6 +351,22 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 		return o, nil
 	}
 	return o, o.validate()
+}
+
+const secretRefreshFlag = "secret-refresh-interval"
+
+// readSecretRefresh completes SecretRefresh. Its variable is for "dapr run" and for pods, which do not pass the flag.
+func (o *Options) readSecretRefresh(f *pflag.FlagSet, env LookupEnv) error {
+	const variable = "DAPR_SECRET_REFRESH_INTERVAL"
+	if text := env.get(variable); text != "" && !f.Changed(secretRefreshFlag) {
+		if err := f.Set(secretRefreshFlag, text); err != nil {
+			return &UsageError{fmt.Sprintf("environment variable %s: %q is not a duration such as 30s or 1h", variable, text)}
+		}
+	}
+	if f.Changed(secretRefreshFlag) && o.SecretRefresh == 0 {
+		o.SecretRefresh = -1
+	}
+	return nil
 }
 
 func (o *Options) deprecated(given func(string) bool, componentsPath string, appSSL bool, maxRequestMB, readBufferKB int) {

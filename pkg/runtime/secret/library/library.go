@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/secretstores"
@@ -26,7 +27,15 @@ type store struct {
 	// check may be nil.
 	check func(name, version string) error
 	alias func(alias, name string) bool
+	// refresh is 0 for the block's default.
+	refresh time.Duration
 }
+
+// paidRefresh is the interval for stores that charge for reads. It makes less than 9,000 reads of a secret in a month.
+const paidRefresh = 5 * time.Minute
+
+// RefreshInterval returns how often the secrets of components are read again.
+func (s store) RefreshInterval() time.Duration { return s.refresh }
 
 // CheckName implements secret.Naming.
 func (s store) CheckName(name string, metadata map[string]string) error {
@@ -49,7 +58,7 @@ func (s store) GetComponentMetadata() metadata.MetadataMap {
 func NewVault(l logger.Logger) secretstores.SecretStore {
 	return store{vault.NewHashiCorpVaultSecretStore(l), checkVault, func(alias, name string) bool {
 		return vaultPath(alias) == vaultPath(name) || vaultPath(alias) == path.Clean("/"+name)
-	}}
+	}, 0}
 }
 
 func checkVault(name, version string) error {
@@ -75,7 +84,7 @@ func vaultPath(name string) string {
 
 // NewAWSParameterStore returns the driver of secretstores.aws.parameterstore.
 func NewAWSParameterStore(l logger.Logger) secretstores.SecretStore {
-	return store{parameterstore.NewParameterStore(l), nil, func(alias, name string) bool { return parameter(alias) == parameter(name) }}
+	return store{parameterstore.NewParameterStore(l), nil, func(alias, name string) bool { return parameter(alias) == parameter(name) }, paidRefresh}
 }
 
 // parameter returns the name of a parameter without its ARN, its first slash, and its version or label.
@@ -92,7 +101,7 @@ func parameter(name string) string {
 func NewAWSSecretsManager(l logger.Logger) secretstores.SecretStore {
 	return store{awssecrets.NewSecretManager(l), nil, func(alias, name string) bool {
 		return isARNOf(alias, name) || isARNOf(name, alias)
-	}}
+	}, paidRefresh}
 }
 
 // isARNOf reports whether arn is that of a secret. AWS adds a hyphen and six characters to the
@@ -109,7 +118,7 @@ func isARNOf(arn, name string) bool {
 // NewAzureKeyVault returns the driver of secretstores.azure.keyvault. Key Vault ignores the case
 // of names.
 func NewAzureKeyVault(l logger.Logger) secretstores.SecretStore {
-	return store{keyvault.NewAzureKeyvaultSecretStore(l), checkKeyVault, strings.EqualFold}
+	return store{keyvault.NewAzureKeyvaultSecretStore(l), checkKeyVault, strings.EqualFold, paidRefresh}
 }
 
 var keyVaultName = regexp.MustCompile(`^[0-9A-Za-z-]*$`)
@@ -126,5 +135,5 @@ func checkKeyVault(name, version string) error {
 // NewGCPSecretManager returns the driver of secretstores.gcp.secretmanager. It lists secrets as
 // projects/NUMBER/secrets/NAME, and reads one by its NAME.
 func NewGCPSecretManager(l logger.Logger) secretstores.SecretStore {
-	return store{gcpsecrets.NewSecreteManager(l), nil, func(alias, name string) bool { return path.Base(alias) == path.Base(name) }}
+	return store{gcpsecrets.NewSecreteManager(l), nil, func(alias, name string) bool { return path.Base(alias) == path.Base(name) }, paidRefresh}
 }

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
+	"sync"
+	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/secretstores"
@@ -16,13 +19,22 @@ import (
 	"github.com/hyperdapr/dapr/pkg/secretsfile"
 )
 
+// coarsestTime is the resolution of modification times on the coarsest file system. Within it, a file can change
+// again without a new time.
+const coarsestTime = 2 * time.Second
+
 type store struct {
 	settings secretsfile.Settings
-	secrets  map[string]map[string]string
+	log      *slog.Logger
+
+	mu      sync.Mutex
+	secrets map[string]map[string]string // replaced, never changed
+	read    os.FileInfo                  // the version of the file that need not be read again, or nil
+	broken  bool
 }
 
-// New returns the driver. It reads the file once, in Init.
-func New(*slog.Logger) secretstores.SecretStore { return new(store) }
+// New returns the driver. It reads the file in Init, and again when a request finds that it has changed.
+func New(log *slog.Logger) secretstores.SecretStore { return &store{log: log} }
 
 // Init implements secretstores.SecretStore.
 func (s *store) Init(_ context.Context, m secretstores.Metadata) (err error) {
@@ -33,9 +45,39 @@ func (s *store) Init(_ context.Context, m secretstores.Metadata) (err error) {
 	return err
 }
 
+// current returns the secrets of the last version of the file that could be read.
+func (s *store) current() map[string]map[string]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	info, err := os.Stat(s.settings.SecretsFile)
+	if err != nil || !info.Mode().IsRegular() { // some tools remove the file after the start, or write to a pipe
+		return s.secrets
+	}
+	unchanged := s.read != nil && os.SameFile(s.read, info) && s.read.ModTime().Equal(info.ModTime()) && s.read.Size() == info.Size()
+	if unchanged {
+		return s.secrets
+	}
+	s.read = nil
+	settled := time.Since(info.ModTime()).Abs() > coarsestTime
+	secrets, err := secretsfile.Read(s.settings)
+	if err == nil {
+		s.secrets = secrets
+		if settled {
+			s.read = info
+		}
+	} else if !s.broken {
+		s.log.Warn("the last secrets stay in use: " + err.Error())
+	}
+	s.broken = err != nil
+	return s.secrets
+}
+
+// RefreshInterval returns how often the secrets of components are read again.
+func (*store) RefreshInterval() time.Duration { return 5 * time.Second }
+
 // GetSecret implements secretstores.SecretStore.
 func (s *store) GetSecret(_ context.Context, req secretstores.GetSecretRequest) (secretstores.GetSecretResponse, error) {
-	keys, found := s.secrets[req.Name]
+	keys, found := s.current()[req.Name]
 	if !found {
 		return secretstores.GetSecretResponse{}, fmt.Errorf("secret %s not found", req.Name)
 	}
@@ -44,8 +86,9 @@ func (s *store) GetSecret(_ context.Context, req secretstores.GetSecretRequest) 
 
 // BulkGetSecret implements secretstores.SecretStore.
 func (s *store) BulkGetSecret(context.Context, secretstores.BulkGetSecretRequest) (secretstores.BulkGetSecretResponse, error) {
-	all := make(map[string]map[string]string, len(s.secrets))
-	for name, keys := range s.secrets {
+	secrets := s.current()
+	all := make(map[string]map[string]string, len(secrets))
+	for name, keys := range secrets {
 		all[name] = maps.Clone(keys)
 	}
 	return secretstores.BulkGetSecretResponse{Data: all}, nil
