@@ -44,7 +44,8 @@ func (s *Store) Init(_ context.Context, md secretstores.Metadata) (err error) {
 	if s.client, err = s.account.Open(); err != nil {
 		return err
 	}
-	s.namespace = cmp.Or(md.Properties["defaultNamespace"], s.client.Namespace)
+	namespace, _ := md.GetProperty("defaultNamespace")
+	s.namespace = cmp.Or(namespace, s.client.Namespace)
 	return nil
 }
 

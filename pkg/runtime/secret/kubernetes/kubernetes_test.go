@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"encoding/json"
 	"net/http"
 	"testing"
 
@@ -58,4 +59,20 @@ func TestInvalidNames(t *testing.T) {
 func TestOutsideAPod(t *testing.T) {
 	s := &Store{account: serviceaccount.Account{LookupEnv: func(string) (string, bool) { return "", false }}}
 	require.ErrorContains(t, s.Init(t.Context(), secretstores.Metadata{}), "works only in a pod")
+}
+
+// Settings of secretstores.kubernetes: defaultNamespace.
+func TestDefaultNamespace(t *testing.T) {
+	s := &Store{account: serviceaccounttest.New(t, func(w http.ResponseWriter, r *http.Request) {
+		_ = json.NewEncoder(w).Encode(secret{Data: map[string][]byte{"path": []byte(r.URL.Path)}})
+	})}
+	settings := secretstores.Metadata{}
+	for _, name := range []string{"defaultNamespace", "DEFAULTNAMESPACE"} {
+		settings.Properties = map[string]string{name: "team"}
+		require.NoError(t, s.Init(t.Context(), settings))
+		got, err := s.GetSecret(t.Context(), secretstores.GetSecretRequest{Name: "db"})
+		require.NoError(t, err)
+		require.Equal(t, "/api/v1/namespaces/team/secrets/db", got.Data["path"])
+		require.NoError(t, s.Close())
+	}
 }
