@@ -161,11 +161,15 @@ func (c *clusterApps) follow(ctx context.Context, pod kubernetes.App) error {
 			c.opts.Status.Warning("%v; trying again", err)
 		}
 	})
+	prefix := "== APP - " + pod.ID + " == "
+	if c.opts.rawApp {
+		prefix = ""
+	}
 	for lines := bufio.NewReader(out); ; {
 		line, err := lines.ReadString('\n')
 		if line != "" {
 			c.mu.Lock()
-			fmt.Fprintf(c.opts.IOStreams.Out, "== APP - %s == %s", pod.ID, line)
+			fmt.Fprint(c.opts.IOStreams.Out, prefix+line)
 			c.mu.Unlock()
 		}
 		if err != nil { // the log has ended

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,6 +36,8 @@ type runOptions struct {
 	background *runner.Background
 	// fullLog tells that the user asked for more of the sidecar's log than warnings.
 	fullLog bool
+	// rawApp leaves the output of the apps as it is.
+	rawApp bool
 	// localRedis allows the stand-in for a Redis server.
 	localRedis bool
 	// warnings name the deprecated flags that were given.
@@ -171,6 +174,8 @@ see the page "Joining a cluster" in the documentation.`,
 	return cmd
 }
 
+const rawAppFlag = "raw-app-output"
+
 func addFlags(cmd *cobra.Command, opts *runOptions) {
 	o, flags := &opts.run, cmd.Flags()
 
@@ -208,6 +213,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.StringVar(&o.ReadBufferSize, "read-buffer-size", "4Ki", "Maximum size of the request headers")
 	cmdutil.EnumVar(cmd, &o.LogLevel, "log-level", "", "info", "Lowest level of messages in the sidecar's log", runner.LogLevels()...)
 	flags.BoolVar(&o.EnableAPILogging, "enable-api-logging", false, "Log every call to the sidecar's APIs")
+	flags.BoolVar(&opts.rawApp, rawAppFlag, false, "Pass the output of the app through unchanged, without a prefix")
 
 	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Run all apps of this run file: a file, a folder that has a dapr.yaml, or - for standard input")
 	flags.BoolVar(&opts.detach, "detach", false, "Run in the background, and return when the apps can be called")
@@ -237,7 +243,9 @@ func (opts *runOptions) deprecated(cmd *cobra.Command) {
 func (opts *runOptions) ignored(cmd *cobra.Command) {
 	var given []string
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed && f.Name != "run-file" && f.Name != "detach" && f.Name != backgroundFlag && !isJoinFlag(f.Name) && (!opts.join.on || !namesCluster(f.Name)) {
+		forAllApps := slices.Contains([]string{"run-file", "detach", backgroundFlag, rawAppFlag}, f.Name)
+		forJoin := isJoinFlag(f.Name) || opts.join.on && namesCluster(f.Name)
+		if f.Changed && !forAllApps && !forJoin {
 			given = append(given, "--"+f.Name)
 		}
 	})
@@ -294,6 +302,7 @@ func (opts *runOptions) streams() runner.Streams {
 		Out:        opts.IOStreams.Out,
 		Err:        opts.IOStreams.ErrOut,
 		Color:      opts.IOStreams.ColorEnabled(),
+		RawApp:     opts.rawApp,
 		Background: opts.background,
 		Signals:    opts.TakeSignals(),
 		Report:     opts.Status,

@@ -36,6 +36,8 @@ type Output struct {
 	OnLine func(line string)
 	// Filter, if not nil, decides whether a line appears on the screen, and its style.
 	Filter func(line string) (style string, show bool)
+	// Raw passes the bytes to the screen at once and unchanged, without prefix and filter. The logs still get lines.
+	Raw bool
 
 	mu      sync.Mutex
 	partial []byte
@@ -56,6 +58,9 @@ const longestLine = 1 << 20
 func (o *Output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.Raw {
+		o.Console.between(func() { _, _ = o.Screen.Write(p) })
+	}
 	o.partial = append(o.partial, p...)
 	for {
 		end := bytes.IndexByte(o.partial, '\n')
@@ -70,7 +75,7 @@ func (o *Output) Write(p []byte) (int, error) {
 		o.emit(bytes.TrimSuffix(o.partial[:end], []byte("\r")))
 		o.partial = o.partial[end+1:]
 	}
-	if len(o.partial) > o.shown && o.Filter == nil {
+	if len(o.partial) > o.shown && o.Filter == nil && !o.Raw {
 		if o.flush == nil {
 			o.flush = time.AfterFunc(promptDelay, o.showPartial)
 		}
@@ -103,7 +108,7 @@ func (o *Output) emit(line []byte) {
 		style, show = o.Filter(plain)
 	}
 	switch {
-	case !show:
+	case !show, o.Raw:
 	case c.open == o:
 		fmt.Fprintf(o.Screen, "%s\n", line[min(o.shown, len(line)):])
 		c.open = nil

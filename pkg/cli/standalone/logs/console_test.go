@@ -112,3 +112,16 @@ func TestOnlyWarningsOfTheSidecarAreShown(t *testing.T) {
 		"\x1b[2mD| \x1b[0mpanic: x\n", f.screen.String())
 	require.Equal(t, text+"time=t level=debug\n", f.files.String())
 }
+
+func TestRawOutputIsUnchanged(t *testing.T) {
+	f := newFixture(true)
+	f.app.Raw = true
+	const text = "\x1b[31mred\x1b[0m\r\n\n50%\r\xff\x00no end"
+	for i := range len(text) {
+		f.app.write(t, text[i:i+1])
+		require.Equal(t, text[:i+1], f.screen.String())
+	}
+	CloseOutputs([]*Output{f.app})
+	require.Equal(t, text, f.screen.String())
+	require.Contains(t, f.merged.String(), "A| red\n")
+}

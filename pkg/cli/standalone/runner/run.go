@@ -40,6 +40,8 @@ type Streams struct {
 	// OnlyWarnings hides messages of the sidecar below the level warning if it runs with an
 	// app. The log files still have them.
 	OnlyWarnings bool
+	// RawApp passes the output of the app to Out and Err unchanged. The log files stay as they are.
+	RawApp bool
 	// Background is set if Detach waits until all apps can be called. An app that fails while it
 	// waits ends all apps.
 	Background *Background
@@ -367,6 +369,8 @@ func (r *run) appOutput(screen io.Writer) *logs.Output {
 	out.OnLine = func(line string) { r.noteLine(&r.lastLines, line) }
 	if r.AppLog == ToFile {
 		out.Filter = logs.HideAll
+	} else {
+		out.Raw = r.RawApp
 	}
 	return out
 }
