@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -72,14 +73,14 @@ var errNoExport = errors.New(`it is not a file that "dapr scheduler export" has 
 func Read(r io.Reader) (Backup, error) {
 	limit := &io.LimitedReader{R: r, N: maxExportSize + 1}
 	in := bufio.NewReader(limit)
-	start, err := in.Peek(8) // two characters in every encoding
+	start, err := in.Peek(32) // whole characters in every encoding, and no more than the header
 	if err != nil && !errors.Is(err, io.EOF) {
 		return Backup{}, err
 	}
 	read := readDaprs
 	if bytes.HasPrefix(start, []byte(`{"`)) {
 		read = readOurs
-	} else if text, _ := textfile.Decode(start); bytes.HasPrefix(text, []byte("{")) { // Dapr's export is no text
+	} else if text, _ := textfile.Decode(start); bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) { // Dapr's export is no text
 		read = readRecoded
 	}
 	backup, err := read(in)
@@ -113,7 +114,7 @@ func readOurs(in io.Reader) (Backup, error) {
 	var records []schedulerapi.Record
 	for {
 		var l line
-		switch err := lines.Decode(&l); {
+		switch err := decodeLine(lines, &l); {
 		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 			return Backup{}, fmt.Errorf("it is cut off after line %d; export again", len(records)+1)
 		case err != nil:
@@ -126,6 +127,18 @@ func readOurs(in io.Reader) (Backup, error) {
 			return Backup{Records: records}, nil
 		}
 	}
+}
+
+// decodeLine refuses a code page, whose letters the decoder would replace in the names of jobs.
+func decodeLine(lines *json.Decoder, l *line) error {
+	var text json.RawMessage
+	if err := lines.Decode(&text); err != nil {
+		return err
+	}
+	if !utf8.Valid(text) {
+		return errors.New("it is not text in UTF-8 or UTF-16: save the file as UTF-8")
+	}
+	return json.Unmarshal(text, l)
 }
 
 // Imported says what became of the jobs of a Backup.

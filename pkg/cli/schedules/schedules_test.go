@@ -96,7 +96,7 @@ func TestReadOurs(t *testing.T) {
 	require.Equal(t, []any{"app/shop/tidy", "@daily", uint32(2), begin}, []any{schedules.Name(r.Key), r.Job.GetSchedule(), r.Count, r.Begin})
 
 	wide := "\xff\xfe" + strings.Join(strings.Split(strings.ReplaceAll(version1, "\n", "\r\n"), ""), "\x00") + "\x00"
-	for _, text := range []string{"\ufeff" + version1, wide} {
+	for _, text := range []string{"\ufeff" + version1, wide, "\r\n  " + version1} {
 		recoded, err := schedules.Read(strings.NewReader(text))
 		require.NoError(t, err)
 		require.Equal(t, r.Key, recoded.Records[0].Key)
@@ -110,6 +110,7 @@ func TestReadOurs(t *testing.T) {
 		strings.Replace(version1, `"version":1`, `"version":2`, 1): "use a newer dapr",
 		strings.Replace(version1, `"total":1`, `"total":2`, 1):     "line 3 must be the last one",
 		strings.Replace(version1, `"count":2`, `"count":-2`, 1):    "line 2 is damaged",
+		strings.Replace(version1, "tidy", "caf\xe9", 1):            "save the file as UTF-8",
 		version1 + version1: "line 3 must be the last one",
 		`{"jobs":[]}`:       "not a file that",
 		"jobs: []":          "not a file that",

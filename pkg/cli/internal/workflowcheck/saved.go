@@ -23,7 +23,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
+	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
 
 const (
@@ -117,7 +119,7 @@ func FromFolder(folder, appID string, q workflowapi.Query) (Source, error) {
 	}
 	s := Source{AppID: appID}
 	for _, entry := range entries {
-		if filepath.Ext(entry.Name()) != ".json" {
+		if !strings.EqualFold(filepath.Ext(entry.Name()), ".json") || yamlfile.IsLeftover(entry.Name()) {
 			continue
 		}
 		path := filepath.Join(folder, entry.Name())
@@ -164,6 +166,9 @@ func readFile(path string) (*file, error) {
 	data, err := io.ReadAll(io.LimitReader(in, maxFile))
 	if err != nil {
 		return nil, err
+	}
+	if data, err = textfile.Decode(data); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	f := new(file)
 	err = json.Unmarshal(data, f)

@@ -141,3 +141,21 @@ func TestReportIsShortAndHarmless(t *testing.T) {
   Fix: Patch it.
 `, 20)+"There are 2 more causes: --output json lists all.\n", out.String())
 }
+
+func TestHistoriesThatOtherToolsHaveSaved(t *testing.T) {
+	wide := "\xff\xfe" + strings.Join(strings.Split(strings.ReplaceAll(version1, "\n", "\r\n"), ""), "\x00") + "\x00"
+	folder := t.TempDir()
+	for name, text := range map[string]string{"a.json": "\ufeff" + version1, "B.JSON": wide, "._a.json": "\x00\x05\x16\x07"} {
+		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
+	}
+	s, err := workflowcheck.FromFolder(folder, "", workflowapi.Query{})
+	require.NoError(t, err)
+	require.Len(t, s.Instances, 2)
+	for _, i := range s.Instances {
+		history, err := i.Read(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, "charge", history.Events[2].GetTaskScheduled().GetName())
+	}
+	_, err = readOne(t, strings.Replace(version1, "o1", "caf\xe9", 1))
+	require.ErrorContains(t, err, "save the file as UTF-8")
+}
