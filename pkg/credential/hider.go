@@ -1,6 +1,7 @@
 package credential
 
 import (
+	"encoding/json"
 	"net/url"
 	"slices"
 	"strconv"
@@ -15,24 +16,40 @@ const minLength = 3
 // Hider replaces the secrets of one component with asterisks. A nil Hider changes nothing. It is safe for
 // concurrent use.
 type Hider struct {
-	values func() []string // most components never fail, so it looks for them on its first use
+	secrets func() *secrets // most components never fail, so it looks for them on its first use
+}
+
+// secrets are what a Hider looks for.
+type secrets struct {
+	values []string
+	parts  parts
 }
 
 // NewHider returns the Hider for the settings of a component, which must not change afterwards. It knows the values
 // of the settings that are named in fromStore, those of settings such as redisPassword, and the credentials within
-// all values, such as the password in a URL.
+// all values, such as the password in a URL. Of the last two, it also hides the parts that a parser has split off.
 func NewHider(settings, fromStore map[string]string) *Hider {
-	return &Hider{sync.OnceValue(func() (values []string) {
+	return &Hider{sync.OnceValue(func() *secrets {
+		var whole, passwords []string
 		for name, value := range settings {
-			if _, secret := fromStore[name]; secret || sensitive(name, value) {
-				values = append(values, spellings(value)...)
+			if sensitive(name, value) {
+				passwords = append(passwords, value)
+			} else if _, secret := fromStore[name]; secret {
+				whole = append(whole, value) // it may be a connection string, whose host must stay readable
 			}
-			for _, found := range within(value) {
-				values = append(values, spellings(found)...)
-			}
+			whole = append(whole, within(value)...)
+			passwords = append(passwords, passwordsIn(value)...)
 		}
-		slices.Sort(values)
-		return slices.DeleteFunc(slices.Compact(values), func(v string) bool { return len(v) < minLength })
+		s := new(secrets)
+		for _, value := range slices.Concat(whole, passwords) {
+			s.values = append(s.values, spellings(value)...)
+		}
+		for _, password := range passwords {
+			s.parts.add(spellings(password))
+		}
+		slices.Sort(s.values)
+		s.values = slices.DeleteFunc(slices.Compact(s.values), func(v string) bool { return len(v) < minLength })
+		return s
 	})}
 }
 
@@ -49,7 +66,7 @@ func sensitive(name, value string) bool {
 		endsWith("clientkey"): // without a private key in it, it is the path of a file
 		return false
 	}
-	return endsWith("password", "passphrase", "secret", "token", "key", "jwt", "azurecertificate")
+	return endsWith("password", "passwd", "pwd", "passphrase", "secret", "token", "key", "jwt", "azurecertificate")
 }
 
 // within returns the credentials in a connection string or a list of URLs.
@@ -64,12 +81,24 @@ func within(value string) (found []string) {
 	return found
 }
 
-// spellings returns the ways in which drivers write a value.
+// spellings returns the ways in which drivers write a value, without repetitions.
 func spellings(value string) []string {
-	value = strings.TrimSpace(value)      // drivers drop the line break after a secret from a file
-	decoded, _ := url.PathUnescape(value) // empty if the value is no part of a URL
-	quoted := strconv.Quote(value)
-	return []string{value, decoded, quoted[1 : len(quoted)-1], url.QueryEscape(value)}
+	value = strings.TrimSpace(value)       // drivers drop the line break after a secret from a file
+	inPath, _ := url.PathUnescape(value)   // empty if the value is no part of a URL
+	inQuery, _ := url.QueryUnescape(value) // it has a plus for a space
+	unquoted := strings.NewReplacer(`\\`, `\`, `\'`, `'`, `\"`, `"`, `''`, `'`, `""`, `"`, `}}`, `}`).Replace(value)
+	var all []string
+	for _, plain := range []string{value, inPath, inQuery, unquoted} {
+		if plain == "" {
+			continue
+		}
+		quoted := strconv.Quote(plain)
+		inJSON, _ := json.Marshal(plain) // a string cannot fail
+		all = append(all, plain, quoted[1:len(quoted)-1], string(inJSON[1:len(inJSON)-1]),
+			url.QueryEscape(plain), url.PathEscape(plain), url.User(plain).String())
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // Text returns the text without the secrets.
@@ -78,23 +107,27 @@ func (h *Hider) Text(text string) string {
 		return text
 	}
 	var secret []bool // for each byte, because secrets can overlap
-	for _, value := range h.values() {
+	hide := func(from, to int) {
+		if secret == nil {
+			secret = make([]bool, len(text))
+		}
+		for i := from; i < to; i++ {
+			secret[i] = true
+		}
+	}
+	for _, value := range h.secrets().values {
 		for from := 0; ; from++ {
 			at := strings.Index(text[from:], value)
 			if at < 0 {
 				break
 			}
-			if from += at; inLongerWord(text, from, from+len(value)) {
-				continue
-			}
-			if secret == nil {
-				secret = make([]bool, len(text))
-			}
-			for i := range len(value) {
-				secret[from+i] = true
+			from += at
+			if !inLongerWord(text, from, from+len(value)) {
+				hide(from, from+len(value))
 			}
 		}
 	}
+	h.secrets().parts.find(text, hide)
 	if secret == nil {
 		return text
 	}

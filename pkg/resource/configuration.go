@@ -384,7 +384,7 @@ func (c *Configuration) validate(d *decoder) {
 	}
 	if address := c.Spec.Tracing.Zipkin.EndpointAddress; address != "" {
 		if u, err := url.Parse(address); err != nil || u.Host == "" {
-			d.problem("spec.tracing.zipkin.endpointAddress", "%q is not a URL such as %q", address, "http://localhost:9411/api/v2/spans")
+			d.problem("spec.tracing.zipkin.endpointAddress", "%q is not a URL such as %q", withoutLogin(address), "http://localhost:9411/api/v2/spans")
 		}
 	}
 	c.validateSecrets(d)

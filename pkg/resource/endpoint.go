@@ -7,6 +7,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/credential"
 )
 
 // HTTPEndpoint gives a name to an external HTTP service, so that apps can invoke
@@ -51,12 +54,20 @@ type TLSDocument struct {
 func (e *HTTPEndpoint) validate(d *decoder) {
 	d.require("spec.baseUrl", e.Spec.BaseURL != "")
 	if u, err := url.Parse(e.Spec.BaseURL); e.Spec.BaseURL != "" && (err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https")) {
-		d.problem("spec.baseUrl", `%q is not a URL such as "https://api.example.com"`, e.Spec.BaseURL)
+		d.problem("spec.baseUrl", `%q is not a URL such as "https://api.example.com"`, withoutLogin(e.Spec.BaseURL))
 	}
 	validatePairs(d, "spec.headers", e.Spec.Headers)
 	if e.Spec.ClientTLS != nil {
 		d.oneOf("spec.clientTLS.renegotiation", e.Spec.ClientTLS.Renegotiation, "Never", "OnceAsClient", "FreelyAsClient")
 	}
+}
+
+// withoutLogin returns an invalid URL for a message. Its password can be anywhere before the last "@".
+func withoutLogin(address string) string {
+	if at := strings.LastIndex(address, "@"); at >= 0 {
+		address = "***" + address[at:]
+	}
+	return credential.Mask(address)
 }
 
 // tlsPairs returns the TLS documents that are set, by field name.

@@ -103,6 +103,10 @@ func TestParseNamesEveryMistake(t *testing.T) {
 			"kind: Component\n",
 			[]string{"f.yaml:1: apiVersion: missing; write dapr.io/v1alpha1"},
 		},
+		"endpoint with a password": {
+			"apiVersion: dapr.io/v1alpha1\nkind: HTTPEndpoint\nmetadata: {name: e}\nspec:\n  baseUrl: https://a:one/two three@example.com\n",
+			[]string{`f.yaml:5: spec.baseUrl: "***@example.com" is not a URL such as "https://api.example.com"`},
+		},
 		"endpoint": {
 			"apiVersion: dapr.io/v1alpha1\nkind: HTTPEndpoint\nmetadata: {name: e}\nspec:\n  baseUrl: api.example.com\n  clientTLS:\n    renegotiation: Nevr\n",
 			[]string{

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/credential"
 )
 
 // Kind tells a Set how to open the components of a building block.
@@ -74,7 +76,8 @@ type Instance[T io.Closer] struct {
 
 	inUse   sync.RWMutex // every call that uses the component holds a read lock
 	closed  bool
-	leaving context.Context //nolint:containedctx // cancelled when the component is about to be closed
+	secrets *credential.Hider // for the error of Close; may be nil
+	leaving context.Context   //nolint:containedctx // cancelled when the component is about to be closed
 	leave   context.CancelFunc
 }
 
@@ -179,7 +182,7 @@ func (s *Set[T]) Open(ctx context.Context, spec Spec) error {
 	if err := s.kind.Check(spec); err != nil {
 		return err
 	}
-	return s.Put(ctx, spec.Name, func(ctx context.Context) (T, error) {
+	return s.put(ctx, spec.Name, spec.Hider(), func(ctx context.Context) (T, error) {
 		return withPlainFiles(spec, func(spec Spec) (T, error) { return s.kind.Open(ctx, spec) })
 	})
 }
@@ -188,6 +191,10 @@ func (s *Set[T]) Open(ctx context.Context, spec Spec) error {
 // that had the name before. Put returns when the context ends, even if open ignores
 // the context.
 func (s *Set[T]) Put(ctx context.Context, name string, open func(context.Context) (T, error)) error {
+	return s.put(ctx, name, nil, open)
+}
+
+func (s *Set[T]) put(ctx context.Context, name string, secrets *credential.Hider, open func(context.Context) (T, error)) error {
 	start := time.Now()
 	ended, err := s.begin(ctx, name)
 	if err != nil {
@@ -214,7 +221,7 @@ func (s *Set[T]) Put(ctx context.Context, name string, open func(context.Context
 		if r.err != nil {
 			return r.err
 		}
-		s.replace(ctx, name, r.component)
+		s.replace(ctx, name, r.component, secrets)
 		return nil
 	case <-ctx.Done():
 		go func() {
@@ -252,11 +259,11 @@ func (s *Set[T]) begin(ctx context.Context, name string) (ended func(), err erro
 	}
 }
 
-func (s *Set[T]) replace(ctx context.Context, name string, component T) {
+func (s *Set[T]) replace(ctx context.Context, name string, component T, secrets *credential.Hider) {
 	leaving, leave := context.WithCancel(context.Background())
 	s.mu.Lock()
 	old := s.open[name]
-	s.open[name] = &Instance[T]{Component: component, leaving: leaving, leave: leave}
+	s.open[name] = &Instance[T]{Component: component, secrets: secrets, leaving: leaving, leave: leave}
 	delete(s.notOpen, name)
 	close(s.changed)
 	s.changed = make(chan struct{})
@@ -298,7 +305,7 @@ func (o *Instance[T]) close(ctx context.Context) error {
 		o.inUse.Lock()
 		o.closed = true
 		o.inUse.Unlock()
-		done <- o.Component.Close()
+		done <- o.secrets.Err(o.Component.Close())
 	}()
 	select {
 	case err := <-done:
