@@ -52,7 +52,11 @@ func loadResources(ctx context.Context, apps []runner.RunOptions, realNames []st
 		if err != nil {
 			return nil, err
 		}
-		for _, mistake := range slices.Concat(loaded.Mistakes, loaded.Warnings) {
+		mistakes := slices.Concat(loaded.Mistakes, loaded.Warnings)
+		for _, found := range loaded.Resources { // the sidecar gets copies without their unknown fields
+			mistakes = append(mistakes, found.Head().Warnings...)
+		}
+		for _, mistake := range mistakes {
 			text := mistake.Error()
 			if !warned[text] {
 				warned[text] = true
