@@ -44,7 +44,7 @@ type limited struct{ *inmemory.InMemoryStore }
 
 func (limited) MultiMaxSize() int { return 2 }
 
-// queried returns the same value of another app for every query, unless the
+// queried returns the same values of the app and of others for every query, unless the
 // metadata says "fail".
 type queried struct{ *inmemory.InMemoryStore }
 
@@ -59,7 +59,10 @@ func (queried) Query(_ context.Context, r *contrib.QueryRequest) (*contrib.Query
 	etag := "1"
 	response := &contrib.QueryResponse{Token: "next", Metadata: r.Metadata}
 	if r.Query.Page.Limit > 0 {
-		response.Results = []contrib.QueryItem{{Key: "other||found", Data: []byte(`{"a":1}`), ETag: &etag}}
+		response.Results = []contrib.QueryItem{{Key: "app||found", Data: []byte(`{"a":1}`), ETag: &etag}}
+		for _, key := range []string{"other||found", "app2||found", "found", "app||type||id||found"} {
+			response.Results = append(response.Results, contrib.QueryItem{Key: key, Data: []byte(`"secret"`)})
+		}
 	}
 	return response, nil
 }

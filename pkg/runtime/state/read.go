@@ -2,8 +2,6 @@ package state
 
 import (
 	"context"
-	"encoding/json"
-	"slices"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/state"
@@ -12,8 +10,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
-// defaultParallelism is how many keys of a bulk request are read or written at the
-// same time, in stores without bulk operations.
+// defaultParallelism is how many keys of a batch a driver may read or write at the same time, if it sends them
+// one by one.
 const defaultParallelism = 10
 
 // maxBulkSize limits the size of all values in a bulk response, in bytes. A request can
@@ -95,7 +93,7 @@ func (s *store) keyToRead(key string) (string, error) {
 
 // BulkGet reads keys and returns their items in the same order. If one key cannot be
 // read, its item has an Err. Stores without bulk reads read parallelism keys at the
-// same time, or 10 if parallelism is below 1.
+// same time, or as many as their driver allows if parallelism is below 1.
 func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, parallelism int, metadata map[string]string) ([]Item, error) {
 	open, err := b.open(storeName)
 	if err != nil {
@@ -120,16 +118,9 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, pa
 			requests = append(requests, contrib.GetRequest{Key: key, Metadata: metadata})
 		}
 	}
-	if parallelism < 1 {
-		parallelism = defaultParallelism
-	}
-	parallelism = min(parallelism, len(requests)) // some drivers need time for each unused one
-
-	responses, err := outbound.Call(ctx, s.target, opBulkGet, func(ctx context.Context) ([]contrib.BulkGetResponse, error) {
-		return s.driver.BulkGet(ctx, requests, contrib.BulkGetOpts{Parallelism: parallelism})
-	})
+	responses, err := s.readAll(ctx, requests, parallelism)
 	if err != nil {
-		return nil, errBulkGet(s.name, err)
+		return nil, err
 	}
 
 	found := make([]Item, len(requests))
@@ -154,55 +145,6 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, pa
 		}
 	}
 	return items, nil
-}
-
-// Answer is the result of a query.
-type Answer struct {
-	Items []Item
-	// Token is for the query of the next page. It is empty on the last page.
-	Token    string
-	Metadata map[string]string
-
-	hidden bool // keys of outboxes are left out, so that more pages can follow one without items
-}
-
-// Query finds values by a query in JSON. It fails if the store does not support
-// queries or encrypts its values.
-func (b *Block) Query(ctx context.Context, storeName string, query []byte, metadata map[string]string) (Answer, error) {
-	open, err := b.open(storeName)
-	if err != nil {
-		return Answer{}, err
-	}
-	defer open.Release()
-	s := open.Component
-
-	if s.querier == nil {
-		return Answer{}, errNoQueries(s.name)
-	}
-	if s.cipher != nil {
-		return Answer{}, errQueryEncrypted(s.name)
-	}
-	request := contrib.QueryRequest{Metadata: metadata}
-	if err := json.Unmarshal(query, &request.Query); err != nil {
-		return Answer{}, errMalformedQuery(err)
-	}
-
-	response, err := outbound.Call(ctx, s.target, opQuery, func(ctx context.Context) (*contrib.QueryResponse, error) {
-		return s.querier.Query(ctx, &request)
-	})
-	if err != nil {
-		return Answer{}, errQuery(s.name, err)
-	}
-	if response == nil {
-		return Answer{}, nil
-	}
-	answer := Answer{Items: make([]Item, len(response.Results)), Token: response.Token, Metadata: response.Metadata}
-	for i, r := range response.Results {
-		answer.Items[i] = Item{Key: appKey(r.Key), Data: r.Data, ETag: deref(r.ETag), Err: s.target.Secrets.Text(r.Error)}
-	}
-	answer.Items = slices.DeleteFunc(answer.Items, isMarker)
-	answer.hidden = len(answer.Items) < len(response.Results) && answer.Token != ""
-	return answer, nil
 }
 
 // decrypt returns the app's value for a value in the store.

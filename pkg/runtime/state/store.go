@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -37,6 +38,7 @@ type store struct {
 	lister        contrib.KeysLiker          // nil if not supported
 	keyRule       keyrule.Checker            // nil if every key is allowed
 	maxOperations int                        // of a transaction; no limit if below 1
+	batches       batch.Limits
 
 	release func() // ends the claim to be the actors' store
 }
@@ -97,6 +99,7 @@ func (s *store) connect(ctx context.Context, spec component.Spec, log *slog.Logg
 	if slices.Contains(s.features, contrib.FeatureTransactional) {
 		s.transactional, _ = s.driver.(contrib.TransactionalStore)
 	}
+	s.batches = batch.LimitsOf(s.driver)
 	s.keyRule, _ = s.driver.(keyrule.Checker)
 	s.lister, _ = s.driver.(contrib.KeysLiker)
 	if limited, ok := s.driver.(contrib.TransactionalStoreMultiMaxSize); ok {
@@ -167,14 +170,4 @@ func (s *store) checkKey(stored string) error {
 		return errKeyRule(s.name, fmt.Sprintf("the key %.100q", stored), &keyrule.Error{Rule: err.Error()})
 	}
 	return nil
-}
-
-// appKey returns the app's key for a key in the database. It removes the prefix of
-// any app.
-func appKey(driverKey string) string {
-	parts := strings.SplitN(driverKey, separator, 3)
-	if len(parts) == 1 {
-		return driverKey
-	}
-	return parts[1]
 }

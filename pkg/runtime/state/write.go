@@ -9,7 +9,7 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"sync/atomic"
+	"strconv"
 
 	contrib "github.com/dapr/components-contrib/state"
 
@@ -84,54 +84,16 @@ func (s *store) save(ctx context.Context, requests []SaveRequest) error {
 	if len(sets) == 0 {
 		return nil
 	}
-	parallelism := defaultParallelism
-	if repeatsKey(sets) {
-		parallelism = 1 // so that the last value stays
-	}
-	unsaved, err := writeAll(ctx, s.target, opSet, sets, func(ctx context.Context, sets []contrib.SetRequest) error {
+	unsaved, err := writeAll(ctx, s, opSet, sets, func(ctx context.Context, sets []contrib.SetRequest) error {
 		if len(sets) == 1 {
 			return s.driver.Set(ctx, &sets[0])
 		}
-		return s.driver.BulkSet(ctx, sets, contrib.BulkStoreOpts{Parallelism: parallelism})
+		return s.driver.BulkSet(ctx, sets, contrib.BulkStoreOpts{Parallelism: defaultParallelism})
 	})
 	if err != nil {
 		return errSave(s.name, s.explain(ctx, unsaved, err))
 	}
 	return nil
-}
-
-// writeAll writes all requests. After an error, it returns those that failed. Declared retries repeat only these, because
-// the etags of the others have changed.
-func writeAll[R interface{ GetKey() string }](
-	ctx context.Context, t *outbound.Target, operation int, requests []R, write func(context.Context, []R) error,
-) ([]R, error) {
-	var rest atomic.Pointer[[]R] // atomic, because an attempt that took too long can still run during the next one
-	rest.Store(&requests)
-	err := outbound.Do(ctx, t, operation, func(ctx context.Context) error {
-		tried := *rest.Load()
-		err := write(ctx, tried)
-		keys := failedKeys(err)
-		left := slices.DeleteFunc(slices.Clone(tried), func(r R) bool { return !keys[r.GetKey()] })
-		if len(left) > 0 { // otherwise, the error does not say what failed
-			rest.Store(&left)
-		}
-		return err
-	})
-	return *rest.Load(), err
-}
-
-func repeatsKey(sets []contrib.SetRequest) bool {
-	if len(sets) == 1 {
-		return false
-	}
-	seen := make(map[string]bool, len(sets))
-	for i := range sets {
-		if seen[sets[i].Key] {
-			return true
-		}
-		seen[sets[i].Key] = true
-	}
-	return false
 }
 
 // Delete removes one key. If the key has no value, Delete fails only if the request
@@ -181,7 +143,7 @@ func (b *Block) DeleteBulk(ctx context.Context, storeName string, requests []Del
 			return errDeleteBulk(s.name, err)
 		}
 	}
-	_, err = writeAll(ctx, s.target, opBulkDelete, deletes, func(ctx context.Context, deletes []contrib.DeleteRequest) error {
+	_, err = writeAll(ctx, s, opBulkDelete, deletes, func(ctx context.Context, deletes []contrib.DeleteRequest) error {
 		return s.driver.BulkDelete(ctx, deletes, contrib.BulkStoreOpts{Parallelism: defaultParallelism})
 	})
 	if err != nil {
@@ -278,14 +240,21 @@ func (s *store) setRequest(key string, r *SaveRequest) (contrib.SetRequest, erro
 	return set, contrib.CheckRequestOptions(set.Options) // some drivers do not check them
 }
 
-// lifetime removes a ttlInSeconds of -1, which means that the value never expires, unless it
-// overrides the component's ttlInSeconds. Several drivers would delete the value at once.
+// lifetime removes a ttlInSeconds of 0 or -1, which mean that the value never expires: several drivers would delete it
+// at once. To override the component's ttlInSeconds, it leaves -1.
 func (s *store) lifetime(metadata map[string]string) map[string]string {
-	if s.expires || metadata["ttlInSeconds"] != "-1" {
+	const name = "ttlInSeconds"
+	if metadata[name] == "" {
+		return metadata
+	}
+	if seconds, err := strconv.Atoi(metadata[name]); err != nil || seconds > 0 || seconds < -1 {
 		return metadata
 	}
 	rest := maps.Clone(metadata)
-	delete(rest, "ttlInSeconds")
+	delete(rest, name)
+	if s.expires {
+		rest[name] = "-1"
+	}
 	return rest
 }
 
@@ -338,21 +307,4 @@ func (s *store) explain(ctx context.Context, unsaved []contrib.SetRequest, err e
 		}
 	}
 	return err
-}
-
-// failedKeys returns the keys that a bulk write could not write, or nil if the error does not name them.
-func failedKeys(err error) map[string]bool {
-	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok {
-		return nil
-	}
-	keys := make(map[string]bool)
-	for _, e := range joined.Unwrap() {
-		var keyed contrib.BulkStoreError
-		if !errors.As(e, &keyed) {
-			return nil
-		}
-		keys[keyed.Key()] = true
-	}
-	return keys
 }

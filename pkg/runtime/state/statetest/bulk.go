@@ -58,6 +58,18 @@ func (s *suite) bulk(t *testing.T) {
 		noError(t, s.block.Save(t.Context(), s.store, repeated))
 		wantJSON(t, s.get(t, "bulk-repeated").Data, "19")
 	})
+	if s.has(ETags) {
+		t.Run("first writes", func(t *testing.T) {
+			first := state.Condition{Concurrency: "first-write"}
+			conflict(t, s.block.Save(t.Context(), s.store, []state.SaveRequest{
+				saveJSON(keys[0], `"lost"`, first), saveJSON("bulk-new", `1`, first), saveJSON("bulk-new", `2`, first),
+				saveJSON("bulk-missing", `1`, state.Condition{ETag: s.get(t, keys[0]).ETag}),
+			}))
+			wantJSON(t, s.get(t, keys[0]).Data, `{"n":0}`)
+			wantJSON(t, s.get(t, "bulk-new").Data, `1`)
+			wantMissing(t, s.get(t, "bulk-missing"))
+		})
+	}
 	t.Run("nothing", func(t *testing.T) {
 		items, err := s.block.BulkGet(t.Context(), s.store, nil, 0, nil)
 		noError(t, err)

@@ -66,6 +66,7 @@ func (s *suite) timeToLive(t *testing.T) {
 	kept := map[string]func(t *testing.T, key string){
 		"without-one":     func(t *testing.T, key string) { s.save(t, key, `1`) },
 		"cleared-by--1":   func(t *testing.T, key string) { noError(t, s.trySave(t, key, `1`, ttl("-1"))) },
+		"cleared-by-0":    func(t *testing.T, key string) { noError(t, s.trySave(t, key, `1`, ttl("0"))) },
 		"cleared-by-none": func(t *testing.T, key string) { s.save(t, key, `1`) },
 		"set-again-later": func(t *testing.T, key string) { noError(t, s.trySave(t, key, `1`, ttl("3600"))) },
 	}

@@ -1,0 +1,135 @@
+package state
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
+)
+
+// readAll reads the keys in batches. It stops early when the values are too large for a response.
+func (s *store) readAll(ctx context.Context, requests []contrib.GetRequest, parallelism int) (all []contrib.BulkGetResponse, failure error) {
+	parallel := s.batches.Parallel
+	if parallelism < 1 {
+		parallelism = defaultParallelism
+	} else if s.batches.Reads == 1 {
+		parallel = parallelism
+	}
+	var mu sync.Mutex
+	size := 0
+	parts := batch.Cut(requests, s.batches.Reads, s.batches.Bytes, func(r *contrib.GetRequest) int { return len(r.Key) })
+	batch.Each(parts, parallel, func(part []contrib.GetRequest) bool {
+		responses, err := outbound.Call(ctx, s.target, opBulkGet, func(ctx context.Context) ([]contrib.BulkGetResponse, error) {
+			// Some drivers need time for each unused unit of parallelism.
+			return s.driver.BulkGet(ctx, part, contrib.BulkGetOpts{Parallelism: min(parallelism, len(part))})
+		})
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, responses...)
+		for _, r := range responses {
+			size += len(r.Data)
+		}
+		switch {
+		case err != nil:
+			failure = errBulkGet(s.name, err)
+		case size > 2*maxBulkSize: // encrypted values are a third larger than those of the response
+			failure = errBulkSize(s.name)
+		}
+		return failure == nil
+	})
+	return all, failure
+}
+
+// write is a request that changes a key.
+type write interface {
+	contrib.SetRequest | contrib.DeleteRequest
+	GetKey() string
+}
+
+func sizeOf[R write](r *R) int {
+	size := len((*r).GetKey())
+	if set, ok := any(r).(*contrib.SetRequest); ok {
+		data, _ := set.Value.([]byte)
+		text, _ := set.Value.(json.RawMessage)
+		size += len(data) + len(text)
+	}
+	return size
+}
+
+// writeAll writes the requests in batches, and those of one key in their order. It goes on after an error, unless the
+// store does not answer. It returns the requests that have failed.
+func writeAll[R write](ctx context.Context, s *store, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
+	if len(requests) == 1 {
+		return requests, outbound.Do(ctx, s.target, operation, func(ctx context.Context) error { return send(ctx, requests) })
+	}
+	var mu sync.Mutex
+	var failed []R
+	var errs []error
+	unsent := len(requests)
+	sendPart := func(part []R) bool {
+		rest, err := writePart(ctx, s.target, operation, part, send)
+		mu.Lock()
+		defer mu.Unlock()
+		unsent -= len(part)
+		if err != nil {
+			failed = append(failed, rest...)
+			errs = append(errs, err)
+		}
+		return !Unanswered(err) && ctx.Err() == nil
+	}
+	for _, round := range batch.Rounds(requests) {
+		if !batch.Each(batch.Cut(round, s.batches.Writes, s.batches.Bytes, sizeOf), s.batches.Parallel, sendPart) {
+			break
+		}
+	}
+	if unsent > 0 {
+		errs = append(errs, ctx.Err(), fmt.Errorf("%d of %d entries were not sent", unsent, len(requests)))
+	}
+	if len(errs) == 1 {
+		return failed, errs[0]
+	}
+	return failed, errors.Join(errs...)
+}
+
+// writePart writes one batch. After an error, it returns the requests that failed. Declared retries repeat only these,
+// because the etags of the others have changed.
+func writePart[R write](ctx context.Context, t *outbound.Target, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
+	var rest atomic.Pointer[[]R] // atomic, because an attempt that took too long can still run during the next one
+	rest.Store(&requests)
+	err := outbound.Do(ctx, t, operation, func(ctx context.Context) error {
+		tried := *rest.Load()
+		err := send(ctx, tried)
+		if keys := failedKeys(err); len(keys) > 0 { // otherwise, the error does not say what failed
+			if left := slices.DeleteFunc(slices.Clone(tried), func(r R) bool { return !keys[r.GetKey()] }); len(left) > 0 {
+				rest.Store(&left)
+			}
+		}
+		return err
+	})
+	return *rest.Load(), err
+}
+
+// failedKeys returns the keys that a bulk write could not write, or nil if the error does not name them.
+func failedKeys(err error) map[string]bool {
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok {
+		return nil
+	}
+	keys := make(map[string]bool)
+	for _, e := range joined.Unwrap() {
+		var keyed contrib.BulkStoreError
+		if !errors.As(e, &keyed) {
+			return nil
+		}
+		keys[keyed.Key()] = true
+	}
+	return keys
+}

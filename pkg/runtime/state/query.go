@@ -1,0 +1,123 @@
+package state
+
+import (
+	"context"
+	"strings"
+
+	contrib "github.com/dapr/components-contrib/state"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/jsonquery"
+)
+
+// Answer is the result of a query.
+type Answer struct {
+	Items []Item
+	// Token is for the query of the next page, which can be empty. No page follows one without a token.
+	Token    string
+	Metadata map[string]string
+
+	hidden bool // results were left out, so that more pages can follow one without items
+}
+
+// Query finds the app's values by a query in JSON. It fails if the store does not support
+// queries or encrypts its values.
+func (b *Block) Query(ctx context.Context, storeName string, query []byte, metadata map[string]string) (Answer, error) {
+	open, err := b.open(storeName)
+	if err != nil {
+		return Answer{}, err
+	}
+	defer open.Release()
+	s := open.Component
+
+	finder, finds := s.driver.(jsonquery.Finder)
+	switch {
+	case !finds && s.querier == nil:
+		return Answer{}, errNoQueries(s.name)
+	case s.cipher != nil:
+		return Answer{}, errQueryEncrypted(s.name)
+	case finds:
+		return s.find(ctx, finder, query, metadata)
+	}
+	return s.queryAllApps(ctx, query, metadata)
+}
+
+// find asks again for as many results as it has left out, so that only the last page is short.
+func (s *store) find(ctx context.Context, finder jsonquery.Finder, text []byte, metadata map[string]string) (answer Answer, _ error) {
+	q, err := jsonquery.Parse(text, s.prefix)
+	if err != nil {
+		return Answer{}, errMalformedQuery(err)
+	}
+	q.Metadata = metadata
+	for limit := q.Limit; ; q.Limit = limit - len(answer.Items) {
+		asked := *q // a call that took too long can still read it
+		results, err := outbound.Call(ctx, s.target, opQuery, func(ctx context.Context) ([]jsonquery.Result, error) {
+			return finder.Find(ctx, &asked)
+		})
+		if err != nil {
+			return Answer{}, errQuery(s.name, err)
+		}
+		for _, r := range results {
+			answer.Items = s.appendOwn(answer.Items, r.QueryItem)
+			q.After, q.Skip = &jsonquery.Position{Sorted: r.Sorted, Key: r.Key}, 0
+		}
+		if limit == 0 {
+			return answer, nil
+		}
+		if len(results) < q.Limit || len(answer.Items) >= limit {
+			break
+		}
+	}
+	// The last page with items has a token too, as in Dapr: some clients go on until a page is empty.
+	if len(answer.Items) > 0 {
+		if answer.Token, err = q.Token(q.After); err != nil {
+			return Answer{}, errQuery(s.name, err)
+		}
+	}
+	return answer, nil
+}
+
+// queryAllApps is for a driver that knows nothing of prefixes. Its pages lose the values of others. It skips pages that
+// have nothing else, because some clients stop at an empty one.
+func (s *store) queryAllApps(ctx context.Context, text []byte, metadata map[string]string) (Answer, error) {
+	query, err := jsonquery.ParseLibrary(text)
+	if err != nil {
+		return Answer{}, errMalformedQuery(err)
+	}
+	var answer Answer
+	for range maxSkippedPages {
+		request := contrib.QueryRequest{Query: query, Metadata: metadata}
+		response, err := outbound.Call(ctx, s.target, opQuery, func(ctx context.Context) (*contrib.QueryResponse, error) {
+			return s.querier.Query(ctx, &request)
+		})
+		if err != nil {
+			return Answer{}, errQuery(s.name, err)
+		}
+		if response == nil {
+			return Answer{}, nil
+		}
+		answer = Answer{Token: response.Token, Metadata: response.Metadata}
+		for _, r := range response.Results {
+			answer.Items = s.appendOwn(answer.Items, r)
+		}
+		advances := answer.Token != "" && answer.Token != query.Page.Token
+		answer.hidden = advances && len(answer.Items) == 0 && len(response.Results) > 0
+		if !answer.hidden {
+			break
+		}
+		query.Page.Token = answer.Token
+	}
+	return answer, nil
+}
+
+// maxSkippedPages limits the pages without a value of the app that one query reads.
+const maxSkippedPages = 100
+
+// appendOwn appends a result, unless it belongs to another app, an actor, a workflow or the outbox.
+func (s *store) appendOwn(items []Item, r contrib.QueryItem) []Item {
+	item := Item{Key: strings.TrimPrefix(r.Key, s.prefix), Data: r.Data, ETag: deref(r.ETag), Err: s.target.Secrets.Text(r.Error)}
+	if scope := (jsonquery.Query{Prefix: s.prefix}); !scope.Owns(r.Key) || isMarker(item) {
+		return items
+	}
+	return append(items, item)
+}
