@@ -88,6 +88,7 @@ func TestMongoDB(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "1", string(item.Data))
 	})
+	t.Run("query suite", func(t *testing.T) { statetest.RunQueries(t, in("model")) })
 	t.Run("queries", func(t *testing.T) { queryMongoDB(t, newClient(t, in("queries"))) })
 	t.Run("reports a commit that has failed", func(t *testing.T) {
 		c := newClient(t, in("commit"))
@@ -105,10 +106,10 @@ func queryMongoDB(t *testing.T, c client) {
 	t.Helper()
 	const a, b, long = `{"n":1,"to":{"name":"$a"}}`, `{"n":2.5,"to":{"name":"b"}}`, `{"n":9007199254740993,"list":[{"x":0.12345678901234567890}]}`
 	expired := jsonValue("expired", a)
-	expired.Metadata = map[string]string{"ttlInSeconds": "0"}
+	expired.Metadata = map[string]string{"ttlInSeconds": "1"}
 	require.NoError(t, c.save(jsonValue("a", a), jsonValue("b", b), expired))
 	require.NoError(t, c.transact(upsertOf(jsonValue("c", long), state.Condition{})))
-	require.Eventually(t, func() bool { return len(c.get("expired").Data) == 0 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return len(c.get("expired").Data) == 0 }, time.Minute, 50*time.Millisecond)
 	for filter, want := range map[string][]string{
 		`{"EQ":{"to.name":"$a"}}`:                        {"a=" + a},
 		`{"NEQ":{"n":1}}`:                                {"b=" + b, "c=" + long},

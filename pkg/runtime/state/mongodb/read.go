@@ -2,15 +2,11 @@ package mongodb
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dapr/components-contrib/state"
-	"github.com/dapr/components-contrib/state/query"
 	"go.mongodb.org/mongo-driver/bson"
 	"go.mongodb.org/mongo-driver/mongo/options"
 )
@@ -98,81 +94,4 @@ func (s *store) KeysLike(ctx context.Context, r *state.KeysLikeRequest) (*state.
 		page.Keys = append(page.Keys, d.Key)
 	}
 	return page, nil
-}
-
-// Query implements state.Querier. The token is the number of results on earlier pages.
-func (s *store) Query(ctx context.Context, r *state.QueryRequest) (*state.QueryResponse, error) {
-	filter, err := translate(r.Query.Filter)
-	if err != nil {
-		return nil, err
-	}
-	page, skipped := r.Query.Page, int64(0)
-	if page.Token != "" {
-		if skipped, err = strconv.ParseInt(page.Token, 10, 64); err != nil {
-			return nil, fmt.Errorf("the token %q is not that of a page", page.Token)
-		}
-	}
-	order := bson.D{}
-	for _, by := range r.Query.Sort {
-		direction := 1
-		if by.Order == query.DESC {
-			direction = -1
-		}
-		order = append(order, bson.E{Key: "value." + by.Key, Value: direction})
-	}
-	found, err := s.find(ctx, false, filter, options.Find().SetSort(order).SetSkip(skipped).SetLimit(int64(max(page.Limit, 0))))
-	if err != nil {
-		return nil, err
-	}
-	answer := &state.QueryResponse{Results: make([]state.QueryItem, len(found))}
-	for i, d := range found {
-		answer.Results[i] = state.QueryItem{Key: d.Key, ETag: &d.ETag}
-		if answer.Results[i].Data, err = d.data(); err != nil {
-			answer.Results[i].Error = err.Error()
-		}
-	}
-	if page.Limit > 0 {
-		answer.Token = strconv.FormatInt(skipped+int64(len(found)), 10)
-	}
-	return answer, nil
-}
-
-// translate returns MongoDB's filter for that of a query.
-func translate(filter query.Filter) (bson.M, error) {
-	compare := func(key, operator string, value any) (bson.M, error) {
-		return bson.M{"value." + key: bson.M{operator: value}}, nil
-	}
-	join := func(operator string, filters []query.Filter) (_ bson.M, err error) {
-		parts := make([]bson.M, len(filters))
-		for i, f := range filters {
-			if parts[i], err = translate(f); err != nil {
-				return nil, err
-			}
-		}
-		return bson.M{operator: parts}, nil
-	}
-	switch f := filter.(type) {
-	case nil:
-		return bson.M{}, nil
-	case *query.EQ:
-		return compare(f.Key, "$eq", f.Val)
-	case *query.NEQ:
-		return compare(f.Key, "$ne", f.Val)
-	case *query.GT:
-		return compare(f.Key, "$gt", f.Val)
-	case *query.GTE:
-		return compare(f.Key, "$gte", f.Val)
-	case *query.LT:
-		return compare(f.Key, "$lt", f.Val)
-	case *query.LTE:
-		return compare(f.Key, "$lte", f.Val)
-	case *query.IN:
-		return compare(f.Key, "$in", f.Vals)
-	case *query.AND:
-		return join("$and", f.Filters)
-	case *query.OR:
-		return join("$or", f.Filters)
-	default:
-		return nil, errors.New("the query has an unknown filter")
-	}
 }

@@ -21,16 +21,15 @@ import (
 // maxDocument is the limit of the server for a document, in bytes.
 const maxDocument = 16 << 20
 
-// Set implements state.Store.
-func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
+// fieldsOf returns the fields that a write sets.
+func fieldsOf(r *state.SetRequest, etag string) (bson.M, error) {
 	seconds, err := utils.ParseTTL64(r.Metadata)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if data, ok := r.Value.([]byte); ok && len(data) >= maxDocument {
-		return keyrule.Errorf("a key and its value must have less than %d bytes together, and the value has %d", maxDocument, len(data))
+		return nil, keyrule.Errorf("a key and its value must have less than %d bytes together, and the value has %d", maxDocument, len(data))
 	}
-	etag := uuid.NewString()
 	value, exact := encode(r.Value)
 	// The update is a pipeline, so that the server's clock decides about expiry.
 	fields := bson.M{"value": bson.M{"$literal": value}, "_etag": etag, "_ttl": nil, exactField: "$$REMOVE"}
@@ -40,7 +39,16 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 	if exact != nil {
 		fields[exactField] = bson.M{"$literal": exactValue{ETag: etag, JSON: exact}}
 	}
+	return fields, nil
+}
 
+// Set implements state.Store.
+func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
+	etag := uuid.NewString()
+	fields, err := fieldsOf(r, etag)
+	if err != nil {
+		return err
+	}
 	filter := bson.M{"_id": r.Key}
 	switch {
 	case r.HasETag():
@@ -70,16 +78,6 @@ func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 		return state.NewETagError(state.ETagMismatch, nil)
 	}
 	return err
-}
-
-// BulkSet implements state.BulkStore.
-func (s *store) BulkSet(ctx context.Context, r []state.SetRequest, o state.BulkStoreOpts) error {
-	return state.DoBulkSetDelete(ctx, r, s.Set, o)
-}
-
-// BulkDelete implements state.BulkStore.
-func (s *store) BulkDelete(ctx context.Context, r []state.DeleteRequest, o state.BulkStoreOpts) error {
-	return state.DoBulkSetDelete(ctx, r, s.Delete, o)
 }
 
 // Multi implements state.TransactionalStore.
