@@ -18,6 +18,7 @@ func targetOf(typ, setting, value string, obeysContext bool) *outbound.Target {
 	return target
 }
 
+// Settings of state.sqlite: timeout.
 func TestTimeoutOfAComponent(t *testing.T) {
 	for _, tt := range []struct {
 		typ, setting, value string
@@ -27,6 +28,7 @@ func TestTimeoutOfAComponent(t *testing.T) {
 		{"conversation.echo", "model", "", 0},
 		{"state.postgresql", "timeout", "1m", time.Minute},
 		{"state.postgresql", "TIMEOUTINSECONDS", "2", 2 * time.Second},
+		{"state.sqlite", "timeout", "2s", 2 * time.Second},
 		{"state.sqlite3", "busyTimeout", "8s", 8 * time.Second},
 		{"state.mongodb", "operationTimeout", "30s", 30 * time.Second},
 		{"state.memcached", "timeout", "9000", 9 * time.Second},

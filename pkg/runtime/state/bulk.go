@@ -68,7 +68,7 @@ func sizeOf[R write](r *R) int {
 // store does not answer. It returns the requests that have failed.
 func writeAll[R write](ctx context.Context, s *store, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
 	if len(requests) == 1 {
-		return requests, outbound.Do(ctx, s.target, operation, func(ctx context.Context) error { return send(ctx, requests) })
+		return requests, doWrite(ctx, s.target, operation, func(ctx context.Context) error { return send(ctx, requests) })
 	}
 	var mu sync.Mutex
 	var failed []R
@@ -104,7 +104,7 @@ func writeAll[R write](ctx context.Context, s *store, operation int, requests []
 func writePart[R write](ctx context.Context, t *outbound.Target, operation int, requests []R, send func(context.Context, []R) error) ([]R, error) {
 	var rest atomic.Pointer[[]R] // atomic, because an attempt that took too long can still run during the next one
 	rest.Store(&requests)
-	err := outbound.Do(ctx, t, operation, func(ctx context.Context) error {
+	err := doWrite(ctx, t, operation, func(ctx context.Context) error {
 		tried := *rest.Load()
 		err := send(ctx, tried)
 		if keys := failedKeys(err); len(keys) > 0 { // otherwise, the error does not say what failed

@@ -86,6 +86,7 @@ func TestReadEncryptedValuesOfOthers(t *testing.T) {
 	}
 }
 
+// Settings of state.*: primaryEncryptionKey, secondaryEncryptionKey.
 func TestKeyRotation(t *testing.T) {
 	b := newBlock(t, encrypted(key16, ""))
 	require.NoError(t, b.Save(t.Context(), "s", save("k", `"old"`)))

@@ -210,6 +210,7 @@ func TestOutboxWithAnotherEncryptionKey(t *testing.T) {
 	require.Equal(t, names[0], names[1])
 }
 
+// Settings of state.*: outboxPublishPubsub, outboxPublishTopic, outboxInternalTopic.
 func TestOutboxInASharedTopic(t *testing.T) {
 	for shared, metadata := range map[string]map[string]string{"named": {"outboxInternalTopic": "named"}, "appsaved-outbox": nil} {
 		t.Run(shared, func(t *testing.T) {
@@ -271,4 +272,28 @@ func TestOutboxHidesItsKeys(t *testing.T) {
 	}
 	require.Equal(t, want, found)
 	require.Less(t, pages, 5, "the pages with the ID of the database and with two markers are skipped")
+}
+
+// onlyPubsub is a broker that takes internal messages in one component.
+type onlyPubsub struct {
+	*sidecar
+	name string
+}
+
+func (b onlyPubsub) SendInternal(ctx context.Context, pubsub, topic string, data []byte) error {
+	if pubsub != b.name {
+		return errors.New("no such component")
+	}
+	return b.sidecar.SendInternal(ctx, pubsub, topic, data)
+}
+
+// Settings of state.*: outboxPubsub.
+func TestOutboxWithAnotherBrokerForItsMessages(t *testing.T) {
+	s := &sidecar{topics: newTopics()}
+	s.block = state.New(state.Options{AppID: "app", Broker: onlyPubsub{s, "inner"}, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	open(t, s.block, component.Spec{Name: "s", Type: "state.in-memory", Version: "v1", Metadata: map[string]string{
+		"outboxPublishPubsub": "pubsub", "outboxPublishTopic": "saved", "outboxPubsub": "inner",
+	}})
+	_, message := s.transact(t, `"a"`)
+	require.Contains(t, string(message), `"pubsub":"pubsub"`)
 }

@@ -59,8 +59,9 @@ func (s *store) find(ctx context.Context, finder jsonquery.Finder, text []byte, 
 		}
 		for _, r := range results {
 			answer.Items = s.appendOwn(answer.Items, r.QueryItem)
-			q.After, q.Skip = &jsonquery.Position{Sorted: r.Sorted, Key: r.Key}, 0
+			q.After = new(r.Position())
 		}
+		q.Skip = 0
 		if limit == 0 {
 			return answer, nil
 		}

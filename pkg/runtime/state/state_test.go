@@ -79,6 +79,7 @@ func TestOpenErrors(t *testing.T) {
 	}
 }
 
+// Settings of state.*: actorStateStore.
 func TestOnlyOneStoreKeepsActors(t *testing.T) {
 	b := newBlock(t)
 	actors := func(name, version string) component.Spec {
@@ -141,6 +142,7 @@ func TestCloseWaitsForRunningOperations(t *testing.T) {
 	require.Eventually(t, driver.isClosed, time.Minute, time.Millisecond)
 }
 
+// Settings of state.*: keyPrefix.
 func TestKeyPrefix(t *testing.T) {
 	for strategy, want := range map[string]string{
 		"": "app||k", "appid": "app||k", "appId": "app||k", "name": "s||k", "namespace": "ns.app||k", "none": "k", "shared": "shared||k",

@@ -10,10 +10,12 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/unconfirmed"
 )
 
 // Condition has the options of a write.
@@ -114,7 +116,7 @@ func (b *Block) Delete(ctx context.Context, storeName string, r DeleteRequest) e
 	if err != nil {
 		return errDelete(s.name, r.Key, err)
 	}
-	err = outbound.Do(ctx, s.target, opDelete, func(ctx context.Context) error { return s.driver.Delete(ctx, &request) })
+	err = doWrite(ctx, s.target, opDelete, func(ctx context.Context) error { return s.driver.Delete(ctx, &request) })
 	if err != nil {
 		return errDelete(s.name, r.Key, err)
 	}
@@ -201,7 +203,7 @@ func (s *store) transact(ctx context.Context, operations []Operation, metadata m
 		return nil
 	}
 
-	err = outbound.Do(ctx, s.target, opTransaction, func(ctx context.Context) error {
+	err = doWrite(ctx, s.target, opTransaction, func(ctx context.Context) error {
 		return s.transactional.Multi(ctx, &contrib.TransactionalStateRequest{Operations: steps, Metadata: metadata})
 	})
 	if err != nil {
@@ -241,7 +243,7 @@ func (s *store) setRequest(key string, r *SaveRequest) (contrib.SetRequest, erro
 }
 
 // lifetime removes a ttlInSeconds of 0 or -1, which mean that the value never expires: several drivers would delete it
-// at once. To override the component's ttlInSeconds, it leaves -1.
+// at once. To override a default of the component or of the database, it leaves -1.
 func (s *store) lifetime(metadata map[string]string) map[string]string {
 	const name = "ttlInSeconds"
 	if metadata[name] == "" {
@@ -252,11 +254,14 @@ func (s *store) lifetime(metadata map[string]string) map[string]string {
 	}
 	rest := maps.Clone(metadata)
 	delete(rest, name)
-	if s.expires {
+	if _, hasDefault := s.driver.(defaultTTLStore); hasDefault || s.expires {
 		rest[name] = "-1"
 	}
 	return rest
 }
+
+// defaultTTLStore is a driver whose database can have a time to live for all values, which -1 turns off.
+type defaultTTLStore interface{ HasDefaultTTL() }
 
 func deleteRequest(key string, c *Condition) (contrib.DeleteRequest, error) {
 	r := contrib.DeleteRequest{
@@ -281,7 +286,25 @@ type ConflictReporter interface{ ReportsConflicts() }
 
 // Unanswered reports whether err may be the lack of an answer. The database may have executed the write then.
 func Unanswered(err error) bool {
-	return errors.Is(err, outbound.ErrTimeout) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(net.Error))
+	cutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(net.Error))
+	return cutOff || errors.Is(err, outbound.ErrTimeout) || errors.Is(err, unconfirmed.Err)
+}
+
+// doWrite is outbound.Do for a write. If a declared retry finds a conflict, that may be with the attempt before it.
+func doWrite(ctx context.Context, t *outbound.Target, operation int, write func(context.Context) error) error {
+	var sent atomic.Int32 // an attempt that took too long can still run
+	err := outbound.Do(ctx, t, operation, func(ctx context.Context) error {
+		sent.Add(1)
+		err := write(ctx)
+		if err != nil && unconfirmed.Unsent(err) {
+			sent.Add(-1)
+		}
+		return err
+	})
+	if sent.Load() > 1 {
+		return unconfirmed.Replace(err)
+	}
+	return err
 }
 
 // explain returns an ETagError if a first-write failed because the key has a value.

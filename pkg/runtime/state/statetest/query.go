@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -15,7 +16,7 @@ import (
 )
 
 // RunQueries compares the queries of the store that spec describes with a model. The store may have other values. It
-// must have transactions, and may lack TTL.
+// must have transactions, and may lack TTL and FastQueries.
 func RunQueries(t *testing.T, spec component.Spec, lacks ...string) {
 	t.Helper()
 	s := suite{spec: spec, store: spec.Name, lacks: lacks}
@@ -62,10 +63,15 @@ func (s *suite) queryAll(t *testing.T, filter object, sort []object, limit int) 
 			t.Fatalf("%s: a page has %d items after %d, with a limit of %d", toJSON(t, sort), len(page.Items), len(items), limit)
 		}
 		items = append(items, page.Items...)
-		if token = page.Token; token == "" {
-			return items
+		token = page.Token
+		if token == "" {
+			break
 		}
 	}
+	if len(sort) == 0 { // the order is the database's own
+		slices.SortFunc(items, func(a, b state.Item) int { return strings.Compare(a.Key, b.Key) })
+	}
+	return items
 }
 
 func wantKeys(t *testing.T, items []state.Item, want []string, query ...any) {
@@ -143,11 +149,15 @@ func (s *suite) queryModel(t *testing.T) {
 			}
 		}
 	}
-	for _, order := range []string{"ASC", "desc"} {
-		check(nil, []object{{"key": "a", "order": order}}, 3)
+	count, depth, limit := 100, 2, 3
+	if !s.has(FastQueries) {
+		count, depth, limit = 15, 1, 12
 	}
-	for range 100 {
-		check(m.filter(2), m.sort(), pick(m, []int{0, 0, 7, 25}))
+	for _, order := range []string{"ASC", "desc"} {
+		check(nil, []object{{"key": "a", "order": order}}, limit)
+	}
+	for range count {
+		check(m.filter(depth), m.sort(), pick(m, []int{0, 0, 7, 25}))
 	}
 }
 

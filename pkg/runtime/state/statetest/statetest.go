@@ -32,6 +32,7 @@ const (
 	PromptExpiry = "writes that do not see expired values"
 	LargeValues  = "values of 1 MB"
 	AnyKeys      = "keys with spaces, slashes and other characters than ASCII"
+	FastQueries  = "the speed for hundreds of queries"
 )
 
 // Run tests the store that spec describes. The test changes values in the store. It leaves out

@@ -30,7 +30,13 @@ type Result struct {
 	// Sorted has the value of each field of the query's Sort, as the database sees it. Query.SortedBy returns
 	// that for JSON. For a value whose fields the database cannot see, it is SortedBy(nil).
 	Sorted []any
+	// Cursor is for a database that can resume a query without Sort only by a token of its own. Only that of the last
+	// result counts. It comes back in After.
+	Cursor string
 }
+
+// Position returns the place of the result in the order of its query.
+func (r *Result) Position() Position { return Position{Sorted: r.Sorted, Key: r.Key, Cursor: r.Cursor} }
 
 // Query selects a page of an app's values. All its texts come from users.
 type Query struct {
@@ -39,7 +45,7 @@ type Query struct {
 	// Filter is nil if all values match.
 	Filter *Filter
 	// Sort orders the results by Compare. Ties are ordered by key, always upward. The database chooses the order of
-	// keys, but uses the same for After.
+	// keys, but uses the same for After. Without Sort, any fixed order will do.
 	Sort []Order
 	// After is the last result of the page before, or nil.
 	After *Position
@@ -73,6 +79,8 @@ type Position struct {
 	Sorted []any
 	// Key is that in the database.
 	Key string
+	// Cursor is that of the Result.
+	Cursor string
 }
 
 // Operator is what a Filter does.

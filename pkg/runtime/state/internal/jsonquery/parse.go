@@ -169,11 +169,12 @@ const tokenVersion = "v1."
 type token struct {
 	Sorted []any  `json:"s,omitempty"`
 	Key    []byte `json:"k"` // without the prefix
+	Cursor string `json:"c,omitempty"`
 }
 
 // Token returns the token for the page after a position.
 func (q *Query) Token(p *Position) (string, error) {
-	t := token{Key: []byte(strings.TrimPrefix(p.Key, q.Prefix)), Sorted: slices.Clone(p.Sorted)}
+	t := token{Key: []byte(strings.TrimPrefix(p.Key, q.Prefix)), Sorted: slices.Clone(p.Sorted), Cursor: p.Cursor}
 	for i, value := range t.Sorted {
 		if RankOf(value) == RankOther {
 			t.Sorted[i] = []any{} // its content does not count, and can be large
@@ -199,6 +200,6 @@ func (q *Query) resume(text string) error {
 	if !decoded || len(t.Sorted) != len(q.Sort) {
 		return fmt.Errorf("the token %.40q is not that of a page of this query: start again without a token", text)
 	}
-	q.After = &Position{Sorted: t.Sorted, Key: q.Prefix + string(t.Key)}
+	q.After = &Position{Sorted: t.Sorted, Key: q.Prefix + string(t.Key), Cursor: t.Cursor}
 	return nil
 }
