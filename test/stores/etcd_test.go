@@ -2,6 +2,7 @@ package stores
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/state"
@@ -9,11 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // Values that a sidecar of Dapr has written stay readable, and the other way around.
+//
+// Settings of state.etcd: endpoints, keyPrefixPath.
 func TestEtcdHasTheFormatOfTheLibrary(t *testing.T) {
 	t.Parallel()
 	address := servers.Etcd(t)
@@ -27,7 +31,7 @@ func TestEtcdHasTheFormatOfTheLibrary(t *testing.T) {
 			base.Properties = metadata
 			require.NoError(t, driver.Init(t.Context(), base))
 			defer driver.Close()
-			b := open(t, spec("state.etcd", version, metadata))
+			b := open(t, with(spec("state.etcd", version, metadata), "endpoints", address+", "+address))
 
 			lasting := map[string]string{"ttlInSeconds": "100"}
 			require.NoError(t, driver.Set(t.Context(), &contrib.SetRequest{Key: "app||theirs", Value: json.RawMessage(`{"n":1}`), Metadata: lasting}))
@@ -45,4 +49,28 @@ func TestEtcdHasTheFormatOfTheLibrary(t *testing.T) {
 			require.Equal(t, version == "v2", item.Metadata["ttlExpireTime"] != "")
 		})
 	}
+}
+
+// Settings of state.etcd: maxTxnOps.
+func TestEtcdBatches(t *testing.T) {
+	t.Parallel()
+	cable := servers.NewCable(t, servers.Etcd(t))
+	s := spec("state.etcd", "v2", map[string]string{"endpoints": cable.Address})
+	statetest.RunBatches(t, s, cable.RoundTrips, 50)
+
+	var saves []state.SaveRequest
+	for i := range 200 {
+		saves = append(saves, jsonValue(fmt.Sprint("k", i), `1`))
+		saves[i].Metadata = map[string]string{"ttlInSeconds": fmt.Sprint(1000 + i)}
+	}
+	c := newClient(t, s)
+	require.Less(t, cable.RoundTrips(func() { require.NoError(t, c.save(saves...)) }), 100, "the leases are granted together")
+	require.NotEmpty(t, c.get("k199").Metadata)
+
+	saves[199].Value = []byte(`2`)
+	require.NoError(t, newClient(t, with(s, "maxTxnOps", "1000")).save(saves...), "the server allows only 128 operations")
+	c.want("k199", `2`)
+	small, none := newClient(t, with(s, "maxTxnOps", "1")), state.Condition{}
+	require.NoError(t, small.save(saves[:3]...))
+	require.ErrorContains(t, small.transact(deleteOf("a", none), deleteOf("b", none)), "more than what the state store supports: 1")
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -42,7 +43,7 @@ import (
 
 // Store is an etcd state store.
 type Store struct {
-	state.BulkStore
+	state.BulkStore // sends the entries one by one, for a server that refuses a batch
 
 	plain    bool // values are stored as in version v1
 	client   *clientv3.Client
@@ -152,10 +153,15 @@ func (s *Store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 	if err != nil {
 		return nil, explain(err, len(r.Key))
 	}
-	if len(found.Kvs) == 0 {
+	return s.decode(ctx, r, found.Kvs)
+}
+
+// decode returns the value in the answer to a read of one key.
+func (s *Store) decode(ctx context.Context, r *state.GetRequest, found []*mvccpb.KeyValue) (*state.GetResponse, error) {
+	if len(found) == 0 {
 		return &state.GetResponse{}, nil
 	}
-	kv := found.Kvs[0]
+	kv := found[0]
 	etag := strconv.FormatInt(kv.ModRevision, 10)
 	if s.plain {
 		response := &state.GetResponse{Data: kv.Value, ETag: &etag}
@@ -202,34 +208,13 @@ func (s *Store) write(ctx context.Context, operations ...state.TransactionalStat
 	writes := make(map[string]clientv3.Op, len(operations)) // the last one of each key: the server refuses a second one
 	leases := make(map[int64]clientv3.LeaseID)              // by time to live in seconds
 	for _, o := range operations {
-		key := s.folder() + o.GetKey()
-		size += len(key)
-		var etag *string
-		switch o := o.(type) {
-		case state.SetRequest:
-			etag = o.ETag
-			if !o.HasETag() && o.Options.Concurrency == state.FirstWrite {
-				conditions = append(conditions, clientv3.Compare(clientv3.CreateRevision(key), "=", 0))
-			}
-			value, lease, err := s.encode(ctx, &o, leases)
-			if err != nil {
-				return err
-			}
-			size += len(value)
-			writes[key] = clientv3.OpPut(key, value, clientv3.WithLease(lease))
-		case state.DeleteRequest:
-			etag = o.ETag
-			writes[key] = clientv3.OpDelete(key)
-		default:
-			return fmt.Errorf("etcd: unsupported operation %s", o.Operation())
+		own, write, err := s.plan(ctx, o, leases)
+		if err != nil {
+			return err
 		}
-		if etag != nil && *etag != "" {
-			revision, err := strconv.ParseInt(*etag, 10, 64)
-			if err != nil || revision < 1 { // a missing key has the revision 0
-				return state.NewETagError(state.ETagInvalid, fmt.Errorf("etag %q is not the revision of a key", *etag))
-			}
-			conditions = append(conditions, clientv3.Compare(clientv3.ModRevision(key), "=", revision))
-		}
+		conditions = append(conditions, own...)
+		size += len(write.KeyBytes()) + len(write.ValueBytes())
+		writes[o.GetKey()] = write
 	}
 
 	result, err := s.client.Txn(ctx).If(conditions...).Then(slices.Collect(maps.Values(writes))...).Commit()
@@ -243,7 +228,44 @@ func (s *Store) write(ctx context.Context, operations ...state.TransactionalStat
 	for _, lease := range leases {
 		_, _ = s.client.Revoke(ctx, lease) // otherwise it ends by itself
 	}
+	return conflict()
+}
+
+func conflict() error {
 	return state.NewETagError(state.ETagMismatch, errors.New("a key has another revision, or has a value already"))
+}
+
+// plan returns the write for an operation, and its conditions.
+func (s *Store) plan(
+	ctx context.Context, o state.TransactionalStateOperation, leases map[int64]clientv3.LeaseID,
+) (conditions []clientv3.Cmp, write clientv3.Op, _ error) {
+	key := s.folder() + o.GetKey()
+	var etag *string
+	switch o := o.(type) {
+	case state.SetRequest:
+		etag = o.ETag
+		if !o.HasETag() && o.Options.Concurrency == state.FirstWrite {
+			conditions = append(conditions, clientv3.Compare(clientv3.CreateRevision(key), "=", 0))
+		}
+		value, lease, err := s.encode(ctx, &o, leases)
+		if err != nil {
+			return nil, write, err
+		}
+		write = clientv3.OpPut(key, value, clientv3.WithLease(lease))
+	case state.DeleteRequest:
+		etag = o.ETag
+		write = clientv3.OpDelete(key)
+	default:
+		return nil, write, fmt.Errorf("etcd: unsupported operation %s", o.Operation())
+	}
+	if etag != nil && *etag != "" {
+		revision, err := strconv.ParseInt(*etag, 10, 64)
+		if err != nil || revision < 1 { // a missing key has the revision 0
+			return nil, write, state.NewETagError(state.ETagInvalid, fmt.Errorf("etag %q is not the revision of a key", *etag))
+		}
+		conditions = append(conditions, clientv3.Compare(clientv3.ModRevision(key), "=", revision))
+	}
+	return conditions, write, nil
 }
 
 // explain returns the rule for requests if one is too large. Its keys and values have that many bytes.

@@ -40,18 +40,21 @@ func (s *Store) write(ctx context.Context, operations []operation) error {
 	return <-w.done
 }
 
-// lead commits first with the writes that wait, gives each its result, and frees s.writer.
-func (s *Store) lead(first *write) {
+// lead commits its own writes with those that wait, gives each its result, and frees s.writer.
+func (s *Store) lead(own ...*write) {
 	defer func() { <-s.writer }()
 	// Requests that are ready to run reach the queue, and other processes can take the lock.
 	runtime.Gosched()
 	// The others join when the file is locked. Until then, they can give up.
-	tx, err := s.db.BeginTx(context.WithoutCancel(first.ctx), nil)
+	tx, err := s.db.BeginTx(context.WithoutCancel(own[0].ctx), nil)
 	if err != nil {
-		first.done <- err
+		for _, w := range own {
+			w.done <- err
+		}
 		return
 	}
-	group := s.gather(first)
+	last := len(own) - 1
+	group := slices.Concat(own[:last], s.gather(own[last]))
 	results := slices.Repeat([]error{errAborted}, len(group))
 	defer func() { // also after a panic
 		for i, w := range group {

@@ -11,6 +11,8 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/google/uuid"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
 
 // Set implements state.Store.
@@ -20,13 +22,47 @@ func (s *Store) Set(ctx context.Context, r *state.SetRequest) error { return s.t
 func (s *Store) Delete(ctx context.Context, r *state.DeleteRequest) error { return s.transact(ctx, *r) }
 
 // BulkSet implements state.BulkStore.
-func (s *Store) BulkSet(ctx context.Context, r []state.SetRequest, o state.BulkStoreOpts) error {
-	return state.DoBulkSetDelete(ctx, r, s.Set, o)
+func (s *Store) BulkSet(ctx context.Context, r []state.SetRequest, _ state.BulkStoreOpts) error {
+	return writeEach(ctx, s, r, setOperation)
 }
 
 // BulkDelete implements state.BulkStore.
-func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, o state.BulkStoreOpts) error {
-	return state.DoBulkSetDelete(ctx, r, s.Delete, o)
+func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, _ state.BulkStoreOpts) error {
+	return writeEach(ctx, s, r, deleteOperation)
+}
+
+// BatchLimits implements batch.Limiter. A batch is one transaction.
+func (*Store) BatchLimits() batch.Limits {
+	return batch.Limits{Writes: maxGroupOperations, Bytes: maxGroupBytes}
+}
+
+// writeEach executes the requests in one commit. Each has its own result.
+func writeEach[R state.StateRequest](ctx context.Context, s *Store, requests []R, encode func(*R) (operation, error)) error {
+	var errs []error
+	var keys []string
+	var group []*write
+	for i, r := range requests {
+		o, err := encode(&requests[i])
+		if err != nil {
+			errs = append(errs, state.NewBulkStoreError(r.GetKey(), err))
+			continue
+		}
+		keys = append(keys, r.GetKey())
+		group = append(group, &write{ctx: ctx, operations: []operation{o}, done: make(chan error, 1)})
+	}
+	if len(group) == 0 {
+		return errors.Join(errs...)
+	}
+	if err := acquire(ctx, s.writer); err != nil {
+		return err
+	}
+	s.lead(group...)
+	for i, w := range group {
+		if err := <-w.done; err != nil {
+			errs = append(errs, state.NewBulkStoreError(keys[i], err))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // Multi implements state.TransactionalStore.
