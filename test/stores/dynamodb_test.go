@@ -30,6 +30,9 @@ func TestDynamoDB(t *testing.T) {
 	s := with(dynamoDB(servers.DynamoDB(t, "state", "key")), "ttlAttributeName", "expires")
 	statetest.Run(t, s, statetest.Transactions, statetest.KeyLists, statetest.LargeValues)
 	statetest.RunDurable(t, s)
+	cable := servers.NewCable(t, strings.TrimPrefix(s.Metadata["endpoint"], "http://"))
+	statetest.RunBatches(t, with(s, "endpoint", "http://"+cable.Address), cable.RoundTrips, 50)
+	loseAnswers(t, s, "endpoint")
 
 	c := newClient(t, s)
 	shareValues(t, c, openLibrary(t, dynamodb.NewDynamoDBStateStore, s))

@@ -3,6 +3,7 @@
 //
 //   - A transaction ignores the etag of a delete, and the conditions of all but the last operation on a key.
 //   - An expired item counts until the service removes it, which can take days.
+//   - A write whose answer was lost is repeated, and then reported as a conflict.
 package dynamodb
 
 import (
@@ -11,7 +12,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +26,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/unconfirmed"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -45,9 +46,7 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := &store{StateStore: driver.NewDynamoDBStateStore(log).(*driver.StateStore), Rule: keyrule.Rule{MaxBytes: 2048, UTF8: true}, log: log}
-	s.BulkStore = state.NewDefaultBulkStore(s)
-	return s
+	return &store{StateStore: driver.NewDynamoDBStateStore(log).(*driver.StateStore), Rule: keyrule.Rule{MaxBytes: 2048, UTF8: true}, log: log}
 }
 
 // Init implements state.Store.
@@ -84,19 +83,25 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 		return err
 	}
 	c := s.condition(*r)
+	var attempts unconfirmed.Write
 	_, err = s.client.PutItem(ctx, &dynamodb.PutItemInput{
 		TableName: &s.table, Item: item, ConditionExpression: c.text, ExpressionAttributeNames: c.names, ExpressionAttributeValues: c.values,
-	})
-	return conflict(err)
+		ReturnValuesOnConditionCheckFailure: types.ReturnValuesOnConditionCheckFailureAllOld,
+	}, watch(&attempts))
+	if failed, ok := errors.AsType[*types.ConditionalCheckFailedException](err); ok && textOf(failed.Item["etag"]) == textOf(item["etag"]) {
+		return nil // an attempt whose answer was lost has written the item
+	}
+	return attempts.Result(conflict(err))
 }
 
 // Delete implements state.Store.
 func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	c := s.condition(*r)
+	var attempts unconfirmed.Write
 	_, err := s.client.DeleteItem(ctx, &dynamodb.DeleteItemInput{
 		TableName: &s.table, Key: s.key(r.Key), ConditionExpression: c.text, ExpressionAttributeNames: c.names, ExpressionAttributeValues: c.values,
-	})
-	return conflict(err)
+	}, watch(&attempts))
+	return attempts.Result(conflict(err))
 }
 
 // Multi implements state.TransactionalStore. The service takes one operation for a key. It gets the last one,
@@ -124,7 +129,8 @@ func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 			TableName: &s.table, Item: item, ConditionExpression: c.text, ExpressionAttributeNames: c.names, ExpressionAttributeValues: c.values,
 		}})
 	}
-	_, err := s.client.TransactWriteItems(ctx, &dynamodb.TransactWriteItemsInput{TransactItems: writes})
+	// The client gives all attempts one token, so the service executes them only once.
+	_, err := s.client.TransactWriteItems(ctx, &dynamodb.TransactWriteItemsInput{TransactItems: writes}, retryIf(orBusy))
 	return conflict(err)
 }
 
@@ -210,12 +216,7 @@ func (s *store) condition(operations ...state.TransactionalStateOperation) expre
 // conflict returns an ETagError if err says that a condition was false. Otherwise it returns err.
 func conflict(err error) error {
 	_, failed := errors.AsType[*types.ConditionalCheckFailedException](err)
-	if canceled, ok := errors.AsType[*types.TransactionCanceledException](err); ok {
-		failed = slices.ContainsFunc(canceled.CancellationReasons, func(r types.CancellationReason) bool {
-			return r.Code != nil && *r.Code == "ConditionalCheckFailed"
-		})
-	}
-	if failed {
+	if failed || canceledFor(err, "ConditionalCheckFailed") {
 		return state.NewETagError(state.ETagMismatch, err)
 	}
 	return err
@@ -223,3 +224,6 @@ func conflict(err error) error {
 
 // UniqueETags tells the building block that no ETag comes back: each is random.
 func (*store) UniqueETags() map[string]string { return nil }
+
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (*store) ReportsConflicts() {}
