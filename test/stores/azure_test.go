@@ -1,13 +1,12 @@
 package stores
 
 import (
+	"bytes"
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/state"
@@ -21,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
+// Settings of state.azure.blobstorage: retryCount.
 func TestAzureStorage(t *testing.T) {
 	t.Parallel()
 	account := servers.Azurite(t)
@@ -34,6 +34,18 @@ func TestAzureStorage(t *testing.T) {
 	t.Run("blobs v2", func(t *testing.T) {
 		statetest.Run(t, blobs("v2"), lacks...)
 		statetest.RunDurable(t, blobs("v2"))
+		loseAnswers(t, blobs("v2"), "endpoint")
+
+		var attempts atomic.Int32
+		c := newClient(t, behindProxy(t, with(blobs("v2"), "retryCount", "5"), "endpoint", func(r *http.Request, forward func() int) int {
+			if !strings.HasSuffix(r.URL.Path, "refused") {
+				return forward()
+			}
+			attempts.Add(1)
+			return http.StatusServiceUnavailable
+		}))
+		require.Error(t, c.save(jsonValue("refused", `1`)))
+		require.EqualValues(t, 6, attempts.Load())
 	})
 	// The versions differ only in the names of the blobs. Those of v1 have no prefix, so the suite does not apply.
 	t.Run("blobs v1", func(t *testing.T) {
@@ -51,6 +63,7 @@ func TestAzureStorage(t *testing.T) {
 		})
 		statetest.Run(t, s, append(lacks, statetest.LargeValues)...)
 		statetest.RunDurable(t, s)
+		loseAnswers(t, s, "serviceURL")
 
 		c, dapr := newClient(t, s), openLibrary(t, tablestorage.NewAzureTablesStateStore, s)
 		shareValues(t, c, dapr)
@@ -61,6 +74,8 @@ func TestAzureStorage(t *testing.T) {
 }
 
 // In the emulator, values do not expire, and a transaction that fails keeps its earlier operations.
+//
+// Settings of state.azure.cosmosdb: url, masterKey, database, collection, contenttype.
 func TestCosmosDB(t *testing.T) {
 	t.Parallel()
 	address, key := servers.CosmosDB(t, "database", "state")
@@ -68,6 +83,8 @@ func TestCosmosDB(t *testing.T) {
 	statetest.Run(t, s, statetest.Transactions, statetest.TTL, statetest.KeyLists, statetest.AnyKeys)
 	statetest.RunDurable(t, s)
 
+	t.Run("query suite", func(t *testing.T) { statetest.RunQueries(t, s, statetest.TTL, statetest.FastQueries) })
+	t.Run("lost answers", func(t *testing.T) { loseAnswers(t, s, "url") })
 	t.Run("shares a container with Dapr", func(t *testing.T) {
 		c, dapr := newClient(t, s), openLibrary(t, cosmosdb.NewCosmosDBStateStore, s)
 		shareValues(t, c, dapr)
@@ -86,8 +103,9 @@ func TestCosmosDB(t *testing.T) {
 		results, _ := c.query(`{"filter":{"EQ":{"kind":"number"}}}`)
 		require.ElementsMatch(t, []string{"short=" + short, "long=" + long}, results)
 	})
+	t.Run("queries through the gateway", func(t *testing.T) { queryCosmosDB(t, s) })
 	t.Run("text", func(t *testing.T) {
-		c := newClient(t, with(s, "contentType", "text/plain"))
+		c := newClient(t, with(s, "contenttype", "text/plain"))
 		require.NoError(t, c.save(bytesValue("text", `a "b"`), jsonValue("string", `"a"`), bytesValue("binary", "\xff")))
 		c.want("text", `a "b"`)
 		c.want("string", `"a"`)
@@ -98,6 +116,9 @@ func TestCosmosDB(t *testing.T) {
 		r.Metadata = map[string]string{"ttlInSeconds": "100"}
 		require.NoError(t, c.save(r))
 		require.NotEmpty(t, c.get("expires").Metadata["ttlExpireTime"])
+		r.Metadata["ttlInSeconds"] = "0"
+		require.NoError(t, c.save(r))
+		require.Empty(t, c.get("expires").Metadata)
 	})
 	t.Run("a large object with spaces is not copied", func(t *testing.T) {
 		c, large := newClient(t, s), `{"text": "`+strings.Repeat("x", 1<<20)+`"}`
@@ -111,27 +132,42 @@ func TestCosmosDB(t *testing.T) {
 
 func readCosmosDB(t *testing.T, s component.Spec) {
 	t.Helper()
-	emulator, err := url.Parse(s.Metadata["url"])
-	require.NoError(t, err)
-	forward, levels := httputil.NewSingleHostReverseProxy(emulator), make(chan string, 10)
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	levels := make(chan string, 10)
+	c := newClient(t, behindProxy(t, s, "url", func(r *http.Request, forward func() int) int {
 		if strings.HasSuffix(r.URL.Path, "watched") {
 			levels <- r.Header.Get("X-Ms-Consistency-Level")
 		}
-		// The client calls the address that the account names.
-		answer := httptest.NewRecorder()
-		forward.ServeHTTP(answer, r)
-		w.WriteHeader(answer.Code)
-		io.WriteString(w, strings.NewReplacer("https://"+emulator.Host, "http://"+r.Host, emulator.Host, r.Host).Replace(answer.Body.String()))
+		return forward()
 	}))
-	t.Cleanup(proxy.Close)
-	c := newClient(t, with(s, "url", proxy.URL))
 	for consistency, want := range map[string]string{"strong": "", "": "", "eventual": "Eventual"} {
 		_, err := c.Get(t.Context(), "statestore", state.GetRequest{Key: "watched", Consistency: consistency})
 		require.NoError(t, err)
 		require.Len(t, levels, 1)
 		require.Equal(t, want, <-levels, consistency)
 	}
+}
+
+// The emulator ignores the partition of a query, and orders across partitions, which the service's gateway can refuse.
+func queryCosmosDB(t *testing.T, s component.Spec) {
+	t.Helper()
+	var partition atomic.Value
+	c := newClient(t, behindProxy(t, with(s, "keyPrefix", "gateway"), "url", func(r *http.Request, forward func() int) int {
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		partition.Store(r.Header.Get("X-Ms-Documentdb-Partitionkey"))
+		if bytes.Contains(body, []byte("ORDER BY")) {
+			return http.StatusBadRequest
+		}
+		return forward()
+	}))
+	require.NoError(t, c.save(jsonValue("a", `{"n":10}`), jsonValue("b", `{"n":9}`), jsonValue("c", `{"n":11}`)))
+	results, _ := c.query(`{"sort":[{"key":"n"}],"page":{"limit":2}}`)
+	require.Equal(t, []string{`b={"n":9}`, `a={"n":10}`}, results)
+	require.Empty(t, partition.Load())
+
+	_, err := c.Query(t.Context(), "statestore", []byte(`{}`), map[string]string{"partitionKey": "one"})
+	require.NoError(t, err)
+	require.Equal(t, `["one"]`, partition.Load())
 }
 
 func transactInCosmosDB(t *testing.T, c client) {

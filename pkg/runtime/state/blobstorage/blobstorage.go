@@ -1,5 +1,6 @@
 // Package blobstorage is the state store for Azure Blob Storage: the drivers of components-contrib, with the
-// rule for keys. Unlike them, it reports a conflict for a delete with an etag if the key has no value.
+// rule for keys. Unlike them, it reports a conflict for a delete with an etag if the key has no value, and none for a write
+// that may have been applied.
 package blobstorage
 
 import (
@@ -14,7 +15,10 @@ import (
 	v1 "github.com/dapr/components-contrib/state/azure/blobstorage/v1"
 	v2 "github.com/dapr/components-contrib/state/azure/blobstorage/v2"
 	"github.com/dapr/kit/logger"
+	kitmetadata "github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/azureretry"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -26,8 +30,12 @@ type driver interface {
 type store struct {
 	driver
 	state.BulkStore
+	batch.OneByOne
 
 	dropsPrefix bool
+	settings    struct {
+		RetryCount int32 `mapstructure:"retryCount" mapstructurealiases:"getBlobRetryCount"`
+	}
 }
 
 // NewV1 returns a store whose blobs have the names of the keys without their prefix. Call Init before other methods.
@@ -40,6 +48,14 @@ func wrap(d state.Store, dropsPrefix bool) *store {
 	s := &store{driver: d.(driver), dropsPrefix: dropsPrefix}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
+}
+
+// Init implements state.Store.
+func (s *store) Init(ctx context.Context, md state.Metadata) error {
+	if err := kitmetadata.DecodeMetadata(md.Properties, &s.settings); err != nil {
+		return err
+	}
+	return s.driver.Init(ctx, md)
 }
 
 // CheckKey implements keyrule.Checker.
@@ -65,15 +81,17 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 	own := *r
 	own.Metadata = maps.Clone(r.Metadata) // the driver deletes entries, while other writes of the request read them
 	var response *http.Response
+	ctx, attempts := azureretry.Watch(ctx, s.settings.RetryCount)
 	err := s.driver.Set(policy.WithCaptureResponse(ctx, &response), &own)
-	return conflict(err, response, r.HasETag())
+	return attempts.Result(conflict(err, response, r.HasETag()))
 }
 
 // Delete implements state.Store.
 func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	var response *http.Response
+	ctx, attempts := azureretry.Watch(ctx, s.settings.RetryCount)
 	err := s.driver.Delete(policy.WithCaptureResponse(ctx, &response), r)
-	return conflict(err, response, r.HasETag())
+	return attempts.Result(conflict(err, response, r.HasETag()))
 }
 
 // conflict returns an ETagError if the response reports a conflict that the driver does not know. Otherwise it returns err.
@@ -86,3 +104,6 @@ func conflict(err error, response *http.Response, hasETag bool) error {
 	}
 	return err
 }
+
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (*store) ReportsConflicts() {}

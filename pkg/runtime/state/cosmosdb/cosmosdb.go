@@ -1,11 +1,11 @@
-// Package cosmosdb is the state store for Azure Cosmos DB. The driver of components-contrib checks the settings
-// and executes queries. This package reads and writes the same documents, because that driver has bugs that a wrapper
-// cannot fix:
+// Package cosmosdb is the state store for Azure Cosmos DB. The driver of components-contrib checks the settings.
+// This package reads, writes and queries the same documents, because that driver has bugs that a wrapper cannot fix:
 //
 //   - It rounds every number that it reads to six decimals.
 //   - A write with an etag succeeds if the key was deleted.
 //   - A transaction without the metadata partitionKey saves where a get does not look.
 //   - A transaction fails if it deletes a key without a value.
+//   - A query finds the values of all apps, and its pages skip results.
 package cosmosdb
 
 import (
@@ -21,6 +21,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -59,6 +60,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 func connect(url, masterKey string, properties map[string]string) (*azcosmos.Client, error) {
 	options := new(azcosmos.ClientOptions)
 	options.PerCallPolicies = []policy.Policy{allPartitions{}}
+	options.PerRetryPolicies = []policy.Policy{watcher{}}
 	if masterKey != "" {
 		key, err := azcosmos.NewKeyCredential(masterKey)
 		if err != nil {
@@ -77,12 +79,15 @@ func connect(url, masterKey string, properties map[string]string) (*azcosmos.Cli
 	return azcosmos.NewClient(url, token, options)
 }
 
-// allPartitions makes every query search all partitions. The client has no option for that.
+// everyPartition is the partition key of a query that searches all partitions. Those of documents are strings.
+func everyPartition() azcosmos.PartitionKey { return azcosmos.NewPartitionKeyBool(true) }
+
+// allPartitions makes a query for everyPartition search them all. The client has no option for that.
 type allPartitions struct{}
 
 // Do implements policy.Policy.
 func (allPartitions) Do(r *policy.Request) (*http.Response, error) {
-	if header := r.Raw().Header; header.Get("X-Ms-Documentdb-Query") != "" {
+	if header := r.Raw().Header; header.Get("X-Ms-Documentdb-Partitionkey") == "[true]" {
 		header.Del("X-Ms-Documentdb-Partitionkey")
 		header.Set("X-Ms-Documentdb-Query-Enablecrosspartition", "true")
 	}
@@ -107,3 +112,15 @@ func partitionOf(key string, md map[string]string) (string, error) {
 	}
 	return key, nil
 }
+
+// BatchLimits implements batch.Limiter. The service has batches of writes only within a partition, and each key has its own
+// by default. A read is a query, whose size it limits.
+func (*store) BatchLimits() batch.Limits {
+	return batch.Limits{Writes: 1, Bytes: 128 << 10, Parallel: batch.OneByOne{}.BatchLimits().Parallel}
+}
+
+// HasDefaultTTL tells the building block that a container can have a time to live for all its values.
+func (*store) HasDefaultTTL() {}
+
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (*store) ReportsConflicts() {}

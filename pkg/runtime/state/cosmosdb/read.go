@@ -71,35 +71,9 @@ func (s *store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkG
 	return items, nil
 }
 
-// Query implements state.Querier. It reads the driver's results again, with all their digits.
-func (s *store) Query(ctx context.Context, r *state.QueryRequest) (*state.QueryResponse, error) {
-	answer, err := s.StateStore.Query(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	for results := range slices.Chunk(answer.Results, 1000) { // the service limits the size of a query
-		keys := make([]string, len(results))
-		for i := range results {
-			keys[i] = results[i].Key
-		}
-		found, err := s.find(ctx, keys)
-		if err != nil {
-			return nil, err
-		}
-		for i, item := range results {
-			for _, d := range found[item.Key] {
-				if data, err := d.data(); err == nil && d.ETag == *item.ETag {
-					results[i].Data = data
-				}
-			}
-		}
-	}
-	return answer, nil
-}
-
 // find returns the documents of the keys in all partitions.
 func (s *store) find(ctx context.Context, keys []string) (map[string][]document, error) {
-	pages := s.container.NewQueryItemsPager("SELECT * FROM d WHERE ARRAY_CONTAINS(@keys, d.id)", azcosmos.NullPartitionKey,
+	pages := s.container.NewQueryItemsPager("SELECT * FROM d WHERE ARRAY_CONTAINS(@keys, d.id)", everyPartition(),
 		&azcosmos.QueryOptions{QueryParameters: []azcosmos.QueryParameter{{Name: "@keys", Value: keys}}})
 	found := make(map[string][]document)
 	for pages.More() {

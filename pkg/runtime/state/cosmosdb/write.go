@@ -45,6 +45,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 		return err
 	}
 	in, options := azcosmos.NewPartitionKeyString(partition), itemOptions(r.Options.Consistency)
+	ctx, attempts := watch(ctx)
 	switch {
 	case r.HasETag():
 		options.IfMatchEtag = (*azcore.ETag)(r.ETag)
@@ -54,7 +55,7 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 	default:
 		_, err = s.container.UpsertItem(ctx, in, item, options)
 	}
-	return explain(err, status(err), r.HasETag())
+	return attempts.Result(explain(err, status(err), r.HasETag()))
 }
 
 // Delete implements state.Store.
@@ -65,11 +66,12 @@ func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
 	}
 	options := itemOptions(r.Options.Consistency)
 	options.IfMatchEtag = (*azcore.ETag)(r.ETag)
+	ctx, attempts := watch(ctx)
 	_, err = s.container.DeleteItem(ctx, azcosmos.NewPartitionKeyString(partition), r.Key, options)
 	if status(err) == http.StatusNotFound && !r.HasETag() {
 		return nil
 	}
-	return explain(err, status(err), r.HasETag())
+	return attempts.Result(explain(err, status(err), r.HasETag()))
 }
 
 // Multi implements state.TransactionalStore.
@@ -78,7 +80,12 @@ func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 	if err != nil {
 		return err
 	}
-	for operations := slices.Clone(r.Operations); len(operations) > 0; {
+	ctx, attempts := watch(ctx)
+	return attempts.Result(s.transact(ctx, slices.Clone(r.Operations), partition))
+}
+
+func (s *store) transact(ctx context.Context, operations []state.TransactionalStateOperation, partition string) error {
+	for len(operations) > 0 {
 		batch, err := s.batch(operations, partition)
 		if err != nil {
 			return err

@@ -1,15 +1,17 @@
 // Package tablestorage is the state store for Azure Table Storage. It uses the driver of
-// components-contrib, has the rule for keys, and fixes three bugs:
+// components-contrib, has the rule for keys, and fixes four bugs:
 //
 //   - Binary values came back changed.
 //   - A key with an apostrophe could be saved, but not read or deleted.
 //   - A write with an etag created a key that was deleted.
+//   - A write was reported as a conflict although it had been applied, and so was every failed delete with an etag.
 package tablestorage
 
 import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -19,15 +21,20 @@ import (
 	driver "github.com/dapr/components-contrib/state/azure/tablestorage"
 	"github.com/dapr/kit/logger"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/azureretry"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
 )
 
-type store struct{ *driver.StateStore }
+type store struct {
+	*driver.StateStore
+	batch.OneByOne
+}
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	s := store{driver.NewAzureTablesStateStore(log).(*driver.StateStore)}
+	s := store{StateStore: driver.NewAzureTablesStateStore(log).(*driver.StateStore)}
 	s.BulkStore = state.NewDefaultBulkStore(s)
 	return s
 }
@@ -56,7 +63,18 @@ func (s store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse
 
 // Delete implements state.Store.
 func (s store) Delete(ctx context.Context, r *state.DeleteRequest) error {
-	return s.StateStore.Delete(ctx, &state.DeleteRequest{Key: stored(r.Key), ETag: r.ETag})
+	ctx, attempts := azureretry.Watch(ctx, 0)
+	err := s.StateStore.Delete(ctx, &state.DeleteRequest{Key: stored(r.Key), ETag: r.ETag})
+	if conflict, ok := errors.AsType[*state.ETagError](err); ok && !isConflict(conflict.Unwrap()) {
+		return conflict.Unwrap()
+	}
+	return attempts.Result(err)
+}
+
+// isConflict reports whether the service has refused a delete for its etag. It answers 400 to a malformed one.
+func isConflict(err error) bool {
+	e, ok := errors.AsType[*azcore.ResponseError](err)
+	return ok && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusPreconditionFailed}, e.StatusCode)
 }
 
 // Set implements state.Store. With an etag, it can still create a key that is deleted during the call.
@@ -70,7 +88,8 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 			return state.NewETagError(state.ETagMismatch, nil)
 		}
 	}
-	err := s.StateStore.Set(ctx, textvalue.Encode(*r))
+	ctx, attempts := azureretry.Watch(ctx, 0)
+	err := attempts.Result(s.StateStore.Set(ctx, textvalue.Encode(*r)))
 	// The documented limit for a key is both 1024 characters and 1 KiB. So the server decides about those in between.
 	longKey := len(utf16.Encode([]rune(stored(r.Key)))) > 512
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && (e.ErrorCode == "PropertyValueTooLarge" || longKey && e.StatusCode == http.StatusBadRequest) {
@@ -78,3 +97,6 @@ func (s store) Set(ctx context.Context, r *state.SetRequest) error {
 	}
 	return err
 }
+
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (store) ReportsConflicts() {}
