@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
+// Settings of state.cassandra: table, keyspace, replicationFactor.
 func TestCassandra(t *testing.T) {
 	t.Parallel()
 	address := servers.Cassandra(t)
@@ -38,6 +39,18 @@ func TestCassandra(t *testing.T) {
 		var value []byte
 		require.NoError(t, session.Query(`SELECT value FROM dapr.old WHERE key = 'app||ours'`).Scan(&value))
 		require.Equal(t, `"<é>"`, string(value))
+
+		open(t, with(with(s, "keyspace", "copies"), "replicationFactor", "3"))
+		var replication map[string]string
+		require.NoError(t, session.Query(`SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = 'copies'`).Scan(&replication))
+		require.Equal(t, "3", replication["replication_factor"])
+
+		require.NoError(t, session.Query(`ALTER TABLE dapr.old WITH default_time_to_live = 1000`).Exec())
+		endless := jsonValue("endless", `1`)
+		endless.Metadata = map[string]string{"ttlInSeconds": "0"}
+		require.NoError(t, c.save(endless, jsonValue("usual", `1`)))
+		require.Empty(t, c.get("endless").Metadata)
+		require.NotEmpty(t, c.get("usual").Metadata)
 	})
 	t.Run("a request's consistency replaces the component's", func(t *testing.T) {
 		c := newClient(t, with(s, "consistency", "Two")) // there is only one server

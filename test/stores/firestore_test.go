@@ -40,6 +40,7 @@ func (d *datastore) Commit(_ context.Context, r *datastorepb.CommitRequest) (*da
 	return &datastorepb.CommitResponse{MutationResults: []*datastorepb.MutationResult{{}}}, nil
 }
 
+// Settings of state.gcp.firestore: noIndex.
 func TestFirestoreOnMock(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

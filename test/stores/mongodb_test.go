@@ -38,6 +38,7 @@ func replicaSet(t *testing.T) (string, *mongo.Database) {
 	return address, admin
 }
 
+// Settings of state.mongodb: collectionName, operationTimeout.
 func TestMongoDB(t *testing.T) {
 	t.Parallel()
 	address, admin := replicaSet(t)
@@ -87,6 +88,20 @@ func TestMongoDB(t *testing.T) {
 		item, err := b.Get(t.Context(), "statestore", state.GetRequest{Key: "k", Consistency: "strong"})
 		require.NoError(t, err)
 		require.Equal(t, "1", string(item.Data))
+	})
+	t.Run("batches", func(t *testing.T) {
+		cable := servers.NewCable(t, address)
+		statetest.RunBatches(t, with(with(in("batches"), "host", cable.Address), "params", "?directConnection=true"), cable.RoundTrips, 50)
+		count, err := admin.Client().Database("daprStore").Collection("batches").CountDocuments(t.Context(), bson.M{})
+		require.NoError(t, err)
+		require.Zero(t, count, "deleted keys leave no document")
+		count, err = admin.Client().Database("daprStore").Collection("suite").CountDocuments(t.Context(), bson.M{"_id": "app||durable"})
+		require.NoError(t, err)
+		require.EqualValues(t, 1, count, "collectionName names the collection")
+	})
+	t.Run("the time limit is the component's", func(t *testing.T) {
+		_, err := open(t, with(in("suite"), "operationTimeout", "1ns")).Keys(t.Context(), "statestore", state.KeysRequest{Limit: 1})
+		require.ErrorContains(t, err, "deadline")
 	})
 	t.Run("query suite", func(t *testing.T) { statetest.RunQueries(t, in("model")) })
 	t.Run("queries", func(t *testing.T) { queryMongoDB(t, newClient(t, in("queries"))) })

@@ -17,6 +17,8 @@ import (
 )
 
 // The mock executes no SQL. This test checks what the server gets.
+//
+// Settings of state.sqlserver: keyLength, keyType.
 func TestSQLServerOnMock(t *testing.T) {
 	t.Parallel()
 	for version, sentForBinary := range map[string][]byte{"v1": wide("dapr-base64-v1:AP/+/Q=="), "v2": []byte("\x00\xff\xfe\xfd")} {
@@ -52,6 +54,7 @@ func TestSQLServerOnMock(t *testing.T) {
 			wantRule(t, c.save(jsonValue("k ", `1`)), "must not end with a space")
 			require.Empty(t, mock.take())
 			require.NoError(t, newClient(t, with(s, "keyLength", "201")).save(jsonValue(r.Key+"k", `1`)))
+			require.NoError(t, newClient(t, with(s, "keyType", "uuid")).save(jsonValue(r.Key+"k", `1`)), "only the server checks such a key")
 		})
 	}
 }

@@ -17,9 +17,9 @@ import (
 	driver "github.com/dapr/components-contrib/state/cassandra"
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/dapr/kit/logger"
-	kitmetadata "github.com/dapr/kit/metadata"
 	"github.com/gocql/gocql"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -30,15 +30,10 @@ const (
 	answerTimeout = time.Minute
 )
 
-// levels has the values of the setting consistency.
-var levels = map[string]gocql.Consistency{
-	"": gocql.All, "All": gocql.All, "Any": gocql.Any, "One": gocql.One, "Two": gocql.Two, "Three": gocql.Three,
-	"Quorum": gocql.Quorum, "LocalQuorum": gocql.LocalQuorum, "EachQuorum": gocql.EachQuorum, "LocalOne": gocql.LocalOne,
-}
-
 type store struct {
 	state.BulkStore
 	keyrule.Rule
+	batch.OneByOne // the requests share connections; a batch across partitions would only load its coordinator
 
 	session *gocql.Session
 	table   string // with its keyspace
@@ -52,36 +47,19 @@ func New(logger.Logger) state.Store {
 }
 
 // Init implements state.Store.
-func (s *store) Init(ctx context.Context, md state.Metadata) (err error) {
-	c := struct {
-		Hosts                                            []string
-		Port, ProtoVersion, ReplicationFactor            int
-		Username, Password, Consistency, Keyspace, Table string
-		EnableHostVerification                           bool
-	}{Port: 9042, ProtoVersion: 4, ReplicationFactor: 1, Keyspace: "dapr", Table: "items"}
-	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
+func (s *store) Init(ctx context.Context, md state.Metadata) error {
+	c, cluster, err := parse(md.Properties)
+	if err != nil {
 		return err
-	}
-	if len(c.Hosts) == 0 {
-		return errors.New("the metadata hosts is missing: name one or more servers, with commas between them")
-	}
-	level, known := levels[c.Consistency]
-	if !known {
-		return fmt.Errorf("the metadata consistency is %q: use All, Any, One, Two, Three, Quorum, LocalQuorum, EachQuorum or LocalOne", c.Consistency)
-	}
-	cluster := gocql.NewCluster(c.Hosts...)
-	cluster.Port, cluster.ProtoVersion, cluster.Consistency = c.Port, c.ProtoVersion, level
-	cluster.ConnectTimeout, cluster.Timeout = connectTimeout, answerTimeout
-	if c.Username != "" && c.Password != "" {
-		cluster.Authenticator = gocql.PasswordAuthenticator{Username: c.Username, Password: c.Password}
-	}
-	if c.EnableHostVerification {
-		cluster.SslOpts = &gocql.SslOptions{EnableHostVerification: true}
 	}
 	if s.session, err = cluster.CreateSession(); err != nil {
 		return err
 	}
 	s.table = c.Keyspace + "." + c.Table
+	// The server refuses a user who may not create tables even if the table exists.
+	if s.session.Query("SELECT key FROM "+s.table+" WHERE key = 'none'").WithContext(ctx).Consistency(gocql.One).Exec() == nil {
+		return nil
+	}
 	for _, statement := range []string{
 		fmt.Sprintf("CREATE KEYSPACE IF NOT EXISTS %s WITH replication = {'class': 'SimpleStrategy', 'replication_factor': %d}", c.Keyspace, c.ReplicationFactor),
 		"CREATE TABLE IF NOT EXISTS " + s.table + " (key text PRIMARY KEY, value blob)",
@@ -164,3 +142,6 @@ func (s *store) Close() error {
 	}
 	return nil
 }
+
+// HasDefaultTTL tells the building block that a table can have a time to live for all its values.
+func (*store) HasDefaultTTL() {}

@@ -11,6 +11,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
 )
@@ -20,6 +21,7 @@ const maxIndexed = 1500
 
 type store struct {
 	*driver.Firestore
+	batch.OneByOne
 
 	settings struct{ NoIndex bool }
 }

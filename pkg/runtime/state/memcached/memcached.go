@@ -6,15 +6,17 @@ import (
 	driver "github.com/dapr/components-contrib/state/memcached"
 	"github.com/dapr/kit/logger"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 type store struct {
 	*driver.Memcached
 	keyrule.Rule
+	batch.OneByOne
 }
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return store{driver.NewMemCacheStateStore(log).(*driver.Memcached), keyrule.Rule{MaxBytes: 250, NoControl: true, Forbidden: " "}}
+	return store{Memcached: driver.NewMemCacheStateStore(log).(*driver.Memcached), Rule: keyrule.Rule{MaxBytes: 250, NoControl: true, Forbidden: " "}}
 }

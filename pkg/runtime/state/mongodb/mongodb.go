@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -54,7 +55,15 @@ type settings struct {
 	OperationTimeout                                           time.Duration
 }
 
-// uri returns the connection string. The user name and the password are already escaped.
+// unescaped returns a user name or a password. Dapr needs them escaped for a URL, and people also write them as they are.
+func unescaped(text string) string {
+	if plain, err := url.PathUnescape(text); err == nil {
+		return plain
+	}
+	return text
+}
+
+// uri returns the connection string.
 func (c *settings) uri() (string, error) {
 	if c.ConnectionString != "" {
 		return c.ConnectionString, nil
@@ -64,7 +73,7 @@ func (c *settings) uri() (string, error) {
 	}
 	scheme, login, database, params := "mongodb://", "", c.DatabaseName, ""
 	if c.Username != "" && c.Password != "" {
-		login = c.Username + ":" + c.Password + "@"
+		login = url.UserPassword(unescaped(c.Username), unescaped(c.Password)).String() + "@"
 	}
 	if c.Server != "" {
 		scheme = "mongodb+srv://"
@@ -75,7 +84,20 @@ func (c *settings) uri() (string, error) {
 	if c.Params != "" {
 		params = "?" + strings.TrimPrefix(c.Params, "?")
 	}
-	return scheme + login + c.Host + c.Server + "/" + database + params, nil
+	return scheme + login + strings.ReplaceAll(c.Host+c.Server, " ", "") + "/" + database + params, nil
+}
+
+func (c *settings) client() (*options.ClientOptions, error) {
+	uri, err := c.uri()
+	if err != nil {
+		return nil, err
+	}
+	client := options.Client().SetAppName("dapr").ApplyURI(uri)
+	err = client.Validate()
+	if _, quotesLogin := errors.AsType[url.EscapeError](err); quotesLogin {
+		return nil, errors.New("the connection string has a % that begins no escape: write it as %25")
+	}
+	return client, err
 }
 
 func (c *settings) concerns() (*options.CollectionOptions, error) {
@@ -101,7 +123,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
 		return err
 	}
-	uri, err := c.uri()
+	client, err := c.client()
 	if err != nil {
 		return err
 	}
@@ -109,7 +131,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err != nil {
 		return err
 	}
-	if s.client, err = mongo.Connect(ctx, options.Client().SetAppName("dapr").ApplyURI(uri)); err != nil {
+	if s.client, err = mongo.Connect(ctx, client); err != nil {
 		return err
 	}
 	s.collection, s.listTimeout = s.client.Database(c.DatabaseName).Collection(c.CollectionName, concerns), c.OperationTimeout

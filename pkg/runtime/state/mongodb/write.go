@@ -111,3 +111,6 @@ func (s *store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 
 // UniqueETags tells the building block that no ETag comes back: each is random.
 func (*store) UniqueETags() map[string]string { return nil }
+
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (*store) ReportsConflicts() {}

@@ -23,6 +23,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/textvalue"
 )
@@ -87,6 +88,15 @@ func (s *store) CheckKey(key string) error {
 		return keyrule.Errorf("a key must not end with a space, which the server ignores: leave it out, also for a stored value")
 	}
 	return keyrule.Rule{UTF8: true, Forbidden: "\x00"}.CheckKey(key)
+}
+
+// BatchLimits implements batch.Limiter. Each write is a call of a stored procedure, and needs a connection.
+func (s *store) BatchLimits() batch.Limits {
+	limits := batch.Limits{Writes: 1, Parallel: 10}
+	if s.onlyText {
+		limits.Reads = 1
+	}
+	return limits
 }
 
 // Get implements state.Store.

@@ -8,14 +8,18 @@ import (
 	driver "github.com/dapr/components-contrib/state/cloudflare/workerskv"
 	"github.com/dapr/kit/logger"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
-type store struct{ *driver.CFWorkersKV }
+type store struct {
+	*driver.CFWorkersKV
+	batch.OneByOne
+}
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return store{driver.NewCFWorkersKV(log).(*driver.CFWorkersKV)}
+	return store{CFWorkersKV: driver.NewCFWorkersKV(log).(*driver.CFWorkersKV)}
 }
 
 // CheckKey implements keyrule.Checker. The driver's worker uses a key as it is in the URL, without decoding it.
