@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,7 +47,8 @@ func ForStore(ctx context.Context, properties map[string]string) (*Client, error
 		return c, err
 	}
 	info, err := c.Info(ctx, "server").Result()
-	if err == nil && !oldVersion.MatchString(info) {
+	mayNotAsk := redis.HasErrorPrefix(err, "NOPERM")
+	if mayNotAsk || err == nil && !oldVersion.MatchString(info) {
 		return c, nil
 	}
 	if err := errors.Join(err, c.Close()); err != nil {
@@ -67,6 +69,13 @@ func New(ctx context.Context, properties map[string]string, defaults library.Set
 func connect(ctx context.Context, properties map[string]string, defaults library.Settings, selectDB bool) (*Client, error) {
 	c, properties := &Client{Settings: defaults}, maps.Clone(properties)
 	s := &c.Settings
+	for name, value := range properties {
+		// Later errors would quote the address, with the password in it.
+		if strings.EqualFold(name, "redisHost") && strings.ContainsAny(value, "@/=") {
+			return nil, errors.New("metadata redisHost is not an address: write only host and port, such as localhost:6379, " +
+				"and use redisUsername, redisPassword, redisDB and enableTLS for the rest")
+		}
+	}
 	if err := s.Decode(properties); err != nil {
 		return nil, err
 	}
@@ -88,9 +97,17 @@ func connect(ctx context.Context, properties map[string]string, defaults library
 			return nil, err
 		}
 	}
+	o.Dialer = dialer(o)
 	c.UniversalClient = redis.NewUniversalClient(o)
 	return c, nil
 }
+
+const (
+	// defaultIdleTimeout is below the 10 minutes after which Azure closes a connection.
+	defaultIdleTimeout = 5 * time.Minute
+	// tokenMargin is how long a token of Entra ID is at least still valid: Azure's client renews it 5 minutes before its end.
+	tokenMargin = 4 * time.Minute
+)
 
 func options(s *library.Settings) *redis.UniversalOptions {
 	o := &redis.UniversalOptions{
@@ -99,19 +116,26 @@ func options(s *library.Settings) *redis.UniversalOptions {
 		MaxRetries: s.RedisMaxRetries, MinRetryBackoff: time.Duration(s.RedisMinRetryInterval), MaxRetryBackoff: time.Duration(s.RedisMaxRetryInterval),
 		DialTimeout: time.Duration(s.DialTimeout), ReadTimeout: time.Duration(s.ReadTimeout), WriteTimeout: time.Duration(s.WriteTimeout),
 		PoolSize: s.PoolSize, MinIdleConns: s.MinIdleConns, PoolTimeout: time.Duration(s.PoolTimeout),
-		ConnMaxLifetime: time.Duration(s.MaxConnAge), ConnMaxIdleTime: time.Duration(s.IdleTimeout), ContextTimeoutEnabled: true,
+		ConnMaxLifetime: time.Duration(s.MaxConnAge), ConnMaxIdleTime: cmp.Or(time.Duration(s.IdleTimeout), defaultIdleTimeout),
+		ContextTimeoutEnabled: true,
 	}
+	// With -2, go-redis would set no deadline at all, not even that of the context.
+	o.ReadTimeout = max(o.ReadTimeout, -1)
+	o.WriteTimeout = max(o.WriteTimeout, -1)
 	if s.Failover {
 		o.MasterName = s.SentinelMasterName
 	}
 	return o
 }
 
-// authenticate makes every new connection use a valid token of Entra ID.
+// authenticate makes every new connection use a valid token of Entra ID, and leave the pool before that expires.
 func authenticate(ctx context.Context, s *library.Settings, properties map[string]string, o *redis.UniversalOptions) error {
 	_, credential, err := s.GetEntraIDCredentialAndSetInitialTokenAsPassword(ctx, &properties)
 	if err != nil {
 		return err
+	}
+	if o.ConnMaxLifetime <= 0 || o.ConnMaxLifetime > tokenMargin {
+		o.ConnMaxLifetime = tokenMargin
 	}
 	o.CredentialsProviderContext = func(ctx context.Context) (string, string, error) {
 		token, err := (*credential).GetToken(ctx, policy.TokenRequestOptions{Scopes: []string{"https://redis.azure.com/.default"}})
@@ -163,6 +187,21 @@ func (c *Client) Once(ctx context.Context, args ...any) (command *redis.Cmd) {
 	})
 	return command
 }
+
+// Exec sends the commands of a pipeline. Afterwards each has its answer or an error. go-redis leaves them all
+// without either if the server refuses the connection, as for a wrong password.
+func Exec(ctx context.Context, pipe redis.Pipeliner) {
+	commands, err := pipe.Exec(ctx)
+	if err == nil || slices.ContainsFunc(commands, func(c redis.Cmder) bool { return c.Err() != nil }) {
+		return
+	}
+	for _, command := range commands {
+		command.SetErr(err)
+	}
+}
+
+// Refused reports whether WhileRefused may call again after this error.
+func Refused(err error) bool { return err != nil && (moves(err) || refused(err)) }
 
 // WhileRefused calls send, and again while its error shows that no server has executed the command. It
 // follows a key to another server until ctx ends. After other refusals, it tries redisMaxRetries more times.
