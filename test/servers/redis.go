@@ -61,6 +61,16 @@ func RedisCluster(tb testing.TB) [2]RedisPair {
 	return pairs
 }
 
+// RedisBehindProxy starts a server that has all keys, but refuses a command with keys in several hash slots, as the
+// proxy of a hosted Redis with shards does. It is a cluster of one node.
+func RedisBehindProxy(tb testing.TB) string {
+	tb.Helper()
+	address := redisWith(tb, dataSettings+"cluster-enabled yes\ncluster-announce-ip 127.0.0.1\ncluster-port "+FreePort(tb)+"\n")
+	awaitRedis(tb, address, "OK", "cluster", "addslotsrange", 0, 16383)
+	awaitRedis(tb, address, "cluster_state:ok", "cluster", "info")
+	return address
+}
+
 const dataSettings = "save \"\"\nrepl-diskless-sync no\n"
 
 // redisWith starts redis-server with the lines of a configuration file, and returns its address.

@@ -64,6 +64,8 @@ func TestOneOwnerAtATime(t *testing.T) {
 }
 
 // Sidecars of Dapr and these sidecars must use the same names, so that they share their locks.
+//
+// Settings of lock.redis: keyPrefix.
 func TestNamesInTheStore(t *testing.T) {
 	t.Parallel()
 	for strategy, want := range map[string]string{

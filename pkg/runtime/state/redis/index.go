@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	library "github.com/dapr/components-contrib/common/component/redis"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -12,6 +11,7 @@ import (
 
 // The index of the keys APP||TYPE||ID||KEY is the set APP||TYPE||index-KEY, with each ID. It may have IDs whose key is
 // gone. Members are only ever removed together with their key, so any number of scans can fill it at the same time.
+// A database with shards has no index, because no transaction could change it together with a key.
 
 const (
 	// indexed is the metadata that makes an operation of a transaction update the index too.
@@ -43,7 +43,7 @@ func indexWrite(w write) (change write, ok bool) {
 
 // Indexed implements the building block's IndexKeeper.
 func (s *Store) Indexed() map[string]string {
-	if s.client.Settings.RedisType == library.ClusterType {
+	if s.sharded.Load() {
 		return nil
 	}
 	return map[string]string{indexed: "true"}
@@ -51,8 +51,11 @@ func (s *Store) Indexed() map[string]string {
 
 // Index implements the building block's Indexer. In a large database it leaves the work to the first Scan.
 func (s *Store) Index(ctx context.Context, prefix, suffix string) error {
-	if s.client.Settings.RedisType == library.ClusterType {
-		return nil
+	if err := s.probeShards(ctx, prefix); err != nil {
+		return err
+	}
+	if s.sharded.Load() { // an index from before the shards must not count if the data moves back
+		return s.Outdate(ctx, prefix, suffix)
 	}
 	if ready, err := s.hasIndex(ctx, prefix, suffix); ready || err != nil {
 		return err
@@ -100,11 +103,16 @@ func (s *Store) scanIndex(ctx context.Context, prefix, suffix string, found func
 	}
 }
 
-// scanDatabase is scanIndex without an index. It builds one, if the server lets it write.
+// scanDatabase is scanIndex without an index. It builds one, if the server has no shards and lets it write.
 func (s *Store) scanDatabase(ctx context.Context, prefix, suffix string, found func(keys []string) error) error {
-	glob, building := globEscaper.Replace(prefix)+"?*"+globEscaper.Replace(suffix), true
-	for cursor := uint64(0); ; {
-		keys, next, err := s.client.Scan(ctx, cursor, glob, scanStep).Result()
+	servers, err := s.primaries(ctx)
+	if err != nil {
+		return err
+	}
+	glob := globEscaper.Replace(prefix) + "?*" + globEscaper.Replace(suffix)
+	building := !s.sharded.Load()
+	for at := (scanPosition{}); at.server < len(servers); {
+		keys, err := at.advance(ctx, servers, glob, scanStep)
 		if err != nil {
 			return err
 		}
@@ -112,15 +120,15 @@ func (s *Store) scanDatabase(ctx context.Context, prefix, suffix string, found f
 		for _, key := range keys {
 			members = append(members, key[len(prefix):len(key)-len(suffix)])
 		}
-		if next == 0 {
+		if at.server == len(servers) {
 			members = append(members, whole)
 		}
 		if building && len(members) > 0 {
 			building = s.client.SAdd(ctx, indexKey(prefix, suffix), members...).Err() == nil
 		}
-		if err := found(keys); err != nil || next == 0 {
+		if err := found(keys); err != nil {
 			return err
 		}
-		cursor = next
 	}
+	return nil
 }

@@ -37,15 +37,14 @@ const pingAfter, pingTimeout = 5 * time.Second, 5 * time.Second
 func newPipeline(s *library.Settings) (*pipeline, error) {
 	p := &pipeline{once: rueidis.NewLuaScript(writeScript), repeatable: rueidis.NewLuaScriptRetryable(writeScript), readTimeout: time.Duration(s.ReadTimeout)}
 	o := rueidis.ClientOption{
-		InitAddress:  []string{s.Host},
-		Username:     s.Username,
-		Password:     s.Password,
-		SelectDB:     s.DB,
-		DialCtxFn:    p.dial,
-		Dialer:       net.Dialer{Timeout: time.Duration(s.DialTimeout), KeepAlive: pingAfter},
-		ConnLifetime: time.Duration(s.MaxConnAge),
+		InitAddress: []string{s.Host},
+		Username:    s.Username,
+		Password:    s.Password,
+		SelectDB:    s.DB,
+		DialCtxFn:   p.dial,
+		Dialer:      net.Dialer{Timeout: time.Duration(s.DialTimeout), KeepAlive: pingAfter},
 
-		ConnWriteTimeout:    pingTimeout,
+		ConnWriteTimeout:    max(time.Duration(s.WriteTimeout), pingTimeout),
 		PipelineMultiplex:   -1, // one connection: the more callers share it, the better
 		AlwaysPipelining:    true,
 		RingScaleEachConn:   8, // up to 256 commands wait for their answers
@@ -120,18 +119,13 @@ func (p *pipeline) get(ctx context.Context, key string) (*state.GetResponse, err
 	ctx, cancel := p.limit(ctx)
 	defer cancel()
 	fields, err := p.client.Do(ctx, p.client.B().Hgetall().Key(key).Build()).AsStrMap()
-	if err != nil || len(fields) == 0 {
-		return new(state.GetResponse), err
+	if err != nil {
+		return nil, err
 	}
-	data, ok := fields["data"]
-	version, versioned := fields["version"]
-	if !ok || !versioned {
-		return nil, fmt.Errorf("redis: the hash %s has no fields data and version: another program wrote it", key)
-	}
-	return &state.GetResponse{Data: []byte(data), ETag: &version}, nil
+	return fromHash(key, fields)
 }
 
-// run runs the script, as Store.run does.
+// run runs the script. It returns the number of the first write whose etag does not match, or 0.
 func (p *pipeline) run(ctx context.Context, c call) (failed int, err error) {
 	defer func(start time.Time) {
 		if err != nil && strings.Contains(err.Error(), "READONLY") {

@@ -34,8 +34,7 @@ func (s *Store) countReplicas(ctx context.Context) error {
 	}
 	var alone atomic.Bool
 	err := s.client.EachPrimary(ctx, func(ctx context.Context, primary *redis.Client) error {
-		info, err := primary.Info(ctx, "replication").Result()
-		connected, copying := redisclient.Replicas(info)
+		connected, copying, err := replicasOf(ctx, primary, last == 0)
 		if connected > 0 {
 			r.some.Store(true)
 		}
@@ -51,33 +50,36 @@ func (s *Store) countReplicas(ctx context.Context) error {
 	return nil
 }
 
-// runAndWait runs the script as Store.run does, and waits until the replicas have the writes. It uses a connection
-// of its own, because WAIT waits for the writes of its connection, and keeps it busy.
-func (s *Store) runAndWait(ctx context.Context, c call) (failed int, err error) {
-	var waited error // not for WhileRefused: the script has run
-	err = s.client.WhileRefused(ctx, func() error {
-		primary, err := s.client.Primary(ctx, c.keys[0])
-		if err != nil {
-			return err
-		}
-		conn := primary.Conn()
-		defer conn.Close()
-		if failed, err = redisclient.Send(ctx, conn, c.eval()...).Int(); err == nil && failed == 0 {
-			waited = s.wait(ctx, conn)
-		}
-		return err
-	})
-	if waited != nil {
-		return 0, fmt.Errorf("the primary has executed the write, but strong consistency needs its replicas too: %w", waited)
+// replicasOf returns how many replicas a server has, and how many of them are still copying the data. A user who may
+// not call INFO learns only of those that WAIT counts. With patient, WAIT gives them time to catch up.
+func replicasOf(ctx context.Context, server *redis.Client, patient bool) (connected, copying int, err error) {
+	info, err := server.Info(ctx, "replication").Result()
+	if !isAnswer(err) {
+		connected, copying = redisclient.Replicas(info)
+		return connected, copying, err
 	}
-	return failed, err
+	want := 0
+	if patient {
+		want = 1
+	}
+	confirmed, err := server.Wait(ctx, want, replicaTimeout).Result()
+	if isAnswer(err) {
+		return 0, 0, nil
+	}
+	return int(confirmed), 0, err
+}
+
+// hasReplicas reports whether a write with strong consistency must wait.
+func (s *Store) hasReplicas(ctx context.Context) bool {
+	_ = s.countReplicas(ctx) // a primary that is down must not stop the writes to the others
+	return s.replication.some.Load()
 }
 
 // wait returns nil if all replicas that are in sync have the writes of the connection. If there have been replicas, at least one
 // must have them. So the store outlasts the loss of one of several replicas, but does not go on unnoticed without any.
 func (s *Store) wait(ctx context.Context, conn *redis.Conn) error {
 	info, err := conn.Info(ctx, "replication").Result()
-	if err != nil {
+	if err != nil && !isAnswer(err) { // the user may have no right to INFO
 		return err
 	}
 	connected, copying := redisclient.Replicas(info)
