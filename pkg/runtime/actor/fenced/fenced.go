@@ -67,6 +67,9 @@ func (s *Store) Get(ctx context.Context, actorType, id, key string) (state.Item,
 	if err := s.checkPrefixes(ctx, actorType, id, key); err != nil {
 		return state.Item{}, err
 	}
+	if item, found, err := s.fromJournal(ctx, actorType, id, key); found || err != nil {
+		return item, err
+	}
 	return s.backend.GetActorKey(ctx, actorType, id, key)
 }
 
@@ -79,12 +82,13 @@ func (s *Store) Keys(ctx context.Context, actorType, id string, r state.KeysRequ
 	return page, err
 }
 
-// reserved reports whether a key may be an owner key or a prefixKey in the database. Some databases ignore the case
-// of letters and trailing spaces, and the key "|K" of the actor "a" is the key "K" of the actor "a|".
+// reserved reports whether a key may be an owner key, a journal or a prefixKey in the database. Some databases ignore
+// the case of letters and trailing spaces, and the key "|K" of the actor "a" is the key "K" of the actor "a|".
 func reserved(key string) bool {
 	key = strings.TrimRight(key, " ")
 	owner, _, _ := strings.Cut(key, "{") // see slotOf
 	return strings.EqualFold(strings.TrimRight(strings.TrimLeft(owner, "|"), " "), OwnerKey) ||
+		strings.HasPrefix(strings.TrimLeft(key, "|"), journalKey+"{") ||
 		strings.EqualFold(key[strings.LastIndexByte(key, '|')+1:], prefixKey)
 }
 

@@ -136,7 +136,7 @@ func TestOwnerKeysOfOthers(t *testing.T) {
 		return err
 	}
 	require.NoError(t, claim("damaged", placed))
-	require.ErrorContains(t, claim(`{"version":2}`, placed), "a newer sidecar")
+	require.ErrorContains(t, claim(`{"version":3}`, placed), "a newer sidecar")
 	moved := errors.New("moved")
 	require.ErrorIs(t, claim(`{"version":1,"token":"next"}`, func() error { return moved }), moved)
 	require.Contains(t, d.value(t, "shop||cart||1||__dapr_owner"), "next")

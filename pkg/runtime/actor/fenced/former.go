@@ -47,6 +47,7 @@ func (s *State) claimed(before owner) {
 		s.read = make(map[string]bool)
 	}
 	s.phase = owning
+	s.unfinished = before.Journal != ""
 }
 
 // checkRead returns an error if an instance that may be outdated writes a key which it has not read.

@@ -5,14 +5,19 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
-// ownerVersion is the version of the format of an owner key's value.
-const ownerVersion = 1
+// The versions of the format of an owner key's value. Only one that names a journal has the second, so that sidecars
+// which know no journals refuse just the actors of which they would see a part of a transaction.
+const (
+	ownerVersion            = 1
+	ownerVersionWithJournal = 2
+)
 
 // owner is the value of an owner key.
 type owner struct {
@@ -24,12 +29,31 @@ type owner struct {
 	Host sidecar `json:"host,omitzero"`
 	// Former lists the sidecars whose apps may have an outdated instance.
 	Former []sidecar `json:"former,omitempty"`
+	// Journal is the key with a transaction that is committed, but may not have reached all its keys.
+	Journal keyName `json:"journal,omitempty"`
 
 	etag string // empty if there is no owner key
 }
 
+// keyName is a key that is percent-encoded in JSON, because it can have any bytes.
+type keyName string
+
+// MarshalText implements encoding.TextMarshaler.
+func (k keyName) MarshalText() ([]byte, error) { return []byte(url.PathEscape(string(k))), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (k *keyName) UnmarshalText(text []byte) error {
+	name, err := url.PathUnescape(string(text))
+	*k = keyName(name)
+	return err
+}
+
 func (s *State) readOwner(ctx context.Context) (owner, error) {
-	item, err := s.store.backend.GetActorKey(ctx, s.actorType, s.id, OwnerKey)
+	return s.store.readOwner(ctx, s.actorType, s.id)
+}
+
+func (s *Store) readOwner(ctx context.Context, actorType, id string) (owner, error) {
+	item, err := s.backend.GetActorKey(ctx, actorType, id, OwnerKey)
 	if err != nil {
 		return owner{}, err
 	}
@@ -37,26 +61,29 @@ func (s *State) readOwner(ctx context.Context) (owner, error) {
 	if json.Unmarshal(item.Data, &o) != nil {
 		o = owner{} // it is nobody's, and a claim replaces it
 	}
-	if o.Version > ownerVersion {
-		return owner{}, fmt.Errorf("the key %s of actor %s/%s has the format %d, which a newer sidecar has written: upgrade this one", OwnerKey, s.actorType, s.id, o.Version)
+	if o.Version > ownerVersionWithJournal {
+		return owner{}, fmt.Errorf("the key %s of actor %s/%s has the format %d, which a newer sidecar has written: upgrade this one", OwnerKey, actorType, id, o.Version)
 	}
 	if o.etag = item.ETag; o.etag == "" && len(item.Data) > 0 {
-		return owner{}, fmt.Errorf("the state store gives no etag for the key %s of actor %s/%s: use another store for actors", OwnerKey, s.actorType, s.id)
+		return owner{}, fmt.Errorf("the state store gives no etag for the key %s of actor %s/%s: use another store for actors", OwnerKey, actorType, id)
 	}
 	return o, nil
 }
 
-// write executes the operations and puts the activation's token into the owner key, if that is still as it was
-// read.
-func (s *State) write(ctx context.Context, read owner, operations []state.Operation) error {
+// write executes the operations and puts the activation's token and the name of a journal into the owner key, if that
+// is still as it was read.
+func (s *State) write(ctx context.Context, read owner, journal string, operations []state.Operation) error {
 	s.writes++
-	next := owner{Token: s.token.String(), Write: s.writes, Host: s.store.self, Former: s.formerAfter(read)}
+	next := owner{Token: s.token.String(), Write: s.writes, Host: s.store.self, Former: s.formerAfter(read), Journal: keyName(journal)}
 	return s.replace(ctx, read, next, operations)
 }
 
 // replace executes the operations and writes the owner key, if that is still as it was read.
 func (s *State) replace(ctx context.Context, read, next owner, operations []state.Operation) error {
 	next.Version = ownerVersion
+	if next.Journal != "" {
+		next.Version = ownerVersionWithJournal
+	}
 	value, err := json.Marshal(next)
 	if err != nil {
 		return err

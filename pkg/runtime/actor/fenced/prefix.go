@@ -96,7 +96,7 @@ func (s *Store) readPrefix(ctx context.Context, actorType string, p prefix) (fou
 
 // takePrefixes is checkPrefixes for an activation, which also keeps other actors from using them. s must be locked.
 func (s *State) takePrefixes(ctx context.Context, key string) error {
-	if _, ok := s.store.backend.(inSlot); ok { // the actor's own State has done it
+	if _, ok := s.store.backend.(*inSlot); ok { // the actor's own State has done it
 		return nil
 	}
 	for _, p := range prefixesOf(s.id, key) {

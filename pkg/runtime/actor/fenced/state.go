@@ -33,6 +33,8 @@ type State struct {
 	writes   uint32
 	claim    uint32 // the number of the write that was the last attempt to claim
 	phase    phase
+	// unfinished says that the owner key may name a journal.
+	unfinished bool
 }
 
 type phase uint8
@@ -76,7 +78,7 @@ func (s *State) ownKey(ctx context.Context, key string) error {
 	if s.read != nil && len(s.read) < maxRead {
 		s.read[strings.Clone(key)] = true
 	}
-	slot, err := s.slotOf(state.Operation{SaveRequest: state.SaveRequest{Key: key}})
+	slot, err := s.slotOf(key)
 	if slot == nil {
 		return err
 	}
@@ -109,47 +111,56 @@ func (s *State) TransactIf(ctx context.Context, operations []state.Operation, cu
 			s.phase = lost
 			return fmt.Errorf("%w: %w", s.errLost(), err)
 		}
-		switch slot, err := s.slotOf(operations...); {
+		parts, err := s.bySlot(operations)
+		switch {
 		case err != nil:
 			return err
-		case slot != nil:
-			return s.follow(slot, slot.Transact(ctx, operations))
+		case len(parts) > 1:
+			return s.commitJournal(ctx, operations, parts)
+		case parts[0].slot != nil:
+			return s.follow(parts[0].slot, parts[0].slot.Transact(ctx, operations))
 		}
-		// A transaction returns no ETag, so each one reads it.
-		before, err := s.readOwn(ctx)
-		if err != nil {
-			return err
-		}
-		failure := s.write(ctx, before, operations)
-		if failure == nil {
-			return nil
-		}
-		s.phase = unsettled
-		after, err := s.readOwn(ctx)
-		switch {
-		case s.phase == lost:
-			return err
-		case err != nil || !s.wrote(after):
-			return failure
-		}
-		s.phase = owning // only the answer was lost
-		return nil
+		return s.commit(ctx, "", operations)
 	})
 }
 
-// Release ends the activation, and deletes its owner key. The key stays, without a token, if it lists other sidecars.
-// It also stays in a store whose ETags begin again after a delete, because the outdated ETag of a paused host could
-// match there later.
+// commit executes operations in the slot of the owner key, and makes that key name the journal, or none.
+func (s *State) commit(ctx context.Context, journal string, operations []state.Operation) error {
+	// A transaction returns no ETag, so each one reads it.
+	before, err := s.readOwn(ctx)
+	if err != nil {
+		return err
+	}
+	failure := s.write(ctx, before, journal, operations)
+	if failure == nil {
+		return nil
+	}
+	s.phase = unsettled
+	after, err := s.readOwn(ctx)
+	switch {
+	case s.phase == lost:
+		return err
+	case err != nil || !s.wrote(after):
+		return failure
+	}
+	s.phase = owning // only the answer was lost
+	return nil
+}
+
+// Release ends the activation, and deletes its owner key. The key stays, without a token, if it lists other sidecars
+// or names a journal. It also stays in a store whose ETags begin again after a delete, because the outdated ETag of a
+// paused host could match there later.
 func (s *State) Release(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context) error {
+		if s.unfinished {
+			_ = s.own(ctx) // otherwise the next activation finishes it
+		}
 		s.phase = lost
 		if s.writes == 0 {
 			return nil
 		}
-		for _, slot := range s.slots {
-			if err := slot.Release(ctx); err != nil {
-				return err
-			}
+		if err := s.releaseSlots(ctx); err != nil {
+			return err
 		}
 		store, err := s.store.backend.ActorStore()
 		if err != nil {
@@ -159,8 +170,9 @@ func (s *State) Release(ctx context.Context) error {
 		if err != nil || !s.has(o) {
 			return err
 		}
-		if former := slices.DeleteFunc(o.Former, s.store.self.sameApp); len(former) > 0 || store.Unique == nil {
-			return s.replace(ctx, o, owner{Former: former}, nil)
+		rest := owner{Former: slices.DeleteFunc(o.Former, s.store.self.sameApp), Journal: o.Journal}
+		if len(rest.Former) > 0 || rest.Journal != "" || store.Unique == nil {
+			return s.replace(ctx, o, rest, nil)
 		}
 		last := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: OwnerKey, Condition: state.Condition{ETag: o.etag}}}
 		return s.store.backend.TransactActorKeys(ctx, s.actorType, s.id, []state.Operation{last})
@@ -191,8 +203,16 @@ func (s *State) locked(ctx context.Context, f func(context.Context) error) error
 	return f(ctx)
 }
 
-// own returns nil when the activation has claimed the actor, and none of its writes is still on its way.
+// own returns nil when the activation has claimed the actor, and the keys have all transactions that are committed.
 func (s *State) own(ctx context.Context) error {
+	if err := s.settle(ctx); err != nil || !s.unfinished {
+		return err
+	}
+	return s.replayJournal(ctx)
+}
+
+// settle returns nil when the activation has claimed the actor, and none of its writes is still on its way.
+func (s *State) settle(ctx context.Context) error {
 	switch s.phase {
 	case owning:
 		return nil
@@ -208,7 +228,7 @@ func (s *State) own(ctx context.Context) error {
 			// A failed attempt may be executed after a successor has come and gone. It must not give the actor back.
 			s.claim = s.writes + 1
 		}
-		failure := s.write(ctx, before, nil)
+		failure := s.write(ctx, before, string(before.Journal), nil)
 		if failure == nil {
 			s.claimed(before)
 			return nil
