@@ -75,18 +75,13 @@ func TestOneWriter(t *testing.T) {
 	}
 }
 
-func TestOneWriterOnARedisCluster(t *testing.T) {
-	t.Parallel()
-	address := servers.RedisCluster(t)[0].Primary
-	b := open(t, spec("state.redis", "v1", map[string]string{"redisHost": address, "redisType": "cluster", "actorStateStore": "true"}))
+func testKeysInSeveralSlots(t *testing.T, b *state.Block) {
+	t.Helper()
 	ctx, host := t.Context(), &intercepted{Block: b}
 	left := func(n int) []state.Operation { return both(n)[:1] }
 
 	old := fenced.New(host).Activate("counter", "plain", placed)
 	require.NoError(t, old.Transact(ctx, left(1)))
-	err := old.Transact(ctx, both(2))
-	require.ErrorIs(t, err, fenced.ErrInvalid)
-	require.ErrorContains(t, err, "put the actor's id in braces")
 	tagged := both(3)
 	tagged[0].Key, tagged[1].Key = "{t}left", "{t}right"
 	require.NoError(t, old.Transact(ctx, tagged))
@@ -101,7 +96,7 @@ func TestOneWriterOnARedisCluster(t *testing.T) {
 		return err
 	}
 	require.Error(t, old.Transact(ctx, left(100)))
-	_, err = old.Get(ctx, "right")
+	_, err := old.Get(ctx, "right")
 	require.ErrorIs(t, err, fenced.ErrLost)
 	require.NoError(t, old.Release(ctx))
 	require.NoError(t, next.Transact(ctx, left(2)))

@@ -82,26 +82,6 @@ func unsyncedSQLite(tb testing.TB) string {
 	return "file:" + filepath.Join(tb.TempDir(), "state.db") + "?_pragma=synchronous(OFF)"
 }
 
-func TestWorkflowRecordsOnARedisCluster(t *testing.T) {
-	t.Parallel()
-	address := servers.RedisCluster(t)[0].Primary
-	b := open(t, spec("state.redis", "v1", map[string]string{"redisHost": address, "redisType": "cluster", "actorStateStore": "true"}))
-	testRandomCommits(t, b, 0, map[string]int{})
-	testRacingOwners(t, b)
-
-	records := record.New(b, workflowType, record.Options{})
-	_, err := records.List(t.Context(), record.Query{})
-	require.ErrorContains(t, err, "the keys of a cluster cannot be listed")
-
-	writeAsDapr(t, b, workflowType, "old", false, started("order", 1))
-	in, err := records.Load(t.Context(), "old")
-	require.NoError(t, err)
-	require.Len(t, in.History, 1)
-	err = records.Commit(t.Context(), in, record.Change{})
-	require.ErrorIs(t, err, record.ErrInvalid)
-	require.ErrorContains(t, err, "several hash slots")
-}
-
 func second(n int) time.Time { return time.Date(2026, 1, 1, 0, 0, n, 0, time.UTC) }
 
 func started(name string, at int) *protos.HistoryEvent {

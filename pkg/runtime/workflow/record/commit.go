@@ -52,6 +52,9 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
+	if err := w.addTags(ctx); err != nil {
+		return err
+	}
 	if err := w.compact(ctx); err != nil { // after a writer that was interrupted
 		return err
 	}
@@ -272,6 +275,9 @@ func (s *Store) Purge(ctx context.Context, in *Instance) error {
 }
 
 func (w *writer) purge(ctx context.Context) error {
+	if err := w.addTags(ctx); err != nil {
+		return err
+	}
 	in := w.in
 	var deletes []state.Operation
 	if in.hasCustomStatus {

@@ -71,7 +71,7 @@ func found(item state.Item) bool { return len(item.Data) > 0 || item.ETag != "" 
 // unchangedIn reports whether the rows of m's tables are the same under a later metadata row.
 func (m *metadata) unchangedIn(row []byte) bool {
 	later, err := decodeMetadata(row)
-	return err == nil && m.run != 0 && later.run == m.run && m.spans[inbox].length == 0 &&
+	return err == nil && m.run != 0 && later.run == m.run && later.tagged == m.tagged && m.spans[inbox].length == 0 &&
 		!slices.ContainsFunc(m.spans[:], func(s span) bool { return s.start > 0 })
 }
 
@@ -205,7 +205,7 @@ func appendKeys(keys []string, table, from, to int) []string {
 	return keys
 }
 
-// tag returns what puts a key of the instance into the slot of its metadata. It is empty except on a Redis Cluster.
+// tag returns what puts a key of the instance into the slot of its metadata. It is empty except on a Redis with shards.
 func (s *Store) tag(store state.ActorStore, id string) string {
 	return store.SlotSuffix(s.actorType, id, customStatusKey, metadataKey)
 }

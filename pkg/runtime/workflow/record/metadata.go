@@ -50,8 +50,10 @@ type metadata struct {
 	fromDapr bool
 	// run is random. While it stays, rows are only appended, except in the inbox.
 	run uint64
-	// tagged says that keys end with the hash tag that puts them into the metadata's slot of a Redis Cluster.
+	// tagged says that keys end with the hash tag that puts them into the metadata's slot of a Redis with shards.
 	tagged bool
+	// untagged has the extent of each table from before the instance was tagged, until these rows are deleted.
+	untagged [tables]int
 	// begunByDapr says that Dapr has written this generation at some time.
 	begunByDapr bool
 
@@ -85,7 +87,8 @@ const (
 	startField                             // one for each table
 	extentField      = startField + tables // one for each table, left out if it is the table's end
 	begunByDaprField = extentField + tables
-	ownFields        = begunByDaprField + 1
+	untaggedField    = begunByDaprField + 1 // one for each table
+	ownFields        = untaggedField + tables
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -124,6 +127,7 @@ func (m *metadata) encode(write uint64) []byte {
 	dapr[generationField] = m.generation
 	for t, s := range m.spans {
 		dapr[lengthField[t]], own[startField+t] = uint64(s.length), uint64(s.start)
+		own[untaggedField+t] = uint64(m.untagged[t])
 		if s.extent > s.start+s.length {
 			own[extentField+t] = uint64(s.extent)
 		}
@@ -201,10 +205,11 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 	}
 	for t := range tables {
 		length, start, extent := dapr[lengthField[t]], own[startField+t], own[extentField+t]
-		if length > MaxRows || start > MaxRows || extent > 2*MaxRows {
+		if length > MaxRows || start > MaxRows || max(extent, own[untaggedField+t]) > 2*MaxRows {
 			return metadata{}, fmt.Errorf("it gives more than %d rows for %s", MaxRows, tablePrefix[t]+"*")
 		}
 		m.spans[t] = span{start: int(start), length: int(length), extent: int(max(extent, start+length))}
+		m.untagged[t] = int(own[untaggedField+t])
 	}
 	return m, nil
 }

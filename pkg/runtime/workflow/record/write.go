@@ -60,13 +60,11 @@ func (s *Store) writer(in *Instance) (*writer, error) {
 	if store.Expires {
 		w.forever = map[string]string{"ttlInSeconds": "-1"}
 	}
-	if needed := s.tag(store, in.ID) != ""; in.row == nil {
-		in.meta.tagged = needed
-	} else if needed && !in.meta.tagged {
-		return nil, fmt.Errorf("%w: its keys are in several hash slots of the Redis Cluster %s, so no transaction can change it: "+
-			"rerun it under a new ID, or move the data to a Redis server without slots", ErrInvalid, store.Name)
+	tagged := s.tag(store, in.ID) != ""
+	if in.row == nil {
+		in.meta.tagged = tagged
 	}
-	w.tag = s.tagOf(store, in.ID, in.meta.tagged)
+	w.tag = s.tagOf(store, in.ID, tagged || in.meta.tagged)
 	return w, nil
 }
 
