@@ -2,15 +2,10 @@ package stores
 
 import (
 	"bufio"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -34,6 +29,9 @@ func TestRedis(t *testing.T) {
 	statetest.Run(t, s)
 	statetest.RunDurable(t, s)
 	runWorkflows(t, s)
+
+	cable := servers.NewCable(t, s.Metadata["redisHost"])
+	statetest.RunBatches(t, redis(cable.Address), cable.RoundTrips, 50)
 }
 
 func TestRedisQueryNamesTheMissingModule(t *testing.T) {
@@ -132,26 +130,11 @@ func ask(t *testing.T, address, command string) string {
 // The store passes its settings for the connection to both clients that it uses.
 func TestRedisWithTLSAndPassword(t *testing.T) {
 	t.Parallel()
-	certificate := httptest.NewUnstartedServer(nil)
-	certificate.StartTLS()
-	certificate.Close()
-	pair := certificate.TLS.Certificates[0]
-	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
-	require.NoError(t, err)
-	file := filepath.Join(t.TempDir(), "server.pem")
-	content := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
-	require.NoError(t, os.WriteFile(file, content, 0o600))
-
 	plain := servers.Redis(t)
-	port := servers.FreePort(t)
-	for _, command := range []string{
-		"ACL SETUSER ada on >secret ~* +@all", "CONFIG SET tls-cert-file " + file + " tls-key-file " + file + " tls-auth-clients no tls-port " + port,
-	} {
-		require.Equal(t, "+OK", ask(t, plain, command))
-	}
+	secure, _ := serveRedisTLS(t, plain)
+	require.Equal(t, "+OK", ask(t, plain, "ACL SETUSER ada on >secret ~* +@all"))
 	settings := map[string]string{
-		"redisHost": "127.0.0.1:" + port, "redisUsername": "ada", "redisPassword": "secret", "redisDB": "3",
+		"redisHost": secure, "redisUsername": "ada", "redisPassword": "secret", "redisDB": "3",
 		"enableTLS": "true", "insecureSkipTLSVerify": "true",
 	}
 	b := open(t, spec("state.redis", "v1", settings))

@@ -51,10 +51,26 @@ func TestRedisCluster(t *testing.T) {
 	pairs := servers.RedisCluster(t)
 	const prefix, slot = "{b}", 3300 // of the first primary
 	s := spec("state.redis", "v1", map[string]string{"redisHost": pairs[0].Primary + "," + pairs[1].Primary, "redisType": "cluster", "keyPrefix": prefix})
-	statetest.Run(t, s, statetest.KeyLists)
+	statetest.Run(t, s)
 	statetest.RunDurable(t, s)
 	b, ctx := open(t, s), t.Context()
 	from, to := redisClient(t, pairs[0].Primary), redisClient(t, pairs[1].Primary)
+
+	t.Run("bulk requests reach both servers", func(t *testing.T) {
+		b := open(t, spec("state.redis", "v1", map[string]string{"redisHost": pairs[0].Primary + ", " + pairs[1].Primary, "redisType": "cluster"}))
+		for _, consistency := range []string{"eventual", "strong"} {
+			keys := saveMany(t, b, consistency, state.Condition{Consistency: consistency, Concurrency: "first-write"})
+			var listed []string
+			for r, more := (state.KeysRequest{Prefix: consistency, Limit: 7}), true; more; more = r.Token != "" {
+				page, err := b.Keys(ctx, "statestore", r)
+				require.NoError(t, err)
+				listed, r.Token = append(listed, page.Keys...), page.Token
+			}
+			require.Subset(t, listed, keys)
+		}
+	})
+
+	t.Run("the configuration store sees the changes on both servers", func(t *testing.T) { testWatchCluster(t, pairs) })
 
 	t.Run("a transaction in two slots changes nothing", func(t *testing.T) {
 		b := open(t, spec("state.redis", "v1", map[string]string{"redisHost": pairs[0].Primary, "redisType": "cluster"}))
@@ -244,10 +260,17 @@ func TestRedisWriteWithLostAnswer(t *testing.T) {
 				requireStatus(t, b.Save(t.Context(), "statestore", []state.SaveRequest{upsert(key, c).SaveRequest}), http.StatusInternalServerError)
 				require.Equal(t, "1", readText(t, b, key))
 			}
+			saveMany(t, b, "known", state.Condition{}) // so that the server has the script
+			create := state.Condition{Concurrency: "first-write"}
+			l.lose("||first")
+			err := b.Save(t.Context(), "statestore", []state.SaveRequest{upsert("first", create).SaveRequest, upsert("second", state.Condition{}).SaveRequest})
+			requireStatus(t, err, http.StatusInternalServerError)
+			require.Equal(t, "1", readText(t, b, "first"))
 		})
 	}
 }
 
+// Settings of state.redis: readTimeout.
 func TestRedisReadTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFreezer(t, servers.Redis(t))

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dapr/components-contrib/bindings/cron"
 	"github.com/dapr/components-contrib/bindings/localstorage"
-	"github.com/dapr/components-contrib/bindings/redis"
 	kitlogger "github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
@@ -13,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/smtp"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/webservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/redisbinding"
 )
 
 func init() {
@@ -21,9 +21,9 @@ func init() {
 	r.Register("bindings.http", LibraryBinding(webservice.New))
 	r.Register("bindings.kubernetes", LibraryBinding(kubernetes.New))
 	r.Register("bindings.localstorage", LibraryBinding(localstorage.NewLocalStorage))
-	r.Register("bindings.redis", LibraryBinding(redis.NewRedis))
+	r.Register("bindings.redis", LibraryBinding(redisbinding.New))
 	r.Register("bindings.smtp", LibraryBinding(smtp.New))
-	r.ObeyContext("bindings.http")
+	r.ObeyContext("bindings.http", "bindings.redis")
 }
 
 // LibraryBinding is Library for a constructor that returns an input or an output

@@ -7,6 +7,7 @@ package redis
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -21,6 +22,7 @@ import (
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/kit/logger"
 	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
@@ -75,17 +77,14 @@ func (d *driver) GetComponentMetadata() (names metadata.MetadataMap) {
 func (d *driver) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.GetResponse, error) {
 	items, size := make(configuration.Items), 0
 	read := func(keys []string) error {
-		answers, err := d.client.Pipelined(ctx, func(p redis.Pipeliner) error {
-			for _, key := range keys {
-				p.Get(ctx, key)
-			}
-			return nil
-		})
-		if len(answers) != len(keys) {
-			return err
-		}
+		pipe := d.client.Pipeline()
+		answers := make([]*redis.StringCmd, len(keys))
 		for i, key := range keys {
-			value, err := answers[i].(*redis.StringCmd).Result()
+			answers[i] = pipe.Get(ctx, key)
+		}
+		redisclient.Exec(ctx, pipe)
+		for i, key := range keys {
+			value, err := answers[i].Result()
 			if err != nil && !errors.Is(err, redis.Nil) && !redis.HasErrorPrefix(err, "WRONGTYPE") {
 				return fmt.Errorf("read %s: %w", key, err)
 			}
@@ -129,24 +128,68 @@ func inBatches(keys []string, f func([]string) error) error {
 	return nil
 }
 
-// parse splits the text in the database, such as "on||2", into the value and the version.
+// parse splits the text in the database, such as "on||2", into the value and the version. The last separator counts, so
+// that a value can contain one.
 func parse(text string) *contrib.Item {
-	value, version, _ := strings.Cut(text, separator)
-	version, _, _ = strings.Cut(version, separator)
-	return &contrib.Item{Value: value, Version: version, Metadata: map[string]string{}}
+	item := &contrib.Item{Value: text, Metadata: map[string]string{}}
+	if i := strings.LastIndex(text, separator); i >= 0 && !json.Valid([]byte(text)) { // in JSON, it is part of a string
+		item.Value, item.Version = text[:i], text[i+len(separator):]
+	}
+	return item
 }
 
-// Watch implements configuration.Driver. It has one connection.
+// Watch implements configuration.Driver. It has one connection to each primary, because the servers of a cluster
+// report only the changes of their own keys.
 func (d *driver) Watch(ctx context.Context, req *contrib.SubscribeRequest, watching func(), changed func(configuration.Items)) error {
-	if err := d.client.EachPrimary(ctx, d.reportChanges); err != nil {
+	var mu sync.Mutex // of primaries, unconfirmed and the callbacks
+	var primaries []*redis.Client
+	err := d.client.EachPrimary(ctx, func(ctx context.Context, primary *redis.Client) error {
+		mu.Lock()
+		primaries = append(primaries, primary)
+		mu.Unlock()
+		return d.reportChanges(ctx, primary)
+	})
+	if err != nil {
 		return err
 	}
-	sub := d.client.Subscribe(ctx)
+	if len(primaries) == 0 {
+		return errors.New("the Redis Cluster has no primary with hash slots")
+	}
+	unconfirmed := len(primaries)
+	confirmed := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if unconfirmed--; unconfirmed == 0 {
+			watching()
+		}
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	report := func(key string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if unconfirmed > 0 { // the subscription is not active yet
+			return nil
+		}
+		resp, err := d.Get(ctx, &contrib.GetRequest{Keys: []string{key}})
+		if err == nil {
+			changed(configuration.Items{key: resp.Items[key]})
+		}
+		return err
+	}
+	for _, primary := range primaries {
+		group.Go(func() error { return d.watch(ctx, primary, req.Keys, confirmed, report) })
+	}
+	return group.Wait()
+}
+
+// watch calls changed for each change of the keys on one server, until an error.
+func (d *driver) watch(ctx context.Context, server *redis.Client, keys []string, watching func(), changed func(key string) error) error {
+	sub := server.Subscribe(ctx)
 	defer sub.Close()
 	defer context.AfterFunc(ctx, func() { _ = sub.Close() })()
 	var err error
-	channels := make([]string, 0, len(req.Keys))
-	for _, key := range req.Keys {
+	channels := make([]string, 0, len(keys))
+	for _, key := range keys {
 		channels = append(channels, d.channel+key)
 	}
 	if len(channels) == 0 {
@@ -169,11 +212,7 @@ func (d *driver) Watch(ctx context.Context, req *contrib.SubscribeRequest, watch
 				watching()
 			}
 		case *redis.Message:
-			key := strings.TrimPrefix(m.Channel, d.channel)
-			var resp *contrib.GetResponse
-			if resp, err = d.Get(ctx, &contrib.GetRequest{Keys: []string{key}}); err == nil {
-				changed(configuration.Items{key: resp.Items[key]})
-			}
+			err = changed(strings.TrimPrefix(m.Channel, d.channel))
 		}
 	}
 	return err
