@@ -9,8 +9,6 @@ import (
 	"github.com/dapr/components-contrib/bindings/azure/eventgrid"
 	"github.com/dapr/components-contrib/bindings/azure/signalr"
 	"github.com/dapr/components-contrib/bindings/gcp/pubsub"
-	"github.com/dapr/components-contrib/bindings/mysql"
-	"github.com/dapr/components-contrib/bindings/postgres"
 	"github.com/dapr/components-contrib/bindings/sftp"
 	"github.com/dapr/components-contrib/bindings/twilio/sendgrid"
 	"github.com/dapr/components-contrib/bindings/twilio/sms"
@@ -19,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/library"
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/sqlbinding"
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
 )
@@ -42,9 +41,9 @@ func init() {
 	r.Register("bindings.gcp.pubsub", components.LibraryBinding(pubsub.NewGCPPubSub))
 	r.Register("bindings.kafka", components.LibraryBinding(kafka.NewBinding))
 	r.Register("bindings.mqtt3", components.LibraryBinding(mqtt.NewBinding))
-	r.Register("bindings.mysql", components.LibraryBinding(mysql.NewMysql))
-	r.Register("bindings.postgres", components.LibraryBinding(postgres.NewPostgres))
-	r.Register("bindings.postgresql", components.LibraryBinding(postgres.NewPostgres))
+	r.Register("bindings.mysql", components.LibraryBinding(sqlbinding.NewMySQL))
+	r.Register("bindings.postgres", components.LibraryBinding(sqlbinding.NewPostgreSQL))
+	r.Register("bindings.postgresql", components.LibraryBinding(sqlbinding.NewPostgreSQL))
 	r.Register("bindings.rabbitmq", components.LibraryBinding(library.NewRabbitMQ))
 	r.Register("bindings.sftp", components.LibraryBinding(sftp.NewSftp))
 	r.Register("bindings.twilio.sendgrid", components.LibraryBinding(sendgrid.NewSendGrid))
