@@ -1,175 +1,181 @@
-// Package postgresql is the driver of configuration.postgresql. It reads with the driver of the
-// component library, whose subscriptions
+// Package postgresql is the driver of configuration.postgresql. That of the component library
 //
-//   - end without a word when the server closes the connection;
-//   - take the connections that reads need, so that a few of them block the reads;
-//   - report the old value of an item that was deleted.
+//   - ends subscriptions without a word when the server closes the connection;
+//   - takes a connection for each subscription, so that a few of them block the reads;
+//   - reports the old value of an item that was deleted;
+//   - finds no items for a request with metadata;
+//   - fails on a column or an entry of the metadata that is not text.
 package postgresql
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
+	"reflect"
 	"slices"
-	"strings"
+	"strconv"
+	"sync"
 	"time"
 
-	auth "github.com/dapr/components-contrib/common/authentication/postgresql"
 	contrib "github.com/dapr/components-contrib/configuration"
-	library "github.com/dapr/components-contrib/configuration/postgres"
 	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/kit/logger"
 	kit "github.com/dapr/kit/metadata"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
-// heartbeat is how long a connection may be silent before the server must answer a query.
-const heartbeat = 15 * time.Second
-
-// channelName is the setting with the name of the channel that reports changes.
-const channelName = "pgNotifyChannel"
-
 type driver struct {
-	configuration.Driver
-	log logger.Logger
-	settings
-	config *pgxpool.Config // for the connections that report changes
+	keyrule.Rule
+
+	log     logger.Logger
+	pool    *pgpool.Pool
+	table   string // quoted
+	channel string
+
+	mu        sync.Mutex
+	listeners map[string]*listener // by channel
 }
 
 type settings struct {
-	auth.PostgresAuthMetadata `mapstructure:",squash"`
-	Channel                   string `mapstructure:"notifyChannel" mapstructurealiases:"pgNotifyChannel"`
+	pgpool.Settings `mapstructure:",squash"`
+
+	Table       string        `mapstructure:"table"`
+	Channel     string        `mapstructure:"notifyChannel" mapstructurealiases:"pgNotifyChannel"`
+	MaxIdleTime time.Duration `mapstructure:"connMaxIdleTime"`
 }
 
 // New returns the driver.
 func New(l logger.Logger) configuration.Driver {
-	return &driver{Driver: configuration.FromLibrary(library.NewPostgresConfigurationStore(l)), log: l}
+	return &driver{Rule: keyrule.Rule{UTF8: true, Forbidden: "\x00"}, log: l, listeners: make(map[string]*listener)}
 }
 
 // Init connects to the server.
-func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
-	if err := d.Driver.Init(ctx, m); err != nil {
+func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
+	var s settings
+	if err := kit.DecodeMetadata(maps.Clone(m.Properties), &s); err != nil {
 		return err
 	}
-	if err := kit.DecodeMetadata(m.Properties, &d.settings); err != nil {
+	if s.Table == "" {
+		return errors.New("the component has no table: set it to the name of the table with the items")
+	}
+	d.table = pgpool.Table(s.Table).Sanitize()
+	d.channel = s.Channel
+	s.ConnectionMaxIdleTime = cmp.Or(s.ConnectionMaxIdleTime, s.MaxIdleTime)
+	if d.pool, err = pgpool.Open(ctx, d.log, s.Settings, m.Properties); err != nil {
 		return err
 	}
-	err := d.InitWithMetadata(m.Properties, auth.InitWithMetadataOpts{AzureADEnabled: true, AWSIAMEnabled: true})
-	if err == nil {
-		d.config, err = d.GetPgxPoolConfig()
-	}
+	_, err = d.read(ctx, " LIMIT 0")
 	return err
 }
 
 // GetComponentMetadata returns the names of the settings.
-func (d *driver) GetComponentMetadata() metadata.MetadataMap {
-	return d.Driver.(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
+func (*driver) GetComponentMetadata() (names metadata.MetadataMap) {
+	_ = metadata.GetMetadataInfoFromStructType(reflect.TypeFor[settings](), &names, metadata.ConfigurationStoreType) // it is a struct
+	return names
 }
 
-// allowedKey matches the keys that the library's driver takes.
-var allowedKey = regexp.MustCompile(`^[a-zA-Z0-9./_]*$`)
-
-// CheckKey implements keyrule.Checker.
-func (*driver) CheckKey(key string) error {
-	if !allowedKey.MatchString(key) {
-		return keyrule.Errorf("a key must have only letters of ASCII, digits, dots, slashes and underscores")
+// Close implements io.Closer.
+func (d *driver) Close() error {
+	if d.pool != nil {
+		d.pool.Close()
 	}
 	return nil
 }
 
 // Get implements configuration.Driver.
 func (d *driver) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.GetResponse, error) {
-	// The driver would look for an item with this name.
-	maps.DeleteFunc(req.Metadata, func(name, _ string) bool { return strings.EqualFold(name, channelName) })
-	return d.Driver.Get(ctx, req)
-}
-
-// Watch implements configuration.Driver. It has one connection.
-func (d *driver) Watch(ctx context.Context, req *contrib.SubscribeRequest, watching func(), changed func(configuration.Items)) error {
-	if d.UseAWSIAM { // the library does not export how it signs in
-		return d.Driver.Watch(ctx, req, watching, changed)
+	var condition string
+	var args []any
+	if len(req.Keys) > 0 {
+		condition, args = " WHERE key = ANY($1)", []any{req.Keys}
 	}
-	channel := d.Channel
-	for name, value := range req.Metadata {
-		if channel == "" && strings.EqualFold(name, channelName) {
-			channel = value
-		}
-	}
-	if channel == "" {
-		return errors.New("the component has no notifyChannel: set it to the name in the pg_notify of your trigger")
-	}
-	config := d.config.ConnConfig.Copy()
-	if d.config.BeforeConnect != nil {
-		if err := d.config.BeforeConnect(ctx, config); err != nil {
-			return err
-		}
-	}
-	conn, err := pgx.ConnectConfig(ctx, config)
+	items, err := d.read(ctx, condition, args...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer conn.Close(context.WithoutCancel(ctx))
-	if _, err := conn.Exec(ctx, "LISTEN "+pgx.Identifier{channel}.Sanitize()); err != nil {
-		return fmt.Errorf("listen to the channel %s: %w", channel, err)
-	}
-	watching()
-	for {
-		notification, err := wait(ctx, conn)
-		switch {
-		case err != nil:
-			return err
-		case notification == nil:
-			continue
-		}
-		key, err := keyOf(notification.Payload)
-		if err != nil {
-			d.log.Warnf("a message in the channel %s is left out: %v", channel, err)
-			continue
-		}
-		if len(req.Keys) > 0 && !slices.Contains(req.Keys, key) {
-			continue
-		}
-		request := new(contrib.GetRequest) // other keys can only be read together with all
-		if allowedKey.MatchString(key) {
-			request.Keys = []string{key}
-		}
-		resp, err := d.Get(ctx, request)
-		if err != nil {
-			return err
-		}
-		changed(configuration.Items{key: resp.Items[key]})
-	}
+	return &contrib.GetResponse{Items: items}, nil
 }
 
-// wait returns the next notification, or nil if the connection is silent and the server answers.
-func wait(ctx context.Context, conn *pgx.Conn) (*pgconn.Notification, error) {
-	limited, cancel := context.WithTimeout(ctx, heartbeat)
+// read returns the items in the rows that a condition selects. Of several rows with one key, it takes the highest version.
+func (d *driver) read(ctx context.Context, condition string, args ...any) (configuration.Items, error) {
+	ctx, cancel := d.pool.Limit(ctx)
 	defer cancel()
-	notification, err := conn.WaitForNotification(limited)
-	if err == nil || limited.Err() == nil || ctx.Err() != nil {
-		return notification, err
+	// A column of any type has a text.
+	rows, err := d.pool.Query(ctx, "SELECT * FROM "+d.table+condition, append([]any{pgx.QueryResultFormats{pgx.TextFormatCode}}, args...)...)
+	if err != nil {
+		return nil, fmt.Errorf("read the table %s: %w", d.table, err)
 	}
-	answer, cancel := context.WithTimeout(ctx, heartbeat)
-	defer cancel()
-	return nil, conn.Ping(answer)
+	defer rows.Close()
+	items := make(configuration.Items)
+	var at []int
+	for rows.Next() {
+		if at == nil {
+			if at, err = positions(rows.FieldDescriptions()); err != nil {
+				return nil, fmt.Errorf("read the table %s: %w", d.table, err)
+			}
+		}
+		row := rows.RawValues()
+		key, item := string(row[at[0]]), &contrib.Item{Value: string(row[at[1]]), Version: string(row[at[2]])}
+		if item.Metadata, err = decodeMetadata(row[at[3]]); err != nil {
+			return nil, fmt.Errorf("the metadata of %s in the table %s must be a JSON object: %w", key, d.table, err)
+		}
+		if other := items[key]; other == nil || number(item.Version) > number(other.Version) {
+			items[key] = item
+		}
+	}
+	if err := rows.Err(); err != nil {
+		return nil, fmt.Errorf("read the table %s: %w", d.table, err)
+	}
+	return items, nil
 }
 
-// keyOf returns the key in a message such as {"data": {"key": "colour", "value": "blue"}}.
-func keyOf(payload string) (string, error) {
-	var message struct{ Data struct{ Key string } } // json ignores the case of names
-	if err := json.Unmarshal([]byte(payload), &message); err != nil {
-		return "", fmt.Errorf("it is not JSON: %w", err)
+// positions returns where the key, the value, the version and the metadata are. Dapr goes by the order of four columns.
+func positions(columns []pgconn.FieldDescription) (at []int, err error) {
+	for _, name := range []string{"key", "value", "version", "metadata"} {
+		at = append(at, slices.IndexFunc(columns, func(c pgconn.FieldDescription) bool { return c.Name == name }))
 	}
-	if message.Data.Key == "" {
-		return "", errors.New(`it has no data.key: write {"data": row_to_json(NEW)} in your trigger`)
+	switch {
+	case !slices.Contains(at, -1):
+		return at, nil
+	case len(columns) == len(at):
+		return []int{0, 1, 2, 3}, nil
 	}
-	return message.Data.Key, nil
+	return nil, errors.New("it needs the columns key, value, version and metadata")
+}
+
+// decodeMetadata returns the entries of a JSON object. An entry that is not a string stays JSON.
+func decodeMetadata(object []byte) (map[string]string, error) {
+	if len(object) == 0 {
+		return nil, nil
+	}
+	var entries map[string]json.RawMessage
+	if err := json.Unmarshal(object, &entries); err != nil {
+		return nil, err
+	}
+	texts := make(map[string]string, len(entries))
+	for name, value := range entries {
+		var text string
+		if json.Unmarshal(value, &text) != nil {
+			text = string(value)
+		}
+		texts[name] = text
+	}
+	return texts, nil
+}
+
+// number returns a version as a number, or -1.
+func number(version string) int64 {
+	n, err := strconv.ParseInt(version, 10, 64)
+	if err != nil {
+		return -1
+	}
+	return n
 }
