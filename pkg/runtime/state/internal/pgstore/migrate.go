@@ -1,0 +1,118 @@
+package pgstore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/pgpool"
+)
+
+// migrate creates what is missing of the tables. It looks at the table itself, because Dapr's count of migrations is
+// one for all tables of version v1. A user of complete tables needs no right to change them.
+func (s *store) migrate(ctx context.Context, levelKey string) error {
+	notes, err := s.columnsOf(ctx, s.metadata)
+	if err == nil && notes == nil {
+		err = s.define(ctx, "CREATE TABLE IF NOT EXISTS "+s.metadata+" (key text NOT NULL PRIMARY KEY, value text NOT NULL)")
+	}
+	if err != nil {
+		return fmt.Errorf("create the table %s: %w", s.metadata, err)
+	}
+
+	columns, err := s.columnsOf(ctx, s.table)
+	if err != nil {
+		return fmt.Errorf("read the table %s: %w", s.table, err)
+	}
+	exists := columns != nil
+	hasColumn := func(name string) bool { return slices.Contains(columns, name) }
+	switch {
+	case exists && !hasColumn(s.layout.updated):
+		return fmt.Errorf("the table %s has no column %s, so it is of another version of the component, or no state store: change %s",
+			s.table, s.layout.updated, s.layout.tableSetting)
+	case hasColumn(s.layout.expires) && hasColumn("row_id"):
+		return nil
+	case levelKey == "":
+		err = s.define(ctx, s.definitions(exists, hasColumn(s.layout.expires))...)
+	default:
+		err = s.defineForDapr(ctx, levelKey, exists, s.definitions(exists, hasColumn(s.layout.expires)))
+	}
+	if err != nil {
+		return fmt.Errorf("create or update the table %s: %w", s.table, err)
+	}
+	return nil
+}
+
+// columnsOf returns the names of a table's columns, or nil if there is no such table.
+func (s *store) columnsOf(ctx context.Context, table string) (names []string, err error) {
+	const undefinedTable = "42P01"
+	rows, err := s.pool.Query(ctx, "SELECT * FROM "+table+" LIMIT 0", pgx.QueryExecModeExec) // a cached statement could be outdated
+	if err == nil {
+		for _, column := range rows.FieldDescriptions() {
+			names = append(names, column.Name)
+		}
+		rows.Close()
+		err = rows.Err()
+	}
+	if pgpool.Code(err) == undefinedTable {
+		return nil, nil
+	}
+	return names, err
+}
+
+// definitions returns the statements that complete the table. Each does nothing if another sidecar was faster.
+func (s *store) definitions(exists, hasExpiry bool) []string {
+	expires, rowID := s.layout.expires+" timestamptz", "row_id "+s.layout.rowID
+	index := func(kind, column, suffix string) string { // with the names that Dapr gives them
+		name := pgx.Identifier{s.name[len(s.name)-1] + "_" + column + suffix}
+		return fmt.Sprintf("CREATE %s IF NOT EXISTS %s ON %s (%s)", kind, name.Sanitize(), s.table, column)
+	}
+	all := []string{fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (%s, %s, %s)", s.table, s.layout.columns, expires, rowID)}
+	if exists {
+		all = []string{fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS %s, ADD COLUMN IF NOT EXISTS %s", s.table, expires, rowID)}
+	}
+	if s.layout.indexExpiry && !hasExpiry {
+		all = append(all, index("INDEX", s.layout.expires, "_idx"))
+	}
+	return append(all, index("UNIQUE INDEX", "row_id", "_uidx"))
+}
+
+// define executes statements one by one. IF NOT EXISTS fails while another sidecar creates the same, and then works.
+func (s *store) define(ctx context.Context, statements ...string) error {
+	const uniqueViolation, duplicateTable, duplicateObject = "23505", "42P07", "42710"
+	for _, statement := range statements {
+		_, err := s.pool.Exec(ctx, statement)
+		if slices.Contains([]string{uniqueViolation, duplicateTable, duplicateObject}, pgpool.Code(err)) || s.Aborted(err) {
+			_, err = s.pool.Exec(ctx, statement)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// defineForDapr executes the statements under Dapr's lock, and notes that its migrations are done: it would fail to
+// repeat them. A count that belongs to another table stays, because Dapr may still have to update that table.
+func (s *store) defineForDapr(ctx context.Context, levelKey string, exists bool, statements []string) error {
+	note := "INSERT INTO " + s.metadata + " (key, value) VALUES ($1, $2) ON CONFLICT (key) DO "
+	if _, err := s.pool.Exec(ctx, note+"NOTHING", "lock", "lock"); err != nil && !s.Aborted(err) {
+		return err
+	}
+	// With a stricter isolation, the transaction would not see what was done while it waited for the lock.
+	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+		for _, statement := range append([]string{"SELECT value FROM " + s.metadata + " WHERE key = 'lock' FOR UPDATE"}, statements...) {
+			if _, err := tx.Exec(ctx, statement); err != nil {
+				return err
+			}
+		}
+		onConflict := "NOTHING"
+		if exists {
+			onConflict = "UPDATE SET value = excluded.value"
+		}
+		_, err := tx.Exec(ctx, note+onConflict, levelKey, strconv.Itoa(s.layout.migrations))
+		return err
+	})
+}
