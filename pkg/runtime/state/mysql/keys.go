@@ -25,7 +25,7 @@ func (s *Store) readColumn(ctx context.Context) (c column, err error) {
 	var characters int
 	var collation sql.NullString
 	err = s.db.QueryRowContext(ctx, `SELECT character_maximum_length, character_octet_length, collation_name FROM information_schema.columns
-		WHERE table_schema = DATABASE() AND table_name = ? AND column_name = 'id'`, s.table).Scan(&characters, &c.bytes, &collation)
+		WHERE table_schema = DATABASE() AND table_name = ? AND column_name = 'id'`, s.name).Scan(&characters, &c.bytes, &collation)
 	if err != nil {
 		return column{}, err
 	}
@@ -67,37 +67,27 @@ func (s *Store) distinguishKeys(ctx context.Context) (err error) {
 // CheckKey implements keyrule.Checker. A server without strict mode would cut a long key, so that it becomes another one.
 func (s *Store) CheckKey(key string) error { return s.id.rule.CheckKey(key) }
 
-// withKeys calls operation, unless the table would take one of the keys for another because of its trailing spaces.
+// checkPadding returns an error if the table would take the key for another because of its trailing spaces.
 // A key that is in the table with these spaces stays usable.
-func (s *Store) withKeys(ctx context.Context, operation func() error, keys ...string) error {
-	for _, key := range keys {
-		if !s.id.padded || !strings.HasSuffix(key, " ") {
-			continue
-		}
-		var stored string
-		err := s.db.QueryRowContext(ctx, "SELECT id FROM "+s.table+" WHERE id = ?", key).Scan(&stored)
-		if err != nil && !errors.Is(err, sql.ErrNoRows) {
-			return s.explain(err)
-		}
-		if stored != key {
-			return keyrule.Errorf("a key must not end with a space, unless you change the column id of table %s to VARBINARY(%d)", s.table, keyBytes)
-		}
+func (s *Store) checkPadding(ctx context.Context, key string) error {
+	if !s.id.padded || !strings.HasSuffix(key, " ") {
+		return nil
 	}
-	return s.explain(operation())
+	var stored string
+	err := s.db.QueryRowContext(ctx, "SELECT id FROM "+s.table+" WHERE id = ?", key).Scan(&stored)
+	if err != nil && !errors.Is(err, sql.ErrNoRows) {
+		return s.explain(err)
+	}
+	if stored != key {
+		return keyrule.Errorf("a key must not end with a space, unless you change the column id of table %s to VARBINARY(%d)", s.name, keyBytes)
+	}
+	return nil
 }
 
 // explain returns the rule for keys if err is about a character that the column lacks.
 func (s *Store) explain(err error) error {
-	if s.id.rule.UTF8 && is(err, mixedCollations, incorrectString, impossibleConversion) {
-		return keyrule.Errorf("a key must have only characters of the character set of table %s, unless you change its column id to VARBINARY(%d)", s.table, keyBytes)
+	if s.id.rule.UTF8 && is(err, mixedCollations, mixedCollationsOf3, mixedCollationsOfAll, incorrectString, impossibleConversion) {
+		return keyrule.Errorf("a key must have only characters of the character set of table %s, unless you change its column id to VARBINARY(%d)", s.name, keyBytes)
 	}
 	return err
-}
-
-func keysOf[R interface{ GetKey() string }](requests []R) []string {
-	keys := make([]string, len(requests))
-	for i, r := range requests {
-		keys[i] = r.GetKey()
-	}
-	return keys
 }

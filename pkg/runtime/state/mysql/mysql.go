@@ -1,38 +1,54 @@
-// Package mysql is the state store for MySQL and MariaDB. It uses the driver of
-// components-contrib and fixes four bugs:
+// Package mysql is the state store for MySQL and MariaDB. It shares its tables with the driver of components-contrib, which
 //
-//   - Keys that differ only in case, accents or trailing spaces were the same key.
-//   - A first-write failed if the key had an expired value that was not deleted yet.
-//   - A write failed if the server ended it because of a deadlock.
-//   - Init failed if another sidecar created the schema at the same time.
+//   - takes keys that differ only in case, accents or trailing spaces for the same key;
+//   - takes two round trips for each write of a bulk request or a transaction;
+//   - fails a first-write if the key has an expired value, and any write after a deadlock;
+//   - fails if the connection string has a database, or a slash in its password.
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
+	commonsql "github.com/dapr/components-contrib/common/component/sql"
 	"github.com/dapr/components-contrib/state"
 	driver "github.com/dapr/components-contrib/state/mysql"
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 	client "github.com/go-sql-driver/mysql"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/mysqlpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 )
 
 // Store is a MySQL state store.
 type Store struct {
+	// MySQL only names the features and the settings. It is not connected.
 	*driver.MySQL
 
-	log   logger.Logger
-	db    *sql.DB // the driver does not export its own
-	table string
-	id    column
+	log       logger.Logger
+	db        *sql.DB
+	name      string // of the table
+	table     string // the name in quotes
+	id        column
+	timeout   time.Duration
+	maxPacket int // the server's max_allowed_packet at the start, in bytes
+	collector commonsql.GarbageCollector
+}
+
+type settings struct {
+	ConnectionString, PemPath                string
+	SchemaName, TableName, MetadataTableName string
+	TimeoutInSeconds                         int
+	CleanupInterval                          time.Duration
 }
 
 // New returns a store. Call Init before other methods.
@@ -42,164 +58,113 @@ func New(log logger.Logger) state.Store {
 
 // Init connects to the server and creates missing tables.
 func (s *Store) Init(ctx context.Context, md state.Metadata) error {
-	if err := s.initDriver(ctx, md); err != nil {
+	var given settings
+	if err := metadata.DecodeMetadata(maps.Clone(md.Properties), &given); err != nil {
 		return err
 	}
-	where := struct { // the fields and defaults of the driver
-		ConnectionString, SchemaName, TableName string
-	}{SchemaName: "dapr_state_store", TableName: "state"}
-	if err := metadata.DecodeMetadata(md.Properties, &where); err != nil {
+	s.timeout = 20 * time.Second
+	if given.TimeoutInSeconds > 0 {
+		s.timeout = time.Duration(min(given.TimeoutInSeconds, math.MaxInt32)) * time.Second
+	}
+	s.name = cmp.Or(given.TableName, "state")
+	s.table = quote(s.name)
+	if err := s.connect(ctx, given); err != nil {
 		return err
 	}
-	config, err := client.ParseDSN(where.ConnectionString)
-	if err != nil {
+	notes := cmp.Or(given.MetadataTableName, "dapr_metadata")
+	if err := s.migrate(ctx, notes); err != nil {
 		return err
 	}
-	config.DBName = where.SchemaName
-	connector, err := client.NewConnector(config)
-	if err != nil {
-		return err
-	}
-	s.db, s.table = sql.OpenDB(connector), where.TableName
 	if err := s.distinguishKeys(ctx); err != nil {
-		s.log.Warnf("table %s may treat keys that differ only in case, accents or trailing spaces as the same key. To fix this, change its column id to VARBINARY(1020): %v", s.table, err)
+		s.log.Warnf("table %s may treat keys that differ only in case, accents or trailing spaces as the same key. To fix this, change its column id to VARBINARY(1020): %v", s.name, err)
 	}
-	return nil
+	interval, _ := md.GetProperty("cleanupInterval")
+	return s.startCleanup(quote(notes), sqlstate.CleanupInterval(interval, given.CleanupInterval))
 }
 
-// initDriver retries if another sidecar was faster. The driver checks for the database and for a column before it
-// creates them, so it can lose each of these two races once.
-func (s *Store) initDriver(ctx context.Context, md state.Metadata) error {
-	for retries := 2; ; retries-- {
-		err := s.MySQL.Init(ctx, md)
-		if retries == 0 || !is(err, databaseExists, duplicateColumn) {
-			return err
-		}
-		_ = s.MySQL.Close() // Init opens new connections
+func (s *Store) connect(ctx context.Context, given settings) error {
+	config, err := mysqlpool.Parse(s.log, "connectionString", given.ConnectionString, given.PemPath)
+	if err != nil {
+		return err
 	}
+	config.DBName = cmp.Or(given.SchemaName, config.DBName, "dapr_state_store")
+	if config.Params == nil {
+		config.Params = make(map[string]string)
+	}
+	// The server may have other defaults. A change to summer time would add an hour to a TTL, or take one from it.
+	config.Params["autocommit"] = "1"
+	config.Params["time_zone"] = "'+00:00'"
+	if s.db, err = mysqlpool.Open(config); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	if err = s.db.PingContext(ctx); is(err, unknownDatabase) {
+		err = createDatabase(ctx, config)
+	}
+	if err != nil {
+		return err
+	}
+	return s.db.QueryRowContext(ctx, "SELECT @@max_allowed_packet").Scan(&s.maxPacket)
 }
 
-// ReportsConflicts tells the building block that each conflict is an ETagError.
-func (*Store) ReportsConflicts() {}
+// startCleanup deletes expired values regularly. Of the sidecars that share the table, one does that in each interval.
+func (s *Store) startCleanup(notes string, interval time.Duration) (err error) {
+	claim := fmt.Sprintf(`INSERT INTO %s (id, value) VALUES (CONCAT('last-cleanup-', X'%x'), CURRENT_TIMESTAMP) ON DUPLICATE KEY UPDATE
+		value = IF(CURRENT_TIMESTAMP > DATE_ADD(value, INTERVAL ? * 1000 MICROSECOND), CURRENT_TIMESTAMP, value)`, notes, s.name)
+	s.collector, err = commonsql.ScheduleGarbageCollector(commonsql.GCOptions{
+		Logger: s.log, CleanupInterval: interval, DB: commonsql.AdaptDatabaseSQLConn(s.db),
+		UpdateLastCleanupQuery:   func(milliseconds any) (string, any) { return claim, milliseconds },
+		DeleteExpiredValuesQuery: "DELETE FROM " + s.table + " WHERE expiredate <= CURRENT_TIMESTAMP",
+	})
+	return err
+}
+
+// Ping returns an error unless the server answers.
+func (s *Store) Ping(ctx context.Context) error {
+	if s.db == nil {
+		return sql.ErrConnDone
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	return s.db.PingContext(ctx)
+}
+
+// PingWithContext is Ping.
+func (s *Store) PingWithContext(ctx context.Context) error { return s.Ping(ctx) }
 
 // Close closes the connections.
-func (s *Store) Close() error {
-	err := s.MySQL.Close()
+func (s *Store) Close() (err error) {
+	if s.collector != nil {
+		err = s.collector.Close()
+	}
 	if s.db != nil {
 		err = errors.Join(err, s.db.Close())
 	}
 	return err
 }
 
-// Get implements state.Store.
-func (s *Store) Get(ctx context.Context, r *state.GetRequest) (found *state.GetResponse, err error) {
-	err = s.withKeys(ctx, func() (err error) {
-		found, err = s.MySQL.Get(ctx, r)
-		return err
-	}, r.Key)
-	return found, err
-}
+// ReportsConflicts tells the building block that each conflict is an ETagError.
+func (*Store) ReportsConflicts() {}
 
-// BulkGet implements state.BulkStore.
-func (s *Store) BulkGet(ctx context.Context, r []state.GetRequest, o state.BulkGetOpts) (found []state.BulkGetResponse, err error) {
-	err = s.withKeys(ctx, func() (err error) {
-		found, err = s.MySQL.BulkGet(ctx, r, o)
-		return err
-	}, keysOf(r)...)
-	return found, err
-}
+// UniqueETags tells the building block that no ETag comes back: each is random.
+func (*Store) UniqueETags() map[string]string { return nil }
 
-// Set implements state.Store.
-func (s *Store) Set(ctx context.Context, r *state.SetRequest) error {
-	err := s.withKeys(ctx, func() error {
-		return s.insert(ctx, []any{r.Key}, func() error { return s.MySQL.Set(ctx, r) })
-	}, r.Key)
-	return s.explainSize(ctx, err, *r)
-}
+func quote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
-// Delete implements state.Store.
-func (s *Store) Delete(ctx context.Context, r *state.DeleteRequest) error {
-	return s.withKeys(ctx, func() error {
-		return again(ctx, func() error { return s.MySQL.Delete(ctx, r) })
-	}, r.Key)
-}
-
-// BulkSet implements state.BulkStore.
-func (s *Store) BulkSet(ctx context.Context, r []state.SetRequest, o state.BulkStoreOpts) error {
-	return state.DoBulkSetDelete(ctx, r, s.Set, o)
-}
-
-// BulkDelete implements state.BulkStore.
-func (s *Store) BulkDelete(ctx context.Context, r []state.DeleteRequest, o state.BulkStoreOpts) error {
-	return state.DoBulkSetDelete(ctx, r, s.Delete, o)
-}
-
-// Multi implements state.TransactionalStore.
-func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) error {
-	keys := make([]any, len(r.Operations))
-	for i, o := range r.Operations {
-		keys[i] = o.GetKey()
-	}
-	err := s.withKeys(ctx, func() error {
-		return s.insert(ctx, keys, func() error { return s.MySQL.Multi(ctx, r) })
-	}, keysOf(r.Operations)...)
-	return s.explainSize(ctx, err, r.Operations...)
-}
-
-// insert calls write. If a first-write fails because a key exists, insert deletes the
-// expired values of the keys and tries again. If the key still exists, it returns an
-// ETagError.
-func (s *Store) insert(ctx context.Context, keys []any, write func() error) error {
-	err := again(ctx, write)
-	if !is(err, duplicateEntry) {
-		return err
-	}
-	purged, purgeErr := s.purge(ctx, keys)
-	if purgeErr != nil {
-		return errors.Join(err, purgeErr)
-	}
-	if purged {
-		err = again(ctx, write)
-	}
-	if is(err, duplicateEntry) {
-		return state.NewETagError(state.ETagMismatch, err)
-	}
-	return err
-}
-
-// again calls write, and retries if another writer caused a deadlock.
-func again(ctx context.Context, write func() error) error {
-	const attempts = 10
-	for attempt := 1; ; attempt++ {
-		err := write()
-		if attempt == attempts || !is(err, deadlock, autoIncrementBusy) {
-			return err
-		}
-		if !backoff.Sleep(ctx, backoff.Jitter(time.Duration(attempt)*time.Millisecond)) {
-			return err
-		}
-	}
-}
-
-// purge deletes the expired values of the keys. It reports whether there were any.
-func (s *Store) purge(ctx context.Context, keys []any) (bool, error) {
-	marks := strings.TrimSuffix(strings.Repeat("?,", len(keys)), ",")
-	//nolint:gosec // the driver has checked the table's name, and marks are question marks
-	result, err := s.db.ExecContext(ctx, "DELETE FROM "+s.table+" WHERE id IN ("+marks+") AND expiredate <= CURRENT_TIMESTAMP", keys...)
-	if err != nil {
-		return false, fmt.Errorf("remove expired values: %w", err)
-	}
-	n, err := result.RowsAffected()
-	return n > 0, err
-}
+// repeat returns a list with n times the same SQL.
+func repeat(sql string, n int) string { return strings.TrimSuffix(strings.Repeat(sql+",", n), ",") }
 
 // Error numbers of MySQL.
 const (
-	databaseExists       = 1007
+	unknownDatabase      = 1049
 	duplicateColumn      = 1060
+	duplicateKeyName     = 1061
 	duplicateEntry       = 1062
 	deadlock             = 1213
 	mixedCollations      = 1267
+	mixedCollationsOf3   = 1270
+	mixedCollationsOfAll = 1271
 	incorrectString      = 1366
 	autoIncrementBusy    = 1467
 	impossibleConversion = 3988
@@ -209,6 +174,3 @@ func is(err error, numbers ...uint16) bool {
 	var e *client.MySQLError
 	return errors.As(err, &e) && slices.Contains(numbers, e.Number)
 }
-
-// UniqueETags tells the building block that no ETag comes back: each is random.
-func (*Store) UniqueETags() map[string]string { return nil }

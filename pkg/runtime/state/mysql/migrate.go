@@ -1,0 +1,54 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+
+	client "github.com/go-sql-driver/mysql"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/mysqlpool"
+)
+
+func createDatabase(ctx context.Context, config *client.Config) error {
+	without := config.Clone()
+	without.DBName = ""
+	db, err := mysqlpool.Open(without)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	if _, err := db.ExecContext(ctx, "CREATE DATABASE IF NOT EXISTS "+quote(config.DBName)); err != nil {
+		return fmt.Errorf("create the database %s: %w", config.DBName, err)
+	}
+	return nil
+}
+
+// migrate creates what is missing of the tables. A user of complete tables needs no right to change them.
+func (s *Store) migrate(ctx context.Context, notes string) error {
+	const (
+		expiry      = "expiredate TIMESTAMP NULL"
+		expiryIndex = "INDEX expiredate_idx (expiredate)"
+		rowID       = "row_id BIGINT UNSIGNED NOT NULL AUTO_INCREMENT"
+		rowIDIndex  = "UNIQUE KEY row_id_uidx (row_id)"
+	)
+	create := fmt.Sprintf(`CREATE TABLE IF NOT EXISTS %s (id VARBINARY(%d) NOT NULL PRIMARY KEY, value JSON NOT NULL, isbinary BOOLEAN NOT NULL,
+		insertDate TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP, updateDate TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP,
+		eTag VARCHAR(36) NOT NULL, %s, %s, %s, %s)`, s.table, keyBytes, expiry, rowID, expiryIndex, rowIDIndex)
+	for _, step := range []struct{ table, column, statement string }{
+		{s.name, "id", create},
+		{s.name, "expiredate", "ALTER TABLE " + s.table + " ADD " + expiry + ", ADD " + expiryIndex},
+		{s.name, "row_id", "ALTER TABLE " + s.table + " ADD " + rowID + ", ADD " + rowIDIndex},
+		{notes, "id", "CREATE TABLE IF NOT EXISTS " + quote(notes) + " (id VARCHAR(255) NOT NULL PRIMARY KEY, value TEXT NOT NULL)"},
+	} {
+		var found bool
+		err := s.db.QueryRowContext(ctx, `SELECT count(*) > 0 FROM information_schema.columns
+			WHERE table_schema = DATABASE() AND table_name = ? AND column_name = ?`, step.table, step.column).Scan(&found)
+		if err == nil && !found {
+			_, err = s.db.ExecContext(ctx, step.statement)
+		}
+		if err != nil && !is(err, duplicateColumn, duplicateKeyName) { // another sidecar was faster
+			return fmt.Errorf("create or update the table %s: %w", step.table, err)
+		}
+	}
+	return nil
+}
