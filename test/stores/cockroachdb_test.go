@@ -38,6 +38,8 @@ func init() {
 	}))
 }
 
+const uniqueRowID = `CREATE SEQUENCE row_ids; CREATE FUNCTION unique_rowid() RETURNS int8 LANGUAGE sql AS $$ SELECT nextval('row_ids') $$`
+
 // No package has CockroachDB. With one more function, PostgreSQL understands all statements of the driver.
 func TestCockroachDBOnPostgreSQL(t *testing.T) {
 	t.Parallel()
@@ -45,13 +47,14 @@ func TestCockroachDBOnPostgreSQL(t *testing.T) {
 	conn, err := pgx.Connect(t.Context(), url)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
-	_, err = conn.Exec(t.Context(), `CREATE SEQUENCE row_ids; CREATE FUNCTION unique_rowid() RETURNS int8 LANGUAGE sql AS $$ SELECT nextval('row_ids') $$`)
+	_, err = conn.Exec(t.Context(), uniqueRowID)
 	require.NoError(t, err)
 
 	settings := map[string]string{"connectionString": url}
 	statetest.Run(t, spec("state.cockroachdb.shortkeys", "v1", settings))
 	s := spec("state.cockroachdb", "v1", settings)
 	statetest.RunDurable(t, s)
+	statetest.RunQueries(t, with(s, "tableName", "queried"))
 	runWorkflows(t, s)
 
 	c, dapr := newClient(t, s), openLibrary(t, library.New, s)
@@ -61,4 +64,5 @@ func TestCockroachDBOnPostgreSQL(t *testing.T) {
 	}
 	require.NoError(t, dapr.Set(t.Context(), &contrib.SetRequest{Key: "app||k", Value: 1}))
 	require.Equal(t, "2", c.get("k").ETag, libraryFixed)
+	shareValues(t, c, dapr)
 }
