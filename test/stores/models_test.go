@@ -25,7 +25,8 @@ func TestModels(t *testing.T) {
 	key := "key=any"
 	for name, metadata := range map[string][]string{
 		"openai": {key, "endpoint=" + url + "/v1"}, "openai, azure": {key, "endpoint=" + url, "apiType=azure", "apiVersion=2025-01-01"},
-		"deepseek": {key, "endpoint=" + url + "/v1"}, "googleai": {key, "endpoint=" + url + "/v1"}, "huggingface": {key, "endpoint=" + url + "/v1"},
+		"openai, responses": {key, "endpoint=" + url + "/v1", "api=responses", "reasoningEffort=low"},
+		"deepseek":          {key, "endpoint=" + url + "/v1"}, "googleai": {key, "endpoint=" + url + "/v1"}, "huggingface": {key, "endpoint=" + url + "/v1"},
 		"mistral": {key, "endpoint=" + url + "/v1"}, "ollama": {"endpoint=" + url + "/v1"}, "anthropic": {key, "endpoint=" + url + "/v1"},
 		"aws.bedrock": {"endpoint=" + url, "region=us-east-1", "accessKey=any", "secretKey=any", "model=anthropic.claude-3-haiku-20240307-v1:0"},
 	} {
@@ -48,7 +49,9 @@ func TestModels(t *testing.T) {
 				require.NoError(t, err)
 				return out.GetOutputs()[0].GetChoices()[0]
 			}
-			calls := ask().GetMessage().GetToolCalls()
+			first := ask()
+			require.Equal(t, "tool_calls", first.GetFinishReason())
+			calls := first.GetMessage().GetToolCalls()
 			require.Len(t, calls, 1)
 			require.JSONEq(t, `{"city":"Rome"}`, calls[0].GetFunction().GetArguments())
 			messages += fmt.Sprintf(`,{"ofAssistant":{"content":[{"text":"Let me see."}],"toolCalls":[%s]}},{"ofTool":{"toolId":%q,"name":"weather","content":[{"text":"sunny"}]}}`,

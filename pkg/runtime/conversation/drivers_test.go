@@ -28,6 +28,7 @@ func init() {
 	conversation.Drivers.Register("conversation.anthropic", anthropic.New)
 	conversation.Drivers.Register("conversation.deepseek", openai.DeepSeek.New)
 	conversation.Drivers.Register("conversation.googleai", openai.GoogleAI.New)
+	conversation.Drivers.Register("conversation.huggingface", openai.HuggingFace.New)
 	conversation.Drivers.Register("conversation.mistral", openai.Mistral.New)
 	conversation.Drivers.Register("conversation.ollama", openai.Ollama.New)
 	conversation.Drivers.Register("conversation.openai", openai.OpenAI.New)
@@ -50,6 +51,10 @@ func models(url string) map[string]component.Spec {
 	return map[string]component.Spec{
 		"openai": spec("openai", "/v1/"), "azure": spec("openai", "/azure", "apiType=azure", "apiVersion=2025-01-01"),
 		"ollama": spec("ollama", "/v1"), "mistral": spec("mistral", "/v1"), "anthropic": spec("anthropic", "/anthropic/v1"),
+		"responses": spec("openai", "/v1", "api=responses"), "openai with reasoning": spec("openai", "/v1", "model="+modeltest.Reasoner),
+		"only responses":            spec("openai", "/v1", "model="+modeltest.OnlyResponses),
+		"azure with only responses": spec("openai", "/azure", "apiType=azure", "apiVersion=2025-01-01", "model="+modeltest.OnlyResponses),
+		"anthropic with reasoning":  spec("anthropic", "/anthropic/v1", "model="+modeltest.Reasoner, "reasoningEffort=low"),
 	}
 }
 
@@ -91,6 +96,7 @@ func TestModels(t *testing.T) {
 				{"a tool", `{"inputs":[{"messages":[` + asked + `]}],` + weather + `}`, "", "weather", `{"city":"Rome"}`},
 				{"a tool must be called", `{"inputs":[{"messages":[` + asked + `]}],"toolChoice":"required",` + weather + `}`, "", "weather", `{"city":"Rome"}`},
 				{"this tool must be called", `{"inputs":[{"messages":[` + asked + `]}],"toolChoice":"weather",` + weather + `}`, "", "weather", `{"city":"Rome"}`},
+				{"a tool call that ends with stop", `{"inputs":[{"messages":[` + user(modeltest.Finish+"stop") + `]}],` + weather + `}`, "", "weather", `{"city":"Rome"}`},
 				{"no choice without tools", `{"inputs":[{"messages":[` + asked + `]}],"toolChoice":"auto"}`, "in Rome?", "", ""},
 				{"the results of tools", `{"inputs":[{"messages":[` + called + `]}],` + weather + `}`, "You said: noon", "", ""},
 			} {
@@ -116,6 +122,9 @@ func TestModels(t *testing.T) {
 				usage := result.GetUsage()
 				require.Equal(t, []uint64{9, 3, 12, 4}, []uint64{usage.GetPromptTokens(), usage.GetCompletionTokens(), usage.GetTotalTokens(), usage.GetPromptTokensDetails().GetCachedTokens()})
 			}
+			out, err := converse(t.Context(), t, b, only(user(modeltest.Finish+"recitation")))
+			require.NoError(t, err)
+			require.Equal(t, "recitation", out.GetOutputs()[0].GetChoices()[0].GetFinishReason(), "a reason of the provider's own")
 		})
 	}
 }
@@ -157,8 +166,12 @@ func TestModelErrors(t *testing.T) {
 				{"another address", "endpoint", server.URL + "/moved", "hello", `the model's API is at another address: check the setting "endpoint" (status 307)`},
 				{"nobody there", "endpoint", "http://127.0.0.1:1", "hello", `connection refused`},
 				{"a failure", "", "", modeltest.Fail, `the model's API answered (status 503): The engine is currently overloaded`},
+				{"a failure with the status 200", "", "", modeltest.FailLate, `the model's API answered (status 200): out of credits`},
 				{"too much", "", "", modeltest.Endless, "the answer of the model is larger than 16 MiB"},
 			} {
+				if tt.text == modeltest.Endless && strings.Contains(name, " ") { // it is slow, and these variants share its code
+					continue
+				}
 				wrong := spec
 				if tt.setting != "" {
 					wrong.Metadata = maps.Clone(spec.Metadata)
@@ -175,6 +188,7 @@ func TestModelErrors(t *testing.T) {
 		`open conversation component model (conversation.openai/v1): the metadata "key" is missing: it is the key of the model's API`: {},
 		`the metadata "endpoint" is "localhost": want a URL, such as "https://api.openai.com/v1"`:                                     {"key": "x", "endpoint": "localhost"},
 		`the apiType azure needs the metadata "endpoint" and "apiVersion"`:                                                            {"key": "x", "apiType": "azure", "endpoint": "http://localhost"},
+		`the metadata "api" is "assistants": want "chat" or "responses"`:                                                              {"key": "x", "api": "assistants"},
 		`responseCacheTTL is "soon": want a duration, such as "10m"`:                                                                  {"key": "x", "cacheTTL": "soon"},
 	} {
 		require.ErrorContains(t, b.Components().Open(t.Context(), component.Spec{Name: "model", Type: "conversation.openai", Version: "v1", Metadata: metadata}), want)

@@ -153,11 +153,21 @@ func newResponse(resp *contrib.Response, scrubbed bool) *runtimev1.ConversationR
 			if c.Message.ToolCallRequest != nil {
 				message.ToolCalls = newToolCalls(*c.Message.ToolCallRequest)
 			}
-			result.Choices = append(result.Choices, &runtimev1.ConversationResultChoices{FinishReason: c.FinishReason, Index: c.Index, Message: message})
+			result.Choices = append(result.Choices, &runtimev1.ConversationResultChoices{FinishReason: finishReason(c), Index: c.Index, Message: message})
 		}
 		out.Outputs = append(out.Outputs, result)
 	}
 	return out
+}
+
+// finishReason returns the model's reason, except that a complete answer with tool calls always has "tool_calls".
+// Ollama and Gemini may say "stop" then, and agents would end their loop.
+func finishReason(c contrib.Choice) string {
+	callsTools := c.Message.ToolCallRequest != nil && len(*c.Message.ToolCallRequest) > 0
+	if callsTools && slices.Contains([]string{"", "unknown", "stop", "end_turn", "tool_use"}, strings.ToLower(c.FinishReason)) {
+		return "tool_calls"
+	}
+	return c.FinishReason
 }
 
 // newToolCalls leaves personal data in the arguments, because the app needs them for the call.

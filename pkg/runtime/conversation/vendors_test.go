@@ -74,8 +74,14 @@ func openAICall(ofMessage, ofCall string) string {
 }
 
 func TestDefaultModels(t *testing.T) {
-	t.Setenv("ANTHROPIC_MODEL", "")
-	_, sent := newScripted(t, "anthropic", "").ask(user("hi"), "", anthropicText)
+	for _, name := range []string{"ANTHROPIC_MODEL", "OPENAI_MODEL", "MISTRAL_MODEL"} {
+		t.Setenv(name, "")
+	}
+	_, sent := newScripted(t, "openai", "").ask(user("hi"), "", openAIText)
+	require.Contains(t, sent, `"model":"gpt-6-luna"`)
+	_, sent = newScripted(t, "mistral", "").ask(user("hi"), "", openAIText)
+	require.Contains(t, sent, `"model":"ministral-8b-latest"`)
+	_, sent = newScripted(t, "anthropic", "").ask(user("hi"), "", anthropicText)
 	require.Contains(t, sent, `"model":"claude-sonnet-4-6"`)
 	_, sent = newScripted(t, "deepseek", "").ask(user("hi"), "", openAIText)
 	require.JSONEq(t, `{"model":"deepseek-flash","messages":[{"role":"user","content":"hi"}],"thinking":{"type":"disabled"}}`, sent)

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"reflect"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 	"github.com/tmc/langchaingo/llms"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
 )
 
@@ -36,21 +36,23 @@ const (
 )
 
 type settings struct {
-	Key       string `mapstructure:"key"`
-	Model     string `mapstructure:"model"`
-	Endpoint  string `mapstructure:"endpoint"`
-	MaxTokens int    `mapstructure:"maxTokens"`
-	APIType   string `mapstructure:"apiType"`
+	Key             string `mapstructure:"key"`
+	Model           string `mapstructure:"model"`
+	Endpoint        string `mapstructure:"endpoint"`
+	MaxTokens       int    `mapstructure:"maxTokens"`
+	APIType         string `mapstructure:"apiType"`
+	ReasoningEffort string `mapstructure:"reasoningEffort"`
 }
 
 type driver struct {
 	set    settings
+	tuner  tuning.Tuner
 	client *modelapi.Client
 	memory modelapi.Memory // of the content of answers with thinking blocks
 }
 
 // New returns a driver.
-func New(*slog.Logger) contrib.Conversation { return &driver{} }
+func New(log *slog.Logger) contrib.Conversation { return &driver{tuner: tuning.Tuner{Log: log}} }
 
 // GetComponentMetadata implements contrib.Conversation.
 func (*driver) GetComponentMetadata() (names metadata.MetadataMap) {
@@ -71,8 +73,9 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
 		return errors.New(`the apiType foundry needs the metadata "endpoint"`)
 	}
 	d.set.Model = contrib.GetAnthropicModel(cmp.Or(d.set.Model, defaultModel))
-	address := strings.TrimRight(cmp.Or(d.set.Endpoint, defaultEndpoint), "/") + "/messages"
-	if u, err := url.Parse(address); err != nil || u.Host == "" {
+	d.tuner.Effort = d.set.ReasoningEffort
+	address, ok := modelapi.Address(cmp.Or(d.set.Endpoint, defaultEndpoint), "messages", nil)
+	if !ok {
 		return fmt.Errorf(`the metadata "endpoint" is %q: want a URL, such as %q`, d.set.Endpoint, defaultEndpoint)
 	}
 	header := make(http.Header)
@@ -93,7 +96,27 @@ type request struct {
 	Temperature float64     `json:"temperature,omitempty"`
 	Tools       []tool      `json:"tools,omitempty"`
 	ToolChoice  *toolChoice `json:"tool_choice,omitempty"`
-	Output      any         `json:"output_config,omitempty"`
+	Output      struct {
+		Format any    `json:"format,omitempty"`
+		Effort string `json:"effort,omitempty"`
+	} `json:"output_config,omitzero"`
+	Thinking map[string]string `json:"thinking,omitempty"`
+}
+
+// tune sets the temperature and the effort. Some models think only if they are also told to.
+func (r *request) tune(v tuning.Values) {
+	r.Temperature = v.Temperature
+	forced := r.ToolChoice != nil && (r.ToolChoice.Type == "any" || r.ToolChoice.Type == "tool")
+	switch {
+	case v.Effort == "":
+	case v.Effort == "none":
+		r.Thinking = map[string]string{"type": "disabled"}
+	case forced: // the API refuses that together with thinking
+		r.Output.Effort = v.Effort
+	default:
+		r.Output.Effort = v.Effort
+		r.Thinking = map[string]string{"type": "adaptive"}
+	}
 }
 
 type message struct {
@@ -139,6 +162,9 @@ type response struct {
 	} `json:"usage"`
 }
 
+// IsEmpty tells modelapi.Client that this is not the answer of a model.
+func (r *response) IsEmpty() bool { return r.Content == nil && r.StopReason == "" }
+
 // finishReasons has the names that the conversation API documents.
 var finishReasons = map[string]string{
 	"end_turn": "stop", "stop_sequence": "stop", "max_tokens": "length", "model_context_window_exceeded": "length", "tool_use": "tool_calls", "refusal": "content_filter",
@@ -146,7 +172,7 @@ var finishReasons = map[string]string{
 
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
-	out, err := d.send(ctx, in)
+	out, err := tuning.Send(&d.tuner, in, func(v tuning.Values) (*response, error) { return d.send(ctx, in, v) })
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +209,7 @@ func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Re
 
 // send posts a request. The API refuses thinking blocks if the tools have changed since, and schemas that
 // are recursive or too complex. It has not run the model then, so send tries again without these.
-func (d *driver) send(ctx context.Context, in *contrib.Request) (*response, error) {
+func (d *driver) send(ctx context.Context, in *contrib.Request, v tuning.Values) (*response, error) {
 	thoughts := d.thoughts(*in.Message)
 	closed, enforce := closedSchema(appSchema(in))
 	for {
@@ -191,8 +217,9 @@ func (d *driver) send(ctx context.Context, in *contrib.Request) (*response, erro
 		if err != nil {
 			return nil, err
 		}
+		req.tune(v)
 		if enforce {
-			req.Output = map[string]any{"format": map[string]any{"type": "json_schema", "schema": closed}}
+			req.Output.Format = map[string]any{"type": "json_schema", "schema": closed}
 		} else if schema := appSchema(in); len(schema) > 0 {
 			req.System = strings.TrimSpace(req.System + "\n\n" + modelapi.SchemaPrompt(schema))
 		}
@@ -228,7 +255,7 @@ func (d *driver) thoughts(messages []llms.MessageContent) map[int][]block {
 func isBlank(b block) bool { return b.Type == "text" && strings.TrimSpace(b.Text) == "" }
 
 func (d *driver) request(in *contrib.Request, thoughts map[int][]block) (*request, error) {
-	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(d.set.MaxTokens, defaultMaxTokens), Temperature: in.Temperature}
+	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(d.set.MaxTokens, defaultMaxTokens)}
 	var system []string
 	for i, m := range *in.Message {
 		blocks, err := newBlocks(m)

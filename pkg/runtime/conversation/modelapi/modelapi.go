@@ -3,6 +3,7 @@ package modelapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -27,6 +29,18 @@ type Client struct {
 	url    string
 	header http.Header
 	http   *http.Client
+}
+
+// Address appends a path to an endpoint, which may have a query, and adds the parameters in query.
+// ok is false if the endpoint is no URL.
+func Address(endpoint, path string, query url.Values) (address string, ok bool) {
+	u, err := url.Parse(strings.TrimSpace(endpoint))
+	if err != nil || u.Host == "" {
+		return "", false
+	}
+	u = u.JoinPath(path)
+	u.RawQuery = strings.Trim(u.RawQuery+"&"+query.Encode(), "&")
+	return u.String(), true
 }
 
 // New returns a client that sends all requests with the header, which contains the key.
@@ -46,10 +60,12 @@ func New(url string, header http.Header) *Client {
 
 // StatusError is an answer that is not a success.
 type StatusError struct {
-	// Status is the HTTP status.
+	// Status is the HTTP status. For an error in an answer with 200, it is the status that the error stands for, if that is known.
 	Status int
 	// Message is what the API says about it. It can be empty.
 	Message string
+	// Code names the error, and Param the field of the request that has caused it. Most APIs leave them empty.
+	Code, Param string
 
 	retryAfter time.Duration
 }
@@ -93,7 +109,8 @@ func (e *StatusError) Final() bool {
 	return e.Status < 500 && e.Status != http.StatusTooManyRequests && e.Status != http.StatusRequestTimeout && e.Status != http.StatusConflict
 }
 
-// Post sends a request as JSON and decodes the answer. The error can be a *StatusError.
+// Post sends a request as JSON and decodes the answer. The error can be a *StatusError. If the answer has a method
+// IsEmpty that then returns true, the error quotes what the API has sent instead.
 func (c *Client) Post(ctx context.Context, request, answer any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -110,16 +127,25 @@ func (c *Client) Post(ctx context.Context, request, answer any) error {
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("read the answer of the model: %w", err)
-	case res.StatusCode != http.StatusOK:
-		return &StatusError{Status: res.StatusCode, Message: messageOf(text), retryAfter: parseRetryAfter(res.Header.Get("Retry-After"))}
-	case len(text) > maxAnswer:
+	}
+	if res.StatusCode == http.StatusOK && len(text) > maxAnswer {
 		return fmt.Errorf("the answer of the model is larger than %d MiB", maxAnswer>>20)
 	}
+	failure, declared := errorIn(text)
+	if res.StatusCode != http.StatusOK {
+		failure.Status = res.StatusCode
+	}
+	if declared || res.StatusCode != http.StatusOK {
+		failure.retryAfter = parseRetryAfter(res.Header.Get("Retry-After"))
+		return failure
+	}
 	if err := json.Unmarshal(text, answer); err != nil {
-		return fmt.Errorf("the answer is not that of a model: check the setting \"endpoint\": %w", err)
+		return fmt.Errorf("the answer is not that of a model: check the setting \"endpoint\": %w: %s", err, failure.Message)
+	}
+	if a, ok := answer.(interface{ IsEmpty() bool }); ok && a.IsEmpty() {
+		return fmt.Errorf("the model returned no answer: %s", failure.Message)
 	}
 	return nil
 }
@@ -133,29 +159,36 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// messageOf returns the message in the body of an error. Each API has its own form.
-func messageOf(body []byte) string {
-	body = bytes.Trim(bytes.TrimSpace(body), "[]") // Google's API answers with a list of one error
-	var e struct {
-		Error   json.RawMessage `json:"error"`
-		Message string          `json:"message"`
+// statuses has the codes and types of temporary errors that can come in an answer with the status 200.
+var statuses = map[string]int{
+	"server_error": http.StatusInternalServerError, "api_error": http.StatusInternalServerError, "overloaded_error": http.StatusServiceUnavailable,
+	"rate_limit_exceeded": http.StatusTooManyRequests, "rate_limit_error": http.StatusTooManyRequests,
+}
+
+// errorIn reads a body as an error. Each API has its own form. declared says that the body has a field "error",
+// which gateways also send with the status 200, because they begin to answer before the model does.
+func errorIn(body []byte) (e *StatusError, declared bool) {
+	var whole struct {
+		Error, Message any
+		Choices        []struct{ Error any }
 	}
-	if json.Unmarshal(body, &e) != nil {
-		return short(string(body))
+	// Google's API answers with a list of one error. A body in another form is quoted as it is.
+	_ = json.Unmarshal(bytes.Trim(bytes.TrimSpace(body), "[]"), &whole)
+	if whole.Error == nil && len(whole.Choices) > 0 {
+		whole.Error = whole.Choices[0].Error
 	}
-	var nested struct {
-		Message string `json:"message"`
+	text := func(value any) string {
+		s, _ := value.(string)
+		return s
 	}
-	var text string
-	switch {
-	case json.Unmarshal(e.Error, &nested) == nil && nested.Message != "":
-		return short(nested.Message)
-	case json.Unmarshal(e.Error, &text) == nil && text != "":
-		return short(text)
-	case e.Message != "":
-		return short(e.Message)
+	fields, _ := whole.Error.(map[string]any)
+	message := cmp.Or(text(fields["message"]), text(whole.Error))
+	e = &StatusError{Message: short(cmp.Or(message, text(whole.Message), string(body))), Code: text(fields["code"]), Param: text(fields["param"])}
+	e.Status = cmp.Or(statuses[e.Code], statuses[text(fields["type"])], http.StatusOK)
+	if code, _ := fields["code"].(float64); code >= 400 && code < 600 {
+		e.Status = int(code)
 	}
-	return short(string(body))
+	return e, message != "" || e.Code != "" || e.Status != http.StatusOK
 }
 
 // short returns the beginning of a text.

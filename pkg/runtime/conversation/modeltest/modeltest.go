@@ -17,8 +17,13 @@ import (
 const (
 	// Key is the only key that the server knows.
 	Key = "sk-very-secret"
-	// Model is the only model that the server knows.
+	// Model is a model that does not reason.
 	Model = "parrot-1"
+	// Reasoner is a model that reasons unless its effort is "none". While it does, it takes no temperature, and no
+	// tools in the chat API of OpenAI.
+	Reasoner = "parrot-reasoner"
+	// OnlyResponses is a Reasoner that the chat API of OpenAI does not have.
+	OnlyResponses = "parrot-pro"
 )
 
 // Texts of the last message that the server answers in its own way. It repeats all others.
@@ -29,9 +34,13 @@ const (
 	Endless = "endless"
 	// Fail makes the server answer with the status 503.
 	Fail = "fail"
+	// FailLate makes the server answer with the status 200 and the error "out of credits", as gateways do.
+	FailLate = "fail late"
+	// Finish, followed by a finish reason, makes the server give that reason.
+	Finish = "finish with "
 )
 
-// Server has the API of OpenAI at /v1 and that of Anthropic at /anthropic/v1. It calls the first
+// Server has the two APIs of OpenAI at /v1 and that of Anthropic at /anthropic/v1. It calls the first
 // tool if there is one and has no result yet.
 type Server struct {
 	URL string
@@ -48,7 +57,9 @@ func New(tb testing.TB) *Server {
 	s := &Server{Left: make(chan struct{}, 10), Requests: make(chan string, 100)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/chat/completions", s.openAI)
-	mux.HandleFunc("POST /azure/openai/deployments/"+Model+"/chat/completions", s.openAI)
+	mux.HandleFunc("POST /v1/responses", s.responses)
+	mux.HandleFunc("POST /azure/openai/deployments/{model}/chat/completions", s.openAI)
+	mux.HandleFunc("POST /azure/openai/v1/responses", s.responses)
 	mux.HandleFunc("POST /anthropic/v1/messages", s.anthropic)
 	mux.HandleFunc("POST /moved/", func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "/v1/chat/completions", http.StatusTemporaryRedirect)
@@ -61,9 +72,37 @@ func New(tb testing.TB) *Server {
 
 // refuse answers with an error in the form that both APIs share.
 func refuse(w http.ResponseWriter, status int, format string, args ...any) {
+	refuseField(w, status, "", fmt.Sprintf(format, args...))
+}
+
+// refuseField answers with an error about a field of the request. Only OpenAI names one.
+func refuseField(w http.ResponseWriter, status int, field, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]any{"type": "error", "error": map[string]any{"type": "invalid_request_error", "message": fmt.Sprintf(format, args...)}})
+	_ = json.NewEncoder(w).Encode(map[string]any{"type": "error", "error": map[string]any{"type": "invalid_request_error", "param": field, "message": message}})
+}
+
+// refusesModel answers for a model that OpenAI does not have, or that does not take the request's temperature.
+func refusesModel(w http.ResponseWriter, model string, temperatureWithReasoning bool) bool {
+	switch {
+	case model != Model && model != Reasoner && model != OnlyResponses:
+		refuse(w, http.StatusNotFound, "The model `%s` does not exist or you do not have access to it.", model)
+	case model != Model && temperatureWithReasoning:
+		refuseField(w, http.StatusBadRequest, "temperature", "This parameter is not supported with this model.")
+	default:
+		return false
+	}
+	return true
+}
+
+func askedReason(text string) (reason string, asked bool) { return strings.CutPrefix(text, Finish) }
+
+func openAIKey(r *http.Request) string {
+	hasVersion := r.URL.Query().Get("api-version") != "" || strings.Contains(r.URL.Path, "/v1/")
+	if strings.HasPrefix(r.URL.Path, "/azure/") && hasVersion {
+		return r.Header.Get("Api-Key")
+	}
+	return strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 }
 
 // accept decodes a request. It returns false if it has answered already.
@@ -97,6 +136,8 @@ func (s *Server) special(w http.ResponseWriter, r *http.Request, text string) bo
 		}
 	case Fail:
 		refuse(w, http.StatusServiceUnavailable, "The engine is currently overloaded")
+	case FailLate:
+		refuse(w, http.StatusOK, "out of credits")
 	default:
 		return false
 	}
@@ -152,6 +193,7 @@ type openAIRequest struct {
 		} `json:"json_schema"`
 	} `json:"response_format"`
 	PromptCacheRetention string `json:"prompt_cache_retention"`
+	ReasoningEffort      string `json:"reasoning_effort"`
 }
 
 // mistake returns what the API refuses.
@@ -221,17 +263,18 @@ func (r *openAIRequest) mistakeInTools() string {
 }
 
 func (s *Server) openAI(w http.ResponseWriter, r *http.Request) {
-	key := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
-	if strings.HasPrefix(r.URL.Path, "/azure/") && r.URL.Query().Get("api-version") != "" {
-		key = r.Header.Get("Api-Key")
-	}
 	var in openAIRequest
-	body, ok := s.accept(w, r, key, &in)
-	if !ok {
+	body, ok := s.accept(w, r, openAIKey(r), &in)
+	switch {
+	case !ok:
 		return
-	}
-	if in.Model != Model {
-		refuse(w, http.StatusNotFound, "The model `%s` does not exist or you do not have access to it.", in.Model)
+	case in.Model == OnlyResponses:
+		refuseField(w, http.StatusNotFound, "model", "This model is only supported in v1/responses and not in v1/chat/completions.")
+		return
+	case refusesModel(w, in.Model, in.Temperature != nil && in.ReasoningEffort != "none"):
+		return
+	case in.Model == Reasoner && len(in.Tools) > 0 && in.ReasoningEffort != "none":
+		refuseField(w, http.StatusBadRequest, "reasoning_effort", "Function tools with reasoning_effort are not supported in /v1/chat/completions.")
 		return
 	}
 	if mistake := in.mistake(); mistake != "" {
@@ -251,6 +294,9 @@ func (s *Server) openAI(w http.ResponseWriter, r *http.Request) {
 	if len(in.Tools) > 0 && last.Role != "tool" && string(in.ToolChoice) != `"none"` {
 		message["content"], reason = nil, "tool_calls"
 		message["tool_calls"] = []any{map[string]any{"id": "call_1", "type": "function", "function": map[string]any{"name": in.Tools[0].Function.Name, "arguments": `{"city":"Rome"}`}}}
+	}
+	if own, asked := askedReason(text); asked {
+		reason = own
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{
@@ -289,8 +335,12 @@ type anthropicRequest struct {
 		Type string `json:"type"`
 		Name string `json:"name"`
 	} `json:"tool_choice"`
-	OutputConfig *struct {
-		Format struct {
+	Thinking struct {
+		Type string `json:"type"`
+	} `json:"thinking"`
+	OutputConfig struct {
+		Effort string `json:"effort"`
+		Format *struct {
 			Type   string         `json:"type"`
 			Schema map[string]any `json:"schema"`
 		} `json:"format"`
@@ -299,7 +349,16 @@ type anthropicRequest struct {
 
 // mistake returns what the API refuses.
 func (r *anthropicRequest) mistake() string {
-	if c := r.OutputConfig; c != nil && (c.Format.Type != "json_schema" || c.Format.Schema["additionalProperties"] != false) {
+	if r.Model == Reasoner && r.Temperature != nil {
+		return "`temperature` is deprecated for this model."
+	}
+	if r.OutputConfig.Effort == "none" {
+		return "output_config.effort: Input should be 'low', 'medium', 'high', 'xhigh' or 'max'"
+	}
+	if c := r.ToolChoice; c != nil && r.Thinking.Type == "adaptive" && (c.Type == "any" || c.Type == "tool") {
+		return "Thinking may not be enabled when tool_choice forces tool use."
+	}
+	if f := r.OutputConfig.Format; f != nil && (f.Type != "json_schema" || f.Schema["additionalProperties"] != false) {
 		return "output_config.format.schema: 'additionalProperties' must be false for an object"
 	}
 	return cmp.Or(r.mistakeInMessages(), r.mistakeInTools())
@@ -368,7 +427,7 @@ func (s *Server) anthropic(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	if in.Model != Model {
+	if in.Model != Model && in.Model != Reasoner {
 		refuse(w, http.StatusNotFound, "model: %s", in.Model)
 		return
 	}
@@ -383,7 +442,7 @@ func (s *Server) anthropic(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	content, reason := []any{map[string]any{"type": "text", "text": "You said: " + last.Text + last.Content}}, "end_turn"
-	if in.OutputConfig != nil {
+	if in.OutputConfig.Format != nil {
 		content = []any{map[string]any{"type": "text", "text": `{"city":"Rome"}`}}
 	}
 	if len(in.Tools) > 0 && last.Type != "tool_result" && (in.ToolChoice == nil || in.ToolChoice.Type != "none") {
@@ -396,6 +455,9 @@ func (s *Server) anthropic(w http.ResponseWriter, r *http.Request) {
 			map[string]any{"type": "tool_use", "id": "toolu_1", "name": name, "input": map[string]any{"city": "Rome"}},
 		}
 		reason = "tool_use"
+	}
+	if own, asked := askedReason(last.Text); asked {
+		reason = own
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{

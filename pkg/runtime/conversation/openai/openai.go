@@ -1,4 +1,5 @@
 // Package openai is the driver for models with the chat API of OpenAI, which many products have.
+// For OpenAI itself, it also has the Responses API.
 //
 // The driver of the component library has these problems: it names the tool that the model must
 // use in a form that the API refuses. It asks for a temperature of 0 if the app gives none. It
@@ -17,6 +18,7 @@ import (
 	"net/url"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/conversation"
@@ -24,6 +26,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 	"github.com/tmc/langchaingo/llms"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
 )
 
@@ -42,7 +45,9 @@ type Product struct {
 }
 
 // New returns a driver for the product.
-func (p Product) New(*slog.Logger) contrib.Conversation { return &driver{product: p} }
+func (p Product) New(log *slog.Logger) contrib.Conversation {
+	return &driver{product: p, tuner: tuning.Tuner{Log: log}}
+}
 
 type settings struct {
 	Key        string `mapstructure:"key"`
@@ -51,21 +56,30 @@ type settings struct {
 	MaxTokens  int    `mapstructure:"maxTokens"`
 	APIType    string `mapstructure:"apiType"`
 	APIVersion string `mapstructure:"apiVersion"`
+	// API is "chat" or "responses". Without it, the driver uses the chat API until that refuses what the other one accepts.
+	API             string `mapstructure:"api"`
+	ReasoningEffort string `mapstructure:"reasoningEffort"`
 }
 
 type driver struct {
 	product Product
 	set     settings
+	tuner   tuning.Tuner
 	client  *modelapi.Client
+	// responses is nil if the driver must not use the Responses API.
+	responses     *modelapi.Client
+	onlyResponses atomic.Bool
 	// defaultModel says that the component names no model.
 	defaultModel bool
 	memory       modelapi.Memory // of thoughts
+	items        modelapi.Memory // of the output of the Responses API
 }
 
 // GetComponentMetadata implements contrib.Conversation.
 func (d *driver) GetComponentMetadata() (names metadata.MetadataMap) {
 	_ = metadata.GetMetadataInfoFromStructType(reflect.TypeFor[settings](), &names, metadata.ConversationType) // fails only without a struct
 	if !d.product.Own {
+		delete(names, "api")
 		delete(names, "apiType")
 		delete(names, "apiVersion")
 	}
@@ -92,24 +106,37 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
 	} else {
 		d.set.Model = d.product.Model(d.set.Model)
 	}
-	endpoint := strings.TrimRight(cmp.Or(d.set.Endpoint, strings.ReplaceAll(d.product.Endpoint, "{model}", d.set.Model)), "/")
-	address := endpoint + "/chat/completions"
+	endpoint := cmp.Or(d.set.Endpoint, strings.ReplaceAll(d.product.Endpoint, "{model}", d.set.Model))
+	chatPath, responsesPath := "chat/completions", "responses"
+	var query url.Values
 	if azure {
 		if d.set.Endpoint == "" || d.set.APIVersion == "" {
 			return errors.New(`the apiType azure needs the metadata "endpoint" and "apiVersion"`)
 		}
 		header = http.Header{"Api-Key": {key}}
-		address = endpoint + "/openai/deployments/" + url.PathEscape(d.set.Model) + "/chat/completions?api-version=" + url.QueryEscape(d.set.APIVersion)
+		chatPath, responsesPath = "openai/deployments/"+url.PathEscape(d.set.Model)+"/chat/completions", "openai/v1/responses"
+		query = url.Values{"api-version": {d.set.APIVersion}} // the path of the Responses API has its version
 	}
-	if u, err := url.Parse(address); err != nil || u.Host == "" {
+	address, ok := modelapi.Address(endpoint, chatPath, query)
+	if !ok {
 		return fmt.Errorf(`the metadata "endpoint" is %q: want a URL, such as %q`, d.set.Endpoint, d.product.Endpoint)
 	}
 	d.client = modelapi.New(address, header)
+	d.tuner.Effort = d.set.ReasoningEffort
+	switch api := strings.ToLower(d.set.API); {
+	case !d.product.Own || api == "chat":
+	case api == "" || api == "responses":
+		address, _ = modelapi.Address(endpoint, responsesPath, nil)
+		d.responses = modelapi.New(address, header)
+		d.onlyResponses.Store(api == "responses")
+	default:
+		return fmt.Errorf(`the metadata "api" is %q: want "chat" or "responses"`, d.set.API)
+	}
 	return nil
 }
 
 // Close implements io.Closer.
-func (d *driver) Close() error { return d.client.Close() }
+func (d *driver) Close() error { return errors.Join(d.client.Close(), d.responses.Close()) }
 
 type request struct {
 	Model               string         `json:"model"`
@@ -120,6 +147,7 @@ type request struct {
 	Tools               []tool         `json:"tools,omitempty"`
 	ToolChoice          any            `json:"tool_choice,omitempty"`
 	ResponseFormat      map[string]any `json:"response_format,omitempty"`
+	ReasoningEffort     string         `json:"reasoning_effort,omitempty"`
 	CacheRetention      string         `json:"prompt_cache_retention,omitempty"`
 	Thinking            any            `json:"thinking,omitempty"` // only DeepSeek has it
 }
@@ -154,32 +182,50 @@ type toolCall struct {
 }
 
 type response struct {
-	Model   string `json:"model"`
-	Choices []struct {
-		Index        int64  `json:"index"`
-		FinishReason string `json:"finish_reason"`
-		Message      struct {
-			Content   text       `json:"content"`
-			Refusal   string     `json:"refusal"`
-			Reasoning string     `json:"reasoning_content"`
-			ToolCalls []toolCall `json:"tool_calls"`
-		} `json:"message"`
-	} `json:"choices"`
-	Usage *struct {
-		PromptTokens        uint64 `json:"prompt_tokens"`
-		CompletionTokens    uint64 `json:"completion_tokens"`
-		TotalTokens         uint64 `json:"total_tokens"`
-		PromptTokensDetails *struct {
-			AudioTokens  uint64 `json:"audio_tokens"`
-			CachedTokens uint64 `json:"cached_tokens"`
-		} `json:"prompt_tokens_details"`
-		CompletionTokensDetails *struct {
-			AcceptedPredictionTokens uint64 `json:"accepted_prediction_tokens"`
-			AudioTokens              uint64 `json:"audio_tokens"`
-			ReasoningTokens          uint64 `json:"reasoning_tokens"`
-			RejectedPredictionTokens uint64 `json:"rejected_prediction_tokens"`
-		} `json:"completion_tokens_details"`
-	} `json:"usage"`
+	Model   string   `json:"model"`
+	Choices []choice `json:"choices"`
+	Usage   *usage   `json:"usage"`
+}
+
+// IsEmpty tells modelapi.Client that this is not the answer of a model.
+func (r *response) IsEmpty() bool { return len(r.Choices) == 0 }
+
+type choice struct {
+	Index        int64  `json:"index"`
+	FinishReason string `json:"finish_reason"`
+	Message      struct {
+		Content   text       `json:"content"`
+		Refusal   string     `json:"refusal"`
+		Reasoning string     `json:"reasoning_content"`
+		ToolCalls []toolCall `json:"tool_calls"`
+	} `json:"message"`
+}
+
+func (c *choice) calls() (calls []llms.ToolCall) {
+	for _, call := range c.Message.ToolCalls {
+		calls = append(calls, llms.ToolCall{ID: call.ID, Type: call.Type, FunctionCall: &llms.FunctionCall{Name: call.Function.Name, Arguments: call.Function.Arguments}})
+	}
+	return calls
+}
+
+type usage struct {
+	PromptTokens            uint64             `json:"prompt_tokens"`
+	CompletionTokens        uint64             `json:"completion_tokens"`
+	TotalTokens             uint64             `json:"total_tokens"`
+	PromptTokensDetails     *promptDetails     `json:"prompt_tokens_details"`
+	CompletionTokensDetails *completionDetails `json:"completion_tokens_details"`
+}
+
+type promptDetails struct {
+	AudioTokens  uint64 `json:"audio_tokens"`
+	CachedTokens uint64 `json:"cached_tokens"`
+}
+
+type completionDetails struct {
+	AcceptedPredictionTokens uint64 `json:"accepted_prediction_tokens"`
+	AudioTokens              uint64 `json:"audio_tokens"`
+	ReasoningTokens          uint64 `json:"reasoning_tokens"`
+	RejectedPredictionTokens uint64 `json:"rejected_prediction_tokens"`
 }
 
 // text is a string, or the texts in a list of parts. Models of Mistral that think answer with a list.
@@ -204,40 +250,55 @@ func (t *text) UnmarshalJSON(data []byte) error {
 
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
-	var out response
-	req := d.request(in)
-	if d.product.adapt != nil {
-		d.product.adapt(req, d.defaultModel)
-	}
-	if err := d.client.Post(ctx, req, &out); err != nil {
+	out, err := tuning.Send(&d.tuner, in, func(v tuning.Values) (*response, error) {
+		return d.send(ctx, d.request(in, v), *in.Message)
+	})
+	if err != nil {
 		return nil, err
-	}
-	if len(out.Choices) == 0 {
-		return nil, errors.New("the model returned no answer")
 	}
 	resp := &contrib.Response{Model: cmp.Or(out.Model, d.set.Model), Usage: out.usage()}
 	for _, c := range out.Choices {
-		choice := contrib.Choice{FinishReason: cmp.Or(c.FinishReason, "unknown"), Index: c.Index, Message: contrib.Message{Content: string(c.Message.Content)}}
+		result := contrib.Choice{FinishReason: cmp.Or(c.FinishReason, "unknown"), Index: c.Index, Message: contrib.Message{Content: string(c.Message.Content)}}
 		if c.Message.Refusal != "" {
-			choice.FinishReason, choice.Message.Content = "content_filter", cmp.Or(choice.Message.Content, c.Message.Refusal)
+			result.FinishReason, result.Message.Content = "content_filter", cmp.Or(result.Message.Content, c.Message.Refusal)
 		}
-		if len(c.Message.ToolCalls) > 0 {
-			calls := make([]llms.ToolCall, 0, len(c.Message.ToolCalls))
-			for _, call := range c.Message.ToolCalls {
-				calls = append(calls, llms.ToolCall{ID: call.ID, Type: call.Type, FunctionCall: &llms.FunctionCall{Name: call.Function.Name, Arguments: call.Function.Arguments}})
-			}
-			choice.Message.ToolCallRequest = &calls
+		if calls := c.calls(); len(calls) > 0 {
+			result.Message.ToolCallRequest = &calls
 			if note := newThoughts(c.Message.Reasoning, c.Message.ToolCalls); note != nil {
 				d.memory.Keep(*in.Message, calls, note)
 			}
 		}
-		resp.Outputs = append(resp.Outputs, contrib.Result{StopReason: choice.FinishReason, Choices: []contrib.Choice{choice}})
+		resp.Outputs = append(resp.Outputs, contrib.Result{StopReason: result.FinishReason, Choices: []contrib.Choice{result}})
 	}
 	return resp, nil
 }
 
-func (d *driver) request(in *contrib.Request) *request {
-	out := &request{Model: d.set.Model, Temperature: in.Temperature, ResponseFormat: responseFormat(in.ResponseFormatAsJSONSchema)}
+// send posts a request to the API that serves it. A list of models could not tell which one that is: there are
+// new ones every month, and users name Azure's deployments themselves.
+func (d *driver) send(ctx context.Context, req *request, messages []llms.MessageContent) (*response, error) {
+	if d.onlyResponses.Load() {
+		return d.respond(ctx, req, messages)
+	}
+	if d.product.adapt != nil {
+		d.product.adapt(req, d.defaultModel)
+	}
+	out := new(response)
+	chatErr := d.client.Post(ctx, req, out)
+	if d.responses == nil || !needsResponses(chatErr) {
+		return out, chatErr
+	}
+	out, err := d.respond(ctx, req, messages)
+	if modelapi.HasStatus(err, http.StatusNotFound) || modelapi.HasStatus(err, http.StatusMethodNotAllowed) {
+		return nil, chatErr // this product has only the chat API
+	}
+	if err == nil {
+		d.onlyResponses.Store(true)
+	}
+	return out, err
+}
+
+func (d *driver) request(in *contrib.Request, v tuning.Values) *request {
+	out := &request{Model: d.set.Model, Temperature: v.Temperature, ReasoningEffort: v.Effort, ResponseFormat: responseFormat(in.ResponseFormatAsJSONSchema)}
 	if d.product.Own {
 		out.MaxCompletionTokens = d.set.MaxTokens
 		if in.PromptCacheRetention != nil && *in.PromptCacheRetention > time.Hour {
@@ -256,12 +317,12 @@ func (d *driver) request(in *contrib.Request) *request {
 		out.Tools = append(out.Tools, tool{Type: "function", Function: function{Name: t.Function.Name, Description: t.Function.Description, Parameters: t.Function.Parameters}})
 	}
 	if in.ToolChoice != nil {
-		switch choice := *in.ToolChoice; choice {
+		switch name := *in.ToolChoice; name {
 		case "":
 		case "auto", "none", "required":
-			out.ToolChoice = choice
+			out.ToolChoice = name
 		default:
-			out.ToolChoice = tool{Type: "function", Function: function{Name: choice}}
+			out.ToolChoice = tool{Type: "function", Function: function{Name: name}}
 		}
 	}
 	return out
@@ -316,14 +377,14 @@ func (r *response) usage() *contrib.Usage {
 	if u == nil {
 		return nil
 	}
-	usage := &contrib.Usage{PromptTokens: u.PromptTokens, CompletionTokens: u.CompletionTokens, TotalTokens: u.TotalTokens}
+	out := &contrib.Usage{PromptTokens: u.PromptTokens, CompletionTokens: u.CompletionTokens, TotalTokens: u.TotalTokens}
 	if p := u.PromptTokensDetails; p != nil {
-		usage.PromptTokensDetails = &contrib.PromptTokensDetails{AudioTokens: p.AudioTokens, CachedTokens: p.CachedTokens}
+		out.PromptTokensDetails = &contrib.PromptTokensDetails{AudioTokens: p.AudioTokens, CachedTokens: p.CachedTokens}
 	}
 	if c := u.CompletionTokensDetails; c != nil {
-		usage.CompletionTokensDetails = &contrib.CompletionTokensDetails{
+		out.CompletionTokensDetails = &contrib.CompletionTokensDetails{
 			AcceptedPredictionTokens: c.AcceptedPredictionTokens, AudioTokens: c.AudioTokens, ReasoningTokens: c.ReasoningTokens, RejectedPredictionTokens: c.RejectedPredictionTokens,
 		}
 	}
-	return usage
+	return out
 }
