@@ -53,19 +53,18 @@ func (t *Tracer) app() *sdkresource.Resource {
 // collector returns the exporter for an OpenTelemetry collector, or nil. Without an address in the
 // settings, the exporter reads the standard environment variables.
 func (t *Tracer) collector(ctx context.Context, o resource.Otel) (*otlptrace.Exporter, error) {
-	variable := func(name string) string {
-		value, _ := t.o.Env.LookupEnv(name)
-		return value
-	}
-	address := o.EndpointAddress
-	if address == "" && variable("OTEL_EXPORTER_OTLP_ENDPOINT") == "" && variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") == "" {
+	address, ofVariables := o.EndpointAddress, t.endpointOfVariables()
+	if address == "" && ofVariables == "" {
 		return nil, nil //nolint:nilnil // a collector is optional
+	}
+	if address == "" && !strings.Contains(ofVariables, "://") { // the exporter reads only a URL, but Dapr also takes host:port
+		o.EndpointAddress = ofVariables
 	}
 	headers, err := t.o.Env.Values(ctx, "spec.tracing.otel.headers", o.Headers)
 	if err != nil {
 		return nil, err
 	}
-	protocol := cmp.Or(o.Protocol, variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), variable("OTEL_EXPORTER_OTLP_PROTOCOL"))
+	protocol := cmp.Or(o.Protocol, t.variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), t.variable("OTEL_EXPORTER_OTLP_PROTOCOL"))
 	if strings.HasPrefix(protocol, "http") {
 		if u, err := url.Parse(address); err == nil && u.Host != "" && (u.Path == "" || u.Path == "/") {
 			o.EndpointAddress = u.JoinPath("v1/traces").String() // the exporter takes a URL as it is

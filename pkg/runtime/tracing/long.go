@@ -36,8 +36,7 @@ func (t *Tracer) Resample(caller Link) Link {
 	if p == nil || !parent.IsValid() || parent.IsSampled() {
 		return caller
 	}
-	share, _ := p.spec.Share() // Apply has checked it
-	if sdktrace.TraceIDRatioBased(share).ShouldSample(sdktrace.SamplingParameters{TraceID: parent.TraceID()}).Decision != sdktrace.RecordAndSample {
+	if sdktrace.TraceIDRatioBased(p.share).ShouldSample(sdktrace.SamplingParameters{TraceID: parent.TraceID()}).Decision != sdktrace.RecordAndSample {
 		return caller
 	}
 	return newLink(parent.WithTraceFlags(parent.TraceFlags().WithSampled(true)))

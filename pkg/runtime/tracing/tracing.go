@@ -42,6 +42,7 @@ type Tracer struct {
 // provider makes the spans for one version of the settings.
 type provider struct {
 	spec    resource.Tracing
+	share   float64 // of the traces that begin here
 	tracer  trace.Tracer
 	batches []*batch // one for each exporter; without any, spans only give their IDs to the called side
 }
@@ -59,12 +60,12 @@ func (t *Tracer) Apply(ctx context.Context, s *resource.Settings) error {
 	if old != nil && reflect.DeepEqual(old.spec, spec) {
 		return nil
 	}
-	share, err := spec.Share()
+	share, on, err := t.sampling(spec)
 	if err != nil {
 		return err
 	}
 	var next *provider
-	if share > 0 {
+	if on {
 		next = t.newProvider(ctx, spec, share)
 	}
 	t.current.Store(next)
@@ -82,7 +83,7 @@ func (t *Tracer) newProvider(ctx context.Context, spec resource.Tracing, share f
 		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(share))), sdktrace.WithResource(app), sdktrace.WithRawSpanLimits(limits),
 		sdktrace.WithIDGenerator(ids{}),
 	)
-	p := &provider{spec: spec, tracer: sdk.Tracer("dapr"), batches: t.batches(ctx, spec, app)}
+	p := &provider{spec: spec, share: share, tracer: sdk.Tracer("dapr"), batches: t.batches(ctx, spec, app)}
 	for _, b := range p.batches {
 		sdk.RegisterSpanProcessor(b)
 	}
