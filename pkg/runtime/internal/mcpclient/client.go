@@ -20,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
 const (
@@ -161,7 +162,7 @@ func (c *Client) Tools(ctx context.Context) json.RawMessage {
 }
 
 // Call returns the server's CallToolResult as it was sent. arguments is a JSON object, and id identifies the call to
-// the server. Call tries again, within the timeout, only while the tool cannot have run.
+// the server. Call tries again, within the timeout, only while the tool cannot have run or the server asks for that.
 func (c *Client) Call(ctx context.Context, tool string, arguments json.RawMessage, id string) (json.RawMessage, error) {
 	select {
 	case c.calls <- struct{}{}:
@@ -172,8 +173,9 @@ func (c *Client) Call(ctx context.Context, tool string, arguments json.RawMessag
 	ctx, cancel := limited(ctx, Timeout(c.endpoint))
 	defer cancel()
 	pauses, renewed := backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}, false
+	params := &mcp.CallToolParams{Name: tool, Arguments: arguments, Meta: newMeta(ctx, id)}
 	for {
-		result, err := c.attempt(ctx, tool, arguments, id)
+		result, err := c.attempt(ctx, params, arguments)
 		kind := kindOf(err)
 		if kind != busy && (kind != stale || renewed) {
 			return result, err
@@ -184,11 +186,22 @@ func (c *Client) Call(ctx context.Context, tool string, arguments json.RawMessag
 	}
 }
 
-func (c *Client) attempt(ctx context.Context, tool string, arguments json.RawMessage, id string) (json.RawMessage, error) {
+// newMeta returns the _meta of a call. It has the trace context, because a program gets no headers.
+func newMeta(ctx context.Context, id string) mcp.Meta {
+	meta, link := mcp.Meta{callIDKey: id}, tracing.FromContext(ctx)
+	for _, key := range link.Keys() {
+		if value := link.Get(key); value != "" {
+			meta[key] = value
+		}
+	}
+	return meta
+}
+
+func (c *Client) attempt(ctx context.Context, params *mcp.CallToolParams, arguments json.RawMessage) (json.RawMessage, error) {
 	var err error
-	if c.tools.Load().admit(tool, arguments) != nil { // the tools may have changed
+	if c.tools.Load().admit(params.Name, arguments) != nil { // the tools may have changed
 		if err = c.refresh(ctx); err == nil {
-			err = c.tools.Load().admit(tool, arguments)
+			err = c.tools.Load().admit(params.Name, arguments)
 		}
 	}
 	var s *session
@@ -201,7 +214,7 @@ func (c *Client) attempt(ctx context.Context, tool string, arguments json.RawMes
 	if err != nil {
 		return nil, err
 	}
-	result, err := s.call(ctx, &mcp.CallToolParams{Name: tool, Arguments: arguments, Meta: mcp.Meta{callIDKey: id}})
+	result, err := s.call(ctx, params)
 	switch {
 	case kindOf(err) == stale:
 		c.drop(s)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/lockedbuffer"
@@ -175,18 +176,20 @@ func TestOnlyACallThatWasNotTakenIsRepeated(t *testing.T) {
 		first func(w http.ResponseWriter, id string)
 		want  string
 	}{
-		"429":            {status(429), echoed},
-		"503":            {status(503), echoed},
-		"401":            {status(401), echoed},
-		"lost session":   {status(404), echoed},
-		"413":            {status(413), "error: the server answers 413 Request Entity Too Large: because"},
-		"502":            {status(502), "because; the tool may have run, so the call is not repeated"},
-		"cut connection": {func(http.ResponseWriter, string) { panic(http.ErrAbortHandler) }, "the tool may have run"},
-		"empty stream":   {func(w http.ResponseWriter, _ string) { w.Header().Set("Content-Type", "text/event-stream") }, "the tool may have run"},
-		"error":          {with(`"error":{"code":-32004,"message":"no"}`), "error: the server answers with the error -32004: no"},
-		"no result":      {with(`"result":7`), "error: the server's answer is not the result of a tool"},
-		"question":       {with(`"result":{"resultType":"input_required"}`), "error: the tool asks for more input"},
-		"unusual result": {with(`"result":` + unusual), unusual},
+		"429":                   {status(429), echoed},
+		"503":                   {status(503), echoed},
+		"401":                   {status(401), echoed},
+		"lost session":          {status(404), echoed},
+		"413":                   {status(413), "error: the server answers 413 Request Entity Too Large: because"},
+		"502":                   {status(502), "because; the tool may have run, so the call is not repeated"},
+		"cut connection":        {func(http.ResponseWriter, string) { panic(http.ErrAbortHandler) }, "the tool may have run"},
+		"empty stream":          {func(w http.ResponseWriter, _ string) { w.Header().Set("Content-Type", "text/event-stream") }, "the tool may have run"},
+		"error":                 {with(`"error":{"code":-32004,"message":"no"}`), "error: the server answers with the error -32004: no"},
+		"no result":             {with(`"result":7`), "error: the server's answer is not the result of a tool"},
+		"question":              {with(`"result":{"resultType":"input_required"}`), "error: the tool asks for more input"},
+		"question with a state": {with(`"result":{"resultType":"input_required","requestState":"s","inputRequests":{"a":{"method":"roots/list"}}}`), "error: the tool asks for more input"},
+		"shed load":             {with(`"result":{"resultType":"input_required","inputRequests":{}}`), echoed},
+		"unusual result":        {with(`"result":` + unusual), unusual},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var calls atomic.Int32
@@ -286,6 +289,53 @@ func TestCredentials(t *testing.T) {
 	require.EqualError(t, err, "connect: get a token from auth.oauth2.issuer: the server answers 401 Unauthorized: invalid_client")
 	_, err = try(t, endpoint, url, issuer, "me", "other")
 	require.ErrorContains(t, err, `the sidecar has no JWT for the audience "other"`)
+}
+
+func TestATokenIsForTheServer(t *testing.T) {
+	url := serve(t, streamable(newServer(), nil)) + "/mcp"
+	for name, tt := range map[string]struct{ accepted, failure string }{
+		"the issuer demands the resource": {accepted: url},
+		"the issuer refuses the resource": {accepted: ""},
+		"the issuer refuses both":         {"other", "400 Bad Request: invalid_target; without the parameter resource: the server answers 400"},
+	} {
+		issuer := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			if r.FormValue("resource") != tt.accepted {
+				w.WriteHeader(http.StatusBadRequest)
+				fmt.Fprint(w, `{"error":"invalid_target"}`)
+				return
+			}
+			fmt.Fprint(w, `{"access_token":"t","expires_in":3600}`)
+		}))
+		_, err := try(t, `streamableHTTP: {url: %q, auth: {oauth2: {issuer: %q, clientID: me, secretKeyRef: {name: key}}}}`, url+"?key=k", issuer)
+		if tt.failure == "" {
+			require.NoError(t, err, name)
+		} else {
+			require.ErrorContains(t, err, tt.failure, name)
+		}
+	}
+}
+
+func TestACallGoesOnWithItsState(t *testing.T) {
+	s := newServer()
+	addTool(s, "state", func(_ context.Context, req *mcp.CallToolRequest) string {
+		return fmt.Sprint(req.Params.RequestState, " ", req.Params.Meta["traceparent"], " ", req.Params.Meta["tracestate"])
+	})
+	var calls atomic.Int32
+	c := connect(t, overHTTP, serve(t, intercept(streamable(s, nil), "tools/call", func(w http.ResponseWriter, _ *http.Request, id string) bool {
+		switch calls.Add(1) {
+		case 1:
+			return answer(w, id, `"result":{"resultType":"input_required","requestState":"half"}`)
+		case 2:
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return true
+		}
+		return false
+	})))
+	const parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
+	result, err := c.Call(tracing.NewContext(t.Context(), tracing.Link{Parent: parent, State: "a=b"}), "state", json.RawMessage(`{}`), "id7")
+	require.NoError(t, err)
+	assert.Contains(t, string(result), `"half `+parent+` a=b"`)
 }
 
 func TestRequestsStayAtTheOrigin(t *testing.T) {

@@ -35,6 +35,8 @@ const (
 	maxHeader, maxExcerpt = 64 << 10, 500
 	// tokenTimeout limits a request for a token of OAuth 2.
 	tokenTimeout = 10 * time.Second
+	// resourceParameter names the server in a request for a token (RFC 8707).
+	resourceParameter = "resource"
 )
 
 // webClient is the http.RoundTripper of a session.
@@ -43,13 +45,13 @@ type webClient struct {
 	base    *http.Transport
 	url     *url.URL
 	headers map[string]string
-	// jwt and oauth may be nil.
-	jwt   func() (header, value string, err error)
-	oauth *clientcredentials.Config
+	// jwt may be nil.
+	jwt func() (header, value string, err error)
 	// version is that of the protocol, once the server has named it.
 	version atomic.Pointer[string]
 
 	mu    sync.Mutex
+	oauth *clientcredentials.Config // may be nil
 	token *oauth2.Token
 }
 
@@ -78,8 +80,11 @@ func (s *session) useHTTP(ctx context.Context, e resource.MCPEndpoint, o Options
 			return err
 		}
 		w.oauth = &clientcredentials.Config{ClientID: a.ClientID, ClientSecret: strings.TrimSpace(values[name]), TokenURL: a.Issuer, Scopes: a.Scopes}
+		// The query of the URL is left out, because it can have a key.
+		server := url.URL{Scheme: w.url.Scheme, Host: strings.ToLower(w.url.Host), Path: w.url.Path, RawPath: w.url.RawPath}
+		w.oauth.EndpointParams = url.Values{resourceParameter: {server.String()}}
 		if a.Audience != "" {
-			w.oauth.EndpointParams = url.Values{"audience": {a.Audience}}
+			w.oauth.EndpointParams.Set("audience", a.Audience)
 		}
 	}
 	if h.Auth.SPIFFE != nil {
@@ -178,11 +183,11 @@ func (w *webClient) authorize(req *http.Request) error {
 		}
 		req.Header.Set(header, value)
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.oauth == nil {
 		return nil
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	if !w.token.Valid() {
 		token, err := w.newToken(req.Context())
 		if err != nil {
@@ -199,8 +204,28 @@ func originOf(u *url.URL) string {
 	return u.Scheme + "://" + net.JoinHostPort(strings.ToLower(u.Hostname()), port)
 }
 
+// newToken asks for a token for this server, as MCP demands. Some issuers, such as Entra ID, refuse that and go by
+// the scopes alone. The caller holds w.mu.
 func (w *webClient) newToken(ctx context.Context) (*oauth2.Token, error) {
-	token, err := w.oauth.Token(context.WithValue(ctx, oauth2.HTTPClient, &http.Client{
+	token, err := w.requestToken(ctx, w.oauth)
+	refused, ok := errors.AsType[*statusError](err)
+	invalid := ok && (refused.code == http.StatusBadRequest || refused.code == http.StatusForbidden)
+	if !invalid || !w.oauth.EndpointParams.Has(resourceParameter) {
+		return token, err
+	}
+	plain := *w.oauth
+	plain.EndpointParams = maps.Clone(plain.EndpointParams)
+	plain.EndpointParams.Del(resourceParameter)
+	token, plainErr := w.requestToken(ctx, &plain)
+	if plainErr != nil {
+		return nil, fmt.Errorf("%w; without the parameter resource: %w", err, plainErr)
+	}
+	w.oauth = &plain
+	return token, nil
+}
+
+func (w *webClient) requestToken(ctx context.Context, config *clientcredentials.Config) (*oauth2.Token, error) {
+	token, err := config.Token(context.WithValue(ctx, oauth2.HTTPClient, &http.Client{
 		Transport: w.base, Timeout: tokenTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}))
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {

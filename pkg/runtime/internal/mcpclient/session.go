@@ -209,13 +209,16 @@ func (s *session) list(ctx context.Context) (*toolList, error) {
 	return nil, fmt.Errorf("list the tools: the list has more than %d pages", maxPages)
 }
 
+// call calls a tool. If the server wants the call again, the error is busy and params has the state to send then.
 func (s *session) call(ctx context.Context, params *mcp.CallToolParams) (json.RawMessage, error) {
 	result, err := s.request(ctx, func(ctx context.Context) error {
 		_, err := s.sdk.CallTool(ctx, params)
 		return err
 	})
 	var head *struct {
-		ResultType string `json:"resultType"`
+		ResultType    string                     `json:"resultType"`
+		InputRequests map[string]json.RawMessage `json:"inputRequests"`
+		RequestState  string                     `json:"requestState"`
 	}
 	result = bytes.ToValidUTF8(result, []byte("\uFFFD"))
 	switch {
@@ -225,10 +228,15 @@ func (s *session) call(ctx context.Context, params *mcp.CallToolParams) (json.Ra
 		return nil, s.tooLarge()
 	case json.Unmarshal(result, &head) != nil || head == nil:
 		return nil, errors.New("the server's answer is not the result of a tool")
-	case head.ResultType == "input_required":
+	case head.ResultType != "input_required":
+		return result, nil
+	}
+	asksNothing := len(head.InputRequests) == 0 && (head.InputRequests != nil || head.RequestState != "")
+	if !asksNothing {
 		return nil, errors.New("the tool asks for more input, which the sidecar cannot give")
 	}
-	return result, nil
+	params.RequestState = head.RequestState
+	return nil, &fault{busy, errors.New("the tool has not finished")}
 }
 
 // alive reports whether the server answers a ping, even with an error.
