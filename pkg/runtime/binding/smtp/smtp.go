@@ -97,15 +97,17 @@ func (s *settings) compose(data []byte) (from string, recipients []string, messa
 			if strings.TrimSpace(one) == "" {
 				continue
 			}
-			address, err := mail.ParseAddress(one)
+			addresses, err := mail.ParseAddressList(one) // with commas, as e-mail programs write it
 			if err != nil {
 				return "", nil, nil, fmt.Errorf("metadata %s %q is not an e-mail address: %w", list.name, one, err)
 			}
-			shown = append(shown, address.String())
-			if list.header == "From" {
-				from = address.Address
-			} else {
-				recipients = append(recipients, address.Address)
+			for _, address := range addresses {
+				shown = append(shown, address.String())
+				if list.header == "From" {
+					from = address.Address
+				} else {
+					recipients = append(recipients, address.Address)
+				}
 			}
 		}
 		if len(shown) > 0 && list.header != "" {

@@ -2,11 +2,14 @@ package smtp_test
 
 import (
 	"bufio"
+	"crypto/tls"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"mime"
 	"mime/quotedprintable"
 	"net"
+	"net/http/httptest"
 	"net/mail"
 	"net/textproto"
 	"strings"
@@ -19,6 +22,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/smtp"
 )
 
+const password = "s3 cr@t"
+
 // received is an e-mail with the addresses that the client has named outside of it.
 type received struct {
 	commands []string
@@ -28,6 +33,12 @@ type received struct {
 
 // server accepts e-mails and the authentication LOGIN.
 func server(t *testing.T) (port string, mails <-chan received) {
+	t.Helper()
+	return serverWith(t, nil)
+}
+
+// serverWith also offers STARTTLS, unless config is nil.
+func serverWith(t *testing.T, config *tls.Config) (port string, mails <-chan received) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -39,7 +50,7 @@ func server(t *testing.T) (port string, mails <-chan received) {
 			if err != nil {
 				return
 			}
-			go serve(conn, out)
+			go serve(conn, config, out)
 		}
 	}()
 	_, port, err = net.SplitHostPort(l.Addr().String())
@@ -47,7 +58,7 @@ func server(t *testing.T) (port string, mails <-chan received) {
 	return port, out
 }
 
-func serve(conn net.Conn, out chan<- received) {
+func serve(conn net.Conn, config *tls.Config, out chan<- received) {
 	defer conn.Close()
 	fmt.Fprint(conn, "220 ready\r\n")
 	var r received
@@ -59,13 +70,20 @@ func serve(conn net.Conn, out chan<- received) {
 		}
 		r.commands = append(r.commands, line)
 		switch {
+		case strings.HasPrefix(line, "EHLO") && config != nil:
+			fmt.Fprint(conn, "250-hello\r\n250 STARTTLS\r\n")
+		case line == "STARTTLS":
+			fmt.Fprint(conn, "220 go on\r\n")
+			conn = tls.Server(conn, config)
+			config = nil
+			in = textproto.NewReader(bufio.NewReader(conn))
 		case strings.HasPrefix(line, "EHLO"):
 			fmt.Fprint(conn, "250-hello\r\n250 AUTH LOGIN\r\n")
 		case line == "AUTH LOGIN":
 			fmt.Fprint(conn, "334 VXNlcm5hbWU6\r\n")
 		case line == "YW5u": // ann
 			fmt.Fprint(conn, "334 UGFzc3dvcmQ6\r\n")
-		case line == "czNjcmV0": // s3cret
+		case line == base64.StdEncoding.EncodeToString([]byte(password)):
 			fmt.Fprint(conn, "235 welcome\r\n")
 		case line == "DATA":
 			fmt.Fprint(conn, "354 go on\r\n")
@@ -94,7 +112,7 @@ func open(t *testing.T, port string) bindings.OutputBinding {
 	t.Helper()
 	b := smtp.New(nil)
 	require.NoError(t, b.Init(t.Context(), bindings.Metadata{Base: contribmetadata.Base{Properties: map[string]string{
-		"host": "localhost", "port": port, "user": "ann", "password": "s3cret", "emailFrom": "Ann <ann@example.com>", "subject": "Order",
+		"host": "localhost", "port": port, "user": "ann", "password": password, "emailFrom": "Ann <ann@example.com>", "subject": "Order",
 	}}}))
 	return b
 }
@@ -127,6 +145,32 @@ func TestSend(t *testing.T) {
 
 	_, err = b.Invoke(t.Context(), &bindings.InvokeRequest{Data: []byte("x")})
 	require.ErrorContains(t, err, "emailTo is missing", "the recipients are those of one e-mail")
+}
+
+// Settings of bindings.smtp: host, port, user, password, skipTLSVerify, emailFrom, emailTo, emailCC, emailBCC, subject, priority.
+func TestSettings(t *testing.T) {
+	certificates := httptest.NewTLSServer(nil)
+	certificates.Close()
+	port, mails := serverWith(t, certificates.TLS)
+	send := func(skip string) error {
+		b := smtp.New(nil)
+		require.NoError(t, b.Init(t.Context(), bindings.Metadata{Base: contribmetadata.Base{Properties: map[string]string{
+			"host": "127.0.0.1", "port": port, "user": "ann", "password": password, "skipTLSVerify": skip, "subject": "Order", "priority": "2",
+			"emailFrom": "ann@example.com", "emailTo": `a@example.com, "B, C" <b@example.com>`, "emailCC": "c@example.com", "emailBCC": "d@example.com",
+		}}}))
+		_, err := b.Invoke(t.Context(), &bindings.InvokeRequest{Data: []byte("12345678901234567891")})
+		return err
+	}
+	require.ErrorContains(t, send("false"), "certificate")
+	require.NoError(t, send("true"))
+	r := <-mails
+	require.Subset(t, r.commands, []string{
+		"STARTTLS", "YW5u", "MAIL FROM:<ann@example.com>", "RCPT TO:<a@example.com>", "RCPT TO:<b@example.com>", "RCPT TO:<c@example.com>", "RCPT TO:<d@example.com>",
+	})
+	h := r.message.Header
+	require.Equal(t, []string{"<c@example.com>", "Order", "2"}, []string{h.Get("Cc"), h.Get("Subject"), h.Get("X-Priority")})
+	require.NotContains(t, r.text, "d@example.com")
+	require.Contains(t, r.text, "12345678901234567891")
 }
 
 func TestInvalidMetadata(t *testing.T) {
