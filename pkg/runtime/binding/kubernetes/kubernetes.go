@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -208,7 +209,11 @@ func (r *reader) watch(ctx context.Context, version string) (string, error) {
 			Type   string
 			Object json.RawMessage
 		}
-		if err := changes.Decode(&c); err != nil {
+		err := changes.Decode(&c)
+		if errors.As(err, new(*json.SyntaxError)) {
+			return "", fmt.Errorf("the answer to a watch is not that of an API server: %w", err)
+		}
+		if err != nil {
 			return version, ctx.Err() // the end of the answer, or of the connection
 		}
 		var object identity

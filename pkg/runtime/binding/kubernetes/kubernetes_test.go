@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -29,7 +30,7 @@ func read(t *testing.T, properties map[string]string, lists, watches []string) <
 	b := New(logger.NewLogger("test")).(*Binding)
 	b.account = serviceaccounttest.New(t, func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		if r.URL.Path != "/api/v1/namespaces/"+b.namespace+"/events" {
+		if r.URL.Path != "/api/v1/namespaces/"+cmp.Or(properties["namespace"], "shop")+"/events" {
 			http.NotFound(w, r)
 			return
 		}
@@ -91,6 +92,8 @@ func TestEventsReachTheApp(t *testing.T) {
 
 // The API server forgets old changes. Then the binding reads the list again, and finds what has
 // changed in between.
+//
+// Settings of bindings.kubernetes: namespace.
 func TestForgottenChanges(t *testing.T) {
 	got := read(t, map[string]string{"namespace": "kitchen"}, []string{
 		`{"metadata":{"resourceVersion":"5"},"items":[` + object("a", 1, "Old") + `,` + object("b", 2, "Old") + `,` + object("c", 3, "Old") + `]}`,
@@ -102,6 +105,7 @@ func TestForgottenChanges(t *testing.T) {
 	requireChanges(t, got, "add >aOld", "add >bOld", "add >cOld", "update bOld>bNew", "delete cOld>", "add >dNew")
 }
 
+// Settings of bindings.kubernetes: kubeconfigPath.
 func TestInvalidMetadata(t *testing.T) {
 	for name, value := range map[string]string{"namespace": "../secrets", "kubeconfigPath": "/root/.kube/config"} {
 		b := New(logger.NewLogger("test")).(*Binding)

@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/url"
@@ -173,7 +174,11 @@ func (d *driver) watch(ctx context.Context, version string, pass func(items conf
 				Message string
 			}
 		}
-		if err := changes.Decode(&c); err != nil {
+		err := changes.Decode(&c)
+		if errors.As(err, new(*json.SyntaxError)) {
+			return "", fmt.Errorf("the answer to a watch is not that of an API server: %w", err)
+		}
+		if err != nil {
 			return version, ctx.Err() // the end of the answer, or of the connection
 		}
 		version = cmp.Or(c.Object.Metadata.ResourceVersion, version)

@@ -34,6 +34,7 @@ func item(value, version string, meta ...string) *contrib.Item {
 	return i
 }
 
+// Settings of configuration.kubernetes: configMapName.
 func TestConfigMap(t *testing.T) {
 	t.Parallel()
 	events := make(chan string)
@@ -82,6 +83,7 @@ func TestConfigMap(t *testing.T) {
 	require.Empty(t, got)
 }
 
+// Settings of configuration.kubernetes: kubeconfigPath.
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{"": "configMapName is missing", "a/../b": `ConfigMap name "a/../b" is not valid`} {
@@ -91,6 +93,13 @@ func TestMistakes(t *testing.T) {
 	d := open(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 	err := d.Watch(t.Context(), &contrib.SubscribeRequest{}, nil, nil)
 	require.ErrorContains(t, err, `give the pod's service account a Role that allows "list" on configmaps`)
+
+	err = New(nil).Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"configMapName": "a", "kubeconfigPath": "config"}}})
+	require.ErrorContains(t, err, "kubeconfigPath is not supported")
+
+	proxy := open(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{} <html>") })
+	err = proxy.Watch(t.Context(), &contrib.SubscribeRequest{}, func() {}, nil)
+	require.ErrorContains(t, err, "is not that of an API server")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
