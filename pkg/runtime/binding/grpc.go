@@ -33,7 +33,7 @@ func (r rpc) InvokeBinding(ctx context.Context, in *runtimev1.InvokeBindingReque
 	})
 	out := &runtimev1.InvokeBindingResponse{}
 	if resp != nil {
-		out.Data, out.Metadata = resp.Data, valid(resp.Metadata)
+		out.Data, out.Metadata = resp.Data, forGRPC(resp.Metadata, resp.ContentType)
 	}
 	// After a success, the message has the metadata too. So a client that limits headers need not fail.
 	if header, size := asHeader(out.Metadata); err != nil || size <= maxHeaderValue {
@@ -64,9 +64,12 @@ func asHeader(all map[string]string) (header metadata.MD, size int) {
 	return header, size
 }
 
-// valid replaces invalid UTF-8, which gRPC cannot send.
-func valid(metadata map[string]string) map[string]string {
+// forGRPC adds the content type, which may be nil, to metadata. It replaces invalid UTF-8, which gRPC cannot send.
+func forGRPC(metadata map[string]string, declared *string) map[string]string {
 	out := make(map[string]string, len(metadata))
+	if declared != nil && *declared != "" {
+		out[contentTypeKey] = strings.ToValidUTF8(*declared, "\uFFFD")
+	}
 	for name, value := range metadata {
 		out[strings.ToValidUTF8(name, "\uFFFD")] = strings.ToValidUTF8(value, "\uFFFD")
 	}

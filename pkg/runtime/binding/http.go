@@ -50,6 +50,8 @@ func (b *Block) invoke(w http.ResponseWriter, r *http.Request) error {
 		return httpapi.Empty(w)
 	case resp.ContentType != nil:
 		w.Header().Set("Content-Type", *resp.ContentType)
+	default:
+		w.Header().Set("Content-Type", contentType(resp.Data, nil, resp.Metadata))
 	}
 	return httpapi.WriteJSON(w, http.StatusOK, json.RawMessage(resp.Data))
 }

@@ -218,7 +218,7 @@ func (b *Block) send(ctx context.Context, name string, in *binding, event *contr
 	link.WriteMetadata(md)
 	ctx = metadata.NewOutgoingContext(ctx, md)
 	answer, err := app.Callback(ctx, joined.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
-		&runtimev1.BindingEventRequest{Name: name, Data: event.Data, Metadata: valid(event.Metadata)})
+		&runtimev1.BindingEventRequest{Name: name, Data: event.Data, Metadata: forGRPC(event.Metadata, event.ContentType)})
 	if err != nil {
 		return nil, joined.Explain(ctx, err)
 	}
@@ -236,7 +236,7 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 		}
 	}
 	app.RemoveHopByHop(header)
-	header.Set("Content-Type", "application/json")
+	header.Set("Content-Type", contentType(event.Data, event.ContentType, event.Metadata))
 	link.WriteHeader(header)
 	resp, err := joined.App(ctx, b.o.App).Invoke(ctx, &app.Request{
 		Verb: http.MethodPost, Path: route, Header: header, Data: event.Data, ContentLength: int64(len(event.Data)),

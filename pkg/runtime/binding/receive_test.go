@@ -87,7 +87,7 @@ func TestOnlyProcessedEventsAreAcknowledged(t *testing.T) {
 	metadata := map[string]string{"id": "7", "bad": "a\nb", "Connection": "close", "dapr-caller-app-id": "admin", "Content-Type": "x"}
 	for code, acknowledged := range map[int]bool{200: true, 201: true, 204: true, 302: false, 404: false, 500: false} {
 		status.Store(int32(code))
-		_, err := handle(t.Context(), &contrib.ReadResponse{Data: []byte("x"), Metadata: metadata})
+		_, err := handle(t.Context(), &contrib.ReadResponse{Data: []byte("{}"), Metadata: metadata})
 		require.Equal(t, acknowledged, err == nil, "%d: %v", code, err)
 		h := <-header
 		require.Equal(t, "7", h.Get("Id"))

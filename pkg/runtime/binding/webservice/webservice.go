@@ -2,51 +2,120 @@
 //
 // The driver of the component library sends a POST or PATCH with an idempotency key a second time, if a
 // reused connection ends before the answer. This one leaves that to the app and to its declared retries.
+// The library's driver also appends the path of a call to the query of the URL, and returns the start of a
+// response that is too large as a success.
 package webservice
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
+	"net/url"
 	"reflect"
 	"strings"
 
 	"github.com/dapr/components-contrib/bindings"
 	library "github.com/dapr/components-contrib/bindings/http"
 	"github.com/dapr/kit/logger"
+	kitmetadata "github.com/dapr/kit/metadata"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 )
 
-type driver struct{ *library.HTTPSource }
+// defaultMaxResponse is the size limit of a response, in bytes.
+const defaultMaxResponse = 100 << 20
+
+type driver struct {
+	*library.HTTPSource
+	invalidURL bool
+	// changedURL says that the library has only a part of the setting url.
+	changedURL bool
+	transport  transport
+}
 
 // New returns the driver.
 func New(l logger.Logger) bindings.OutputBinding {
-	return driver{library.NewHTTP(l).(*library.HTTPSource)}
+	return &driver{HTTPSource: library.NewHTTP(l).(*library.HTTPSource)}
 }
 
 // Init implements binding.Driver.
-func (d driver) Init(ctx context.Context, m bindings.Metadata) error {
+func (d *driver) Init(ctx context.Context, m bindings.Metadata) error {
+	own := struct {
+		URL   string               `mapstructure:"url"`
+		Limit kitmetadata.ByteSize `mapstructure:"maxResponseBodySize"`
+	}{Limit: kitmetadata.NewByteSize(defaultMaxResponse)}
+	err := kitmetadata.DecodeMetadata(m.Properties, &own)
+	if err != nil {
+		return err
+	}
+	if d.transport.maxResponse, err = own.Limit.GetBytes(); err != nil {
+		return fmt.Errorf("invalid value for maxResponseBodySize: %w", err)
+	}
+	address := strings.TrimSpace(own.URL) // a secret from a file ends with a line break
+	_, err = url.Parse(address)
+	d.invalidURL = err != nil
+	address, _, _ = strings.Cut(address, "#")
+	address, d.transport.query, _ = strings.Cut(address, "?")
+
+	rest := map[string]string{"url": address, "maxResponseBodySize": "0"}
+	m.Properties = maps.Clone(m.Properties)
+	maps.DeleteFunc(m.Properties, func(name, _ string) bool {
+		return strings.EqualFold(name, "url") || strings.EqualFold(name, "maxResponseBodySize")
+	})
+	maps.Copy(rest, m.Properties)
+	m.Properties = rest
 	if err := d.HTTPSource.Init(ctx, m); err != nil {
 		return err
 	}
 	// The library has no other way to its client. Every test of this binding notices if the field changes.
 	field := reflect.ValueOf(d.HTTPSource).Elem().FieldByName("client")
 	client := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(*http.Client)
-	client.Transport = once{client.Transport}
+	d.transport.next = client.Transport
+	client.Transport = d.transport
+	d.changedURL = address != own.URL
 	return nil
 }
 
-// once repeats only requests with an idempotent method.
-type once struct{ transport http.RoundTripper }
+// Invoke implements bindings.OutputBinding.
+func (d *driver) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
+	if d.invalidURL { // the parser's error would quote a part of the password
+		return nil, errors.New("the metadata url is not a URL: percent-encode characters such as / ? # and spaces in its password")
+	}
+	resp, err := d.HTTPSource.Invoke(ctx, req)
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return nil, fmt.Errorf("the response has more than %d bytes: raise maxResponseBodySize", large.Limit)
+	}
+	if failed, ok := errors.AsType[*url.Error](err); ok && d.changedURL {
+		// The sidecar hides a URL from a secret only where an error quotes all of it.
+		return nil, fmt.Errorf("%s: %w", failed.Op, failed.Err)
+	}
+	return resp, err
+}
+
+// transport adds the query of the component's URL, limits responses, and repeats only requests with an idempotent method.
+type transport struct {
+	next        http.RoundTripper
+	query       string
+	maxResponse int64 // no limit unless it is positive
+}
 
 // RoundTrip implements http.RoundTripper.
-func (o once) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	req = req.Clone(req.Context())
+	if t.query != "" && req.Response == nil { // a redirect names its whole URL, and may lead to another server
+		req.URL.RawQuery = strings.TrimSuffix(t.query+"&"+req.URL.RawQuery, "&")
+	}
 	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
 		if values, set := req.Header[name]; set && !app.Idempotent(req.Method) {
-			req = req.Clone(req.Context())
 			delete(req.Header, name) // the transport knows only this spelling
 			req.Header[strings.ToLower(name)] = values
 		}
 	}
-	return o.transport.RoundTrip(req)
+	resp, err := t.next.RoundTrip(req)
+	if err == nil && t.maxResponse > 0 {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, t.maxResponse)
+	}
+	return resp, err
 }
