@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
-	"strings"
 	"sync/atomic"
 
 	"github.com/dapr/components-contrib/metadata"
@@ -56,7 +55,7 @@ func (c *credentials) GetHandler(ctx context.Context, m contrib.Metadata) (func(
 		return nil, fmt.Errorf("endpointParamsQuery is not a query such as audience=orders: %w", err)
 	}
 	config := clientcredentials.Config{
-		ClientID: s.ClientID, ClientSecret: s.ClientSecret, TokenURL: s.TokenURL, Scopes: strings.Split(s.Scopes, ","),
+		ClientID: s.ClientID, ClientSecret: s.ClientSecret, TokenURL: s.TokenURL, Scopes: splitScopes(s.Scopes),
 		EndpointParams: parameters, AuthStyle: oauth2.AuthStyle(s.AuthStyle),
 	}
 	source := &sharedSource{TokenSource: config.TokenSource(withClient(ctx))}

@@ -55,13 +55,10 @@ func (d *driver) GetHandler(ctx context.Context, m contrib.Metadata) (func(http.
 	l := &login{
 		log: d.log, ctx: withClient(ctx), paths: filter, header: cmp.Or(s.AuthHeaderName, "Authorization"), https: kitstrings.IsTruthy(s.ForceHTTPS),
 		config: oauth2.Config{
-			ClientID: s.ClientID, ClientSecret: s.ClientSecret, RedirectURL: s.RedirectURL,
+			ClientID: s.ClientID, ClientSecret: s.ClientSecret, RedirectURL: s.RedirectURL, Scopes: splitScopes(s.Scopes),
 			Endpoint: oauth2.Endpoint{AuthURL: s.AuthURL, TokenURL: s.TokenURL},
 		},
 		key: []byte(rand.Text()), sessions: make(map[string]*session),
-	}
-	if s.Scopes != "" {
-		l.config.Scopes = strings.Split(s.Scopes, ",")
 	}
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { l.serve(w, r, next) })

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strings"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/middleware"
@@ -41,6 +42,9 @@ func decode(m contrib.Metadata, settings any, filter *string, required map[strin
 	}
 	return paths, nil
 }
+
+// splitScopes reads a list with commas, white space or both.
+func splitScopes(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
 // describe returns an error of the token server without its whole answer, which can contain secrets.
 func describe(err error) string {

@@ -78,7 +78,8 @@ type limiter struct {
 
 func newLimiter(perSecond float64) *limiter {
 	burst := int(max(1, perSecond))
-	refill := time.Duration(float64(burst) / perSecond * float64(time.Second))
+	const century = 100 * 365 * 24 * 60 * 60 // a Duration overflows after three
+	refill := time.Duration(min(float64(burst)/perSecond, century) * float64(time.Second))
 	return &limiter{limit: rate.Limit(perSecond), burst: burst, refill: refill, seed: maphash.MakeSeed(), recent: make(map[uint64]*rate.Limiter)}
 }
 

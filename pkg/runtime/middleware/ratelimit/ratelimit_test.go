@@ -77,3 +77,18 @@ func TestSettings(t *testing.T) {
 		require.ErrorContains(t, open(wrong), `maxRequestsPerSecond is "`+wrong+`": use a number greater than 0`)
 	}
 }
+
+// Settings of middleware.http.ratelimit: maxRequestsPerSecond.
+func TestTheRateLimitsRequests(t *testing.T) {
+	for rate, want := range map[string]int{"1e-12": 1, "0.0001": 1, "1e9": 5} {
+		wrap, err := New(nil).GetHandler(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"maxRequestsPerSecond": rate}}})
+		require.NoError(t, err)
+		passed := 0
+		handler := wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { passed++ }))
+		for range 5 {
+			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+		}
+		require.Equal(t, want, passed, rate)
+	}
+	require.Positive(t, newLimiter(1e-12).refill)
+}

@@ -17,6 +17,7 @@ func open(t *testing.T, settings map[string]string) (func(http.Handler) http.Han
 	return routeralias.New(nil).GetHandler(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}})
 }
 
+// Settings of middleware.http.routeralias: routes.
 func TestRoutes(t *testing.T) {
 	for name, settings := range map[string]map[string]string{
 		"YAML": {"routes": `
