@@ -9,6 +9,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
+// Settings of nameresolution.kubernetes and nameresolution.dns: clusterDomain, template.
 func TestKubernetes(t *testing.T) {
 	Drivers.Register("nameresolution.kubernetes", NewKubernetes)
 	for _, c := range []struct {

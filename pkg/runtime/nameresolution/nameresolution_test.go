@@ -81,6 +81,25 @@ func TestLocalMulticast(t *testing.T) {
 	})
 }
 
+// Settings of nameresolution.local: multicast.
+func TestLocalWithoutMulticast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		announce := func(appID string, multicast bool) Resolver {
+			r, err := Open(t.Context(), Options{
+				Driver: "local", Folder: t.TempDir(), Configuration: map[string]any{"multicast": multicast}, Instance: contrib.Instance{AppID: appID, Address: "10.0.0.1:7"},
+			}, telemetry.Discard())
+			require.NoError(t, err)
+			t.Cleanup(func() { require.NoError(t, r.Close()) })
+			return r
+		}
+		loud, quiet := announce("loud", true), announce("quiet", false)
+		_, err := loud.ResolveID(t.Context(), contrib.ResolveRequest{ID: "quiet"})
+		require.ErrorIs(t, err, errNotFound)
+		_, err = quiet.ResolveID(t.Context(), contrib.ResolveRequest{ID: "loud"})
+		require.ErrorIs(t, err, errNotFound)
+	})
+}
+
 func TestResolveReturnsTheSecret(t *testing.T) {
 	folder := t.TempDir()
 	r, err := instances.Register(folder, instances.Instance{AppID: "a", Address: "127.0.0.1:1", Secret: "s", PID: 1})
@@ -130,6 +149,7 @@ func TestOpen(t *testing.T) {
 	}
 }
 
+// Settings of nameresolution.local: folder.
 func TestLocalFolderOfConfiguration(t *testing.T) {
 	folder := t.TempDir()
 	register(t, folder, "", "a", "127.0.0.1:1", 1)

@@ -49,6 +49,7 @@ func requireSecret(t *testing.T, driver contrib.SubtleCrypto, name string) {
 	require.Equal(t, want, got)
 }
 
+// Settings of crypto.dapr.localstorage: path.
 func TestFolder(t *testing.T) {
 	dir := t.TempDir()
 	driver := open(t, keyfiles.NewFolder(telemetry.ForDriver(telemetry.Discard())), "path", dir)
@@ -64,6 +65,7 @@ func TestFolder(t *testing.T) {
 	require.ErrorContains(t, err, "cannot contain '..'")
 }
 
+// Settings of crypto.dapr.jwks: jwks.
 func TestSet(t *testing.T) {
 	log, text := telemetry.ForDriver(telemetry.Discard()), `{"keys": [`+webKey+`]}`
 	requireSecret(t, open(t, keyfiles.NewSet(log), "jwks", text), "k")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dapr/components-contrib/crypto"
+	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/secretstores"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -43,4 +44,22 @@ func TestKeys(t *testing.T) {
 		require.NoError(t, err, name)
 		assert.Equal(t, "hello", string(text))
 	}
+}
+
+// initialized records the settings of the secret store.
+type initialized struct {
+	secretstores.SecretStore
+	settings map[string]string
+}
+
+func (s *initialized) Init(_ context.Context, m secretstores.Metadata) error {
+	s.settings = m.Properties
+	return nil
+}
+
+// Settings of crypto.dapr.kubernetes.secrets: defaultNamespace.
+func TestTheSecretStoreGetsTheNamespace(t *testing.T) {
+	store := new(initialized)
+	require.NoError(t, newProvider(store).Init(t.Context(), crypto.Metadata{Base: metadata.Base{Properties: map[string]string{"defaultNamespace": "vault"}}}))
+	assert.Equal(t, "vault", store.settings["defaultNamespace"])
 }
