@@ -50,6 +50,10 @@ type Behaviour struct {
 	// OrderedReason is not empty if one unacknowledged event stops an ordered subscription, and says why.
 	OrderedReason string
 
+	// BatchLen returns how many of the first entries, at most all, a contrib.BulkPublisher can send in one round trip. With less than
+	// two, the block calls Publish for the first one. It does not block. Nil leaves the size to the block.
+	BatchLen func(entries []contrib.BulkMessageEntry) int
+
 	// CheckTopic returns an error that states the broker's rule for names, if the topic breaks it. Only
 	// a subscription can have wildcards. Nil allows all names.
 	CheckTopic func(topic string, subscribe bool) error

@@ -3,7 +3,6 @@ package pubsub
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"time"
 
@@ -47,56 +46,6 @@ func (b *Block) Publish(ctx context.Context, pubsub, topic string, e Event) erro
 		return errPublish(pubsub, topic, err)
 	}
 	return nil
-}
-
-// Entry is one event of a bulk request.
-type Entry struct {
-	// ID identifies the event in the request.
-	ID string
-	Event
-}
-
-// Failure is an event that was not published.
-type Failure struct {
-	ID  string
-	Err error
-}
-
-// BulkPublish sends several events to a topic, in order. The error means that none was sent.
-func (b *Block) BulkPublish(ctx context.Context, pubsub, topic string, entries []Entry) ([]Failure, error) {
-	open, err := b.openTopic(pubsub, topic)
-	if err != nil {
-		return nil, err
-	}
-	defer open.Release()
-	br := open.Component
-	seen := make(map[string]bool, len(entries))
-	messages := make([]contrib.BulkMessageEntry, len(entries))
-	for i := range entries {
-		e := &entries[i]
-		if e.ID == "" || seen[e.ID] {
-			return nil, errEntries(pubsub, topic, b.o.AppID, errEntryID)
-		}
-		seen[e.ID] = true
-		data, err := b.encode(br, topic, &e.Event)
-		if err != nil {
-			return nil, err
-		}
-		messages[i] = contrib.BulkMessageEntry{EntryId: e.ID, Event: data, ContentType: e.ContentType, Metadata: e.Metadata}
-	}
-	var failed []Failure
-	start := time.Now()
-	for _, m := range messages {
-		// After a time-out, the remaining events fail with the same error, because each of them would take as long.
-		if !errors.Is(err, outbound.ErrTimeout) {
-			err = b.send(ctx, br, &contrib.PublishRequest{Data: m.Event, Topic: topic, Metadata: m.Metadata, ContentType: &m.ContentType})
-		}
-		if err != nil {
-			failed = append(failed, Failure{m.EntryId, err})
-		}
-	}
-	b.metrics.publishBulk(br.name, topic, start, len(entries), len(failed))
-	return failed, nil
 }
 
 // openTopic returns the broker if the app may publish to the topic. The caller must
@@ -144,23 +93,56 @@ func (b *Block) encode(br *broker, topic string, e *Event) ([]byte, error) {
 
 // send publishes a message. The topic in the request is the one that apps use.
 func (b *Block) send(ctx context.Context, br *broker, req *contrib.PublishRequest) error {
-	start := time.Now()
-	topic := req.Topic
-	tracing.Describe(ctx, "", attribute.String("messaging.destination.name", topic))
-	req.PubsubName = br.name
-	req.Topic = br.prefix + topic
-	attempt := func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) }
-	var err error
-	if br.hooks == nil {
-		err = outbound.Do(ctx, br.publishTarget, 0, attempt)
-	} else {
-		err = br.publishUnderTest(ctx, topic, req, attempt)
-	}
-	b.metrics.publish(br.name, topic, start, err)
-	if err == nil {
-		b.watchers.published(topicName{br.name, topic}, req)
-	}
+	p := b.newPublication(br, req.Topic)
+	p.address(req)
+	err := p.call(ctx, func(ctx context.Context) error { return br.PubSub.Publish(ctx, req) })
+	p.report(req, err)
 	return err
+}
+
+// publication is one call of a driver that publishes one or more messages, with its retries.
+type publication struct {
+	block  *Block
+	broker *broker
+	topic  string // the name that apps use
+	start  time.Time
+	// testStart is by the clock of "dapr test". The record of an event must be older than those of the events that it causes.
+	testStart time.Time
+}
+
+func (b *Block) newPublication(br *broker, topic string) publication {
+	p := publication{block: b, broker: br, topic: topic, start: time.Now()}
+	if br.hooks != nil {
+		p.testStart = br.hooks.Now()
+	}
+	return p
+}
+
+// address gives the request the names that the driver gets.
+func (p *publication) address(req *contrib.PublishRequest) {
+	req.PubsubName = p.broker.name
+	req.Topic = p.broker.prefix + p.topic
+}
+
+// call applies the time limit and the policies of the component to attempt, which calls the driver.
+func (p *publication) call(ctx context.Context, attempt func(context.Context) error) error {
+	tracing.Describe(ctx, "", attribute.String("messaging.destination.name", p.topic))
+	if p.broker.hooks != nil {
+		return p.callUnderTest(ctx, attempt)
+	}
+	return outbound.Do(ctx, p.broker.publishTarget, 0, attempt)
+}
+
+// report counts the result of a message, and shows a published one to those who watch its topic.
+func (p *publication) report(req *contrib.PublishRequest, err error) {
+	p.block.metrics.publish(p.broker.name, p.topic, p.start, err)
+	if err != nil {
+		return
+	}
+	if p.broker.hooks != nil {
+		p.recordUnderTest(req)
+	}
+	p.block.watchers.published(topicName{p.broker.name, p.topic}, req)
 }
 
 // publishedEvent returns a published message as a subscriber gets it. topic is the name that apps use.

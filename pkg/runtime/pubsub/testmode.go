@@ -86,7 +86,7 @@ func (h testHooks) sleep(ctx context.Context, e *event, failures int, pause time
 type eraKey struct{}
 
 // Era returns a text that a driver with Behaviour.IgnoresKnownIDs adds to the ID of an event, so that a test can use
-// the IDs of an earlier one after a reset. ctx is that of Publish. The text is empty outside "dapr test".
+// the IDs of an earlier one after a reset. ctx is that of Publish or BulkPublish. The text is empty outside "dapr test".
 func Era(ctx context.Context) string {
 	era, _ := ctx.Value(eraKey{}).(string)
 	return era
@@ -107,26 +107,26 @@ func (br *broker) chooseClock() {
 	}
 }
 
-// publishUnderTest publishes under "dapr test": it applies the faults and records the event. topic is the name that apps
-// use, and attempt calls the driver.
-func (br *broker) publishUnderTest(ctx context.Context, topic string, req *contrib.PublishRequest, attempt func(context.Context) error) error {
-	start := br.hooks.Now() // the record must be older than those of the events that this one causes
+// callUnderTest is call under "dapr test": it also applies the faults.
+func (p *publication) callUnderTest(ctx context.Context, attempt func(context.Context) error) error {
+	br := p.broker
 	target := *br.publishTarget
-	target.Fault = outbound.Inject(br.hooks, testhooks.Site{Component: br.name, Name: topic})
-	err := outbound.Do(context.WithValue(ctx, eraKey{}, br.hooks.Era()), &target, 0, attempt)
-	if err != nil {
-		return err
+	target.Fault = outbound.Inject(br.hooks, testhooks.Site{Component: br.name, Name: p.topic})
+	return outbound.Do(context.WithValue(ctx, eraKey{}, br.hooks.Era()), &target, 0, attempt)
+}
+
+// recordUnderTest adds a published event to the records of "dapr test".
+func (p *publication) recordUnderTest(req *contrib.PublishRequest) {
+	br := p.broker
+	if _, internal := br.internalTopics.Load(p.topic); internal {
+		return
 	}
-	if _, internal := br.internalTopics.Load(topic); internal {
-		return nil
-	}
-	published := testhooks.Event{Time: start, Pubsub: br.name, Topic: topic}
-	if e, err := publishedEvent(req, br.name, topic); err == nil {
+	published := testhooks.Event{Time: p.testStart, Pubsub: br.name, Topic: p.topic}
+	if e, err := publishedEvent(req, br.name, p.topic); err == nil {
 		published.Data = e.at(contrib.DataField)
 		published.CloudEvent = e.body
 	}
 	br.hooks.RecordEvent(published)
-	return nil
 }
 
 var _ testhooks.Drainer = (*Block)(nil)
