@@ -27,21 +27,12 @@ func broker(typ string, metadata map[string]string) pubsubtest.Broker {
 	return pubsubtest.Broker{Component: component.Spec{Type: typ, Version: "v1", Metadata: metadata}}
 }
 
-// breakable returns the address for a component whose connections the tests close.
-func breakable(t *testing.T, server string) (address string, disconnect func()) {
-	t.Helper()
-	cable := servers.NewCable(t, server)
-	return cable.Address, func() {
-		cable.Pull()
-		cable.Plug()
-	}
-}
-
 func TestInMemory(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"", "single", "parallel"} {
 		b := broker("pubsub.in-memory", map[string]string{"concurrencyMode": mode})
 		b.Forgets, b.Copies, b.Blocks, b.Wildcard, b.Separator = true, true, mode == "single", "wild.*", "."
+		b.Unbatched = mode == "single"
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			pubsubtest.Run(t, b)
@@ -51,9 +42,10 @@ func TestInMemory(t *testing.T) {
 
 func TestRedis(t *testing.T) {
 	t.Parallel()
-	address, disconnect := breakable(t, servers.Redis(t))
-	b := broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": address})
-	b.Disconnect, b.Durable = disconnect, true
+	cable := servers.NewCable(t, servers.Redis(t))
+	b := broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": cable.Address})
+	b.Disconnect, b.Durable = cable.Replug, true
+	b.Meter = cable
 	pubsubtest.Run(t, b)
 }
 
@@ -64,9 +56,11 @@ func TestRedisCluster(t *testing.T) {
 
 func TestJetStream(t *testing.T) {
 	t.Parallel()
-	address, disconnect := breakable(t, servers.JetStream(t, pubsubtest.Topics...))
-	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + address, "deliverPolicy": "all"})
+	cable := servers.NewCable(t, servers.JetStream(t, pubsubtest.Topics...))
+	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, "deliverPolicy": "all"})
 	b.Hasty = map[string]string{"ackWait": "2s"}
-	b.Disconnect, b.Durable, b.FixedTopics, b.Wildcard, b.Separator = disconnect, true, true, "wild.*", "."
+	b.Refused = &pubsub.Event{Data: make([]byte, 2<<20)}
+	b.Disconnect, b.Durable, b.FixedTopics, b.Wildcard, b.Separator = cable.Replug, true, true, "wild.*", "."
+	b.Meter = cable
 	pubsubtest.Run(t, b)
 }

@@ -201,3 +201,9 @@ func (c *Cable) Plug() {
 	defer c.mu.Unlock()
 	c.pulled = false
 }
+
+// Replug closes all connections, and lets clients connect again at once.
+func (c *Cable) Replug() {
+	c.Pull()
+	c.Plug()
+}

@@ -24,29 +24,21 @@ func broker(typ string, metadata map[string]string) pubsubtest.Broker {
 	return pubsubtest.Broker{Component: component.Spec{Type: typ, Version: "v1", Metadata: metadata}}
 }
 
-// breakable returns the address for a component whose connections the tests close.
-func breakable(t *testing.T, server string) (address string, disconnect func()) {
-	t.Helper()
-	cable := servers.NewCable(t, server)
-	return cable.Address, func() {
-		cable.Pull()
-		cable.Plug()
-	}
-}
-
 func TestRabbitMQ(t *testing.T) {
 	t.Parallel()
-	address, disconnect := breakable(t, servers.RabbitMQ(t))
-	t.Run("existing queues", func(t *testing.T) { existingQueues(t, address) })
-	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
-	b.Disconnect, b.Durable = disconnect, true
+	cable := servers.NewCable(t, servers.RabbitMQ(t))
+	t.Run("existing queues", func(t *testing.T) { existingQueues(t, cable.Address) })
+	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + cable.Address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
+	b.Disconnect, b.Durable = cable.Replug, true
+	b.Meter = cable
 	pubsubtest.Run(t, b)
 }
 
 func TestMQTT(t *testing.T) {
 	t.Parallel()
-	address, disconnect := breakable(t, servers.MQTT(t))
-	b := broker("pubsub.mqtt3", map[string]string{"url": "mqtt://" + address})
-	b.Copies, b.Blocks, b.NoHeaders, b.Disconnect, b.Wildcard, b.Separator = true, true, true, disconnect, "wild/+", "/"
+	cable := servers.NewCable(t, servers.MQTT(t))
+	b := broker("pubsub.mqtt3", map[string]string{"url": "mqtt://" + cable.Address})
+	b.Copies, b.Blocks, b.NoHeaders, b.Disconnect, b.Wildcard, b.Separator = true, true, true, cable.Replug, "wild/+", "/"
+	b.Meter = cable
 	pubsubtest.Run(t, b)
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -27,12 +28,13 @@ import (
 
 // Topics are the topics that the tests use. The broker must have them, if it does not make
 // topics itself.
-var Topics = append([]string{
+var Topics = slices.Concat([]string{
+	"batch", "batch-unread", "bulk",
 	"poison", "poison-declared", "counted", "counted-dead", "hanging", "ahead", "away", "again", "replicas", "replicas-ordered", "bytes", "raw", "names", "wild.open", "wild.secret",
-}, usualTopics...)
+}, usualTopics, manyTopics)
 
 // usualTopics are those of the app that most tests share.
-var usualTopics = []string{"orders", "failing", "dead", "bulk", "kept", "ordered", "cut", "shared", "slow"}
+var usualTopics = []string{"orders", "failing", "dead", "kept", "ordered", "cut", "shared", "slow"}
 
 // patience is long, because a busy machine must not make a test fail.
 const patience = time.Minute
@@ -68,18 +70,26 @@ type Broker struct {
 	Wildcard, Separator string
 	// FixedTopics says that the broker has no topics except Topics.
 	FixedTopics bool
+	// Meter watches all connections to the broker. It may be nil.
+	Meter Meter
+	// Refused is an event that the driver or the broker refuses, also in a batch. It may be nil.
+	Refused *pubsub.Event
+	// Unbatched says that the component's settings allow only one event at a time, also with bulkSubscribe.
+	Unbatched bool
+	// OrderedBatches says that a bulk subscription gets the events with the same partitionKey in their order.
+	OrderedBatches bool
 }
 
 // Run tests the driver of the broker.
 func Run(t *testing.T, b Broker) {
 	t.Helper()
 	b.Component.Name = "pubsub"
+	b.runBatches(t) // first, because other components would disturb the meter
 	a := start(t, "app1", b.Component)
 	t.Run("each event arrives once", a.once)
 	t.Run("an event that waits for a slow app arrives once", a.slow)
 	t.Run("a failed event arrives again", a.redelivery)
 	t.Run("a failed event goes to the dead-letter topic", a.deadLetter)
-	t.Run("a bulk subscription gets each event", a.bulk)
 	topics := []string{"orders"}
 	if !b.Unordered {
 		t.Run("events with the same key stay in order", func(t *testing.T) { a.ordered(t, b.Waits) })
@@ -119,6 +129,10 @@ type fixture struct {
 	seen map[string]map[string]int // deliveries by path and ID
 	// done has the IDs of the processed events of the topic with orderedBy, in order.
 	done []string
+	// arrivals has the ID of each delivery, in order.
+	arrivals []string
+	// batches counts the bulk requests.
+	batches int
 	// requests has the last request for each ID.
 	requests map[string]request
 }
@@ -138,8 +152,6 @@ func start(t *testing.T, appID string, spec component.Spec) *fixture {
 			s.DeadLetterTopic = "dead"
 		case "ordered":
 			s.Metadata = map[string]string{"orderedBy": "data.key"}
-		case "bulk":
-			s.BulkSubscribe = resource.BulkSubscribe{Enabled: true, MaxAwaitDurationMs: 100}
 		}
 		all = append(all, s)
 	}
@@ -247,6 +259,11 @@ func (f *fixture) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		EntryID string `json:"entryId"`
 		Status  string `json:"status"`
 	}
+	if len(event.Entries) > 0 {
+		f.mu.Lock()
+		f.batches++
+		f.mu.Unlock()
+	}
 	var statuses []status
 	for _, e := range event.Entries {
 		f.see(r.URL.Path, e.Event.ID)
@@ -278,6 +295,7 @@ func (f *fixture) see(path, id string) {
 		f.seen[path] = make(map[string]int)
 	}
 	f.seen[path][id]++
+	f.arrivals = append(f.arrivals, id)
 }
 
 // publish publishes n events with the IDs 0 to n-1.
@@ -360,13 +378,6 @@ func (f *fixture) deadLetter(t *testing.T) {
 	pause := f.receive(t)
 	f.publish(t, "failing", 10)
 	f.wait(t, "/dead", 10)
-	pause()
-}
-
-func (f *fixture) bulk(t *testing.T) {
-	pause := f.receive(t)
-	f.publish(t, "bulk", 10)
-	f.wait(t, "/bulk", 10)
 	pause()
 }
 
