@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -33,6 +34,7 @@ const (
 type batcher struct {
 	call func(ctx context.Context, s *subscription, path string, entries []*entry) error
 	// maxSize is how many events a batch can have. It is no more than the sidecar gets before it acknowledges one.
+	// It does not limit a driverBatch.
 	maxSize int
 
 	mu      sync.Mutex
@@ -43,6 +45,24 @@ type batcher struct {
 type batchKey struct {
 	path, topic string
 	session     *sessions.Session // nil for the pod's app
+	source      *driverBatch      // may be nil
+}
+
+// driverBatch is a batch that a driver has collected, such as from a partition of Kafka. Its events share requests only
+// with each other. The batcher's lock guards it.
+type driverBatch struct {
+	// missing has the messages whose first attempt has neither reached the batcher nor ended without it.
+	missing map[*contrib.NewMessage]bool
+	// lastDone is the channel done of its latest request, or nil. If routes or retries make several requests, they do not overlap.
+	lastDone <-chan struct{}
+}
+
+func newDriverBatch(messages []*contrib.NewMessage) *driverBatch {
+	source := &driverBatch{missing: make(map[*contrib.NewMessage]bool, len(messages))}
+	for _, m := range messages {
+		source.missing[m] = true
+	}
+	return source
 }
 
 // batchSize returns how many events the subscription wants in one request.
@@ -50,11 +70,20 @@ func (s *subscription) batchSize() int {
 	return min(max(cmp.Or(s.BulkSubscribe.MaxMessagesCount, defaultBatch), 1), maxBatch)
 }
 
+// batchWait returns how long the subscription lets an event wait for others.
+func (s *subscription) batchWait() time.Duration {
+	return cmp.Or(time.Duration(s.BulkSubscribe.MaxAwaitDurationMs)*time.Millisecond, defaultWait)
+}
+
 // batch is a list of events for one call of the app.
 type batch struct {
 	entries []*entry
 	full    chan struct{}
 	done    chan struct{} // closed when each entry has its result
+	// wait is how long the batch waits for more events.
+	wait time.Duration
+	// after is closed when the batch may be sent. It is nil if it follows no other one.
+	after <-chan struct{}
 }
 
 // entry is an event in a batch.
@@ -79,8 +108,8 @@ func (b *Block) newBatcher(br *broker, s *subscription) *batcher {
 // all of them.
 func (q *batcher) send(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
 	item := &entry{id: uuid.NewString(), event: e}
-	key := batchKey{path, e.topic, joined.Session(ctx)}
-	b, first := q.add(key, item)
+	key := batchKey{path, e.topic, joined.Session(ctx), e.source}
+	b, first := q.add(s, key, item)
 	if !first {
 		select {
 		case <-b.done:
@@ -89,14 +118,16 @@ func (q *batcher) send(ctx context.Context, s *subscription, path string, e *clo
 			return ctx.Err()
 		}
 	}
-	wait := cmp.Or(time.Duration(s.BulkSubscribe.MaxAwaitDurationMs)*time.Millisecond, defaultWait)
-	if s.orderedBy != nil {
-		wait = min(wait, orderedWait)
-	}
 	select {
 	case <-b.full:
-	case <-time.After(wait):
+	case <-time.After(b.wait):
 	case <-ctx.Done():
+	}
+	if b.after != nil {
+		select {
+		case <-b.after:
+		case <-ctx.Done():
+		}
 	}
 	q.mu.Lock()
 	if q.pending[key] == b {
@@ -104,6 +135,7 @@ func (q *batcher) send(ctx context.Context, s *subscription, path string, e *clo
 	}
 	q.mu.Unlock()
 	defer close(b.done)
+	slices.SortFunc(b.entries, func(x, y *entry) int { return cmp.Compare(x.event.number, y.event.number) })
 	if err := q.call(ctx, s, path, b.entries); err != nil {
 		for _, item := range b.entries {
 			item.result = err
@@ -114,21 +146,69 @@ func (q *batcher) send(ctx context.Context, s *subscription, path string, e *clo
 
 // add puts the event into the pending batch with the key. first says that the event has
 // begun a new batch.
-func (q *batcher) add(key batchKey, e *entry) (b *batch, first bool) {
+func (q *batcher) add(s *subscription, key batchKey, e *entry) (b *batch, first bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	b = q.pending[key]
 	if b == nil {
-		b = &batch{full: make(chan struct{}), done: make(chan struct{})}
+		b = newBatch(s, key.source)
 		q.pending[key] = b
 		first = true
 	}
 	b.entries = append(b.entries, e)
-	if len(b.entries) >= q.maxSize {
-		delete(q.pending, key)
-		close(b.full)
+	if key.source != nil {
+		q.markArrived(e.event)
+	} else if len(b.entries) >= q.maxSize {
+		q.flush(key)
 	}
 	return b, first
+}
+
+// newBatch returns an empty batch. The caller holds the batcher's lock.
+func newBatch(s *subscription, source *driverBatch) *batch {
+	b := &batch{full: make(chan struct{}), done: make(chan struct{}), wait: s.batchWait()}
+	if source != nil {
+		b.after = source.lastDone
+		source.lastDone = b.done
+	}
+	switch {
+	case s.orderedBy != nil:
+		b.wait = min(b.wait, orderedWait)
+	case source != nil && len(source.missing) > 0: // the others are on their way, so a short wait would only split them
+		b.wait = max(b.wait, defaultWait)
+	}
+	return b
+}
+
+// stopWaitingFor is called after each attempt, because an event can fail or be dropped before it reaches the batcher.
+func (q *batcher) stopWaitingFor(e *cloudEvent) {
+	if e.source == nil {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.markArrived(e)
+}
+
+// markArrived sends the events of a driverBatch if this was the last missing one. The caller holds the lock.
+func (q *batcher) markArrived(e *cloudEvent) {
+	missing := e.source.missing
+	last := len(missing) == 1 && missing[e.message]
+	delete(missing, e.message)
+	if !last {
+		return
+	}
+	for key := range q.pending {
+		if key.source == e.source {
+			q.flush(key)
+		}
+	}
+}
+
+// flush ends the wait of a pending batch. The caller holds the lock.
+func (q *batcher) flush(key batchKey) {
+	close(q.pending[key].full)
+	delete(q.pending, key)
 }
 
 // setResults sets the results of the entries. An event without a status is sent again.

@@ -82,6 +82,7 @@ type Receiver interface {
 	// block subscribes again. If ordered is true, they come in their order, those first that were
 	// delivered before and are not acknowledged. The block calls end when it has stopped reading, and
 	// will settle no event any more. end hands all other events back to the broker.
+	// req.BulkSubscribeConfig is zero unless the subscription is a bulk one.
 	Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*Delivery, error], end func(), err error)
 }
 
@@ -110,4 +111,6 @@ type Delivery struct {
 
 	// handler is set if the driver waits in a handler for the event.
 	handler *handlerCall
+	// source is set if the driver has passed the event on in a batch.
+	source *driverBatch
 }

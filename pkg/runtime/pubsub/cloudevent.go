@@ -30,6 +30,10 @@ type cloudEvent struct {
 	baggage    string
 	trace      Trace
 	fields     map[string]any // nil until decoded is called
+	// number counts the events of a consumer in the order in which the driver has delivered them.
+	number uint64
+	// source is that of the Delivery.
+	source *driverBatch
 }
 
 // toCloudEvent returns the message as a CloudEvent. A message that is not a JSON object comes
@@ -37,7 +41,7 @@ type cloudEvent struct {
 // in the headers of the message, which is the binary mode of CloudEvents.
 func toCloudEvent(d *Delivery, pubsub, topic string, raw bool) (*cloudEvent, error) {
 	m := d.NewMessage
-	e := &cloudEvent{message: m, body: m.Data, topic: strings.ToValidUTF8(topic, "\uFFFD")}
+	e := &cloudEvent{message: m, body: m.Data, topic: strings.ToValidUTF8(topic, "\uFFFD"), source: d.source}
 	isObject := !raw && objectOf(m.Data) != nil
 	if !isObject || e.isBinaryMode() {
 		var err error

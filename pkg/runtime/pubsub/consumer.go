@@ -45,6 +45,8 @@ type consumer struct {
 	// memory limits the size of the events in memory, in bytes. Each event counts as at least minSize.
 	memory  *semaphore.Weighted
 	minSize int
+	// delivered counts the events that the driver has delivered.
+	delivered atomic.Uint64
 	// overdue counts the events that the sidecar has had for longer than blockedAfter.
 	overdue atomic.Int64
 	// hooks is never nil.
@@ -144,7 +146,7 @@ func (c *consumer) dispatch(ctx context.Context, cancel context.CancelCauseFunc,
 			return err
 		}
 		e.unsubscribe = cancel
-		release := c.reserveMemory(ctx, len(d.Data))
+		release := c.reserveMemory(ctx, d)
 		if release == nil {
 			break
 		}
@@ -182,13 +184,14 @@ func (c *consumer) newEvent(d *Delivery) (*event, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.number = c.delivered.Add(1)
 	return &event{cloudEvent: r, consumer: c, delivery: d}, nil
 }
 
 // reserveMemory waits until the sidecar has memory for an event. It returns nil if ctx ends first.
 // Until release is called, the event also counts for the warning that slow events fill the broker's window.
-func (c *consumer) reserveMemory(ctx context.Context, size int) (release func()) {
-	weight := int64(min(max(size, c.minSize), maxHeldBytes))
+func (c *consumer) reserveMemory(ctx context.Context, d *Delivery) (release func()) {
+	weight := int64(min(max(len(d.Data), c.minSize), maxHeldBytes))
 	acquired := c.memory.TryAcquire(weight)
 	if !acquired {
 		// The warning is delayed, because a sidecar that is only busy has memory again soon.
@@ -201,7 +204,7 @@ func (c *consumer) reserveMemory(ctx context.Context, size int) (release func())
 			return nil
 		}
 	}
-	window, reason := c.window()
+	window, reason := c.window(d)
 	if window == 0 {
 		return func() { c.memory.Release(weight) }
 	}
@@ -222,9 +225,13 @@ func (c *consumer) reserveMemory(ctx context.Context, size int) (release func())
 
 // window returns the number of unacknowledged events after which the broker stops sending, or 0, and the
 // explanation for the user.
-func (c *consumer) window() (size int, reason string) {
-	if c.broker.OrderedReason != "" && c.current.Load().orderedBy != nil {
+func (c *consumer) window(d *Delivery) (size int, reason string) {
+	s := c.current.Load()
+	if c.broker.OrderedReason != "" && s.orderedBy != nil {
 		return 1, c.broker.OrderedReason
+	}
+	if d.source != nil && c.broker.Window > 0 { // one event holds the place of its whole batch
+		return max(c.broker.Window/s.batchSize(), 1), c.broker.WindowReason
 	}
 	return c.broker.Window, c.broker.WindowReason
 }
@@ -238,11 +245,19 @@ func (c *consumer) logBlocked(reason string) {
 // openSubscription subscribes to a topic in the best way that the driver has.
 func (br *broker) openSubscription(ctx context.Context, s *subscription) (events iter.Seq2[*Delivery, error], end func(), err error) {
 	req := contrib.SubscribeRequest{Topic: br.prefix + s.Topic, Metadata: s.Metadata}
+	if s.BulkSubscribe.Enabled {
+		req.BulkSubscribeConfig = contrib.BulkSubscribeConfig{MaxMessagesCount: s.batchSize(), MaxAwaitDurationMs: int(s.batchWait().Milliseconds())}
+	}
 	if r, ok := br.PubSub.(Receiver); ok {
 		return r.Receive(ctx, req, s.orderedBy != nil)
 	}
 	if o, ok := br.PubSub.(Ordered); ok && s.orderedBy != nil {
 		return o.Events(ctx, req.Topic)
+	}
+	if bulk, ok := br.PubSub.(contrib.BulkSubscriber); ok && s.BulkSubscribe.Enabled {
+		return PullBatches(ctx, func(ctx context.Context, handler contrib.BulkHandler) error {
+			return bulk.BulkSubscribe(ctx, req, handler)
+		})
 	}
 	return Pull(ctx, func(ctx context.Context, handler contrib.Handler) error { return br.Subscribe(ctx, req, handler) })
 }

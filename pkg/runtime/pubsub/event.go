@@ -107,6 +107,9 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) (st
 			return statusDrop
 		}
 		err := e.attempt(ctx, s)
+		if c.batcher != nil {
+			c.batcher.stopWaitingFor(e.cloudEvent)
+		}
 		if err == nil {
 			return statusSuccess
 		}

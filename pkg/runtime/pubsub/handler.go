@@ -1,13 +1,16 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
+	"sync"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 
+	"github.com/hyperdapr/dapr/pkg/internal/optional"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 
@@ -57,37 +60,90 @@ var ErrPostponed = errors.New("the event has failed")
 // handler lasts until its event is settled. The context of subscribe ends only with end, because many
 // drivers cannot acknowledge an event after that.
 func Pull(ctx context.Context, subscribe func(context.Context, contrib.Handler) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
+	return pull(ctx, func(p *puller) error { return subscribe(p.subscribed, p.handle) })
+}
+
+// PullBatches is Pull for a function such as contrib.BulkSubscriber.BulkSubscribe. The events of one call of the handler
+// reach a bulk subscription together and in their order. The handler returns a result for each entry, in that order, and
+// the first error among them.
+func PullBatches(ctx context.Context, subscribe func(context.Context, contrib.BulkHandler) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
+	return pull(ctx, func(p *puller) error { return subscribe(p.subscribed, p.handleBatch) })
+}
+
+// puller turns the calls of a handler into deliveries.
+type puller struct {
+	subscribed   context.Context //nolint:containedctx // it ends with the subscription at the driver
+	deliveries   chan *Delivery
+	acknowledged component.Events
+	// offering is held while a batch is handed over. Interleaved batches could each get only a part of the slots that they need.
+	offering sync.Mutex
+}
+
+func pull(ctx context.Context, subscribe func(*puller) error) (events iter.Seq2[*Delivery, error], end func(), err error) {
 	subscribed, unsubscribe := context.WithCancel(context.WithoutCancel(ctx))
-	deliveries := make(chan *Delivery)
-	var acknowledged component.Events
+	p := &puller{subscribed: subscribed, deliveries: make(chan *Delivery)}
 	stopWatching := context.AfterFunc(ctx, unsubscribe)
-	err = subscribe(subscribed, func(driver context.Context, m *contrib.NewMessage) error {
-		call := &handlerCall{ctx: driver, result: make(chan error, 1)}
-		select {
-		case deliveries <- call.delivery(m, &acknowledged):
-		case <-driver.Done():
-			return driver.Err()
-		case <-subscribed.Done():
-			return subscribed.Err()
-		}
-		select {
-		case err := <-call.result:
-			return err
-		case <-subscribed.Done():
-			call.answer(subscribed.Err()) // an earlier answer wins
-			return <-call.result
-		}
-	})
+	err = subscribe(p)
 	stopWatching()
 	if err != nil {
 		unsubscribe()
 		return nil, nil, err
 	}
 	end = func() {
-		acknowledged.End()
+		p.acknowledged.End()
 		unsubscribe()
 	}
-	return Channel(ctx, deliveries, nil), end, nil
+	return Channel(ctx, p.deliveries, nil), end, nil
+}
+
+func (p *puller) handle(driver context.Context, m *contrib.NewMessage) error {
+	return p.await(p.offer(driver, m, nil))
+}
+
+func (p *puller) handleBatch(driver context.Context, bulk *contrib.BulkMessage) (results []contrib.BulkSubscribeResponseEntry, err error) {
+	messages := make([]*contrib.NewMessage, len(bulk.Entries))
+	for i, e := range bulk.Entries {
+		messages[i] = &contrib.NewMessage{Topic: bulk.Topic, Data: e.Event, Metadata: e.Metadata, ContentType: optional.String(e.ContentType)}
+	}
+	source := newDriverBatch(messages)
+	calls := make([]*handlerCall, len(messages))
+	p.offering.Lock()
+	for i, m := range messages {
+		calls[i] = p.offer(driver, m, source)
+	}
+	p.offering.Unlock()
+	for i, call := range calls {
+		result := p.await(call)
+		results = append(results, contrib.BulkSubscribeResponseEntry{EntryId: bulk.Entries[i].EntryId, Error: result})
+		err = cmp.Or(err, result)
+	}
+	return results, err
+}
+
+// offer waits until the block takes the message. If the driver or the subscription ends first, the call has that answer.
+func (p *puller) offer(driver context.Context, m *contrib.NewMessage, source *driverBatch) *handlerCall {
+	call := &handlerCall{ctx: driver, result: make(chan error, 1)}
+	d := call.delivery(m, &p.acknowledged)
+	d.source = source
+	select {
+	case p.deliveries <- d:
+	case <-driver.Done():
+		call.answer(driver.Err())
+	case <-p.subscribed.Done():
+		call.answer(p.subscribed.Err())
+	}
+	return call
+}
+
+// await returns the answer to a call.
+func (p *puller) await(call *handlerCall) error {
+	select {
+	case err := <-call.result:
+		return err
+	case <-p.subscribed.Done():
+		call.answer(p.subscribed.Err()) // an earlier answer wins
+		return <-call.result
+	}
 }
 
 // Channel returns the events of a channel for Receiver.Receive. They end with the context, or with the first

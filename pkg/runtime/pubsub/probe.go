@@ -236,10 +236,9 @@ func (q *batcher) flushIfCollected(events int, flush bool) (collected bool) {
 	}
 	collected = pending >= events
 	if collected && flush {
-		for _, b := range q.pending {
-			close(b.full)
+		for key := range q.pending {
+			q.flush(key)
 		}
-		clear(q.pending)
 	}
 	return collected
 }

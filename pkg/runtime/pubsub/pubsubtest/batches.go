@@ -33,8 +33,10 @@ func numbered(prefix string, n int) []string {
 	return names
 }
 
-// runBatches runs the tests of what a driver sends to its broker, and in how many requests.
-func (b *Broker) runBatches(t *testing.T) {
+// RunBatches is the part of Run that tests what a driver sends to its broker, and in how many requests.
+func RunBatches(t *testing.T, b Broker) {
+	t.Helper()
+	b.Component.Name = "pubsub"
 	t.Run("a bulk publish keeps the order and the result of each entry", b.bulkPublish)
 	t.Run("a bulk subscription gets batches", b.bulkSubscribe)
 	if b.Meter != nil {
@@ -127,6 +129,8 @@ func (b *Broker) manyTopics(t *testing.T) {
 	for _, topic := range manyTopics {
 		subscriptions = append(subscriptions, to(topic))
 	}
+	others := b.Meter.Connections()
+	connections := func() int { return b.Meter.Connections() - others }
 	f := startWith(t, "many", b.Component, "", subscriptions...)
 	defer f.receive(t)()
 	for _, topic := range manyTopics {
@@ -136,8 +140,8 @@ func (b *Broker) manyTopics(t *testing.T) {
 		f.wait(t, "/"+topic, 1)
 	}
 	few := len(manyTopics) / 2
-	t.Logf("%d connections for %d topics", b.Meter.Connections(), len(manyTopics))
-	within(t, patience, "the connections grow with the topics", func() bool { return b.Meter.Connections() < few })
+	t.Logf("%d connections for %d topics", connections(), len(manyTopics))
+	within(t, patience, "the connections grow with the topics", func() bool { return connections() < few })
 	// Heartbeats and one long poll for all topics stay below the limit.
 	within(t, patience, "idle subscriptions poll", func() bool {
 		const idle = 3 * time.Second

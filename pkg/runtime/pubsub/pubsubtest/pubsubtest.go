@@ -84,7 +84,7 @@ type Broker struct {
 func Run(t *testing.T, b Broker) {
 	t.Helper()
 	b.Component.Name = "pubsub"
-	b.runBatches(t) // first, because other components would disturb the meter
+	RunBatches(t, b) // first, because other components would disturb the meter
 	a := start(t, "app1", b.Component)
 	t.Run("each event arrives once", a.once)
 	t.Run("an event that waits for a slow app arrives once", a.slow)

@@ -1,0 +1,89 @@
+package pubsub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+// partitioned is a driver that lets the test call the handler of a bulk subscription.
+type partitioned struct {
+	fake
+	handler contrib.BulkHandler
+}
+
+func (p *partitioned) BulkSubscribe(_ context.Context, _ contrib.SubscribeRequest, handler contrib.BulkHandler) error {
+	p.handler = handler
+	return nil
+}
+
+func TestTheBatchesOfADriverReachTheAppAsTheyAre(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(Options{AppID: "app1", App: new(app.Channel), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
+		s, err := newSubscription(resource.SubscriptionSpec{
+			PubsubName: "p", Topic: "t", Routes: resource.Routes{Default: "/t"}, BulkSubscribe: resource.BulkSubscribe{Enabled: true},
+		}, declaredType)
+		require.NoError(t, err)
+		driver := new(partitioned)
+		br := plain()
+		br.PubSub = driver
+		br.Window = 1
+		c := b.newAppConsumer(br, s)
+		requests := make(chan string, 10)
+		c.batcher.call = func(_ context.Context, _ *subscription, _ string, entries []*entry) error {
+			var ids []string
+			for _, e := range entries {
+				ids = append(ids, e.event.id())
+				if e.event.id() == "bad" && len(entries) > 1 {
+					e.result = errors.New("the first attempt fails")
+				}
+			}
+			requests <- strings.Join(ids, " ")
+			return nil
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { c.run(ctx, func(error) {}) })
+		synctest.Wait()
+		deliver := func(ids string) {
+			m := &contrib.BulkMessage{Topic: "t"}
+			for id := range strings.FieldsSeq(ids) {
+				event := fmt.Sprintf(`{"id": %q}`, id)
+				if id == "expired" {
+					event = `{"expiration": "1999-01-01T00:00:00Z"}`
+				}
+				m.Entries = append(m.Entries, contrib.BulkMessageEntry{EntryId: id, Event: []byte(event)})
+			}
+			results, err := driver.handler(t.Context(), m)
+			assert.NoError(t, err)
+			assert.Len(t, results, len(m.Entries))
+		}
+
+		start := time.Now()
+		var partitions sync.WaitGroup
+		partitions.Go(func() { deliver("a b c d e f") })
+		partitions.Go(func() { deliver("1 2 expired 3") })
+		partitions.Wait()
+		require.ElementsMatch(t, []string{"a b c d e f", "1 2 3"}, []string{<-requests, <-requests})
+		require.Zero(t, time.Since(start), "the driver has waited already")
+
+		deliver("x bad y")
+		require.Len(t, requests, 2, "the handler returns after the retry")
+		require.Equal(t, []string{"x bad y", "bad"}, []string{<-requests, <-requests})
+		stop()
+		running.Wait()
+	})
+}
