@@ -6,16 +6,134 @@
 package brokers
 
 import (
+	"context"
+	"errors"
+	"maps"
+	"reflect"
+	"strconv"
 	"testing"
+	"time"
 
+	"github.com/dapr/components-contrib/bindings"
+	"github.com/dapr/components-contrib/metadata"
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestKafka(t *testing.T) {
 	t.Parallel()
-	address, disconnect := servers.ApacheKafka(t)
-	b := broker("pubsub.kafka", map[string]string{"brokers": address, "authType": "none", "initialOffset": "oldest"})
-	b.Disconnect, b.Blocks = disconnect, true
+	cable := servers.ApacheKafka(t)
+	b := broker("pubsub.kafka", map[string]string{"brokers": cable.Address, "authType": "none", "initialOffset": "oldest"})
+	b.Disconnect = cable.Replug
+	b.Meter = cable
+	b.Blocks = true
+	b.OrderedBatches = true
+	b.Refused = &pubsub.Event{Metadata: map[string]string{"partitionNumber": "first"}}
 	pubsubtest.Run(t, b)
+}
+
+// kafkaSettings returns the settings for the server at the address, with those of a test.
+func kafkaSettings(address string, own map[string]string) metadata.Base {
+	all := map[string]string{"brokers": address, "authType": "none", "initialOffset": "oldest", "consumerGroup": "app", "backOffDuration": "1ms"}
+	maps.Copy(all, own)
+	return metadata.Base{Properties: all}
+}
+
+func next[T any](t *testing.T, values <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-values:
+	case <-time.After(time.Minute):
+		t.Fatal("nothing arrives")
+	}
+	return value
+}
+
+// Settings of bindings.kafka: brokers, topics, publishTopic, consumeRetryEnabled, consumeRetryInterval.
+func TestKafkaBindingSettings(t *testing.T) {
+	t.Parallel()
+	for retries, want := range map[string][]string{"true": {"bad", "bad", "good"}, "false": {"bad", "good"}} {
+		address, _ := servers.Kafka(t, "first", "second")
+		d := kafka.NewBinding(telemetry.ForDriver(telemetry.Discard()))
+		require.NoError(t, d.Init(t.Context(), bindings.Metadata{Base: kafkaSettings(address, map[string]string{
+			"brokers": " " + address + ", " + address, "topics": "first, second,", "publishTopic": "second",
+			"consumeRetryEnabled": retries, "consumeRetryInterval": "7",
+		})}))
+		require.Equal(t, 7*time.Millisecond, rejoinPause(d))
+		for _, data := range []string{"bad", "good"} {
+			_, err := d.Invoke(t.Context(), &bindings.InvokeRequest{Data: []byte(data), Metadata: map[string]string{"partitionKey": "same"}})
+			require.NoError(t, err)
+		}
+		events := make(chan string, 10)
+		failure := errors.New("the first attempt fails")
+		require.NoError(t, d.Read(t.Context(), func(_ context.Context, m *bindings.ReadResponse) ([]byte, error) {
+			events <- string(m.Data)
+			err := failure
+			failure = nil
+			return nil, err
+		}))
+		for _, data := range want {
+			require.Equal(t, data, next(t, events), "consumeRetryEnabled: "+retries)
+		}
+		require.NoError(t, d.Close())
+	}
+}
+
+// rejoinPause returns how long a driver waits before it joins its group again.
+func rejoinPause(driver any) time.Duration {
+	return time.Duration(reflect.ValueOf(driver).Elem().FieldByName("pause").Int())
+}
+
+func TestKafkaRefusesAnInvalidExpression(t *testing.T) {
+	d := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
+	address, _ := servers.Kafka(t)
+	err := d.Init(t.Context(), contrib.Metadata{Base: kafkaSettings(address, map[string]string{"excludeHeaderMetaRegex": "*"})})
+	require.ErrorContains(t, err, "excludeHeaderMetaRegex must be a regular expression")
+}
+
+// Settings of pubsub.kafka: consumeRetryInterval.
+func TestKafkaGoesOnAtTheFirstFailureOfABatch(t *testing.T) {
+	t.Parallel()
+	address, _ := servers.Kafka(t, "orders")
+	d := kafka.NewPubSub(telemetry.ForDriver(telemetry.Discard()))
+	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: kafkaSettings(address, map[string]string{"consumeRetryInterval": "3ms"})}))
+	t.Cleanup(func() { require.NoError(t, d.Close()) })
+	require.Equal(t, 3*time.Millisecond, rejoinPause(d))
+
+	req := &contrib.BulkPublishRequest{Topic: "orders", Metadata: map[string]string{"partitionKey": "same"}}
+	for i := range 6 {
+		req.Entries = append(req.Entries, contrib.BulkMessageEntry{EntryId: strconv.Itoa(i), Event: []byte(strconv.Itoa(i))})
+	}
+	req.Entries[0].Metadata = map[string]string{"valueSchemaType": "avro"} // there is no registry
+	res, err := d.(contrib.BulkPublisher).BulkPublish(t.Context(), req)
+	require.ErrorContains(t, err, "schema registry")
+	require.Len(t, res.FailedEntries, 1)
+
+	// receive returns the first batch of a subscription that ends when two of its events are done.
+	receive := func(size int) string {
+		ctx, end := context.WithCancel(t.Context())
+		defer end()
+		batches := make(chan string, 10)
+		subscription := contrib.SubscribeRequest{Topic: "orders", BulkSubscribeConfig: contrib.BulkSubscribeConfig{MaxMessagesCount: size, MaxAwaitDurationMs: 30_000}}
+		require.NoError(t, d.(contrib.BulkSubscriber).BulkSubscribe(ctx, subscription, func(_ context.Context, m *contrib.BulkMessage) ([]contrib.BulkSubscribeResponseEntry, error) {
+			end()
+			var data []byte
+			for _, e := range m.Entries {
+				data = append(data, e.Event...)
+			}
+			batches <- string(data)
+			results := make([]contrib.BulkSubscribeResponseEntry, size)
+			results[2].Error = context.Canceled
+			return results, context.Canceled
+		}))
+		return next(t, batches)
+	}
+	require.Equal(t, "12345", receive(5))
+	require.Equal(t, "345", receive(3))
 }

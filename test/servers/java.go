@@ -104,9 +104,9 @@ broker.session.timeout.ms=120000
 initial.broker.registration.timeout.ms=240000
 `
 
-// ApacheKafka starts a Kafka server, which creates each topic at its first use. It returns its address, host:port.
-// disconnect closes the connections of all clients. [Kafka] starts much faster.
-func ApacheKafka(tb testing.TB) (address string, disconnect func()) {
+// ApacheKafka starts a Kafka server, which creates each topic at its first use. All clients connect
+// through the cable. [Kafka] starts much faster.
+func ApacheKafka(tb testing.TB) *Cable {
 	tb.Helper()
 	java, libraries := find(tb, "java"), jars(tb, "kafka")
 	var cable *Cable
@@ -119,8 +119,5 @@ func ApacheKafka(tb testing.TB) (address string, disconnect func()) {
 	}, func(address string) error {
 		return talk(address, "\x00\x00\x00\x0a\x00\x12\x00\x00\x00\x00\x00\x01\x00\x00", "\x00\x00") // ApiVersions, and the length of its answer
 	})
-	return cable.Address, func() {
-		cable.Pull()
-		cable.Plug()
-	}
+	return cable
 }

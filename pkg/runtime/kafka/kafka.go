@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dapr/components-contrib/bindings"
@@ -38,12 +39,37 @@ func NewPubSub(l logger.Logger) pubsub.PubSub {
 }
 
 // Init connects to the brokers.
-func (d *pubSub) Init(ctx context.Context, m pubsub.Metadata) error {
+func (d *pubSub) Init(ctx context.Context, m pubsub.Metadata) (err error) {
+	m.Properties, err = normalize(m.Properties)
+	if err != nil {
+		return err
+	}
 	if err := d.PubSub.Init(ctx, m); err != nil {
 		return err
 	}
 	d.start(private[*client.Kafka](d.PubSub, "kafka"))
 	return nil
+}
+
+// normalize returns a copy of the settings that the library can take. It would keep the spaces in a list, and panic
+// at an invalid expression.
+func normalize(given map[string]string) (map[string]string, error) {
+	all := block.WithDefaults(given, nil)
+	for _, name := range []string{"brokers", "topics", "oidcScopes"} {
+		var items []string
+		for item := range strings.SplitSeq(block.Setting(all, name), ",") {
+			if trimmed := strings.TrimSpace(item); trimmed != "" {
+				items = append(items, trimmed)
+			}
+		}
+		if items != nil {
+			block.Replace(all, name, strings.Join(items, ","))
+		}
+	}
+	if _, err := regexp.Compile(block.Setting(all, "excludeHeaderMetaRegex")); err != nil {
+		return nil, fmt.Errorf("excludeHeaderMetaRegex must be a regular expression: %w", err)
+	}
+	return all, nil
 }
 
 // Subscribe implements pubsub.PubSub. It returns before the consumer group has a new member.
@@ -101,7 +127,11 @@ func NewBinding(l logger.Logger) bindings.InputOutputBinding {
 }
 
 // Init connects to the brokers. Unless the settings say otherwise, an event is repeated until the app has processed it.
-func (d *binding) Init(ctx context.Context, m bindings.Metadata) error {
+func (d *binding) Init(ctx context.Context, m bindings.Metadata) (err error) {
+	m.Properties, err = normalize(m.Properties)
+	if err != nil {
+		return err
+	}
 	m.Properties = block.WithDefaults(m.Properties, map[string]string{"consumeRetryEnabled": "true", "backOffMaxElapsedTime": "0s"})
 	d.publishTopic = m.Properties["publishTopic"]
 	if err := d.InputOutputBinding.Init(ctx, m); err != nil {

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -21,6 +22,8 @@ type subscription struct {
 	schema client.SchemaType
 	handle client.EventHandler
 	ended  func() error // returns an error after the end of the subscription
+	// bulk is nil unless the subscription wants batches.
+	bulk *bulkSubscription
 }
 
 // receiver is one member of the consumer group, for all topics of a component. When these change, it
@@ -115,7 +118,7 @@ func (s *session) Setup(sarama.ConsumerGroupSession) error { return nil }
 // Cleanup implements sarama.ConsumerGroupHandler.
 func (s *session) Cleanup(sarama.ConsumerGroupSession) error { return nil }
 
-// ConsumeClaim processes the messages of a partition, one after the other. When it returns, the session
+// ConsumeClaim processes the messages of a partition, one message or batch after the other. When it returns, the session
 // ends, and the next one begins with the first message that is not marked.
 func (s *session) ConsumeClaim(group sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
 	sub := s.topics[claim.Topic()]
@@ -128,32 +131,57 @@ func (s *session) ConsumeClaim(group sarama.ConsumerGroupSession, claim sarama.C
 		case <-ctx.Done():
 			return nil
 		case m, ok := <-claim.Messages():
-			if !ok || ctx.Err() != nil {
+			if !ok {
 				return ctx.Err()
 			}
-			err := sub.ended()
-			if err == nil {
-				err = s.process(ctx, sub, m)
-			}
-			if err != nil && (ctx.Err() != nil || sub.ended() != nil) {
-				return err // the message arrives again
+			var err error
+			if sub.bulk == nil {
+				err = s.consume(group, sub, m)
+			} else {
+				err = s.consumeBatch(group, sub, sub.bulk.collect(ctx, m, claim.Messages()))
 			}
 			if err != nil {
-				s.log.Errorf("message lost: %s: %v. To try again until the app has it, set consumeRetryEnabled to true and backOffMaxRetries to -1", position(m), err)
-				continue
+				return err
 			}
-			group.MarkMessage(m, "")
 		}
 	}
 }
 
+// consume processes and marks one message. It fails only if the session or the subscription has ended, and then the
+// message arrives again.
+func (s *session) consume(group sarama.ConsumerGroupSession, sub *subscription, m *sarama.ConsumerMessage) error {
+	ctx := group.Context()
+	if err := cmp.Or(ctx.Err(), sub.ended()); err != nil {
+		return err
+	}
+	err := s.process(ctx, sub, m)
+	switch {
+	case err == nil:
+		group.MarkMessage(m, "")
+	case ctx.Err() != nil || sub.ended() != nil:
+		return err
+	default:
+		s.log.Errorf("message lost: %s: %v. To try again until the app has it, set consumeRetryEnabled to true and backOffMaxRetries to -1", position(m), err)
+	}
+	return nil
+}
+
+// decode converts a message, for which it may have to ask the schema registry.
+func (s *session) decode(sub *subscription, m *sarama.ConsumerMessage) (*client.NewEvent, error) {
+	data, err := s.client.DeserializeValue(m, client.SubscriptionHandlerConfig{ValueSchemaType: sub.schema})
+	if err != nil {
+		return nil, err
+	}
+	return &client.NewEvent{Topic: m.Topic, Data: data, Metadata: client.GetEventMetadata(m, s.client)}, nil
+}
+
 func (s *session) process(ctx context.Context, sub *subscription, m *sarama.ConsumerMessage) error {
 	return retry.NotifyRecover(func() error {
-		data, err := s.client.DeserializeValue(m, client.SubscriptionHandlerConfig{ValueSchemaType: sub.schema})
+		event, err := s.decode(sub, m)
 		if err != nil {
 			return err
 		}
-		return sub.handle(ctx, &client.NewEvent{Topic: m.Topic, Data: data, Metadata: client.GetEventMetadata(m, s.client)})
+		return sub.handle(ctx, event)
 	}, s.retries.NewBackOffWithContext(ctx), func(err error, _ time.Duration) {
 		s.log.Warnf("message failed; trying again: %s: %v", position(m), err)
 	}, func() {
