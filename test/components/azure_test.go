@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -53,6 +54,7 @@ func TestAzureStorage(t *testing.T) {
 	t.Run("pubsub.azure.eventhubs", func(t *testing.T) {
 		t.Parallel()
 		testBroker(t, "pubsub.azure.eventhubs", with(eventHubs(t, storage, "broker"), settings{"backOffDuration": "10ms"}))
+		pubsubtest.RunBatches(t, pubsubtest.Broker{Component: spec("pubsub.azure.eventhubs", eventHubs(t, storage, "batches")), OrderedBatches: true})
 	})
 }
 

@@ -18,6 +18,13 @@ function annotate(message, number) {
   return { ...message, message_annotations };
 }
 
+function enqueue(address, message) {
+  entry(queues, address);
+  for (const [name, queue] of queues) {
+    if (name === address || name.startsWith(`${address}/Subscriptions/`)) queue.messages.push(annotate(message, sequence++));
+  }
+}
+
 function pump() {
   for (const queue of queues.values()) {
     for (const link of queue.links) {
@@ -82,14 +89,14 @@ rhea.on("message", ({ connection, receiver, message, format }) => {
       application_properties: { "status-code": rhea.types.wrap_int(200) },
       body: { name: "hub", created_at: new Date(), partition_ids: rhea.types.wrap_array(["0"], 0xa1) },
     });
-  } else if (format) { // a batch of Event Hubs
+  } else if (format) { // a batch, which is all that Event Hubs sends
     const { body } = rhea.message.decode(message), { messages } = entry(hubs, address);
-    for (const encoded of body.multiple ? body.content : [body.content]) messages.push(annotate(rhea.message.decode(encoded), messages.length));
-  } else {
-    entry(queues, address);
-    for (const [name, queue] of queues) {
-      if (name === address || name.startsWith(`${address}/Subscriptions/`)) queue.messages.push(annotate(message, sequence++));
+    for (const encoded of body.multiple ? body.content : [body.content]) {
+      messages.push(annotate(rhea.message.decode(encoded), messages.length));
+      enqueue(address, rhea.message.decode(encoded));
     }
+  } else {
+    enqueue(address, message);
   }
   pump();
 });

@@ -64,7 +64,7 @@ var SNSSQS = Description{Behaviour: func(settings map[string]string) pubsub.Beha
 
 // EventHubs describes pubsub.azure.eventhubs. By default, the driver moves a partition's position before the app has
 // an event. A topic becomes a part of the connection string.
-var EventHubs = Description{LosesFailed: true, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var EventHubs = Description{LosesFailed: true, sameInBatch: []string{"partitionKey"}, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	const inOrder = "enableInOrderMessageDelivery"
 	setDefaults(settings, map[string]string{inOrder: "true"})
 	b := pubsub.Behaviour{Matches: strings.EqualFold, CheckTopic: rule(`^[[:alnum:]][\w.-]{0,255}$`, `[_.-]$`,
@@ -80,7 +80,7 @@ var EventHubs = Description{LosesFailed: true, Behaviour: func(settings map[stri
 // ServiceBus describes pubsub.azure.servicebus.topics and .queues. The broker sends a refused event again at once,
 // and gives up after ten deliveries. So the sidecar keeps a failed event, and the driver renews its lock. A path
 // can name a part of another topic.
-var ServiceBus = Description{Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"}, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	setDefaults(settings, map[string]string{"handlerTimeoutInSec": "86400"})
 	b := limited(settings, "maxActiveMessages", 1000)
 	b.Matches = strings.EqualFold

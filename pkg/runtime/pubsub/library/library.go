@@ -35,12 +35,20 @@ type Description struct {
 	LosesFailed bool
 	// NoTTL says that the driver claims to support ttlInSeconds, but does not.
 	NoTTL bool
+
+	// sameInBatch names the metadata in which the entries of a bulk publish must be equal to share a batch.
+	sameInBatch []string
 }
 
-// Wrap returns the constructor of a driver that is a pubsub.Receiver and a pubsub.Declarer.
+// Wrap returns the constructor of a driver that is a pubsub.Receiver and a pubsub.Declarer. It is a
+// contrib.BulkPublisher if the library's driver is one.
 func (d Description) Wrap(newDriver func(logger.Logger) contrib.PubSub) func(logger.Logger) contrib.PubSub {
 	return func(l logger.Logger) contrib.PubSub {
-		return &driver{PubSub: newDriver(l), description: d, newDriver: func() contrib.PubSub { return newDriver(l) }}
+		wrapper := &driver{PubSub: newDriver(l), description: d, newDriver: func() contrib.PubSub { return newDriver(l) }}
+		if publisher, ok := wrapper.PubSub.(contrib.BulkPublisher); ok {
+			return &bulkDriver{driver: wrapper, publisher: publisher}
+		}
+		return wrapper
 	}
 }
 
@@ -120,14 +128,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 		}
 	}
 	var returned atomic.Int64 // when a handler has last returned, in Unix nanoseconds
-	events, unsubscribe, err := pubsub.Pull(ctx, func(ctx context.Context, handler contrib.Handler) error {
-		d.subscribing.Lock()
-		defer d.subscribing.Unlock()
-		return subscriber.Subscribe(ctx, req, func(ctx context.Context, m *contrib.NewMessage) error {
-			defer func() { returned.Store(time.Now().UnixNano()) }()
-			return d.handle(ctx, req.Topic, m, handler)
-		})
-	})
+	events, unsubscribe, err := d.pull(ctx, subscriber, req, func() { returned.Store(time.Now().UnixNano()) })
 	if err != nil {
 		closeOwn()
 		return nil, nil, err
@@ -141,19 +142,53 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	}, nil
 }
 
-func (d *driver) handle(ctx context.Context, topic string, m *contrib.NewMessage, handler contrib.Handler) error {
-	message := *m
-	message.Topic = topic // some drivers have an internal name here
-	message.Metadata = pubsub.WithDefaults(m.Metadata, nil)
+// pull subscribes, with batches if both the subscription and the driver have them. Each handler calls returned at its end.
+func (d *driver) pull(ctx context.Context, subscriber contrib.PubSub, req contrib.SubscribeRequest, returned func()) (iter.Seq2[*pubsub.Delivery, error], func(), error) {
+	d.subscribing.Lock()
+	defer d.subscribing.Unlock()
+	bulk, hasBatches := subscriber.(contrib.BulkSubscriber)
+	if hasBatches && req.BulkSubscribeConfig.MaxMessagesCount > 0 {
+		return pubsub.PullBatches(ctx, func(ctx context.Context, handler contrib.BulkHandler) error {
+			return bulk.BulkSubscribe(ctx, req, func(ctx context.Context, m *contrib.BulkMessage) ([]contrib.BulkSubscribeResponseEntry, error) {
+				defer returned()
+				batch := &contrib.BulkMessage{Topic: req.Topic, Entries: slices.Clone(m.Entries)}
+				for i, e := range m.Entries {
+					batch.Entries[i].Metadata = withContextHeaders(e.Metadata)
+				}
+				results, err := handler(ctx, batch)
+				d.keepAtBroker(err)
+				return results, err
+			})
+		})
+	}
+	return pubsub.Pull(ctx, func(ctx context.Context, handler contrib.Handler) error {
+		return subscriber.Subscribe(ctx, req, func(ctx context.Context, m *contrib.NewMessage) error {
+			defer returned()
+			message := *m
+			message.Topic = req.Topic // some drivers have an internal name here
+			message.Metadata = withContextHeaders(m.Metadata)
+			err := handler(ctx, &message)
+			d.keepAtBroker(err)
+			return err
+		})
+	})
+}
+
+// withContextHeaders returns a copy of a message's metadata that has the trace context also without the driver's prefix.
+func withContextHeaders(given map[string]string) map[string]string {
+	all := pubsub.WithDefaults(given, nil)
 	for _, name := range pubsub.ContextHeaders {
-		if value := m.Metadata["metadata."+name]; value != "" {
-			message.Metadata[name] = value
+		if value := given["metadata."+name]; value != "" {
+			all[name] = value
 		}
 	}
-	err := handler(ctx, &message)
+	return all
+}
+
+// keepAtBroker does not return if the driver would lose the events of a handler with this result.
+func (d *driver) keepAtBroker(err error) {
 	if err != nil && !errors.Is(err, pubsub.ErrPostponed) && d.description.LosesFailed {
 		// Any result would remove the event. So the driver's reader ends here, and the next one gets the event.
 		runtime.Goexit()
 	}
-	return err
 }

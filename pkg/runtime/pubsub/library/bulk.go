@@ -1,0 +1,74 @@
+package library
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/dapr/components-contrib/metadata"
+	contrib "github.com/dapr/components-contrib/pubsub"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+)
+
+const (
+	// defaultBatchBytes is the size of a batch unless the request has maxBulkPubBytes. All tiers of Azure accept it.
+	defaultBatchBytes = 128 << 10
+	// entryOverhead and fieldOverhead are more than AMQP adds to an entry and to a field of its metadata, in bytes.
+	entryOverhead = 192
+	fieldOverhead = 16
+)
+
+// bulkDriver is the driver of Service Bus or Event Hubs. They refuse a whole batch that is too large, or that is for
+// several partitions.
+type bulkDriver struct {
+	*driver
+	publisher contrib.BulkPublisher
+}
+
+// Behaviour implements pubsub.Declarer.
+func (d *bulkDriver) Behaviour() pubsub.Behaviour {
+	b := d.behaviour
+	b.BatchLen = d.batchLen
+	return b
+}
+
+func (d *bulkDriver) batchLen(entries []contrib.BulkMessageEntry) int {
+	first := entries[0]
+	free := batchBytes(first) - overhead(first) // the envelope of a batch repeats the first entry's properties
+	for i, e := range entries {
+		free -= len(e.Event) + overhead(e)
+		differs := slices.ContainsFunc(d.description.sameInBatch, func(name string) bool { return e.Metadata[name] != first.Metadata[name] })
+		if differs || free < 0 {
+			return i
+		}
+	}
+	return len(entries)
+}
+
+// batchBytes returns the size limit of the batch that begins with the entry.
+func batchBytes(first contrib.BulkMessageEntry) int {
+	limit, err := strconv.Atoi(first.Metadata[metadata.MaxBulkPubBytesKey])
+	if err != nil || limit <= 0 {
+		return defaultBatchBytes
+	}
+	return limit
+}
+
+func overhead(e contrib.BulkMessageEntry) int {
+	size := entryOverhead + len(e.ContentType)
+	for name, value := range e.Metadata {
+		size += fieldOverhead + len(name) + len(value)
+	}
+	return size
+}
+
+// BulkPublish implements contrib.BulkPublisher.
+func (d *bulkDriver) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequest) (contrib.BulkPublishResponse, error) {
+	if len(req.Entries) == 0 {
+		return contrib.BulkPublishResponse{}, nil
+	}
+	limited := *req
+	limited.Metadata = pubsub.WithDefaults(req.Metadata, map[string]string{metadata.MaxBulkPubBytesKey: strconv.Itoa(batchBytes(req.Entries[0]))})
+	return d.publisher.BulkPublish(ctx, &limited)
+}
