@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	_ "github.com/hyperdapr/dapr/pkg/runtime/components" // registers the drivers
 	"github.com/hyperdapr/dapr/pkg/runtime/pluggable/pluggabletest"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 )
@@ -108,5 +109,9 @@ func TestSharedSuites(t *testing.T) {
 			p.server.Stop()
 			p.run(t)
 		}})
+	})
+	t.Run("pubsub with batches", func(t *testing.T) {
+		refused := &pubsub.Event{Metadata: map[string]string{"fail": "too late"}}
+		pubsubtest.RunBatches(t, pubsubtest.Broker{Component: start(t).spec("pubsub", "bulk=true"), Refused: refused})
 	})
 }

@@ -1,7 +1,9 @@
 package pluggable
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -15,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
-// broker implements contrib.PubSub and pubsub.Ordered.
+// broker implements contrib.PubSub, contrib.BulkPublisher and pubsub.Ordered.
 type broker struct {
 	*link
 	features []contrib.Feature
@@ -47,8 +49,8 @@ func (b *broker) Init(ctx context.Context, m contrib.Metadata) error {
 }
 
 // Behaviour implements pubsub.Declarer. The protocol does not say what a component does with a failed event.
-func (*broker) Behaviour() pubsub.Behaviour {
-	return pubsub.Behaviour{Window: maxRunning, WindowReason: fmt.Sprintf(
+func (b *broker) Behaviour() pubsub.Behaviour {
+	return pubsub.Behaviour{BatchLen: b.batchLen, Window: maxRunning, WindowReason: fmt.Sprintf(
 		"%d events fail or are slow, and a pluggable component may lose one that is handed back; a deadLetterTopic avoids this", maxRunning)}
 }
 
@@ -66,6 +68,29 @@ func (b *broker) Publish(ctx context.Context, r *contrib.PublishRequest) error {
 	}
 	_, err := call(ctx, b.link, componentsv1.NewPubSubClient, componentsv1.PubSubClient.Publish, request)
 	return err
+}
+
+// batchLen gives batches only to a component that says that it takes them.
+func (b *broker) batchLen(entries []contrib.BulkMessageEntry) int {
+	if !contrib.FeatureBulkPublish.IsPresent(b.features) {
+		return 1
+	}
+	return len(entries)
+}
+
+// BulkPublish implements contrib.BulkPublisher.
+func (b *broker) BulkPublish(ctx context.Context, r *contrib.BulkPublishRequest) (res contrib.BulkPublishResponse, err error) {
+	request := &componentsv1.BulkPublishRequest{PubsubName: r.PubsubName, Topic: r.Topic, Metadata: r.Metadata}
+	for _, e := range r.Entries {
+		request.Entries = append(request.Entries, &componentsv1.BulkMessageEntry{EntryId: e.EntryId, Event: e.Event, ContentType: e.ContentType, Metadata: e.Metadata})
+	}
+	answer, err := call(ctx, b.link, componentsv1.NewPubSubClient, componentsv1.PubSubClient.BulkPublish, request)
+	for _, f := range answer.GetFailedEntries() {
+		cause := errors.New(cmp.Or(f.GetError(), "the component has refused the event, and gives no reason"))
+		res.FailedEntries = append(res.FailedEntries, contrib.BulkPublishResponseFailedEntry{EntryId: f.GetEntryId(), Error: cause})
+		err = cmp.Or(err, cause)
+	}
+	return res, err
 }
 
 // Subscribe implements contrib.PubSub.

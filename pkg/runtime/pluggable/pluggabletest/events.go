@@ -197,8 +197,14 @@ func (b broker) Init(ctx context.Context, r *componentsv1.PubSubInitRequest) (*c
 	return new(componentsv1.PubSubInitResponse), b.c.initialise(ctx, "pubsub", r.GetMetadata())
 }
 
-func (broker) Features(context.Context, *componentsv1.FeaturesRequest) (*componentsv1.FeaturesResponse, error) {
-	return &componentsv1.FeaturesResponse{Features: []string{"MESSAGE_TTL"}}, nil
+// Features includes batches if the component has the setting "bulk".
+func (b broker) Features(ctx context.Context, _ *componentsv1.FeaturesRequest) (*componentsv1.FeaturesResponse, error) {
+	settings, err := b.c.of(ctx, "pubsub")
+	features := []string{"MESSAGE_TTL"}
+	if settings["bulk"] != "" {
+		features = append(features, "BULK_PUBSUB")
+	}
+	return &componentsv1.FeaturesResponse{Features: features}, err
 }
 
 func (b broker) Publish(ctx context.Context, r *componentsv1.PublishRequest) (*componentsv1.PublishResponse, error) {
@@ -206,6 +212,28 @@ func (b broker) Publish(ctx context.Context, r *componentsv1.PublishRequest) (*c
 		return nil, err
 	}
 	return new(componentsv1.PublishResponse), b.c.topic(r.GetTopic()).publish(&event{Data: r.GetData(), Metadata: r.GetMetadata(), ContentType: r.GetContentType()})
+}
+
+// BulkPublish refuses the entries that have the metadata "fail", with its text. Publish does not.
+func (b broker) BulkPublish(ctx context.Context, r *componentsv1.BulkPublishRequest) (*componentsv1.BulkPublishResponse, error) {
+	settings, err := b.c.of(ctx, "pubsub")
+	if err != nil {
+		return nil, err
+	}
+	if settings["bulk"] == "" {
+		return b.UnimplementedPubSubServer.BulkPublish(ctx, r)
+	}
+	res := new(componentsv1.BulkPublishResponse)
+	for _, e := range r.GetEntries() {
+		if reason := e.GetMetadata()["fail"]; reason != "" {
+			res.FailedEntries = append(res.FailedEntries, &componentsv1.BulkPublishResponseFailedEntry{EntryId: e.GetEntryId(), Error: reason})
+			continue
+		}
+		if err := b.c.topic(r.GetTopic()).publish(&event{Data: e.GetEvent(), Metadata: e.GetMetadata(), ContentType: e.GetContentType()}); err != nil {
+			return nil, err
+		}
+	}
+	return res, nil
 }
 
 func (b broker) PullMessages(stream componentsv1.PubSub_PullMessagesServer) error {
