@@ -5,10 +5,15 @@ import (
 	"flag"
 	"testing"
 
+	"github.com/dapr/components-contrib/metadata"
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/stretchr/testify/require"
+
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/inmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/pubsubtest"
 	"github.com/hyperdapr/dapr/test/servers"
 )
@@ -38,6 +43,25 @@ func TestInMemory(t *testing.T) {
 			pubsubtest.Run(t, b)
 		})
 	}
+}
+
+// Settings of pubsub.in-memory: concurrencyMode.
+func TestInMemoryConcurrency(t *testing.T) {
+	open := func(settings map[string]string) (pubsub.Behaviour, error) {
+		d := inmemory.New(nil)
+		defer d.Close()
+		err := d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}})
+		return d.(pubsub.Declarer).Behaviour(), err
+	}
+	b, err := open(map[string]string{"concurrencyMode": "single"})
+	require.NoError(t, err)
+	require.Equal(t, 1, b.Parallel)
+	require.Equal(t, "concurrencyMode", b.ParallelSetting, "the limit does not grow")
+	b, err = open(map[string]string{"ConcurrencyMode": "parallel"})
+	require.NoError(t, err)
+	require.Equal(t, 10, b.Parallel)
+	_, err = open(map[string]string{"concurrencyMode": "many"})
+	require.ErrorContains(t, err, "concurrencyMode")
 }
 
 func TestRedis(t *testing.T) {

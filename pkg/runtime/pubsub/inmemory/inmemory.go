@@ -64,8 +64,9 @@ func New(logger.Logger) contrib.PubSub {
 
 // Init implements contrib.PubSub.
 func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
-	d.mode = contrib.ConcurrencyMode(m.Properties[contrib.ConcurrencyKey])
-	_, err := contrib.Concurrency(m.Properties)
+	mode := pubsub.Setting(m.Properties, contrib.ConcurrencyKey)
+	d.mode = contrib.ConcurrencyMode(mode)
+	_, err := contrib.Concurrency(map[string]string{contrib.ConcurrencyKey: mode})
 	return err
 }
 
