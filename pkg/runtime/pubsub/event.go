@@ -106,6 +106,8 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) (st
 		if c.hooks.discardsEvents() {
 			return statusDrop
 		}
+		retries := e.recipient.slots(c).retries
+		retries.begin(e.retryID(retries, failures))
 		err := e.attempt(ctx, s)
 		if c.batcher != nil {
 			c.batcher.stopWaitingFor(e.cloudEvent)
@@ -194,13 +196,24 @@ func (e *event) retryDelay(f failure, declared bool, took time.Duration) time.Du
 	if declared {
 		policy = f.declared
 	}
-	policyDelay := policy.Wait(f.count)
-	loadDelay := e.recipient.slots(e.consumer).reserveRetry(took)
-	pause := max(policyDelay, loadDelay)
+	slots := e.recipient.slots(e.consumer)
+	pause := slots.retries.book(e.retryID(slots.retries, f.count), policy.Wait(f.count), slots.share(took))
 	if policy.OnRetry != nil {
 		policy.OnRetry(f.err, pause)
 	}
 	return pause
+}
+
+// retryID returns the name of the attempt after so many failures. Pauses on virtual time say nothing about its cost.
+func (e *event) retryID(r *retrySchedule, failures int) retryID {
+	if failures == 0 || e.consumer.broker.virtualTime {
+		return retryID{}
+	}
+	id := e.delivery.ID
+	if id == "" {
+		id = e.id()
+	}
+	return r.id(id, failures)
 }
 
 // deadLetter publishes the message to the dead-letter topic. It tries again until that works, or until ctx ends.

@@ -14,8 +14,6 @@ const (
 	// slow. An app that works on one event after the other must not get ever more of them.
 	stallPerSlot = 500 * time.Millisecond
 	longestStall = 5 * time.Second
-	// minRetryCost is the time that one retry is assumed to cost at least, with the broker's work.
-	minRetryCost = time.Millisecond
 )
 
 // slots limits how many events of a topic the app has at the same time. The limit doubles while all of
@@ -28,15 +26,17 @@ type slots struct {
 	// waitingForApp counts the events that keep their slot while they wait for the app. More slots would not help.
 	waitingForApp atomic.Int64
 
+	// retries keeps failed events from taking more than half of the slots, or of the broker's time.
+	retries *retrySchedule
+
 	mu           sync.Mutex
 	limit        int
 	stalledSince time.Time // is reset when the app makes progress or has been idle, and when the limit grows
-	// retriesEnd is when the failed events will have had their next attempt, at half of the app's speed.
-	retriesEnd time.Time
 }
 
 func newSlots(minLimit, maxLimit int) *slots {
 	s := &slots{taken: make(chan struct{}, maxLimit), minLimit: minLimit, maxLimit: maxLimit, limit: minLimit, stalledSince: time.Now()}
+	s.retries = newRetrySchedule()
 	for range maxLimit - minLimit {
 		s.taken <- struct{}{}
 	}
@@ -127,14 +127,9 @@ func (s *slots) release(took time.Duration, failed bool) {
 	<-s.taken
 }
 
-// reserveRetry books the next attempt of an event whose last one took so long, and returns the shortest pause before
-// it. That is 0 unless retries would take more than half of the slots. Brokers send retries first, so new events
-// would starve.
-func (s *slots) reserveRetry(took time.Duration) time.Duration {
+// share returns the time for which an attempt that took so long has cost all slots together.
+func (s *slots) share(took time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Now()
-	pause := max(s.retriesEnd.Sub(now), 0)
-	s.retriesEnd = now.Add(pause + max(2*took/time.Duration(s.limit), minRetryCost))
-	return pause
+	return took / time.Duration(s.limit)
 }

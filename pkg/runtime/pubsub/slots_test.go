@@ -71,18 +71,3 @@ func TestEventsThatFailSlowlyAddSlots(t *testing.T) {
 		group.Wait()
 	})
 }
-
-func TestRetriesTakeHalfOfTheSlots(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newSlots(10, 100)
-		require.Zero(t, p.reserveRetry(time.Second))
-		time.Sleep(time.Second)
-		require.Zero(t, p.reserveRetry(time.Second), "one event keeps its pause")
-		time.Sleep(time.Second)
-		var pause time.Duration
-		for range 1000 {
-			pause = p.reserveRetry(time.Second)
-		}
-		require.Equal(t, 999*200*time.Millisecond, pause)
-	})
-}
