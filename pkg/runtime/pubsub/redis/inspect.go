@@ -25,51 +25,17 @@ const (
 
 var _ pubsub.Inspector = (*driver)(nil)
 
-// inspection is the client for pubsub.Inspector. It connects when it is first needed.
-type inspection struct {
-	mu     sync.Mutex
-	client *redisclient.Client
-}
-
-func (d *driver) inspector(ctx context.Context) (c *redisclient.Client, err error) {
-	d.inspection.mu.Lock()
-	defer d.inspection.mu.Unlock()
-	if d.inspection.client == nil {
-		c, err = redisclient.ForStore(ctx, pubsub.WithDefaults(d.metadata.Properties, map[string]string{"readTimeout": "30s"}))
-		if err != nil {
-			return nil, err
-		}
-		d.inspection.client = c
-	}
-	return d.inspection.client, nil
-}
-
-// Close closes the connections.
-func (d *driver) Close() (err error) {
-	d.inspection.mu.Lock()
-	defer d.inspection.mu.Unlock()
-	if c := d.inspection.client; c != nil {
-		err = c.Close()
-		d.inspection.client = nil
-	}
-	return errors.Join(err, d.PubSub.Close())
-}
-
 // Subscribers implements pubsub.Inspector.
 func (d *driver) Subscribers(ctx context.Context, topic string) (all []pubsub.Subscriber, err error) {
-	c, err := d.inspector(ctx)
-	if err != nil {
-		return nil, err
-	}
 	topics := map[string]bool{topic: true}
 	if topic == "" {
-		topics, err = streams(ctx, c)
+		topics, err = streams(ctx, d.client)
 		if err != nil {
 			return nil, fmt.Errorf("list the streams, which needs Redis 6: %w", err)
 		}
 	}
 	for topic := range topics {
-		groups, err := groupsOf(ctx, c, topic)
+		groups, err := groupsOf(ctx, d.client, topic)
 		if err != nil {
 			return nil, err
 		}
@@ -110,26 +76,22 @@ func groupsOf(ctx context.Context, c *redisclient.Client, topic string) ([]redis
 	return groups, err
 }
 
-func (d *driver) group(ctx context.Context, s pubsub.Subscriber) (*redisclient.Client, *redis.XInfoGroup, error) {
-	c, err := d.inspector(ctx)
+func (d *driver) group(ctx context.Context, s pubsub.Subscriber) (*redis.XInfoGroup, error) {
+	groups, err := groupsOf(ctx, d.client, s.Topic)
 	if err != nil {
-		return nil, nil, err
-	}
-	groups, err := groupsOf(ctx, c, s.Topic)
-	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for _, g := range groups {
 		if g.Name == s.Consumer {
-			return c, &g, nil
+			return &g, nil
 		}
 	}
-	return nil, nil, fmt.Errorf("%s has not subscribed to the topic %s yet", s.Consumer, s.Topic)
+	return nil, fmt.Errorf("%s has not subscribed to the topic %s yet", s.Consumer, s.Topic)
 }
 
 // Backlog implements pubsub.Inspector.
 func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Count, error) {
-	c, g, err := d.group(ctx, s)
+	g, err := d.group(ctx, s)
 	if err != nil {
 		return topicapi.Count{}, err
 	}
@@ -150,14 +112,14 @@ func (d *driver) Backlog(ctx context.Context, s pubsub.Subscriber) (topicapi.Cou
 	if count.Events == 0 {
 		return count, nil
 	}
-	pending, err := pendingAfter(ctx, c, s, pubsub.Position{}, "+", 1)
+	pending, err := pendingAfter(ctx, d.client, s, pubsub.Position{}, "+", 1)
 	if len(pending) > 0 || err != nil {
 		for _, id := range pending {
 			count.Oldest = timeOf(position(id))
 		}
 		return count, err
 	}
-	first, err := c.XRangeN(ctx, s.Topic, following(delivered), "+", 1).Result()
+	first, err := d.client.XRangeN(ctx, s.Topic, following(delivered), "+", 1).Result()
 	for _, m := range first {
 		count.Oldest = timeOf(position(m.ID))
 	}
@@ -178,14 +140,14 @@ func pendingAfter(ctx context.Context, c *redisclient.Client, s pubsub.Subscribe
 // Waiting implements pubsub.Inspector.
 func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
 	return func(yield func(*pubsub.Stored, error) bool) {
-		c, g, err := d.group(ctx, s)
+		g, err := d.group(ctx, s)
 		for more := true; more && err == nil; {
 			var ids []string
-			ids, err = pendingAfter(ctx, c, s, after, g.LastDeliveredID, peekBatch)
+			ids, err = pendingAfter(ctx, d.client, s, after, g.LastDeliveredID, peekBatch)
 			more = len(ids) == peekBatch
 			for _, id := range ids {
 				var found []redis.XMessage // none if the stream was trimmed
-				found, err = c.XRange(ctx, s.Topic, id, id).Result()
+				found, err = d.client.XRange(ctx, s.Topic, id, id).Result()
 				if err != nil {
 					break
 				}
@@ -212,11 +174,11 @@ func (d *driver) Waiting(ctx context.Context, s pubsub.Subscriber, after pubsub.
 // Stored implements pubsub.Inspector.
 func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position) iter.Seq2[*pubsub.Stored, error] {
 	return func(yield func(*pubsub.Stored, error) bool) {
-		c, err := d.inspector(ctx)
+		var err error
 		// Events can be large, and the caller may want only a few.
 		for n := int64(2); err == nil; n = min(2*n, peekBatch) {
 			var messages []redis.XMessage
-			messages, err = c.XRangeN(ctx, topic, following(after), "+", n).Result()
+			messages, err = d.client.XRangeN(ctx, topic, following(after), "+", n).Result()
 			for _, m := range messages {
 				after = position(m.ID)
 				if !yield(stored(topic, m), nil) {
@@ -233,15 +195,11 @@ func (d *driver) Stored(ctx context.Context, topic string, after pubsub.Position
 
 // Purge implements pubsub.Inspector.
 func (d *driver) Purge(ctx context.Context, topic string) error {
-	c, err := d.inspector(ctx)
+	server, err := d.client.Primary(ctx, topic)
 	if err != nil {
 		return err
 	}
-	server, err := c.Primary(ctx, topic)
-	if err != nil {
-		return err
-	}
-	s := pubsub.Subscriber{Topic: topic, Consumer: c.Settings.ConsumerID}
+	s := pubsub.Subscriber{Topic: topic, Consumer: d.consumerID}
 	var last *redis.XMessageSliceCmd
 	if _, err := server.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		last = p.XRevRangeN(ctx, topic, "+", "-", 1)
@@ -255,11 +213,11 @@ func (d *driver) Purge(ctx context.Context, topic string) error {
 		end = m.ID // later events are not purged
 	}
 	for {
-		ids, err := pendingAfter(ctx, c, s, pubsub.Position{}, end, page)
+		ids, err := pendingAfter(ctx, d.client, s, pubsub.Position{}, end, page)
 		if err != nil || len(ids) == 0 {
 			return err
 		}
-		if err := c.XAck(ctx, topic, s.Consumer, ids...).Err(); err != nil {
+		if err := d.client.XAck(ctx, topic, s.Consumer, ids...).Err(); err != nil {
 			return err
 		}
 	}
@@ -270,11 +228,7 @@ func noteKey(topic, name string) string { return "||replayed||" + topic + "||" +
 
 // Note implements pubsub.Inspector.
 func (d *driver) Note(ctx context.Context, topic, name string) (string, error) {
-	c, err := d.inspector(ctx)
-	if err != nil {
-		return "", err
-	}
-	text, err := c.Get(ctx, noteKey(topic, name)).Result()
+	text, err := d.client.Get(ctx, noteKey(topic, name)).Result()
 	if errors.Is(err, redis.Nil) {
 		return "", nil
 	}
@@ -283,11 +237,7 @@ func (d *driver) Note(ctx context.Context, topic, name string) (string, error) {
 
 // SetNote implements pubsub.Inspector.
 func (d *driver) SetNote(ctx context.Context, topic, name, text string) error {
-	c, err := d.inspector(ctx)
-	if err != nil {
-		return err
-	}
-	return c.Set(ctx, noteKey(topic, name), text, 0).Err()
+	return d.client.Set(ctx, noteKey(topic, name), text, 0).Err()
 }
 
 func stored(topic string, m redis.XMessage) *pubsub.Stored {

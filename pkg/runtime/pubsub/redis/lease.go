@@ -70,13 +70,35 @@ func (s *session) claim(ctx context.Context, consumer string, idle time.Duration
 	for _, id := range ids {
 		command = append(command, id)
 	}
-	return s.conn.Do(ctx, append(append(command, options...), "JUSTID")...).StringSlice()
+	command = append(append(command, options...), "JUSTID")
+	return send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.StringSliceCmd {
+		claim := redis.NewStringSliceCmd(ctx, command...)
+		_ = p.Process(ctx, claim) // it only adds the command
+		return claim
+	})
+}
+
+// offer lets any session reclaim the events at once. They are grouped by the number of their failures.
+func (s *session) offer(ctx context.Context, byFailures map[int][]string) error {
+	if len(byFailures) == 0 {
+		return nil
+	}
+	defer s.requestReclaim()
+	s.heartbeating.Lock()
+	defer s.heartbeating.Unlock()
+	for failures, ids := range byFailures {
+		if _, err := s.claim(ctx, s.group, 0, ids, s.releaseOptions(failures)...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // claimAll gives those events of a consumer to another one that choose returns true for, and returns their IDs.
 func (s *session) claimAll(ctx context.Context, from, to string, idle time.Duration, choose func(redis.XPendingExt) bool, options ...any) (all []string, err error) {
 	for start := "-"; ; {
-		pending, err := s.conn.XPendingExt(ctx, &redis.XPendingExtArgs{Stream: s.topic, Group: s.group, Consumer: from, Start: start, End: "+", Count: page}).Result()
+		args := &redis.XPendingExtArgs{Stream: s.topic, Group: s.group, Consumer: from, Start: start, End: "+", Count: page}
+		pending, err := send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.XPendingExtCmd { return p.XPendingExt(ctx, args) })
 		if err != nil && !errors.Is(err, redis.Nil) {
 			return nil, err
 		}
@@ -120,7 +142,7 @@ func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 		if !ordered || !unsure {
 			break
 		}
-		slept := backoff.Sleep(ctx, s.wait)
+		slept := backoff.Sleep(ctx, readWait)
 		if !slept {
 			return ctx.Err()
 		}
@@ -129,11 +151,28 @@ func (s *session) reclaimAtStart(ctx context.Context, ordered bool) error {
 	return nil
 }
 
-// reclaimLater waits, and then reclaims the events that others have left since.
+// requestReclaim makes the session look at the other consumers once more. It does not while the topic is idle.
+func (s *session) requestReclaim() {
+	select {
+	case s.reclaimWanted <- struct{}{}:
+	default:
+	}
+}
+
+// reclaimLater waits for a request and for redeliverInterval, and then reclaims the events that others have left.
 func (s *session) reclaimLater(ctx context.Context) error {
+	select {
+	case <-s.reclaimWanted:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	slept := backoff.Sleep(ctx, cmp.Or(s.interval, longestLease))
 	if !slept {
 		return ctx.Err()
+	}
+	select {
+	case <-s.reclaimWanted: // this look also serves the requests that came meanwhile
+	default:
 	}
 	reclaimed, _, err := s.reclaim(ctx, false, 0)
 	s.queue(reclaimed)
@@ -192,7 +231,7 @@ const unknown = time.Duration(1<<63 - 1)
 
 // others returns the other consumers that have events, and how long each has been idle.
 func (s *session) others(ctx context.Context) (map[string]time.Duration, error) {
-	summary, err := s.conn.XPending(ctx, s.topic, s.group).Result()
+	summary, err := send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.XPendingCmd { return p.XPending(ctx, s.topic, s.group) })
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +243,11 @@ func (s *session) others(ctx context.Context) (map[string]time.Duration, error) 
 	if len(others) == 0 {
 		return nil, nil
 	}
-	for _, c := range s.conn.XInfoConsumers(ctx, s.topic, s.group).Val() { // the account may lack this command
+	s.requestReclaim() // any of them can end before it has settled its events
+	consumers, _ := send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.XInfoConsumersCmd {
+		return p.XInfoConsumers(ctx, s.topic, s.group)
+	})
+	for _, c := range consumers { // none if the account lacks this command
 		switch _, hasEvents := others[c.Name]; {
 		case c.Name == s.group || c.Name == s.name || c.Idle < 0:
 		case hasEvents:
@@ -222,7 +265,9 @@ func (s *session) remove(ctx context.Context, consumer string) {
 	redis.call('XGROUP', 'DELCONSUMER', KEYS[1], ARGV[1], ARGV[2])
 end
 return 0`
-	_ = s.conn.Eval(ctx, script, []string{s.topic}, s.group, consumer)
+	_, _ = send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.Cmd {
+		return p.Eval(ctx, script, []string{s.topic}, s.group, consumer)
+	})
 }
 
 // releaseOptions returns the options of a claim after which any session may reclaim an event at once.
@@ -240,7 +285,6 @@ func (s *session) release(ctx context.Context, consumer string) error {
 }
 
 func (s *session) end(ctx context.Context) {
-	defer s.client.Close()
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
 	if err := s.release(ctx, s.name); err != nil {

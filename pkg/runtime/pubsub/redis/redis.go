@@ -2,7 +2,8 @@
 //
 // The driver of the component library acknowledges a failed event, delivers events in any order, and
 // keeps those that it has read ahead for a minute after its end. All instances of an app are one consumer,
-// so they cannot tell whose events are whose. This driver publishes with the library's, and reads itself.
+// so they cannot tell whose events are whose. It needs a connection for each topic, and a round trip for
+// each published event. This driver stores events in the same format.
 package redis
 
 import (
@@ -10,10 +11,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -21,15 +20,16 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
 type driver struct {
-	contrib.PubSub
-	metadata contrib.Metadata
-	// timeout and interval are processingTimeout and redeliverInterval.
-	timeout, interval time.Duration
-
-	inspection inspection
+	log logger.Logger
+	settings
+	// client publishes and inspects.
+	client *redisclient.Client
+	// reader has the connections of all subscriptions.
+	reader *reader
 
 	mu sync.Mutex
 	// unreleased has, by topic, the consumers of sessions that could not release their events.
@@ -38,47 +38,53 @@ type driver struct {
 
 // New returns the driver.
 func New(l logger.Logger) contrib.PubSub {
-	return &driver{PubSub: library.NewRedisStreams(l), unreleased: make(map[string][]string)}
+	return &driver{log: l, unreleased: make(map[string][]string)}
 }
 
 // Init connects to the server.
-func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
-	m.Properties = pubsub.WithDefaults(m.Properties, map[string]string{"queueDepth": "20"})
-	d.metadata = m
-	d.timeout, err = duration(m.Properties, "processingTimeout", time.Minute)
+func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
+	settings, connection, err := decode(m.Properties)
 	if err != nil {
 		return err
 	}
-	d.interval, err = duration(m.Properties, "redeliverInterval", time.Second)
+	d.settings = settings
+	if d.maxLen > 0 && d.ttl > 0 {
+		d.log.Warn("streamTTL has no effect, because maxLenApprox is set: remove one of them")
+	}
+	d.client, err = redisclient.ForStore(ctx, pubsub.WithDefaults(connection, map[string]string{"readTimeout": "30s", "redisMinRetryInterval": "8ms"}))
 	if err != nil {
 		return err
 	}
-	return d.PubSub.Init(ctx, m)
+	if err := d.client.Ping(ctx).Err(); err != nil {
+		return fmt.Errorf("connect to Redis at %s: %w", d.client.Settings.Host, err)
+	}
+	d.reader, err = newReader(ctx, d.log, connection)
+	return err
 }
 
-// duration reads a time with a unit, or a number of milliseconds.
-func duration(properties map[string]string, field string, standard time.Duration) (time.Duration, error) {
-	value := pubsub.Setting(properties, field)
-	if value == "" {
-		return standard, nil
+// Close closes the connections.
+func (d *driver) Close() (err error) {
+	if d.reader != nil {
+		err = d.reader.close()
 	}
-	if n, err := strconv.ParseUint(value, 10, 32); err == nil {
-		return time.Duration(n) * time.Millisecond, nil
+	if d.client != nil {
+		err = errors.Join(err, d.client.Close())
 	}
-	d, err := time.ParseDuration(value)
-	if err != nil || d < 0 {
-		return 0, fmt.Errorf("%s is %q: write a time, such as 15s", field, value)
-	}
-	return d, nil
+	return err
 }
+
+// Features implements contrib.PubSub.
+func (d *driver) Features() []contrib.Feature { return nil }
 
 // Behaviour implements pubsub.Declarer.
 func (d *driver) Behaviour() pubsub.Behaviour {
-	const setting, standard = "concurrency", 10
-	chosen, _ := strconv.Atoi(pubsub.Setting(d.metadata.Properties, setting)) // the library has checked it
-	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Durable: true, KeepsOrder: true, Parallel: cmp.Or(max(chosen, 0), standard), CheckTopic: checkTopic}
-	if chosen > 0 {
-		b.ParallelSetting = setting
+	b := pubsub.Behaviour{Redelivery: pubsub.Counted, Durable: true, KeepsOrder: true, Parallel: cmp.Or(d.concurrency, standardConcurrency), CheckTopic: checkTopic}
+	switch {
+	case d.concurrency > 0:
+		b.ParallelSetting = "concurrency"
+	case d.mode == contrib.Single:
+		b.Parallel = 1
+		b.ParallelSetting = contrib.ConcurrencyKey
 	}
 	if d.interval > 0 { // as in the library
 		b.TimeLimit = d.timeout
@@ -95,5 +101,5 @@ func checkTopic(topic string, _ bool) error {
 
 // GetComponentMetadata returns the names of the settings.
 func (d *driver) GetComponentMetadata() metadata.MetadataMap {
-	return d.PubSub.(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
+	return library.NewRedisStreams(d.log).(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
 }

@@ -24,9 +24,15 @@ import (
 
 func open(t *testing.T, address, timeout string) *driver {
 	t.Helper()
+	return openWith(t, address, map[string]string{"processingTimeout": timeout})
+}
+
+func openWith(t *testing.T, address string, settings map[string]string) *driver {
+	t.Helper()
 	d := New(telemetry.ForDriver(telemetry.Discard())).(*driver)
 	t.Cleanup(func() { _ = d.Close() })
-	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: map[string]string{"redisHost": address, "consumerID": "app", "processingTimeout": timeout, "redeliverInterval": "50ms", "readTimeout": "1m"}}}))
+	settings = pubsub.WithDefaults(settings, map[string]string{"redisHost": address, "consumerID": "app", "redeliverInterval": "50ms", "readTimeout": "1m"})
+	require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: metadata.Base{Properties: settings}}))
 	return d
 }
 
@@ -86,8 +92,13 @@ func TestALostAnswerDoesNotChangeTheOrder(t *testing.T) {
 // subscribe returns a function that waits for the next event.
 func subscribe(t *testing.T, d *driver, ordered bool) (next func() *pubsub.Delivery, end func()) {
 	t.Helper()
+	return subscribeTo(t, d, contrib.SubscribeRequest{Topic: "t"}, ordered)
+}
+
+func subscribeTo(t *testing.T, d *driver, req contrib.SubscribeRequest, ordered bool) (next func() *pubsub.Delivery, end func()) {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	events, unsubscribe, err := d.Receive(ctx, contrib.SubscribeRequest{Topic: "t"}, ordered)
+	events, unsubscribe, err := d.Receive(ctx, req, ordered)
 	require.NoError(t, err)
 	pull, stop := iter.Pull2(events)
 	end = sync.OnceFunc(func() {
@@ -161,6 +172,8 @@ func TestEventsOfAnInstanceThatRuns(t *testing.T) {
 }
 
 // The events of a killed sidecar come first. The consumer "app" is that of Dapr and of our first release.
+//
+// Settings of pubsub.redis: processingTimeout.
 func TestEventsOfAKilledInstance(t *testing.T) {
 	t.Parallel()
 	for _, consumer := range []string{"app", "app-killed"} {
@@ -226,9 +239,8 @@ func TestASignOfLifeDoesNotTakeAnOfferedEventBack(t *testing.T) {
 	})
 	d := open(t, relay, "1ms")
 	publish(t, d, "x")
-	s, err := d.newSession(t.Context(), "t")
+	s, err := d.newSession(t.Context(), contrib.SubscribeRequest{Topic: "t"})
 	require.NoError(t, err)
-	defer s.client.Close()
 	events, err := s.readNew(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, events[0].Postpone(time.Millisecond))
@@ -244,12 +256,12 @@ func TestASignOfLifeDoesNotTakeAnOfferedEventBack(t *testing.T) {
 
 func TestDurations(t *testing.T) {
 	t.Parallel()
-	for given, want := range map[string]time.Duration{"500ms": 500 * time.Millisecond, "1m": time.Minute, "250": 250 * time.Millisecond, "0": 0, "": time.Hour} {
+	for given, want := range map[string]time.Duration{"500ms": 500 * time.Millisecond, "1m": time.Minute, "250": 250 * time.Millisecond, "0": 0, "30d": 720 * time.Hour, "7776000000": 2160 * time.Hour, "": time.Hour} {
 		got, err := duration(map[string]string{"RedeliverInterval": given}, "redeliverInterval", time.Hour)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
-	for _, given := range []string{"soon", "-1s", "-5"} {
+	for _, given := range []string{"soon", "-1s", "-5", "-1d", "d"} {
 		_, err := duration(map[string]string{"redeliverInterval": given}, "redeliverInterval", time.Hour)
 		require.ErrorContains(t, err, `redeliverInterval is "`+given+`"`)
 	}

@@ -1,8 +1,8 @@
 package redis
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -13,9 +13,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
-	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
 // maxPostponed is how many failed events a session remembers. It keeps only their IDs.
@@ -25,12 +25,12 @@ const maxPostponed = 1_000_000
 // events it has: those that the block has got, and those that wait for their next attempt.
 type session struct {
 	*driver
-	client *redisclient.Client
-	// conn is the server that has the stream.
-	conn               *redis.Client
+	// server has the stream. The client of a whole cluster would repeat commands with any setting.
+	server             *redis.Client
 	topic, group, name string
-	batch              int64         // how many events it reads at a time
-	wait               time.Duration // for new events
+	batch              int // how many events it reads at a time
+	// reclaimWanted has a value if other consumers may have events.
+	reclaimWanted chan struct{}
 
 	postponed *delay.Queue[entry]
 	held      sync.Map // the IDs of the events that the session has read, and that are not settled
@@ -44,11 +44,54 @@ type entry struct {
 	failures int
 	// since is when the session first had the event.
 	since time.Time
+	// due is the time of its next attempt.
+	due time.Time
+}
+
+// Subscribe passes the events of a topic to the handler, one at a time, until ctx ends. The block uses Receive instead.
+func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
+	events, end, err := d.Receive(ctx, req, false)
+	if err != nil {
+		return err
+	}
+	go func() {
+		for {
+			if err == nil {
+				err = handle(ctx, events, handler)
+				end()
+			}
+			if ctx.Err() != nil || errors.Is(err, redis.ErrClosed) {
+				return
+			}
+			d.log.Errorf("cannot receive events; trying again: %v", err)
+			backoff.Sleep(ctx, time.Second)
+			events, end, err = d.Receive(ctx, req, false)
+		}
+	}()
+	return nil
+}
+
+func handle(ctx context.Context, events iter.Seq2[*pubsub.Delivery, error], handler contrib.Handler) error {
+	for event, err := range events {
+		if err != nil {
+			return err
+		}
+		failure := handler(ctx, event.NewMessage)
+		if failure == nil {
+			err = event.Acknowledge()
+		} else {
+			err = event.Postpone(time.Second)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Receive implements pubsub.Receiver.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	s, err := d.newSession(ctx, req.Topic)
+	s, err := d.newSession(ctx, req)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -65,6 +108,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 				err = step(ctx)
 			}
 			if ctx.Err() == nil {
+				s.reader.noteFailure(ctx)
 				select {
 				case failed <- fmt.Errorf("read the stream %s: %w", s.topic, err):
 				default:
@@ -72,7 +116,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 			}
 		})
 	}
-	send := func(ctx context.Context, all []*pubsub.Delivery, err error) error {
+	deliver := func(ctx context.Context, all []*pubsub.Delivery, err error) error {
 		for _, event := range all {
 			select {
 			case deliveries <- event:
@@ -84,7 +128,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 	}
 	again := func(ctx context.Context) error {
 		all, err := s.readPostponed(ctx)
-		return send(ctx, all, err)
+		return deliver(ctx, all, err)
 	}
 	repeat(alive, s.heartbeat)
 	catchUp := sync.OnceValue(func() error {
@@ -96,7 +140,7 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 	})
 	for _, step := range []func(context.Context) error{again, s.reclaimLater, func(ctx context.Context) error {
 		all, err := s.readNew(ctx)
-		return send(ctx, all, err)
+		return deliver(ctx, all, err)
 	}} {
 		repeat(ctx, func(ctx context.Context) error {
 			if err := catchUp(); err != nil {
@@ -113,85 +157,29 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 	}, nil
 }
 
-func (d *driver) newSession(ctx context.Context, topic string) (*session, error) {
-	err := d.PubSub.(interface {
-		CreateConsumerGroup(ctx context.Context, stream string) error
-	}).CreateConsumerGroup(ctx, topic)
+// newSession creates the stream and the app's group, unless they exist.
+func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (*session, error) {
+	server, err := d.reader.client.Primary(ctx, req.Topic)
 	if err != nil {
 		return nil, err
 	}
-	// If an answer is lost, Redis does not send its events again to the next read of new ones. So the
-	// client must not repeat a read, but report the error, and the caller begins again.
-	properties := pubsub.WithDefaults(d.metadata.Properties, map[string]string{"readTimeout": "5s"})
-	pubsub.Replace(properties, "redisMaxRetries", "-1")
-	client, err := redisclient.ForStore(ctx, properties)
-	if err != nil {
-		return nil, err
+	_, err = send(ctx, d.reader.commands, server, func(p redis.Pipeliner) *redis.StatusCmd {
+		return p.XGroupCreateMkStream(ctx, req.Topic, d.consumerID, "0")
+	})
+	if err != nil && !redis.HasErrorPrefix(err, "BUSYGROUP") {
+		d.reader.noteFailure(ctx)
+		return nil, fmt.Errorf("create the consumer group %s: %w", d.consumerID, err)
 	}
-	conn, err := client.Primary(ctx, topic) // the client of a whole cluster repeats commands with any setting
-	if err != nil {
-		return nil, errors.Join(err, client.Close())
-	}
-	settings := &client.Settings
-	s := &session{
-		driver: d, client: client, conn: conn, topic: topic, group: settings.ConsumerID, name: settings.ConsumerID + "-" + uuid.NewString(),
-		batch: int64(max(settings.QueueDepth, 1)), wait: 250 * time.Millisecond, postponed: delay.New[entry](),
-	}
-	if limit := time.Duration(settings.ReadTimeout); limit > 0 {
-		s.wait = min(s.wait, limit/2)
-	}
-	return s, nil
+	return &session{
+		driver: d, server: server, topic: req.Topic, group: d.consumerID, name: d.consumerID + "-" + uuid.NewString(),
+		batch:         cmp.Or(d.queueDepth, max(standardQueueDepth, min(req.BulkSubscribeConfig.MaxMessagesCount, page))),
+		reclaimWanted: make(chan struct{}, 1), postponed: delay.New[entry](),
+	}, nil
 }
 
-// readNew returns events that Redis has not delivered to any instance, or none if there are none for a while.
-func (s *session) readNew(ctx context.Context) (all []*pubsub.Delivery, err error) {
-	// The read must be over before end looks for the events of the session.
-	streams, err := s.conn.XReadGroup(context.WithoutCancel(ctx), &redis.XReadGroupArgs{
-		Group: s.group, Consumer: s.name, Streams: []string{s.topic, ">"}, Count: s.batch, Block: s.wait,
-	}).Result()
-	if err != nil && !errors.Is(err, redis.Nil) {
-		return nil, err
-	}
-	for _, stream := range streams {
-		for _, m := range stream.Messages {
-			event := s.hold(ctx, m, entry{id: m.ID, since: time.Now()})
-			all = append(all, event)
-		}
-	}
-	return all, nil
-}
-
-// readPostponed waits for the next event that is due. It returns none if that was deleted from the stream,
-// or is offered to all instances.
-func (s *session) readPostponed(ctx context.Context) ([]*pubsub.Delivery, error) {
-	e, ok := s.postponed.Next(ctx)
-	if !ok {
-		return nil, ctx.Err()
-	}
-	if e.failures > 0 && time.Since(e.since) > s.lease(s.name) { // the app of another instance may not fail
-		s.heartbeating.Lock()
-		defer s.heartbeating.Unlock()
-		_, err := s.claim(ctx, s.group, 0, []string{e.id}, s.releaseOptions(e.failures)...)
-		return nil, err
-	}
-	messages, err := s.conn.XClaim(ctx, &redis.XClaimArgs{Stream: s.topic, Group: s.group, Consumer: s.name, Messages: []string{e.id}}).Result()
-	switch {
-	case err != nil && !errors.Is(err, redis.Nil):
-		return nil, err
-	case len(messages) == 0 || messages[0].Values == nil:
-		return nil, s.conn.XAck(ctx, s.topic, s.group, e.id).Err()
-	}
-	return []*pubsub.Delivery{s.hold(ctx, messages[0], e)}, nil
-}
-
-// message converts what the library's driver has published.
-func message(topic string, m redis.XMessage) *contrib.NewMessage {
-	data, _ := m.Values["data"].(string)
-	converted := &contrib.NewMessage{Topic: topic, Data: []byte(data)}
-	if text, ok := m.Values["metadata"].(string); ok {
-		_ = json.Unmarshal([]byte(text), &converted.Metadata) // as in the library's driver, an event needs no metadata
-	}
-	return converted
+func (s *session) acknowledge(ctx context.Context, ids ...string) error {
+	_, err := send(ctx, s.reader.commands, s.server, func(p redis.Pipeliner) *redis.IntCmd { return p.XAck(ctx, s.topic, s.group, ids...) })
+	return err
 }
 
 func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.Delivery {
@@ -202,12 +190,12 @@ func (s *session) hold(ctx context.Context, m redis.XMessage, e entry) *pubsub.D
 	delete(converted.Metadata, pubsub.OriginKey) // it is not for the subscribers of a dead-letter topic
 	postpone := func(pause time.Duration) {
 		s.held.Delete(id)
-		s.postponed.Add(entry{id, failures + 1, e.since}, pause)
+		s.postponed.Add(entry{id: id, failures: failures + 1, since: e.since, due: time.Now().Add(pause)}, pause)
 	}
 	return &pubsub.Delivery{
 		NewMessage: converted, ID: id, Failures: failures,
 		Acknowledge: func() error {
-			err := s.conn.XAck(context.WithoutCancel(ctx), s.topic, s.group, id).Err()
+			err := s.acknowledge(context.WithoutCancel(ctx), id)
 			if err != nil {
 				postpone(time.Second) // nobody else takes it from a session that is alive
 				return err
