@@ -26,12 +26,9 @@ func (d *driver) stream(ctx context.Context, topic string) (s jetstream.Stream, 
 	if !d.conn.IsConnected() { // requests would wait for their time-out
 		return nil, errDisconnected
 	}
-	name := d.settings.StreamName
-	if name == "" {
-		name, err = d.js.StreamNameBySubject(ctx, topic)
-		if err != nil {
-			return nil, fmt.Errorf("find the stream of the topic %s: %w", topic, err)
-		}
+	name, err := d.streamName(ctx, topic)
+	if err != nil {
+		return nil, err
 	}
 	return d.js.Stream(ctx, name)
 }

@@ -9,11 +9,9 @@ package jetstream
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"sync"
 	"time"
 
@@ -23,16 +21,13 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
-	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
-// driver has the consumers of this package, unless the settings are for those of the library.
+// driver has one connection, for publishing and for all subscriptions.
 type driver struct {
 	log      logger.Logger
-	metadata contrib.Metadata
 	settings settings
 	// app is the consumerID.
 	app  string
@@ -54,7 +49,6 @@ func New(l logger.Logger) contrib.PubSub { return &driver{log: l} }
 
 // Init connects to the server.
 func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
-	d.metadata = m
 	d.app = pubsub.Setting(m.Properties, contrib.RuntimeConsumerIDKey)
 	d.settings, err = decode(m.Properties)
 	if err != nil {
@@ -141,118 +135,48 @@ func (d *driver) Behaviour() pubsub.Behaviour {
 
 const namedConsumer = "a consumer with a durableName or a queueGroupName gets one event at a time; remove these settings, or set concurrencyMode to parallel"
 
-// Publish returns when the server has the event. The server drops a CloudEvent if the topic had one with the
-// same source and ID in the last minutes.
-func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
-	var event struct{ ID, Source, SpecVersion string }
-	var options []jetstream.PublishOpt
-	err := json.Unmarshal(req.Data, &event)
-	if err == nil && event.ID != "" && event.SpecVersion != "" {
-		// The topics of a stream share their IDs, and a header cannot have all characters.
-		parts := []string{req.Topic, event.Source, event.ID}
-		if by := pubsub.FailedBy(req.Metadata); by != "" {
-			parts = append(parts, by)
-		}
-		if era := pubsub.Era(ctx); era != "" {
-			parts = append(parts, era)
-		}
-		options = append(options, jetstream.WithMsgID(hash(parts...)))
-	}
-	m := nats.NewMsg(req.Topic)
-	m.Data = req.Data
-	for _, name := range pubsub.ContextHeaders {
-		if value := req.Metadata[name]; value != "" && len(value) <= maxHeader {
-			m.Header.Set(name, value)
-		}
-	}
-	if origin := req.Metadata[pubsub.OriginKey]; origin != "" && len(origin) <= 2*maxHeader {
-		m.Header.Set(pubsub.OriginKey, origin)
-	}
-	ctx, cancel := d.whileConnected(ctx)
-	defer cancel()
-	ack, err := d.js.PublishMsg(ctx, m, options...)
-	if errors.Is(err, nats.ErrMaxPayload) && m.Header.Get(pubsub.OriginKey) != "" { // the dead letter matters more
-		m.Header.Del(pubsub.OriginKey)
-		ack, err = d.js.PublishMsg(ctx, m, options...)
-	}
-	if errors.Is(err, context.Canceled) {
-		return context.Cause(ctx)
-	}
-	if err == nil && ack.Duplicate {
-		d.log.Warnf("the server has dropped the event %q of %q, because the topic %s already had one with this id and source", event.ID, event.Source, req.Topic)
-	}
-	return err
-}
-
-// maxHeader is the size limit of W3C's baggage, in bytes. The server refuses events with much larger headers.
-const maxHeader = 8192
-
 func hash(parts ...string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
 	return fmt.Sprintf("%x", sum[:16])
 }
 
-// Subscribe subscribes with a consumer of the library until the context ends.
-func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	one, err := d.subscribeWithLibrary(ctx, req, false, handler)
-	if err == nil {
-		context.AfterFunc(ctx, func() { _ = one.Close() })
-	}
-	return err
-}
-
 // Receive implements pubsub.Receiver.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, ordered bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
 	if d.settings.isForPull() {
-		s, err := d.newSession(ctx, req.Topic)
+		s, err := d.newSession(ctx, req)
 		if err != nil {
 			return nil, nil, err
 		}
 		return s.events(ctx, ordered), s.end, nil
 	}
-	var one contrib.PubSub
+	var endPush func()
 	events, unsubscribe, err := pubsub.Pull(ctx, func(ctx context.Context, handler contrib.Handler) (err error) {
-		one, err = d.subscribeWithLibrary(ctx, req, ordered, handler)
+		endPush, err = d.subscribeToPush(ctx, req.Topic, ordered, handler)
 		return err
 	})
 	return events, func() {
 		unsubscribe()
-		_ = one.Close() // it fails if there is no connection
+		endPush()
 	}, err
 }
 
-// subscribeWithLibrary returns a driver of the library for one subscription.
-func (d *driver) subscribeWithLibrary(ctx context.Context, req contrib.SubscribeRequest, ordered bool, handler contrib.Handler) (contrib.PubSub, error) {
-	one := library.NewJetStream(d.log)
-	m := d.metadata
-	if ordered {
-		m.Properties = maps.Clone(m.Properties)
-		pubsub.Replace(m.Properties, contrib.ConcurrencyKey, string(contrib.Single))
+// streamName returns the name of the stream that has a topic.
+func (d *driver) streamName(ctx context.Context, topic string) (string, error) {
+	if d.settings.StreamName != "" {
+		return d.settings.StreamName, nil
 	}
-	if err := one.Init(ctx, m); err != nil {
-		return nil, err
-	}
-	blocked := rate.Sometimes{Interval: time.Minute}
-	err := one.Subscribe(ctx, req, func(ctx context.Context, m *contrib.NewMessage) error {
-		if subject := m.Metadata["Topic"]; subject != "" {
-			m.Topic = subject
-		}
-		err := handler(ctx, m)
-		if err != nil && ctx.Err() == nil {
-			if d.settings.mode() != contrib.Parallel {
-				blocked.Do(func() {
-					d.log.Warnf("the topic is blocked for a second by each failure: %s (topic %s)", namedConsumer, req.Topic)
-				})
-			}
-			backoff.Sleep(ctx, time.Second) // the server sends the event again at once
-		}
-		return err
-	})
+	name, err := d.js.StreamNameBySubject(ctx, topic)
 	if err != nil {
-		_ = one.Close()
-		return nil, err
+		return "", fmt.Errorf("find the stream of the topic %s: %w", topic, err)
 	}
-	return one, nil
+	return name, nil
+}
+
+// flush sends the last answers about events, before the connection is closed.
+func (d *driver) flush() {
+	if d.conn.IsConnected() {
+		_ = d.conn.FlushTimeout(time.Second) // otherwise these events arrive again
+	}
 }
 
 // Close closes the connection.

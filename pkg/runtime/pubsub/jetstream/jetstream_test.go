@@ -281,6 +281,8 @@ func TestDeletedConsumer(t *testing.T) {
 }
 
 // An app continues where it stopped, whatever its ackPolicy is.
+//
+// Settings of pubsub.jetstream: ackPolicy, natsURL.
 func TestAckPolicy(t *testing.T) {
 	t.Parallel()
 	for policy, want := range map[string]natsjetstream.AckPolicy{
@@ -296,7 +298,9 @@ func TestAckPolicy(t *testing.T) {
 	}
 }
 
-// A component that names its consumer has that of the library.
+// A component that names its consumer has a push consumer, as in Dapr.
+//
+// Settings of pubsub.jetstream: durableName.
 func TestNamedConsumer(t *testing.T) {
 	d, stream := start(t, map[string]string{"consumerID": "app", "durableName": "mine"})
 	next, end := subscribe(t, d, false)

@@ -5,6 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
+	"net/url"
+	"strings"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -12,10 +15,11 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
-// settings are those of the component, except the ones for consumers of the library.
+// settings are those of the component.
 type settings struct {
 	NatsURL       string
 	Name          string
@@ -40,12 +44,19 @@ type settings struct {
 	MaxAckPending  int
 	Replicas       int
 	MemoryStorage  bool
+	FlowControl    bool // pull consumers always have it
+	Heartbeat      time.Duration
+	RateLimit      uint64 // in bits per second
 
 	Concurrency     contrib.ConcurrencyMode
 	ConcurrencyMode contrib.ConcurrencyMode
 }
 
 func decode(properties map[string]string) (s settings, err error) {
+	if list := pubsub.Setting(properties, "backOff"); list != "" { // Dapr's example has brackets
+		properties = maps.Clone(properties)
+		pubsub.Replace(properties, "backOff", strings.Trim(list, "[]"))
+	}
 	if err := kitmetadata.DecodeMetadata(properties, &s); err != nil {
 		return s, err
 	}
@@ -65,8 +76,16 @@ func decode(properties map[string]string) (s settings, err error) {
 	return s, err
 }
 
-// isForPull reports whether this package can subscribe with the settings. Otherwise they are for the
-// consumers of the library, to which the server pushes events.
+// start returns startTime, or nil.
+func (s *settings) start() *time.Time {
+	if s.StartTime == 0 {
+		return nil
+	}
+	start := time.Unix(s.StartTime, 0).UTC()
+	return &start
+}
+
+// isForPull reports whether the driver asks for its events. Otherwise the server pushes them.
 func (s *settings) isForPull() bool {
 	return s.DurableName == "" && s.QueueGroupName == ""
 }
@@ -78,32 +97,55 @@ func (s *settings) countsDeliveries() bool { return s.MaxDeliver <= 0 && len(s.B
 func (s *settings) mode() contrib.ConcurrencyMode { return cmp.Or(s.ConcurrencyMode, s.Concurrency) }
 
 func (s *settings) connect(disconnected func()) (*nats.Conn, error) {
-	options := []nats.Option{
-		nats.Name(cmp.Or(s.Name, "dapr.io - pubsub.jetstream")),
+	options := append(s.identity(),
 		nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(), // by default, it gives up after a while
-		nats.ReconnectWait(500 * time.Millisecond), nats.DisconnectErrHandler(func(*nats.Conn, error) { disconnected() }),
+		nats.ReconnectWait(500*time.Millisecond), nats.DisconnectErrHandler(func(*nats.Conn, error) { disconnected() }),
+	)
+	conn, err := nats.Connect(s.NatsURL, options...)
+	if _, malformed := errors.AsType[*url.Error](err); malformed { // its text has the password
+		return nil, errors.New("natsURL is not valid: write nats://host:4222, and percent-encode special characters in a password, such as %20 for a space")
+	}
+	return conn, err
+}
+
+// identity returns the options that tell the server who connects.
+func (s *settings) identity() []nats.Option {
+	options := []nats.Option{nats.Name(cmp.Or(s.Name, "dapr.io - pubsub.jetstream"))}
+	if s.TLSClientCert != "" {
+		options = append(options, nats.ClientTLSConfig(s.certificate, nil))
 	}
 	switch {
 	case s.JWT != "":
 		options = append(options, nats.UserJWTAndSeed(s.JWT, s.SeedKey))
-	case s.TLSClientCert != "":
-		options = append(options, nats.ClientTLSConfig(func() (tls.Certificate, error) {
-			return security.LoadKeyPair(s.TLSClientCert, s.TLSClientKey)
-		}, nil))
 	case s.Token != "":
 		options = append(options, nats.Token(s.Token))
 	}
-	return nats.Connect(s.NatsURL, options...)
+	return options
+}
+
+// certificate returns the client's certificate. The settings are both paths, or both PEM text.
+func (s *settings) certificate() (tls.Certificate, error) {
+	const pemStart = "-----BEGIN"
+	certIsText := strings.Contains(s.TLSClientCert, pemStart)
+	keyIsText := strings.Contains(s.TLSClientKey, pemStart)
+	switch {
+	case certIsText != keyIsText:
+		return tls.Certificate{}, errors.New("tls_client_cert and tls_client_key must both be paths, or both be PEM text")
+	case certIsText:
+		return tls.X509KeyPair([]byte(s.TLSClientCert), []byte(s.TLSClientKey))
+	}
+	return security.LoadKeyPair(s.TLSClientCert, s.TLSClientKey)
 }
 
 func (s *settings) jetStream(conn *nats.Conn) (jetstream.JetStream, error) {
+	options := []jetstream.JetStreamOpt{jetstream.WithPublishAsyncMaxPending(maxUnconfirmed), jetstream.WithPublishAsyncTimeout(longestConfirmation)}
 	switch {
 	case s.APIPrefix != "":
-		return jetstream.NewWithAPIPrefix(conn, s.APIPrefix)
+		return jetstream.NewWithAPIPrefix(conn, s.APIPrefix, options...)
 	case s.Domain != "":
-		return jetstream.NewWithDomain(conn, s.Domain)
+		return jetstream.NewWithDomain(conn, s.Domain, options...)
 	}
-	return jetstream.New(conn)
+	return jetstream.New(conn, options...)
 }
 
 var deliverPolicies = map[string]jetstream.DeliverPolicy{

@@ -10,19 +10,25 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
 const (
-	// batch is how many events a session reads at a time.
-	batch = 10
+	// batch is how many events a session reads at a time. A bulk subscription can have more, up to maxBatch.
+	batch    = 10
+	maxBatch = 1000
+	// shortestHeartbeat and longestHeartbeat limit the setting heartbeat. The client wants two in each read of 30 s.
+	shortestHeartbeat = time.Second
+	longestHeartbeat  = 10 * time.Second
 	// standardAckWait is how long a sidecar can be silent before the server sends its events again.
 	standardAckWait = 10 * time.Second
 	// sharedAckWait is for a consumer that a sidecar of the first release may use, which answers every 10 s.
@@ -41,6 +47,11 @@ type session struct {
 	info     *jetstream.ConsumerInfo // at the beginning
 	stop     context.CancelFunc
 	running  sync.WaitGroup
+	batch    int
+	// bandwidth has a token for each byte that rateLimit allows. It is nil without that setting.
+	bandwidth *rate.Limiter
+	// delivered says that an event has arrived since watch last looked.
+	delivered atomic.Bool
 
 	// mu is also held while an answer is sent, so that the last one about an event counts.
 	mu sync.Mutex
@@ -51,18 +62,16 @@ type session struct {
 }
 
 // newSession creates the consumer, unless it exists.
-func (d *driver) newSession(ctx context.Context, topic string) (s *session, err error) {
+func (d *driver) newSession(ctx context.Context, req contrib.SubscribeRequest) (s *session, err error) {
 	if !d.conn.IsConnected() { // requests would wait for their time-out
 		return nil, errDisconnected
 	}
 	ctx, cancel := d.whileConnected(ctx)
 	defer cancel()
-	stream := d.settings.StreamName
-	if stream == "" {
-		stream, err = d.js.StreamNameBySubject(ctx, topic)
-		if err != nil {
-			return nil, err
-		}
+	topic := req.Topic
+	stream, err := d.streamName(ctx, topic)
+	if err != nil {
+		return nil, err
 	}
 	config := d.settings.consumer(topic)
 	config.Description = d.app
@@ -78,6 +87,10 @@ func (d *driver) newSession(ctx context.Context, topic string) (s *session, err 
 		return nil, err
 	}
 	s = &session{driver: d, topic: topic, consumer: consumer, info: consumer.CachedInfo(), held: make(map[uint64]jetstream.Msg), postponed: make(map[uint64]string)}
+	s.batch = min(max(req.BulkSubscribeConfig.MaxMessagesCount, batch), maxBatch)
+	if bits := d.settings.RateLimit; bits > 0 { // the server does the same, but only for push consumers
+		s.bandwidth = rate.NewLimiter(rate.Limit(bits)/8, int(d.conn.MaxPayload()))
+	}
 	d.sessions.Store(s, true)
 	// The app can have events for longer than ctx lasts.
 	alive, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -91,17 +104,13 @@ func (d *driver) newSession(ctx context.Context, topic string) (s *session, err 
 
 func (s *settings) consumer(topic string) jetstream.ConsumerConfig {
 	config := jetstream.ConsumerConfig{
-		FilterSubject: topic, DeliverPolicy: deliverPolicies[s.DeliverPolicy], OptStartSeq: s.StartSequence,
+		FilterSubject: topic, DeliverPolicy: deliverPolicies[s.DeliverPolicy], OptStartSeq: s.StartSequence, OptStartTime: s.start(),
 		AckPolicy: ackPolicies[s.AckPolicy], AckWait: cmp.Or(s.AckWait, standardAckWait), BackOff: s.BackOff, MaxDeliver: s.MaxDeliver,
 		// A failed event counts towards this limit until it succeeds. -1 means none.
 		MaxAckPending: cmp.Or(s.MaxAckPending, -1), Replicas: s.Replicas, MemoryStorage: s.MemoryStorage,
 	}
 	if config.AckPolicy == jetstream.AckAllPolicy {
 		config.MaxAckPending = 1 // the answer to a later event would acknowledge a failed one
-	}
-	if s.StartTime != 0 {
-		start := time.Unix(s.StartTime, 0)
-		config.OptStartTime = &start
 	}
 	return config
 }
@@ -131,6 +140,7 @@ func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.De
 		defer cancel()
 		send := func(events iter.Seq[*held]) bool {
 			for event := range events {
+				s.throttle(connected, len(event.Data))
 				if connected.Err() != nil {
 					continue
 				}
@@ -151,9 +161,13 @@ func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.De
 				}
 			}
 		}
+		options := []jetstream.FetchOpt{jetstream.FetchContext(connected)}
+		if heartbeat := s.settings.Heartbeat; heartbeat > 0 {
+			options = append(options, jetstream.FetchHeartbeat(min(max(heartbeat, shortestHeartbeat), longestHeartbeat)))
+		}
 		for err == nil && connected.Err() == nil {
 			var fetched jetstream.MessageBatch
-			fetched, err = s.consumer.Fetch(batch, jetstream.FetchContext(connected))
+			fetched, err = s.consumer.Fetch(s.batch, options...)
 			if err != nil {
 				break
 			}
@@ -167,6 +181,16 @@ func (s *session) events(ctx context.Context, ordered bool) iter.Seq2[*pubsub.De
 		if ctx.Err() == nil {
 			yield(nil, cmp.Or(context.Cause(connected), err))
 		}
+	}
+}
+
+// throttle waits until rateLimit allows an event of the size, or until ctx ends.
+func (s *session) throttle(ctx context.Context, size int) {
+	if s.bandwidth == nil {
+		return
+	}
+	if pause := s.bandwidth.ReserveN(time.Now(), min(size, s.bandwidth.Burst())).Delay(); pause > 0 {
+		backoff.Sleep(ctx, pause)
 	}
 }
 
@@ -236,6 +260,7 @@ func (s *session) take(m jetstream.Msg) *held {
 		return nil // it is not from a stream
 	}
 	number := about.Sequence.Stream
+	s.delivered.Store(true)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.held[number] != nil {
@@ -293,13 +318,20 @@ func (s *session) keepInProgress(ctx context.Context) {
 	}
 }
 
-// watch says in the log when the server sends no new events, because too many are not acknowledged.
+// watch says in the log when the server sends no new events, because too many are not acknowledged. It asks
+// nothing while the topic is idle.
 func (s *session) watch(ctx context.Context) {
 	ackFloor := s.info.AckFloor.Stream
+	unsettled := s.info.NumAckPending > 0
 	for {
 		backoff.Sleep(ctx, watchInterval)
 		if ctx.Err() != nil {
 			return
+		}
+		delivered := s.delivered.Swap(false)
+		unsettled = unsettled || delivered
+		if !unsettled {
+			continue
 		}
 		consumer, err := s.js.Consumer(ctx, s.info.Stream, s.info.Name)
 		if err != nil {
@@ -311,6 +343,7 @@ func (s *session) watch(ctx context.Context) {
 			backoff.Sleep(ctx, time.Minute)
 		}
 		ackFloor = info.AckFloor.Stream
+		unsettled = info.NumAckPending > 0
 	}
 }
 
@@ -322,7 +355,5 @@ func (s *session) end() {
 	for _, number := range slices.Sorted(maps.Keys(s.held)) {
 		_ = s.held[number].Nak() // or it arrives again after ackWait
 	}
-	if s.conn.IsConnected() {
-		_ = s.conn.FlushTimeout(time.Second) // so that the answers are sent before the connection is closed
-	}
+	s.flush()
 }

@@ -17,7 +17,7 @@ type consumerRef struct {
 	consumer string
 }
 
-// Unsettled implements pubsub.Unsettler. It returns 0 for the consumers of the library.
+// Unsettled implements pubsub.Unsettler. It returns 0 for push consumers.
 func (d *driver) Unsettled(ctx context.Context, topic string) (int, error) {
 	if !d.settings.isForPull() {
 		return 0, nil
@@ -52,12 +52,9 @@ func (d *driver) consumerRefOf(ctx context.Context, topic string) (ref consumerR
 	if known, ok := d.consumers.Load(topic); ok {
 		return known.(consumerRef), nil
 	}
-	name := d.settings.StreamName
-	if name == "" {
-		name, err = d.js.StreamNameBySubject(ctx, topic)
-		if err != nil {
-			return ref, err
-		}
+	name, err := d.streamName(ctx, topic)
+	if err != nil {
+		return ref, err
 	}
 	ref.stream, err = d.js.Stream(ctx, name)
 	if err != nil {

@@ -1,0 +1,127 @@
+package jetstream
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+)
+
+const (
+	// maxHeader is the size limit of W3C's baggage, in bytes. The server refuses events with much larger headers.
+	maxHeader = 8192
+	// maxUnconfirmed is how many events of all bulk requests can wait for the server's answer.
+	maxUnconfirmed = 100_000
+	// longestConfirmation is when the client forgets such an event.
+	longestConfirmation = time.Minute
+)
+
+var _ contrib.BulkPublisher = (*driver)(nil)
+
+// outgoing is an event on its way to the server.
+type outgoing struct {
+	*nats.Msg
+	// id and source are those of a CloudEvent.
+	id, source string
+}
+
+// newOutgoing makes the server drop a CloudEvent if the topic had one with the same source and ID in the last minutes.
+func newOutgoing(ctx context.Context, topic string, data []byte, metadata map[string]string) outgoing {
+	m := nats.NewMsg(topic)
+	m.Data = data
+	var event struct{ ID, Source, SpecVersion string }
+	err := json.Unmarshal(data, &event)
+	if err == nil && event.ID != "" && event.SpecVersion != "" {
+		// The topics of a stream share their IDs, and a header cannot have all characters.
+		parts := []string{topic, event.Source, event.ID}
+		if by := pubsub.FailedBy(metadata); by != "" {
+			parts = append(parts, by)
+		}
+		if era := pubsub.Era(ctx); era != "" {
+			parts = append(parts, era)
+		}
+		m.Header.Set(jetstream.MsgIDHeader, hash(parts...))
+	}
+	for _, name := range pubsub.ContextHeaders {
+		if value := metadata[name]; value != "" && len(value) <= maxHeader {
+			m.Header.Set(name, value)
+		}
+	}
+	if origin := metadata[pubsub.OriginKey]; origin != "" && len(origin) <= 2*maxHeader {
+		m.Header.Set(pubsub.OriginKey, origin)
+	}
+	return outgoing{m, event.ID, event.Source}
+}
+
+// Publish returns when the server has the event.
+func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
+	m := newOutgoing(ctx, req.Topic, req.Data, req.Metadata)
+	ctx, cancel := d.whileConnected(ctx)
+	defer cancel()
+	ack, err := d.js.PublishMsg(ctx, m.Msg)
+	if errors.Is(err, nats.ErrMaxPayload) && m.Header.Get(pubsub.OriginKey) != "" { // the dead letter matters more
+		m.Header.Del(pubsub.OriginKey)
+		ack, err = d.js.PublishMsg(ctx, m.Msg)
+	}
+	if errors.Is(err, context.Canceled) {
+		return context.Cause(ctx)
+	}
+	if err == nil {
+		d.warnIfDropped(m, ack)
+	}
+	return err
+}
+
+// BulkPublish sends all events in order, and then waits for the server's answers. It returns an error if any has failed.
+func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequest) (response contrib.BulkPublishResponse, err error) {
+	ctx, cancel := d.whileConnected(ctx)
+	defer cancel()
+	messages := make([]outgoing, len(req.Entries))
+	answers := make([]jetstream.PubAckFuture, len(req.Entries))
+	failures := make([]error, len(req.Entries))
+	for i, e := range req.Entries {
+		messages[i] = newOutgoing(ctx, req.Topic, e.Event, e.Metadata)
+		failures[i] = context.Cause(ctx)
+		if failures[i] == nil {
+			answers[i], failures[i] = d.js.PublishMsgAsync(messages[i].Msg, jetstream.WithRetryAttempts(0)) // a retry would change the order
+		}
+	}
+	for i, failure := range failures {
+		if failure == nil {
+			failure = d.awaitAnswer(ctx, messages[i], answers[i])
+		}
+		if failure != nil {
+			err = failure
+			response.FailedEntries = append(response.FailedEntries, contrib.BulkPublishResponseFailedEntry{EntryId: req.Entries[i].EntryId, Error: failure})
+		}
+	}
+	return response, err
+}
+
+func (d *driver) awaitAnswer(ctx context.Context, m outgoing, answer jetstream.PubAckFuture) error {
+	confirmed := answer.Ok()
+	select {
+	case ack := <-confirmed:
+		d.warnIfDropped(m, ack)
+		return nil
+	case err := <-answer.Err():
+		return err
+	case <-ctx.Done():
+		if len(confirmed) > 0 { // the server has answered before the end
+			return nil
+		}
+		return context.Cause(ctx)
+	}
+}
+
+func (d *driver) warnIfDropped(m outgoing, ack *jetstream.PubAck) {
+	if ack.Duplicate {
+		d.log.Warnf("the server has dropped the event %q of %q, because the topic %s already had one with this id and source", m.id, m.source, m.Subject)
+	}
+}

@@ -1,0 +1,156 @@
+package jetstream
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/nats-io/nats.go"
+	"golang.org/x/time/rate"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+)
+
+// This file has the consumers with a durableName or a queueGroupName, to which the server pushes events. They
+// have the configuration that Dapr gives them, so existing ones stay in use.
+
+// drainTimeout is how long a subscription that ends tries to hand back its events.
+const drainTimeout = 3 * time.Second
+
+// Subscribe subscribes with a push consumer until the context ends.
+func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
+	end, err := d.subscribeToPush(ctx, req.Topic, false, handler)
+	if err == nil {
+		context.AfterFunc(ctx, end)
+	}
+	return err
+}
+
+// subscribeToPush creates the consumer, unless it exists. The caller calls end after ctx has ended.
+func (d *driver) subscribeToPush(ctx context.Context, topic string, ordered bool, handler contrib.Handler) (end func(), err error) {
+	if !d.conn.IsConnected() { // requests would wait for their time-out
+		return nil, errDisconnected
+	}
+	stream, err := d.streamName(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	js, err := d.settings.pushAPI(d.conn)
+	if err != nil {
+		return nil, err
+	}
+	consumer, err := js.AddConsumer(stream, d.settings.pushConsumer(topic, d.conn.NewInbox()))
+	if err != nil {
+		return nil, fmt.Errorf("create the consumer: %w", err)
+	}
+	p := &pushSession{
+		driver: d, topic: topic, handler: handler, parallel: !ordered && d.settings.mode() == contrib.Parallel,
+		blockedLog: rate.Sometimes{Interval: time.Minute},
+	}
+	receive := func(m *nats.Msg) { p.receive(ctx, m) }
+	subscription, err := js.QueueSubscribe(topic, d.settings.QueueGroupName, receive, nats.Bind(stream, consumer.Name), nats.ManualAck())
+	if err != nil {
+		return nil, fmt.Errorf("subscribe to the consumer %s: %w", consumer.Name, err)
+	}
+	drained := make(chan struct{})
+	subscription.SetClosedHandler(func(string) { close(drained) })
+	return func() {
+		err := subscription.Drain() // handle hands back the events that have arrived
+		if err == nil && d.conn.IsConnected() {
+			select {
+			case <-drained:
+			case <-time.After(drainTimeout):
+			}
+		}
+		p.wait()
+		d.flush()
+	}, nil
+}
+
+// pushSession passes the events of a push consumer to a handler.
+type pushSession struct {
+	*driver
+	topic      string
+	handler    contrib.Handler
+	parallel   bool
+	blockedLog rate.Sometimes
+	// handling has a reader for each event in the handler.
+	handling sync.RWMutex
+}
+
+// receive gets one event after the other from the client. The server's maxAckPending limits the parallel ones.
+func (p *pushSession) receive(ctx context.Context, m *nats.Msg) {
+	if p.parallel {
+		go p.handle(ctx, m)
+		return
+	}
+	p.handle(ctx, m)
+}
+
+func (p *pushSession) handle(ctx context.Context, m *nats.Msg) {
+	p.handling.RLock()
+	defer p.handling.RUnlock()
+	err := ctx.Err()
+	if err == nil {
+		err = p.handler(ctx, newMessage(m.Subject, m.Data, m.Header))
+	}
+	failed := err != nil && ctx.Err() == nil
+	if failed {
+		if p.settings.mode() != contrib.Parallel {
+			p.blockedLog.Do(func() {
+				p.log.Warnf("the topic is blocked for a second by each failure: %s (topic %s)", namedConsumer, p.topic)
+			})
+		}
+		backoff.Sleep(ctx, time.Second) // without an ackWait, the server sends the event again at once
+	}
+	// If an answer is lost, the event arrives again after ackWait.
+	switch {
+	case p.settings.AckPolicy == "none":
+	case err == nil:
+		_ = m.Ack()
+	case failed:
+		_ = m.NakWithDelay(p.settings.AckWait)
+	default:
+		_ = m.Nak()
+	}
+}
+
+// wait returns when the events in the handler are answered.
+func (p *pushSession) wait() {
+	p.handling.Lock()
+	defer p.handling.Unlock()
+}
+
+// pushAPI returns the client's older API, which accepts an existing consumer with another subject for its events.
+func (s *settings) pushAPI(conn *nats.Conn) (nats.JetStreamContext, error) {
+	switch {
+	case s.APIPrefix != "":
+		return conn.JetStream(nats.APIPrefix(s.APIPrefix))
+	case s.Domain != "":
+		return conn.JetStream(nats.Domain(s.Domain))
+	}
+	return conn.JetStream()
+}
+
+func (s *settings) pushConsumer(topic, inbox string) *nats.ConsumerConfig {
+	config := &nats.ConsumerConfig{
+		Durable: s.DurableName, DeliverGroup: s.QueueGroupName, DeliverSubject: inbox, FilterSubject: topic,
+		DeliverPolicy: pushDeliverPolicies[s.DeliverPolicy], OptStartSeq: s.StartSequence, OptStartTime: s.start(),
+		AckPolicy: nats.AckExplicitPolicy, AckWait: s.AckWait, BackOff: s.BackOff, MaxDeliver: s.MaxDeliver, MaxAckPending: s.MaxAckPending,
+		Replicas: s.Replicas, MemoryStorage: s.MemoryStorage, FlowControl: s.FlowControl, Heartbeat: s.Heartbeat, RateLimit: s.RateLimit,
+	}
+	switch s.AckPolicy {
+	case "all":
+		config.AckPolicy = nats.AckAllPolicy
+	case "none":
+		config.AckPolicy = nats.AckNonePolicy
+	}
+	return config
+}
+
+// pushDeliverPolicies has no entry for all, which is 0.
+var pushDeliverPolicies = map[string]nats.DeliverPolicy{
+	"last": nats.DeliverLastPolicy, "new": nats.DeliverNewPolicy, "sequence": nats.DeliverByStartSequencePolicy, "time": nats.DeliverByStartTimePolicy,
+}
