@@ -75,7 +75,10 @@ func (b *binding) Invoke(ctx context.Context, req *bindings.InvokeRequest) (*bin
 	if err != nil {
 		return nil, err
 	}
-	token := conn.Publish(cmp.Or(req.Metadata["topic"], b.settings.Topic), bindingQoS, b.settings.Retain, req.Data)
+	token, err := conn.send(ctx, cmp.Or(req.Metadata["topic"], b.settings.Topic), bindingQoS, b.settings.Retain, req.Data)
+	if err != nil {
+		return nil, err
+	}
 	return nil, conn.wait(ctx, token)
 }
 

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,22 +16,32 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
 )
 
 // maxWaiting is how many unacknowledged events a connection keeps. Servers send far fewer before they wait, except
 // with a qos of 0.
 const maxWaiting = 2000
 
+// maxUnconfirmed is how many events a connection publishes before it waits for the server. With a qos of 2, servers
+// drop the events beyond their own limit, so that has window instead.
+const maxUnconfirmed = 1000
+
 // link is a client ID, and its current connection.
 type link struct {
 	options client.ClientOptions
 	shared  bool
-	lock    chan struct{} // has a value while somebody uses conn
-	conn    *connection
+	// unconfirmed is the limit of published events that the server has not confirmed.
+	unconfirmed int
+	lock        chan struct{} // has a value while somebody uses conn
+	conn        *connection
 }
 
 func (d *driver) newLink(id string, clean bool) *link {
-	l := &link{options: d.options, shared: d.ClientID != "", lock: make(chan struct{}, 1)}
+	l := &link{options: d.options, shared: d.ClientID != "", unconfirmed: maxUnconfirmed, lock: make(chan struct{}, 1)}
+	if d.QoS == exactlyOnce {
+		l.unconfirmed = window
+	}
 	l.options.SetClientID(id).SetCleanSession(clean)
 	return l
 }
@@ -39,10 +50,11 @@ func (d *driver) newLink(id string, clean bool) *link {
 type connection struct {
 	client.Client
 	// shared says that the connection is for all subscriptions. Otherwise the server decides what belongs to its one.
-	shared bool
-	ended  context.Context //nolint:containedctx // it ends with the connection
-	end    context.CancelCauseFunc
-	slots  chan struct{} // has a value for each event in inbox
+	shared  bool
+	ended   context.Context //nolint:containedctx // it ends with the connection
+	end     context.CancelCauseFunc
+	slots   chan struct{} // has a value for each event in inbox
+	sending chan struct{} // has a value for each published event that the server has not confirmed
 
 	mu sync.Mutex
 	// inbox has the events that are not acknowledged, in order. The server sends those of a stored session at
@@ -70,7 +82,7 @@ func (l *link) connect(ctx context.Context) (*connection, error) {
 	if l.conn != nil && l.conn.ended.Err() == nil {
 		return l.conn, nil
 	}
-	c := &connection{shared: l.shared, slots: make(chan struct{}, maxWaiting), changed: make(chan struct{})}
+	c := &connection{shared: l.shared, slots: make(chan struct{}, maxWaiting), sending: make(chan struct{}, l.unconfirmed), changed: make(chan struct{})}
 	c.ended, c.end = context.WithCancelCause(context.Background())
 	o := l.options
 	o.SetConnectionLostHandler(func(_ client.Client, err error) {
@@ -82,7 +94,7 @@ func (l *link) connect(ctx context.Context) (*connection, error) {
 	if err := c.wait(ctx, token); err != nil {
 		c.end(err)
 		c.Disconnect(0)
-		return nil, fmt.Errorf("connect to the MQTT server: %w", err)
+		return nil, fmt.Errorf("connect to the MQTT server: %w", brokerurl.ConnectError(o.Servers[0], err))
 	}
 	l.conn = c
 	return c, nil
@@ -103,22 +115,54 @@ func (l *link) close() {
 func (c *connection) wait(ctx context.Context, t client.Token) error {
 	select {
 	case <-t.Done():
-		return t.Error()
 	case <-c.ended.Done():
-		return context.Cause(c.ended)
 	case <-ctx.Done():
-		return ctx.Err()
+	}
+	select {
+	case <-t.Done(): // an answer counts even if the connection has ended since
+		return t.Error()
+	default:
+		return cmp.Or(context.Cause(c.ended), ctx.Err())
+	}
+}
+
+// send publishes an event without waiting for the server's answer, unless too many are unconfirmed.
+func (c *connection) send(ctx context.Context, topic string, qos byte, retain bool, data []byte) (client.Token, error) {
+	if err := cmp.Or(context.Cause(c.ended), ctx.Err()); err != nil {
+		return nil, err
+	}
+	select {
+	case c.sending <- struct{}{}:
+	case <-c.ended.Done():
+		return nil, context.Cause(c.ended)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	// The client blocks for 30 seconds if the connection ends before it has taken the event.
+	taken := make(chan client.Token, 1)
+	go func() {
+		token := c.Publish(topic, qos, retain, data)
+		taken <- token
+		_ = c.wait(c.ended, token) // the server still counts the event when its caller has given up
+		<-c.sending
+	}()
+	select {
+	case token := <-taken:
+		return token, nil
+	case <-c.ended.Done():
+		return nil, context.Cause(c.ended)
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 }
 
 func (c *connection) subscribe(ctx context.Context, topic string, qos byte) error {
-	const highestQoS = 2 // the other codes are refusals
 	t := c.Subscribe(topic, qos, nil)
 	if err := c.wait(ctx, t); err != nil {
 		return err
 	}
 	for _, code := range t.(*client.SubscribeToken).Result() {
-		if code > highestQoS {
+		if code > exactlyOnce { // the other codes are refusals
 			return errors.New("the MQTT server has refused it: see its access rules")
 		}
 	}

@@ -12,20 +12,22 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"net/url"
 	"reflect"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
+	kitstrings "github.com/dapr/kit/strings"
 	client "github.com/eclipse/paho.mqtt.golang"
 	"github.com/eclipse/paho.mqtt.golang/packets"
 	"github.com/google/uuid"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
 )
 
 // settings are the component's metadata.
@@ -38,7 +40,12 @@ type settings struct {
 	QoS          byte   `mapstructure:"qos"`
 	Retain       bool   `mapstructure:"retain"`
 	CleanSession bool   `mapstructure:"cleanSession"`
+
+	ConcurrencyMode contrib.ConcurrencyMode `mapstructure:"concurrencyMode" mdignore:"true"`
 }
+
+// exactlyOnce is the highest qos.
+const exactlyOnce = 2
 
 type driver struct {
 	settings
@@ -57,7 +64,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	if err := kitmetadata.DecodeMetadata(m.Properties, &d.settings); err != nil {
 		return err
 	}
-	if d.QoS > 2 {
+	if d.QoS > exactlyOnce {
 		return fmt.Errorf("metadata qos is %d: use 0, 1 or 2", d.QoS)
 	}
 	err := d.configure()
@@ -84,7 +91,11 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 
 // configure makes the options of all connections from the settings.
 func (d *driver) configure() error {
-	if server, err := url.Parse(d.URL); err != nil || server.Host == "" {
+	server, err := brokerurl.Parse(d.URL)
+	if err != nil {
+		return fmt.Errorf("metadata url: %w", err)
+	}
+	if server.Host == "" {
 		return errors.New("metadata url is not the address of a server: write it as in mqtt://localhost:1883") // it can have a password
 	}
 	if err := checkText(d.ConsumerID + d.ClientID); err != nil {
@@ -95,7 +106,8 @@ func (d *driver) configure() error {
 		return err
 	}
 	// After a reconnect of its own, the client reports events as published that the server has never confirmed.
-	d.options = *client.NewClientOptions().AddBroker(d.URL).SetTLSConfig(tls).SetAutoAckDisabled(true).SetAutoReconnect(false)
+	d.options = *client.NewClientOptions().SetTLSConfig(tls).SetAutoAckDisabled(true).SetAutoReconnect(false)
+	d.options.Servers = append(d.options.Servers, server)
 	return nil
 }
 
@@ -109,14 +121,23 @@ func refusesID(err error) bool {
 const window = 20
 
 // Behaviour implements pubsub.Declarer.
-func (*driver) Behaviour() pubsub.Behaviour {
-	return pubsub.Behaviour{
+func (d *driver) Behaviour() pubsub.Behaviour {
+	b := pubsub.Behaviour{
 		KeepsOrder: true, Parallel: 100, CheckTopic: checkTopic, Matches: matches, Window: window,
 		WindowReason: fmt.Sprintf("at least %d events fail or are slow. MQTT cannot hand an event back, and a server sends no more while its limit of "+
 			"unacknowledged events is reached (max_inflight_messages of mosquitto is %[1]d); a deadLetterTopic avoids this", window),
 		OrderedReason: fmt.Sprintf("an event fails or is slow. With orderedBy, MQTT must get acknowledgments in order, so a server sends only "+
 			"a few more events (mosquitto: %d); a deadLetterTopic avoids this", window-1),
 	}
+	if d.QoS == 0 { // the server expects no acknowledgments
+		b.Window = 0
+		b.OrderedReason = ""
+	}
+	if d.ConcurrencyMode == contrib.Single {
+		b.Parallel = 1
+		b.ParallelSetting = contrib.ConcurrencyKey
+	}
+	return b
 }
 
 // Features implements contrib.PubSub.
@@ -132,20 +153,52 @@ func (*driver) GetComponentMetadata() (names metadata.MetadataMap) {
 
 // Publish returns when the server has confirmed the event. With a qos of 0, it confirms nothing.
 func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
-	retain := d.Retain
-	if given := req.Metadata["retain"]; given != "" {
-		var err error
-		retain, err = strconv.ParseBool(given)
-		if err != nil {
-			return fmt.Errorf("metadata retain is %q: use true or false", given)
-		}
-	}
 	conn, err := d.publisher.connect(ctx)
 	if err != nil {
 		return err
 	}
-	token := conn.Publish(req.Topic, d.QoS, retain, req.Data)
+	token, err := d.send(ctx, conn, req.Topic, req.Data, req.Metadata)
+	if err != nil {
+		return err
+	}
 	return conn.wait(ctx, token)
+}
+
+// BulkPublish implements contrib.BulkPublisher. It sends all entries in their order, and then waits for the server.
+// The block has put all metadata into the entries.
+func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequest) (res contrib.BulkPublishResponse, err error) {
+	conn, err := d.publisher.connect(ctx)
+	if err != nil {
+		return contrib.NewBulkPublishResponse(req.Entries, err), err
+	}
+	tokens := make([]client.Token, len(req.Entries))
+	results := make([]error, len(req.Entries))
+	for i, entry := range req.Entries {
+		tokens[i], results[i] = d.send(ctx, conn, req.Topic, entry.Event, entry.Metadata)
+	}
+	for i, result := range results {
+		if result == nil {
+			result = conn.wait(ctx, tokens[i])
+		}
+		if result != nil {
+			res.FailedEntries = append(res.FailedEntries, contrib.BulkPublishResponseFailedEntry{EntryId: req.Entries[i].EntryId, Error: result})
+			err = cmp.Or(err, result)
+		}
+	}
+	return res, err
+}
+
+// send applies the metadata of an event, and sends it.
+func (d *driver) send(ctx context.Context, conn *connection, topic string, data []byte, properties map[string]string) (client.Token, error) {
+	retain := d.Retain
+	if given := properties["retain"]; given != "" {
+		var err error
+		retain, err = strconv.ParseBool(given)
+		if err != nil {
+			return nil, fmt.Errorf("metadata retain is %q: use true or false", given)
+		}
+	}
+	return conn.send(ctx, topic, d.QoS, retain, data)
 }
 
 // Subscribe is not used, because this driver has Receive.
@@ -179,7 +232,11 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, orde
 		release()
 		return nil, nil, fmt.Errorf("subscribe to the topic %s: %w", req.Topic, err)
 	}
+	unsubscribe := d.CleanSession || kitstrings.IsTruthy(req.Metadata["unsubscribeOnClose"])
 	return conn.events(ctx, req.Topic, ordered), func() {
+		if unsubscribe && conn.ended.Err() == nil {
+			conn.Unsubscribe(req.Topic).WaitTimeout(time.Second)
+		}
 		conn.requeue(req.Topic)
 		release()
 	}, nil
