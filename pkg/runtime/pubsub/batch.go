@@ -96,7 +96,7 @@ type entry struct {
 
 func (b *Block) newBatcher(br *broker, s *subscription) *batcher {
 	parallel, _ := br.parallel(s)
-	maxSize := min(s.batchSize(), parallel, cmp.Or(br.Window, maxBatch))
+	maxSize := min(s.batchSize(), parallel, cmp.Or(br.windowOf(s), maxBatch))
 	q := &batcher{call: b.callHTTP, maxSize: maxSize, pending: make(map[batchKey]*batch)}
 	if !b.o.App.Protocol().IsHTTP() {
 		q.call = b.callGRPC

@@ -45,6 +45,8 @@ type Behaviour struct {
 
 	// Window is the number of unacknowledged events after which the broker stops sending, or 0.
 	Window int
+	// WindowGrows says that the driver raises Window for a bulk subscription, to twice the MaxMessagesCount of its request.
+	WindowGrows bool
 	// WindowReason explains Window to the user whose topic is blocked.
 	WindowReason string
 	// OrderedReason is not empty if one unacknowledged event stops an ordered subscription, and says why.
@@ -95,7 +97,7 @@ type Ordered interface {
 	Events(ctx context.Context, topic string) (events iter.Seq2[*Delivery, error], end func(), err error)
 }
 
-// Delivery is an event that the block settles with Acknowledge or Postpone. It may do so at any time and
+// Delivery is an event that the block settles with Acknowledge, Postpone or Reject. It may do so at any time and
 // from any goroutine. No other instance of the app gets the event until then.
 type Delivery struct {
 	*contrib.NewMessage
@@ -104,6 +106,9 @@ type Delivery struct {
 	// Postpone hands the event back to the broker, which delivers it again after the pause. After an
 	// error, the block still has the event. It is nil if the driver's Redelivery is Never.
 	Postpone func(pause time.Duration) error
+	// Reject is not nil if the user wants the broker to give an event up after its declared retries. The block then calls
+	// it instead of Acknowledge. The broker moves the event to a dead-letter queue of its own, or drops it.
+	Reject func() error
 	// Failures is how often the event was postponed before.
 	Failures int
 	// ID is the same for all deliveries of the event. It may be empty.

@@ -117,6 +117,14 @@ func (br *broker) parallel(s *subscription) (minLimit, maxLimit int) {
 	return minLimit, max(minLimit, maxSlots)
 }
 
+// windowOf returns the number of unacknowledged events after which the broker stops sending to the subscription, or 0.
+func (br *broker) windowOf(s *subscription) int {
+	if br.WindowGrows && s.BulkSubscribe.Enabled {
+		return max(br.Window, 2*s.batchSize())
+	}
+	return br.Window
+}
+
 // declaredRetries returns the policy with which the user has said how often the app gets an event, or nil.
 func (br *broker) declaredRetries() *resiliency.Policy {
 	if p := br.appTarget.Declared(); p != nil {

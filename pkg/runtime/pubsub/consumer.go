@@ -233,7 +233,7 @@ func (c *consumer) window(d *Delivery) (size int, reason string) {
 	if d.source != nil && c.broker.Window > 0 { // one event holds the place of its whole batch
 		return max(c.broker.Window/s.batchSize(), 1), c.broker.WindowReason
 	}
-	return c.broker.Window, c.broker.WindowReason
+	return c.broker.windowOf(c.current.Load()), c.broker.WindowReason
 }
 
 func (c *consumer) logBlocked(reason string) {

@@ -31,6 +31,8 @@ type event struct {
 	lastTraceParent string
 	// outage counts the attempts in a row that have not reached the app.
 	outage appOutage
+	// rejected says that the broker is to give the event up.
+	rejected bool
 }
 
 // The results of an event in the metrics.
@@ -70,7 +72,11 @@ func (e *event) process(ctx context.Context) {
 	if status == statusRetry {
 		return
 	}
-	if err := e.delivery.Acknowledge(); err != nil {
+	settle := e.delivery.Acknowledge
+	if e.rejected {
+		settle = e.delivery.Reject
+	}
+	if err := settle(); err != nil {
 		e.warn("cannot acknowledge an event, which will arrive again", "error", c.broker.secrets.Err(err))
 	}
 }
@@ -116,6 +122,7 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) (st
 			return statusSuccess
 		}
 		f := c.broker.newFailure(s, err, failures+1)
+		f.rejectable = e.delivery.Reject != nil
 		next, declared := decide(f)
 		droppedByApp := next == drop && errors.Is(err, errDropped)
 		if ctx.Err() != nil && !droppedByApp {
@@ -124,6 +131,9 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) (st
 		e.logFailure(next, s, err)
 		switch next {
 		case drop:
+			return statusDrop
+		case reject:
+			e.rejected = true
 			return statusDrop
 		case deadLetter:
 			e.releaseSlot(true)
@@ -280,6 +290,8 @@ func (e *event) logFailure(next action, s *subscription, err error) {
 		e.log(slog.LevelDebug, "event dropped", "reason", err)
 	case next == deadLetter:
 		e.log(slog.LevelWarn, "event moved to the dead-letter topic "+s.DeadLetterTopic, "reason", err)
+	case next == reject:
+		e.log(slog.LevelWarn, "event rejected: the broker moves it to its dead-letter queue, or drops it if there is none", "error", err)
 	case errors.Is(err, errDropped), errors.Is(err, errExpired):
 		e.log(slog.LevelWarn, "event dropped", "reason", err)
 	case next == drop:

@@ -18,6 +18,8 @@ type failure struct {
 	// redelivery and volatile are from the driver's Behaviour.
 	redelivery Redelivery
 	volatile   bool
+	// rejectable says that the event has Delivery.Reject.
+	rejectable bool
 }
 
 // newFailure describes the failed attempt with the number count, for an event of the subscription.
@@ -37,6 +39,8 @@ const (
 	drop action = iota + 1
 	// deadLetter publishes it to the dead-letter topic, and then acknowledges it.
 	deadLetter
+	// reject lets the broker give it up.
+	reject
 	// waitForApp keeps it in the sidecar until the app is back. No other event could be delivered either.
 	waitForApp
 	// keep keeps it in the sidecar, which sends it again after a pause.
@@ -65,6 +69,8 @@ func decide(f failure) (next action, declared bool) {
 	switch {
 	case exhausted && f.deadLetters:
 		return deadLetter, false
+	case exhausted && f.rejectable:
+		return reject, false
 	case exhausted && f.volatile && f.declared != nil:
 		return drop, false
 	case f.ordered: // later events must not overtake it

@@ -26,7 +26,9 @@ func broker(typ string, metadata map[string]string) pubsubtest.Broker {
 
 func TestRabbitMQ(t *testing.T) {
 	t.Parallel()
-	cable := servers.NewCable(t, servers.RabbitMQ(t))
+	server := servers.RabbitMQ(t)
+	t.Run("settings", func(t *testing.T) { rabbitMQSettings(t, server) })
+	cable := servers.NewCable(t, server)
 	t.Run("existing queues", func(t *testing.T) { existingQueues(t, cable.Address) })
 	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + cable.Address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
 	b.Disconnect, b.Durable = cable.Replug, true
@@ -39,6 +41,7 @@ func TestMQTT(t *testing.T) {
 	cable := servers.NewCable(t, servers.MQTT(t))
 	b := broker("pubsub.mqtt3", map[string]string{"url": "mqtt://" + cable.Address})
 	b.Copies, b.Blocks, b.NoHeaders, b.Disconnect, b.Wildcard, b.Separator = true, true, true, cable.Replug, "wild/+", "/"
+	b.ConnectionPerTopic = true // TestMQTTSettings counts the connections with a clientID
 	b.Meter = cable
 	pubsubtest.Run(t, b)
 }

@@ -141,7 +141,9 @@ func (b *Broker) manyTopics(t *testing.T) {
 	}
 	few := len(manyTopics) / 2
 	t.Logf("%d connections for %d topics", connections(), len(manyTopics))
-	within(t, patience, "the connections grow with the topics", func() bool { return connections() < few })
+	if !b.ConnectionPerTopic {
+		within(t, patience, "the connections grow with the topics", func() bool { return connections() < few })
+	}
 	// Heartbeats and one long poll for all topics stay below the limit.
 	within(t, patience, "idle subscriptions poll", func() bool {
 		const idle = 3 * time.Second

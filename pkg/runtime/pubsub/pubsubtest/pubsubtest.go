@@ -72,6 +72,8 @@ type Broker struct {
 	FixedTopics bool
 	// Meter watches all connections to the broker. It may be nil.
 	Meter Meter
+	// ConnectionPerTopic says that each subscription is a session at the broker, which needs its own connection.
+	ConnectionPerTopic bool
 	// Refused is an event that the driver or the broker refuses, also in a batch. It may be nil.
 	Refused *pubsub.Event
 	// Unbatched says that the component's settings allow only one event at a time, also with bulkSubscribe.
