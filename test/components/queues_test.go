@@ -126,7 +126,8 @@ func TestMQTTBindingWithAServerThatRefuses(t *testing.T) {
 func TestRabbitMQBinding(t *testing.T) {
 	t.Parallel()
 	host := "amqp://guest:guest@" + servers.RabbitMQ(t)
-	b := openBinding(t, "bindings.rabbitmq", settings{"host": host, "queueName": "orders"})
+	// With the long wait, the binding does not declare the queue again that the test deletes.
+	b := openBinding(t, "bindings.rabbitmq", settings{"host": host, "queueName": "orders", "reconnectWaitInSeconds": "3600"})
 	long := strings.Repeat("x", 256)
 	b.refuses(t, settings{long: "x"}, "at most 255 bytes")
 	b.refuses(t, settings{"messageID": long}, "at most 255 bytes")

@@ -2,6 +2,7 @@ package rabbitmq
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ import (
 
 // maxName is the length limit of names in bytes. The client cuts longer ones.
 const maxName = 255
+
+const maxPriorityArg = "x-max-priority"
 
 // builtIn are the exchanges that a server has by itself.
 var builtIn = []string{"amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.rabbitmq.event", "amq.rabbitmq.log", "amq.rabbitmq.trace", "amq.topic"}
@@ -54,24 +57,36 @@ func derive(name, infix string) string {
 	return fmt.Sprintf("%s%s%x", strings.ToValidUTF8(name[:min(len(name), longest)], ""), infix, sum[:6])
 }
 
-// queueType returns the arguments that choose the kind of queue.
-func queueType(req contrib.SubscribeRequest) (amqp.Table, error) {
+func deadLetterExchange(queue string) string { return "dlx-" + queue }
+func deadLetterQueue(queue string) string    { return "dlq-" + queue }
+
+func singleConsumer(req contrib.SubscribeRequest) bool {
+	return kitstrings.IsTruthy(req.Metadata["singleActiveConsumer"])
+}
+
+// queueType returns the kind of the subscription's queues.
+func (d *driver) queueType(req contrib.SubscribeRequest) (string, error) {
 	kind := cmp.Or(req.Metadata["queueType"], amqp.QueueTypeClassic)
-	if kind != amqp.QueueTypeClassic && kind != amqp.QueueTypeQuorum {
-		return nil, fmt.Errorf("metadata queueType is %q: use classic or quorum", kind)
+	temporary := d.DeletedWhenUnused || !d.Durable
+	switch {
+	case kind != amqp.QueueTypeClassic && kind != amqp.QueueTypeQuorum:
+		return "", fmt.Errorf("metadata queueType is %q: use classic or quorum", kind)
+	case kind == amqp.QueueTypeQuorum && temporary:
+		return "", errors.New("a quorum queue is permanent: set deletedWhenUnused to false and durable to true in the component")
 	}
-	return amqp.Table{amqp.QueueTypeArg: kind}, nil
+	return kind, nil
+}
+
+func (d *driver) declareTopic(c channel, topic string) error {
+	return c.ExchangeDeclare(topic, d.ExchangeKind, d.Durable, d.DeletedWhenUnused, false, false, nil)
 }
 
 // declareQueue declares the queue of a subscription. The server refuses an existing queue unless it gets the same
 // arguments, so they are those of Dapr.
-func (d *driver) declareQueue(channel *amqp.Channel, req contrib.SubscribeRequest, name string) error {
-	args, err := queueType(req)
-	if err != nil {
-		return err
-	}
-	d.limitLength(args)
-	for setting, arg := range map[string]string{"maxLen": amqp.QueueMaxLenArg, "maxLenBytes": amqp.QueueMaxLenBytesArg, "maxPriority": "x-max-priority"} {
+func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest, kind string) error {
+	args := amqp.Table{amqp.QueueTypeArg: kind}
+	s.limitLength(args)
+	for setting, arg := range map[string]string{"maxLen": amqp.QueueMaxLenArg, "maxLenBytes": amqp.QueueMaxLenBytesArg, "maxPriority": maxPriorityArg} {
 		given := req.Metadata[setting]
 		if given == "" {
 			continue
@@ -85,43 +100,55 @@ func (d *driver) declareQueue(channel *amqp.Channel, req contrib.SubscribeReques
 			args[arg] = uint8(min(n, math.MaxUint8))
 		}
 	}
-	if kitstrings.IsTruthy(req.Metadata["singleActiveConsumer"]) {
+	if singleConsumer(req) {
 		args[amqp.SingleActiveConsumerArg] = true
 	}
-	if err := d.declare(channel, req.Topic); err != nil {
+	if err := s.declareTopic(s.channel, s.topic); err != nil {
 		return err
 	}
-	if d.EnableDeadLetter {
-		args["x-dead-letter-exchange"] = "dlx-" + name
-		if err := d.declareDeadLetters(channel, name); err != nil {
+	if s.EnableDeadLetter {
+		args["x-dead-letter-exchange"] = deadLetterExchange(s.queue)
+		if err := s.declareDeadLetters(ctx); err != nil {
 			return err
 		}
 	}
-	if _, err := channel.QueueDeclare(name, d.Durable, d.DeletedWhenUnused, false, false, args); err != nil {
+	if _, err := s.channel.QueueDeclare(s.queue, s.Durable, s.DeletedWhenUnused, false, false, args); err != nil {
 		return err
 	}
 	for key := range strings.SplitSeq(req.Metadata["routingKey"], ",") {
+		key = strings.TrimSpace(key)
 		if len(key) > maxName {
 			return fmt.Errorf("a routingKey has at most %d bytes", maxName)
 		}
-		if err := channel.QueueBind(name, key, req.Topic, false, nil); err != nil {
+		if err := s.channel.QueueBind(s.queue, key, s.topic, false, nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// declareDeadLetters declares where the server puts the events that expire, or for which the queue has no room.
-func (d *driver) declareDeadLetters(channel *amqp.Channel, queue string) error {
-	if err := channel.ExchangeDeclare("dlx-"+queue, amqp.ExchangeFanout, true, d.DeletedWhenUnused, false, false, nil); err != nil {
+// declareDeadLetters declares where the server puts the events that are rejected, that expire, or for which the
+// queue has no room. A dead-letter queue that the user has made in another way, such as a quorum queue, stays as it is.
+func (s *session) declareDeadLetters(ctx context.Context) error {
+	exchange := deadLetterExchange(s.queue)
+	queue := deadLetterQueue(s.queue)
+	if err := s.channel.ExchangeDeclare(exchange, amqp.ExchangeFanout, true, s.DeletedWhenUnused, false, false, nil); err != nil {
 		return err
 	}
 	args := amqp.Table{"x-queue-mode": "lazy"}
-	d.limitLength(args)
-	if _, err := channel.QueueDeclare("dlq-"+queue, true, d.DeletedWhenUnused, false, false, args); err != nil {
-		return err
+	s.limitLength(args)
+	_, refusal := s.channel.QueueDeclare(queue, true, s.DeletedWhenUnused, false, false, args)
+	if hasCode(refusal, amqp.PreconditionFailed) {
+		if err := s.reopen(ctx); err != nil {
+			return err
+		}
+	} else if refusal != nil {
+		return refusal
 	}
-	return channel.QueueBind("dlq-"+queue, "", "dlx-"+queue, false, nil)
+	if err := s.channel.QueueBind(queue, "", exchange, false, nil); err != nil {
+		return errors.Join(refusal, err)
+	}
+	return nil
 }
 
 func (d *driver) limitLength(args amqp.Table) {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
+	"strings"
 	"sync"
 	"time"
 
@@ -14,191 +14,168 @@ import (
 	"github.com/google/uuid"
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
 )
 
-// A server sends only prefetchCount events before it waits for an answer, and it puts a refused event back at the
-// head of the queue. So a failed event moves to a second queue, with these headers. Their prefix has the version
-// of this format.
-const (
-	dueHeader      = "dapr-retry-v1-due" // in Unix milliseconds
-	failuresHeader = "dapr-retry-v1-failures"
-	idHeader       = "dapr-retry-v1-id"
+var errLost = errors.New("the RabbitMQ server has closed the connection, or deleted the queue")
 
-	// retryPrefetch is how many events of that queue wait in the sidecar until they are due.
-	retryPrefetch = 100
-	// postponeTimeout is how long the server has to store a failed event.
-	postponeTimeout = 5 * time.Second
-)
-
-// session reads the events of a topic over a connection of its own. The server stops reading from connections
-// that publish when it is short of memory, and it must still get acknowledgments then.
+// session reads the events of a topic over a channel of its own. So what the server refuses concerns no other topic.
 type session struct {
 	*driver
-	topic, retryQueue string
-	// noRetries says why there is no queue for failed events. It is nil if there is one.
+	topic, queue, retryQueue string
+	channel                  channel
+	// fresh has the messages of the queue, and failed those of the retry queue. That is nil if it cannot be read.
+	fresh, failed <-chan amqp.Delivery
+	// noRetries says why failed events cannot move to the retry queue. It is nil if they can.
 	noRetries error
-
-	// retries is the channel for publishing to that queue, and returned has the events that did not get there.
-	// The driver's lock is for them, too.
-	retries  *amqp.Channel
-	returned chan amqp.Return
 }
 
 // Receive implements pubsub.Receiver.
 func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bool) (events iter.Seq2[*pubsub.Delivery, error], end func(), err error) {
-	conn, err := d.dial()
-	if err != nil {
-		return nil, nil, err
+	if at := d.reconnectAt.Load(); at != nil {
+		backoff.Sleep(ctx, time.Until(*at))
 	}
-	// With the connection, the server takes back all events that are not acknowledged.
-	disconnect := func() { _ = conn.CloseDeadline(time.Now().Add(time.Second)) }
-	stopWatching := context.AfterFunc(ctx, disconnect)
-	defer stopWatching()
+	if ctx.Err() != nil {
+		return nil, nil, ctx.Err()
+	}
 	queue := d.queueName(req)
-	s := &session{driver: d, topic: req.Topic, retryQueue: derive(queue, ".retry-")}
-	channel, fresh, err := consume(conn, queue, d.PrefetchCount, d.AutoAck, func(c *amqp.Channel) error { return d.declareQueue(c, req, queue) })
+	s := &session{driver: d, topic: req.Topic, queue: queue, retryQueue: derive(queue, ".retry-")}
+	s.channel, err = d.receiving.channel(ctx)
 	if err != nil {
-		disconnect()
+		d.delayReconnect(ctx)
 		return nil, nil, err
 	}
-	var retryChannel *amqp.Channel
-	var failed <-chan amqp.Delivery
-	retryChannel, failed, s.noRetries = consume(conn, s.retryQueue, retryPrefetch, false, func(c *amqp.Channel) error {
-		args, _ := queueType(req) // declareQueue has checked it
-		_, err := c.QueueDeclare(s.retryQueue, d.Durable, d.DeletedWhenUnused, false, false, args)
-		return err
-	})
-
+	if err := s.subscribe(ctx, req); err != nil {
+		s.channel.release()
+		return nil, nil, fmt.Errorf("read the queue %s: %w", queue, err)
+	}
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	deliveries := make(chan *pubsub.Delivery)
-	lost := make(chan error, 2)
-	send := func(event *pubsub.Delivery) {
-		select {
-		case deliveries <- event:
-		case <-ctx.Done():
-		}
-	}
-	read := func(messages <-chan amqp.Delivery, f func(amqp.Delivery)) {
-		running.Go(func() {
-			for m := range messages {
-				f(m)
-			}
-			lost <- errors.New("the RabbitMQ server has closed the connection, or deleted the queue")
-		})
-	}
-	read(fresh, func(m amqp.Delivery) { send(s.delivery(ctx, m, d.AutoAck)) })
-	if s.noRetries == nil {
-		waiting := delay.New[*pubsub.Delivery]()
-		read(failed, func(m amqp.Delivery) {
-			due, _ := m.Headers[dueHeader].(int64)
-			waiting.Add(s.delivery(ctx, m, false), time.Until(time.UnixMilli(due)))
-		})
-		running.Go(func() {
-			for {
-				event, ok := waiting.Next(ctx)
-				if !ok {
-					return
-				}
-				send(event)
-			}
-		})
-	}
-	return pubsub.Channel(ctx, deliveries, lost), func() {
+	return s.read(ctx, &running), func() {
 		stop()
-		// The server drops acknowledgments that a channel has not processed when the connection ends.
-		timeout := time.AfterFunc(closeTimeout, disconnect)
-		defer timeout.Stop()
-		for _, c := range []*amqp.Channel{channel, retryChannel, s.retries} {
-			if c != nil {
-				_ = c.Close() // it fails if the connection was lost
-			}
-		}
-		disconnect()
+		s.channel.release()
 		running.Wait()
 	}, nil
 }
 
-// consume declares a queue and returns its events.
-func consume(conn *amqp.Connection, queue string, prefetch int, autoAck bool, declare func(*amqp.Channel) error) (*amqp.Channel, <-chan amqp.Delivery, error) {
-	channel, err := conn.Channel()
-	if err == nil {
-		err = declare(channel)
+// delayReconnect lets subscriptions wait for reconnectWaitSeconds, unless the caller has given up by itself.
+func (d *driver) delayReconnect(ctx context.Context) {
+	if ctx.Err() == nil {
+		d.reconnectAt.Store(new(time.Now().Add(d.ReconnectWaitSeconds)))
 	}
-	if err == nil {
-		err = channel.Qos(prefetch, 0, false)
-	}
-	var messages <-chan amqp.Delivery
-	if err == nil {
-		messages, err = channel.Consume(queue, uuid.NewString(), autoAck, false, false, false, nil)
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("read the queue %s: %w", queue, err)
-	}
-	return channel, messages, nil
 }
 
-func (s *session) delivery(ctx context.Context, m amqp.Delivery, acknowledged bool) *pubsub.Delivery {
-	failures, _ := m.Headers[failuresHeader].(int64)
-	id, _ := m.Headers[idHeader].(string)
-	event := &pubsub.Delivery{
-		NewMessage: &contrib.NewMessage{Topic: s.topic, Data: m.Body, Metadata: s.metadata(&m)}, Failures: int(failures), ID: cmp.Or(id, uuid.NewString()),
-		Acknowledge: func() error {
-			if acknowledged {
-				return nil
-			}
-			return m.Ack(false)
-		},
-	}
-	event.Postpone = func(pause time.Duration) error {
-		headers := amqp.Table{}
-		maps.Copy(headers, m.Headers)
-		headers[dueHeader] = time.Now().Add(pause).UnixMilli()
-		headers[failuresHeader] = failures + 1
-		headers[idHeader] = event.ID
-		err := s.postpone(ctx, amqp.Publishing{
-			Headers: headers, Body: m.Body, DeliveryMode: m.DeliveryMode,
-			ContentType: m.ContentType, MessageId: m.MessageId, CorrelationId: m.CorrelationId, Type: m.Type,
-		})
-		if err == nil {
-			_ = event.Acknowledge() // without a connection, it is in both queues
-		}
+// subscribe declares both queues, and begins to consume them.
+func (s *session) subscribe(ctx context.Context, req contrib.SubscribeRequest) error {
+	kind, err := s.queueType(req)
+	if err != nil {
 		return err
+	}
+	if err := s.declareQueue(ctx, req, kind); err != nil {
+		return err
+	}
+	_, err = s.channel.QueueDeclare(s.retryQueue, s.Durable, s.DeletedWhenUnused, false, false, amqp.Table{amqp.QueueTypeArg: kind})
+	if err == nil {
+		s.failed, err = s.channel.consume(s.retryQueue, retryPrefetch)
+	}
+	if err != nil {
+		s.noRetries = fmt.Errorf("read the queue %s: %w", s.retryQueue, err)
+		if err := s.reopen(ctx); err != nil {
+			return err
+		}
+	}
+	if singleConsumer(req) {
+		s.noRetries = errSingleConsumer
+	}
+	s.fresh, err = s.channel.consume(s.queue, s.prefetch(req))
+	return err
+}
+
+// reopen replaces the channel, which the server closes when it refuses something.
+func (s *session) reopen(ctx context.Context) error {
+	c, err := s.receiving.channel(ctx)
+	if err != nil {
+		return err
+	}
+	s.channel.release()
+	s.channel = c
+	return nil
+}
+
+// consume returns the messages of a queue. The limit is for this consumer alone.
+func (c channel) consume(queue string, prefetch int) (<-chan amqp.Delivery, error) {
+	if err := c.Qos(prefetch, 0, false); err != nil {
+		return nil, err
+	}
+	return c.Consume(queue, uuid.NewString(), false, false, false, false, nil)
+}
+
+// read returns the events of both queues. Its goroutines end after ctx and the channel have.
+func (s *session) read(ctx context.Context, running *sync.WaitGroup) iter.Seq2[*pubsub.Delivery, error] {
+	deliveries := make(chan *pubsub.Delivery)
+	lost := make(chan error, 2)
+	send := func(m *incoming) {
+		select {
+		case deliveries <- s.delivery(ctx, m):
+			if m.acknowledged {
+				// The server's own automatic mode has no prefetch limit, and would move the whole queue into the sidecar.
+				_ = m.Ack(false)
+			}
+		case <-ctx.Done():
+		}
+	}
+	each := func(messages <-chan amqp.Delivery, f func(amqp.Delivery)) {
+		running.Go(func() {
+			for m := range messages {
+				f(m)
+			}
+			if s.channel.conn.IsClosed() {
+				s.delayReconnect(ctx)
+			}
+			lost <- errLost
+		})
+	}
+	each(s.fresh, func(m amqp.Delivery) { send(&incoming{Delivery: m, acknowledged: s.AutoAck}) })
+	if s.failed == nil {
+		return pubsub.Channel(ctx, deliveries, lost)
+	}
+	waiting := delay.New[*incoming]()
+	each(s.failed, func(m amqp.Delivery) {
+		due, _ := m.Headers[dueHeader].(int64)
+		waiting.Add(&incoming{Delivery: m, retried: true}, time.Until(time.UnixMilli(due)))
+	})
+	running.Go(func() {
+		for m, ok := waiting.Next(ctx); ok; m, ok = waiting.Next(ctx) {
+			if at, expires := m.expires(); expires && time.Now().After(at) {
+				err := s.reject(ctx, m)
+				if err == nil {
+					continue
+				}
+			}
+			send(m)
+		}
+	})
+	return pubsub.Channel(ctx, deliveries, lost)
+}
+
+func (s *session) delivery(ctx context.Context, m *incoming) *pubsub.Delivery {
+	id, _ := m.Headers[idHeader].(string)
+	id = cmp.Or(id, uuid.NewString())
+	event := &pubsub.Delivery{
+		NewMessage: &contrib.NewMessage{Topic: s.topic, Data: m.Body, Metadata: s.metadata(m)}, Failures: int(m.failures()), ID: id,
+		Acknowledge: m.acknowledge,
+		Postpone:    func(pause time.Duration) error { return s.postpone(ctx, m, id, pause) },
+	}
+	if !s.RequeueInFailure {
+		event.Reject = func() error { return s.reject(ctx, m) }
 	}
 	return event
 }
 
-// postpone returns nil when the queue for failed events has the message.
-func (s *session) postpone(ctx context.Context, message amqp.Publishing) (err error) {
-	if s.noRetries != nil {
-		return s.noRetries
-	}
-	s.mu.Lock()
-	if s.retries == nil || s.retries.IsClosed() {
-		s.retries, err = s.newChannel(true)
-		if err == nil {
-			// The client stops reading while this channel is full. Each held event can add one.
-			s.returned = s.retries.NotifyReturn(make(chan amqp.Return, 2000))
-		}
-	}
-	channel := s.retries
-	returned := s.returned
-	s.mu.Unlock()
-	if err == nil && len(returned) == 0 {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), postponeTimeout)
-		defer cancel()
-		err = store(ctx, channel, "", s.retryQueue, true, message)
-	}
-	if len(returned) > 0 {
-		return fmt.Errorf("somebody has deleted the queue %s", s.retryQueue)
-	}
-	return err
-}
-
 // metadata returns the metadata that the library's driver gives to the app, and the trace context.
-func (s *session) metadata(m *amqp.Delivery) map[string]string {
+func (s *session) metadata(m *incoming) map[string]string {
 	all := make(map[string]string)
 	for _, name := range pubsub.ContextHeaders {
 		if value, _ := m.Headers[name].(string); value != "" {
@@ -217,7 +194,7 @@ func (s *session) metadata(m *amqp.Delivery) map[string]string {
 		if bytes, ok := value.([]byte); ok {
 			value = string(bytes)
 		}
-		if value != nil && name != dueHeader && name != failuresHeader && name != idHeader {
+		if value != nil && !strings.HasPrefix(name, retryPrefix) {
 			all["metadata."+name] = fmt.Sprint(value)
 		}
 	}
