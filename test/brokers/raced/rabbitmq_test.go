@@ -2,19 +2,123 @@ package raced
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"maps"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
 	library "github.com/dapr/components-contrib/pubsub/rabbitmq"
+	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/rabbitmq"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
+
+// rabbit is a server that the tests of settings share.
+type rabbit struct {
+	address string
+	admin   *amqp.Connection
+}
+
+// rabbitMQSettings tests what the settings of both drivers do at the server.
+func rabbitMQSettings(t *testing.T, address string) {
+	t.Helper()
+	admin, err := amqp.Dial("amqp://guest:guest@" + address)
+	require.NoError(t, err)
+	defer admin.Close()
+	r := &rabbit{address, admin}
+	var group sync.WaitGroup // most of them mostly wait
+	for name, test := range map[string]func(*testing.T){
+		"login":                     r.login,
+		"invalid values":            r.invalid,
+		"declarations":              r.declarations,
+		"routing keys":              r.routingKeys,
+		"message properties":        r.messageProperties,
+		"prefetching":               r.prefetch,
+		"automatic acknowledgments": r.autoAck,
+		"failed events":             r.failedEvents,
+		"the user's own queues":     r.ownQueues,
+		"events that wait":          r.waitingEvents,
+		"a single consumer":         r.singleConsumer,
+		"connections":               r.connections,
+		"bulk publishing":           r.bulk,
+		"bulk subscriptions":        r.batches,
+		"a binding's queue":         r.bindingQueue,
+		"a binding's events":        r.bindingEvents,
+	} {
+		group.Go(func() { t.Run(name, test) })
+	}
+	group.Wait()
+}
+
+func (r *rabbit) settings(more properties) properties {
+	// A busy machine can take long for a login.
+	url := "amqp://guest:guest@" + r.address + "?connection_timeout=60000"
+	return merged(properties{"connectionString": url, "consumerID": "app", "deletedWhenUnused": "false"}, more)
+}
+
+func (r *rabbit) open(t *testing.T, settings properties) driver {
+	t.Helper()
+	return openDriver(t, rabbitmq.New(quiet()), r.settings(settings))
+}
+
+func (r *rabbit) channel(t *testing.T) *amqp.Channel {
+	t.Helper()
+	c, err := r.admin.Channel()
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// requireQueue creates a queue, or fails if it exists with other properties.
+func (r *rabbit) requireQueue(t *testing.T, name string, durable, autoDelete bool, args amqp.Table) {
+	t.Helper()
+	_, err := r.channel(t).QueueDeclare(name, durable, autoDelete, false, false, args)
+	require.NoError(t, err)
+}
+
+// awaitQueue waits until a queue has so many consumers, and so many messages that it has not sent to them.
+func (r *rabbit) awaitQueue(t *testing.T, name string, consumers, ready int) {
+	t.Helper()
+	eventually.NoError(t, eventually.Limit, func() error {
+		c, err := r.admin.Channel()
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		q, err := c.QueueDeclarePassive(name, false, false, false, false, nil)
+		if err == nil && (q.Consumers != consumers || q.Messages != ready) {
+			return fmt.Errorf("the queue is %+v", q)
+		}
+		return err
+	})
+}
+
+// take removes the first message of a queue.
+func (r *rabbit) take(t *testing.T, queue string) (m amqp.Delivery) {
+	t.Helper()
+	c := r.channel(t)
+	eventually.True(t, func() (ok bool) {
+		var err error
+		m, ok, err = c.Get(queue, true)
+		require.NoError(t, err)
+		return ok
+	}, "%s has a message", queue)
+	return m
+}
+
+// retryQueue returns the name that is part of the storage format.
+func retryQueue(queue string) string {
+	sum := sha256.Sum256([]byte(queue))
+	return fmt.Sprintf("%s.retry-%x", queue, sum[:6])
+}
 
 // existingQueues checks that queues which the library's driver has declared open with their events. Dapr and our
 // first release use that driver.
@@ -23,7 +127,8 @@ func existingQueues(t *testing.T, address string) {
 	for topic, tt := range map[string]struct{ component, subscription map[string]string }{
 		"plain":    {},
 		"limited":  {component: map[string]string{"enableDeadLetter": "true", "maxLen": "100", "maxLenBytes": "100000"}},
-		"quorum":   {subscription: map[string]string{"queueType": "quorum", "singleActiveConsumer": "true", "queueName": "mine"}},
+		"quorum":   {subscription: map[string]string{"queueType": "quorum", "queueName": "mine"}},
+		"only":     {subscription: map[string]string{"singleActiveConsumer": "true"}},
 		"priority": {component: map[string]string{"exchangeKind": "topic"}, subscription: map[string]string{"maxPriority": "300", "routingKey": "a,key"}},
 	} {
 		open := func(d contrib.PubSub) contrib.PubSub {
@@ -41,7 +146,14 @@ func existingQueues(t *testing.T, address string) {
 
 		d := open(rabbitmq.New(log))
 		require.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: topic, Data: []byte("x"), Metadata: map[string]string{"routingKey": "key", "messageID": "1"}}))
-		for failures := range 3 { // each time with a new connection
+		if tt.subscription["singleActiveConsumer"] != "" { // its failed events stay in the sidecar
+			s := subscribe(t, d.(driver), topic, tt.subscription)
+			s.expect(t, "x")
+			s.end()
+			require.NoError(t, d.Close())
+			continue
+		}
+		for failures := range 3 { // each time with a new channel
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			events, end, err := d.(pubsub.Receiver).Receive(ctx, req, false)
 			require.NoError(t, err, topic)
