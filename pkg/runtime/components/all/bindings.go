@@ -2,7 +2,6 @@ package all
 
 import (
 	"github.com/dapr/components-contrib/bindings/alicloud/tablestore"
-	"github.com/dapr/components-contrib/bindings/aws/dynamodb"
 	"github.com/dapr/components-contrib/bindings/aws/ses"
 	"github.com/dapr/components-contrib/bindings/azure/blobstorage"
 	"github.com/dapr/components-contrib/bindings/azure/cosmosdb"
@@ -12,7 +11,6 @@ import (
 	"github.com/dapr/components-contrib/bindings/sftp"
 	"github.com/dapr/components-contrib/bindings/twilio/sendgrid"
 	"github.com/dapr/components-contrib/bindings/twilio/sms"
-	"github.com/dapr/components-contrib/bindings/zeebe/command"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/library"
@@ -25,7 +23,7 @@ import (
 func init() {
 	r := &binding.Drivers
 	r.Register("bindings.alicloud.tablestore", components.LibraryBinding(tablestore.NewAliCloudTableStore))
-	r.Register("bindings.aws.dynamodb", components.LibraryBinding(dynamodb.NewDynamoDB))
+	r.Register("bindings.aws.dynamodb", components.LibraryBinding(library.NewDynamoDB))
 	r.Register("bindings.aws.s3", components.LibraryBinding(library.NewS3))
 	r.Register("bindings.aws.ses", components.LibraryBinding(ses.NewAWSSES))
 	r.Register("bindings.aws.sns", components.LibraryBinding(library.NewSNS))
@@ -48,6 +46,6 @@ func init() {
 	r.Register("bindings.sftp", components.LibraryBinding(sftp.NewSftp))
 	r.Register("bindings.twilio.sendgrid", components.LibraryBinding(sendgrid.NewSendGrid))
 	r.Register("bindings.twilio.sms", components.LibraryBinding(sms.NewSMS))
-	r.Register("bindings.zeebe.command", components.LibraryBinding(command.NewZeebeCommand))
+	r.Register("bindings.zeebe.command", components.LibraryBinding(library.NewZeebeCommand))
 	r.Register("bindings.zeebe.jobworker", components.LibraryBinding(library.NewZeebeJobWorker))
 }
