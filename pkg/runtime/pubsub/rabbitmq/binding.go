@@ -212,7 +212,7 @@ func (b *binding) Read(ctx context.Context, handler bindings.Handler) error {
 // handle waits until somebody reads, passes the event on, and answers the server. Without a connection, the
 // event arrives again.
 func (b *binding) handle(ctx context.Context, m *amqp.Delivery) {
-	event := &bindings.ReadResponse{Data: m.Body, Metadata: make(map[string]string, len(m.Headers))}
+	event := &bindings.ReadResponse{Data: m.Body, ContentType: &m.ContentType, Metadata: make(map[string]string, len(m.Headers))}
 	for name, value := range m.Headers {
 		if text, ok := value.(string); ok {
 			event.Metadata[url.QueryEscape(name)] = text // the name becomes that of an HTTP header
