@@ -30,7 +30,8 @@ type pathSetting struct {
 // pathSettings leaves out what a driver creates, such as the rootPath of bindings.localstorage.
 var pathSettings = []pathSetting{
 	{names: `azureCertificateFile caCertificatePath knownHostsFile kubeconfigPath oauth2ClientSecretPath oauth2CredentialsFile
-		pemPath secretsFile spnCertificateFile tls_client_cert tls_client_key vaultTokenMountPath`},
+		pemPath secretsFile spnCertificateFile vaultTokenMountPath`},
+	{names: "tls_client_cert tls_client_key", paths: unless(pemBlock)},
 	{names: "sslRootCert", paths: unless(`^system$`)},
 	{types: "bindings.http", names: "MTLSClientCert MTLSClientKey MTLSRootCA", paths: unless(pemBlock)},
 	{types: "pubsub.pulsar", names: "publicKey privateKey", paths: unless(pemBlock)},
