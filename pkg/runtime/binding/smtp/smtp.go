@@ -143,7 +143,7 @@ func (s *settings) compose(data []byte) (from string, recipients []string, messa
 }
 
 func (s *settings) send(ctx context.Context, from string, recipients []string, message []byte) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(s.Host, strconv.Itoa(s.Port)))
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(strings.Trim(s.Host, "[]"), strconv.Itoa(s.Port)))
 	if err != nil {
 		return err
 	}
