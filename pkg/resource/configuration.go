@@ -75,7 +75,7 @@ type SelectorField struct {
 // Tracing says which requests are traced and where the spans are sent.
 type Tracing struct {
 	// SamplingRate is the share of requests that are traced, from "0" (none) to "1"
-	// (all). Default: 0.
+	// (all). Default: 0, or 1 if OTEL_EXPORTER_OTLP_ENDPOINT is set.
 	SamplingRate string `json:"samplingRate,omitempty"`
 	// Stdout writes spans to the standard output.
 	Stdout bool   `json:"stdout,omitempty"`
