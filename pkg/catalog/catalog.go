@@ -123,15 +123,15 @@ var guards = strings.Fields(`
 	audience caCert enableHostVerification forceHTTPS hostPublicKey issuer keys knownHostsFile MTLSRootCA
 	pemPath publicKey sslRootCert strictSandbox tlsEnable`)
 
-// CheckSettings finds unknown names in spec.metadata. A near miss of a setting that is not set has that setting
-// in Meant. The mistakes are harmless, because the driver ignores the name, unless the setting is
+// CheckSettings finds unknown names in spec.metadata, and settings without effect. A near miss of a setting that is
+// not set has that setting in Meant. The mistakes are harmless, because the driver ignores the name, unless the setting is
 // required, restricts access or encrypts.
 func CheckSettings(c *resource.Component) []*resource.Error {
 	known := Find(c.Spec.Type, c.Spec.Version)
 	if known == nil || len(known.Settings) == 0 {
 		return nil
 	}
-	var mistakes []*resource.Error
+	mistakes := known.checkEffects(c)
 	for i, item := range c.Spec.Metadata {
 		if known.Reads(item.Name) || lists(unlisted, item.Name) {
 			continue

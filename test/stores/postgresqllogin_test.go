@@ -91,7 +91,7 @@ func refusePGLogins(t *testing.T, secure *tls.Config) (port string) {
 	return port
 }
 
-// Settings of state.postgresql and state.cockroachdb and configuration.postgresql and bindings.postgresql: connectionString, host, hostaddr, port, database, user, password, sslRootCert.
+// Settings of state.postgres* and state.cockroachdb and configuration.postgres* and bindings.postgres*: connectionString, host, hostaddr, port, database, user, password, sslRootCert.
 func TestPostgreSQLLogin(t *testing.T) {
 	t.Parallel()
 	secure, root := sqlCertificate(t)
@@ -147,7 +147,7 @@ func TestSQLErrorsQuoteNoPassword(t *testing.T) {
 	}
 }
 
-// Settings of state.postgresql and configuration.postgresql and bindings.postgresql: useAzureAD, useAWSIAM, awsAccessKey, awsSecretKey.
+// Settings of state.postgres* and configuration.postgres* and bindings.postgres*: useAzureAD, useAWSIAM, awsAccessKey, awsSecretKey.
 func TestPostgreSQLLoginAtAzureAndAWS(t *testing.T) {
 	identity := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `{"access_token":"token for %s","expires_in":3600}`, r.FormValue("resource"))

@@ -99,10 +99,10 @@ func wantOwnTimeout(t *testing.T, s component.Spec, lock func()) {
 	require.NoError(t, ctx.Err())
 }
 
-// Settings of state.postgresql and state.cockroachdb and configuration.postgresql and bindings.postgresql: maxConns, connectionMaxIdleTime, queryExecMode, timeout.
-// Settings of state.postgresql and state.cockroachdb: tableName, metadataTableName, cleanupInterval.
-// Settings of state.postgresql: tablePrefix.
-// Settings of configuration.postgresql: table, notifyChannel, connMaxIdleTime.
+// Settings of state.postgres* and state.cockroachdb and configuration.postgres* and bindings.postgres*: maxConns, connectionMaxIdleTime, queryExecMode, timeout.
+// Settings of state.postgres* and state.cockroachdb: tableName, metadataTableName, cleanupInterval.
+// Settings of state.postgres*: tablePrefix.
+// Settings of configuration.postgres*: table, notifyChannel, connMaxIdleTime.
 func TestPostgreSQLSettings(t *testing.T) {
 	t.Parallel()
 	server := servers.Postgres(t)
