@@ -189,6 +189,8 @@ demo: ## run two apps with their sidecars, and kill a third in the middle of a w
 
 bench: build ## measure latency, throughput, CPU time and memory
 	$(RUN) ./test/bench
+	@.ci/deps test
+	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
 
 SOAK_TIME ?= 30m
 soak: build ## call two sidecars for SOAK_TIME (30m), and compare their memory at the beginning and the end
