@@ -29,7 +29,7 @@ const (
 // never run.
 var experiences = map[string]experience{
 	"bindings.alicloud.tablestore":    {mock, "Alibaba Cloud Table Store. Primary keys must be strings"},
-	"bindings.aws.dynamodb":           {"`moto`", "the data is the item. Send integers above 2^53 as strings, or they are rounded"},
+	"bindings.aws.dynamodb":           {"`moto`", "the data is the item"},
 	"bindings.aws.s3":                 {"`moto`", "`metadata.key` is the name of the object"},
 	"bindings.aws.ses":                {mock, "sends e-mails. The data is a JSON string with HTML, also over gRPC"},
 	"bindings.aws.sns":                {"`moto`", "the data is `{\"subject\": …, \"message\": …}`. Without a subject, subscribers get the subject `<nil>`"},
@@ -65,7 +65,7 @@ var experiences = map[string]experience{
 	"configuration.kubernetes":      {mock, "`configMapName` is a ConfigMap in the namespace of the pod. Its service account needs a Role that allows `list` and `watch` on `configmaps`"},
 	"configuration.postgres":        {server, "as `configuration.postgresql`"},
 	"configuration.postgresql":      {server, "`table` has the columns `key`, `value`, `version` and `metadata`. To report changes, it needs [a trigger](configuration.md#postgresql). Keys in requests have only ASCII letters, digits, dots, slashes and underscores"},
-	"configuration.redis":           {server, "an item is a string, such as `on`, or `on\\|\\|2` with the version 2. In a Redis Cluster, your app gets only some of the changes"},
+	"configuration.redis":           {server, "an item is a string, such as `on`, or `on\\|\\|2` with the version 2"},
 
 	"conversation.anthropic":   {"`aimock`", "Claude, by default `claude-sonnet-4-6`. `maxTokens` limits an answer with its reasoning, by default to 4096 tokens"},
 	"conversation.aws.bedrock": {"`aimock`", ""},
@@ -73,9 +73,9 @@ var experiences = map[string]experience{
 	"conversation.echo":        {local, "answers with the text that it gets. For tests, without a model"},
 	"conversation.googleai":    {"`aimock`", "Gemini"},
 	"conversation.huggingface": {"`aimock`", "Hugging Face"},
-	"conversation.mistral":     {"`aimock`", ""},
+	"conversation.mistral":     {"`aimock`", "Mistral, by default `ministral-8b-latest`"},
 	"conversation.ollama":      {"`aimock`", "models on your own machine. Needs no `key`"},
-	"conversation.openai":      {"`aimock`", "also Azure OpenAI, with `apiType: azure`, and all products with the same API, with their address as `endpoint`"},
+	"conversation.openai":      {"`aimock`", "OpenAI, by default `gpt-6-luna`. Also Azure OpenAI, with `apiType: azure`, and all products with the same API, with their address as `endpoint`"},
 
 	"crypto.azure.keyvault":          {unopened, "the keys stay in the vault"},
 	"crypto.dapr.jwks":               {local, "a set of JSON Web Keys: inline, in a file or at a URL. The `kid` is the name of the key"},
@@ -106,7 +106,7 @@ var experiences = map[string]experience{
 	"pubsub.mqtt3":                   {server, "every instance of your app gets all events, and needs its own `consumerID`, such as `{podName}`. Each topic has a connection with the client ID `CONSUMERID-TOPIC`. With `clientID`, all topics share one connection with exactly that ID, as in Dapr. The sidecar does the same with the `consumerID` if the server refuses other IDs"},
 	"pubsub.pulsar":                  {mock, ""},
 	"pubsub.rabbitmq":                {server, "set `deletedWhenUnused: \"false\"`. Otherwise RabbitMQ deletes the queue while your app is away, with its events. `publisherConfirm` is `true` and `deliveryMode` is `2` unless you set them, so that no event is lost. Failed events wait in a second queue, `QUEUE.retry-HASH`. For it, the account needs the right to declare it and to write to `amq.default`"},
-	"pubsub.redis":                   {server + ": alone and as a cluster", "Redis streams. Each subscription is a consumer of its own in the group `consumerID`"},
+	"pubsub.redis":                   {server + ": alone and as a cluster", "Redis streams. Each subscription is a consumer of its own in the group `consumerID`. Subscriptions share their connections, and idle ones wait with `XREAD`; an account without `XREAD` and `XREVRANGE` polls. With more than 4 busy topics, an event that follows a pause can wait 250 ms"},
 	"pubsub.solace.amqp":             {mock, "every instance of your app gets all events of a topic, and none are kept while it is away. Subscribe to `queue:NAME` to share and keep them. After a lost connection, restart the sidecar"},
 
 	"secretstores.aws.parameterstore": {"`moto`", ""},
@@ -118,9 +118,9 @@ var experiences = map[string]experience{
 	"secretstores.local.env":          {local, "environment variables of the sidecar"},
 	"secretstores.local.file":         {local, "a JSON file, for development"},
 
-	"state.aws.dynamodb":         {"`dynalite`; transactions with `moto`", "needs a table whose key is a string with the name `key`. Values expire only if you set `ttlAttributeName`"},
+	"state.aws.dynamodb":         {"`dynalite`; transactions with `moto`", "needs a table whose key is a string with the name `key`. Values expire only if you set `ttlAttributeName`. Bulk requests are faster with the permissions `BatchGetItem` and `BatchWriteItem`"},
 	"state.azure.blobstorage":    {"`azurite`", "v1 stores keys without their prefix, so all apps share them: use v2 for new stores. Keys must not contain `\\` and control characters"},
-	"state.azure.cosmosdb":       {"`cosmosdb-server`, without expiry and rollback", "needs a container with the partition key `/partitionKey`. A transaction with several keys needs the metadata `partitionKey`, and so do the reads of these keys. Keys must not contain `/`, `\\`, control characters and emoji; Azure also advises against `?` and `#`. Bytes that are a JSON object of more than 800 KiB lose their spaces, unless `contentType` is not JSON. A strong read has the consistency of the account, so actors and workflows need an account with Strong, or with Bounded Staleness in one region. A query reads its results twice, to get all digits of their numbers"},
+	"state.azure.cosmosdb":       {"`cosmosdb-server`, without expiry and rollback", "needs a container with the partition key `/partitionKey`. A transaction with several keys needs the metadata `partitionKey`, and so do the reads of these keys. Keys must not contain `/`, `\\`, control characters and emoji; Azure also advises against `?` and `#`. Bytes that are a JSON object of more than 800 KiB lose their spaces, unless `contentType` is not JSON. A strong read has the consistency of the account, so actors and workflows need an account with Strong, or with Bounded Staleness in one region"},
 	"state.azure.tablestorage":   {"`azurite`", "keys must not contain `/`, `\\`, `#`, `?` and control characters. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode. A write with an etag can bring back a key that is deleted at the same moment"},
 	"state.cassandra":            {server, "a strong read uses the level `ALL` and a strong save `QUORUM`; eventual ones use `ONE` and `ANY`. All other requests use the metadata `consistency`, which is `All` by default"},
 	"state.cloudflare.workerskv": {mock, "the shortest TTL is 60 seconds"},
@@ -129,11 +129,11 @@ var experiences = map[string]experience{
 	"state.gcp.firestore":        {mock, "needs Datastore mode. Values above 1500 bytes need `noIndex: true`. A value that is not UTF-8 is stored in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
 	"state.in-memory":            {local, "loses its data when the sidecar stops"},
 	"state.memcached":            {server, "keys must not contain spaces and control characters. A full server evicts old values"},
-	"state.mongodb":              {server, "transactions need a replica set, which can have one member. Strong reads, which actors and workflows make, go to the primary. Queries see the fields of values that were saved as JSON"},
+	"state.mongodb":              {server, "transactions need a replica set, which can have one member. Strong reads, which actors and workflows make, go to the primary. Queries see the fields of values that were saved as JSON. `username` and `password` may be escaped for a URL, and must be if they contain `%` before two hex digits"},
 	"state.mysql":                {server, "keys are case-sensitive. In a table that Dapr has created, [they may not be](state.md#keys-in-the-database): the sidecar then logs a warning"},
 	"state.postgres":             {server, "PostgreSQL. Keys must not contain NUL"},
 	"state.postgresql":           {server, "PostgreSQL. Keys must not contain NUL"},
-	"state.redis":                {server + ": alone, with Sentinel, and as a cluster", "on a Redis Cluster, all keys of a transaction must be in the same hash slot, and keys cannot be listed. A write with strong consistency fails if [the replicas](state.md#guarantees) do not confirm it"},
+	"state.redis":                {server + ": alone, with Sentinel, and with shards; queries only against a mock", "with shards, all keys of an app's transaction must be in the same hash slot; [actors](actors.md#redis-with-shards) and workflows have no such limit. A write with strong consistency fails if [the replicas](state.md#guarantees) do not confirm it"},
 	"state.sqlite":               {local, "`dapr init` installs it as `statestore`"},
 	"state.sqlserver":            {"a mock server that checks the writes and executes no SQL", "first-writes take an application lock, which was checked only against the mock. Dapr's sidecars do not take it. Keys cannot be listed. Keys must not end with a space. With the server's default collation, keys that differ only in case are the same key. v1 stores a value that is not UTF-8 in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
 }

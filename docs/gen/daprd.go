@@ -42,6 +42,7 @@ const daprdEnvironment = `
 | ` + "`DAPR_LOCAL_SERVICE`, `DAPR_LOCAL_STARTER`" + ` | the folder of the [built-in placement and scheduler](self-hosted.md#placement-and-the-scheduler), and where to ask for their start. ` + "`dapr run`" + ` sets both |
 | ` + "`DAPR_JOIN`" + ` | ` + "`true`" + ` accepts [sessions](join.md), and ` + "`holder`" + ` makes the first session the app; set by the injector |
 | ` + "`DAPR_JOIN_IDLE`" + ` | how long a holder runs without a session; 5m by default |
+| ` + "`DAPR_SECRET_REFRESH_INTERVAL`" + ` | default of ` + "`--secret-refresh-interval`" + ` |
 | ` + "`DAPR_SCHEDULER_HOST_ADDRESS_DNS_A`" + ` | default of ` + "`--scheduler-host-address`" + ` |
 | ` + "`DAPR_HTTP_DISABLE_H2C`" + ` | ` + "`true`" + ` turns off HTTP/2 without TLS |
 | ` + "`DAPR_DISABLE_DIRECT_CONNECTIONS`" + ` | ` + "`true`" + ` turns off [direct connections](security.md#direct-connections), as the flag with the same name does |
