@@ -2,9 +2,11 @@ package catalog_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -143,5 +145,27 @@ func TestOnlyANearMissOfAnUnsetSettingIsAnError(t *testing.T) {
 		mistakes := catalog.CheckSettings(tt.c)
 		require.Len(t, mistakes, 1)
 		require.Equal(t, tt.harmless, mistakes[0].Harmless, mistakes[0].Message)
+	}
+}
+
+func TestSettingsWithoutEffect(t *testing.T) {
+	for _, tt := range []struct{ typ, item, warning string }{
+		{"state.redis", "{name: idleCheckFrequency, value: 1m}", "idleCheckFrequency has no effect: a connection is checked each time it is taken from the pool"},
+		{"state.redis", "{name: IDLECHECKFREQUENCY, envRef: CHECK}", "IDLECHECKFREQUENCY has no effect: a connection is checked each time it is taken from the pool"},
+		{"state.redis", "{name: idleCheckFrequency, value: ''}", ""},
+		{"state.sqlite", "{name: outboxDiscardWhenMissingState, value: 'false'}", "outboxDiscardWhenMissingState has no effect: the events of a failed transaction are always dropped"},
+		{"state.sqlite", "{name: outboxDiscardWhenMissingState, value: 'True'}", ""},
+		{"pubsub.redis", "{name: processingTimeout, value: 1m}", ""},
+		{"bindings.http", "{name: caCert, value: text}", "bindings.http does not use caCert"},
+		{"bindings.kafka", "{name: caCert, value: text}", ""},
+	} {
+		c := withMetadata(tt.typ, "v1")
+		require.NoError(t, yaml.Unmarshal([]byte("["+tt.item+"]"), &c.Spec.Metadata))
+		var warnings []string
+		for _, mistake := range catalog.CheckSettings(c) {
+			require.True(t, mistake.Harmless, tt.item)
+			warnings = append(warnings, mistake.Message)
+		}
+		require.Equal(t, tt.warning, strings.Join(warnings, "\n"), tt.item)
 	}
 }

@@ -8,78 +8,75 @@ var all = []Component{
 	}, Required: []string{
 		"endpoint", "instanceName", "tableName",
 	}, Settings: []string{
-		"accessKey", "accessKeyID", "accessKeySecret", "caCert", "clientCert", "clientKey", "contentType", "direction",
-		"endpoint", "errorIfNot2XX", "instanceName", "publishTopic", "route", "tableName", "topics", "ttlInSeconds",
+		"accessKey", "accessKeyID", "accessKeySecret", "direction", "endpoint", "instanceName", "route", "tableName",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl",
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.aws.dynamodb", Version: "v1", Title: "AWS DynamoDB", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"table",
 	}, Settings: []string{
-		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "endpoint", "errorIfNot2XX",
-		"publishTopic", "region", "route", "secretKey", "sessionToken", "table", "topics", "ttlInSeconds",
+		"accessKey", "direction", "endpoint", "region", "route", "secretKey", "sessionToken", "table",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
 		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
 		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
+		"ttlinseconds",
 	}},
 	{Type: "bindings.aws.s3", Version: "v1", Title: "AWS S3", OnlyInAll: true, Capabilities: []string{
 		"bulkCreate", "bulkDelete", "bulkGet", "create", "delete", "get", "list", "presign",
 	}, Required: []string{
 		"bucket",
 	}, Settings: []string{
-		"accessKey", "bucket", "caCert", "clientCert", "clientKey", "contentType", "decodeBase64", "direction",
-		"disableSSL", "encodeBase64", "endpoint", "errorIfNot2XX", "filePath", "forcePathStyle", "insecureSSL", "presignTTL",
-		"publishTopic", "region", "route", "secretKey", "sessionToken", "storageClass", "topics", "ttlInSeconds",
+		"accessKey", "bucket", "decodeBase64", "direction", "disableSSL", "encodeBase64", "endpoint", "filePath",
+		"forcePathStyle", "insecureSSL", "presignTTL", "region", "route", "secretKey", "sessionToken", "storageClass",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
 		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
 		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
+		"ttlinseconds",
 	}},
 	{Type: "bindings.aws.ses", Version: "v1", Title: "AWS Simple Email Service (SES)", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
-		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "emailBcc", "emailCc",
-		"emailFrom", "emailTo", "errorIfNot2XX", "publishTopic", "region", "route", "secretKey", "sessionToken",
-		"subject", "topics", "ttlInSeconds",
+		"accessKey", "direction", "emailBcc", "emailCc", "emailFrom", "emailTo", "region", "route",
+		"secretKey", "sessionToken", "subject",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "endpoint", "httpclient",
 		"logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn",
-		"ttl",
+		"ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.aws.sns", Version: "v1", Title: "AWS SNS", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"topicArn",
 	}, Settings: []string{
-		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "endpoint", "errorIfNot2XX",
-		"publishTopic", "region", "route", "secretKey", "sessionToken", "topicArn", "topics", "ttlInSeconds",
+		"accessKey", "direction", "endpoint", "region", "route", "secretKey", "sessionToken", "topicArn",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
 		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
 		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
+		"ttlinseconds",
 	}},
 	{Type: "bindings.aws.sqs", Version: "v1", Title: "AWS SQS", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"queueName",
 	}, Settings: []string{
-		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "endpoint", "errorIfNot2XX",
-		"publishTopic", "queueName", "region", "route", "secretKey", "sessionToken", "topics", "ttlInSeconds",
+		"accessKey", "direction", "endpoint", "queueName", "region", "route", "secretKey", "sessionToken",
 	}, AlsoRead: []string{
 		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger",
 		"metadata", "priority", "properties", "queryindexname", "rawpayload", "trustanchorarn", "trustprofilearn", "ttl",
+		"ttlinseconds",
 	}},
 	{Type: "bindings.azure.blobstorage", Version: "v1", Title: "Azure Blob Storage", OnlyInAll: true, Capabilities: []string{
 		"bulkCreate", "bulkDelete", "bulkGet", "create", "delete", "get", "list", "presign",
 	}, Required: []string{
 		"containerName",
 	}, Settings: []string{
-		"accountKey", "accountName", "caCert", "clientCert", "clientKey", "connectionString", "containerName", "contentType",
-		"decodeBase64", "direction", "disableEntityManagement", "endpoint", "errorIfNot2XX", "publicAccessLevel", "publishTopic", "retryCount",
-		"route", "topics", "ttlInSeconds",
+		"accountKey", "accountName", "connectionString", "containerName", "decodeBase64", "direction", "disableEntityManagement", "endpoint",
+		"publicAccessLevel", "retryCount", "route",
 	}, AlsoRead: []string{
 		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
 		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
@@ -87,15 +84,14 @@ var all = []Component{
 		"pagestraversed", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
 		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
 		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
-		"tenantid", "ttl",
+		"tenantid", "ttl", "ttlinseconds",
 	}, Alternatives: map[string][]string{"containerName": {"container", "storageaccountcontainer"}}},
 	{Type: "bindings.azure.cosmosdb", Version: "v1", Title: "Azure Cosmos DB (SQL API)", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"url", "database", "collection",
 	}, Settings: []string{
-		"caCert", "clientCert", "clientKey", "collection", "contentType", "database", "direction", "errorIfNot2XX",
-		"masterKey", "partitionKey", "publishTopic", "route", "topics", "ttlInSeconds", "url",
+		"collection", "database", "direction", "masterKey", "partitionKey", "route", "url",
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword",
 		"azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
@@ -103,13 +99,12 @@ var all = []Component{
 		"microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
 		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
 		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename",
-		"tenantid", "ttl",
+		"tenantid", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.azure.eventgrid", Version: "v1", Title: "Azure Event Grid", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
-		"accessKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "eventSubscriptionName",
-		"handshakePort", "publishTopic", "route", "scope", "subscriberEndpoint", "topicEndpoint", "topics", "ttlInSeconds",
+		"accessKey", "direction", "eventSubscriptionName", "handshakePort", "route", "scope", "subscriberEndpoint", "topicEndpoint",
 	}, AlsoRead: []string{
 		"accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid",
 		"azureclientsecret", "azurecloud", "azureenvironment", "azuresubscriptionid", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath",
@@ -117,55 +112,53 @@ var all = []Component{
 		"microsoftentraidauthmethods", "priority", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate",
 		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
 		"storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "subscriptionid", "table",
-		"tablename", "tenantid", "ttl",
+		"tablename", "tenantid", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.azure.eventhubs", Version: "v1", Title: "Azure Event Hubs", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
-		"caCert", "clientCert", "clientKey", "connectionString", "consumerGroup", "consumerID", "contentType", "direction",
-		"enableEntityManagement", "enableInOrderMessageDelivery", "errorIfNot2XX", "eventHub", "eventHubNamespace", "getAllMessageProperties", "messageRetentionInDays", "partitionCount",
-		"publishTopic", "resourceGroupName", "route", "storageAccountKey", "storageAccountName", "storageConnectionString", "storageContainerName", "subscriptionID",
-		"topics", "ttlInSeconds",
+		"connectionString", "consumerGroup", "consumerID", "direction", "enableEntityManagement", "enableInOrderMessageDelivery", "eventHub", "eventHubNamespace",
+		"getAllMessageProperties", "messageRetentionInDays", "partitionCount", "resourceGroupName", "route", "storageAccountKey", "storageAccountName", "storageConnectionString",
+		"storageContainerName", "subscriptionID",
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey",
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
 		"azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
-		"backoffpolicy", "backoffrandomizationfactor", "certificatedata", "certificatepassword", "certificatepath", "checkpointfrequencyperpartition", "clientid", "clientsecret",
-		"cloud", "concurrencymode", "container", "containername", "credentialprovider", "decodebase64", "disableentitymanagement", "endpoint",
-		"entraidauthmethods", "getblobretrycount", "handler", "httpclient", "logger", "maxawaitdurationms", "maxbulksubawaitdurationms", "maxbulksubcount",
-		"maxmessagescount", "message-id", "metadata", "microsoftentraidauthmethods", "priority", "properties", "publicaccesslevel", "queryindexname",
-		"queue", "queueendpointurl", "queuename", "rawpayload", "region", "secretkey", "sessiontoken", "spncertificate",
-		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer",
-		"storageaccountendpoint", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "topic",
-		"trustanchorarn", "trustprofilearn", "ttl", "x-opt-enqueued-time", "x-opt-offset", "x-opt-partition-key", "x-opt-sequence-number",
+		"backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword", "certificatepath", "checkpointfrequencyperpartition", "clientcert",
+		"clientid", "clientkey", "clientsecret", "cloud", "concurrencymode", "container", "containername", "credentialprovider",
+		"decodebase64", "disableentitymanagement", "endpoint", "entraidauthmethods", "getblobretrycount", "handler", "httpclient", "logger",
+		"maxawaitdurationms", "maxbulksubawaitdurationms", "maxbulksubcount", "maxmessagescount", "message-id", "metadata", "microsoftentraidauthmethods", "priority",
+		"properties", "publicaccesslevel", "queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "region",
+		"secretkey", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid",
+		"storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
+		"tablename", "tenantid", "topic", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "x-opt-enqueued-time",
+		"x-opt-offset", "x-opt-partition-key", "x-opt-sequence-number",
 	}},
 	{Type: "bindings.azure.servicebusqueues", Version: "v1", Title: "Azure Service Bus Queues", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"queueName",
 	}, Settings: []string{
-		"autoDeleteOnIdleInSec", "caCert", "clientCert", "clientKey", "connectionString", "contentType", "defaultMessageTimeToLiveInSec", "direction",
-		"disableEntityManagement", "errorIfNot2XX", "handlerTimeoutInSec", "lockDurationInSec", "lockRenewalInSec", "maxActiveMessages", "maxConcurrentHandlers", "maxConnectionRecoveryInSec",
-		"maxDeliveryCount", "maxRetriableErrorsPerSec", "minConnectionRecoveryInSec", "namespaceName", "publishInitialRetryIntervalInMs", "publishMaxRetries", "publishTopic", "queueName",
-		"route", "timeoutInSec", "topics", "ttlInSeconds",
+		"autoDeleteOnIdleInSec", "connectionString", "defaultMessageTimeToLiveInSec", "direction", "disableEntityManagement", "handlerTimeoutInSec", "lockDurationInSec", "lockRenewalInSec",
+		"maxActiveMessages", "maxConcurrentHandlers", "maxConnectionRecoveryInSec", "maxDeliveryCount", "maxRetriableErrorsPerSec", "minConnectionRecoveryInSec", "namespaceName", "publishInitialRetryIntervalInMs",
+		"publishMaxRetries", "queueName", "route", "timeoutInSec", "ttlInSeconds",
 	}, AlsoRead: []string{
 		"accesskey", "accountkey", "accountname", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey",
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
 		"azureenvironment", "azuretenantid", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
-		"backoffpolicy", "backoffrandomizationfactor", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
-		"concurrencymode", "consumerid", "container", "containername", "correlationid", "credentialprovider", "endpoint", "entity",
-		"entraidauthmethods", "httpclient", "id", "label", "logger", "maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions",
-		"maxmessagescount", "maxretriableeps", "metadata", "microsoftentraidauthmethods", "priority", "properties", "publishinitialretryinternalinms", "queryindexname",
-		"queue", "queueendpointurl", "rawpayload", "region", "requiresessions", "secretkey", "sessionidletimeout", "sessiontoken",
-		"spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount",
-		"storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table",
-		"tablename", "tenantid", "trustanchorarn", "trustprofilearn", "ttl",
+		"backoffpolicy", "backoffrandomizationfactor", "cacert", "certificatedata", "certificatepassword", "certificatepath", "clientcert", "clientid",
+		"clientkey", "clientsecret", "cloud", "concurrencymode", "consumerid", "container", "containername", "correlationid",
+		"credentialprovider", "endpoint", "entity", "entraidauthmethods", "httpclient", "id", "label", "logger",
+		"maxawaitdurationms", "maxbulksubcount", "maxconcurrentsesions", "maxmessagescount", "maxretriableeps", "metadata", "microsoftentraidauthmethods", "priority",
+		"properties", "publishinitialretryinternalinms", "queryindexname", "queue", "queueendpointurl", "rawpayload", "region", "requiresessions",
+		"secretkey", "sessionidletimeout", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
+		"spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey", "storageaccountname", "storageaccountqueue",
+		"storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "trustanchorarn", "trustprofilearn", "ttl",
 	}, Alternatives: map[string][]string{"queueName": {"queue", "storageaccountqueue"}}},
 	{Type: "bindings.azure.signalr", Version: "v1", Title: "Azure SignalR", OnlyInAll: true, Capabilities: []string{
 		"clientNegotiate", "create",
 	}, Settings: []string{
-		"accessKey", "caCert", "clientCert", "clientKey", "connectionString", "contentType", "direction", "endpoint",
-		"errorIfNot2XX", "hub", "publishTopic", "route", "topics", "ttlInSeconds",
+		"accessKey", "connectionString", "direction", "endpoint", "hub", "route",
 	}, AlsoRead: []string{
 		"accountkey", "accountname", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid",
 		"azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid",
@@ -173,15 +166,15 @@ var all = []Component{
 		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
 		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
 		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl",
+		"ttlinseconds",
 	}},
 	{Type: "bindings.azure.storagequeues", Version: "v1", Title: "Azure Storage Queues", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"accountName", "queueName",
 	}, Settings: []string{
-		"accountKey", "accountName", "caCert", "clientCert", "clientKey", "contentType", "decodeBase64", "direction",
-		"encodeBase64", "errorIfNot2XX", "initialVisibilityDelay", "pollingInterval", "publishTopic", "queueEndpoint", "queueName", "route",
-		"topics", "ttl", "ttlInSeconds", "visibilityTimeout",
+		"accountKey", "accountName", "decodeBase64", "direction", "encodeBase64", "initialVisibilityDelay", "pollingInterval", "queueEndpoint",
+		"queueName", "route", "ttl", "visibilityTimeout",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "azureadauthmethods", "azureauthmethods",
 		"azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud", "azureenvironment", "azuretenantid",
@@ -192,15 +185,14 @@ var all = []Component{
 		"queue", "queueendpointurl", "rawpayload", "region", "secretkey", "sessiontoken", "spncertificate", "spncertificatefile",
 		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint",
 		"storageaccountkey", "storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid",
-		"trustanchorarn", "trustprofilearn",
+		"trustanchorarn", "trustprofilearn", "ttlinseconds",
 	}, Alternatives: map[string][]string{"accountName": {"storageaccount", "storageaccountname"}, "queueName": {"queue", "storageaccountqueue"}}},
 	{Type: "bindings.cron", Version: "v1", Title: "Cron", Required: []string{
 		"schedule",
 	}, Settings: []string{
-		"caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "publishTopic", "route",
-		"schedule", "topics", "ttlInSeconds",
+		"direction", "route", "schedule",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl",
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.gcp.bucket", Version: "v1", Title: "GCP Storage Bucket", OnlyInAll: true, Capabilities: []string{
 		"bulkGet", "copy", "create", "delete", "get", "list", "move", "rename",
@@ -208,25 +200,25 @@ var all = []Component{
 	}, Required: []string{
 		"bucket",
 	}, Settings: []string{
-		"authProviderX509CertURL", "authURI", "bucket", "caCert", "clientCert", "clientEmail", "clientID", "clientKey",
-		"clientX509CertURL", "contentType", "decodeBase64", "direction", "encodeBase64", "errorIfNot2XX", "privateKey", "privateKeyID",
-		"projectID", "publishTopic", "route", "signTTL", "tokenURI", "topics", "ttlInSeconds", "type",
+		"authProviderX509CertURL", "authURI", "bucket", "clientEmail", "clientID", "clientX509CertURL", "contentType", "decodeBase64",
+		"direction", "encodeBase64", "privateKey", "privateKeyID", "projectID", "route", "signTTL", "tokenURI",
+		"type",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "auth_provider_x509_cert_url", "auth_uri", "awsaccesskey", "awsregion", "awssecretkey",
 		"backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor",
 		"client_email", "client_id", "client_x509_cert_url", "credentialprovider", "endpoint", "httpclient", "key", "logger",
 		"metadata", "name", "priority", "private_key", "private_key_id", "project_id", "properties", "queryindexname",
 		"rawpayload", "region", "secretkey", "sessiontoken", "token_uri", "trustanchorarn", "trustprofilearn", "ttl",
+		"ttlinseconds",
 	}},
 	{Type: "bindings.gcp.pubsub", Version: "v1", Title: "Google Cloud Pub/Sub", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
-		"auth_provider_x509_cert_url", "auth_uri", "caCert", "clientCert", "clientKey", "client_email", "client_id", "client_x509_cert_url",
-		"contentType", "direction", "errorIfNot2XX", "private_key", "private_key_id", "project_id", "publishTopic", "route",
-		"subscription", "token_uri", "topic", "topics", "ttlInSeconds", "type",
+		"auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "direction", "private_key", "private_key_id",
+		"project_id", "route", "subscription", "token_uri", "topic", "type",
 	}, AlsoRead: []string{
 		"authproviderx509certurl", "authuri", "clientemail", "clientid", "clientx509certurl", "priority", "privatekey", "privatekeyid",
-		"projectid", "queryindexname", "rawpayload", "tokenuri", "ttl",
+		"projectid", "queryindexname", "rawpayload", "tokenuri", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.http", Version: "v1", Title: "HTTP", Capabilities: []string{
 		"create", "delete", "get", "head", "options", "patch", "post", "put",
@@ -234,11 +226,10 @@ var all = []Component{
 	}, Required: []string{
 		"url",
 	}, Settings: []string{
-		"MTLSClientCert", "MTLSClientKey", "MTLSRenegotiation", "MTLSRootCA", "caCert", "clientCert", "clientKey", "contentType",
-		"direction", "errorIfNot2XX", "maxResponseBodySize", "publishTopic", "responseTimeout", "route", "securityToken", "securityTokenHeader",
-		"topics", "ttlInSeconds", "url",
+		"MTLSClientCert", "MTLSClientKey", "MTLSRenegotiation", "MTLSRootCA", "direction", "errorIfNot2XX", "maxResponseBodySize", "responseTimeout",
+		"route", "securityToken", "securityTokenHeader", "url",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "status", "statuscode", "ttl",
+		"priority", "queryindexname", "rawpayload", "status", "statuscode", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.kafka", Version: "v1", Title: "Apache Kafka", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -246,12 +237,12 @@ var all = []Component{
 		"brokers",
 	}, Settings: []string{
 		"authType", "brokers", "caCert", "clientCert", "clientConnectionKeepAliveInterval", "clientConnectionTopicMetadataRefreshInterval", "clientID", "clientKey",
-		"compression", "consumeRetryEnabled", "consumeRetryInterval", "consumerGroup", "consumerGroupRebalanceStrategy", "contentType", "dialTimeout", "direction",
-		"disableTls", "errorIfNot2XX", "escapeHeaders", "excludeHeaderMetaRegex", "heartbeatInterval", "initialOffset", "maxMessageBytes", "metadataTimeout",
-		"oidcAudience", "oidcClientAssertionCert", "oidcClientAssertionKey", "oidcClientID", "oidcClientSecret", "oidcExtensions", "oidcKid", "oidcResource",
-		"oidcScopes", "oidcTokenEndpoint", "producerRequiredAcks", "producerRetryMax", "publishTopic", "readTimeout", "route", "saslMechanism",
-		"saslPassword", "saslUsername", "schemaCachingEnabled", "schemaLatestVersionCacheTTL", "schemaRegistryAPIKey", "schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout",
-		"skipVerify", "topics", "ttlInSeconds", "useAvroJSON", "version", "writeTimeout",
+		"compression", "consumeRetryEnabled", "consumeRetryInterval", "consumerGroup", "consumerGroupRebalanceStrategy", "dialTimeout", "direction", "disableTls",
+		"escapeHeaders", "excludeHeaderMetaRegex", "heartbeatInterval", "initialOffset", "maxMessageBytes", "metadataTimeout", "oidcAudience", "oidcClientAssertionCert",
+		"oidcClientAssertionKey", "oidcClientID", "oidcClientSecret", "oidcExtensions", "oidcKid", "oidcResource", "oidcScopes", "oidcTokenEndpoint",
+		"producerRequiredAcks", "producerRetryMax", "publishTopic", "readTimeout", "route", "saslMechanism", "saslPassword", "saslUsername",
+		"schemaCachingEnabled", "schemaLatestVersionCacheTTL", "schemaRegistryAPIKey", "schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout", "skipVerify", "topics",
+		"useAvroJSON", "version", "writeTimeout",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "awsaccesskey", "awsiamrolearn", "awsregion", "awssecretkey",
 		"awssessiontoken", "awsstssessionname", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
@@ -259,51 +250,47 @@ var all = []Component{
 		"credentialprovider", "endpoint", "handler", "httpclient", "isbulksubscribe", "logger", "maxawaitdurationms", "maxmessagescount",
 		"metadata", "partitionnumber", "priority", "producerconfig", "properties", "queryindexname", "rawpayload", "region",
 		"requiredacks", "retrymax", "secretkey", "sessionname", "sessiontoken", "subscribeconfig", "trustanchorarn", "trustprofilearn",
-		"ttl", "valueschematype",
+		"ttl", "ttlinseconds", "valueschematype",
 	}},
 	{Type: "bindings.kubernetes", Version: "v1", Title: "Kubernetes Events", Settings: []string{
-		"caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "kubeconfigPath", "namespace",
-		"publishTopic", "resyncPeriodInSec", "route", "topics", "ttlInSeconds",
+		"direction", "kubeconfigPath", "namespace", "resyncPeriodInSec", "route",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "resyncperiod", "ttl",
+		"priority", "queryindexname", "rawpayload", "resyncperiod", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.localstorage", Version: "v1", Title: "Local Storage", Capabilities: []string{
 		"create", "delete", "get", "list",
 	}, Required: []string{
 		"rootPath",
 	}, Settings: []string{
-		"caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "fileName", "publishTopic",
-		"rootPath", "route", "topics", "ttlInSeconds",
+		"direction", "fileName", "rootPath", "route",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl",
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.mqtt3", Version: "v1", Title: "MQTT v3", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"url",
 	}, Settings: []string{
-		"backOffMaxRetries", "caCert", "cleanSession", "clientCert", "clientKey", "consumerID", "contentType", "direction",
-		"errorIfNot2XX", "publishTopic", "retain", "route", "topic", "topics", "ttlInSeconds", "url",
+		"backOffMaxRetries", "caCert", "cleanSession", "clientCert", "clientKey", "consumerID", "direction", "retain",
+		"route", "topic", "url",
 	}, AlsoRead: []string{
 		"clientid", "concurrencymode", "maxawaitdurationms", "maxmessagescount", "priority", "qos", "queryindexname", "rawpayload",
-		"ttl",
+		"ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.mysql", Version: "v1", Title: "MySQL & MariaDB", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
 	}, Required: []string{
 		"url",
 	}, Settings: []string{
-		"caCert", "clientCert", "clientKey", "connMaxIdleTime", "connMaxLifetime", "contentType", "direction", "errorIfNot2XX",
-		"maxIdleConns", "maxOpenConns", "pemPath", "publishTopic", "route", "topics", "ttlInSeconds", "url",
+		"connMaxIdleTime", "connMaxLifetime", "direction", "maxIdleConns", "maxOpenConns", "pemPath", "route", "url",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl",
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.postgres", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
 	}, Settings: []string{
-		"awsAccessKey", "awsSecretKey", "caCert", "clientCert", "clientKey", "connectionMaxIdleTime", "connectionString", "contentType",
-		"database", "direction", "errorIfNot2XX", "host", "hostaddr", "maxConns", "password", "port",
-		"publishTopic", "queryExecMode", "route", "sslRootCert", "timeout", "topics", "ttlInSeconds", "useAWSIAM",
+		"awsAccessKey", "awsSecretKey", "connectionMaxIdleTime", "connectionString", "database", "direction", "host", "hostaddr",
+		"maxConns", "password", "port", "queryExecMode", "route", "sslRootCert", "timeout", "useAWSIAM",
 		"useAzureAD", "user",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
@@ -311,14 +298,13 @@ var all = []Component{
 		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
 		"logger", "metadata", "microsoftentraidauthmethods", "priority", "properties", "queryindexname", "rawpayload", "region",
 		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "url",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "url",
 	}},
 	{Type: "bindings.postgresql", Version: "v1", Title: "PostgreSQL", OnlyInAll: true, Capabilities: []string{
 		"close", "exec", "query",
 	}, Settings: []string{
-		"awsAccessKey", "awsSecretKey", "caCert", "clientCert", "clientKey", "connectionMaxIdleTime", "connectionString", "contentType",
-		"database", "direction", "errorIfNot2XX", "host", "hostaddr", "maxConns", "password", "port",
-		"publishTopic", "queryExecMode", "route", "sslRootCert", "timeout", "topics", "ttlInSeconds", "useAWSIAM",
+		"awsAccessKey", "awsSecretKey", "connectionMaxIdleTime", "connectionString", "database", "direction", "host", "hostaddr",
+		"maxConns", "password", "port", "queryExecMode", "route", "sslRootCert", "timeout", "useAWSIAM",
 		"useAzureAD", "user",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsregion", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile",
@@ -326,78 +312,72 @@ var all = []Component{
 		"certificatepath", "clientid", "clientsecret", "cloud", "credentialprovider", "endpoint", "entraidauthmethods", "httpclient",
 		"logger", "metadata", "microsoftentraidauthmethods", "priority", "properties", "queryindexname", "rawpayload", "region",
 		"secretkey", "sessionname", "sessiontoken", "spncertificate", "spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret",
-		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "url",
+		"spntenantid", "tenantid", "timeoutinseconds", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds", "url",
 	}},
 	{Type: "bindings.rabbitmq", Version: "v1", Title: "RabbitMQ", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"queueName",
 	}, Settings: []string{
-		"caCert", "clientCert", "clientKey", "contentType", "deleteWhenUnused", "direction", "durable", "errorIfNot2XX",
-		"exclusive", "externalSasl", "host", "maxPriority", "prefetchCount", "publishTopic", "queueName", "reconnectWaitInSeconds",
-		"route", "topics", "ttl", "ttlInSeconds",
+		"caCert", "clientCert", "clientKey", "contentType", "deleteWhenUnused", "direction", "durable", "exclusive",
+		"externalSasl", "host", "maxPriority", "prefetchCount", "queueName", "reconnectWaitInSeconds", "route", "ttl",
 	}, AlsoRead: []string{
 		"autoack", "clientname", "concurrency", "concurrencymode", "connectionstring", "consumerid", "correlationid", "deletedwhenunused",
 		"deliverymode", "enabledeadletter", "exchangekind", "heartbeat", "hostname", "maxawaitdurationms", "maxlen", "maxlenbytes",
 		"maxmessagescount", "messageid", "password", "priority", "protocol", "publisherconfirm", "publishmessagepropertiestometadata", "queryindexname",
-		"rawpayload", "reconnectwaitseconds", "requeueinfailure", "routingkey", "saslexternal", "type", "username",
+		"rawpayload", "reconnectwaitseconds", "requeueinfailure", "routingkey", "saslexternal", "ttlinseconds", "type", "username",
 	}},
 	{Type: "bindings.redis", Version: "v1", Title: "Redis", Capabilities: []string{
 		"create", "delete", "get", "increment",
 	}, Required: []string{
 		"redisHost",
 	}, Settings: []string{
-		"caCert", "clientCert", "clientKey", "contentType", "dialTimeout", "direction", "enableTLS", "errorIfNot2XX",
-		"failover", "idleCheckFrequency", "idleTimeout", "insecureSkipTLSVerify", "maxConnAge", "minIdleConns", "poolSize", "poolTimeout",
-		"publishTopic", "readTimeout", "redisDB", "redisHost", "redisMaxRetries", "redisMaxRetryInterval", "redisMinRetryInterval", "redisPassword",
-		"redisPort", "redisType", "redisUsername", "route", "sentinelMasterName", "sentinelPassword", "sentinelUsername", "topics",
-		"ttlInSeconds", "useEntraID", "writeTimeout",
+		"clientCert", "clientKey", "dialTimeout", "direction", "enableTLS", "failover", "idleCheckFrequency", "idleTimeout",
+		"insecureSkipTLSVerify", "maxConnAge", "minIdleConns", "poolSize", "poolTimeout", "readTimeout", "redisDB", "redisHost",
+		"redisMaxRetries", "redisMaxRetryInterval", "redisMinRetryInterval", "redisPassword", "redisPort", "redisType", "redisUsername", "route",
+		"sentinelMasterName", "sentinelPassword", "sentinelUsername", "useEntraID", "writeTimeout",
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
 		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
 		"concurrency", "consumerid", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff", "metadata", "microsoftentraidauthmethods",
 		"priority", "processingtimeout", "queryindexes", "queryindexname", "queuedepth", "rawpayload", "redeliverinterval", "spncertificate",
 		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl",
-		"useazuread",
+		"ttlinseconds", "useazuread",
 	}},
 	{Type: "bindings.sftp", Version: "v1", Title: "Secure File Transfer Protocol (SFTP)", OnlyInAll: true, Capabilities: []string{
 		"create", "delete", "get", "list",
 	}, Required: []string{
 		"address", "rootPath",
 	}, Settings: []string{
-		"address", "caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX", "fileName",
-		"hostPublicKey", "insecureIgnoreHostKey", "knownHostsFile", "password", "privateKey", "privateKeyPassphrase", "publishTopic", "rootPath",
-		"route", "sequentialMode", "topics", "ttlInSeconds", "username",
+		"address", "direction", "fileName", "hostPublicKey", "insecureIgnoreHostKey", "knownHostsFile", "password", "privateKey",
+		"privateKeyPassphrase", "rootPath", "route", "sequentialMode", "username",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl",
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.smtp", Version: "v1", Title: "SMTP", Capabilities: []string{
 		"create",
 	}, Required: []string{
 		"host",
 	}, Settings: []string{
-		"caCert", "clientCert", "clientKey", "contentType", "direction", "emailBCC", "emailCC", "emailFrom",
-		"emailTo", "errorIfNot2XX", "host", "password", "port", "priority", "publishTopic", "route",
-		"skipTLSVerify", "subject", "topics", "ttlInSeconds", "user",
+		"direction", "emailBCC", "emailCC", "emailFrom", "emailTo", "host", "password", "port",
+		"priority", "route", "skipTLSVerify", "subject", "user",
 	}, AlsoRead: []string{
-		"queryindexname", "rawpayload", "ttl",
+		"queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.twilio.sendgrid", Version: "v1", Title: "Twilio SendGrid", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
-		"apiKey", "caCert", "clientCert", "clientKey", "contentType", "direction", "dynamicTemplateData", "dynamicTemplateId",
-		"emailBcc", "emailCc", "emailFrom", "emailFromName", "emailTo", "emailToName", "errorIfNot2XX", "publishTopic",
-		"route", "subject", "topics", "ttlInSeconds",
+		"apiKey", "direction", "dynamicTemplateData", "dynamicTemplateId", "emailBcc", "emailCc", "emailFrom", "emailFromName",
+		"emailTo", "emailToName", "route", "subject",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl",
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.twilio.sms", Version: "v1", Title: "Twilio SMS", OnlyInAll: true, Capabilities: []string{
 		"create",
 	}, Settings: []string{
-		"accountSid", "authToken", "caCert", "clientCert", "clientKey", "contentType", "direction", "errorIfNot2XX",
-		"fromNumber", "publishTopic", "route", "timeout", "toNumber", "topics", "ttlInSeconds",
+		"accountSid", "authToken", "direction", "fromNumber", "route", "timeout", "toNumber",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl",
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.zeebe.command", Version: "v1", Title: "Zeebe Command", OnlyInAll: true, Capabilities: []string{
 		"activate-jobs", "cancel-instance", "complete-job", "create-instance", "deploy-process", "deploy-resource", "fail-job", "publish-message",
@@ -405,27 +385,25 @@ var all = []Component{
 	}, Required: []string{
 		"gatewayAddr",
 	}, Settings: []string{
-		"authorizationServerUrl", "caCert", "caCertificatePath", "clientCert", "clientConfigPath", "clientId", "clientKey", "clientSecret",
-		"contentType", "direction", "errorIfNot2XX", "gatewayAddr", "gatewayKeepAlive", "publishTopic", "route", "tokenAudience",
-		"tokenScope", "topics", "ttlInSeconds", "usePlainTextConnection",
+		"authorizationServerUrl", "caCertificatePath", "clientConfigPath", "clientId", "clientSecret", "direction", "gatewayAddr", "gatewayKeepAlive",
+		"route", "tokenAudience", "tokenScope", "usePlainTextConnection",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval",
 		"backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "endpoint",
 		"httpclient", "logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "region",
-		"secretkey", "sessiontoken", "trustanchorarn", "trustprofilearn", "ttl",
+		"secretkey", "sessiontoken", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.zeebe.jobworker", Version: "v1", Title: "Zeebe JobWorker", OnlyInAll: true, Required: []string{
 		"gatewayAddr",
 	}, Settings: []string{
-		"authorizationServerUrl", "autocomplete", "caCert", "caCertificatePath", "clientCert", "clientConfigPath", "clientId", "clientKey",
-		"clientSecret", "concurrency", "contentType", "direction", "errorIfNot2XX", "fetchVariables", "gatewayAddr", "gatewayKeepAlive",
-		"jobType", "maxJobsActive", "pollInterval", "pollThreshold", "publishTopic", "requestTimeout", "retryBackOff", "route",
-		"tokenAudience", "tokenScope", "topics", "ttlInSeconds", "usePlainTextConnection", "workerName", "workerTimeout",
+		"authorizationServerUrl", "autocomplete", "caCertificatePath", "clientConfigPath", "clientId", "clientSecret", "concurrency", "direction",
+		"fetchVariables", "gatewayAddr", "gatewayKeepAlive", "jobType", "maxJobsActive", "pollInterval", "pollThreshold", "requestTimeout",
+		"retryBackOff", "route", "tokenAudience", "tokenScope", "usePlainTextConnection", "workerName", "workerTimeout",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval",
 		"backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "endpoint",
 		"httpclient", "logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "region",
-		"secretkey", "sessiontoken", "trustanchorarn", "trustprofilearn", "ttl",
+		"secretkey", "sessiontoken", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
 	}},
 	{Type: "configuration.azure.appconfig", Version: "v1", Title: "Azure App Configuration", OnlyInAll: true, Settings: []string{
 		"connectionString", "host", "maxRetries", "maxRetryDelay", "requesttimeout", "retryDelay", "subscribePollInterval",

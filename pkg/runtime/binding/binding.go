@@ -54,10 +54,7 @@ type Checker interface {
 }
 
 // Drivers lists the compiled-in drivers of bindings.
-var Drivers = component.Registry[Driver]{Settings: []string{
-	"direction", "route",
-	"caCert", "clientCert", "clientKey", "contentType", "errorIfNot2XX", "publishTopic", "topics", "ttlInSeconds", // read by drivers that do not list them
-}}
+var Drivers = component.Registry[Driver]{Settings: []string{"direction", "route"}}
 
 // Options configures a Block. Only App and Namespace are optional.
 type Options struct {
