@@ -1,6 +1,6 @@
 // Command gen writes the generated files in docs/: cli.md from the commands, daprd.md
 // from the flags of the sidecar, annotations.md from the table in pkg/inject,
-// resources.md from the types in pkg/resource, the tables in components.md from pkg/catalog, and
+// resources.md from the types in pkg/resource, the tables in components.md and settings.md from pkg/catalog, and
 // session.svg from session.txt:
 //
 //	go run ./docs/gen
@@ -62,8 +62,13 @@ func pages(root fs.FS) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	settings, err := settings(root)
+	if err != nil {
+		return nil, err
+	}
 	return map[string][]byte{
 		cliPage: reference(), componentsPage: components, annotationsPage: annotations(), resourcesPage: resources, daprdPage: daprd, sessionPicture: session,
+		settingsPage: settings,
 	}, nil
 }
 
