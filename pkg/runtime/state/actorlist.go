@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 
@@ -70,8 +71,8 @@ func (s *store) getAll(ctx context.Context, requests []contrib.GetRequest) ([]It
 	if len(requests) == 0 {
 		return nil, nil
 	}
-	responses, err := outbound.Call(ctx, s.target, opBulkGet, func(ctx context.Context) ([]contrib.BulkGetResponse, error) {
-		responses, err := s.driver.BulkGet(ctx, requests, contrib.BulkGetOpts{Parallelism: min(actorParallelism, len(requests))})
+	allOrNone := func(ctx context.Context, part []contrib.GetRequest, o contrib.BulkGetOpts) ([]contrib.BulkGetResponse, error) {
+		responses, err := s.driver.BulkGet(ctx, part, o)
 		if err != nil {
 			return nil, err
 		}
@@ -81,9 +82,10 @@ func (s *store) getAll(ctx context.Context, requests []contrib.GetRequest) ([]It
 			}
 		}
 		return responses, ctx.Err() // some drivers give the keys that they had no time for as missing
-	})
+	}
+	responses, err := s.readAll(ctx, allOrNone, requests, actorParallelism, math.MaxInt)
 	if err != nil {
-		return nil, errBulkGet(s.name, err)
+		return nil, err
 	}
 	position := make(map[string]int, len(requests))
 	for i := range requests {

@@ -15,8 +15,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
 
-// readAll reads the keys in batches. It stops early when the values are too large for a response.
-func (s *store) readAll(ctx context.Context, requests []contrib.GetRequest, parallelism int) (all []contrib.BulkGetResponse, failure error) {
+// bulkGet is the BulkGet of a driver.
+type bulkGet func(context.Context, []contrib.GetRequest, contrib.BulkGetOpts) ([]contrib.BulkGetResponse, error)
+
+// readAll reads the keys in batches. It fails as soon as the values have more than maxSize bytes.
+func (s *store) readAll(ctx context.Context, get bulkGet, requests []contrib.GetRequest, parallelism, maxSize int) (all []contrib.BulkGetResponse, failure error) {
 	parallel := s.batches.Parallel
 	if parallelism < 1 {
 		parallelism = defaultParallelism
@@ -29,7 +32,7 @@ func (s *store) readAll(ctx context.Context, requests []contrib.GetRequest, para
 	batch.Each(parts, parallel, func(part []contrib.GetRequest) bool {
 		responses, err := outbound.Call(ctx, s.target, opBulkGet, func(ctx context.Context) ([]contrib.BulkGetResponse, error) {
 			// Some drivers need time for each unused unit of parallelism.
-			return s.driver.BulkGet(ctx, part, contrib.BulkGetOpts{Parallelism: min(parallelism, len(part))})
+			return get(ctx, part, contrib.BulkGetOpts{Parallelism: min(parallelism, len(part))})
 		})
 		mu.Lock()
 		defer mu.Unlock()
@@ -40,7 +43,7 @@ func (s *store) readAll(ctx context.Context, requests []contrib.GetRequest, para
 		switch {
 		case err != nil:
 			failure = errBulkGet(s.name, err)
-		case size > 2*maxBulkSize: // encrypted values are a third larger than those of the response
+		case size > maxSize:
 			failure = errBulkSize(s.name)
 		}
 		return failure == nil

@@ -43,10 +43,16 @@ func record(ctx context.Context, size int) *batches {
 	return b
 }
 
-type batching struct{ contrib.Store }
+type batching struct {
+	contrib.Store
+	contrib.TransactionalStore
+}
 
 func init() {
-	state.Drivers.Register("state.batching", func(l *slog.Logger) contrib.Store { return batching{inmemory.New(telemetry.ForDriver(l))} })
+	state.Drivers.Register("state.batching", func(l *slog.Logger) contrib.Store {
+		s := inmemory.New(telemetry.ForDriver(l))
+		return batching{s, s.(contrib.TransactionalStore)}
+	})
 }
 
 func (d batching) BulkGet(ctx context.Context, r []contrib.GetRequest, o contrib.BulkGetOpts) ([]contrib.BulkGetResponse, error) {
@@ -98,6 +104,21 @@ func TestEachBatchHasItsOwnTimeLimit(t *testing.T) {
 	require.NoError(t, b.DeleteBulk(ctx, "s", deletes))
 	require.Equal(t, []int{1000, 1000, 500, 1000, 1000, 500, 1000, 1000, 500}, seen.sizes)
 	require.Len(t, seen.limits, len(seen.sizes))
+}
+
+func TestTheKeysOfAnActorAreReadInBatches(t *testing.T) {
+	b := newBlock(t, batchingStore(map[string]string{"actorStateStore": "true"}))
+	saves := manySaves(1001, `1`)
+	require.NoError(t, b.TransactActorKeys(t.Context(), "cart", "7", []state.Operation{{Type: "upsert", SaveRequest: saves[1000]}}))
+	var keys []string
+	for _, r := range saves {
+		keys = append(keys, r.Key)
+	}
+	ctx, seen := recordBatches(t)
+	items, err := b.GetActorKeys(ctx, "cart", "7", keys)
+	require.NoError(t, err)
+	require.Equal(t, "1", string(items[1000].Data))
+	require.Equal(t, []int{1000, 1}, seen.sizes)
 }
 
 func TestBatchesAreLimitedInBytesAndHaveNoKeyTwice(t *testing.T) {

@@ -118,7 +118,8 @@ func (b *Block) BulkGet(ctx context.Context, storeName string, keys []string, pa
 			requests = append(requests, contrib.GetRequest{Key: key, Metadata: metadata})
 		}
 	}
-	responses, err := s.readAll(ctx, requests, parallelism)
+	// Encrypted values are a third larger than those of the response.
+	responses, err := s.readAll(ctx, s.driver.BulkGet, requests, parallelism, 2*maxBulkSize)
 	if err != nil {
 		return nil, err
 	}
