@@ -1,10 +1,13 @@
 package state_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +15,7 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -26,6 +30,7 @@ type batches struct {
 	limits map[<-chan struct{}]bool // each time limit has a channel of its own
 	fail   error                    // of every call, after it has taken effect
 	ttl    string                   // of the last entry
+	vague  error                    // replaces the error for a conflict
 }
 
 type batchesKey struct{}
@@ -64,7 +69,7 @@ func (d batching) BulkSet(ctx context.Context, r []contrib.SetRequest, o contrib
 	b := record(ctx, len(r))
 	b.ttl = r[len(r)-1].Metadata["ttlInSeconds"]
 	if err := d.Store.BulkSet(ctx, r, o); err != nil {
-		return err
+		return cmp.Or(b.vague, err)
 	}
 	return b.fail
 }
@@ -163,14 +168,21 @@ func TestARetryThatFindsItsOwnWriteIsNoConflict(t *testing.T) {
 	b := state.New(state.Options{AppID: "app", Rules: rules, Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
 	open(t, b, batchingStore(nil))
 
-	ctx, seen := recordBatches(t)
-	seen.fail = io.EOF
-	saves := manySaves(2, `1`)
-	saves[0].Concurrency = "first-write"
-	err = b.Save(ctx, "s", saves)
-	require.ErrorContains(t, err, "may have been applied")
-	require.True(t, state.Unanswered(err))
+	duplicate := errors.New("duplicate key")
+	for key, errs := range map[string]struct{ first, conflict error }{
+		"lost":                       {first: io.EOF},
+		"lost, and then unreachable": {first: &net.OpError{Op: "dial", Err: net.ErrClosed}},
+		"lost, without an ETagError": {first: io.EOF, conflict: duplicate},
+	} {
+		ctx, seen := recordBatches(t)
+		seen.fail, seen.vague = errs.first, errs.conflict
+		saves := append(save(key, `1`), save("other", `1`)...)
+		saves[0].Concurrency = "first-write"
+		err = b.Save(ctx, "s", saves)
+		require.ErrorContains(t, err, "may have been applied", key)
+		require.True(t, state.Unanswered(err), key)
 
-	answer := call(t, b, http.MethodPost, "/v1.0/state/s", `[{"key":"k0","value":2,"options":{"concurrency":"first-write"}}]`)
-	require.Equal(t, http.StatusConflict, answer.Code, "a first attempt reports its conflict")
+		err = b.Save(ctx, "s", saves)
+		require.Equal(t, http.StatusConflict, apierror.From(err).HTTP, "%s: all attempts have got an answer", key)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -290,19 +291,24 @@ func Unanswered(err error) bool {
 	return cutOff || errors.Is(err, outbound.ErrTimeout) || errors.Is(err, unconfirmed.Err)
 }
 
-// doWrite is outbound.Do for a write. If a declared retry finds a conflict, that may be with the attempt before it.
+// doWrite is outbound.Do for a write. If a declared retry finds a conflict, that may be with the attempt before it. That
+// holds even after a refused connection, which may have been only the last of a client's own attempts.
 func doWrite(ctx context.Context, t *outbound.Target, operation int, write func(context.Context) error) error {
-	var sent atomic.Int32 // an attempt that took too long can still run
+	var sent, answered atomic.Int32 // an attempt that took too long can still run
 	err := outbound.Do(ctx, t, operation, func(ctx context.Context) error {
 		sent.Add(1)
 		err := write(ctx)
-		if err != nil && unconfirmed.Unsent(err) {
-			sent.Add(-1)
+		if ctx.Err() == nil && !Unanswered(err) {
+			answered.Add(1)
 		}
 		return err
 	})
-	if sent.Load() > 1 {
-		return unconfirmed.Replace(err)
+	if err == nil || sent.Load() < 2 {
+		return err
+	}
+	err = unconfirmed.Replace(err)
+	if answered.Load() < sent.Load() && !Unanswered(err) { // some drivers have no ETagError for a first-write
+		return fmt.Errorf("%w: an earlier attempt got no answer: %w", err, unconfirmed.Err)
 	}
 	return err
 }

@@ -20,15 +20,10 @@ type Write struct{ attempts atomic.Int32 }
 
 // Lost records an attempt without a clear result. err is its error, if it has one.
 func (w *Write) Lost(err error) {
-	if !Unsent(err) {
-		w.attempts.Add(1)
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
+		return // nothing was sent
 	}
-}
-
-// Unsent reports whether err says that no connection was made.
-func Unsent(err error) bool {
-	failed, ok := errors.AsType[*net.OpError](err)
-	return ok && failed.Op == "dial"
+	w.attempts.Add(1)
 }
 
 // Result returns the error of the last attempt, unless that is a conflict after a lost one.
