@@ -45,7 +45,7 @@ type limited struct{ *inmemory.InMemoryStore }
 func (limited) MultiMaxSize() int { return 2 }
 
 // queried returns the same values of the app and of others for every query, unless the
-// metadata says "fail".
+// metadata says "fail". The page with the token "empty" has no results, but is not the last.
 type queried struct{ *inmemory.InMemoryStore }
 
 func (q queried) Features() []contrib.Feature {
@@ -58,7 +58,7 @@ func (queried) Query(_ context.Context, r *contrib.QueryRequest) (*contrib.Query
 	}
 	etag := "1"
 	response := &contrib.QueryResponse{Token: "next", Metadata: r.Metadata}
-	if r.Query.Page.Limit > 0 {
+	if r.Query.Page.Limit > 0 && r.Query.Page.Token != "empty" {
 		response.Results = []contrib.QueryItem{{Key: "app||found", Data: []byte(`{"a":1}`), ETag: &etag}}
 		for _, key := range []string{"other||found", "app2||found", "found", "app||type||id||found"} {
 			response.Results = append(response.Results, contrib.QueryItem{Key: key, Data: []byte(`"secret"`)})

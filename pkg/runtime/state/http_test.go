@@ -105,6 +105,8 @@ func TestHTTPQuery(t *testing.T) {
 	require.Equal(t, 200, w.Code, w.Body.String())
 	require.JSONEq(t, `{"results":[{"key":"found","data":{"a":1},"etag":"1"}],"token":"next","metadata":{"a":"b"}}`, w.Body.String())
 	require.Equal(t, 204, call(t, b, http.MethodPut, "/v1.0-alpha1/state/q/query", `{}`).Code)
+	w = call(t, b, http.MethodPost, "/v1.0-alpha1/state/q/query", `{"page":{"limit":1,"token":"empty"}}`)
+	require.Contains(t, w.Body.String(), `"key":"found"`)
 }
 
 func TestHTTPMalformed(t *testing.T) {

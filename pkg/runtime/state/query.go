@@ -102,7 +102,7 @@ func (s *store) queryAllApps(ctx context.Context, text []byte, metadata map[stri
 			answer.Items = s.appendOwn(answer.Items, r)
 		}
 		advances := answer.Token != "" && answer.Token != query.Page.Token
-		answer.hidden = advances && len(answer.Items) == 0 && len(response.Results) > 0
+		answer.hidden = advances && len(answer.Items) == 0
 		if !answer.hidden {
 			break
 		}

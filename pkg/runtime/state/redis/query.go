@@ -94,8 +94,9 @@ func (s *Store) Query(ctx context.Context, r *state.QueryRequest) (*state.QueryR
 	if err != nil {
 		return nil, fmt.Errorf("redis: %w", err)
 	}
-	response := &state.QueryResponse{Results: searchResults(answer)}
-	if count := len(response.Results); count == maxResults || limit > 0 && count > 0 {
+	items, count := searchResults(answer)
+	response := &state.QueryResponse{Results: items}
+	if count == maxResults || limit > 0 && count > 0 {
 		response.Token = strconv.Itoa(int(skip) + count)
 	}
 	return response, nil
@@ -183,33 +184,39 @@ func (x queryIndex) between(key, interval string, value any) (string, error) {
 }
 
 // searchResults decodes the answer to FT.SEARCH: a map since RediSearch 2.8, and before that a list with the total
-// number, and then each key and its fields.
-func searchResults(answer any) (items []state.QueryItem) {
-	add := func(key, data, version any) {
+// number, and then each key and its fields. count includes the documents of other programs, which are in the index too.
+func searchResults(answer any) (items []state.QueryItem, count int) {
+	add := func(key any, fields map[any]any) {
+		count++
 		item := state.QueryItem{Key: fmt.Sprint(key)}
-		if text, ok := version.(string); ok {
+		if text, ok := fields["$.version"].(string); ok {
 			item.ETag = &text
 		}
-		if text, ok := data.(string); ok { // it lacks if the key has expired during the search
+		if text, ok := fields["$.data"].(string); ok {
 			item.Data = []byte(text)
 			items = append(items, item)
 		}
 	}
+	// A key that has expired during the search has null for its fields, and leaves the index.
 	object, _ := answer.(map[any]any)
 	results, _ := object["results"].([]any)
 	for _, r := range results {
 		result, _ := r.(map[any]any)
-		fields, _ := result["extra_attributes"].(map[any]any)
-		add(result["id"], fields["$.data"], fields["$.version"])
+		if fields, exists := result["extra_attributes"].(map[any]any); exists {
+			add(result["id"], fields)
+		}
 	}
 	list, _ := answer.([]any)
 	for i := 1; i+1 < len(list); i += 2 {
-		pairs, _ := list[i+1].([]any)
-		fields := make(map[string]any)
+		pairs, exists := list[i+1].([]any)
+		if !exists {
+			continue
+		}
+		fields := make(map[any]any)
 		for j := 0; j+1 < len(pairs); j += 2 {
 			fields[fmt.Sprint(pairs[j])] = pairs[j+1]
 		}
-		add(list[i], fields["$.data"], fields["$.version"])
+		add(list[i], fields)
 	}
-	return items
+	return items, count
 }

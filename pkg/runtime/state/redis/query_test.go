@@ -29,7 +29,7 @@ func TestQueries(t *testing.T) {
 			commands <- name + " " + strings.Join(args, " ")
 			switch {
 			case name == "FT.SEARCH":
-				peer.WriteRaw("*3\r\n:1\r\n+app||k\r\n*4\r\n+$.data\r\n+{}\r\n+$.version\r\n+4\r\n")
+				peer.WriteRaw("*7\r\n:3\r\n+foreign\r\n*0\r\n+expired\r\n$-1\r\n+app||k\r\n*4\r\n+$.data\r\n+{}\r\n+$.version\r\n+4\r\n")
 			case exists:
 				exists = false
 				peer.WriteError("Index already exists")
@@ -62,7 +62,7 @@ func TestQueries(t *testing.T) {
 		response, err := ask(`{"filter": ` + filter + `, "sort": [{"key": "age", "order": "DESC"}], "page": {"limit": 5, "token": "2"}}`)
 		require.NoError(t, err)
 		require.Equal(t, "FT.SEARCH people "+want+" SORTBY var1 DESC LIMIT 2 5 RETURN 2 $.data $.version", <-commands)
-		require.Equal(t, &state.QueryResponse{Results: []state.QueryItem{{Key: "app||k", Data: []byte("{}"), ETag: new("4")}}, Token: "3"}, response)
+		require.Equal(t, &state.QueryResponse{Results: []state.QueryItem{{Key: "app||k", Data: []byte("{}"), ETag: new("4")}}, Token: "4"}, response)
 	}
 	for filter, want := range map[string]string{`{"EQ": {"name": "a"}}`: "not indexed", `{"EQ": {"home.city": "*"}}`: "no letter", `{"GT": {"age": "1"}}`: "must be a number"} {
 		_, err := ask(`{"filter": ` + filter + `}`)
@@ -76,9 +76,11 @@ func TestQueries(t *testing.T) {
 
 func TestSearchResultsAsAMap(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, searchResults(map[any]any{"results": []any{}}))
-	require.Equal(t, []state.QueryItem{{Key: "k", Data: []byte("1"), ETag: new("2")}}, searchResults(map[any]any{"results": []any{
+	items, count := searchResults(map[any]any{"results": []any{
 		map[any]any{"id": "k", "extra_attributes": map[any]any{"$.data": "1", "$.version": "2"}},
+		map[any]any{"id": "foreign", "extra_attributes": map[any]any{}},
 		map[any]any{"id": "expired"},
-	}}))
+	}})
+	require.Equal(t, []state.QueryItem{{Key: "k", Data: []byte("1"), ETag: new("2")}}, items)
+	require.Equal(t, 2, count)
 }
