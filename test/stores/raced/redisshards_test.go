@@ -96,11 +96,12 @@ func keysOf(t *testing.T, b *state.Block, actorType, id string) (keys []string) 
 	return slices.Compact(keys)
 }
 
-// The host stalls at each write of a transaction in turn. Then it is killed, or goes on, or ends the activation.
+// The host stalls at each write of a transaction in turn. Then it goes on, or ends the activation, or is cut off. In
+// the last case its successors stall too, each one write later, and all of these hosts wake up at the end.
 func testInterruptedTransaction(t *testing.T, b *state.Block) {
 	t.Helper()
 	ctx := t.Context()
-	for _, then := range []string{"kill", "resume", "release"} {
+	for _, then := range []string{"cut", "resume", "release"} {
 		for writes, interrupted := 0, true; interrupted; writes++ {
 			id := fmt.Sprint(then, writes, "\xff")
 			for _, o := range append(both(1), state.Operation{Type: "upsert", SaveRequest: state.SaveRequest{Key: "gone", Value: []byte("1")}}) {
@@ -124,6 +125,7 @@ func testInterruptedTransaction(t *testing.T, b *state.Block) {
 			}
 			requireValues(func(key string) (state.Item, error) { return fenced.New(b).Get(ctx, "counter", id, key) })
 
+			hosts, activations := []*stalling{host}, []*fenced.State{active}
 			switch then {
 			case "resume":
 				host.left = 1000
@@ -133,6 +135,14 @@ func testInterruptedTransaction(t *testing.T, b *state.Block) {
 				require.Equal(t, want[0], stored(t, b, id), "a deactivation finishes the transaction")
 				active = fenced.New(b).Activate("counter", id, placed)
 			default:
+				for left, stalled := 0, true; stalled; left++ {
+					next := &stalling{Block: b, left: left}
+					successor := fenced.New(next).Activate("counter", id, placed)
+					_, _ = successor.Get(ctx, "left")
+					stalled = len(next.late) > 0
+					hosts, activations = append(hosts, next), append(activations, successor)
+					requireValues(func(key string) (state.Item, error) { return fenced.New(b).Get(ctx, "counter", id, key) })
+				}
 				active = fenced.New(b).Activate("counter", id, placed)
 			}
 			requireValues(func(key string) (state.Item, error) { return active.Get(ctx, key) })
@@ -140,7 +150,11 @@ func testInterruptedTransaction(t *testing.T, b *state.Block) {
 			require.NoError(t, active.Transact(ctx, both(3)))
 			require.NoError(t, active.Release(ctx))
 			require.Subset(t, []string{"gone", "left", "right"}, keysOf(t, b, "counter", id), "journal and owner keys are deleted")
-			host.deliver()
+			for i, host := range hosts {
+				host.deliver()
+				host.left = 1000
+				require.NoError(t, activations[i].Release(ctx))
+			}
 			require.Equal(t, 3, stored(t, b, id), "a late write of %s has passed the fence", id)
 		}
 	}
