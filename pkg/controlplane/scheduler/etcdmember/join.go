@@ -25,6 +25,7 @@ import (
 const (
 	joinMethod   = http.MethodPut // a web page cannot send it unasked
 	joinPath     = "/scheduler/v1/join"
+	membersPath  = "/members" // etcd's own
 	statusNoData = http.StatusConflict
 	joinPause    = 200 * time.Millisecond
 	maxJoinSize  = 64 << 10
@@ -154,6 +155,21 @@ func (m *Member) admit(ctx context.Context, peer Peer) ([]Peer, error) {
 		cluster = append(cluster, p)
 	}
 	return cluster, nil
+}
+
+// whenCurrent passes a request on only when this member has applied all that the cluster has committed. A new member
+// takes its id from any other's list of members. One that is still replaying the log would give it a former id, under
+// which the cluster never accepts it.
+func (m *Member) whenCurrent(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
+		defer cancel()
+		if err := m.server.LinearizableReadNotify(ctx); err != nil {
+			http.Error(w, "its list of members may be out of date: "+err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // promote gives a new member its vote, once it has caught up.

@@ -143,7 +143,9 @@ func (c *Config) servePeers() (*peerServer, error) {
 
 func (p *peerServer) serve(m *Member) {
 	mux := http.NewServeMux()
-	mux.Handle("/", etcdhttp.NewPeerHandler(m.server.Logger(), m.server))
+	etcd := etcdhttp.NewPeerHandler(m.server.Logger(), m.server)
+	mux.Handle("/", etcd)
+	mux.Handle(membersPath, m.whenCurrent(etcd))
 	mux.HandleFunc(joinMethod+" "+joinPath, m.serveJoin)
 	p.handler.Store(mux)
 }
