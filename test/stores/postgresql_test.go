@@ -55,6 +55,13 @@ func (s pgSchema) value(sql string) (text string) {
 	return text
 }
 
+func (s pgSchema) awaitLockWait() {
+	s.t.Helper()
+	eventually.True(s.t, func() bool {
+		return s.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND application_name = '"+s.name+"'") == "1"
+	}, "the store waits for a lock")
+}
+
 var loopbackAddress = regexp.MustCompile(`127\.0\.0\.1:\d+`)
 
 // throughCable returns a cable to the server of a connection string, and the string that uses it.
@@ -91,7 +98,7 @@ func TestPostgreSQL(t *testing.T) {
 			for name, test := range map[string]func(*testing.T, pgSchema){
 				"round trips": v.roundTrips, "refused entries": v.refusedEntries, "tables of ours": v.ownTables, "tables of Dapr": v.daprTables,
 				"old tables": v.oldTables, "sidecars that start together": v.startTogether, "ended connections": v.endedConnections,
-				"a user without rights": v.plainUser, "other defaults": v.otherDefaults,
+				"a user without rights": v.plainUser, "other defaults": v.otherDefaults, "order of locks": v.lockOrder,
 			} {
 				t.Run(name, func(t *testing.T) { test(t, newPGSchema(t, server)) })
 			}
@@ -101,12 +108,50 @@ func TestPostgreSQL(t *testing.T) {
 		t.Parallel()
 		statetest.RunQueries(t, pgVersion{version: "v1"}.spec(newPGSchema(t, server).url))
 	})
+	t.Run("an index for the queries of Dapr", func(t *testing.T) { testPGQueryIndex(t, newPGSchema(t, server)) })
 	t.Run("a table of the other version", func(t *testing.T) {
 		url := newPGSchema(t, server).url
 		open(t, pgVersion{version: "v1"}.spec(url))
 		_, err := openSQLComponent(t, pgVersion{version: "v2"}.spec(url))
 		require.ErrorContains(t, err, "of another version of the component, or no state store: change tablePrefix")
 	})
+}
+
+func testPGQueryIndex(t *testing.T, db pgSchema) {
+	t.Helper()
+	t.Run("query", func(t *testing.T) { // a connection reports its statistics when it ends
+		c := newClient(t, pgVersion{version: "v1"}.spec(db.url))
+		db.exec(`INSERT INTO state (key, value, isbinary) SELECT 'app||' || n, jsonb_build_object('owner', jsonb_build_object('id', n::text)), false
+			FROM generate_series(1, 2000) n;
+			INSERT INTO state (key, value, isbinary) VALUES ('app||number', '{"owner": {"id": 7}}', false);
+			CREATE INDEX by_owner ON state ((value->'owner'->>'id')); ANALYZE state`)
+		results, _ := c.query(`{"filter":{"EQ":{"owner.id":"7"}}}`)
+		require.Equal(t, []string{`7={"owner": {"id": "7"}}`}, results)
+	})
+	eventually.True(t, func() bool { return db.value("pg_stat_get_numscans('by_owner'::regclass) > 0") == "true" }, "the query has used the index")
+}
+
+// A transaction that waits for its first key holds no later one, so the other writer can take that without a deadlock.
+func (v pgVersion) lockOrder(t *testing.T, db pgSchema) {
+	c := newClient(t, v.spec(db.url))
+	require.NoError(t, c.save(jsonValue("a", "0"), jsonValue("b", "0")))
+	other, err := db.pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer other.Rollback(context.WithoutCancel(t.Context()))
+	_, err = other.Exec(t.Context(), "SELECT FROM state WHERE key = 'app||a' FOR UPDATE")
+	require.NoError(t, err)
+
+	done := make(chan error, 1)
+	go func() {
+		done <- c.transact(upsertOf(jsonValue("b", "1"), state.Condition{}), deleteOf("a", state.Condition{}), upsertOf(jsonValue("a", "1"), state.Condition{}))
+	}()
+	db.awaitLockWait()
+	_, err = other.Exec(t.Context(), "SELECT FROM state WHERE key = 'app||b' FOR UPDATE NOWAIT")
+	require.NoError(t, err)
+	require.NoError(t, other.Commit(t.Context()))
+	require.NoError(t, <-done)
+	c.want("a", "1")
+	c.want("b", "1")
 }
 
 func (v pgVersion) roundTrips(t *testing.T, db pgSchema) {
@@ -137,6 +182,14 @@ func (v pgVersion) refusedEntries(t *testing.T, db pgSchema) {
 	c := newClient(t, v.spec(db.url))
 	db.exec("ALTER TABLE state ADD CONSTRAINT no_sevens CHECK (key NOT LIKE '%7')")
 	wantOthersSaved(t, c)
+
+	// This error comes at the commit, after the statement has succeeded.
+	db.exec("TRUNCATE state; ALTER TABLE state ADD CONSTRAINT different UNIQUE (value) DEFERRABLE INITIALLY DEFERRED")
+	require.NoError(t, c.save(jsonValue("a", "1")))
+	require.ErrorContains(t, c.save(jsonValue("b", "1")), "different")
+	require.ErrorContains(t, c.save(jsonValue("b", "1"), jsonValue("c", "2")), "different")
+	c.want("b", "")
+	c.want("c", "2")
 }
 
 // wantOthersSaved saves in bulk into a table whose constraint no_sevens refuses the keys that end in 7.
@@ -223,9 +276,7 @@ func (v pgVersion) otherDefaults(t *testing.T, db pgSchema) {
 		r.Metadata = map[string]string{"ttlInSeconds": "2147483647"}
 		saved <- c.save(r)
 	}()
-	eventually.True(t, func() bool {
-		return db.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND application_name = '"+db.name+"'") == "1"
-	}, "the save waits")
+	db.awaitLockWait()
 	require.NoError(t, other.Commit(t.Context()))
 	require.NoError(t, <-saved)
 	c.want("k", "1")

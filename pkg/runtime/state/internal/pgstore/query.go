@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -83,12 +84,31 @@ func (b *builder) value(value any) string {
 
 // field returns the jsonb at a path, which is JSON's null if it is missing.
 func (b *builder) field(path jsonquery.Path) string {
+	return "COALESCE(" + b.descend(path) + ", 'null'::jsonb)"
+}
+
+// descend returns the jsonb at a path, which is NULL if it is missing.
+func (b *builder) descend(path jsonquery.Path) string {
 	steps := []string{"value"}
 	for _, name := range path {
 		steps = append(steps, b.parameter(name, "text"))
 	}
-	return "COALESCE(" + strings.Join(steps, " -> ") + ", 'null'::jsonb)"
+	return strings.Join(steps, " -> ")
 }
+
+// inStrings returns the condition for a field that is one of some strings. It has the expression value->'a'->>'b' of
+// Dapr's queries, for which users have created indexes.
+func (b *builder) inStrings(path jsonquery.Path, values []any) string {
+	last := len(path) - 1
+	object, name := b.descend(path[:last]), b.parameter(path[last], "text")
+	texts := make([]string, len(values))
+	for i, value := range values {
+		texts[i] = b.parameter(value, "text")
+	}
+	return fmt.Sprintf("(%[1]s ->> %[2]s IN (%[3]s) AND jsonb_typeof(%[1]s -> %[2]s) = 'string')", object, name, strings.Join(texts, ", "))
+}
+
+func notString(value any) bool { return jsonquery.RankOf(value) != jsonquery.RankString }
 
 func (b *builder) filter(f *jsonquery.Filter) string {
 	var parts []string
@@ -101,6 +121,9 @@ func (b *builder) filter(f *jsonquery.Filter) string {
 	case jsonquery.In, jsonquery.NotIn:
 		if len(f.Values) == 0 {
 			return strconv.FormatBool(f.Operator == jsonquery.NotIn)
+		}
+		if f.Operator == jsonquery.In && !slices.ContainsFunc(f.Values, notString) {
+			return b.inStrings(f.Path, f.Values)
 		}
 		for _, value := range f.Values {
 			parts = append(parts, b.value(value))

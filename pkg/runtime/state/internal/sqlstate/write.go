@@ -105,8 +105,6 @@ func bulk[R state.TransactionalStateOperation](ctx context.Context, w Writer, re
 			}
 			writes = append(writes, write)
 		}
-		// Batches that lock their rows in the same order cannot deadlock.
-		slices.SortFunc(writes, func(a, b Write) int { return strings.Compare(a.Key, b.Key) })
 		failed, err := w.executeEach(ctx, writes)
 		if err != nil {
 			return err
@@ -144,9 +142,11 @@ func (w Writer) executeEach(ctx context.Context, writes []Write) (failed []error
 	return failed, nil
 }
 
-// execute retries after a deadlock or a serialization failure.
+// execute sorts the writes by key, because transactions that lock their rows in the same order cannot deadlock. It retries
+// after a deadlock with another writer, or a serialization failure.
 func (w Writer) execute(ctx context.Context, writes []Write, allOrNone bool) ([]int, error) {
 	const attempts = 20
+	slices.SortStableFunc(writes, func(a, b Write) int { return strings.Compare(a.Key, b.Key) })
 	for attempt := 1; ; attempt++ {
 		conflicts, err := w.Table.Execute(ctx, writes, allOrNone)
 		if err == nil || attempt == attempts || !w.Table.Aborted(err) {
