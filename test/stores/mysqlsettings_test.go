@@ -77,7 +77,13 @@ func TestMySQLSettings(t *testing.T) {
 		c := newClient(t, m.store("refused"))
 		m.exec(t, "ALTER TABLE refused.state ADD CONSTRAINT no_sevens CHECK (id NOT LIKE '%7')")
 		wantOthersSaved(t, c)
+
+		c = newClient(t, m.store("signalled")) // MySQL reports a violated constraint with other codes than MariaDB
+		m.exec(t, `CREATE TRIGGER signalled.no_sevens BEFORE INSERT ON signalled.state FOR EACH ROW
+			IF NEW.id LIKE '%7' THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 3819, MESSAGE_TEXT = 'no_sevens'; END IF`)
+		wantOthersSaved(t, c)
 	})
+	t.Run("keys that change between pages", m.changedKeys)
 	t.Run("shared with Dapr", m.sharedWithDapr)
 	t.Run("other defaults", m.otherDefaults)
 }
@@ -160,6 +166,18 @@ func (m mySQLServer) bindingConnections(t *testing.T) {
 	}
 }
 
+func (m mySQLServer) changedKeys(t *testing.T) {
+	c := newClient(t, m.store("pages"))
+	require.NoError(t, c.save(jsonValue("a", "0"), jsonValue("b", "0"), jsonValue("c", "0")))
+	page, err := c.Keys(t.Context(), "statestore", state.KeysRequest{Limit: 2})
+	require.NoError(t, err)
+	require.Equal(t, []string{"a", "b"}, page.Keys)
+	require.NoError(t, c.transact(upsertOf(jsonValue("a", "1"), state.Condition{ETag: c.get("a").ETag}), upsertOf(jsonValue("b", "1"), state.Condition{})))
+	page, err = c.Keys(t.Context(), "statestore", state.KeysRequest{Limit: 2, Token: page.Token})
+	require.NoError(t, err)
+	require.Equal(t, []string{"c"}, page.Keys)
+}
+
 func (m mySQLServer) sharedWithDapr(t *testing.T) {
 	ours := newClient(t, m.store("ours"))
 	shareValues(t, ours, openLibrary(t, library.NewMySQLStateStore, m.store("ours")))
@@ -182,6 +200,13 @@ func (m mySQLServer) otherDefaults(t *testing.T) {
 	useEachStatement(t, c, false)
 	require.NoError(t, c.save(jsonValue("committed", "1")))
 	require.Equal(t, "4", m.value(t, "SELECT count(*) FROM defaults.state"))
+
+	lasting := jsonValue("committed", "2")
+	lasting.Metadata = map[string]string{"ttlInSeconds": "2147483647"}
+	if err := c.save(lasting); err != nil { // TIMESTAMP ends in 2038, except since MariaDB 11.5
+		require.ErrorContains(t, err, "expiredate")
+	}
+	require.NotEmpty(t, c.get("committed").Data)
 
 	keys := make([]string, 70_000) // more than a statement can have parameters
 	for i := range keys {

@@ -94,6 +94,8 @@ func (s *Store) connect(ctx context.Context, given settings) error {
 	// The server may have other defaults. A change to summer time would add an hour to a TTL, or take one from it.
 	config.Params["autocommit"] = "1"
 	config.Params["time_zone"] = "'+00:00'"
+	// Without strict mode, the server stores an expiry after 2038 as one in the past, and reports success.
+	config.Params["sql_mode"] = cmp.Or(config.Params["sql_mode"], "CONCAT(@@sql_mode, ',STRICT_TRANS_TABLES')")
 	if s.db, err = mysqlpool.Open(config); err != nil {
 		return err
 	}
@@ -167,6 +169,7 @@ const (
 	mixedCollationsOfAll = 1271
 	incorrectString      = 1366
 	autoIncrementBusy    = 1467
+	checkViolated        = 3819 // its SQLSTATE is the general HY000
 	impossibleConversion = 3988
 )
 

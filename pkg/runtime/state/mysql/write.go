@@ -55,7 +55,7 @@ func (table) Aborted(err error) bool { return is(err, deadlock, autoIncrementBus
 func (table) Refused(err error) bool {
 	if e, ok := errors.AsType[*client.MySQLError](err); ok {
 		// The classes are: invalid data, a violated constraint, and a signal in a trigger.
-		return slices.Contains([]string{"22", "23", "45"}, string(e.SQLState[:2]))
+		return slices.Contains([]string{"22", "23", "45"}, string(e.SQLState[:2])) || e.Number == checkViolated
 	}
 	return errors.As(err, new(*keyrule.Error)) || errors.Is(err, sqlstate.ErrConflict)
 }
@@ -161,14 +161,23 @@ func (s step) conflicts() bool {
 	return s.Create && s.live
 }
 
-func (s step) verb() string {
+// verb is a kind of statement.
+type verb int
+
+const (
+	remove verb = iota
+	insert
+	upsert
+)
+
+func (s step) verb() verb {
 	switch {
 	case s.Delete:
-		return "DELETE"
+		return remove
 	case s.Create && !s.exists:
-		return "INSERT"
+		return insert
 	}
-	return "REPLACE"
+	return upsert
 }
 
 // lock reads the rows of the steps that are checked, and keeps others from changing them.
@@ -201,7 +210,7 @@ func (t table) lock(ctx context.Context, tx *sql.Tx, steps []step) error {
 
 // write executes steps with different keys, in at most three statements.
 func (t table) write(ctx context.Context, db session, steps []step) error {
-	for _, verb := range []string{"DELETE", "INSERT", "REPLACE"} {
+	for _, verb := range []verb{remove, insert, upsert} {
 		var args []any
 		rows := 0
 		for _, s := range steps {
@@ -216,13 +225,22 @@ func (t table) write(ctx context.Context, db session, steps []step) error {
 		if rows == 0 {
 			continue
 		}
-		statement := "DELETE FROM " + t.table + " WHERE id IN (" + repeat("?", rows) + ")"
-		if verb != "DELETE" {
-			statement = verb + " INTO " + t.table + " (id, value, isbinary, eTag, expiredate) VALUES " + repeat("(?,?,?,?,"+expiryOfTTL+")", rows)
-		}
-		if _, err := db.ExecContext(ctx, statement, args...); err != nil {
+		if _, err := db.ExecContext(ctx, t.statement(verb, rows), args...); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (t table) statement(v verb, rows int) string {
+	if v == remove {
+		return "DELETE FROM " + t.table + " WHERE id IN (" + repeat("?", rows) + ")"
+	}
+	statement := "INSERT INTO " + t.table + " (id, value, isbinary, eTag, expiredate) VALUES " + repeat("(?,?,?,?,"+expiryOfTTL+")", rows)
+	if v == insert {
+		return statement
+	}
+	// REPLACE would give the row a new row_id, so that a later page lists its key again. The id can change its case.
+	return statement + " ON DUPLICATE KEY UPDATE id = VALUES(id), value = VALUES(value), isbinary = VALUES(isbinary), " +
+		"eTag = VALUES(eTag), expiredate = VALUES(expiredate)"
 }
