@@ -107,6 +107,8 @@ func testMySQLBinding(t *testing.T, source string) {
 		`"name":"tea","opens":"12:30:00","paid":1,"price":"1234567890.12345678901234567891","ratio":0.1,"scan":"YWI=","uuid":"0f8fad5b-d9cb-469f-a165-70867728950e"}]`
 	b.want("SELECT * FROM orders ORDER BY id", "", rows)
 	b.want("SELECT * FROM orders ORDER BY id LIMIT ?", "[2]", rows)
+	b.want("SELECT NULL AS nothing", "", `[{"nothing":null}]`)
+	b.want("SELECT JSON_ARRAY(?, ?, ?) AS numbers", "[1.10, -2.5E-3, 0.10000000000000000001]", `[{"numbers":"[1.1, -0.0025, \"0.10000000000000000001\"]"}]`)
 
 	b.wantError("INSERT INTO orders (id) VALUES (?)", "[1]", "Duplicate entry")
 	b.wantError("SELECT id * 2 FROM orders ORDER BY id", "", "out of range")

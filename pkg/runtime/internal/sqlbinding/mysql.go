@@ -128,14 +128,20 @@ func mySQLNumber(text string) any {
 	if n, err := strconv.ParseUint(text, 10, 64); err == nil {
 		return n
 	}
-	if n, err := strconv.ParseFloat(text, 64); err == nil && strconv.FormatFloat(n, 'f', -1, 64) == text {
+	if n, err := strconv.ParseFloat(text, 64); err == nil && significantDigits(strconv.FormatFloat(n, 'e', -1, 64)) == significantDigits(text) {
 		return n
 	}
 	return text
 }
 
+// significantDigits returns the digits of a number without the zeros around them: 11 for both 1.10 and -1.1e-7.
+func significantDigits(number string) string {
+	mantissa, _, _ := strings.Cut(strings.ToLower(number), "e")
+	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "-0")
+}
+
 // mySQLRow returns a row by the names of its columns. As in Dapr, a DECIMAL is a string, and a NULL is left out unless
-// its column is binary or JSON.
+// its column is binary, is JSON, or has no type that the client knows.
 func mySQLRow(columns []*sql.ColumnType, values []any) map[string]any {
 	row := make(map[string]any, len(columns))
 	for i, column := range columns {
@@ -144,8 +150,8 @@ func mySQLRow(columns []*sql.ColumnType, values []any) map[string]any {
 		switch {
 		case typ == "JSON":
 			row[column.Name()] = json.RawMessage(raw)
-		case column.ScanType() == reflect.TypeFor[[]byte]():
-			row[column.Name()] = raw
+		case column.ScanType() == reflect.TypeFor[[]byte](), column.ScanType() == reflect.TypeFor[*any]():
+			row[column.Name()] = values[i]
 		case isRaw && strings.HasSuffix(typ, "INT"): // the client returns the text of a number over 63 bits
 			row[column.Name()] = json.Number(raw)
 		case isRaw:
