@@ -10,7 +10,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,6 +24,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"golang.org/x/time/rate"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
 	block "github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
@@ -47,7 +47,7 @@ func (d *pubSub) Init(ctx context.Context, m pubsub.Metadata) (err error) {
 	if err := d.PubSub.Init(ctx, m); err != nil {
 		return err
 	}
-	d.start(private[*client.Kafka](d.PubSub, "kafka"))
+	d.start(*private.Field[*client.Kafka](d.PubSub, "kafka"))
 	return nil
 }
 
@@ -137,7 +137,7 @@ func (d *binding) Init(ctx context.Context, m bindings.Metadata) (err error) {
 	if err := d.InputOutputBinding.Init(ctx, m); err != nil {
 		return err
 	}
-	d.start(private[*client.Kafka](d.InputOutputBinding, "kafka"))
+	d.start(*private.Field[*client.Kafka](d.InputOutputBinding, "kafka"))
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (d *binding) CheckCall(map[string]string) error {
 
 // Read implements bindings.InputBinding. It returns before the consumer group has a new member.
 func (d *binding) Read(ctx context.Context, handler bindings.Handler) error {
-	topics := slices.DeleteFunc(slices.Clone(private[[]string](d.InputOutputBinding, "topics")), func(topic string) bool {
+	topics := slices.DeleteFunc(slices.Clone(*private.Field[[]string](d.InputOutputBinding, "topics")), func(topic string) bool {
 		err := checkTopic(topic, true)
 		if err != nil {
 			d.log.Errorf("the app gets no events of the topic %.100q: %v", topic, err)
@@ -185,15 +185,4 @@ func (d *binding) GetComponentMetadata() metadata.MetadataMap { return settings(
 
 func settings(driver any) metadata.MetadataMap {
 	return driver.(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
-}
-
-// private returns a private field of a type of the library, which has no other way to what it has
-// made of the component's metadata. It panics if the library no longer has the field. All tests of
-// this package notice that.
-func private[T any](of any, path ...string) T {
-	v := reflect.ValueOf(of)
-	for _, name := range path {
-		v = reflect.Indirect(v).FieldByName(name)
-	}
-	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem().Interface().(T)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/kit/retry"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
 )
 
 // subscription passes the messages of one or more topics to the building block.
@@ -50,10 +51,10 @@ func newReceiver(l logger.Logger) receiver {
 
 func (r *receiver) start(c *client.Kafka) {
 	r.client = c
-	r.group = private[sarama.ConsumerGroup](c, "clients", "consumerGroup")
-	r.pause = private[time.Duration](c, "consumeRetryInterval")
-	r.retries = private[retry.Config](c, "backOffConfig")
-	if !private[bool](c, "consumeRetryEnabled") {
+	r.group = *private.Field[sarama.ConsumerGroup](c, "clients", "consumerGroup")
+	r.pause = *private.Field[time.Duration](c, "consumeRetryInterval")
+	r.retries = *private.Field[retry.Config](c, "backOffConfig")
+	if !*private.Field[bool](c, "consumeRetryEnabled") {
 		r.retries.MaxRetries = 0
 	}
 	ctx, cancel := context.WithCancel(context.Background())

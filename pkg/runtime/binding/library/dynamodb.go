@@ -12,6 +12,8 @@ import (
 	"github.com/dapr/components-contrib/bindings/aws/dynamodb"
 	awscommon "github.com/dapr/components-contrib/common/aws"
 	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
 )
 
 // NewDynamoDB returns the driver of bindings.aws.dynamodb. The library's driver rounds numbers to
@@ -28,8 +30,8 @@ func NewDynamoDB(l logger.Logger) bindings.OutputBinding {
 		if err != nil {
 			return nil, err
 		}
-		client := *field[awscommon.DynamoDBClient](driver, "dynamodbClient")
-		_, err = client.PutItem(ctx, &awsdynamodb.PutItemInput{TableName: field[string](driver, "table"), Item: item})
+		client := *private.Field[awscommon.DynamoDBClient](driver, "dynamodbClient")
+		_, err = client.PutItem(ctx, &awsdynamodb.PutItemInput{TableName: private.Field[string](driver, "table"), Item: item})
 		return nil, err
 	}}
 }
