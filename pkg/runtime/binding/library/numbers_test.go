@@ -11,6 +11,7 @@ import (
 	"github.com/camunda/zeebe/clients/go/v8/pkg/pb"
 	"github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/components-contrib/metadata"
+	"github.com/sendgrid/rest"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
@@ -45,6 +46,34 @@ func TestDynamoDBKeepsNumbers(t *testing.T) {
 		_, err = b.Invoke(t.Context(), &bindings.InvokeRequest{Operation: "create", Data: []byte(data)})
 		require.ErrorContains(t, err, "must be a JSON object")
 	}
+}
+
+// mailRecorder is a transport that keeps the last request, and connects to nothing.
+type mailRecorder struct{ body []byte }
+
+func (m *mailRecorder) RoundTrip(r *http.Request) (_ *http.Response, err error) {
+	m.body, err = io.ReadAll(r.Body)
+	return &http.Response{StatusCode: http.StatusAccepted, Body: http.NoBody}, err
+}
+
+func TestSendGridKeepsNumbers(t *testing.T) {
+	// The driver has no setting for the host.
+	sent := new(mailRecorder)
+	original := rest.DefaultClient.HTTPClient
+	rest.DefaultClient.HTTPClient = &http.Client{Transport: sent}
+	t.Cleanup(func() { rest.DefaultClient.HTTPClient = original })
+	const key, standard = "dynamicTemplateData", `{"id":9007199254740995}`
+	b := library.NewSendGrid(telemetry.ForDriver(telemetry.Discard()))
+	initialize(t, b, map[string]string{"apiKey": "any", "emailFrom": "shop@example.com", "emailTo": "a@example.com", "subject": "Order", key: standard})
+	send := func(data string) error {
+		_, err := b.Invoke(t.Context(), &bindings.InvokeRequest{Operation: "create", Metadata: map[string]string{key: data}})
+		return err
+	}
+	require.NoError(t, send(exact))
+	require.Contains(t, string(sent.body), `"dynamic_template_data":`+exact)
+	require.NoError(t, send(""))
+	require.Contains(t, string(sent.body), `"dynamic_template_data":`+standard)
+	require.ErrorContains(t, send("{} {}"), "not valid JSON")
 }
 
 // gateway is a mock of Zeebe that has one job, and reports the variables that it gets.

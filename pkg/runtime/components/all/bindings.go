@@ -1,7 +1,6 @@
 package all
 
 import (
-	"github.com/dapr/components-contrib/bindings/alicloud/tablestore"
 	"github.com/dapr/components-contrib/bindings/aws/ses"
 	"github.com/dapr/components-contrib/bindings/azure/blobstorage"
 	"github.com/dapr/components-contrib/bindings/azure/cosmosdb"
@@ -9,7 +8,6 @@ import (
 	"github.com/dapr/components-contrib/bindings/azure/signalr"
 	"github.com/dapr/components-contrib/bindings/gcp/pubsub"
 	"github.com/dapr/components-contrib/bindings/sftp"
-	"github.com/dapr/components-contrib/bindings/twilio/sendgrid"
 	"github.com/dapr/components-contrib/bindings/twilio/sms"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
@@ -22,7 +20,7 @@ import (
 
 func init() {
 	r := &binding.Drivers
-	r.Register("bindings.alicloud.tablestore", components.LibraryBinding(tablestore.NewAliCloudTableStore))
+	r.Register("bindings.alicloud.tablestore", components.LibraryBinding(library.NewTableStore))
 	r.Register("bindings.aws.dynamodb", components.LibraryBinding(library.NewDynamoDB))
 	r.Register("bindings.aws.s3", components.LibraryBinding(library.NewS3))
 	r.Register("bindings.aws.ses", components.LibraryBinding(ses.NewAWSSES))
@@ -44,7 +42,7 @@ func init() {
 	r.Register("bindings.postgresql", components.LibraryBinding(sqlbinding.NewPostgreSQL))
 	r.Register("bindings.rabbitmq", components.LibraryBinding(library.NewRabbitMQ))
 	r.Register("bindings.sftp", components.LibraryBinding(sftp.NewSftp))
-	r.Register("bindings.twilio.sendgrid", components.LibraryBinding(sendgrid.NewSendGrid))
+	r.Register("bindings.twilio.sendgrid", components.LibraryBinding(library.NewSendGrid))
 	r.Register("bindings.twilio.sms", components.LibraryBinding(sms.NewSMS))
 	r.Register("bindings.zeebe.command", components.LibraryBinding(library.NewZeebeCommand))
 	r.Register("bindings.zeebe.jobworker", components.LibraryBinding(library.NewZeebeJobWorker))

@@ -52,6 +52,7 @@ func TestEverySettingHasAnEffectOrAWarning(t *testing.T) {
 
 // readByLibrary are the types whose driver wraps one of the component library, which interprets the settings.
 var readByLibrary = strings.Fields(`
+	bindings.alicloud.tablestore bindings.twilio.sendgrid
 	bindings.aws.dynamodb bindings.aws.s3 bindings.aws.sns bindings.aws.sqs bindings.azure.eventhubs
 	bindings.azure.servicebusqueues bindings.azure.storagequeues bindings.cron bindings.gcp.bucket bindings.http
 	bindings.kafka bindings.localstorage bindings.zeebe.command bindings.zeebe.jobworker configuration.azure.appconfig

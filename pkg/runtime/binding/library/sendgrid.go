@@ -1,0 +1,37 @@
+package library
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"strings"
+
+	"github.com/dapr/components-contrib/bindings"
+	"github.com/dapr/components-contrib/bindings/twilio/sendgrid"
+	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+)
+
+// NewSendGrid returns the driver of bindings.twilio.sendgrid. The library's driver rounds large numbers in
+// dynamicTemplateData.
+func NewSendGrid(l logger.Logger) bindings.OutputBinding {
+	return output{sendgrid.NewSendGrid(l), func(ctx context.Context, driver bindings.OutputBinding, req *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
+		const key = "dynamicTemplateData"
+		text := cmp.Or(req.Metadata[key], *private.Field[string](driver, "metadata", "DynamicTemplateData"))
+		decoder := json.NewDecoder(strings.NewReader(text))
+		decoder.UseNumber()
+		var exact map[string]any
+		if !json.Valid([]byte(text)) || decoder.Decode(&exact) != nil {
+			return driver.Invoke(ctx, req) // it reports invalid data
+		}
+		// A copy of the driver gets the data as its default, which it does not decode again.
+		once := *driver.(*sendgrid.SendGrid)
+		*private.Field[map[string]any](&once, "metadata", "dynamicTemplateDataCache") = exact
+		without := *req
+		without.Metadata = maps.Clone(req.Metadata)
+		delete(without.Metadata, key)
+		return once.Invoke(ctx, &without)
+	}}
+}
