@@ -35,10 +35,11 @@ func TestABatchIsOneThatAzureAccepts(t *testing.T) {
 		want        int
 		wantLimit   string
 	}{
-		"size":      {library.ServiceBus, entries{large, large, large}, 2, "131072"},
-		"own limit": {library.ServiceBus, entries{allowed, allowed, allowed}, 3, "1000000"},
-		"session":   {library.ServiceBus, entries{entry(1, "SessionId", "a"), entry(1, "SessionId", "a"), entry(1, "SessionId", "b")}, 2, "131072"},
-		"partition": {library.EventHubs, entries{entry(1, "a", "b"), entry(1, "a", "c"), entry(1, "partitionKey", "b")}, 2, "131072"},
+		"size":       {library.ServiceBus, entries{large, large, large}, 2, "131072"},
+		"own limit":  {library.ServiceBus, entries{allowed, allowed, allowed}, 3, "1000000"},
+		"session":    {library.ServiceBus, entries{entry(1, "SessionId", "a"), entry(1, "SessionId", "a"), entry(1, "SessionId", "b")}, 2, "131072"},
+		"no session": {library.ServiceBus, entries{entry(1, "a", "b"), entry(1, "a", "c"), entry(1, "SessionId", "")}, 2, "131072"},
+		"partition":  {library.EventHubs, entries{entry(1, "a", "b"), entry(1, "a", "c"), entry(1, "partitionKey", "b")}, 2, "131072"},
 	} {
 		inner := new(publisher)
 		d := tt.description.Wrap(func(logger.Logger) contrib.PubSub { return inner })(nil)

@@ -65,10 +65,19 @@ func TestServiceBus(t *testing.T) {
 
 func TestSolace(t *testing.T) {
 	t.Parallel()
-	testBroker(t, "pubsub.solace.amqp", settings{"url": "amqp://" + servers.AMQP(t), "username": "any", "password": "any"})
+	const typ = "pubsub.solace.amqp"
+	cable := servers.NewCable(t, servers.AMQP(t))
+	s := settings{"url": "amqp://" + cable.Address, "username": "any", "password": "any"}
+	t.Run("a bulk publish needs few round trips", func(t *testing.T) {
+		p := openPublisher(t, typ, s)
+		entries, _ := rawEntries(500)
+		assert.LessOrEqual(t, cable.RoundTrips(func() { assert.Empty(t, p.publish(t, entries)) }), 100)
+	})
+	pubsubtest.RunBatches(t, pubsubtest.Broker{Component: spec(typ, s), Unbatched: true, OrderedBatches: true})
+	testBroker(t, typ, s)
 }
 
 func TestPulsar(t *testing.T) {
 	t.Parallel()
-	testBroker(t, "pubsub.pulsar", settings{"host": servePulsar(t), "redeliveryDelay": "100ms"})
+	testBroker(t, "pubsub.pulsar", settings{"host": servePulsar(t, func([]byte) {}).Address, "redeliveryDelay": "100ms"})
 }

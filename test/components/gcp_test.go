@@ -20,9 +20,9 @@ import (
 )
 
 // startPubSub starts Google's emulator. With its variable, the client looks for no credentials.
-func startPubSub(t *testing.T) *pstest.Server {
+func startPubSub(t *testing.T, options ...pstest.ServerReactorOption) *pstest.Server {
 	t.Helper()
-	server := pstest.NewServerWithAddress("127.0.0.1:0")
+	server := pstest.NewServerWithAddress("127.0.0.1:0", options...)
 	t.Cleanup(func() { _ = server.Close() })
 	t.Setenv("PUBSUB_EMULATOR_HOST", server.Addr)
 	return server

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 // The commands of Pulsar's binary protocol. The number of each is also that of its field in the envelope.
@@ -33,22 +35,23 @@ const (
 	pulsarLookupReply     = 24
 )
 
-// servePulsar returns the address of a mock broker. It passes the events of a connection to the last
-// consumer of the same connection.
-func servePulsar(t *testing.T) string {
+// servePulsar returns a cable to a mock broker. It calls sent with each message, and passes the events of a connection
+// to the last consumer of the same connection.
+func servePulsar(t *testing.T, sent func(payload []byte)) *servers.Cable {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { listener.Close() })
+	cable := servers.NewCable(t, listener.Addr().String())
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			go speakPulsar(conn) // ends when the client closes the connection
+			go speakPulsar(conn, cable.Address, sent) // ends when the client closes the connection
 		}
 	}()
-	return listener.Addr().String()
+	return cable
 }
 
-func speakPulsar(conn net.Conn) {
+func speakPulsar(conn net.Conn, address string, sent func([]byte)) {
 	defer conn.Close()
 	var consumer, entry uint64
 	var last []byte
@@ -78,7 +81,7 @@ func speakPulsar(conn net.Conn) {
 		case pulsarPartitions:
 			write(pulsarPartitionsReply, slices.Concat(number(1, 0), number(2, in[2])), nil)
 		case pulsarLookup:
-			write(pulsarLookupReply, slices.Concat(field(1, []byte("pulsar://"+conn.LocalAddr().String())), number(3, 1), number(4, in[2])), nil)
+			write(pulsarLookupReply, slices.Concat(field(1, []byte("pulsar://"+address)), number(3, 1), number(4, in[2])), nil)
 		case pulsarProducer:
 			write(pulsarProducerSuccess, slices.Concat(number(1, in[3]), field(2, []byte("producer"))), nil)
 		case pulsarSubscribe:
@@ -88,10 +91,13 @@ func speakPulsar(conn net.Conn) {
 			write(pulsarSuccess, number(1, in[2]), nil)
 		case pulsarSend:
 			entry, last = entry+1, frame[end:]
+			sent(last)
 			write(pulsarReceipt, slices.Concat(number(1, in[1]), number(2, in[2]), field(3, id())), nil)
 			fallthrough
 		case pulsarRedeliver:
-			write(pulsarMessage, slices.Concat(number(1, consumer), field(2, id())), last)
+			if consumer != 0 {
+				write(pulsarMessage, slices.Concat(number(1, consumer), field(2, id())), last)
+			}
 		}
 	}
 }

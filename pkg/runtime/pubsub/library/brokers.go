@@ -44,7 +44,7 @@ func limited(settings map[string]string, setting string, standard int) pubsub.Be
 
 // SNSSQS describes pubsub.aws.snssqs. All topics share one queue, which sends an event again after its visibility
 // time-out. By default, the driver deletes an event at its tenth delivery.
-var SNSSQS = Description{Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var SNSSQS = Description{newBatcher: newSNSBatcher, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	if pubsub.Setting(settings, "sqsDeadLettersQueueName") == "" {
 		setDefaults(settings, map[string]string{"messageRetryLimit": "2147483647"})
 	}
@@ -80,7 +80,7 @@ var EventHubs = Description{LosesFailed: true, sameInBatch: []string{"partitionK
 // ServiceBus describes pubsub.azure.servicebus.topics and .queues. The broker sends a refused event again at once,
 // and gives up after ten deliveries. So the sidecar keeps a failed event, and the driver renews its lock. A path
 // can name a part of another topic.
-var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"}, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"}, refusesBatch: hasInvalidTime, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	setDefaults(settings, map[string]string{"handlerTimeoutInSec": "86400"})
 	b := limited(settings, "maxActiveMessages", 1000)
 	b.Matches = strings.EqualFold
@@ -92,7 +92,7 @@ var ServiceBus = Description{sameInBatch: []string{"SessionId", "PartitionKey"},
 // GCP describes pubsub.gcp.pubsub. The broker sends a refused event again at once, so the sidecar keeps a failed
 // event, unless the broker counts deliveries for a dead-letter topic of its own. A driver that has published to a
 // topic does not create its subscription.
-var GCP = Description{OwnDriver: true, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var GCP = Description{OwnDriver: true, newBatcher: newGCPBatcher, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	b := limited(settings, "maxOutstandingMessages", 1000)
 	if pubsub.Setting(settings, "deadLetterTopic") != "" {
 		b.Redelivery = pubsub.Uncounted
@@ -104,7 +104,7 @@ var GCP = Description{OwnDriver: true, Behaviour: func(settings map[string]strin
 
 // Pulsar describes pubsub.pulsar. The broker sends a failed event again after redeliveryDelay. A slash in a topic
 // would name another namespace.
-var Pulsar = Description{Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var Pulsar = Description{newBatcher: newPulsarBatcher, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	b := limited(settings, "maxConcurrentHandlers", 100)
 	b.Redelivery = pubsub.Uncounted
 	b.CheckTopic = rule(`^[^/[:cntrl:]]{1,255}$`, `^__`, "a topic in Pulsar has at most 255 characters, no slash and no control character, and does not begin with __")
@@ -114,7 +114,7 @@ var Pulsar = Description{Behaviour: func(settings map[string]string) pubsub.Beha
 // Solace describes pubsub.solace.amqp. The driver rejects a failed event, which the broker then discards. It keeps
 // taking events after the end of a subscription. It does not say to which topic an event was published, so scopes
 // could not hold for a wildcard.
-var Solace = Description{OwnDriver: true, LosesFailed: true, NoTTL: true, Behaviour: func(settings map[string]string) pubsub.Behaviour {
+var Solace = Description{OwnDriver: true, LosesFailed: true, NoTTL: true, newBatcher: newSolaceBatcher, Behaviour: func(settings map[string]string) pubsub.Behaviour {
 	name := rule(`^[^[:cntrl:]]{1,250}$`, `^[#!/]|//|/$`, "a topic in Solace has at most 250 characters, no control character and no empty level, and does not begin with # or !")
 	protected := pubsub.Setting(settings, "protectedTopics") != ""
 	return pubsub.Behaviour{

@@ -2,8 +2,10 @@ package library
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -38,12 +40,26 @@ func (d *bulkDriver) batchLen(entries []contrib.BulkMessageEntry) int {
 	free := batchBytes(first) - overhead(first) // the envelope of a batch repeats the first entry's properties
 	for i, e := range entries {
 		free -= len(e.Event) + overhead(e)
-		differs := slices.ContainsFunc(d.description.sameInBatch, func(name string) bool { return e.Metadata[name] != first.Metadata[name] })
-		if differs || free < 0 {
+		differs := slices.ContainsFunc(d.description.sameInBatch, func(name string) bool {
+			value, set := e.Metadata[name]
+			firstValue, firstSet := first.Metadata[name]
+			return value != firstValue || set != firstSet // an empty SessionId names a session
+		})
+		refused := d.description.refusesBatch != nil && d.description.refusesBatch(e)
+		if differs || refused || free < 0 {
 			return i
 		}
 	}
 	return len(entries)
+}
+
+// hasInvalidTime reports whether the driver of Service Bus cannot read the time for which the entry is scheduled.
+func hasInvalidTime(e contrib.BulkMessageEntry) bool {
+	text := e.Metadata["ScheduledEnqueueTimeUtc"]
+	return text != "" && !slices.ContainsFunc([]string{http.TimeFormat, time.RFC3339}, func(layout string) bool {
+		_, err := time.Parse(layout, text)
+		return err == nil
+	})
 }
 
 // batchBytes returns the size limit of the batch that begins with the entry.

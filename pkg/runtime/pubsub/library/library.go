@@ -38,15 +38,22 @@ type Description struct {
 
 	// sameInBatch names the metadata in which the entries of a bulk publish must be equal to share a batch.
 	sameInBatch []string
+	// refusesBatch reports whether the driver would refuse a whole batch for the entry. It may be nil.
+	refusesBatch func(contrib.BulkMessageEntry) bool
+	// newBatcher adds a bulk publish to an open driver that has none. It may be nil.
+	newBatcher func(contrib.PubSub) batcher
 }
 
 // Wrap returns the constructor of a driver that is a pubsub.Receiver and a pubsub.Declarer. It is a
-// contrib.BulkPublisher if the library's driver is one.
+// contrib.BulkPublisher if the library's driver is one, or if this package has batches for it.
 func (d Description) Wrap(newDriver func(logger.Logger) contrib.PubSub) func(logger.Logger) contrib.PubSub {
 	return func(l logger.Logger) contrib.PubSub {
 		wrapper := &driver{PubSub: newDriver(l), description: d, newDriver: func() contrib.PubSub { return newDriver(l) }}
 		if publisher, ok := wrapper.PubSub.(contrib.BulkPublisher); ok {
 			return &bulkDriver{driver: wrapper, publisher: publisher}
+		}
+		if d.newBatcher != nil && isOfLibrary(wrapper.PubSub) {
+			return &batcherDriver{driver: wrapper}
 		}
 		return wrapper
 	}
