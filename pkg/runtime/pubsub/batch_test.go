@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -85,5 +86,45 @@ func TestTheBatchesOfADriverReachTheAppAsTheyAre(t *testing.T) {
 		require.Equal(t, []string{"x bad y", "bad"}, []string{<-requests, <-requests})
 		stop()
 		running.Wait()
+	})
+}
+
+func TestNoEventOvertakesOneThatTheDriverHasTakenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(Options{AppID: "app1", Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app1")})
+		s, err := newSubscription(resource.SubscriptionSpec{
+			PubsubName: "p", Topic: "t", Routes: resource.Routes{Default: "/t"},
+			BulkSubscribe: resource.BulkSubscribe{Enabled: true}, Metadata: map[string]string{orderedByKey: "type"},
+		}, declaredType)
+		require.NoError(t, err)
+		driver := new(partitioned)
+		br := plain()
+		br.PubSub = driver
+		partition, takeBack := context.WithCancel(t.Context())
+		defer takeBack()
+		var sent []string
+		c := b.newConsumer(br, s, func(_ context.Context, _ *subscription, _ string, e *cloudEvent) error {
+			sent = append(sent, e.id())
+			if e.id() != "0" {
+				return nil
+			}
+			time.Sleep(time.Second) // the others line up behind it
+			takeBack()
+			return errors.New("it fails")
+		})
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { c.run(ctx, func(error) {}) })
+		synctest.Wait()
+
+		m := &contrib.BulkMessage{Topic: "t"}
+		for i := range 10 {
+			m.Entries = append(m.Entries, contrib.BulkMessageEntry{Event: fmt.Appendf(nil, `{"id": "%d", "type": "same"}`, i)})
+		}
+		_, err = driver.handler(partition, m)
+		stop()
+		running.Wait()
+		require.ErrorIs(t, err, context.Canceled)
+		require.Equal(t, []string{"0"}, slices.Compact(sent))
 	})
 }

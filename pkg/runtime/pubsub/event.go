@@ -61,6 +61,9 @@ func (e *event) process(ctx context.Context) {
 		stopWatching := context.AfterFunc(h.ctx, cancel)
 		defer stopWatching()
 		defer h.answerIfCanceled()
+		if h.ctx.Err() != nil { // AfterFunc cancels too late to keep this event from overtaking one that was taken back
+			return
+		}
 	}
 	if eventCtx.Err() != nil {
 		return
