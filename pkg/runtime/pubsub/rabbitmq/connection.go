@@ -89,6 +89,12 @@ func (s *server) dial(ctx context.Context) (*connection, error) {
 		err = ctx.Err()
 	}
 	if err == nil {
+		// The client closes the socket of a lost connection only after its writes, which may never end.
+		lost := c.NotifyClose(make(chan *amqp.Error, 1))
+		go func() {
+			<-lost
+			_ = c.socket.Close()
+		}()
 		return c, nil
 	}
 	if c.socket != nil {

@@ -1,0 +1,58 @@
+package raced
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"testing"
+
+	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+// openEdited opens a driver whose requests pass through edit. That may block, and ends the connection by returning nil.
+func (r *rabbit) openEdited(t *testing.T, settings properties, edit func(client net.Conn, data []byte) []byte) driver {
+	t.Helper()
+	address := servers.Relay(t, r.address, func(client, server net.Conn) {
+		go func() {
+			defer client.Close()
+			io.Copy(client, server)
+		}()
+		go func() {
+			defer server.Close()
+			buffer := make([]byte, 32<<10)
+			for {
+				n, err := client.Read(buffer)
+				if err != nil {
+					return
+				}
+				data := edit(client, buffer[:n])
+				if data == nil {
+					return
+				}
+				server.Write(data)
+			}
+		}()
+	})
+	url := "amqp://guest:guest@" + address + "?connection_timeout=60000&heartbeat=60"
+	return r.open(t, merged(settings, properties{"connectionString": url}))
+}
+
+func (r *rabbit) unreadEvent(t *testing.T) {
+	d := r.openEdited(t, nil, func(client net.Conn, data []byte) []byte {
+		if !bytes.Contains(data, []byte("the body")) {
+			return data
+		}
+		time.Sleep(500 * time.Millisecond) // the sockets fill meanwhile
+		client.(*net.TCPConn).CloseWrite() // the client reacts as to missing heartbeats
+		<-t.Context().Done()
+		return nil
+	})
+	body := make([]byte, 32<<20) // more than the sockets hold
+	copy(body, "the body")
+	result := make(chan error, 1)
+	go func() { result <- d.Publish(t.Context(), &contrib.PublishRequest{Topic: "unread", Data: body}) }()
+	require.Error(t, next(t, result))
+}
