@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"sync/atomic"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -55,4 +56,19 @@ func (r *rabbit) unreadEvent(t *testing.T) {
 	result := make(chan error, 1)
 	go func() { result <- d.Publish(t.Context(), &contrib.PublishRequest{Topic: "unread", Data: body}) }()
 	require.Error(t, next(t, result))
+}
+
+func (r *rabbit) lostWhileSubscribing(t *testing.T) {
+	var cut atomic.Bool
+	d := r.openEdited(t, nil, func(_ net.Conn, data []byte) []byte {
+		if bytes.Contains(data, []byte(retryQueue("app-cut"))) && !cut.Load() {
+			cut.Store(true)
+			return nil
+		}
+		return data
+	})
+	_, _, err := d.Receive(t.Context(), contrib.SubscribeRequest{Topic: "cut"}, false)
+	require.Error(t, err, "this subscription would never read its retry queue")
+	subscribe(t, d, "cut", nil)
+	r.awaitQueue(t, retryQueue("app-cut"), 1, 0)
 }

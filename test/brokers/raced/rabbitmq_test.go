@@ -53,6 +53,7 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"a binding's queue":           r.bindingQueue,
 		"a binding's events":          r.bindingEvents,
 		"a server that does not read": r.unreadEvent,
+		"a loss while subscribing":    r.lostWhileSubscribing,
 	} {
 		group.Go(func() { t.Run(name, test) })
 	}

@@ -81,6 +81,11 @@ func (s *session) subscribe(ctx context.Context, req contrib.SubscribeRequest) e
 		s.failed, err = s.channel.consume(s.retryQueue, retryPrefetch)
 	}
 	if err != nil {
+		refusal, ok := errors.AsType[*amqp.Error](err)
+		onlyChannelClosed := ok && refusal.Recover
+		if !onlyChannelClosed { // the next session can read that queue
+			return err
+		}
 		s.noRetries = fmt.Errorf("read the queue %s: %w", s.retryQueue, err)
 		if err := s.reopen(ctx); err != nil {
 			return err
