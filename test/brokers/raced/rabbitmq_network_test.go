@@ -2,6 +2,7 @@ package raced
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net"
 	"sync/atomic"
@@ -71,4 +72,28 @@ func (r *rabbit) lostWhileSubscribing(t *testing.T) {
 	require.Error(t, err, "this subscription would never read its retry queue")
 	subscribe(t, d, "cut", nil)
 	r.awaitQueue(t, retryQueue("app-cut"), 1, 0)
+}
+
+func (r *rabbit) canceledWhileSubscribing(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	answer := make(chan struct{})
+	d := r.openEdited(t, nil, func(_ net.Conn, data []byte) []byte {
+		if bytes.Contains(data, []byte("app-unanswered")) {
+			cancel()
+			<-answer
+		}
+		return data
+	})
+	other := subscribe(t, d, "answered", nil)
+	result := make(chan error, 1)
+	go func() {
+		_, _, err := d.Receive(ctx, contrib.SubscribeRequest{Topic: "unanswered"}, false)
+		result <- err
+	}()
+	require.ErrorIs(t, next(t, result), context.Canceled)
+	close(answer)
+	publish(t, d, "answered", "x", nil)
+	other.expect(t, "x")
+	r.awaitQueue(t, retryQueue("app-unanswered"), 0, 0)
 }

@@ -54,6 +54,7 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"a binding's events":          r.bindingEvents,
 		"a server that does not read": r.unreadEvent,
 		"a loss while subscribing":    r.lostWhileSubscribing,
+		"an end while subscribing":    r.canceledWhileSubscribing,
 	} {
 		group.Go(func() { t.Run(name, test) })
 	}

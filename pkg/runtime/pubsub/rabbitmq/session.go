@@ -42,14 +42,25 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	}
 	queue := d.queueName(req)
 	s := &session{driver: d, topic: req.Topic, queue: queue, retryQueue: derive(queue, ".retry-")}
-	s.channel, err = d.receiving.channel(ctx)
-	if err != nil {
-		d.delayReconnect(ctx)
-		return nil, nil, err
+	// The client cannot interrupt a request, and other topics need the connection. So the answer may come after Receive has returned.
+	opened := make(chan error)
+	go func(ctx context.Context) {
+		err := s.start(ctx, req)
+		select {
+		case opened <- err:
+		case <-ctx.Done():
+			if err == nil {
+				s.channel.release()
+			}
+		}
+	}(ctx)
+	select {
+	case err = <-opened:
+	case <-ctx.Done():
+		err = ctx.Err()
 	}
-	if err := s.subscribe(ctx, req); err != nil {
-		s.channel.release()
-		return nil, nil, fmt.Errorf("read the queue %s: %w", queue, err)
+	if err != nil {
+		return nil, nil, err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -58,6 +69,20 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 		s.channel.release()
 		running.Wait()
 	}, nil
+}
+
+// start opens the session's channel, and subscribes. After an error the session has no channel to release.
+func (s *session) start(ctx context.Context, req contrib.SubscribeRequest) (err error) {
+	s.channel, err = s.receiving.channel(ctx)
+	if err != nil {
+		s.delayReconnect(ctx)
+		return err
+	}
+	if err := s.subscribe(ctx, req); err != nil {
+		s.channel.release()
+		return fmt.Errorf("read the queue %s: %w", s.queue, err)
+	}
+	return nil
 }
 
 // delayReconnect lets subscriptions wait for reconnectWaitSeconds, unless the caller has given up by itself.
@@ -93,6 +118,9 @@ func (s *session) subscribe(ctx context.Context, req contrib.SubscribeRequest) e
 	}
 	if singleConsumer(req) {
 		s.noRetries = errSingleConsumer
+	}
+	if ctx.Err() != nil { // it would hold back events from a later session
+		return ctx.Err()
 	}
 	s.fresh, err = s.channel.consume(s.queue, s.prefetch(req))
 	return err
