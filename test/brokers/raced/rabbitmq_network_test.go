@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/stretchr/testify/require"
@@ -96,4 +97,22 @@ func (r *rabbit) canceledWhileSubscribing(t *testing.T) {
 	publish(t, d, "answered", "x", nil)
 	other.expect(t, "x")
 	r.awaitQueue(t, retryQueue("app-unanswered"), 0, 0)
+}
+
+func (r *rabbit) endedWhileMoving(t *testing.T) {
+	moving := make(chan struct{}, 1)
+	d := r.openEdited(t, properties{"enableDeadLetter": "true"}, func(_ net.Conn, data []byte) []byte {
+		if bytes.Contains(data, []byte("dlq-app-moving")) && bytes.Contains(data, []byte("expired")) {
+			moving <- struct{}{}
+			time.Sleep(200 * time.Millisecond) // the subscription ends meanwhile
+		}
+		return data
+	})
+	s := subscribe(t, d, "moving", nil)
+	publish(t, d, "moving", "expired", properties{"ttlInSeconds": "0"})
+	require.NoError(t, s.expect(t, "expired").Postpone(10*time.Millisecond))
+	next(t, moving)
+	s.end()
+	r.awaitQueue(t, "dlq-app-moving", 0, 1)
+	r.awaitQueue(t, retryQueue("app-moving"), 0, 0)
 }

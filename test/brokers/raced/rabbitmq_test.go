@@ -55,6 +55,7 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"a server that does not read": r.unreadEvent,
 		"a loss while subscribing":    r.lostWhileSubscribing,
 		"an end while subscribing":    r.canceledWhileSubscribing,
+		"an end while moving":         r.endedWhileMoving,
 	} {
 		group.Go(func() { t.Run(name, test) })
 	}

@@ -181,17 +181,7 @@ func (b *binding) consume(ctx context.Context, c channel) error {
 	if err != nil {
 		return err
 	}
-	for {
-		select {
-		case m, open := <-messages:
-			if !open {
-				return errLost
-			}
-			b.handle(ctx, &m)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return forEach(ctx, messages, func(m amqp.Delivery) { b.handle(ctx, &m) })
 }
 
 // Read implements bindings.InputBinding. It returns before it has subscribed.

@@ -66,8 +66,9 @@ func (d *driver) Receive(ctx context.Context, req contrib.SubscribeRequest, _ bo
 	var running sync.WaitGroup
 	return s.read(ctx, &running), func() {
 		stop()
-		s.channel.release()
+		// The server closes the whole connection if an acknowledgment follows the end of its channel.
 		running.Wait()
+		s.channel.release()
 	}, nil
 }
 
@@ -145,7 +146,22 @@ func (c channel) consume(queue string, prefetch int) (<-chan amqp.Delivery, erro
 	return c.Consume(queue, uuid.NewString(), false, false, false, false, nil)
 }
 
-// read returns the events of both queues. Its goroutines end after ctx and the channel have.
+// forEach calls f with the messages of a consumer, and says why they have ended.
+func forEach(ctx context.Context, messages <-chan amqp.Delivery, f func(amqp.Delivery)) error {
+	for {
+		select {
+		case m, open := <-messages:
+			if !open {
+				return errLost
+			}
+			f(m)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// read returns the events of both queues. Its goroutines end with ctx.
 func (s *session) read(ctx context.Context, running *sync.WaitGroup) iter.Seq2[*pubsub.Delivery, error] {
 	deliveries := make(chan *pubsub.Delivery)
 	lost := make(chan error, 2)
@@ -161,13 +177,14 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup) iter.Seq2[*
 	}
 	each := func(messages <-chan amqp.Delivery, f func(amqp.Delivery)) {
 		running.Go(func() {
-			for m := range messages {
-				f(m)
+			err := forEach(ctx, messages, f)
+			if ctx.Err() != nil {
+				return
 			}
 			if s.channel.conn.IsClosed() {
 				s.delayReconnect(ctx)
 			}
-			lost <- errLost
+			lost <- err
 		})
 	}
 	each(s.fresh, func(m amqp.Delivery) { send(&incoming{Delivery: m, acknowledged: s.AutoAck}) })
