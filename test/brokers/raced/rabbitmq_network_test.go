@@ -5,11 +5,13 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/servers"
@@ -115,4 +117,31 @@ func (r *rabbit) endedWhileMoving(t *testing.T) {
 	s.end()
 	r.awaitQueue(t, "dlq-app-moving", 0, 1)
 	r.awaitQueue(t, retryQueue("app-moving"), 0, 0)
+}
+
+func (r *rabbit) refusedEvent(t *testing.T) {
+	// The server refuses an invalid time to live in the same way as an event that is too large.
+	d := r.openEdited(t, nil, func(_ net.Conn, data []byte) []byte {
+		return bytes.ReplaceAll(data, []byte("777000"), []byte("broken"))
+	})
+	publish(t, d, "innocent", "x", nil)
+	done := make(chan struct{})
+	var others sync.WaitGroup
+	defer others.Wait()
+	defer close(done)
+	for range 8 {
+		others.Go(func() {
+			for {
+				select {
+				case <-done:
+					return
+				default:
+					assert.NoError(t, d.Publish(t.Context(), &contrib.PublishRequest{Topic: "innocent"}))
+				}
+			}
+		})
+	}
+	entries := numberedEntries(3)
+	entries[0].Metadata = properties{"ttlInSeconds": "777"}
+	require.Equal(t, []string{"0"}, publishBulk(t, d, "refused", entries))
 }

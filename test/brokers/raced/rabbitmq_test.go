@@ -56,6 +56,7 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"a loss while subscribing":    r.lostWhileSubscribing,
 		"an end while subscribing":    r.canceledWhileSubscribing,
 		"an end while moving":         r.endedWhileMoving,
+		"a refused event":             r.refusedEvent,
 	} {
 		group.Go(func() { t.Run(name, test) })
 	}

@@ -92,7 +92,13 @@ func (d *driver) publish(ctx context.Context, topic string, events []*outgoing) 
 	if len(lost) == 0 {
 		return
 	}
-	if !hasCode(lost[0].err, amqp.PreconditionFailed) {
+	badEvent := hasCode(lost[0].err, amqp.PreconditionFailed)
+	if badEvent || hasCode(lost[0].err, amqp.AccessRefused) {
+		// The refused event closes the channel again, which must not end the last attempt of other calls.
+		d.resending.Lock()
+		defer d.resending.Unlock()
+	}
+	if !badEvent {
 		d.pipeline(ctx, topic, lost)
 		return
 	}

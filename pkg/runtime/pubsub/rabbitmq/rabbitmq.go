@@ -31,6 +31,8 @@ type driver struct {
 	// reconnectAt is when subscriptions may connect again. It is nil until they have lost their connection.
 	reconnectAt atomic.Pointer[time.Time]
 	mover       mover
+	// resending is held while events are sent again after the server has refused one of them.
+	resending sync.Mutex
 
 	mu     sync.Mutex
 	outlet *outlet
