@@ -3,6 +3,7 @@ package raced
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	contrib "github.com/dapr/components-contrib/pubsub"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -168,4 +170,20 @@ func (r *rabbit) batches(t *testing.T) {
 	}
 	require.Empty(t, publishBulk(t, r.open(t, nil), "batches", entries))
 	require.Equal(t, size, next(t, sizes))
+}
+
+func (r *rabbit) handler(t *testing.T) {
+	d := r.open(t, properties{"enableDeadLetter": "true"})
+	handled := make(chan string, 2)
+	require.NoError(t, d.Subscribe(t.Context(), contrib.SubscribeRequest{Topic: "handler"}, func(_ context.Context, m *contrib.NewMessage) error {
+		if string(m.Data) == "bad" {
+			return errors.New("it fails")
+		}
+		handled <- string(m.Data)
+		return nil
+	}))
+	publish(t, d, "handler", "bad", nil)
+	publish(t, d, "handler", "good", nil)
+	require.Equal(t, "good", next(t, handled))
+	require.Equal(t, "bad", string(r.take(t, "dlq-app-handler").Body))
 }

@@ -28,6 +28,8 @@ const (
 	closeTimeout   = 2 * time.Second
 )
 
+var errClosed = errors.New("the component is closed")
+
 // server says how to connect and log in.
 type server struct {
 	url     *url.URL
@@ -180,7 +182,7 @@ func (p *pool) grow(ctx context.Context, known *[]*connection) error {
 	}
 	switch {
 	case p.closed:
-		return errors.New("the component is closed")
+		return errClosed
 	case p.conns.Load() != known:
 		return nil
 	case p.failedAt.After(start):

@@ -8,7 +8,6 @@ package rabbitmq
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/callback"
 )
 
 type driver struct {
@@ -96,9 +96,9 @@ func settingNames(libraryDriver any) metadata.MetadataMap {
 	return libraryDriver.(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
 }
 
-// Subscribe is not used, because this driver has Receive.
-func (*driver) Subscribe(context.Context, contrib.SubscribeRequest, contrib.Handler) error {
-	return errors.ErrUnsupported
+// Subscribe passes the events of a topic to the handler, one at a time, until ctx ends. The block uses Receive instead.
+func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
+	return callback.Subscribe(ctx, d, req, handler, d.log, errClosed)
 }
 
 // Close closes all connections.

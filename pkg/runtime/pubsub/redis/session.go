@@ -3,7 +3,6 @@ package redis
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"sync"
@@ -13,9 +12,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
+	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/callback"
 )
 
 // maxPostponed is how many failed events a session remembers. It keeps only their IDs.
@@ -50,43 +49,7 @@ type entry struct {
 
 // Subscribe passes the events of a topic to the handler, one at a time, until ctx ends. The block uses Receive instead.
 func (d *driver) Subscribe(ctx context.Context, req contrib.SubscribeRequest, handler contrib.Handler) error {
-	events, end, err := d.Receive(ctx, req, false)
-	if err != nil {
-		return err
-	}
-	go func() {
-		for {
-			if err == nil {
-				err = handle(ctx, events, handler)
-				end()
-			}
-			if ctx.Err() != nil || errors.Is(err, redis.ErrClosed) {
-				return
-			}
-			d.log.Errorf("cannot receive events; trying again: %v", err)
-			backoff.Sleep(ctx, time.Second)
-			events, end, err = d.Receive(ctx, req, false)
-		}
-	}()
-	return nil
-}
-
-func handle(ctx context.Context, events iter.Seq2[*pubsub.Delivery, error], handler contrib.Handler) error {
-	for event, err := range events {
-		if err != nil {
-			return err
-		}
-		failure := handler(ctx, event.NewMessage)
-		if failure == nil {
-			err = event.Acknowledge()
-		} else {
-			err = event.Postpone(time.Second)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return callback.Subscribe(ctx, d, req, handler, d.log, redis.ErrClosed)
 }
 
 // Receive implements pubsub.Receiver.
