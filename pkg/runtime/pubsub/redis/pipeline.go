@@ -2,11 +2,12 @@ package redis
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
 // pipelines sends the commands of many goroutines over one connection to each server, in order. Those that come during
@@ -88,14 +89,7 @@ func (p *pipelines) exchange(server *redis.Client, requests []request) {
 	for _, r := range requests {
 		r.add(pipeline)
 	}
-	commands, err := pipeline.Exec(ctx)
-	// After a refused login, go-redis leaves the commands as if they had succeeded.
-	unsent := err != nil && !slices.ContainsFunc(commands, func(c redis.Cmder) bool { return c.Err() != nil })
-	if unsent {
-		for _, c := range commands {
-			c.SetErr(err)
-		}
-	}
+	redisclient.Exec(ctx, pipeline)
 	for _, r := range requests {
 		close(r.answered)
 	}

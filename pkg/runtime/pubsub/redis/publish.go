@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +8,8 @@ import (
 
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
 var _ contrib.BulkPublisher = (*driver)(nil)
@@ -28,13 +29,13 @@ func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishReques
 	for i, e := range req.Entries {
 		commands[i] = pipeline.XAdd(ctx, d.newEntry(req.Topic, e.Event, e.Metadata))
 	}
-	_, pipelineErr := pipeline.Exec(ctx)
+	redisclient.Exec(ctx, pipeline)
 	for i, command := range commands {
-		// Only an ID shows success. After a refused login no command has an error, and after a lost connection all do.
+		// After a lost connection all commands have an error, also those that have got their ID.
 		if command.Val() != "" {
 			continue
 		}
-		err = fmt.Errorf("add to the stream: %w", cmp.Or(command.Err(), pipelineErr))
+		err = fmt.Errorf("add to the stream: %w", command.Err())
 		response.FailedEntries = append(response.FailedEntries, contrib.BulkPublishResponseFailedEntry{EntryId: req.Entries[i].EntryId, Error: err})
 	}
 	return response, err
