@@ -84,7 +84,8 @@ func (b *Block) sendInBatches(ctx context.Context, br *broker, topic string, mes
 
 // batchLen returns how many of the first messages the driver gets in one call. That is at least one.
 func (br *broker) batchLen(messages []contrib.BulkMessageEntry) int {
-	if _, ok := br.PubSub.(contrib.BulkPublisher); !ok {
+	_, takesBatches := br.PubSub.(contrib.BulkPublisher)
+	if !takesBatches || br.hooks != nil { // a fault of "dapr test" hits single events
 		return 1
 	}
 	messages = messages[:min(len(messages), maxPublishBatch)]

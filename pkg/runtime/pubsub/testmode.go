@@ -86,7 +86,7 @@ func (h testHooks) sleep(ctx context.Context, e *event, failures int, pause time
 type eraKey struct{}
 
 // Era returns a text that a driver with Behaviour.IgnoresKnownIDs adds to the ID of an event, so that a test can use
-// the IDs of an earlier one after a reset. ctx is that of Publish or BulkPublish. The text is empty outside "dapr test".
+// the IDs of an earlier one after a reset. ctx is that of Publish. The text is empty outside "dapr test".
 func Era(ctx context.Context) string {
 	era, _ := ctx.Value(eraKey{}).(string)
 	return era
