@@ -10,7 +10,10 @@ var all = []Component{
 	}, Settings: []string{
 		"accessKey", "accessKeyID", "accessKeySecret", "direction", "endpoint", "instanceName", "route", "tableName",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime",
+		"backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "httpclient", "logger",
+		"metadata", "priority", "properties", "queryindexname", "rawpayload", "region", "secretkey", "sessiontoken",
+		"trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.aws.dynamodb", Version: "v1", Title: "AWS DynamoDB", OnlyInAll: true, Capabilities: []string{
 		"create",
@@ -370,7 +373,10 @@ var all = []Component{
 		"apiKey", "direction", "dynamicTemplateData", "dynamicTemplateId", "emailBcc", "emailCc", "emailFrom", "emailFromName",
 		"emailTo", "emailToName", "route", "subject",
 	}, AlsoRead: []string{
-		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"accesskey", "assumerolearn", "assumerolesessionname", "awsaccesskey", "awsregion", "awssecretkey", "backoffduration", "backoffinitialinterval",
+		"backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier", "backoffpolicy", "backoffrandomizationfactor", "credentialprovider", "endpoint",
+		"httpclient", "logger", "metadata", "priority", "properties", "queryindexname", "rawpayload", "region",
+		"secretkey", "sessiontoken", "trustanchorarn", "trustprofilearn", "ttl", "ttlinseconds",
 	}},
 	{Type: "bindings.twilio.sms", Version: "v1", Title: "Twilio SMS", OnlyInAll: true, Capabilities: []string{
 		"create",

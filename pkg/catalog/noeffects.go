@@ -54,6 +54,10 @@ var withoutEffect = []struct {
 	}},
 	{"pubsub.pulsar", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "processMode says whether events are concurrent"},
+		{Setting: "batchingMaxMessages", Instead: "each event is a message of its own, and a bulk publish is a pipeline"},
+		{Setting: "batchingMaxSize", Instead: "each event is a message of its own, and a bulk publish is a pipeline"},
+		{Setting: "batchingMaxPublishDelay", Instead: "each event is a message of its own, and is sent at once"},
+		{Setting: "disableBatching", Instead: "each event is a message of its own", Harmless: []string{"true"}},
 	}},
 	{"pubsub.solace.amqp", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "events arrive one at a time", Harmless: []string{"single"}},
