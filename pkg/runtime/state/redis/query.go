@@ -31,9 +31,10 @@ func (s *Store) createQueryIndexes(ctx context.Context) error {
 	if err := json.Unmarshal([]byte(cmp.Or(s.client.Settings.QueryIndexes, "[]")), &declared); err != nil {
 		return err
 	}
-	s.indexes = make(map[string]queryIndex, len(declared))
+	indexes := make(map[string]queryIndex, len(declared))
+	s.indexes = &indexes
 	for _, d := range declared {
-		if d.Name == "" || s.indexes[d.Name] != nil {
+		if d.Name == "" || indexes[d.Name] != nil {
 			return fmt.Errorf("the name %q is empty or used twice: give each index its own", d.Name)
 		}
 		index := make(queryIndex, len(d.Indexes))
@@ -54,7 +55,7 @@ func (s *Store) createQueryIndexes(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("create the index %s, which needs the modules RediSearch and RedisJSON: %w", d.Name, err)
 		}
-		s.indexes[d.Name] = index
+		indexes[d.Name] = index
 	}
 	return nil
 }
@@ -65,7 +66,7 @@ func (s *Store) Query(ctx context.Context, r *state.QueryRequest) (*state.QueryR
 		return nil, errors.New("redis: queries need a server with the modules redis-json and RediSearch")
 	}
 	name, _ := metadata.TryGetQueryIndexName(r.Metadata)
-	index := s.indexes[name]
+	index := (*s.indexes)[name]
 	if index == nil {
 		return nil, fmt.Errorf("redis: there is no index %.100q: set the request's metadata queryIndexName to a name in the component's queryIndexes", name)
 	}

@@ -37,9 +37,9 @@ type Store struct {
 	*driver.StateStore // only for the names of the settings: it never connects
 
 	client      *redisclient.Client
-	pipeline    *pipeline // for single reads and writes; nil if client must send them
-	hasJSON     bool      // the server supports JSON documents
-	indexes     map[string]queryIndex
+	pipeline    *pipeline              // for single reads and writes; nil if client must send them
+	hasJSON     bool                   // the server supports JSON documents
+	indexes     *map[string]queryIndex // by name; a pointer, because Store is a comparable type
 	replication replication
 	sharded     atomic.Bool // the server refuses a script with keys in several hash slots
 	probed      atomic.Bool // the server has told whether it does
