@@ -190,7 +190,7 @@ linters:
       - path: workflow/(engine|activity)/[^/]+_test\.go$
         linters: [thelper]
       # Their methods are the bodies of tests, which a table lists.
-      - path: ^test/clock/
+      - path: ^test/(clock/|brokers/raced/(login|rabbitmq_.+)_test\.go$|stores/postgresql_test\.go$)
         linters: [thelper]
       # These packages contain tests that other packages call.
       - path: test(/kubernetes)?/[^/]+\.go$

@@ -44,7 +44,7 @@ func TestTableStore(t *testing.T) {
 	b.call(t, "create", order, columns)
 	assert.JSONEq(t, order, b.call(t, "get", key, columns))
 	b.call(t, "create", `{"id": "a", "count": -9007199254740993, "paid": 0.5}`, columns)
-	assert.Equal(t, `{"count":-9007199254740993,"id":"a","paid":0.5}`, b.call(t, "get", key, columns))
+	assert.Equal(t, `{"count":-9007199254740993,"id":"a","paid":0.5}`, b.call(t, "get", key, columns)) //nolint:testifylint // JSONEq rounds large numbers
 	b.call(t, "delete", key, columns)
 	assert.Empty(t, b.call(t, "get", key, columns))
 	b.fails(t, "create", `{"id": 1}`, columns, "invalid input")

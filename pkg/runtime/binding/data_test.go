@@ -82,7 +82,7 @@ func TestWebService(t *testing.T) {
 		if tt.limit != "" {
 			settings["maxResponseBodySize"] = tt.limit
 		}
-		api := openService(t, settings).Methods().Server.(runtimev1.DaprServer)
+		api := openService(t, settings).Methods().Server
 		out, err := api.InvokeBinding(t.Context(), &runtimev1.InvokeBindingRequest{Name: "web", Operation: "get", Metadata: map[string]string{"path": tt.path}})
 		if want, fails := strings.CutPrefix(tt.want, "error: "); fails {
 			require.ErrorContains(t, err, want)

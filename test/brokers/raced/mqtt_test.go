@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
-// mosquitto is a server that the tests of settings share.
+// The tests of settings share one such server.
 type mosquitto struct{ address string }
 
 func TestMQTTSettings(t *testing.T) {

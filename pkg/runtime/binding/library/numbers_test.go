@@ -118,12 +118,12 @@ func TestZeebeKeepsNumbers(t *testing.T) {
 	for operation, fields := range map[bindings.OperationKind]string{"complete-job": `"jobKey":7`, "create-instance": `"bpmnProcessId":"order","withResult":true`} {
 		_, err := commands.Invoke(t.Context(), &bindings.InvokeRequest{Operation: operation, Data: []byte(`{` + fields + `,"variables":` + exact + `}`)})
 		require.NoError(t, err)
-		require.Equal(t, exact, <-g.variables, operation)
+		require.Equal(t, exact, <-g.variables, operation) //nolint:testifylint // JSONEq rounds large numbers
 	}
 
 	worker := library.NewZeebeJobWorker(log)
 	initialize(t, worker, settings)
 	g.jobs <- &pb.ActivatedJob{Key: 7, Type: "pay", Variables: exact, CustomHeaders: "{}"}
 	require.NoError(t, worker.Read(t.Context(), func(_ context.Context, job *bindings.ReadResponse) ([]byte, error) { return job.Data, nil }))
-	require.Equal(t, exact, <-g.variables)
+	require.Equal(t, exact, <-g.variables) //nolint:testifylint // JSONEq rounds large numbers
 }

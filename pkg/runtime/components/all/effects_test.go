@@ -89,7 +89,8 @@ func testedSettings(t *testing.T) map[string][]string {
 		for _, match := range claim.FindAllStringSubmatch(string(text), -1) {
 			settings := words(match[2])
 			for _, setting := range settings {
-				assert.True(t, strings.Contains(code, strings.ToLower(setting)), "%s claims to test %s, but does not set it", file, setting)
+				isSet := strings.Contains(code, strings.ToLower(setting)) // assert.Contains would print the file
+				assert.True(t, isSet, "%s claims to test %s, but does not set it", file, setting)
 			}
 			for _, name := range words(match[1]) {
 				if strings.HasPrefix(name, "nameresolution.") { // part of a Configuration, and so not in the catalog

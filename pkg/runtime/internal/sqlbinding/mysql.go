@@ -100,7 +100,8 @@ func (m *mySQL) query(ctx context.Context, statement string, params []any) (arra
 			return nil, err
 		}
 	}
-	for rows.NextResultSet() { //nolint:revive // a procedure can fail after its first result
+	for rows.NextResultSet() {
+		// A procedure can fail after its first result.
 	}
 	if array == nil {
 		return []byte("null"), rows.Err() // as in Dapr

@@ -42,7 +42,7 @@ type bindingSettings struct {
 	Durable, DeleteWhenUnused, Exclusive bool
 	PrefetchCount                        int
 	MaxPriority                          *uint64
-	ReconnectWaitInSeconds               time.Duration
+	ReconnectWait                        time.Duration `mapstructure:"reconnectWaitInSeconds"`
 }
 
 type binding struct {
@@ -99,7 +99,7 @@ func (b *binding) Init(ctx context.Context, m bindings.Metadata) error {
 
 func (b *binding) configure(properties map[string]string) error {
 	s := &b.settings
-	s.ReconnectWaitInSeconds = 5 * time.Second
+	s.ReconnectWait = 5 * time.Second
 	if err := kitmetadata.DecodeMetadata(properties, s); err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (b *binding) run(ctx context.Context, c channel) {
 				return
 			}
 			b.log.Warnf("cannot use the queue %s; trying again: %v", b.settings.QueueName, err)
-			backoff.Sleep(ctx, max(b.settings.ReconnectWaitInSeconds, minReconnectWait))
+			backoff.Sleep(ctx, max(b.settings.ReconnectWait, minReconnectWait))
 			if ctx.Err() == nil {
 				c, err = b.declare(ctx)
 			}

@@ -89,7 +89,7 @@ func (s *session) start(ctx context.Context, req contrib.SubscribeRequest) (err 
 // delayReconnect lets subscriptions wait for reconnectWaitSeconds, unless the caller has given up by itself.
 func (d *driver) delayReconnect(ctx context.Context) {
 	if ctx.Err() == nil {
-		d.reconnectAt.Store(new(time.Now().Add(d.ReconnectWaitSeconds)))
+		d.reconnectAt.Store(new(time.Now().Add(d.ReconnectWait)))
 	}
 }
 

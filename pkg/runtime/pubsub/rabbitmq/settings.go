@@ -40,7 +40,7 @@ type settings struct {
 	SaslExternal          bool
 	ClientName            string
 	HeartBeat             time.Duration
-	ReconnectWaitSeconds  time.Duration
+	ReconnectWait         time.Duration `mapstructure:"reconnectWaitSeconds"`
 	ExchangeKind          string
 	Durable               bool
 	DeletedWhenUnused     bool

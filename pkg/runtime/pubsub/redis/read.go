@@ -52,7 +52,7 @@ func (s *session) sleep(ctx context.Context) ([]*pubsub.Delivery, error) {
 	})
 	if err != nil {
 		w.stopIfForbidden(err)
-		return nil, nil //nolint:nilerr // the next read shows whether the session can go on
+		return nil, nil // the next read shows whether the session can go on
 	}
 	after := "0-0"
 	for _, m := range last {

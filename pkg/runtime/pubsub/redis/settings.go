@@ -76,7 +76,7 @@ func duration(properties map[string]string, field string, standard time.Duration
 	}
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if err == nil && n >= 0 {
-		return min(time.Duration(n), math.MaxInt64/unit) * unit, nil
+		return time.Duration(min(n, math.MaxInt64/int64(unit))) * unit, nil
 	}
 	d, err := time.ParseDuration(value)
 	if err != nil || d < 0 {

@@ -120,7 +120,7 @@ func (t table) attempt(ctx context.Context, writes []sqlstate.Write, allOrNone, 
 // writeIfMatch executes one write with an etag, which needs no transaction.
 func (t table) writeIfMatch(ctx context.Context, w *sqlstate.Write) error {
 	const condition = " WHERE id = ? AND eTag = ? AND " + live
-	statement, args := "DELETE FROM "+t.table+condition, []any{w.Key, w.ETag}
+	statement, args := "DELETE FROM "+t.table+condition, []any{w.Key, w.ETag} //nolint:gosec // the name of the table is quoted
 	if !w.Delete {
 		statement = "UPDATE " + t.table + " SET value = ?, isbinary = ?, eTag = ?, expiredate = " + expiryOfTTL + condition
 		args = append(columnsOf(w), args...)
