@@ -50,8 +50,8 @@ type Cable struct {
 	roundTrips         int
 }
 
-// silence is how long the clients must send nothing before RoundTrips assumes that they wait for an answer.
-const silence = 10 * time.Millisecond
+// pause is how long the clients must send nothing before RoundTrips assumes that they wait for an answer.
+const pause = 10 * time.Millisecond
 
 // NewCable returns a cable to the server at the address, host:port.
 func NewCable(tb testing.TB, server string) *Cable {
@@ -139,7 +139,7 @@ func (c *Cable) release(arrival time.Time) time.Duration {
 	defer c.mu.Unlock()
 	wait := c.delay - time.Since(arrival)
 	if c.counting {
-		wait = max(wait, silence-time.Since(c.lastRequest))
+		wait = max(wait, pause-time.Since(c.lastRequest))
 	}
 	if wait <= 0 {
 		c.answered = true
@@ -193,6 +193,18 @@ func (c *Cable) Pull() {
 		_, _ = client.Close(), server.Close()
 	}
 	clear(c.open)
+}
+
+// Forget makes all open connections silent for good, towards the clients and the server, as a load balancer does that
+// has lost its table. New connections work. Forgotten ones still count as open.
+func (c *Cable) Forget(tb testing.TB) {
+	tb.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for client, server := range c.open {
+		Silence(tb, client)
+		Silence(tb, server)
+	}
 }
 
 // Plug lets clients connect again.

@@ -1,0 +1,73 @@
+// Package silence has the settings with which every connection notices that its other end is gone.
+//
+// A host that loses power, or a load balancer that forgets a connection, does not close it. With the system's
+// defaults, a write then waits for 15 minutes and a read for ever. The checks here are those of TCP, which the
+// other end's kernel answers. So they need no support in a protocol or a server, and a process that is slow or
+// stopped at a breakpoint is not silent. The probes also keep idle connections in the tables of load balancers.
+package silence
+
+import (
+	"context"
+	"net"
+	"syscall"
+	"time"
+)
+
+const (
+	// Limit is how long the other end may leave data or probes unanswered before the connection fails.
+	// Linux also applies it to a connection attempt, and to an end that has a full buffer and reads nothing.
+	Limit = 8 * time.Second
+	// PingAfter is how long a connection is idle before its first probe. Protocols with a heartbeat of their
+	// own use it too, with Limit.
+	PingAfter = 4 * time.Second
+	// ProbeInterval is the time between probes that get no answer.
+	ProbeInterval = time.Second
+	// Probes is the number of unanswered probes after which the connection fails.
+	Probes = int((Limit - PingAfter) / ProbeInterval)
+)
+
+// KeepAlive returns the probes of idle connections. Without the limit on unanswered data that Dialer and Watch add,
+// it suits an end that may stop reading for long.
+func KeepAlive() net.KeepAliveConfig {
+	return net.KeepAliveConfig{Enable: true, Idle: PingAfter, Interval: ProbeInterval, Count: Probes}
+}
+
+// Dialer returns a dialer whose TCP connections fail after Limit of silence. The timeout is for the whole attempt,
+// with the lookup of the name; 0 means none. Each attempt looks the name up again, and so finds a new address.
+func Dialer(timeout time.Duration) *net.Dialer {
+	return &net.Dialer{Timeout: timeout, KeepAliveConfig: KeepAlive(), Control: func(_, _ string, c syscall.RawConn) error {
+		limitUnanswered(c)
+		return nil
+	}}
+}
+
+// Dial connects as Dialer(0) does.
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return Dialer(0).DialContext(ctx, network, address)
+}
+
+// Watch makes an open TCP connection fail after Limit of silence. It ignores other connections, also wrapped ones.
+func Watch(conn net.Conn) {
+	tcp, ok := conn.(*net.TCPConn)
+	if !ok {
+		return
+	}
+	_ = tcp.SetKeepAliveConfig(KeepAlive()) // a system without these options still carries data
+	if raw, err := tcp.SyscallConn(); err == nil {
+		limitUnanswered(raw)
+	}
+}
+
+// Listener returns l with Watch applied to each connection that it accepts.
+func Listener(l net.Listener) net.Listener { return listener{l} }
+
+type listener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		Watch(conn)
+	}
+	return conn, err
+}

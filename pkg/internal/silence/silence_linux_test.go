@@ -1,0 +1,63 @@
+package silence_test
+
+import (
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+func connect(t *testing.T) (dialed, accepted net.Conn) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer l.Close()
+	dialed, err = silence.Dial(t.Context(), "tcp", l.Addr().String())
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = dialed.Close() })
+	accepted, err = silence.Listener(l).Accept()
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = accepted.Close() })
+	return dialed, accepted
+}
+
+func read(t *testing.T, conn net.Conn, patience time.Duration) error {
+	t.Helper()
+	require.NoError(t, conn.SetReadDeadline(time.Now().Add(patience)))
+	_, err := conn.Read(make([]byte, 1))
+	return err
+}
+
+func TestSilentEndFailsAndStoppedEndDoesNot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	waiting, _ := connect(t) // the other end never reads, as at a breakpoint
+	_, err := waiting.Write([]byte("request"))
+	require.NoError(t, err)
+
+	var abandoned []net.Conn
+	for _, writes := range []bool{false, true} {
+		client, goneServer := connect(t)
+		goneClient, server := connect(t)
+		servers.Silence(t, goneServer)
+		servers.Silence(t, goneClient)
+		for _, conn := range []net.Conn{client, server} {
+			if writes {
+				_, err := conn.Write([]byte("request"))
+				require.NoError(t, err)
+			}
+			abandoned = append(abandoned, conn)
+		}
+	}
+	for i, conn := range abandoned {
+		require.ErrorIs(t, read(t, conn, 4*silence.Limit), syscall.ETIMEDOUT, "connection %d", i)
+	}
+	require.ErrorIs(t, read(t, waiting, 2*silence.ProbeInterval), os.ErrDeadlineExceeded)
+}

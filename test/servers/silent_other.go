@@ -1,0 +1,14 @@
+//go:build !linux
+
+package servers
+
+import (
+	"net"
+	"testing"
+)
+
+// Silence skips the test: only Linux can make one connection drop its packets without privileges.
+func Silence(tb testing.TB, _ net.Conn) {
+	tb.Helper()
+	tb.Skip("a silent connection needs Linux")
+}
