@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 )
 
 // Config returns how to reach the cluster: the file kubeconfig if it is given, else
@@ -48,6 +50,9 @@ func New(config *rest.Config) (*Client, error) {
 	scheme := runtime.NewScheme() // only needed to decode errors
 	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
 	config = rest.CopyConfig(config)
+	if config.Dial == nil {
+		config.Dial = silence.Dial
+	}
 	config.QPS = -1 // no limit: the API server itself shares its time fairly
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 	config.GroupVersion = &schema.GroupVersion{}

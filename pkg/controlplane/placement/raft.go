@@ -18,6 +18,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -94,7 +95,8 @@ type peerLayer struct {
 }
 
 func newPeerLayer(self raft.ServerAddress, l net.Listener, c *candidate, identity *security.Provider) *peerLayer {
-	p := &peerLayer{self: self, dial: new(net.Dialer).DialContext}
+	p := &peerLayer{self: self, dial: silence.Dial}
+	l = silence.Listener(l)
 	isPeer := func(a net.Addr) bool { return len(c.peers) > 1 && (identity != nil || c.isPeer(a)) }
 	if identity == nil {
 		p.Listener = newPeerListener(l, c.answerProbe, isPeer)
@@ -109,7 +111,7 @@ func newPeerLayer(self raft.ServerAddress, l net.Listener, c *candidate, identit
 	}
 	p.Listener = newPeerListener(tls.NewListener(l, server), c.answerProbe, isPeer)
 	expect := func(got security.ID) error { return security.Exactly(identity.ID())(got) }
-	p.dial = (&tls.Dialer{Config: security.ClientConfig(identity, identity.Anchors(), expect)}).DialContext
+	p.dial = (&tls.Dialer{NetDialer: silence.Dialer(0), Config: security.ClientConfig(identity, identity.Anchors(), expect)}).DialContext
 	return p
 }
 

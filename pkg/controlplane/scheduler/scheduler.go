@@ -22,13 +22,12 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 const (
 	defaultMemory = 2 << 30
-	pingAfter     = 5 * time.Second
-	pingTimeout   = 5 * time.Second
 	// streamWorkers spare a call the growth of a new goroutine's stack. When all are busy, it gets a new one.
 	streamWorkers = 64
 )
@@ -89,7 +88,7 @@ func ServerOptions() []grpc.ServerOption {
 		grpc.MaxRecvMsgSize(schedulerapi.MaxRequestSize),
 		grpc.StaticStreamWindowSize(schedulerapi.StreamWindow), grpc.StaticConnWindowSize(schedulerapi.ConnWindow),
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: silence.PingAfter, Timeout: silence.PingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}
 }

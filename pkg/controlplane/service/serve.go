@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 )
 
 // grace is how long running calls may continue after the context ends. It is
@@ -19,7 +21,7 @@ const grace = 10 * time.Second
 // finish. Handlers of endless streams should also watch the context.
 func ServeGRPC(ctx context.Context, l net.Listener, s *grpc.Server) error {
 	served := make(chan error, 1)
-	go func() { served <- s.Serve(l) }()
+	go func() { served <- s.Serve(silence.Listener(l)) }()
 	select {
 	case err := <-served:
 		return err
@@ -38,14 +40,14 @@ func ServeGRPC(ctx context.Context, l net.Listener, s *grpc.Server) error {
 // ten seconds to finish.
 func ServeHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
 	s := newServer(h)
-	return serveHTTP(ctx, s, func() error { return s.Serve(l) })
+	return serveHTTP(ctx, s, func() error { return s.Serve(silence.Listener(l)) })
 }
 
 // ServeHTTPS is ServeHTTP over TLS.
 func ServeHTTPS(ctx context.Context, l net.Listener, h http.Handler, config *tls.Config) error {
 	s := newServer(h)
 	s.TLSConfig = config
-	return serveHTTP(ctx, s, func() error { return s.ServeTLS(l, "", "") })
+	return serveHTTP(ctx, s, func() error { return s.ServeTLS(silence.Listener(l), "", "") })
 }
 
 func newServer(h http.Handler) *http.Server {

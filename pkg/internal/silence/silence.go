@@ -20,6 +20,12 @@ const (
 	// PingAfter is how long a connection is idle before its first probe. Protocols with a heartbeat of their
 	// own use it too, with Limit.
 	PingAfter = 4 * time.Second
+	// PingTimeout is the time for the answer to a ping of gRPC. Such pings also find a process that hangs, so only
+	// sidecars and the control plane get them.
+	PingTimeout = 5 * time.Second
+	// ClientPingAfter is PingAfter for clients of gRPC, which allows no less. Our servers, also those of earlier
+	// releases, and etcd accept it.
+	ClientPingAfter = 10 * time.Second
 	// ProbeInterval is the time between probes that get no answer.
 	ProbeInterval = time.Second
 	// Probes is the number of unanswered probes after which the connection fails.
@@ -58,7 +64,26 @@ func Watch(conn net.Conn) {
 	}
 }
 
-// Listener returns l with Watch applied to each connection that it accepts.
+// WatchPatiently is Watch for an end that may stop reading for long, such as an app at a breakpoint. It leaves a
+// connection within one host alone, because neither end can vanish without the other.
+func WatchPatiently(conn net.Conn) {
+	tcp, ok := conn.(*net.TCPConn)
+	if !ok || withinHost(tcp) {
+		return
+	}
+	_ = tcp.SetKeepAliveConfig(KeepAlive()) // as in Watch
+	if raw, err := tcp.SyscallConn(); err == nil {
+		limitRetransmissions(raw)
+	}
+}
+
+func withinHost(conn *net.TCPConn) bool {
+	local, _ := conn.LocalAddr().(*net.TCPAddr)
+	remote, _ := conn.RemoteAddr().(*net.TCPAddr)
+	return local.AddrPort().Addr() == remote.AddrPort().Addr()
+}
+
+// Listener returns l with WatchPatiently applied to each connection that it accepts.
 func Listener(l net.Listener) net.Listener { return listener{l} }
 
 type listener struct{ net.Listener }
@@ -67,7 +92,7 @@ type listener struct{ net.Listener }
 func (l listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err == nil {
-		Watch(conn)
+		WatchPatiently(conn)
 	}
 	return conn, err
 }

@@ -1,6 +1,7 @@
 package silence_test
 
 import (
+	"io"
 	"net"
 	"os"
 	"syscall"
@@ -15,7 +16,7 @@ import (
 
 func connect(t *testing.T) (dialed, accepted net.Conn) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", "127.0.0.2:0") // the client has 127.0.0.1, as if on another host
 	require.NoError(t, err)
 	defer l.Close()
 	dialed, err = silence.Dial(t.Context(), "tcp", l.Addr().String())
@@ -41,6 +42,9 @@ func TestSilentEndFailsAndStoppedEndDoesNot(t *testing.T) {
 	waiting, _ := connect(t) // the other end never reads, as at a breakpoint
 	_, err := waiting.Write([]byte("request"))
 	require.NoError(t, err)
+	stopped, sender := connect(t)
+	const moreThanAllBuffers = 32 << 20
+	go func() { _, _ = sender.Write(make([]byte, moreThanAllBuffers)) }()
 
 	var abandoned []net.Conn
 	for _, writes := range []bool{false, true} {
@@ -59,5 +63,7 @@ func TestSilentEndFailsAndStoppedEndDoesNot(t *testing.T) {
 	for i, conn := range abandoned {
 		require.ErrorIs(t, read(t, conn, 4*silence.Limit), syscall.ETIMEDOUT, "connection %d", i)
 	}
-	require.ErrorIs(t, read(t, waiting, 2*silence.ProbeInterval), os.ErrDeadlineExceeded)
+	require.ErrorIs(t, read(t, waiting, silence.PingAfter), os.ErrDeadlineExceeded)
+	_, err = io.CopyN(io.Discard, stopped, moreThanAllBuffers)
+	require.NoError(t, err, "a full buffer is no silence")
 }

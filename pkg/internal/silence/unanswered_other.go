@@ -4,5 +4,8 @@ package silence
 
 import "syscall"
 
-// limitUnanswered leaves unacknowledged data to the system's own limit.
+// Other systems keep their own limit for unacknowledged data.
+
 func limitUnanswered(syscall.RawConn) {}
+
+func limitRetransmissions(syscall.RawConn) {}

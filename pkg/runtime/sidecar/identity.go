@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -119,8 +120,9 @@ func (s *Sidecar) operator() (source, *grpc.ClientConn, error) {
 	if len(o.ConfigPaths) > 1 {
 		return nil, nil, fmt.Errorf("--config %q: in Kubernetes it is the name of one Configuration", o.ConfigPaths)
 	}
+	operator := s.identity.provider.ClientCredentials(security.Exactly(s.controlPlane(security.Operator)))
 	conn, err := grpc.NewClient(o.ControlPlaneAddress,
-		grpc.WithTransportCredentials(s.identity.provider.ClientCredentials(security.Exactly(s.controlPlane(security.Operator)))),
+		grpc.WithTransportCredentials(silence.Credentials(operator)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: operatorPing, Timeout: operatorPing}),
 		grpc.WithDefaultCallOptions(grpc.WaitForReady(true)),
 	)

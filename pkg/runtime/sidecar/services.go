@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -23,9 +24,7 @@ import (
 )
 
 const (
-	// servicePing is the silence after which a connection to placement or the scheduler is tested.
-	servicePing = 10 * time.Second
-	// serviceTimeout is the time for the answer to a ping, and for a new connection.
+	// serviceTimeout is the time for a new connection.
 	serviceTimeout = 5 * time.Second
 	// localAddress stands for the local service in logs, errors and the metadata.
 	localAddress = "local"
@@ -41,9 +40,9 @@ func (s *Sidecar) dialService(service, address string) (*grpc.ClientConn, error)
 	}
 	// Each attempt resolves the name. gRPC's own resolver would keep the address of a deleted pod for 30 s.
 	return grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(credentials),
+		grpc.WithTransportCredentials(silence.Credentials(credentials)),
 		grpc.WithStaticStreamWindowSize(schedulerapi.StreamWindow), grpc.WithStaticConnWindowSize(schedulerapi.ConnWindow),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: servicePing, Timeout: serviceTimeout}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: silence.ClientPingAfter, Timeout: silence.PingTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second},
 			MinConnectTimeout: serviceTimeout,

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -100,7 +101,7 @@ func (r *router) follow(leader etcdstore.Candidate) {
 		credentials = r.identity.ClientCredentials(security.Exactly(r.identity.ID()))
 	}
 	conn, err := grpc.NewClient("passthrough:///"+leader.Address,
-		grpc.WithTransportCredentials(credentials), grpc.WithNoProxy(), grpc.WithDefaultCallOptions(schedulerapi.LargeAnswers()))
+		grpc.WithTransportCredentials(silence.Credentials(credentials)), grpc.WithNoProxy(), grpc.WithDefaultCallOptions(schedulerapi.LargeAnswers()))
 	if err != nil {
 		r.wait(fmt.Errorf("the leader %q has the address %q: %w", leader.ID, leader.Address, err))
 		return

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
@@ -230,7 +231,7 @@ func (d *Client) update(addresses []string) {
 func (d *Client) dial(ctx context.Context, r *replica) (_ *directConn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", r.address)
+	raw, err := silence.Dial(ctx, "tcp", r.address)
 	if err != nil {
 		return nil, err
 	}
