@@ -239,12 +239,15 @@ func TestRedisWriteWithLostAnswer(t *testing.T) {
 		},
 		"cluster": func(t *testing.T) (*loser, component.Spec) {
 			t.Helper()
-			primary := servers.RedisCluster(t)[0].Primary
-			l := newLoser(t, primary)
+			pairs := servers.RedisCluster(t)
+			l := newLoser(t, pairs[0].Primary)
 			_, port, _ := net.SplitHostPort(l.address)
-			client := redisClient(t, primary)
-			require.NoError(t, client.ConfigSet(t.Context(), "cluster-announce-port", port).Err())
-			eventually.True(t, func() bool { return strings.Contains(fmt.Sprint(client.ClusterSlots(t.Context()).Val()), l.address) }, "the server names the relay") //nolint:staticcheck // the client uses this command
+			require.NoError(t, redisClient(t, pairs[0].Primary).ConfigSet(t.Context(), "cluster-announce-port", port).Err())
+			// After a lost connection, the store asks any node for the slots, and must not learn a way around the relay.
+			for _, node := range []string{pairs[0].Primary, pairs[0].Replica, pairs[1].Primary, pairs[1].Replica} {
+				client := redisClient(t, node)
+				eventually.True(t, func() bool { return strings.Contains(fmt.Sprint(client.ClusterSlots(t.Context()).Val()), l.address) }, "each node names the relay") //nolint:staticcheck // the client uses this command
+			}
 			return l, spec("state.redis", "v1", map[string]string{"redisHost": l.address, "redisType": "cluster", "keyPrefix": "{b}"})
 		},
 	} {
