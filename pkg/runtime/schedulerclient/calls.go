@@ -59,15 +59,38 @@ func (c *Client) Get(ctx context.Context, req *schedulerv1.GetJobRequest) (job *
 }
 
 // Outdated reports whether a job or reminder was deleted or replaced after it had a stamp of package jobstamp. If the
-// scheduler does not say so, it is false.
+// scheduler does not say so before ctx ends, it is false. Callers hold up an actor, so it does not wait at all
+// without a connection, or while an earlier caller's answer is overdue.
 func (c *Client) Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, stamp uint64) bool {
-	var current uint64
-	err := c.call(ctx, func(ctx context.Context, s schedulerv1.SchedulerClient) error {
-		res, err := s.GetJob(ctx, req, schedulerapi.LargeAnswers())
-		current = jobstamp.Of(res)
-		return err
-	})
-	return status.Code(err) == codes.NotFound || current != 0 && current != stamp
+	if c.overdue.Load() > 0 || len(c.Connected()) == 0 {
+		return false
+	}
+	answered := make(chan struct{})
+	var outdated bool
+	go func() { // it outlives ctx, to find out when the scheduler answers again
+		defer close(answered)
+		var current uint64
+		err := c.call(context.WithoutCancel(ctx), func(ctx context.Context, s schedulerv1.SchedulerClient) error {
+			res, err := s.GetJob(ctx, req, schedulerapi.LargeAnswers())
+			current = jobstamp.Of(res)
+			return err
+		})
+		replaced := current != 0 && current != stamp
+		outdated = replaced || status.Code(err) == codes.NotFound
+	}()
+	select {
+	case <-answered:
+		return outdated
+	case <-ctx.Done():
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		c.overdue.Add(1)
+		go func() {
+			<-answered
+			c.overdue.Add(-1)
+		}()
+	}
+	return false
 }
 
 // List returns the jobs of the app, or the reminders of an actor or of an actor type.
