@@ -70,10 +70,11 @@ type session struct {
 
 	lease   clientv3.LeaseID
 	ttl     time.Duration
-	granted time.Time
 	key     string
 	created int64 // the revision that created key
 
+	// expires is the earliest time at which etcd can end the lease.
+	expires    atomic.Pointer[time.Time]
 	othersFull atomic.Pointer[string]
 	afterEnd   func(func()) (stop func() bool)
 	revision   int64 // of the last commit
@@ -135,7 +136,8 @@ func (s *Store) enter(ctx context.Context, session *session) error {
 	if err := s.claim(ctx, client); err != nil {
 		return err
 	}
-	session.ttl, session.granted = session.wantedTTL(), time.Now()
+	session.ttl = session.wantedTTL()
+	session.expires.Store(new(time.Now().Add(session.ttl)))
 	lease, err := client.Grant(ctx, int64(session.ttl/time.Second))
 	if err != nil {
 		return err
@@ -216,15 +218,27 @@ func (s *Store) stand(ctx context.Context, session *session, lead func(context.C
 	return cmp.Or(context.Cause(held), err, errors.New("this scheduler has stepped down"))
 }
 
+// Leads reports whether no other scheduler can lead at this moment. A term ends a little later than that, so after
+// a pause of the process, the jobs in its memory may be outdated.
+func (s *Store) Leads() bool {
+	session := s.leading.Load()
+	return session != nil && session.holdsLease()
+}
+
+func (s *session) holdsLease() bool { return time.Now().Before(*s.expires.Load()) }
+
 // renew keeps the lease until ctx ends, or until etcd may have ended it.
 func (s *session) renew(ctx context.Context) error {
-	for renewed := s.granted; time.Since(renewed) < s.ttl; {
+	for s.holdsLease() {
 		if s.ttl != s.wantedTTL() {
 			return errors.New("the number of etcd members has changed")
 		}
 		asked := time.Now()
 		call, cancel := context.WithTimeout(ctx, beat)
 		_, err := s.client.KeepAliveOnce(call, s.lease)
+		if err == nil {
+			s.expires.Store(new(asked.Add(s.ttl)))
+		}
 		<-call.Done()
 		cancel()
 		switch {
@@ -232,8 +246,6 @@ func (s *session) renew(ctx context.Context) error {
 			return ctx.Err()
 		case errors.Is(err, rpctypes.ErrLeaseNotFound):
 			return errLeaseLost
-		case err == nil:
-			renewed = asked
 		}
 	}
 	return fmt.Errorf("%w: it could not be renewed for %v", errLeaseLost, s.ttl)

@@ -42,8 +42,14 @@ type server struct {
 	router *router
 }
 
+// moveOnAfter is how long a sidecar that follows the leader stays with a replica that it should not rely on.
+const moveOnAfter = 3 * time.Second
+
 // WatchHosts names all replicas or, with schedulerapi.LeaderOnlyHeader, the leader, and then each change. It names
 // none while there is no leader.
+//
+// A leader that is cut off or paused cannot name its successor. So it sends the sidecars that follow the leader on
+// to another replica, by ending the call. They keep using the hosts that they know meanwhile.
 func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Scheduler_WatchHostsServer) error {
 	leaderOnly := len(metadata.ValueFromIncomingContext(call.Context(), schedulerapi.LeaderOnlyHeader)) > 0
 	var timeout <-chan time.Time
@@ -64,15 +70,22 @@ func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Sc
 				return err
 			}
 		}
-		if route.reason == nil {
+		leadsOthers := leaderOnly && route.isLocal() && len(all.addresses) > 1
+		switch {
+		case route.reason == nil && !leadsOthers:
 			timeout = nil
-		} else if timeout == nil { // this replica may be cut off, and the sidecar should ask another one
+		case leadsOthers, leaderOnly && sent == nil:
+			timeout = time.After(moveOnAfter)
+		case timeout == nil: // there may be an election, or this replica may be cut off
 			timeout = time.After(leaderTimeout)
 		}
 		select {
 		case <-route.ended:
 		case <-all.ended:
 		case <-timeout:
+			if leadsOthers {
+				return status.Error(codes.Unavailable, "this scheduler leads; ask another replica, which can name its successor")
+			}
 			return status.Errorf(codes.Unavailable, "the scheduler has no leader: %v", route.reason)
 		case <-s.router.stopped:
 			return errStopping

@@ -31,7 +31,10 @@ const (
 	leaderTimeout = 15 * time.Second
 )
 
-var errStopping = status.Error(codes.Unavailable, "this scheduler is stopping; try again")
+var (
+	errStopping = status.Error(codes.Unavailable, "this scheduler is stopping; try again")
+	errDeposed  = status.Error(codes.Unavailable, "this scheduler's term has ended; try again")
+)
 
 // A router takes each call to the leader, which may be this replica.
 type router struct {
@@ -39,6 +42,8 @@ type router struct {
 	self     etcdstore.Candidate
 	identity *security.Provider // nil without TLS
 	leads    prometheus.Gauge
+	// holdsLease is etcdstore.Store.Leads.
+	holdsLease func() bool
 
 	current  atomic.Pointer[route]
 	replicas atomic.Pointer[replicas]
@@ -116,6 +121,10 @@ func (r *router) find(ctx context.Context) (*route, error) {
 	var timeout <-chan time.Time
 	for {
 		route := r.current.Load()
+		if route.isLocal() && !r.holdsLease() {
+			// It would deny that a job of the next leader exists, and a sidecar would then drop that job's firing.
+			return nil, errDeposed
+		}
 		if route.isLocal() || route.reason == nil && !r.fromReplica(ctx) {
 			return route, nil
 		}

@@ -88,6 +88,7 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	r.store = etcdstore.New(o.prefix, self, etcdstore.Options{
 		Log: p.Log, Follow: r.router.follow, Wait: r.router.wait, Candidates: r.router.setReplicas,
 	})
+	r.router.holdsLease = r.store.Leads
 	r.engine = scheduler.New(r.store, scheduler.Options{
 		Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, GuardReminders: o.tls, MaxMemory: o.maxMemory.bytes,
 	})
