@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/stretchr/testify/require"
@@ -82,9 +83,10 @@ func TestSchedulersOutliveTheirLeader(t *testing.T) {
 	startReplicas(t, leader)
 
 	leader, others = leaderAndOthers(t, all...)
+	leader.requireSendsSidecarsOn()
 	leader.Signal(syscall.SIGSTOP)
 	require.NoError(t, others[0].schedule(shopJob("c"), "1h", 0))
-	leader.Signal(syscall.SIGCONT)
+	leader.resumeWithQuestionsAbout(shopJob("c"))
 	require.NoError(t, leader.schedule(shopJob("d"), "1h", 0))
 
 	leader, others = leaderAndOthers(t, all...)
@@ -93,6 +95,45 @@ func TestSchedulersOutliveTheirLeader(t *testing.T) {
 	others[1].Kill()
 	others[0].waitHealth("not ready: leader:")
 	others[0].Stop()
+}
+
+// requireSendsSidecarsOn checks that a leader does not keep a sidecar, which would then never hear of a successor.
+func (r *replica) requireSendsSidecarsOn() {
+	r.T.Helper()
+	eventually.NoError(r.T, 2*rig.Deadline, func() error {
+		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(r.T.Context(), schedulerapi.LeaderOnlyHeader, "true"), rig.Deadline)
+		defer cancel()
+		hosts, err := r.WatchHosts(ctx, &schedulerv1.WatchHostsRequest{})
+		for err == nil {
+			var named *schedulerv1.WatchHostsResponse
+			if named, err = hosts.Recv(); err == nil && named.GetHosts()[0].GetAddress() != r.address {
+				return nil // on a busy machine it has lost its term, and a follower may keep sidecars
+			}
+		}
+		if strings.Contains(err.Error(), "ask another replica") {
+			return nil
+		}
+		return err
+	})
+}
+
+// resumeWithQuestionsAbout ends the pause of a former leader, which then finds calls about a job of its successor.
+// A sidecar that heard that the job does not exist would drop its firing.
+func (r *replica) resumeWithQuestionsAbout(key schedulerapi.Key) {
+	r.T.Helper()
+	const calls = 20
+	answers := make(chan error, calls)
+	for range calls {
+		go func() {
+			_, err := r.GetJob(r.T.Context(), &schedulerv1.GetJobRequest{Name: key.Name, Metadata: key.Metadata()})
+			answers <- err
+		}()
+	}
+	time.Sleep(100 * time.Millisecond) // so that they wait in its socket
+	r.Signal(syscall.SIGCONT)
+	for range calls {
+		require.NotEqual(r.T, codes.NotFound, status.Code(<-answers))
+	}
 }
 
 func TestSchedulersJoinAndAreReplaced(t *testing.T) {

@@ -32,6 +32,8 @@ type member struct {
 	// answers has the errors of the next calls of ScheduleJob.
 	answers   chan error
 	scheduled atomic.Pointer[schedulerv1.Job]
+	// getJob replaces GetJob, unless it is nil.
+	getJob atomic.Pointer[func() error]
 }
 
 // watcher is a call of WatchJobs. results is closed at its end.
@@ -91,6 +93,9 @@ func (m *member) ScheduleJob(_ context.Context, req *schedulerv1.ScheduleJobRequ
 }
 
 func (m *member) GetJob(context.Context, *schedulerv1.GetJobRequest) (*schedulerv1.GetJobResponse, error) {
+	if replaced := m.getJob.Load(); replaced != nil {
+		return nil, (*replaced)()
+	}
 	return &schedulerv1.GetJobResponse{Job: m.scheduled.Load()}, nil
 }
 
@@ -191,6 +196,36 @@ func TestALostAnswerIsNoConflict(t *testing.T) {
 	require.Equal(t, codes.OK, schedule("1h", codes.Unavailable, codes.AlreadyExists))
 	require.Equal(t, codes.AlreadyExists, schedule("1h", codes.AlreadyExists))
 	require.Equal(t, codes.AlreadyExists, schedule("2h", codes.Unavailable, codes.AlreadyExists))
+}
+
+func TestOutdatedDoesNotWaitTwiceForASilentScheduler(t *testing.T) {
+	m := newMember(t)
+	m.hosts <- []string{m.address}
+	silent, answer := context.WithCancel(t.Context())
+	defer answer()
+	m.getJob.Store(new(func() error {
+		<-silent.Done()
+		return status.Error(codes.NotFound, "deleted")
+	}))
+	c := run(t, schedulerclient.Options{Addresses: []string{m.address}}, nil)
+	eventually.True(t, func() bool { return len(c.Connected()) == 1 }, "the client connects")
+	outdated := func(patience time.Duration) (result, waited bool) {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		result = c.Outdated(ctx, &schedulerv1.GetJobRequest{Name: "a"}, 1)
+		return result, ctx.Err() != nil
+	}
+
+	for _, patience := range []time.Duration{time.Millisecond, 30 * time.Second} {
+		result, waited := outdated(patience)
+		require.False(t, result)
+		require.Equal(t, patience == time.Millisecond, waited, "only the first caller waits")
+	}
+	answer()
+	eventually.True(t, func() bool {
+		result, _ := outdated(time.Minute)
+		return result
+	}, "the client asks again")
 }
 
 func TestACallWithoutASchedulerNamesIt(t *testing.T) {
