@@ -15,7 +15,7 @@ import (
 
 const (
 	// Limit is how long the other end may leave data or probes unanswered before the connection fails.
-	// Linux also applies it to a connection attempt, and to an end that has a full buffer and reads nothing.
+	// On Linux it also limits an attempt to connect to one address.
 	Limit = 8 * time.Second
 	// PingAfter is how long a connection is idle before its first probe. Protocols with a heartbeat of their
 	// own use it too, with Limit.
@@ -30,10 +30,12 @@ const (
 	ProbeInterval = time.Second
 	// Probes is the number of unanswered probes after which the connection fails.
 	Probes = int((Limit - PingAfter) / ProbeInterval)
+
+	// dialTimeout leaves time for the lookup of the name.
+	dialTimeout = 10 * time.Second
 )
 
-// KeepAlive returns the probes of idle connections. Without the limit on unanswered data that Dialer and Watch add,
-// it suits an end that may stop reading for long.
+// KeepAlive returns the probes of idle connections. Dialer and Watch add a limit on unanswered data.
 func KeepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: PingAfter, Interval: ProbeInterval, Count: Probes}
 }
@@ -47,9 +49,9 @@ func Dialer(timeout time.Duration) *net.Dialer {
 	}}
 }
 
-// Dial connects as Dialer(0) does.
+// Dial connects as a Dialer with a timeout of 10 seconds does.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return Dialer(0).DialContext(ctx, network, address)
+	return Dialer(dialTimeout).DialContext(ctx, network, address)
 }
 
 // Watch makes an open TCP connection fail after Limit of silence. It ignores other connections, also wrapped ones.
@@ -64,26 +66,20 @@ func Watch(conn net.Conn) {
 	}
 }
 
-// WatchPatiently is Watch for an end that may stop reading for long, such as an app at a breakpoint. It leaves a
-// connection within one host alone, because neither end can vanish without the other.
-func WatchPatiently(conn net.Conn) {
+// WatchRemote is Watch, but leaves a connection within one host alone: neither end can vanish without the other.
+func WatchRemote(conn net.Conn) {
 	tcp, ok := conn.(*net.TCPConn)
-	if !ok || withinHost(tcp) {
+	if !ok {
 		return
 	}
-	_ = tcp.SetKeepAliveConfig(KeepAlive()) // as in Watch
-	if raw, err := tcp.SyscallConn(); err == nil {
-		limitRetransmissions(raw)
+	local, _ := tcp.LocalAddr().(*net.TCPAddr)
+	remote, _ := tcp.RemoteAddr().(*net.TCPAddr)
+	if local.AddrPort().Addr() != remote.AddrPort().Addr() {
+		Watch(tcp)
 	}
 }
 
-func withinHost(conn *net.TCPConn) bool {
-	local, _ := conn.LocalAddr().(*net.TCPAddr)
-	remote, _ := conn.RemoteAddr().(*net.TCPAddr)
-	return local.AddrPort().Addr() == remote.AddrPort().Addr()
-}
-
-// Listener returns l with WatchPatiently applied to each connection that it accepts.
+// Listener returns l with WatchRemote applied to each connection that it accepts.
 func Listener(l net.Listener) net.Listener { return listener{l} }
 
 type listener struct{ net.Listener }
@@ -92,7 +88,7 @@ type listener struct{ net.Listener }
 func (l listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err == nil {
-		WatchPatiently(conn)
+		WatchRemote(conn)
 	}
 	return conn, err
 }

@@ -42,7 +42,7 @@ func TestSilentEndFailsAndStoppedEndDoesNot(t *testing.T) {
 	waiting, _ := connect(t) // the other end never reads, as at a breakpoint
 	_, err := waiting.Write([]byte("request"))
 	require.NoError(t, err)
-	stopped, sender := connect(t)
+	sender, stopped := connect(t)
 	const moreThanAllBuffers = 32 << 20
 	go func() { _, _ = sender.Write(make([]byte, moreThanAllBuffers)) }()
 

@@ -4,8 +4,5 @@ package silence
 
 import "syscall"
 
-// Other systems keep their own limit for unacknowledged data.
-
+// limitUnanswered leaves unacknowledged data to the system's own limit.
 func limitUnanswered(syscall.RawConn) {}
-
-func limitRetransmissions(syscall.RawConn) {}

@@ -22,7 +22,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout}
 	conn, err := d.DialContext(ctx, network, address)
 	if err == nil || !errors.Is(err, connectionRefused) {
-		silence.WatchPatiently(conn)
+		silence.WatchRemote(conn)
 		return socket.Conn(conn), err
 	}
 	host, port, splitErr := net.SplitHostPort(address)
