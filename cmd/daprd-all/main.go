@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"net/http"
 	"os"
 
 	_ "github.com/hyperdapr/dapr/pkg/runtime/components/all"
@@ -11,6 +12,8 @@ import (
 )
 
 func main() {
+	// Many drivers, middleware and the exporter for Zipkin use or copy this transport.
+	sidecar.NoticeSilence(http.DefaultTransport.(*http.Transport))
 	err := sidecar.Main(context.Background(), os.Args[1:], os.LookupEnv, os.Stdout, os.Stderr)
 	os.Exit(sidecar.ExitCode(err))
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"net/textproto"
 	"net/url"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
@@ -72,7 +72,7 @@ func newEndpoint(e Endpoint) (*endpoint, error) {
 func newTransport(config *tls.Config) *http.Transport {
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		DialContext:         silence.Dial,
 		TLSClientConfig:     config,
 		TLSHandshakeTimeout: 10 * time.Second,
 		ForceAttemptHTTP2:   true,

@@ -18,6 +18,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 )
 
 // Account says where a pod finds the API server and its service account.
@@ -65,6 +67,7 @@ func (a Account) Open() (*Client, error) {
 		Namespace: strings.TrimSpace(string(namespace)), account: a,
 		base: url.URL{Scheme: "https", Host: net.JoinHostPort(host, port), Path: "/api/v1/namespaces/"},
 		http: &http.Client{Transport: &http.Transport{
+			DialContext:     silence.Dial,
 			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: 10 * time.Second,
 			ResponseHeaderTimeout: 30 * time.Second, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
 		}},

@@ -3,6 +3,7 @@ package tracing
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -12,8 +13,12 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdkresource "go.opentelemetry.io/otel/sdk/resource"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/resource"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -69,9 +74,30 @@ func (t *Tracer) collector(ctx context.Context, o resource.Otel) (*otlptrace.Exp
 		if u, err := url.Parse(address); err == nil && u.Host != "" && (u.Path == "" || u.Path == "/") {
 			o.EndpointAddress = u.JoinPath("v1/traces").String() // the exporter takes a URL as it is
 		}
-		return otlptrace.New(ctx, utf8Client{otlptracehttp.NewClient(options(o, headers, httpOptions)...)})
+		return otlptrace.New(ctx, utf8Client{newHTTPClient(options(o, headers, httpOptions))})
 	}
-	return otlptrace.New(ctx, utf8Client{otlptracegrpc.NewClient(options(o, headers, grpcOptions)...)})
+	return otlptrace.New(ctx, utf8Client{newGRPCClient(options(o, headers, grpcOptions))})
+}
+
+// newHTTPClient returns a client that notices a silent collector. The exporter's option for an HTTP client would
+// turn off the environment variables for certificates.
+func newHTTPClient(options []otlptracehttp.Option) otlptrace.Client {
+	exporter := otlptracehttp.NewClient(options...)
+	client := *private.Field[*http.Client](exporter, "client")
+	transport := client.Transport.(*http.Transport).Clone() // all exporters share it
+	transport.DialContext = silence.Dial
+	client.Transport = transport
+	return exporter
+}
+
+// newGRPCClient returns a client that notices a silent collector. A dialer would turn off gRPC's support for proxies.
+func newGRPCClient(options []otlptracegrpc.Option) otlptrace.Client {
+	return otlptracegrpc.NewClient(append(options, otlptracegrpc.WithDialOption(
+		// gRPC makes Timeout the socket's limit on unacknowledged data. Collectors refuse frequent pings.
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: time.Hour, Timeout: silence.Limit}),
+		grpc.WithIdleTimeout(time.Minute),                                // before a load balancer forgets the connection
+		grpc.WithUserAgent("OTel OTLP Exporter Go/"+otlptrace.Version()), // these options replace the exporter's own
+	))...)
 }
 
 // otlpOptions are the same options of one of the two exporters.

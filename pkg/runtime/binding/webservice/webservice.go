@@ -13,7 +13,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"reflect"
 	"strings"
 
 	"github.com/dapr/components-contrib/bindings"
@@ -21,7 +20,9 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
 )
 
 // defaultMaxResponse is the size limit of a response, in bytes.
@@ -69,9 +70,8 @@ func (d *driver) Init(ctx context.Context, m bindings.Metadata) error {
 	if err := d.HTTPSource.Init(ctx, m); err != nil {
 		return err
 	}
-	// The library has no other way to its client. Every test of this binding notices if the field changes.
-	field := reflect.ValueOf(d.HTTPSource).Elem().FieldByName("client")
-	client := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(*http.Client)
+	client := *private.Field[*http.Client](d.HTTPSource, "client")
+	client.Transport.(*http.Transport).DialContext = silence.Dial
 	d.transport.next = client.Transport
 	client.Transport = d.transport
 	d.changedURL = address != own.URL

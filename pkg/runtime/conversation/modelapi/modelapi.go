@@ -10,12 +10,13 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 )
 
 // maxAnswer is the largest answer, in bytes. A model writes some hundred kilobytes at most.
@@ -50,7 +51,7 @@ func New(url string, header http.Header) *Client {
 	return &Client{url: url, header: header, http: &http.Client{
 		Transport: &http.Transport{
 			Proxy:             http.ProxyFromEnvironment,
-			DialContext:       (&net.Dialer{Timeout: connectTimeout}).DialContext,
+			DialContext:       silence.Dialer(connectTimeout).DialContext,
 			ForceAttemptHTTP2: true, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 20,
 		},
 		// Another server must not get the key.

@@ -25,6 +25,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -58,7 +59,8 @@ type webClient struct {
 func (s *session) useHTTP(ctx context.Context, e resource.MCPEndpoint, o Options) (err error) {
 	h, _ := e.HTTP()
 	w := &webClient{session: s, base: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: maxHeader,
+		Proxy: http.ProxyFromEnvironment, DialContext: silence.Dial, ForceAttemptHTTP2: true,
+		MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: maxHeader,
 	}}
 	if w.url, err = url.Parse(h.URL); err != nil {
 		return errors.New("the url is invalid")
