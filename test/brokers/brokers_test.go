@@ -66,10 +66,12 @@ func TestInMemoryConcurrency(t *testing.T) {
 
 func TestRedis(t *testing.T) {
 	t.Parallel()
-	cable := servers.NewCable(t, servers.Redis(t))
+	server := servers.Redis(t)
+	cable, silent := servers.NewCable(t, server), servers.NewCable(t, server)
 	b := broker("pubsub.redis", map[string]string{"readTimeout": "1m", "redisHost": cable.Address})
 	b.Disconnect, b.Durable = cable.Replug, true
 	b.Meter = cable
+	b.Silent = &pubsubtest.SilentRoute{Settings: map[string]string{"redisHost": silent.Address, "readTimeout": "10m"}, Forget: silent.Forget}
 	pubsubtest.Run(t, b)
 }
 
@@ -80,11 +82,13 @@ func TestRedisCluster(t *testing.T) {
 
 func TestJetStream(t *testing.T) {
 	t.Parallel()
-	cable := servers.NewCable(t, servers.JetStream(t, pubsubtest.Topics...))
+	server := servers.JetStream(t, pubsubtest.Topics...)
+	cable, silent := servers.NewCable(t, server), servers.NewCable(t, server)
 	b := broker("pubsub.jetstream", map[string]string{"natsURL": "nats://" + cable.Address, "deliverPolicy": "all"})
 	b.Hasty = map[string]string{"ackWait": "2s"}
 	b.Refused = &pubsub.Event{Data: make([]byte, 2<<20)}
 	b.Disconnect, b.Durable, b.FixedTopics, b.Wildcard, b.Separator = cable.Replug, true, true, "wild.*", "."
 	b.Meter = cable
+	b.Silent = &pubsubtest.SilentRoute{Settings: map[string]string{"natsURL": "nats://" + silent.Address}, Forget: silent.Forget}
 	pubsubtest.Run(t, b)
 }

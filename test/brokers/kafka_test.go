@@ -28,13 +28,19 @@ import (
 
 func TestKafka(t *testing.T) {
 	t.Parallel()
-	cable := servers.ApacheKafka(t)
+	cable, silent := servers.ApacheKafkaWithTwoCables(t)
 	b := broker("pubsub.kafka", map[string]string{"brokers": cable.Address, "authType": "none", "initialOffset": "oldest"})
 	b.Disconnect = cable.Replug
 	b.Meter = cable
 	b.Blocks = true
 	b.OrderedBatches = true
 	b.Refused = &pubsub.Event{Metadata: map[string]string{"partitionNumber": "first"}}
+	route := map[string]string{"brokers": silent.Address, "readTimeout": "10m"}
+	binding := kafka.NewBinding(telemetry.ForDriver(telemetry.Discard()))
+	own := pubsub.WithDefaults(route, map[string]string{"topics": "silent-binding", "publishTopic": "silent-binding"})
+	require.NoError(t, binding.Init(t.Context(), bindings.Metadata{Base: kafkaSettings(silent.Address, own)}))
+	t.Cleanup(func() { require.NoError(t, binding.Close()) })
+	b.Silent = &pubsubtest.SilentRoute{Settings: route, Forget: silent.Forget, Binding: binding}
 	pubsubtest.Run(t, b)
 }
 

@@ -47,14 +47,13 @@ func (d *pubSub) Init(ctx context.Context, m pubsub.Metadata) (err error) {
 	if err := d.PubSub.Init(ctx, m); err != nil {
 		return err
 	}
-	d.start(*private.Field[*client.Kafka](d.PubSub, "kafka"))
-	return nil
+	return d.start(*private.Field[*client.Kafka](d.PubSub, "kafka"))
 }
 
 // normalize returns a copy of the settings that the library can take. It would keep the spaces in a list, and panic
 // at an invalid expression.
 func normalize(given map[string]string) (map[string]string, error) {
-	all := block.WithDefaults(given, nil)
+	all := block.WithDefaults(given, map[string]string{"dialTimeout": dialTimeout.String()})
 	for _, name := range []string{"brokers", "topics", "oidcScopes"} {
 		var items []string
 		for item := range strings.SplitSeq(block.Setting(all, name), ",") {
@@ -137,8 +136,7 @@ func (d *binding) Init(ctx context.Context, m bindings.Metadata) (err error) {
 	if err := d.InputOutputBinding.Init(ctx, m); err != nil {
 		return err
 	}
-	d.start(*private.Field[*client.Kafka](d.InputOutputBinding, "kafka"))
-	return nil
+	return d.start(*private.Field[*client.Kafka](d.InputOutputBinding, "kafka"))
 }
 
 // CheckCall implements the block's Checker. A call cannot choose its topic, and any key is possible.

@@ -49,7 +49,10 @@ func newReceiver(l logger.Logger) receiver {
 	return receiver{log: l, topics: make(map[string]*subscription), cancel: func() {}, rejoin: func() {}}
 }
 
-func (r *receiver) start(c *client.Kafka) {
+func (r *receiver) start(c *client.Kafka) error {
+	if err := noticeSilence(c); err != nil {
+		return err
+	}
 	r.client = c
 	r.group = *private.Field[sarama.ConsumerGroup](c, "clients", "consumerGroup")
 	r.pause = *private.Field[time.Duration](c, "consumeRetryInterval")
@@ -60,6 +63,7 @@ func (r *receiver) start(c *client.Kafka) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r.cancel = cancel
 	r.running.Go(func() { r.run(ctx) })
+	return nil
 }
 
 // stop waits until no message is processed any more.

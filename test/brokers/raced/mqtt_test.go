@@ -3,6 +3,7 @@ package raced
 import (
 	"errors"
 	"strconv"
+	"sync"
 	"testing"
 
 	contrib "github.com/dapr/components-contrib/pubsub"
@@ -19,6 +20,11 @@ type mosquitto struct{ address string }
 func TestMQTTSettings(t *testing.T) {
 	t.Parallel()
 	m := &mosquitto{servers.MQTT(t)}
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	for scheme, address := range map[string]string{"mqtt": m.address, "ws": m.webSocket(t)} {
+		waiting.Go(func() { t.Run("silence over "+scheme, func(t *testing.T) { m.silence(t, scheme, address) }) })
+	}
 	t.Run("login", m.login)
 	t.Run("bulk publishing", m.bulk)
 	t.Run("retained events", m.retain)

@@ -57,6 +57,7 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"an end while subscribing":    r.canceledWhileSubscribing,
 		"an end while moving":         r.endedWhileMoving,
 		"a refused event":             r.refusedEvent,
+		"silence":                     r.silenceWithRareHeartbeats,
 		"a handler":                   r.handler,
 	} {
 		group.Go(func() { t.Run(name, test) })

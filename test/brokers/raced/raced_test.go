@@ -33,15 +33,27 @@ func TestRabbitMQ(t *testing.T) {
 	b := broker("pubsub.rabbitmq", map[string]string{"connectionString": "amqp://guest:guest@" + cable.Address, "deletedWhenUnused": "false", "reconnectWaitSeconds": "1"})
 	b.Disconnect, b.Durable = cable.Replug, true
 	b.Meter = cable
+	silent := servers.NewCable(t, server)
+	url := "amqp://guest:guest@" + silent.Address + "?connection_timeout=60000"
+	b.Silent = &pubsubtest.SilentRoute{
+		Settings: properties{"connectionString": url}, Forget: silent.Forget,
+		Binding: openBinding(t, rabbitmq.NewBinding(quiet()), properties{"host": url, "queueName": "silent-binding", "reconnectWaitInSeconds": "1"}),
+	}
 	pubsubtest.Run(t, b)
 }
 
 func TestMQTT(t *testing.T) {
 	t.Parallel()
-	cable := servers.NewCable(t, servers.MQTT(t))
+	server := servers.MQTT(t)
+	cable, silent := servers.NewCable(t, server), servers.NewCable(t, server)
 	b := broker("pubsub.mqtt3", map[string]string{"url": "mqtt://" + cable.Address})
 	b.Copies, b.Blocks, b.NoHeaders, b.Disconnect, b.Wildcard, b.Separator = true, true, true, cable.Replug, "wild/+", "/"
 	b.ConnectionPerTopic = true // TestMQTTSettings counts the connections with a clientID
 	b.Meter = cable
+	url := "mqtt://" + silent.Address
+	b.Silent = &pubsubtest.SilentRoute{
+		Settings: properties{"url": url}, Forget: silent.Forget,
+		Binding: openBinding(t, mqtt.NewBinding(quiet()), properties{"url": url, "topic": "silent-binding", "consumerID": "silent-binding"}),
+	}
 	pubsubtest.Run(t, b)
 }

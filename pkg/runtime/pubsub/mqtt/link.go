@@ -85,9 +85,7 @@ func (l *link) connect(ctx context.Context) (*connection, error) {
 	c := &connection{shared: l.shared, slots: make(chan struct{}, maxWaiting), sending: make(chan struct{}, l.unconfirmed), changed: make(chan struct{})}
 	c.ended, c.end = context.WithCancelCause(context.Background())
 	o := l.options
-	o.SetConnectionLostHandler(func(_ client.Client, err error) {
-		c.end(fmt.Errorf("the MQTT server has closed the connection; it does so if another instance has the same client ID: %w", err))
-	})
+	o.SetConnectionLostHandler(func(_ client.Client, err error) { c.end(lostError(err)) })
 	o.SetDefaultPublishHandler(func(_ client.Client, m client.Message) { c.onMessage(m) })
 	c.Client = client.NewClient(&o)
 	token := c.Connect()

@@ -29,7 +29,7 @@ import (
 // Topics are the topics that the tests use. The broker must have them, if it does not make
 // topics itself.
 var Topics = slices.Concat([]string{
-	"batch", "batch-unread", "bulk",
+	"batch", "batch-unread", "bulk", "silent",
 	"poison", "poison-declared", "counted", "counted-dead", "hanging", "ahead", "away", "again", "replicas", "replicas-ordered", "bytes", "raw", "names", "wild.open", "wild.secret",
 }, usualTopics, manyTopics)
 
@@ -48,6 +48,8 @@ type Broker struct {
 	Copies bool
 	// Disconnect closes all connections to the broker. It may be nil.
 	Disconnect func()
+	// Silent is a way to the broker that can go silent. It may be nil.
+	Silent *SilentRoute
 	// Hasty are settings with which the broker soon sends events again that were lost with a connection. Only that
 	// test has them, because a busy machine would then get events twice.
 	Hasty map[string]string
@@ -86,6 +88,11 @@ type Broker struct {
 func Run(t *testing.T, b Broker) {
 	t.Helper()
 	b.Component.Name = "pubsub"
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	if b.Silent != nil { // it mostly waits, and the meter does not see its route
+		waiting.Go(func() { t.Run("no event is lost with a silent connection", b.silence) })
+	}
 	RunBatches(t, b) // first, because other components would disturb the meter
 	a := start(t, "app1", b.Component)
 	t.Run("each event arrives once", a.once)

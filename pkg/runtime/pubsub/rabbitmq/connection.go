@@ -15,6 +15,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
 )
 
@@ -71,7 +72,8 @@ func (s *server) dial(ctx context.Context) (*connection, error) {
 	config := amqp.Config{Heartbeat: s.heartbeat, TLSClientConfig: s.tls.Clone(), Properties: amqp.NewConnectionProperties()}
 	stopWatching := func() bool { return true }
 	config.Dial = func(network, address string) (_ net.Conn, err error) {
-		c.socket, err = (&net.Dialer{Timeout: cmp.Or(s.timeout, dialTimeout)}).DialContext(ctx, network, address)
+		// A server that is short of memory reads nothing from publishers, and would not notice that one has given up.
+		c.socket, err = silence.Dialer(cmp.Or(s.timeout, dialTimeout)).DialContext(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}

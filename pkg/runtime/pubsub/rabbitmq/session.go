@@ -19,7 +19,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/delay"
 )
 
-var errLost = errors.New("the RabbitMQ server has closed the connection, or deleted the queue")
+var errLost = errors.New("the connection to the RabbitMQ server is lost, or the server has deleted the queue")
 
 // session reads the events of a topic over a channel of its own. So what the server refuses concerns no other topic.
 type session struct {

@@ -1,0 +1,49 @@
+package mqtt
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+
+	client "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
+)
+
+// noticeSilence makes the connections to the server fail when it is silent. The pings of MQTT stay as rare as they
+// are, because a client whose inbox is full does not read their answers.
+func noticeSilence(o *client.ClientOptions, server *url.URL) {
+	o.SetDialer(silence.Dialer(o.ConnectTimeout))
+	if server.Scheme == "ws" || server.Scheme == "wss" {
+		o.SetCustomOpenConnectionFn(openWebSocket)
+	}
+}
+
+// openWebSocket is needed because the client does not use its dialer for a WebSocket.
+func openWebSocket(server *url.URL, o client.ClientOptions) (net.Conn, error) {
+	address := *server
+	address.User = nil // the login is part of MQTT
+	conn, err := client.NewWebsocket(address.String(), o.TLSConfig, o.ConnectTimeout, o.HTTPHeaders, o.WebsocketOptions)
+	if err != nil {
+		return nil, err
+	}
+	silence.Watch(socketOf(conn))
+	return conn, nil
+}
+
+// socketOf returns the connection below a WebSocket and TLS.
+func socketOf(conn net.Conn) net.Conn {
+	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		return socketOf(wrapper.NetConn())
+	}
+	return conn
+}
+
+// lostError says why a connection has ended.
+func lostError(err error) error {
+	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
+		return fmt.Errorf("the MQTT server does not answer: %w", err)
+	}
+	return fmt.Errorf("the MQTT server has closed the connection; it does so if another instance has the same client ID: %w", err)
+}
