@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reach"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -86,6 +87,8 @@ type member struct {
 	acknowledged uint64
 	// heartbeat is the version of a heartbeat that has no answer yet.
 	heartbeat *uint64
+	// standing is nil for a sidecar that takes no checks of package reach. It is set before the first report.
+	standing *standing
 }
 
 // queue is the size of a member's queue. A round sends three orders, and a member that
@@ -125,6 +128,19 @@ func (d *directory) receive(m *member, h *placementv1.Host, caller *security.ID)
 		d.renew(m)
 		return nil
 	}
+	if h.GetOperation() == reach.Found && m.standing != nil && m.host != nil {
+		finding, err := reach.ReadFinding(h)
+		if err != nil {
+			return status.Error(codes.InvalidArgument, err.Error())
+		}
+		m.ns.found(m, finding)
+		return nil
+	}
+	return d.receiveDaprs(m, h, caller)
+}
+
+// receiveDaprs handles the messages of Dapr's protocol: reports and acknowledgements.
+func (d *directory) receiveDaprs(m *member, h *placementv1.Host, caller *security.ID) error {
 	switch op := h.GetOperation(); op {
 	case placementv1.HostOperation_REPORT, placementv1.HostOperation_UNKNOWN:
 		if op == placementv1.HostOperation_UNKNOWN && h.Version != nil {
@@ -161,7 +177,7 @@ func (d *directory) report(m *member, h *placementv1.Host) {
 	if m.host == nil {
 		n := d.namespaces[h.GetNamespace()]
 		if n == nil {
-			n = &namespace{directory: d, name: h.GetNamespace(), changed: true, absent: make(map[*member]struct{})}
+			n = &namespace{directory: d, name: h.GetNamespace(), changed: true, absent: make(map[*member]struct{}), inquiries: make(map[string]*inquiry)}
 			d.namespaces[n.name] = n
 		}
 		m.ns, m.noAcks = n, h.GetOperation() == placementv1.HostOperation_UNKNOWN && m.hello == nil
@@ -170,6 +186,9 @@ func (d *directory) report(m *member, h *placementv1.Host) {
 			n.beginLease(m)
 		}
 		n.members = append(n.members, m)
+		if m.isAside() {
+			n.inquire(h.GetId(), m.standing.aside, m)
+		}
 		d.log.Debug("a sidecar has connected", "namespace", h.GetNamespace(), "app", h.GetId(), "host", h.GetName(), "types", len(h.GetEntities()))
 	} else if h.GetName() == m.host.GetName() && h.GetPort() == m.host.GetPort() && slices.Equal(h.GetEntities(), m.host.GetEntities()) {
 		return
@@ -214,6 +233,9 @@ func (d *directory) remove(m *member) {
 	if n := m.ns; n != nil {
 		n.members = slices.DeleteFunc(n.members, func(o *member) bool { return o == m })
 		n.changed = n.changed || hasActors(m.host)
+		for _, q := range n.inquiries {
+			delete(q.involved, m)
+		}
 		if n.round != nil {
 			n.round.remove(m)
 		}
@@ -294,6 +316,9 @@ func (d *directory) state() *placementv1.StatePlacementTables {
 			}
 			h := proto.CloneOf(m.host)
 			h.Operation = placementv1.HostOperation_UNKNOWN // not part of the state
+			if m.isAside() {
+				h.Entities = slices.DeleteFunc(h.Entities, func(t string) bool { return n.tables[t].GetLoadMap()[h.GetName()] == nil })
+			}
 			t.Hosts = append(t.Hosts, h)
 		}
 		s.Tables[name] = t

@@ -69,9 +69,10 @@ func (d *directory) awaitHosts() {
 
 // renew answers the last heartbeat of a member, if it has no answer yet.
 func (d *directory) renew(m *member) {
-	// Answers must leave room in the queue for the orders of a round.
-	if m.heartbeat != nil && d.surelyLeads() && len(m.orders) < queue/2 {
-		m.orders <- &placementv1.PlacementOrder{Operation: placementapi.Renew, Version: *m.heartbeat}
+	if m.heartbeat == nil || !d.surelyLeads() {
+		return
+	}
+	if sent := m.offer(&placementv1.PlacementOrder{Operation: placementapi.Renew, Version: *m.heartbeat}); sent {
 		m.heartbeat = nil
 	}
 }

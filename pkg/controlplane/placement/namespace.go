@@ -21,6 +21,8 @@ type namespace struct {
 	members []*member // those that have sent a report, oldest first
 	// absent has the members that have lost their stream, and may serve until their lease ends.
 	absent map[*member]struct{}
+	// inquiries has the running ones, by app id.
+	inquiries map[string]*inquiry
 	// version is that of the tables. It is 0 before the first round and only grows.
 	version uint64
 	tables  tables
@@ -250,6 +252,10 @@ func (n *namespace) close() {
 		n.window.Stop()
 	}
 	n.round, n.window = nil, nil
+	for _, q := range n.inquiries {
+		q.timer.Stop()
+	}
+	clear(n.inquiries)
 	for m := range n.absent {
 		n.endLease(m)
 	}

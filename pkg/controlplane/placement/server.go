@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reach"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -46,7 +47,7 @@ func (s *placementServer) ReportDaprStatus(stream placementv1.Placement_ReportDa
 	goodbye := false
 	defer func() { s.directory.leave(m, goodbye || s.directory.oneMachine && stream.Context().Err() != nil) }()
 	if m.hello != nil {
-		if err := s.negotiate(stream, m, caller); err != nil {
+		if err := s.negotiate(stream, m, md, caller); err != nil {
 			return err
 		}
 	}
@@ -71,7 +72,12 @@ func (s *placementServer) ReportDaprStatus(stream placementv1.Placement_ReportDa
 }
 
 // negotiate answers the first report with the terms, so that a refused sidecar gets none.
-func (s *placementServer) negotiate(stream placementv1.Placement_ReportDaprStatusServer, m *member, caller *security.ID) error {
+func (s *placementServer) negotiate(stream placementv1.Placement_ReportDaprStatusServer, m *member, md metadata.MD, caller *security.ID) error {
+	header := placementapi.Metadata(s.directory.terms())
+	if aside, offered := reach.Offered(md); offered {
+		m.standing = newStanding(aside)
+		header = metadata.Join(header, reach.Offer(0))
+	}
 	host, err := stream.Recv()
 	if err != nil {
 		return err
@@ -79,7 +85,7 @@ func (s *placementServer) negotiate(stream placementv1.Placement_ReportDaprStatu
 	if err := s.directory.receive(m, host, caller); err != nil {
 		return err
 	}
-	return stream.SendHeader(placementapi.Metadata(s.directory.terms()))
+	return stream.SendHeader(header)
 }
 
 // receive ends when the stream does.

@@ -14,8 +14,10 @@ import (
 type tables map[string]*placementv1.PlacementTable
 
 // tablesOf returns the hosts of every actor type. If two streams report the same host name,
-// the older one wins, so that another app cannot take over the name.
+// the older one wins, so that another app cannot take over the name. A host that is set aside
+// keeps only the types that no other replica of its app can take.
 func tablesOf(members []*member) tables {
+	taken := takenTypes(members)
 	entries := make(tables)
 	byName := make(map[string]*placementv1.Host)
 	for _, m := range members {
@@ -26,6 +28,9 @@ func tablesOf(members []*member) tables {
 		host := cmp.Or(byName[name], &placementv1.Host{Name: name, Port: m.host.GetPort(), Id: m.host.GetId()})
 		byName[name] = host
 		for _, actorType := range m.host.GetEntities() {
+			if m.isAside() && taken[m.host.GetId()][actorType] {
+				continue
+			}
 			table := entries[actorType]
 			if table == nil {
 				table = &placementv1.PlacementTable{LoadMap: make(map[string]*placementv1.Host)}
@@ -35,6 +40,24 @@ func tablesOf(members []*member) tables {
 		}
 	}
 	return entries
+}
+
+// takenTypes returns, for each app with a host that is set aside, the types of its other hosts.
+func takenTypes(members []*member) map[string]map[string]bool {
+	taken := make(map[string]map[string]bool)
+	for _, m := range members {
+		if m.isAside() {
+			taken[m.host.GetId()] = make(map[string]bool)
+		}
+	}
+	for _, m := range members {
+		if types := taken[m.host.GetId()]; types != nil && hasActors(m.host) && !m.isAside() {
+			for _, actorType := range m.host.GetEntities() {
+				types[actorType] = true
+			}
+		}
+	}
+	return taken
 }
 
 // since returns the entries of the order placementapi.Change that turns old into t.
