@@ -22,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -92,6 +93,7 @@ type Block struct {
 	log       *slog.Logger
 	metrics   *metrics
 	placement *placementclient.Client // nil if actors are turned off
+	checker   *selfcheck.Checker
 	host      *host.Host
 	store     *fenced.Store
 	timers    *timers
@@ -141,15 +143,17 @@ func New(o Options) *Block {
 	if o.DialPlacement == nil {
 		return b
 	}
+	b.checker = b.newChecker()
 	b.placement = placementclient.New(placementclient.Options{
 		Dial: o.DialPlacement, Namespace: o.Namespace, AppID: o.AppID, Address: o.Address, Timeout: o.Round, Log: b.log, Metrics: o.Metrics,
 		Moved:   func(ctx context.Context, moved func(actorType, id string) bool) { b.host.Moved(ctx, moved) },
 		Lost:    func(reason error) { b.host.Lost(reason) },
 		Changed: b.announce,
+		Checker: b.checker,
 	})
 	b.host = host.New(host.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Placement: askingPlacement{b.placement, b}, State: b.store, Peers: o.Peers, Registry: o.Registry,
-		Authorize: b.authorize, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
+		Authorize: b.authorize, Unanswered: b.suspectPeer, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	b.timers = newTimers(o.Clock, b.fireTimer)
 	b.metrics = newMetrics(o.Metrics, b.host, b.timers)

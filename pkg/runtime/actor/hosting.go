@@ -238,7 +238,11 @@ func (b *Block) announce() {
 	if err != nil {
 		watched = nil // so the scheduler gives their reminders to other sidecars
 	}
+	leftOut := b.placement.LeftOut()
+	watched = slices.DeleteFunc(watched, func(name string) bool { return slices.Contains(leftOut, name) })
 	switch {
+	case len(leftOut) > 0:
+		reason = "other replicas have this sidecar's actors and workflows, because it is cut off from " + b.checker.Aside().String()
 	case b.starting:
 		reason = "the app has not named its actor types yet"
 	case len(b.hosted) == 0:

@@ -19,6 +19,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
 )
 
 var (
@@ -70,6 +72,10 @@ type Options struct {
 	// Changed is called when the result of Serving, Ready or Connected may have changed, except
 	// by a call of SetTypes. It must not block.
 	Changed func()
+
+	// Checker tells placement what this sidecar cannot reach. If it is nil, the sidecar keeps
+	// its actors when it is cut off from anything but placement.
+	Checker *selfcheck.Checker
 
 	// Log and Metrics may be nil.
 	Log     *slog.Logger

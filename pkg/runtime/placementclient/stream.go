@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reach"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
 )
 
@@ -44,6 +45,9 @@ type stream struct {
 
 	orders chan *placementv1.PlacementOrder
 	acks   chan *placementv1.Host
+	// checks and findings are nil unless both ends know package reach.
+	checks   chan reach.Check
+	findings chan reach.Finding
 	// reported has the types of the last report. After open, only send uses it.
 	reported []string
 	// announced is the version of the last tables of this stream, or nil.
@@ -91,6 +95,7 @@ func (c *Client) runStream(ctx context.Context, l *lease) (worked bool, err erro
 	defer fail(nil)
 	goodbye, ended := make(chan struct{}), make(chan struct{})
 	goroutines.Go(func() { s.send(rpcCtx, goodbye) })
+	goroutines.Go(func() { s.serveChecks(ctx) })
 	goroutines.Go(func() {
 		defer close(ended)
 		err := s.receive(ctx)
@@ -143,7 +148,7 @@ func (s *stream) open(ctx context.Context, conn *grpc.ClientConn, hangUp func())
 			err = fmt.Errorf("placement at %s did not answer in time", conn.Target())
 		}
 	}()
-	ctx = metadata.NewOutgoingContext(ctx, placementapi.Metadata(hello))
+	ctx = metadata.NewOutgoingContext(ctx, metadata.Join(placementapi.Metadata(hello), s.offerChecks()))
 	if s.rpc, err = placementv1.NewPlacementClient(conn).ReportDaprStatus(ctx, grpc.MaxCallRecvMsgSize(maxOrder)); err != nil {
 		return err
 	}
@@ -170,6 +175,7 @@ func (s *stream) open(ctx context.Context, conn *grpc.ClientConn, hangUp func())
 		s.drop(err)
 		return err
 	}
+	s.agreeOnChecks(header)
 	s.change(func(v *view) {
 		v.connected = true
 		if !v.unlocked {
@@ -217,6 +223,8 @@ func (s *stream) send(ctx context.Context, goodbye <-chan struct{}) {
 			return
 		case <-beats:
 			next = heartbeat()
+		case finding := <-s.findings:
+			next = finding.Message()
 		case <-s.newTypes:
 			next = nil
 			if types := s.view.Load().types; !slices.Equal(types, s.reported) {
@@ -249,6 +257,12 @@ func (s *stream) receive(ctx context.Context) error {
 					s.lease.extend(v, until)
 				}
 			})
+		case order.GetOperation() == reach.AsideOrder && s.checks != nil:
+			s.o.Checker.SetAside(reach.ReadAside(order))
+		case order.GetOperation() == reach.CheckOrder && s.checks != nil:
+			if err := s.takeCheck(order); err != nil {
+				return err
+			}
 		default:
 			select {
 			case s.orders <- order:

@@ -138,11 +138,13 @@ func (c *Client) call(ctx context.Context, attempt func(context.Context, schedul
 		h, err := c.pick()
 		if err == nil {
 			err = attempt(ctx, h.api)
+			c.noteResult(ctx, err)
 			closed := status.Code(err) == codes.Canceled && ctx.Err() == nil // the host was dropped
 			if status.Code(err) != codes.Unavailable && !closed {
 				return err
 			}
 		}
+		c.noteUnanswered(ctx)
 		select {
 		case c.callWaits <- struct{}{}:
 		default:

@@ -74,6 +74,8 @@ type Client struct {
 	overdue atomic.Int32
 	// warned is set while the log has the current outage.
 	warned atomic.Bool
+	// onTrouble is the argument of OnTrouble, or nil.
+	onTrouble atomic.Pointer[func()]
 
 	mu    sync.Mutex
 	hosts []*host // replaced as a whole

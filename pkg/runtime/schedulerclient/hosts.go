@@ -149,6 +149,7 @@ func (c *Client) keep(ctx context.Context, h *host) {
 		state := h.conn.GetState()
 		switch state {
 		case connectivity.Idle:
+			c.noteDisconnected()
 			h.conn.Connect()
 		case connectivity.Ready:
 			c.reached.CompareAndSwap(nil, new(time.Now()))
@@ -166,6 +167,7 @@ func (c *Client) keep(ctx context.Context, h *host) {
 
 // failed logs the first error of an outage.
 func (c *Client) failed(err error) {
+	c.noteDisconnected()
 	if !c.warned.Swap(true) {
 		c.o.Log.Warn("jobs and reminders wait, because " + c.unavailable(err))
 	}

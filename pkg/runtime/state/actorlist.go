@@ -45,7 +45,8 @@ const scanPage = 1000
 
 // GetActorKeys reads different keys of an actor with strong consistency, and returns their items in the same order.
 // It fails if one cannot be read. The items need not be from the same moment.
-func (b *Block) GetActorKeys(ctx context.Context, actorType, id string, keys []string) ([]Item, error) {
+func (b *Block) GetActorKeys(ctx context.Context, actorType, id string, keys []string) (_ []Item, err error) {
+	defer func() { b.actorCalls.note(err) }()
 	open, err := b.openForActors()
 	if err != nil {
 		return nil, err

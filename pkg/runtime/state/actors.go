@@ -105,7 +105,8 @@ func (b *Block) ActorStore() (ActorStore, error) {
 }
 
 // GetActorKey reads a key of an actor, with strong consistency.
-func (b *Block) GetActorKey(ctx context.Context, actorType, id, key string) (Item, error) {
+func (b *Block) GetActorKey(ctx context.Context, actorType, id, key string) (_ Item, err error) {
+	defer func() { b.actorCalls.note(err) }()
 	open, err := b.openForActors()
 	if err != nil {
 		return Item{}, err
@@ -117,7 +118,8 @@ func (b *Block) GetActorKey(ctx context.Context, actorType, id, key string) (Ite
 
 // TransactActorKeys executes all operations on the keys of an actor, or none. It does not check who owns the
 // actor: package actor/fenced does.
-func (b *Block) TransactActorKeys(ctx context.Context, actorType, id string, operations []Operation) error {
+func (b *Block) TransactActorKeys(ctx context.Context, actorType, id string, operations []Operation) (err error) {
+	defer func() { b.actorCalls.note(err) }()
 	open, err := b.openForActors()
 	if err != nil {
 		return err

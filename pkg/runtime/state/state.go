@@ -56,6 +56,7 @@ type Block struct {
 	actorsMu     sync.Mutex
 	actorsStore  string // the store that keeps actors' state
 	actorsClaims int    // how many versions of actorsStore are open or being opened
+	actorCalls   actorCalls
 }
 
 var (

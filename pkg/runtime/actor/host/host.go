@@ -129,6 +129,8 @@ type Options struct {
 	// Authorize may refuse a call of an actor of this sidecar, before it enters the mailbox. It must not change the
 	// call. It may be nil.
 	Authorize func(ctx context.Context, c *Call) error
+	// Unanswered is called when a call of another sidecar has ended without its answer. It must not block, and may be nil.
+	Unanswered func(placementclient.Host)
 	// Rules are the declared policies. They may be nil.
 	Rules *resiliency.Rules
 	// MaxActive limits the active actors, and MaxWaiting the calls in one mailbox. 0 means 1,000,000 and 10,000.

@@ -155,8 +155,17 @@ func (h *Host) forward(ctx context.Context, to placementclient.Host, c *Call) (r
 	return h.send(ctx, to, c)
 }
 
+func (h *Host) target(to placementclient.Host) peer.Target {
+	return peer.Target{Address: to.Address, AppID: to.AppID, Namespace: h.o.Namespace, Secret: h.secrets.of(to)}
+}
+
+// Reach returns nil if another sidecar accepts a connection of this one.
+func (h *Host) Reach(ctx context.Context, to placementclient.Host) error {
+	return h.peers.Reach(ctx, h.target(to))
+}
+
 func (h *Host) send(ctx context.Context, to placementclient.Host, c *Call) (resp *app.Response, err error) {
-	target := peer.Target{Address: to.Address, AppID: to.AppID, Namespace: h.o.Namespace, Secret: h.secrets.of(to)}
+	target := h.target(to)
 	if c.Reminder != nil {
 		err = h.peers.CallReminder(ctx, target, c.Reminder, c.Callback)
 	} else {
@@ -168,6 +177,9 @@ func (h *Host) send(ctx context.Context, to placementclient.Host, c *Call) (resp
 	if unreachable(err) {
 		h.peers.Forget(target)
 		h.secrets.forget(to)
+	}
+	if unanswered := unreachable(err) || ctx.Err() != nil; unanswered && h.o.Unanswered != nil {
+		h.o.Unanswered(to)
 	}
 	return nil, fromPeer(ctx, err)
 }

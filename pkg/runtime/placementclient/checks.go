@@ -1,0 +1,77 @@
+package placementclient
+
+import (
+	"context"
+	"slices"
+
+	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/internal/reach"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
+)
+
+// LeftOut returns the types of SetTypes that placement has given to other replicas, because this sidecar is cut off.
+// Options.Changed is called when they change.
+func (c *Client) LeftOut() []string {
+	v := c.view.Load()
+	if c.o.Checker == nil || c.o.Checker.Aside() == 0 || !v.unlocked {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(v.types), func(t string) bool { return v.tables[0][t].has(c.self()) })
+}
+
+// replicated reports whether an app has several hosts of one type.
+func (c *Client) replicated(appID string) bool {
+	v := c.view.Load()
+	if !v.unlocked {
+		return false
+	}
+	for _, t := range v.tables[0] {
+		if i := slices.Index(t.appIDs, appID); i >= 0 && slices.Contains(t.appIDs[i+1:], appID) {
+			return true
+		}
+	}
+	return false
+}
+
+// offerChecks returns the metadata with which the sidecar offers the addition of package reach, or nil.
+func (c *Client) offerChecks() metadata.MD {
+	if c.o.Checker == nil {
+		return nil
+	}
+	return reach.Offer(c.o.Checker.Aside())
+}
+
+// agreeOnChecks reads from placement's header whether it has accepted the offer.
+func (s *stream) agreeOnChecks(header metadata.MD) {
+	if s.o.Checker == nil {
+		return
+	}
+	if _, accepted := reach.Offered(header); !accepted || s.terms == nil {
+		s.o.Checker.SetAside(0)
+		return
+	}
+	s.checks, s.findings = make(chan reach.Check, 1), make(chan reach.Finding)
+}
+
+// serveChecks returns when ctx ends, or at once if the stream has no checks.
+func (s *stream) serveChecks(ctx context.Context) {
+	if s.checks != nil {
+		s.o.Checker.Serve(ctx, selfcheck.Link{AppID: s.o.AppID, Address: s.o.Address, Replicated: s.replicated, Checks: s.checks, Findings: s.findings})
+	}
+}
+
+// takeCheck passes on the check in an order. It does not wait, because the answers to heartbeats come the same way.
+func (s *stream) takeCheck(order *placementv1.PlacementOrder) error {
+	check, err := reach.ReadCheck(order)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-s.checks: // placement has given up on that one
+	default:
+	}
+	s.checks <- check
+	return nil
+}

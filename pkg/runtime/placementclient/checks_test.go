@@ -1,0 +1,107 @@
+package placementclient
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/hyperdapr/dapr/pkg/internal/reach"
+	"github.com/hyperdapr/dapr/pkg/placementapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
+)
+
+// fixedPlacement sends one table, and collects findings.
+type fixedPlacement struct {
+	placementv1.UnimplementedPlacementServer
+
+	header   metadata.MD
+	hosts    []string
+	findings chan reach.Finding
+}
+
+func (p *fixedPlacement) ReportDaprStatus(stream placementv1.Placement_ReportDaprStatusServer) error {
+	table := &placementv1.PlacementTable{LoadMap: make(map[string]*placementv1.Host)}
+	for _, address := range p.hosts {
+		table.LoadMap[address] = &placementv1.Host{Id: "carts"}
+	}
+	stream.SendHeader(p.header)
+	stream.Send(&placementv1.PlacementOrder{Operation: placementapi.Update, Version: 1, Tables: &placementv1.PlacementTables{
+		ReplicationFactor: 1, Entries: map[string]*placementv1.PlacementTable{"Cart": table},
+	}})
+	stream.Send(&placementv1.PlacementOrder{Operation: placementapi.Unlock, Version: 1})
+	for {
+		h, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		if h.GetOperation() == reach.Found {
+			f, _ := reach.ReadFinding(h)
+			p.findings <- f
+		}
+	}
+}
+
+func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
+	leases := placementapi.Metadata(placementapi.Terms{Lease: time.Hour})
+	checks := metadata.Join(leases, reach.Offer(0))
+	for name, c := range map[string]struct {
+		header metadata.MD
+		hosts  []string
+		probes int
+	}{
+		"two replicas":         {checks, []string{"a:1", "b:1"}, 1},
+		"one replica":          {checks, []string{"a:1"}, 0},
+		"a released placement": {leases, []string{"a:1", "b:1"}, 0},
+		"Dapr's placement":     {metadata.MD{}, []string{"a:1", "b:1"}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				placement := &fixedPlacement{header: c.header, hosts: c.hosts, findings: make(chan reach.Finding, 100)}
+				listener, server := bufconn.Listen(16<<10), grpc.NewServer()
+				placementv1.RegisterPlacementServer(server, placement)
+				go server.Serve(listener)
+				defer server.Stop()
+
+				var probes atomic.Int64
+				checker := selfcheck.New(selfcheck.Options{Log: slog.New(slog.DiscardHandler), Store: func(ctx context.Context) error {
+					probes.Add(1)
+					<-ctx.Done()
+					return ctx.Err()
+				}})
+				client := New(Options{Namespace: "shop", AppID: "carts", Address: "a:1", Checker: checker, Dial: func(context.Context) (*grpc.ClientConn, error) {
+					return grpc.NewClient("passthrough:///placement", grpc.WithTransportCredentials(insecure.NewCredentials()),
+						grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))
+				}})
+				client.SetTypes([]string{"Cart"})
+				ctx, stop := context.WithCancel(t.Context())
+				var running sync.WaitGroup
+				defer running.Wait()
+				defer stop()
+				running.Go(func() { client.Run(ctx) })
+				require.NoError(t, client.WaitReady(ctx))
+				time.Sleep(time.Minute)
+				require.Zero(t, probes.Load())
+
+				checker.Suspect(reach.Store)
+				time.Sleep(time.Minute)
+				require.EqualValues(t, c.probes, probes.Load())
+				require.Len(t, placement.findings, c.probes)
+				if c.probes > 0 {
+					require.Equal(t, reach.Finding{Lacks: reach.Store, Took: time.Second}, <-placement.findings)
+				}
+			})
+		})
+	}
+}

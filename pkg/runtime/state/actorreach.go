@@ -1,0 +1,61 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	contrib "github.com/dapr/components-contrib/state"
+)
+
+// actorCalls follows the results of the reads and transactions of actors and workflows.
+type actorCalls struct {
+	answered  atomic.Uint64
+	onTrouble atomic.Pointer[func()]
+}
+
+// note records the result of a call.
+func (c *actorCalls) note(err error) {
+	if err == nil {
+		c.answered.Add(1)
+		return
+	}
+	if _, conflict := errors.AsType[*contrib.ETagError](err); conflict {
+		c.answered.Add(1)
+		return
+	}
+	if f := c.onTrouble.Load(); f != nil {
+		(*f)()
+	}
+}
+
+// OnActorStoreTrouble makes the block call f when a read or a transaction of an actor fails, except by a conflict. f
+// must not block.
+func (b *Block) OnActorStoreTrouble(f func()) { b.actorCalls.onTrouble.Store(&f) }
+
+// ReachActorStore reads one small key from the store of actors. It returns nil if that or any call of an actor is
+// answered meanwhile, because a store that is only busy must not count as lost. It also returns nil if no store is
+// declared. It returns as soon as ctx ends.
+func (b *Block) ReachActorStore(ctx context.Context) error {
+	open, err := b.openForActors()
+	if errors.Is(err, ErrNoActorStore) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer open.Release()
+	s, partition := b.ofActor(open.Component, identityType, identityActor)
+	// The probe is no call of the app, so it neither obeys nor affects its policies, injected faults and metrics.
+	target := *s.target
+	target.Declared, target.Fault, target.Metrics = nil, nil, nil
+	target.Timeout, target.IgnoresContext = 0, true
+	s.target = &target
+
+	before := b.actorCalls.answered.Load()
+	_, err = s.get(ctx, GetRequest{Key: identityKey, Consistency: contrib.Strong, Metadata: partition})
+	if b.actorCalls.answered.Load() == before {
+		return err
+	}
+	return nil
+}
