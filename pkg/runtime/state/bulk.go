@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -96,10 +97,32 @@ func writeAll[R write](ctx context.Context, s *store, operation int, requests []
 	if unsent > 0 {
 		errs = append(errs, ctx.Err(), fmt.Errorf("%d of %d entries were not sent", unsent, len(requests)))
 	}
-	if len(errs) == 1 {
-		return failed, errs[0]
+	if len(errs) == 0 {
+		return nil, nil
 	}
-	return failed, errors.Join(errs...)
+	return failed, bulkError{errors.Join(errs...)}
+}
+
+// bulkError has the errors of a bulk write. Its message names equal errors once, because drivers return one for each entry.
+type bulkError struct{ all error }
+
+func (e bulkError) Unwrap() error { return e.all }
+
+func (e bulkError) Error() string {
+	var lines []string
+	counts := make(map[string]int)
+	for line := range strings.SplitSeq(e.all.Error(), "\n") {
+		if counts[line] == 0 {
+			lines = append(lines, line)
+		}
+		counts[line]++
+	}
+	for i, line := range lines {
+		if counts[line] > 1 {
+			lines[i] = fmt.Sprintf("%s (%d times)", line, counts[line])
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // writePart writes one batch. After an error, it returns the requests that failed. Declared retries repeat only these,

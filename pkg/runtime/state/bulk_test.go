@@ -149,6 +149,16 @@ func TestBulkWriteStopsOnlyWithoutAnAnswer(t *testing.T) {
 	require.NotEmpty(t, get(t, b, "s", "k1001").Data)
 }
 
+func TestBulkWriteNamesEqualErrorsOnce(t *testing.T) {
+	b := newBlock(t, batchingStore(nil))
+	ctx, seen := recordBatches(t)
+	full := errors.New("the disk is full")
+	seen.fail = errors.Join(full, errors.New("another error"), full)
+	err := b.Save(ctx, "s", manySaves(1500, `1`))
+	require.ErrorIs(t, err, full)
+	require.Equal(t, "failed to save state in state store s: the disk is full (4 times)\nanother error (2 times)", apierror.From(err).Message)
+}
+
 func TestATimeToLiveOfZeroOverridesThatOfTheComponent(t *testing.T) {
 	for want, metadata := range map[string]map[string]string{"": nil, "-1": {"ttlInSeconds": "60"}} {
 		ctx, seen := recordBatches(t)
