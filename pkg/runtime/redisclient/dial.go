@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 )
 
 const (
@@ -19,10 +21,10 @@ const (
 	peekTimeout = time.Second
 )
 
-// dialer returns the function that opens connections. It differs from that of go-redis in that the pool notices when
-// the server has closed an idle connection with TLS. Otherwise a command that is sent only once would fail on it.
+// dialer returns the function that opens connections. Unlike with that of go-redis, the pool notices when an idle
+// connection has gone silent, or the server has closed one with TLS. A command that is sent only once would fail on it.
 func dialer(o *redis.UniversalOptions) func(context.Context, string, string) (net.Conn, error) {
-	plain := &net.Dialer{Timeout: cmp.Or(o.DialTimeout, defaultDialTimeout)}
+	plain := silence.Dialer(cmp.Or(o.DialTimeout, defaultDialTimeout))
 	if o.TLSConfig == nil {
 		return plain.DialContext
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/redis/rueidis"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/system/socket"
 )
 
@@ -30,9 +31,12 @@ type pipeline struct {
 	readTimeout time.Duration
 }
 
-// If the server has sent nothing for the time pingAfter, the client sends a PING. If there is no answer within
-// pingTimeout, it opens a new connection.
-const pingAfter, pingTimeout = 5 * time.Second, 5 * time.Second
+// A call that times out leaves the shared connection open, and TCP's probes do not reach a server behind a proxy. So the
+// client also sends a PING, at most two intervals after the last answer. Together the limits are 10 seconds.
+const (
+	pingInterval = silence.PingAfter / 2
+	answerLimit  = silence.Limit - pingInterval
+)
 
 func newPipeline(s *library.Settings) (*pipeline, error) {
 	p := &pipeline{once: rueidis.NewLuaScript(writeScript), repeatable: rueidis.NewLuaScriptRetryable(writeScript), readTimeout: time.Duration(s.ReadTimeout)}
@@ -42,9 +46,9 @@ func newPipeline(s *library.Settings) (*pipeline, error) {
 		Password:    s.Password,
 		SelectDB:    s.DB,
 		DialCtxFn:   p.dial,
-		Dialer:      net.Dialer{Timeout: time.Duration(s.DialTimeout), KeepAlive: pingAfter},
+		Dialer:      net.Dialer{Timeout: time.Duration(s.DialTimeout), KeepAlive: pingInterval},
 
-		ConnWriteTimeout:    max(time.Duration(s.WriteTimeout), pingTimeout),
+		ConnWriteTimeout:    max(time.Duration(s.WriteTimeout), answerLimit),
 		PipelineMultiplex:   -1, // one connection: the more callers share it, the better
 		AlwaysPipelining:    true,
 		RingScaleEachConn:   8, // up to 256 commands wait for their answers
@@ -76,7 +80,7 @@ func newPipeline(s *library.Settings) (*pipeline, error) {
 }
 
 func (p *pipeline) dial(ctx context.Context, address string, dialer *net.Dialer, secure *tls.Config) (net.Conn, error) {
-	conn, err := dialer.DialContext(ctx, "tcp", address)
+	conn, err := silence.Dialer(dialer.Timeout).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

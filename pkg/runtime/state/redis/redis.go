@@ -18,7 +18,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -29,6 +28,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
@@ -149,7 +149,7 @@ func (*Store) NextETag(etag string, metadata map[string]string) string {
 func reach(ctx context.Context, hosts string) error {
 	var errs []error
 	for host := range strings.SplitSeq(hosts, ",") {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", host)
+		conn, err := silence.Dial(ctx, "tcp", host)
 		if err == nil {
 			return conn.Close()
 		}
