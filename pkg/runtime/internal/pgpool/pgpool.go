@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"net"
 	"regexp"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
 )
 
@@ -99,7 +101,17 @@ func configure(ctx context.Context, log logger.Logger, s Settings, properties ma
 	if s.MaxConns > 0 {
 		config.MaxConns = int32(min(s.MaxConns, math.MaxInt32))
 	}
+	config.ConnConfig.DialFunc = silence.Dial // pgx applies connect_timeout through the context
+	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Timeout, defaultTimeout))
+		defer cancel()
+		return watchClient(ctx, log, conn)
+	}
 	if idleconn.Supported {
+		// After a failed ping, the connection keeps its place in the pool while pgx dials its server to cancel the ping.
+		config.ShouldPing = func(ctx context.Context, p pgxpool.ShouldPingParams) bool {
+			return p.IdleDuration > time.Second && isOpen(ctx, p.Conn.PgConn())
+		}
 		config.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) { return isOpen(ctx, conn.PgConn()), nil }
 	}
 	return config, nil
@@ -111,12 +123,16 @@ func isOpen(ctx context.Context, conn *pgconn.PgConn) bool {
 	if conn.SyncConn(ctx) != nil { // pgx may still be reading in the background
 		return false
 	}
-	socket := conn.Conn()
-	if secure, ok := socket.(*tls.Conn); ok {
-		socket = secure.NetConn()
-	}
-	checker, err := idleconn.New(socket)
+	checker, err := idleconn.New(socketOf(conn))
 	return err != nil || checker.Quiet()
+}
+
+// socketOf returns the connection below TLS.
+func socketOf(conn *pgconn.PgConn) net.Conn {
+	if secure, ok := conn.Conn().(*tls.Conn); ok {
+		return secure.NetConn()
+	}
+	return conn.Conn()
 }
 
 // Limit returns a context for one round trip, which ends after the component's timeout.
@@ -134,7 +150,14 @@ func (p *Pool) Connect(ctx context.Context) (*pgx.Conn, error) {
 			return nil, err
 		}
 	}
-	return pgx.ConnectConfig(ctx, config.ConnConfig)
+	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
+	if err != nil {
+		return nil, err
+	}
+	if err := config.AfterConnect(ctx, conn); err != nil { // it fails only if the connection is closed
+		return nil, err
+	}
+	return conn, nil
 }
 
 var namePart = regexp.MustCompile(`"(?:[^"]|"")+"|[^."]+`)

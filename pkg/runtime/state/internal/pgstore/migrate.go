@@ -101,18 +101,19 @@ func (s *store) defineForDapr(ctx context.Context, levelKey string, exists bool,
 	if _, err := s.pool.Exec(ctx, note+"NOTHING", "lock", "lock"); err != nil && !s.Aborted(err) {
 		return err
 	}
+	// The transaction is one pipeline, so the server never holds the lock while it waits for a host that may have vanished.
+	var pipeline pgx.Batch
 	// With a stricter isolation, the transaction would not see what was done while it waited for the lock.
-	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
-		for _, statement := range append([]string{"SELECT value FROM " + s.metadata + " WHERE key = 'lock' FOR UPDATE"}, statements...) {
-			if _, err := tx.Exec(ctx, statement); err != nil {
-				return err
-			}
-		}
-		onConflict := "NOTHING"
-		if exists {
-			onConflict = "UPDATE SET value = excluded.value"
-		}
-		_, err := tx.Exec(ctx, note+onConflict, levelKey, strconv.Itoa(s.layout.migrations))
-		return err
-	})
+	pipeline.Queue("BEGIN ISOLATION LEVEL READ COMMITTED")
+	pipeline.Queue("SELECT value FROM " + s.metadata + " WHERE key = 'lock' FOR UPDATE")
+	for _, statement := range statements {
+		pipeline.Queue(statement)
+	}
+	onConflict := "NOTHING"
+	if exists {
+		onConflict = "UPDATE SET value = excluded.value"
+	}
+	pipeline.Queue(note+onConflict, levelKey, strconv.Itoa(s.layout.migrations))
+	pipeline.Queue("COMMIT")
+	return s.pool.SendBatch(ctx, &pipeline).Close() // the pool closes a connection whose transaction has failed
 }
