@@ -2,16 +2,20 @@
 package mysqlpool
 
 import (
+	"context"
 	"crypto/x509"
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"strings"
 
 	"github.com/dapr/kit/logger"
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 )
 
 // customTLS matches the parameter with which Dapr's users refer to pemPath. The client library has one such name for
@@ -52,8 +56,24 @@ func Parse(log logger.Logger, setting, source, pemPath string) (*mysql.Config, e
 	return config, nil
 }
 
+// watched is before the name of a network whose connections notice a silent server.
+const watched = "watched-"
+
+// The client takes dialers only through a table of the process. Names of our own leave its other users alone.
+func init() {
+	for _, network := range []string{"tcp", "tcp4", "tcp6"} {
+		mysql.RegisterDialContext(watched+network, func(ctx context.Context, address string) (net.Conn, error) {
+			return silence.Dial(ctx, network, address)
+		})
+	}
+}
+
 // Open returns a pool, which connects on its first use.
 func Open(config *mysql.Config) (*sql.DB, error) {
+	if strings.HasPrefix(config.Net, "tcp") {
+		config = config.Clone()
+		config.Net = watched + config.Net
+	}
 	connector, err := mysql.NewConnector(config)
 	if err != nil {
 		return nil, err

@@ -68,7 +68,10 @@ func (*mySQL) GetComponentMetadata() (names metadata.MetadataMap) {
 	return names
 }
 
-func (m *mySQL) close() error { return m.pool.Close() }
+func (m *mySQL) close() error {
+	_ = m.pool.Close() // it fails only if an idle connection was already lost
+	return nil
+}
 
 func (m *mySQL) exec(ctx context.Context, statement string, params []any) (int64, error) {
 	result, err := m.pool.ExecContext(ctx, statement, mySQLParams(params)...)

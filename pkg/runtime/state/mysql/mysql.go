@@ -36,8 +36,9 @@ type Store struct {
 
 	log       logger.Logger
 	db        *sql.DB
-	name      string // of the table
-	table     string // the name in quotes
+	forTx     *sql.DB // for transactions of several statements; it can be db
+	name      string  // of the table
+	table     string  // the name in quotes
 	id        column
 	timeout   time.Duration
 	maxPacket int // the server's max_allowed_packet at the start, in bytes
@@ -107,6 +108,9 @@ func (s *Store) connect(ctx context.Context, given settings) error {
 	if err != nil {
 		return err
 	}
+	if s.forTx, err = s.poolForTransactions(ctx, config); err != nil {
+		return err
+	}
 	return s.db.QueryRowContext(ctx, "SELECT @@max_allowed_packet").Scan(&s.maxPacket)
 }
 
@@ -140,8 +144,10 @@ func (s *Store) Close() (err error) {
 	if s.collector != nil {
 		err = s.collector.Close()
 	}
-	if s.db != nil {
-		err = errors.Join(err, s.db.Close())
+	for _, db := range []*sql.DB{s.forTx, s.db} {
+		if db != nil {
+			_ = db.Close() // it fails only if an idle connection was already lost
+		}
 	}
 	return err
 }

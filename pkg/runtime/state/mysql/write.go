@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
+	"io"
 	"slices"
 
 	"github.com/dapr/components-contrib/state"
@@ -71,6 +73,9 @@ func (t table) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone b
 	if is(err, duplicateEntry) { // another writer was faster, or the table takes two of the keys for one
 		return nil, sqlstate.ErrConflict
 	}
+	if errors.Is(err, client.ErrInvalidConn) { // the client drops the cause, and the block must know that the write may be applied
+		return nil, fmt.Errorf("the connection to the server was lost: %w", io.ErrUnexpectedEOF)
+	}
 	return conflicts, t.explain(err)
 }
 
@@ -92,7 +97,7 @@ func (t table) attempt(ctx context.Context, writes []sqlstate.Write, allOrNone, 
 		return nil, t.write(ctx, t.db, steps)
 	}
 
-	tx, err := t.db.BeginTx(ctx, nil)
+	tx, err := t.forTx.BeginTx(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
