@@ -17,6 +17,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -74,6 +75,11 @@ func (s *store) CheckKey(name string) error {
 		return keyrule.Errorf("a key must have at most 253 slashes")
 	}
 	return keyrule.Rule{MaxCharacters: 1024, UTF8: true, NoControl: true}.CheckKey(name)
+}
+
+// Get implements state.Store.
+func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
+	return s.driver.Get(watchhttp.Context(ctx), r)
 }
 
 // Set implements state.Store.

@@ -20,6 +20,7 @@ import (
 	"github.com/gocql/gocql"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/reopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -35,8 +36,8 @@ type store struct {
 	keyrule.Rule
 	batch.OneByOne // the requests share connections; a batch across partitions would only load its coordinator
 
-	session *gocql.Session
-	table   string // with its keyspace
+	sessions *reopen.Client[*gocql.Session]
+	table    string // with its keyspace
 }
 
 // New returns a store. Call Init before other methods.
@@ -52,24 +53,36 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err != nil {
 		return err
 	}
-	if s.session, err = cluster.CreateSession(); err != nil {
+	if s.sessions, err = reopen.New(cluster.CreateSession, (*gocql.Session).Close); err != nil {
 		return err
 	}
 	s.table = c.Keyspace + "." + c.Table
 	// The server refuses a user who may not create tables even if the table exists.
-	if s.session.Query("SELECT key FROM "+s.table+" WHERE key = 'none'").WithContext(ctx).Consistency(gocql.One).Exec() == nil {
+	readOne := func(q *gocql.Query) error { return q.Consistency(gocql.One).Exec() }
+	if s.query(ctx, readOne, "SELECT key FROM "+s.table+" WHERE key = 'none'") == nil {
 		return nil
 	}
 	for _, statement := range []string{
 		fmt.Sprintf("CREATE KEYSPACE IF NOT EXISTS %s WITH replication = {'class': 'SimpleStrategy', 'replication_factor': %d}", c.Keyspace, c.ReplicationFactor),
 		"CREATE TABLE IF NOT EXISTS " + s.table + " (key text PRIMARY KEY, value blob)",
 	} {
-		if err := s.session.Query(statement).WithContext(ctx).Exec(); err != nil {
-			s.session.Close()
+		if err := s.query(ctx, (*gocql.Query).Exec, statement); err != nil {
+			s.sessions.Close()
 			return fmt.Errorf("create the table %s: %w", s.table, err)
 		}
 	}
 	return nil
+}
+
+// query calls execute with a statement. A session knows its hosts only by address, and learns of new ones only from
+// those. So a session that reaches none is replaced. It has not sent the statement then.
+func (s *store) query(ctx context.Context, execute func(*gocql.Query) error, statement string, values ...any) error {
+	unsent := func(err error) bool {
+		return errors.Is(err, gocql.ErrNoConnections) || errors.Is(err, gocql.ErrSessionClosed)
+	}
+	return s.sessions.Do(ctx, unsent, func(session *gocql.Session) error {
+		return execute(session.Query(statement, values...).WithContext(ctx))
+	})
 }
 
 // Features implements state.Store.
@@ -87,8 +100,10 @@ func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 		seconds  int
 		now      time.Time
 	)
-	query := s.session.Query("SELECT value, TTL(value), toTimestamp(now()) FROM "+s.table+" WHERE key = ?", r.Key).WithContext(ctx)
-	err := withLevel(query, r.Options.Consistency, gocql.All, gocql.One).Scan(&response.Data, &seconds, &now)
+	read := func(q *gocql.Query) error {
+		return withLevel(q, r.Options.Consistency, gocql.All, gocql.One).Scan(&response.Data, &seconds, &now)
+	}
+	err := s.query(ctx, read, "SELECT value, TTL(value), toTimestamp(now()) FROM "+s.table+" WHERE key = ?", r.Key)
 	if err != nil && !errors.Is(err, gocql.ErrNotFound) {
 		return nil, err
 	}
@@ -116,12 +131,13 @@ func (s *store) Set(ctx context.Context, r *state.SetRequest) error {
 	if seconds != nil { // otherwise the table's default applies
 		statement, values = statement+" USING TTL ?", append(values, max(*seconds, 0))
 	}
-	return withLevel(s.session.Query(statement, values...).WithContext(ctx), r.Options.Consistency, gocql.Quorum, gocql.Any).Exec()
+	write := func(q *gocql.Query) error { return withLevel(q, r.Options.Consistency, gocql.Quorum, gocql.Any).Exec() }
+	return s.query(ctx, write, statement, values...)
 }
 
 // Delete implements state.Store. It always has the component's consistency.
 func (s *store) Delete(ctx context.Context, r *state.DeleteRequest) error {
-	return s.session.Query("DELETE FROM "+s.table+" WHERE key = ?", r.Key).WithContext(ctx).Exec()
+	return s.query(ctx, (*gocql.Query).Exec, "DELETE FROM "+s.table+" WHERE key = ?", r.Key)
 }
 
 // withLevel gives the query the level for a request's consistency. Without one, it keeps that of the component.
@@ -137,8 +153,8 @@ func withLevel(query *gocql.Query, consistency string, strong, eventual gocql.Co
 
 // Close implements state.Store.
 func (s *store) Close() error {
-	if s.session != nil {
-		s.session.Close()
+	if s.sessions != nil {
+		s.sessions.Close()
 	}
 	return nil
 }

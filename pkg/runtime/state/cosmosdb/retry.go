@@ -6,6 +6,7 @@ import (
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/unconfirmed"
 )
@@ -19,9 +20,9 @@ func watch(ctx context.Context) (context.Context, *unconfirmed.Write) {
 	return context.WithValue(ctx, watcher{}, w), w
 }
 
-// Do implements policy.Policy.
+// Do implements policy.Policy. It also makes the connection of each request notice a silent server.
 func (watcher) Do(r *policy.Request) (*http.Response, error) {
-	response, err := r.Next()
+	response, err := r.WithContext(watchhttp.Context(r.Raw().Context())).Next()
 	if w, ok := r.Raw().Context().Value(watcher{}).(*unconfirmed.Write); ok && azureretry.IsLost(response, err) {
 		w.Lost(err)
 	}

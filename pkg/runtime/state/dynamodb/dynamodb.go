@@ -12,11 +12,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb"
 	"github.com/aws/aws-sdk-go-v2/service/dynamodb/types"
 	"github.com/dapr/components-contrib/common/aws"
@@ -26,6 +28,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/unconfirmed"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -69,11 +73,23 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if err != nil {
 		return err
 	}
-	s.client, s.table, s.keyName, s.ttlName = dynamodb.NewFromConfig(config), c.Table, "key", c.TTLAttributeName
+	s.client, s.table, s.keyName, s.ttlName = dynamodb.NewFromConfig(config, noticeSilence), c.Table, "key", c.TTLAttributeName
 	if name, ok := md.Properties["partitionKey"]; ok {
 		s.keyName = name
 	}
 	return nil
+}
+
+// noticeSilence changes only the dialer, so that the client keeps settings such as AWS_CA_BUNDLE.
+func noticeSilence(o *dynamodb.Options) {
+	if client, ok := o.HTTPClient.(*awshttp.BuildableClient); ok {
+		o.HTTPClient = client.WithDialerOptions(func(d *net.Dialer) { *d = *silence.Dialer(d.Timeout) })
+	}
+}
+
+// Get implements state.Store.
+func (s *store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
+	return s.StateStore.Get(watchhttp.Context(ctx), r)
 }
 
 // Set implements state.Store.

@@ -85,6 +85,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	for endpoint := range strings.SplitSeq(s.settings.Endpoints, ",") {
 		config.Endpoints = append(config.Endpoints, strings.TrimSpace(endpoint))
 	}
+	config.DialOptions = dialOptions(config.Endpoints)
 	var err error
 	if config.TLS, err = s.settings.tls(); err != nil {
 		return fmt.Errorf("etcd: %w", err)

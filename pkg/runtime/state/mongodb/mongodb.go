@@ -29,11 +29,16 @@ import (
 	"go.mongodb.org/mongo-driver/mongo/readpref"
 	"go.mongodb.org/mongo-driver/mongo/writeconcern"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
 // timeout limits the wait for replicas and for the end of the connections.
 const timeout = 5 * time.Second
+
+// maxIdleTime is the default of maxIdleTimeMS. The client does not check whether an idle connection is still open, and
+// repeats no write for a server that is not in a replica set.
+const maxIdleTime = time.Minute
 
 type store struct {
 	keyrule.Rule
@@ -92,7 +97,7 @@ func (c *settings) client() (*options.ClientOptions, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := options.Client().SetAppName("dapr").ApplyURI(uri)
+	client := options.Client().SetAppName("dapr").SetDialer(silence.Dialer(0)).SetMaxConnIdleTime(maxIdleTime).ApplyURI(uri)
 	err = client.Validate()
 	if _, quotesLogin := errors.AsType[url.EscapeError](err); quotesLogin {
 		return nil, errors.New("the connection string has a % that begins no escape: write it as %25")

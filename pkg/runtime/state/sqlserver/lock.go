@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	auth "github.com/dapr/components-contrib/common/authentication/sqlserver"
 	"github.com/dapr/components-contrib/state"
@@ -31,7 +32,9 @@ func connect(properties map[string]string) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sql.OpenDB(connector), nil
+	db := sql.OpenDB(connector)
+	db.SetConnMaxIdleTime(time.Minute) // the client does not check whether the server has closed an idle connection
+	return db, nil
 }
 
 // withLocks calls write while no other sidecar makes a first-write of the same keys. The driver's stored procedure

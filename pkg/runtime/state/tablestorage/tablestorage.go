@@ -21,6 +21,7 @@ import (
 	driver "github.com/dapr/components-contrib/state/azure/tablestorage"
 	"github.com/dapr/kit/logger"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/azureretry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -58,7 +59,7 @@ func stored(key string) string { return strings.ReplaceAll(key, "'", "''") }
 
 // Get implements state.Store.
 func (s store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
-	return textvalue.Decode(s.StateStore.Get(ctx, &state.GetRequest{Key: stored(r.Key)}))
+	return textvalue.Decode(s.StateStore.Get(watchhttp.Context(ctx), &state.GetRequest{Key: stored(r.Key)}))
 }
 
 // Delete implements state.Store.

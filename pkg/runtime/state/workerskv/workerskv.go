@@ -2,12 +2,14 @@
 package workerskv
 
 import (
+	"context"
 	"net/url"
 
 	"github.com/dapr/components-contrib/state"
 	driver "github.com/dapr/components-contrib/state/cloudflare/workerskv"
 	"github.com/dapr/kit/logger"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -19,7 +21,24 @@ type store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return store{CFWorkersKV: driver.NewCFWorkersKV(log).(*driver.CFWorkersKV)}
+	s := store{CFWorkersKV: driver.NewCFWorkersKV(log).(*driver.CFWorkersKV)}
+	s.BulkStore = state.NewDefaultBulkStore(s)
+	return s
+}
+
+// Get implements state.Store.
+func (s store) Get(ctx context.Context, r *state.GetRequest) (*state.GetResponse, error) {
+	return s.CFWorkersKV.Get(watchhttp.Context(ctx), r)
+}
+
+// Set implements state.Store.
+func (s store) Set(ctx context.Context, r *state.SetRequest) error {
+	return s.CFWorkersKV.Set(watchhttp.Context(ctx), r)
+}
+
+// Delete implements state.Store.
+func (s store) Delete(ctx context.Context, r *state.DeleteRequest) error {
+	return s.CFWorkersKV.Delete(watchhttp.Context(ctx), r)
 }
 
 // CheckKey implements keyrule.Checker. The driver's worker uses a key as it is in the URL, without decoding it.
