@@ -6,6 +6,8 @@ import (
 
 	contrib "github.com/dapr/components-contrib/configuration"
 	"github.com/dapr/components-contrib/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
 )
 
 // FromLibrary makes a Driver of a driver of the component library. Such a driver does not say when
@@ -22,9 +24,14 @@ func (d *fromLibrary) GetComponentMetadata() metadata.MetadataMap {
 	return nil
 }
 
+// Get implements Driver.
+func (d *fromLibrary) Get(ctx context.Context, req *contrib.GetRequest) (*contrib.GetResponse, error) {
+	return d.Store.Get(watchhttp.Context(ctx), req)
+}
+
 // Watch implements Driver.
 func (d *fromLibrary) Watch(ctx context.Context, req *contrib.SubscribeRequest, watching func(), changed func(Items)) error {
-	id, err := d.Subscribe(ctx, req, func(_ context.Context, e *contrib.UpdateEvent) error {
+	id, err := d.Subscribe(watchhttp.Context(ctx), req, func(_ context.Context, e *contrib.UpdateEvent) error {
 		changed(e.Items)
 		return nil
 	})

@@ -8,17 +8,17 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	contrib "github.com/dapr/components-contrib/configuration"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 )
 
-// heartbeat is how long a connection may be silent before the server must answer a query.
-const heartbeat = 15 * time.Second
+// answerLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
+const answerLimit = silence.Limit - silence.PingAfter/2
 
 // listener is the connection that all subscriptions to one channel share.
 type listener struct {
@@ -182,15 +182,16 @@ func (l *listener) report(watchers []*watcher, key string, item *contrib.Item) {
 	}
 }
 
-// wait returns the next notification, or nil if the connection is silent and the server answers.
+// wait returns the next notification, or nil if the connection is idle and the server answers a ping. TCP's probes
+// would not reach a server behind a proxy, and a subscription has no request that could fail.
 func wait(ctx context.Context, conn *pgx.Conn) (*pgconn.Notification, error) {
-	limited, cancel := context.WithTimeout(ctx, heartbeat)
+	limited, cancel := context.WithTimeout(ctx, silence.PingAfter)
 	defer cancel()
 	notification, err := conn.WaitForNotification(limited)
 	if err == nil || limited.Err() == nil || ctx.Err() != nil {
 		return notification, err
 	}
-	answer, cancel := context.WithTimeout(ctx, heartbeat)
+	answer, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	return nil, conn.Ping(answer)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
@@ -33,9 +34,8 @@ const (
 	batch = 1000
 	// maxSize is the size limit, in bytes, of all values in a response.
 	maxSize = 64 << 20
-	// heartbeat is how long a connection may be silent before the server must answer a ping. After
-	// another such time, the connection counts as lost.
-	heartbeat = 15 * time.Second
+	// answerLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
+	answerLimit = silence.Limit - silence.PingAfter/2
 	// separator is between the value and the version of an item.
 	separator = "||"
 )
@@ -199,8 +199,16 @@ func (d *driver) watch(ctx context.Context, server *redis.Client, keys []string,
 	}
 	unconfirmed, asked := max(len(channels), 1), false
 	for err == nil {
+		// TCP's probes would not reach a server behind a proxy, and a subscription has no request that could fail.
+		patience := silence.PingAfter
+		switch {
+		case unconfirmed > 0:
+			patience = 0 // the time limit of the call applies
+		case asked:
+			patience = answerLimit
+		}
 		var message any
-		message, err = sub.ReceiveTimeout(ctx, heartbeat)
+		message, err = sub.ReceiveTimeout(ctx, patience)
 		if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() && !asked && unconfirmed == 0 {
 			asked, err = true, sub.Ping(ctx)
 			continue

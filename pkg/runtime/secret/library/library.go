@@ -4,6 +4,7 @@
 package library
 
 import (
+	"context"
 	"errors"
 	"net/url"
 	"path"
@@ -20,6 +21,8 @@ import (
 	gcpsecrets "github.com/dapr/components-contrib/secretstores/gcp/secretmanager"
 	"github.com/dapr/components-contrib/secretstores/hashicorp/vault"
 	"github.com/dapr/kit/logger"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
 )
 
 type store struct {
@@ -36,6 +39,16 @@ const paidRefresh = 5 * time.Minute
 
 // RefreshInterval returns how often the secrets of components are read again.
 func (s store) RefreshInterval() time.Duration { return s.refresh }
+
+// GetSecret implements secretstores.SecretStore.
+func (s store) GetSecret(ctx context.Context, r secretstores.GetSecretRequest) (secretstores.GetSecretResponse, error) {
+	return s.SecretStore.GetSecret(watchhttp.Context(ctx), r)
+}
+
+// BulkGetSecret implements secretstores.SecretStore.
+func (s store) BulkGetSecret(ctx context.Context, r secretstores.BulkGetSecretRequest) (secretstores.BulkGetSecretResponse, error) {
+	return s.SecretStore.BulkGetSecret(watchhttp.Context(ctx), r)
+}
 
 // CheckName implements secret.Naming.
 func (s store) CheckName(name string, metadata map[string]string) error {
