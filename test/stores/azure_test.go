@@ -30,6 +30,11 @@ func TestAzureStorage(t *testing.T) {
 			"endpoint": account.Blob, "accountName": account.Account, "accountKey": account.Key, "containerName": "state-" + version,
 		})
 	}
+	tables := spec("state.azure.tablestorage", "v1", map[string]string{
+		"serviceURL": account.Table + "/" + account.Account, "accountName": account.Account, "accountKey": account.Key, "tableName": "state",
+	})
+	defer goSilent(t, with(blobs("v2"), "containerName", "silent"), "endpoint")()
+	defer goSilent(t, with(tables, "tableName", "silent"), "serviceURL")()
 
 	t.Run("blobs v2", func(t *testing.T) {
 		statetest.Run(t, blobs("v2"), lacks...)
@@ -58,9 +63,7 @@ func TestAzureStorage(t *testing.T) {
 		statetest.RunDurable(t, blobs("v1"))
 	})
 	t.Run("tables", func(t *testing.T) {
-		s := spec("state.azure.tablestorage", "v1", map[string]string{
-			"serviceURL": account.Table + "/" + account.Account, "accountName": account.Account, "accountKey": account.Key, "tableName": "state",
-		})
+		s := tables
 		statetest.Run(t, s, append(lacks, statetest.LargeValues)...)
 		statetest.RunDurable(t, s)
 		loseAnswers(t, s, "serviceURL")
@@ -80,6 +83,8 @@ func TestCosmosDB(t *testing.T) {
 	t.Parallel()
 	address, key := servers.CosmosDB(t, "database", "state")
 	s := spec("state.azure.cosmosdb", "v1", map[string]string{"url": address, "masterKey": key, "database": "database", "collection": "state"})
+	// The proxy makes the account name the cable's address.
+	defer goSilent(t, behindProxy(t, s, "url", func(_ *http.Request, forward func() int) int { return forward() }), "url")()
 	statetest.Run(t, s, statetest.Transactions, statetest.TTL, statetest.KeyLists, statetest.AnyKeys)
 	statetest.RunDurable(t, s)
 

@@ -2,6 +2,7 @@ package stores
 
 import (
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
+	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -21,6 +23,16 @@ func TestCassandra(t *testing.T) {
 	host, port, err := net.SplitHostPort(address)
 	require.NoError(t, err)
 	s := spec("state.cassandra", "v1", map[string]string{"hosts": host, "port": port})
+	behind := func(cables ...*servers.Cable) component.Spec {
+		var hosts []string
+		for _, cable := range cables {
+			hosts = append(hosts, cable.Address)
+		}
+		_, port, _ := net.SplitHostPort(hosts[0])
+		return with(with(s, "hosts", strings.Join(hosts, ",")), "port", port)
+	}
+	silent := servers.NewCable(t, address)
+	defer goSilentOn(t, silent, behind(silent))()
 	statetest.Run(t, s, statetest.ETags, statetest.Transactions, statetest.KeyLists)
 	statetest.RunDurable(t, s)
 
@@ -61,6 +73,15 @@ func TestCassandra(t *testing.T) {
 			_, err := c.Get(t.Context(), "statestore", state.GetRequest{Key: "level", Consistency: consistency})
 			want(t, err, consistency)
 		}
+	})
+	t.Run("all hosts have new addresses", func(t *testing.T) {
+		old, next := servers.NewCable(t, address), servers.NewCable(t, address)
+		next.Pull()
+		c := newClient(t, behind(old, next))
+		require.NoError(t, c.save(jsonValue("moved", `1`)))
+		old.Pull()
+		next.Plug()
+		eventually.NoError(t, eventually.Limit, func() error { return c.save(jsonValue("moved", `2`)) })
 	})
 	t.Run("wrong settings", func(t *testing.T) {
 		b := open(t, s)

@@ -28,6 +28,7 @@ func dynamoDB(url string) component.Spec {
 func TestDynamoDB(t *testing.T) {
 	t.Parallel()
 	s := with(dynamoDB(servers.DynamoDB(t, "state", "key")), "ttlAttributeName", "expires")
+	defer goSilent(t, s, "endpoint")()
 	statetest.Run(t, s, statetest.Transactions, statetest.KeyLists, statetest.LargeValues)
 	statetest.RunDurable(t, s)
 	cable := servers.NewCable(t, strings.TrimPrefix(s.Metadata["endpoint"], "http://"))

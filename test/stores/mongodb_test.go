@@ -45,10 +45,12 @@ func TestMongoDB(t *testing.T) {
 	in := func(collection string) component.Spec {
 		return spec("state.mongodb", "v1", map[string]string{"host": address, "params": "?replicaSet=tests", "collectionName": collection, "operationTimeout": "1m"})
 	}
+	finishSilence := goSilent(t, with(in("silent"), "params", "?directConnection=true"), "host")
 	statetest.Run(t, in("suite"))
 	statetest.RunDurable(t, in("suite"))
 	// The set has no secondary, so a read that is not strong would fail.
 	runWorkflows(t, with(in("workflows"), "params", "?replicaSet=tests&readPreference=secondary"))
+	finishSilence()
 
 	t.Run("shares a collection with Dapr", func(t *testing.T) {
 		c, dapr := newClient(t, in("shared")), openLibrary(t, library.NewMongoDB, in("shared"))

@@ -58,6 +58,9 @@ func TestMySQLSettings(t *testing.T) {
 	require.NoError(t, err)
 	defer db.Close()
 	m := mySQLServer{source, db}
+	finishVanish, finishStore := m.vanish(t), goSilent(t, m.store("silent"), "connectionString")
+	finishBinding := goSilent(t, spec("bindings.mysql", "v1", map[string]string{"url": source + "silent"}), "url")
+	t.Run("limit of a transaction's session", m.waitTimeout)
 	t.Run("tables", m.tables)
 	t.Run("a user without rights", m.plainUser)
 	t.Run("timeout", m.timeout)
@@ -85,6 +88,9 @@ func TestMySQLSettings(t *testing.T) {
 	})
 	t.Run("keys that change between pages", m.changedKeys)
 	t.Run("shared with Dapr", m.sharedWithDapr)
+	finishVanish()
+	finishStore()
+	finishBinding()
 	t.Run("other defaults", m.otherDefaults)
 }
 

@@ -1,0 +1,237 @@
+package stores
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dapr/components-contrib/bindings"
+	"github.com/dapr/components-contrib/metadata"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/binding"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
+	"github.com/hyperdapr/dapr/pkg/runtime/lock"
+	"github.com/hyperdapr/dapr/pkg/runtime/secret"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+// behindCable returns a cable to the server in a setting, and the component that uses it.
+func behindCable(t *testing.T, s component.Spec, setting string) (*servers.Cable, component.Spec) {
+	t.Helper()
+	cable, value := throughCable(t, s.Metadata[setting])
+	return cable, with(s, setting, value)
+}
+
+// goSilent puts a component behind a cable that goes silent. The test calls finish after its other work, so that the
+// wait costs no time.
+func goSilent(t *testing.T, s component.Spec, setting string) (finish func()) {
+	t.Helper()
+	cable, s := behindCable(t, s, setting)
+	return goSilentOn(t, cable, s)
+}
+
+// goSilentOn opens a component twice: one is idle while its connections go silent, and the other makes a request. With
+// the defaults of Go and of the system, they would notice after minutes.
+func goSilentOn(t *testing.T, cable *servers.Cable, s component.Spec) (finish func()) {
+	t.Helper()
+	if testing.Short() {
+		return func() {}
+	}
+	idle, busy := requestOf(t, s), requestOf(t, s)
+	cable.Replug() // some libraries have other clients for Init, which make no later request
+	works := func(request func(context.Context) error) {
+		t.Helper()
+		eventually.NoError(t, eventually.Limit, func() error { return request(t.Context()) })
+	}
+	works(idle)
+	works(busy)
+	noticed := cable.ForgetAndWatch(t)
+
+	var ended atomic.Bool
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		_ = busy(ctx) // only some drivers repeat it
+		ended.Store(true)
+	})
+	return func() {
+		t.Helper()
+		defer running.Wait()
+		defer cancel()
+		eventually.True(t, noticed, "%s gives up its silent connections", s.Type)
+		eventually.True(t, ended.Load, "the request of %s ends", s.Type)
+		// The other clients learn of the end in a goroutine, which may not have run yet.
+		checksBeforeUse := slices.ContainsFunc([]string{"redis", "postgresql", "mysql"}, func(name string) bool { return strings.HasSuffix(s.Type, name) })
+		if checksBeforeUse {
+			require.NoError(t, idle(t.Context()), "the first request after the silence")
+		}
+		works(idle)
+		works(busy)
+	}
+}
+
+// openIn opens a component until the end of the test.
+func openIn(t *testing.T, owner component.Owner, s component.Spec) {
+	t.Helper()
+	require.NoError(t, owner.Open(t.Context(), s))
+	t.Cleanup(func() { require.NoError(t, owner.Close(context.WithoutCancel(t.Context()), s.Name)) })
+}
+
+// requestOf opens a component, and returns one of its requests. That is a write if the component has one.
+func requestOf(t *testing.T, s component.Spec) func(context.Context) error {
+	t.Helper()
+	rules, log, metrics := statetest.Patient(t), telemetry.Discard(), telemetry.NewMetrics("app")
+	switch kind, _, _ := strings.Cut(s.Type, "."); {
+	case kind == "state":
+		b := open(t, with(s, "keyPrefix", "silent"))
+		const key = "k"
+		return func(ctx context.Context) error {
+			err := b.Save(ctx, s.Name, []state.SaveRequest{jsonValue(key, "1")})
+			if err == nil && s.Type != "state.sqlserver" { // its mock has no rows
+				_, err = b.Get(ctx, s.Name, state.GetRequest{Key: key})
+			}
+			return err
+		}
+	case kind == "lock":
+		b := lock.New(lock.Options{AppID: "app", Rules: rules, Log: log, Metrics: metrics})
+		openIn(t, b.Components(), s)
+		return func(ctx context.Context) error {
+			_, err := b.TryLock(ctx, s.Name, "till", "ann", 1)
+			return err
+		}
+	case kind == "secretstores":
+		b := secret.New(secret.Options{Rules: rules, Log: log, Metrics: metrics})
+		openIn(t, b.Components(), s)
+		return func(ctx context.Context) error {
+			_, err := b.Resolve(ctx, s.Name, "db")
+			return err
+		}
+	case s.Type == "bindings.redis":
+		driver, err := binding.Drivers.New(s, log)
+		require.NoError(t, err)
+		output := driver.(bindings.OutputBinding)
+		require.NoError(t, output.Init(t.Context(), bindings.Metadata{Base: metadata.Base{Properties: s.Metadata}}))
+		t.Cleanup(func() { require.NoError(t, output.Close()) })
+		return func(ctx context.Context) error {
+			_, err := output.Invoke(ctx, &bindings.InvokeRequest{Operation: "increment", Metadata: map[string]string{"key": "visits"}})
+			return err
+		}
+	}
+	return mustOpenSQL(t, s).read
+}
+
+// TestSilence has the drivers whose servers are cheap to start. The others call goSilent in their own tests.
+func TestSilence(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	t.Parallel()
+	redisServer, postgres := servers.Redis(t), servers.Postgres(t)
+	db, err := pgxpool.New(t.Context(), postgres)
+	require.NoError(t, err)
+	t.Cleanup(db.Close)
+	_, err = db.Exec(t.Context(), settingsTable)
+	require.NoError(t, err)
+	onRedis := func(typ string) component.Spec {
+		return spec(typ, "v1", map[string]string{"redisHost": redisServer, "readTimeout": "2m"})
+	}
+	onPostgres := func(typ string) component.Spec {
+		return spec(typ, "v1", map[string]string{"connectionString": postgres, "timeout": "2m", "table": "settings", "notifyChannel": "config"})
+	}
+	open(t, onPostgres("state.postgresql")) // the binding reads its table
+	vault := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"data": {"data": {"password": "x"}}}`)
+	}))
+	t.Cleanup(vault.Close)
+
+	// Subtests that call t.Parallel would wait for each other, because only a few run at a time.
+	var all sync.WaitGroup
+	defer all.Wait()
+	run := func(name string, test func(*testing.T)) { all.Go(func() { t.Run(name, test) }) }
+	for setting, components := range map[string][]component.Spec{
+		"redisHost": {onRedis("state.redis"), onRedis("lock.redis"), onRedis("configuration.redis"), onRedis("bindings.redis")},
+		"connectionString": {
+			onPostgres("state.postgresql"), onPostgres("configuration.postgresql"), onPostgres("bindings.postgresql"),
+			spec("state.sqlserver", "v2", map[string]string{
+				"connectionString": "sqlserver://user:password@" + serveTCP(t, new(sqlServer).serve) + "?database=state&encrypt=disable", "cleanupInterval": "0",
+			}),
+		},
+		"endpoints": {spec("state.etcd", "v2", map[string]string{"endpoints": servers.Etcd(t)})},
+		"vaultAddr": {spec("secretstores.hashicorp.vault", "v1", map[string]string{"vaultAddr": vault.URL, "vaultToken": "any"})},
+	} {
+		for _, s := range components {
+			run(s.Type, func(t *testing.T) { goSilent(t, s, setting)() })
+		}
+	}
+	run("state.memcached", testSilentMemcached)
+	run("subscription on Redis", func(t *testing.T) {
+		client := redisClient(t, redisServer)
+		testSilentSubscription(t, onRedis("configuration.redis"), "redisHost", func() error { return client.Set(t.Context(), "size", "huge", 0).Err() })
+	})
+	run("subscription on PostgreSQL", func(t *testing.T) {
+		testSilentSubscription(t, onPostgres("configuration.postgresql"), "connectionString", func() error {
+			_, err := db.Exec(t.Context(), "INSERT INTO settings VALUES ('size', 'huge', '1', '{}')")
+			return err
+		})
+	})
+	for name, test := range map[string]func(*testing.T, pgSchema){
+		"PostgreSQL drops a vanished client": testPGVanishedClient, "a wait for a lock": testPGLongWait, "settings of PostgreSQL": testPGSessionSettings,
+	} {
+		run(name, func(t *testing.T) { test(t, newPGSchema(t, postgres)) })
+	}
+}
+
+// The driver has no probes. It gives up after its timeout, and the store repeats the request.
+func testSilentMemcached(t *testing.T) {
+	t.Helper()
+	cable, s := behindCable(t, spec("state.memcached", "v1", map[string]string{"hosts": servers.Memcached(t), "timeout": "10000"}), "hosts")
+	c := newClient(t, s)
+	cable.Replug()
+	require.NoError(t, c.save(jsonValue("k", "1")))
+	cable.Forget(t)
+	require.NoError(t, c.save(jsonValue("k", "2")))
+	c.want("k", "2")
+}
+
+// testSilentSubscription checks that a subscription reports a change that was made while its connection was silent.
+func testSilentSubscription(t *testing.T, s component.Spec, setting string, change func() error) {
+	t.Helper()
+	cable, s := behindCable(t, s, setting)
+	b := configuration.New(configuration.Options{Rules: statetest.Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	t.Cleanup(func() { require.NoError(t, b.Close(context.WithoutCancel(t.Context()))) })
+	openIn(t, b.Components(), s)
+	var started, reported atomic.Bool
+	ctx, cancel := context.WithCancel(t.Context())
+	var subscriber sync.WaitGroup
+	defer subscriber.Wait()
+	defer cancel()
+	subscriber.Go(func() {
+		err := b.Subscribe(ctx, configuration.Request{Store: s.Name, Keys: []string{"size"}}, func(_ context.Context, _ string, items configuration.Items) error {
+			started.Store(true)
+			if item := items["size"]; item != nil && item.Value == "huge" {
+				reported.Store(true)
+			}
+			return nil
+		})
+		assert.ErrorIs(t, err, context.Canceled)
+	})
+	eventually.True(t, started.Load, "the subscription starts")
+	cable.ForgetAndWatch(t)
+	require.NoError(t, change())
+	eventually.Within(t, 2*time.Minute, reported.Load, "the change is reported")
+}
