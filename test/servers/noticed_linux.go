@@ -11,7 +11,7 @@ import (
 )
 
 // ForgetAndWatch is Forget for clients in the test's own process. noticed reports whether they have closed all forgotten
-// connections, or their kernel has given up on them. It fails the test if no connection is open.
+// connections, or their kernel has given up on them.
 func (c *Cable) ForgetAndWatch(tb testing.TB) (noticed func() bool) {
 	tb.Helper()
 	c.mu.Lock()
@@ -23,9 +23,6 @@ func (c *Cable) ForgetAndWatch(tb testing.TB) (noticed func() bool) {
 			Silence(tb, conn)
 		}
 		forgotten[[2]int{client.RemoteAddr().(*net.TCPAddr).Port, client.LocalAddr().(*net.TCPAddr).Port}] = true
-	}
-	if len(forgotten) == 0 {
-		tb.Fatal("no client uses the cable")
 	}
 	return func() bool {
 		files, err := os.ReadDir("/proc/self/fd")

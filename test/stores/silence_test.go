@@ -58,8 +58,11 @@ func goSilentOn(t *testing.T, cable *servers.Cable, s component.Spec) (finish fu
 		t.Helper()
 		eventually.NoError(t, eventually.Limit, func() error { return request(t.Context()) })
 	}
-	works(idle)
-	works(busy)
+	eventually.True(t, func() bool {
+		works(idle)
+		works(busy)
+		return cable.Connections() > 0 // emulators close a connection after a few idle seconds
+	}, "%s uses the cable", s.Type)
 	noticed := cable.ForgetAndWatch(t)
 
 	var ended atomic.Bool
@@ -175,15 +178,20 @@ func TestSilence(t *testing.T) {
 		"vaultAddr": {spec("secretstores.hashicorp.vault", "v1", map[string]string{"vaultAddr": vault.URL, "vaultToken": "any"})},
 	} {
 		for _, s := range components {
-			run(s.Type, func(t *testing.T) { goSilent(t, s, setting)() })
+			run(s.Type, func(t *testing.T) {
+				t.Helper()
+				goSilent(t, s, setting)()
+			})
 		}
 	}
 	run("state.memcached", testSilentMemcached)
 	run("subscription on Redis", func(t *testing.T) {
+		t.Helper()
 		client := redisClient(t, redisServer)
 		testSilentSubscription(t, onRedis("configuration.redis"), "redisHost", func() error { return client.Set(t.Context(), "size", "huge", 0).Err() })
 	})
 	run("subscription on PostgreSQL", func(t *testing.T) {
+		t.Helper()
 		testSilentSubscription(t, onPostgres("configuration.postgresql"), "connectionString", func() error {
 			_, err := db.Exec(t.Context(), "INSERT INTO settings VALUES ('size', 'huge', '1', '{}')")
 			return err
@@ -192,7 +200,10 @@ func TestSilence(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, pgSchema){
 		"PostgreSQL drops a vanished client": testPGVanishedClient, "a wait for a lock": testPGLongWait, "settings of PostgreSQL": testPGSessionSettings,
 	} {
-		run(name, func(t *testing.T) { test(t, newPGSchema(t, postgres)) })
+		run(name, func(t *testing.T) {
+			t.Helper()
+			test(t, newPGSchema(t, postgres))
+		})
 	}
 }
 
