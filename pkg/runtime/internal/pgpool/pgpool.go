@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"net"
 	"regexp"
 	"strings"
 	"time"
@@ -123,16 +122,12 @@ func isOpen(ctx context.Context, conn *pgconn.PgConn) bool {
 	if conn.SyncConn(ctx) != nil { // pgx may still be reading in the background
 		return false
 	}
-	checker, err := idleconn.New(socketOf(conn))
-	return err != nil || checker.Quiet()
-}
-
-// socketOf returns the connection below TLS.
-func socketOf(conn *pgconn.PgConn) net.Conn {
-	if secure, ok := conn.Conn().(*tls.Conn); ok {
-		return secure.NetConn()
+	socket := conn.Conn()
+	if secure, ok := socket.(*tls.Conn); ok {
+		socket = secure.NetConn()
 	}
-	return conn.Conn()
+	checker, err := idleconn.New(socket)
+	return err != nil || checker.Quiet()
 }
 
 // Limit returns a context for one round trip, which ends after the component's timeout.

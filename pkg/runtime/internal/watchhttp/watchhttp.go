@@ -4,6 +4,7 @@ package watchhttp
 import (
 	"context"
 	"crypto/tls"
+	"net"
 	"net/http/httptrace"
 
 	"github.com/hyperdapr/dapr/pkg/internal/silence"
@@ -17,6 +18,8 @@ func Context(ctx context.Context) context.Context {
 		if secure, ok := conn.(*tls.Conn); ok {
 			conn = secure.NetConn()
 		}
-		silence.Watch(conn)
+		if tcp, ok := conn.(*net.TCPConn); ok && needsWatch(tcp) {
+			silence.Watch(tcp)
+		}
 	}})
 }

@@ -25,18 +25,6 @@ const (
 // maxIndexed is the length of the longest key that always fits into the table's index, in bytes.
 const maxIndexed = 2692
 
-// alwaysReceived is the size of a pipeline, in bytes, that a server's kernel takes although the server does not read.
-const alwaysReceived = 32 << 10
-
-// sizeOf estimates the bytes of a pipeline.
-func sizeOf(writes []sqlstate.Write) (size int) {
-	const statement = 512
-	for i := range writes {
-		size += statement + len(writes[i].Key) + len(writes[i].Value)
-	}
-	return size
-}
-
 // Check implements sqlstate.Table.
 func (s *store) Check(_ context.Context, w *sqlstate.Write) (err error) {
 	if w.ETag != "" {
@@ -89,9 +77,6 @@ func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone 
 	}
 	if several {
 		pipeline.Queue("COMMIT")
-	}
-	if several && sizeOf(writes) > alwaysReceived {
-		defer pgpool.AllowBacklog(conn.Conn().PgConn())()
 	}
 	err = conn.SendBatch(ctx, &pipeline).Close()
 
