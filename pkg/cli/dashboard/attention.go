@@ -11,9 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
@@ -187,7 +186,7 @@ func findDeadLetters(ctx context.Context, r *request, running []traffic.App) (fo
 func findWorkflows(ctx context.Context, r *request, running []traffic.App) []attentionItem {
 	ids := answering(running, func(traffic.Sidecar) bool { return true }) // instances outlive their workers
 	found := make([][]attentionItem, len(ids))
-	var group errgroup.Group
+	var group panics.Group
 	group.SetLimit(scansAtOnce)
 	for i, id := range ids {
 		group.Go(func() error {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 )
 
 const (
@@ -38,7 +38,7 @@ func (r *request) chooseApp(ctx context.Context, hasData func(ctx context.Contex
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	has := make([]bool, len(ids))
-	var group errgroup.Group
+	var group panics.Group
 	group.SetLimit(probesAtOnce)
 	for i, id := range ids {
 		group.Go(func() error {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 )
 
@@ -165,13 +165,14 @@ func followPods(ctx context.Context, r *request, filter *logFilter, send func(an
 	if err != nil {
 		return err
 	}
-	var following sync.WaitGroup
-	defer following.Wait()
+	following, ctx := panics.WithContext(ctx)
+	defer following.Wait() //nolint:errcheck // the errors are causes of the context
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	for _, id := range ids {
-		following.Go(func() {
+		following.Go(func() error {
 			cancel(r.Source.Cluster.FollowSidecars(ctx, r.Source.Namespace, id, podLog{filter, id}, r.logTail(filter)))
+			return nil
 		})
 	}
 	for read, began := 0, time.Now(); time.Since(began) < settleTimeout && backoff.Sleep(ctx, 2*batchEvery); read = filter.count() {

@@ -183,10 +183,12 @@ func (f *logFilter) count() int {
 
 func (f *logFilter) take() logBatch {
 	f.mu.Lock()
+	unlock := sync.OnceFunc(f.mu.Unlock)
+	defer unlock() // after a panic, the writers must be able to end
 	moment := f.trim()
 	lines, batch := f.lines, logBatch{Skipped: f.skipped, At: f.since}
 	f.lines, f.skipped = nil, 0
-	f.mu.Unlock()
+	unlock()
 	for i := range lines {
 		l := &lines[i]
 		if l.Before = l.masked(); f.search != nil && !l.Context {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 )
 
 // pauseFactor times the duration of a call is the least time until latest repeats it, up to longestPause.
@@ -21,6 +23,16 @@ type attempt[T any] struct {
 	began time.Time
 	took  time.Duration
 	done  chan struct{}
+	// bug is the panic of the call, or nil.
+	bug *panics.Panic
+}
+
+// result repeats a panic for each part that wants the value, so that the part shows it.
+func (a *attempt[T]) result() T {
+	if a.bug != nil {
+		panic(a.bug)
+	}
+	return a.value
 }
 
 // get calls find, unless a call has begun within maxAge.
@@ -33,7 +45,7 @@ func (s *shared[T]) get(ctx context.Context, maxAge time.Duration, find func(con
 	s.mu.Unlock()
 	select {
 	case <-a.done:
-		return a.value, nil
+		return a.result(), nil
 	case <-ctx.Done():
 		return value, ctx.Err()
 	}
@@ -56,7 +68,7 @@ func (s *shared[T]) latest(ctx context.Context, every time.Duration, find func(c
 	if age >= every && a == s.last {
 		s.begin(ctx, find)
 	}
-	return a.value, age < 2*every
+	return a.result(), age < 2*every
 }
 
 // begin needs the lock.
@@ -68,10 +80,12 @@ func (s *shared[T]) begin(ctx context.Context, find func(context.Context) T) {
 		// The request for the page ends early, and its events then want the result.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTimeout)
 		defer cancel()
-		value := find(ctx)
+		var value T
+		bug := panics.Catch(func() { value = find(ctx) })
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		a.value, a.took = value, time.Since(a.began)
+		a.value, a.bug = value, bug
+		a.took = time.Since(a.began)
 		if s.finished == nil || !a.began.Before(s.finished.began) {
 			s.finished = a
 		}

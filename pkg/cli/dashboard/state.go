@@ -12,8 +12,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/states"
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/printable"
@@ -108,7 +107,7 @@ func (l *keyList) load(ctx context.Context, r *request, app *states.App) (err er
 	}
 	page, err := store.List(ctx, states.Query{Prefix: r.Get("prefix"), Limit: pageSize, Token: r.Get("page")})
 	l.Keys, l.Next = make([]keyRow, len(page.Keys)), page.Token
-	var group errgroup.Group
+	var group panics.Group
 	group.SetLimit(readsAtOnce)
 	for i, key := range page.Keys {
 		group.Go(func() error {

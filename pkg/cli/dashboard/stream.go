@@ -69,10 +69,11 @@ func (s *Server) repeat(ctx context.Context, r *request, p part, send func(chang
 func (s *Server) follow(ctx context.Context, r *request, p part, send func(change)) {
 	for {
 		begun := false
-		err := p.follow(ctx, r, func(data any) {
+		appendData := func(data any) {
 			send(change{Part: p.name, HTML: s.render(p.name, loaded{r, data}), Append: begun})
 			begun = true
-		})
+		}
+		err := survive(func() error { return p.follow(ctx, r, appendData) })
 		if err == nil || ctx.Err() != nil {
 			return
 		}

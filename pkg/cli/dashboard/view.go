@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
@@ -186,15 +187,14 @@ func (s *Server) newPage(r *http.Request, req *request, v view) *page {
 func (p *page) Part(name string) template.HTML { return p.server.render("part", p.parts[name]) }
 
 // load returns the content of a part.
-func (s *Server) load(ctx context.Context, r *request, p part) (html template.HTML) {
-	defer func() { // net/http recovers only the goroutine of the request
-		if cause := recover(); cause != nil {
-			html = s.failure(r, fmt.Errorf("this is a bug in the dashboard: %v", cause))
-		}
-	}()
+func (s *Server) load(ctx context.Context, r *request, p part) template.HTML {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	data, err := p.load(sidecarapi.Untraced(ctx), r) // else an open page would be traffic, and fill the list of traces
+	var data any
+	err := survive(func() (err error) {
+		data, err = p.load(sidecarapi.Untraced(ctx), r) // else an open page would be traffic, and fill the list of traces
+		return err
+	})
 	switch {
 	case err == nil:
 		return s.render(p.name, loaded{r, data})
@@ -202,6 +202,14 @@ func (s *Server) load(ctx context.Context, r *request, p part) (html template.HT
 		return s.render("incomplete", err) + s.render(p.name, loaded{r, data})
 	}
 	return s.failure(r, err)
+}
+
+// survive returns the error of f, or one for its panic. net/http recovers only the goroutine of the request.
+func survive(f func() error) (err error) {
+	if caught := panics.Catch(func() { err = f() }); caught != nil {
+		return fmt.Errorf("this is a bug in the dashboard: %v", caught.Value)
+	}
+	return err
 }
 
 // failure returns the state that stands for an error.

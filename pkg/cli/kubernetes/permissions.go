@@ -8,9 +8,10 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
 	authv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 )
 
 // Permission allows a verb on a resource. The empty Group is the core API. The empty
@@ -63,7 +64,7 @@ func (c *Client) RequirePermissions(ctx context.Context, permissions []Permissio
 		mu      sync.Mutex
 		missing []Permission
 	)
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := panics.WithContext(ctx)
 	group.SetLimit(16)
 	for r := range maps.Keys(asked) {
 		group.Go(func() error {

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/dapr/durabletask-go/api/protos"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -130,7 +130,7 @@ func (a *App) firstTask(ctx context.Context, id string) (uint32, error) {
 // connection or an app without a worker, it stops and returns that error.
 func (a *App) ApplyAll(ctx context.Context, c Change, instances []workflowapi.Instance, report func(Result)) error {
 	var reporting sync.Mutex
-	group, going := errgroup.WithContext(ctx)
+	group, going := panics.WithContext(ctx)
 	group.SetLimit(atOnce)
 	for _, i := range instances {
 		group.Go(func() error {

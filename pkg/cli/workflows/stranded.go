@@ -4,8 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -14,7 +13,7 @@ import (
 // activities again from a history.
 func (a *App) Stranded(ctx context.Context, instances []workflowapi.Instance) ([]workflowapi.Instance, error) {
 	stranded := make([]workflowapi.Instance, len(instances))
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := panics.WithContext(ctx)
 	group.SetLimit(atOnce)
 	for n, i := range instances {
 		if slices.Contains(ended, i.Status) {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
@@ -154,7 +156,10 @@ func (m *Monitor) refresh(ctx context.Context, src source.Source, r source.Repli
 	w.asked, w.done = time.Now(), done
 	go func() {
 		defer close(done)
-		s := ask(ctx, r)
+		var s Sidecar
+		if bug := panics.Catch(func() { s = ask(ctx, r) }); bug != nil {
+			s = Sidecar{Replica: r, Asked: true, Missing: fmt.Sprintf("this is a bug in the dashboard: %v", bug.Value)}
+		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		s.samples = extend(w.samples, s.samples)

@@ -11,11 +11,11 @@ import (
 	"sync"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
@@ -187,7 +187,7 @@ func (j jobs) find(ctx context.Context, prefix string) (*search, error) {
 		apps = slices.DeleteFunc(apps, func(app string) bool { return !s.overlaps(schedulerapi.Prefix(schedulerapi.Job, j.namespace, app)) })
 	}
 	errs := make([]error, len(apps))
-	var group errgroup.Group
+	var group panics.Group
 	group.SetLimit(sidecars.AtOnce)
 	for i, app := range apps {
 		group.Go(func() error {

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -77,7 +77,7 @@ func Sidecars(ctx context.Context, cluster *kubernetes.Client, namespace, token 
 	apps, err := Apps(ctx, cluster, namespace)
 	apps = slices.DeleteFunc(apps, func(app kubernetes.App) bool { return app.Ending() || app.Ended() })
 	all := make([]Sidecar, len(apps))
-	var group errgroup.Group
+	var group panics.Group
 	group.SetLimit(sidecars.AtOnce)
 	for i, app := range apps {
 		all[i] = Sidecar{App: app, Placement: Unknown, Scheduler: Unknown}
