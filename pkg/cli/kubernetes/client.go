@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes/managedby"
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
@@ -28,7 +30,7 @@ import (
 const FieldManager = managedby.Value
 
 // reachTimeout bounds the first request, because an unreachable cluster often drops
-// packets instead of refusing the connection.
+// packets instead of refusing the connection. The login does not count.
 const reachTimeout = 10 * time.Second
 
 // Client talks to one cluster as one user. It is safe for concurrent use.
@@ -38,6 +40,7 @@ type Client struct {
 
 	target target
 	getter *getter
+	login  http.RoundTripper // nil without a login program
 }
 
 // Connect reads the kubeconfig. It sends no request: see ServerVersion.
@@ -51,15 +54,21 @@ func Connect(o Options) (*Client, error) {
 	// an error of its own when a deadline is near.
 	t.config.QPS = -1
 	t.config.WarningHandlerWithContext = warnings{o.Warn}
-	set, err := clientset.NewForConfig(t.config)
+	t.config.Dial = silence.Dialer(requestTimeout).DialContext
+	shared := sharingConnections(t.config)
+	set, err := clientset.NewForConfig(shared)
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
-	dyn, err := dynamic.NewForConfig(t.config)
+	dyn, err := dynamic.NewForConfig(shared)
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig: %w", err)
 	}
-	return &Client{Clientset: set, Dynamic: dyn, target: t, getter: &getter{config: t.config, loader: o.loader()}}, nil
+	login, err := newLogin(t.config)
+	if err != nil {
+		return nil, fmt.Errorf("kubeconfig: %w", err)
+	}
+	return &Client{Clientset: set, Dynamic: dyn, target: t, getter: &getter{config: shared, loader: o.loader()}, login: login}, nil
 }
 
 // Config returns the connection settings. The caller must not change them.
@@ -87,12 +96,15 @@ func (c *Client) String() string {
 // for it: a kubeconfig context names the cluster, and no login program runs, which
 // could open a browser or ask for a password.
 func (c *Client) NeedsNoLogin() bool {
-	return c.target.context != "" && c.target.config.ExecProvider == nil && c.target.config.AuthProvider == nil
+	return c.target.context != "" && c.login == nil
 }
 
 // ServerVersion returns the version of the API server. Errors say what prevents the
-// connection.
+// connection. Only ctx limits the wait for a login program.
 func (c *Client) ServerVersion(ctx context.Context) (*version.Info, error) {
+	if err := c.logIn(ctx); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	body, err := c.Clientset.Discovery().RESTClient().Get().AbsPath("/version").Do(ctx).Raw()

@@ -7,13 +7,16 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/inject"
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
 )
 
 const (
@@ -33,9 +36,9 @@ func (c *Client) FollowSidecars(ctx context.Context, namespace, id string, out i
 		return err
 	}
 	lines := &prefixer{out: out}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	var ends sync.Map // time.Time by container id; zero while the log is read
+	group, ctx := panics.WithContext(ctx)
+	defer group.Wait() //nolint:errcheck // none fails
+	var ends sync.Map  // time.Time by container id; zero while the log is read
 	for first := true; ; first = false {
 		pods, err := c.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: inject.LabelAppID + "=" + id})
 		for i := range pods.Items {
@@ -55,12 +58,17 @@ func (c *Client) FollowSidecars(ctx context.Context, namespace, id string, out i
 				}
 			}
 			ends.Store(container, time.Time{})
-			wg.Go(func() {
+			group.Go(func() error {
 				err := c.SidecarLogs(ctx, App{Namespace: namespace, Pod: pod.Name}, lines.of(pod.Name), o)
 				if err != nil && ctx.Err() == nil {
 					fmt.Fprintln(lines.of(pod.Name), err)
 				}
-				ends.Store(container, time.Now())
+				end := time.Now()
+				if errors.Is(err, syscall.ETIMEDOUT) { // nothing has arrived since the silence began
+					end = end.Add(-silence.Limit)
+				}
+				ends.Store(container, end)
+				return nil
 			})
 		}
 		if err != nil && first {

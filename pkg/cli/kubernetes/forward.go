@@ -2,68 +2,71 @@ package kubernetes
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"net/http"
-	"strings"
+	"net"
+	"sync"
 
-	"k8s.io/client-go/tools/portforward"
-	"k8s.io/client-go/transport/spdy"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
+	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
 
-// sidecarPort is the port of the sidecar's HTTP API, which only the pod itself can reach.
-const sidecarPort = 3500
-
-// ForwardSidecar forwards a free port of this machine to the HTTP API of an app's sidecar,
-// until stop is called or ctx ends. It returns the local address.
+// ForwardSidecar forwards a free port of this machine to the HTTP API of an app's sidecar, until stop is called or
+// ctx ends. It returns the local address. Only on Linux does the port refuse the machine's other users, so the
+// commands open none.
 func (c *Client) ForwardSidecar(ctx context.Context, app App) (address string, stop func(), err error) {
-	return c.forward(ctx, "sidecar", app.Namespace, app.Pod, sidecarPort)
+	return c.listenFor(ctx, app, portforward.SidecarPort)
 }
 
 // ForwardMetrics is like ForwardSidecar, but for the port of the sidecar's metrics.
 func (c *Client) ForwardMetrics(ctx context.Context, app App) (address string, stop func(), err error) {
-	return c.forward(ctx, "sidecar", app.Namespace, app.Pod, app.MetricsPort())
+	return c.listenFor(ctx, app, app.MetricsPort())
 }
 
-// forward forwards a free port of this machine to the port of a program in a pod.
-func (c *Client) forward(ctx context.Context, program, namespace, pod string, port int) (address string, stop func(), err error) {
-	failed := func(err error) (string, func(), error) {
-		return "", nil, fmt.Errorf("connect to the %s of the pod %s: %w", program, pod, err)
-	}
-	transport, upgrader, err := spdy.RoundTripperFor(c.target.config)
+// listenFor connects the clients of a free local port to a port of a pod.
+func (c *Client) listenFor(ctx context.Context, app App, port int) (address string, stop func(), err error) {
+	forward, err := portforward.Open(ctx, c.Config(), app.Namespace, app.Pod)
 	if err != nil {
-		return failed(err)
+		return "", nil, err
 	}
-	url := c.Clientset.CoreV1().RESTClient().Post().Resource("pods").Namespace(namespace).Name(pod).SubResource("portforward").URL()
-	dialer := spdy.NewDialer(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		forward.Close()
+		return "", nil, err
+	}
+	l = sameuser.Listener(l)
 	ctx, cancel := context.WithCancel(ctx)
-	ready := make(chan struct{})
-	var problems strings.Builder
-	forwarder, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"}, []string{fmt.Sprintf(":%d", port)}, ctx.Done(), ready, io.Discard, &problems)
-	if err != nil {
-		cancel()
-		return failed(err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- forwarder.ForwardPorts() }()
-	stop = func() {
-		cancel()
-		<-ended // nobody needs the connection any more
-	}
-	select {
-	case err := <-ended:
-		cancel()
-		if err == nil {
-			err = errors.Join(ctx.Err(), errors.New("the connection was closed"))
+	context.AfterFunc(ctx, func() { l.Close() })
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() { splice(ctx, client, forward.To(port)) })
 		}
-		return failed(err)
-	case <-ready:
-	}
-	ports, err := forwarder.GetPorts()
+	})
+	return l.Addr().String(), func() {
+		cancel()
+		forward.Close()
+		running.Wait()
+	}, nil
+}
+
+// splice copies between a client and a new connection, until one of them or ctx ends.
+func splice(ctx context.Context, client net.Conn, dial func(context.Context) (net.Conn, error)) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	defer client.Close()
+	defer context.AfterFunc(ctx, func() { client.Close() })()
+	pod, err := dial(ctx)
 	if err != nil {
-		stop()
-		return failed(err)
+		return
 	}
-	return fmt.Sprintf("127.0.0.1:%d", ports[0].Local), stop, nil
+	defer pod.Close()
+	requests.Go(func() {
+		_, _ = io.Copy(pod, client) // after an error, the other side sees the end
+		pod.Close()
+	})
+	_, _ = io.Copy(client, pod)
 }

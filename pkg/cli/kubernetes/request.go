@@ -17,6 +17,9 @@ const requestTimeout = 30 * time.Second
 // request sends one request. Errors name the operation; connection and login errors
 // explain how to reach the cluster.
 func (c *Client) request(ctx context.Context, operation string, send func(context.Context) error) error {
+	if err := c.logIn(ctx); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	err := send(ctx)

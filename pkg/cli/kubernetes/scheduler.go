@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
 )
 
 // schedulerAdminPort serves schedulerapi.Admin, and only the pod itself can reach it.
@@ -29,8 +33,8 @@ func (c *Client) Scheduler(ctx context.Context, namespace string) (conn *grpc.Cl
 	if ready < 0 {
 		return nil, nil, fmt.Errorf(`no pod of the scheduler in the namespace %s is ready; see "dapr status -k"`, namespace)
 	}
-	if conn, stop, err = c.dialScheduler(ctx, &pods[ready]); err != nil {
-		// The error of a port forward does not tell a refusal from a fault.
+	conn, stop, err = c.dialScheduler(ctx, &pods[ready])
+	if apierrors.IsForbidden(err) {
 		why := c.RequirePermissions(ctx, []Permission{{Verb: "create", Resource: "pods/portforward", Namespace: namespace}})
 		if missing := (*MissingPermissionsError)(nil); errors.As(why, &missing) {
 			err = why
@@ -56,17 +60,19 @@ func (c *Client) schedulerPods(ctx context.Context, namespace string) ([]corev1.
 }
 
 func (c *Client) dialScheduler(ctx context.Context, pod *corev1.Pod) (conn *grpc.ClientConn, stop func(), err error) {
-	address, stopForward, err := c.forward(ctx, "scheduler", pod.Namespace, pod.Name, schedulerAdminPort)
+	forward, err := portforward.Open(ctx, c.Config(), pod.Namespace, pod.Name)
 	if err != nil {
 		return nil, nil, err
 	}
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return forward.Dial(ctx, schedulerAdminPort) }
 	// The API server's connection is what authenticates and encrypts.
-	if conn, err = grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy()); err != nil {
-		stopForward()
+	conn, err = grpc.NewClient("passthrough:///localhost", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(dial))
+	if err != nil {
+		forward.Close()
 		return nil, nil, err
 	}
 	return conn, func() {
 		conn.Close()
-		stopForward()
+		forward.Close()
 	}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -39,8 +40,7 @@ type Replica struct {
 	joinable bool
 
 	connect func(context.Context) (c sidecarapi.Client, stop func(), err error)
-	// metrics returns the addresses at which the metrics may be.
-	metrics func(context.Context) (addresses []string, stop func(), err error)
+	metrics func(context.Context) (text []byte, err error)
 }
 
 // Replicas returns the sidecars of the namespace, sorted by app. It asks none of them.
@@ -80,11 +80,17 @@ func ofInstance(i instances.Instance) Replica {
 			r.Closed = append(r.Closed, c.Name)
 		}
 	}
-	r.metrics = func(context.Context) ([]string, func(), error) {
+	r.metrics = func(ctx context.Context) (text []byte, err error) {
 		// A sidecar that listens on one address for other sidecars has its metrics there.
 		host, _, _ := net.SplitHostPort(i.Address)
 		port := strconv.Itoa(i.MetricsPort)
-		return slices.Compact([]string{net.JoinHostPort("127.0.0.1", port), net.JoinHostPort(host, port)}), func() {}, nil
+		for _, host := range slices.Compact([]string{"127.0.0.1", host}) {
+			text, err = scrape(ctx, sidecarapi.At(net.JoinHostPort(host, port)).Dial)
+			if err == nil {
+				break
+			}
+		}
+		return text, err
 	}
 	return r
 }
@@ -96,9 +102,13 @@ func (s Source) ofPod(pod kubernetes.App) Replica {
 		r.Down = "Pod not running"
 	}
 	r.PodUnready = pod.Running() && !pod.Ready() && !pod.Ending()
-	r.metrics = func(ctx context.Context) ([]string, func(), error) {
-		address, stop, err := s.Cluster.ForwardMetrics(ctx, pod)
-		return []string{address}, stop, err
+	r.metrics = func(ctx context.Context) ([]byte, error) {
+		forward, err := portforward.Open(ctx, s.Cluster.Config(), pod.Namespace, pod.Pod)
+		if err != nil {
+			return nil, err
+		}
+		defer forward.Close()
+		return scrape(ctx, forward.To(pod.MetricsPort()))
 	}
 	return r
 }
@@ -113,7 +123,7 @@ func (r Replica) Sessions(ctx context.Context, c sidecarapi.Client) ([]joinapi.I
 	if !r.joinable {
 		return nil, nil
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, c.Network, c.Address)
+	conn, err := c.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -125,26 +135,17 @@ func (r Replica) Metrics(ctx context.Context) (text []byte, err error) {
 	if r.MetricsPort == 0 {
 		return nil, ErrNoMetrics
 	}
-	addresses, stop, err := r.metrics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer stop()
-	for _, address := range addresses {
-		if text, err = scrape(ctx, address); err == nil {
-			break
-		}
-	}
-	return text, err
+	return r.metrics(ctx)
 }
 
-func scrape(ctx context.Context, address string) ([]byte, error) {
+func scrape(ctx context.Context, dial func(context.Context) (net.Conn, error)) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/metrics", nil)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Accept-Encoding", "identity") // to compress would cost the sidecar more than to send
-	res, err := sidecarapi.HTTPClient("tcp", address).Do(req)
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
+	res, err := transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}

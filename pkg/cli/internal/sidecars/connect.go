@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -38,12 +38,14 @@ func (s Sidecar) Connect(ctx context.Context) (c sidecarapi.Client, stop func(),
 	if s.finder.Cluster == nil {
 		c, stop = sidecarapi.Of(s.Instance), func() {}
 	} else {
-		var address string
-		address, stop, err = s.finder.Cluster.ForwardSidecar(ctx, s.Pod)
-		c = sidecarapi.At(address)
+		forward, err := portforward.Open(ctx, s.finder.Cluster.Config(), s.Pod.Namespace, s.Pod.Pod)
+		if err != nil {
+			return c, nil, err
+		}
+		c, stop = sidecarapi.Through(forward.To(portforward.SidecarPort)), forward.Close
 	}
 	c.Token = s.finder.Token
-	return c, stop, err
+	return c, stop, nil
 }
 
 // Set has the sidecars that were found at one moment.
@@ -93,7 +95,7 @@ func Ask[T any](ctx context.Context, s Sidecar, call func(sidecarapi.Client) (T,
 // AskAll returns an answer for each sidecar, and the errors of those that have failed.
 func AskAll[T any](ctx context.Context, set Set, call func(sidecarapi.Client) (T, error)) ([]T, error) {
 	answers, errs := make([]T, len(set)), make([]error, len(set))
-	var group errgroup.Group
+	var group panics.Group
 	group.SetLimit(AtOnce)
 	for i, s := range set {
 		group.Go(func() error {

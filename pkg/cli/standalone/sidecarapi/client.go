@@ -25,6 +25,8 @@ type Client struct {
 	Token string
 	// host is the Host header; empty means localhost.
 	host string
+	// through replaces Network and Address, unless it is nil. As a pointer, it leaves Client comparable.
+	through *func(context.Context) (net.Conn, error)
 	// kept is nil, or has the connections of KeepAlive.
 	kept *http.Client
 	// exitNote begins the error of an invocation if the app has exited.
@@ -46,13 +48,24 @@ func Of(i instances.Instance) Client {
 // At returns a client of the sidecar whose HTTP API is at a host and port.
 func At(address string) Client { return Client{Network: "tcp", Address: address, host: address} }
 
+// Through returns a client of the sidecar whose HTTP API dial connects to.
+func Through(dial func(context.Context) (net.Conn, error)) Client { return Client{through: &dial} }
+
+// Dial connects to the sidecar's HTTP API.
+func (c Client) Dial(ctx context.Context) (net.Conn, error) {
+	if c.through != nil {
+		return (*c.through)(ctx)
+	}
+	return new(net.Dialer).DialContext(ctx, c.Network, c.Address)
+}
+
 // Untraced returns a context for calls that only look at an app. A sidecar records no span of them, and leaves them
 // out of the metrics of its components.
 func Untraced(ctx context.Context) context.Context { return introspection.Mark(ctx) }
 
 // KeepAlive returns a client for many calls, which keeps up to n idle connections until release is called.
 func (c Client) KeepAlive(n int) (kept Client, release func()) {
-	c.kept = HTTPClient(c.Network, c.Address)
+	c.kept = c.httpClient()
 	transport := c.kept.Transport.(*http.Transport)
 	transport.DisableKeepAlives, transport.MaxIdleConnsPerHost = false, n
 	return c, transport.CloseIdleConnections
@@ -86,12 +99,14 @@ func (c Client) health(ctx context.Context, path string) (ready bool, reason str
 // HTTPClient returns a client that always connects to the given address. It uses no proxy
 // from the environment, and does not follow redirects, which come from the app.
 func HTTPClient(network, address string) *http.Client {
+	return Client{Network: network, Address: address}.httpClient()
+}
+
+func (c Client) httpClient() *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
 			DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-				return new(net.Dialer).DialContext(ctx, network, address)
-			},
+			DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return c.Dial(ctx) },
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

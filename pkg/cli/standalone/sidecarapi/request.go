@@ -79,7 +79,7 @@ func (c Client) send(ctx context.Context, r request) (*http.Response, error) {
 	if c.kept != nil {
 		return c.kept.Do(req)
 	}
-	return HTTPClient(c.Network, c.Address).Do(req)
+	return c.httpClient().Do(req)
 }
 
 // call sends a request and reads the response. It decodes the body into answer, unless that is nil.

@@ -15,17 +15,14 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 )
 
-const (
-	// httpPort is the port of the HTTP API of every injected sidecar.
-	httpPort = 3500
-	// rewatchAfter is the pause after a watch has ended. An informer would wait up to a minute after a laptop's
-	// sleep, and log each failure.
-	rewatchAfter = time.Second
-)
+// rewatchAfter is the pause after a watch has ended. An informer would wait up to a minute after a laptop's sleep, and
+// log each failure.
+const rewatchAfter = time.Second
 
 func (t *Target) selector() metav1.ListOptions {
 	return metav1.ListOptions{LabelSelector: labels.Set{inject.LabelAppID: t.AppID}.String()}
@@ -125,7 +122,7 @@ func (t *Target) sidecars(pods []corev1.Pod, held bool) []join.Sidecar {
 
 func sidecarOf(pod *corev1.Pod) join.Sidecar {
 	config, _ := inject.Read(pod.Annotations)
-	return join.Sidecar{Name: pod.Name, ID: string(pod.UID), HTTPPort: httpPort, GRPCPort: int(config.GRPCPort), Terminating: pod.DeletionTimestamp != nil}
+	return join.Sidecar{Name: pod.Name, ID: string(pod.UID), HTTPPort: portforward.SidecarPort, GRPCPort: int(config.GRPCPort), Terminating: pod.DeletionTimestamp != nil}
 }
 
 func isHolder(pod corev1.Pod) bool { return pod.Labels[joinapi.HolderLabel] != "" }

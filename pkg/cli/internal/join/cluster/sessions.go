@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
@@ -32,7 +33,7 @@ func Sessions(ctx context.Context, client *kubernetes.Client, pods []kubernetes.
 func End(ctx context.Context, client *kubernetes.Client, pods []kubernetes.App, token, name, by string) ([]bool, error) {
 	return askAll(ctx, client, pods, token, func(ctx context.Context, p *asked) (bool, error) {
 		sidecar := sidecarOf(p.pod)
-		conn, err := p.Dial(ctx, sidecar, httpPort)
+		conn, err := p.Dial(ctx, sidecar, portforward.SidecarPort)
 		if err == nil {
 			err = joinapi.End(ctx, conn, p.token, name, by)
 		}
@@ -71,7 +72,7 @@ func askAll[T any](ctx context.Context, client *kubernetes.Client, pods []kubern
 			ctx, cancel := context.WithTimeout(ctx, askTimeout)
 			defer cancel()
 			a := access{client, app.Namespace}
-			p := &asked{forwards: forwards{open: a.portForward}, access: a}
+			p := &asked{forwards: forwards{through: a}, access: a}
 			defer p.closeAll()
 			var err error
 			if p.pod, err = a.core().Pods(app.Namespace).Get(ctx, app.Pod, metav1.GetOptions{}); err != nil {
@@ -91,7 +92,7 @@ func askAll[T any](ctx context.Context, client *kubernetes.Client, pods []kubern
 }
 
 func (f *forwards) sessions(ctx context.Context, sidecar join.Sidecar, token string) ([]joinapi.Info, error) {
-	conn, err := f.Dial(ctx, sidecar, httpPort)
+	conn, err := f.Dial(ctx, sidecar, portforward.SidecarPort)
 	if err != nil {
 		return nil, err
 	}

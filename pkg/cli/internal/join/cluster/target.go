@@ -66,18 +66,24 @@ type Target struct {
 func New(client *kubernetes.Client, o Options) *Target {
 	o.Namespace = cmp.Or(o.Namespace, client.Namespace())
 	a := access{client, o.Namespace}
-	return &Target{Options: o, access: a, forwards: forwards{open: a.portForward}}
+	return &Target{Options: o, access: a, forwards: forwards{through: a}}
 }
 
 // Prepare implements join.Target.
 func (t *Target) Prepare(ctx context.Context) (join.App, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	t.mu.Lock()
 	first, held := !t.prepared, t.held
 	t.mu.Unlock()
 	if first {
-		if err := t.checkAccess(ctx); err != nil {
+		// It waits for the login, and explains why a cluster cannot be reached.
+		if _, err := t.client.ServerVersion(ctx); err != nil {
+			return join.App{}, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if first {
+		if err := t.require(ctx, listPods, watchPods, forwardPorts); err != nil {
 			return join.App{}, err
 		}
 	}
@@ -109,13 +115,6 @@ func (t *Target) Prepare(ctx context.Context) (join.App, error) {
 	}
 	app.AppToken, err = t.token(ctx, pod, "APP_API_TOKEN")
 	return app, err
-}
-
-func (t *Target) checkAccess(ctx context.Context) error {
-	if _, err := t.client.ServerVersion(ctx); err != nil { // it explains why a cluster cannot be reached
-		return err
-	}
-	return t.require(ctx, listPods, watchPods, forwardPorts)
 }
 
 func (t *Target) checkOptIn(ctx context.Context) error {

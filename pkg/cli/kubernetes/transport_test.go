@@ -1,0 +1,169 @@
+package kubernetes
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/discovery"
+	"k8s.io/streaming/pkg/httpstream"
+	"k8s.io/streaming/pkg/httpstream/spdy"
+
+	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/servers"
+)
+
+func answerVersion(w http.ResponseWriter, _ *http.Request) {
+	io.WriteString(w, `{"gitVersion":"v1.33.0"}`)
+}
+
+// withLogin returns a client whose login program runs the script before it prints a token.
+func withLogin(t *testing.T, script string) *Client {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("the login program needs sh")
+	}
+	server := httptest.NewTLSServer(http.HandlerFunc(answerVersion))
+	t.Cleanup(server.Close)
+	const version = "client.authentication.k8s.io/v1beta1"
+	script += `; echo '{"apiVersion": "` + version + `", "kind": "ExecCredential", "status": {"token": "t"}}'`
+	path := filepath.Join(t.TempDir(), "config")
+	require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, `{current-context: c, contexts: [{name: c, context: {cluster: c, user: ann}}],
+clusters: [{name: c, cluster: {server: %q, insecure-skip-tls-verify: true}}],
+users: [{name: ann, user: {exec: {apiVersion: %s, command: sh, args: [-c, %q]}}}]}`, server.URL, version, script), 0o600))
+	c, err := Connect(Options{Kubeconfig: path})
+	require.NoError(t, err)
+	return c
+}
+
+func TestTheLoginComesBeforeTheTimeLimit(t *testing.T) {
+	runs := filepath.Join(t.TempDir(), "runs")
+	c := withLogin(t, fmt.Sprintf("echo run >> '%s'", runs))
+	require.NoError(t, c.request(t.Context(), "ask", func(ctx context.Context) error {
+		require.FileExists(t, runs)
+		return c.Clientset.Discovery().RESTClient().Get().AbsPath("/version").Do(ctx).Error()
+	}))
+	got, err := os.ReadFile(runs)
+	require.NoError(t, err)
+	require.Equal(t, "run\n", string(got))
+
+	_, err = withLogin(t, "exit 3").ServerVersion(t.Context())
+	require.ErrorContains(t, err, `as the user "ann": getting credentials: exec: executable sh failed with exit code 3`)
+}
+
+func TestAnInterruptEndsTheWaitForALogin(t *testing.T) {
+	waiting := filepath.Join(t.TempDir(), "waiting") // the program ends when the folder is removed
+	c := withLogin(t, fmt.Sprintf("touch '%s'; while test -e '%[1]s'; do sleep 0.1; done", waiting))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := c.ServerVersion(ctx)
+		ended <- err
+	}()
+	eventually.True(t, func() bool {
+		_, err := os.Stat(waiting)
+		return err == nil
+	}, "the program runs")
+	cancel()
+	eventually.True(t, func() bool { return len(ended) == 1 }, "the wait ends")
+	require.ErrorIs(t, <-ended, context.Canceled)
+}
+
+func TestClientsShareTheirConnections(t *testing.T) {
+	var clients sync.Map
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		clients.Store(r.RemoteAddr, true)
+		answerVersion(w, r)
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	path := filepath.Join(t.TempDir(), "config")
+	require.NoError(t, os.WriteFile(path, fmt.Appendf(nil,
+		"{current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: %q, insecure-skip-tls-verify: true}}]}", server.URL), 0o600))
+	c, err := Connect(Options{Kubeconfig: path})
+	require.NoError(t, err)
+	for range 3 {
+		config, err := c.Getter().ToRESTConfig()
+		require.NoError(t, err)
+		_, err = discovery.NewDiscoveryClientForConfigOrDie(config).ServerVersion()
+		require.NoError(t, err)
+	}
+	connections := 0
+	for range clients.Range {
+		connections++
+	}
+	require.Equal(t, 1, connections)
+}
+
+func TestAStreamNoticesASilentAPIServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answerVersion(w, r)
+		if strings.HasSuffix(r.URL.Path, "/log") {
+			http.NewResponseController(w).Flush()
+			<-t.Context().Done()
+		}
+	}))
+	t.Cleanup(server.Close)
+	cable := servers.NewCable(t, server.Listener.Addr().String())
+	c, err := Connect(Options{Kubeconfig: kubeconfig(t, "test", "http://"+cable.Address)})
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // the library's own settings need longer
+	defer cancel()
+	log, err := c.Clientset.CoreV1().Pods("team").GetLogs("shop-1", &corev1.PodLogOptions{Follow: true}).Stream(ctx)
+	require.NoError(t, err)
+	defer log.Close()
+	cable.Forget(t)
+	_, err = io.ReadAll(log)
+	require.ErrorIs(t, err, syscall.ETIMEDOUT)
+	_, err = c.ServerVersion(t.Context())
+	require.NoError(t, err)
+}
+
+func TestForwardSidecarOpensALocalPort(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, err := httpstream.Handshake(r, w, []string{"portforward.k8s.io"}); err != nil {
+			return
+		}
+		spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, replied <-chan struct{}) error {
+			go func() {
+				<-replied
+				defer s.Close()
+				io.WriteString(s, s.Headers().Get(corev1.PortHeader)+" ")
+				io.CopyN(s, s, 5)
+			}()
+			return nil
+		})
+	}))
+	defer server.Close()
+	c, err := Connect(Options{Kubeconfig: kubeconfig(t, "test", server.URL)})
+	require.NoError(t, err)
+	address, stop, err := c.ForwardSidecar(t.Context(), App{Namespace: "team", Pod: "shop-1"})
+	require.NoError(t, err)
+	defer stop()
+	conn, err := net.Dial("tcp", address)
+	require.NoError(t, err)
+	defer conn.Close()
+	io.WriteString(conn, "hello")
+	got, err := io.ReadAll(conn)
+	require.NoError(t, err)
+	require.Equal(t, "3500 hello", string(got))
+}
