@@ -16,7 +16,9 @@ import (
 // Session is the client's end of a session with one sidecar. It is safe for concurrent use.
 type Session struct {
 	Welcome Welcome
-	mux     *yamux.Session
+	// Warn gets the sidecar's warnings from several goroutines, unless it is nil. Set it before Serve.
+	Warn func(Warning)
+	mux  *yamux.Session
 }
 
 // Join opens a session over conn, a connection to the sidecar's HTTP API. token is the API token, or empty. ctx
@@ -127,6 +129,11 @@ func (s *Session) Serve(ctx context.Context, dial func(context.Context) (net.Con
 			switch kind, _ := readByte(from); kind {
 			case kindDial:
 				splice(ctx, from, dial)
+			case kindWarning:
+				var w Warning
+				if readMessage(from, maxRequest, &w) == nil && s.Warn != nil {
+					s.Warn(w)
+				}
 			case kindEnded:
 				if reason := new(Error); readMessage(from, maxRequest, reason) == nil {
 					cancel(reason)

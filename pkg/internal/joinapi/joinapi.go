@@ -48,6 +48,8 @@ const (
 	MaxSessions = 32
 	// MaxStreams is the number of connections from one sidecar to one local app.
 	MaxStreams = 256
+	// MaxWarnings is the number of warnings with different subjects in one session. Further ones are left out.
+	MaxWarnings = 100
 	// MaxName is the length of a session's name, in bytes.
 	MaxName = 63
 	// MaxText is the length of the other texts in a request, in bytes.

@@ -99,6 +99,11 @@ func (l *Link) Serve(ctx context.Context, started, leave func(context.Context)) 
 	}
 }
 
+// Warn sends a warning, and waits until the client has shown it, or until ctx ends.
+func (l *Link) Warn(ctx context.Context, w Warning) {
+	_ = tell(ctx, l.mux, kindWarning, w) // the client answers by closing
+}
+
 // End tells the client why the session ends, waits until the client has closed it or ctx ends, and closes the link.
 func (l *Link) End(ctx context.Context, reason *Error) {
 	_ = tell(ctx, l.mux, kindEnded, reason) // the client answers by closing

@@ -19,6 +19,7 @@ import (
 const (
 	kindDial    = 'D' // from the sidecar: the rest is a connection to the local app
 	kindEnded   = 'E' // from the sidecar: an Error follows
+	kindWarning = 'W' // from the sidecar: a Warning follows; an older client closes the stream
 	kindStarted = 'S' // from the client: the local app has started
 	kindLeave   = 'L' // from the client: send nothing new
 	kindQuit    = 'Q' // from the client: end the session

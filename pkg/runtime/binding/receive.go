@@ -130,6 +130,11 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 			return outbound.Call(eventCtx, r.in.events, 0, send)
 		}
 		answer, err := outbound.Call(joined.With(eventCtx, session), r.sessionTarget(), 0, send)
+		if errors.Is(err, joined.ErrNoRoute) {
+			what := "events of the binding " + r.name
+			session.WarnNoRoute(what, what)
+			return outbound.Call(eventCtx, r.in.events, 0, send)
+		}
 		if !errors.Is(err, joined.ErrNoAnswer) {
 			return answer, err
 		}
@@ -141,7 +146,9 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 // sessionTarget has only the declared retries: a breakpoint must not run into a time-out, or open the circuit
 // breaker of the pod's app.
 func (r *receiver) sessionTarget() *outbound.Target {
-	target := &outbound.Target{Final: func(err error) bool { return errors.Is(err, joined.ErrNoAnswer) }}
+	target := &outbound.Target{Final: func(err error) bool {
+		return errors.Is(err, joined.ErrNoAnswer) || errors.Is(err, joined.ErrNoRoute)
+	}}
 	if p := r.in.events.Declared(); p != nil {
 		retries := *p
 		retries.Timeout, retries.Breaker = 0, nil
@@ -204,6 +211,12 @@ func (b *Block) askGRPC(ctx context.Context, name, _ string) (refusal string, er
 	return "its answer to ListInputBindings does not contain the name", nil
 }
 
+// leavesOut reports whether a gRPC app lists its input bindings, and the one with the name is not among them.
+func leavesOut(ctx context.Context, c *app.Channel, name string) bool {
+	list, err := app.Callback(ctx, c, runtimev1.AppCallbackClient.ListInputBindings, &emptypb.Empty{})
+	return err == nil && !slices.Contains(list.GetBindings(), name)
+}
+
 func succeeded(r *app.Response) bool { return r.Status >= 200 && r.Status <= 299 }
 
 // send passes an event to the app. The error is nil if the app has processed the event.
@@ -219,6 +232,9 @@ func (b *Block) send(ctx context.Context, name string, in *binding, event *contr
 	ctx = metadata.NewOutgoingContext(ctx, md)
 	answer, err := app.Callback(ctx, joined.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
 		&runtimev1.BindingEventRequest{Name: name, Data: event.Data, Metadata: forGRPC(event.Metadata, event.ContentType)})
+	if joined.MayLackRoute(ctx, err) && leavesOut(ctx, joined.Session(ctx).App, name) {
+		return nil, joined.ErrNoRoute
+	}
 	if err != nil {
 		return nil, joined.Explain(ctx, err)
 	}
@@ -245,6 +261,9 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 		return nil, joined.Explain(ctx, err)
 	}
 	defer resp.Close()
+	if joined.LacksRoute(ctx, resp.Status) {
+		return nil, fmt.Errorf("%w: it answers POST %s with %d", joined.ErrNoRoute, route, resp.Status)
+	}
 	if !succeeded(resp) {
 		err := fmt.Errorf("the app answers POST %s with %d", route, resp.Status)
 		if answered {

@@ -90,13 +90,11 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	if b.o.App.Protocol().IsHTTP() {
 		send = b.sendHTTP
 	}
-	if session := b.o.Sessions.Pick(); session != nil || b.o.Sessions.IsHolder() { // a job has no baggage
-		ctx = joined.With(ctx, session)
-	}
 	target := outbound.Target{Fault: outbound.Inject(b.o.Hooks, testhooks.Site{Name: name})}
-	err := outbound.Do(ctx, &target, 0, func(ctx context.Context) error {
+	attempt := func(ctx context.Context) error {
 		return send(app.WithCheck(ctx, func() error { return b.confirm(ctx, firing) }), name, firing.GetData(), link)
-	})
+	}
+	err := b.deliver(ctx, name, func(ctx context.Context) error { return outbound.Do(ctx, &target, 0, attempt) })
 	if errors.Is(err, errWithdrawn) {
 		tracing.End(span, nil)
 		return nil
@@ -117,6 +115,21 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 	return err
 }
 
+// deliver calls send for the session of "dapr run --join" that takes all, or else for the sidecar's own app.
+func (b *Block) deliver(ctx context.Context, name string, send func(context.Context) error) error {
+	if session := b.o.Sessions.Pick(); session != nil { // a job has no baggage
+		err := send(joined.With(ctx, session))
+		if !errors.Is(err, joined.ErrNoRoute) {
+			return err
+		}
+		session.WarnNoRoute("jobs", fmt.Sprintf("jobs such as %.100q", name)) // each job may have a name of its own
+	}
+	if b.o.Sessions.IsHolder() {
+		ctx = joined.With(ctx, nil)
+	}
+	return send(ctx)
+}
+
 // confirm returns errWithdrawn or nil. In doubt, the firing is delivered.
 func (b *Block) confirm(ctx context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -135,10 +148,13 @@ func (b *Block) sendGRPC(ctx context.Context, name string, data *anypb.Any, link
 		Name: name, Data: data, Method: "job/" + name, ContentType: data.GetTypeUrl(),
 		HttpExtension: &commonv1.HTTPExtension{Verb: commonv1.HTTPExtension_POST},
 	})
-	if status.Code(err) == codes.NotFound {
-		return fmt.Errorf("%w: %w", errNoHandler, err)
+	switch {
+	case status.Code(err) != codes.NotFound:
+		return joined.Explain(ctx, err)
+	case joined.Session(ctx) != nil:
+		return joined.ErrNoRoute
 	}
-	return joined.Explain(ctx, err)
+	return fmt.Errorf("%w: %w", errNoHandler, err)
 }
 
 func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link tracing.Link) error {
@@ -151,6 +167,8 @@ func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link
 	}
 	defer res.Close()
 	switch {
+	case joined.LacksRoute(ctx, res.Status):
+		return joined.ErrNoRoute
 	case res.Status == http.StatusNotFound:
 		return fmt.Errorf("%w: it answers POST %s with 404", errNoHandler, path)
 	case res.Status < http.StatusOK || res.Status >= http.StatusMultipleChoices:

@@ -88,6 +88,8 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 	}
 	defer resp.Close()
 	switch {
+	case joined.LacksRoute(ctx, resp.Status):
+		return nil, fmt.Errorf("%w: POST %s answered %d", joined.ErrNoRoute, path, resp.Status)
 	case resp.Status == http.StatusNotFound:
 		body := readErrorBody(resp)
 		return nil, withAnswer(fmt.Errorf("%w: POST %s answered 404", errDropped, path), body)
@@ -111,7 +113,10 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 func (b *Block) sendGRPC(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
 	answer, err := app.Callback(withHeader(ctx, e.header(s)), joined.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, err)
+		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, joined.Explain(ctx, err))
+	}
+	if sessionLacksTopic(ctx, s, err, answer.GetStatus() == runtimev1.TopicEventResponse_DROP) {
+		return joined.ErrNoRoute
 	}
 	if err != nil {
 		return classifyCallError(ctx, err)

@@ -287,7 +287,10 @@ func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entr
 	}
 	answer, err := b.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.batchHeader(s)), joined.App(ctx, b.o.App), request)
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, err)
+		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, joined.Explain(ctx, err))
+	}
+	if sessionLacksTopic(ctx, s, err, dropsAll(answer)) {
+		return joined.ErrNoRoute
 	}
 	if err != nil {
 		return classifyCallError(ctx, err)
@@ -298,6 +301,13 @@ func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entr
 	}
 	setResults(entries, statuses)
 	return nil
+}
+
+func dropsAll(answer *runtimev1.TopicEventBulkResponse) bool {
+	kept := func(e *runtimev1.TopicEventBulkResponseEntry) bool {
+		return e.GetStatus() != runtimev1.TopicEventResponse_DROP
+	}
+	return len(answer.GetStatuses()) > 0 && !slices.ContainsFunc(answer.GetStatuses(), kept)
 }
 
 func (e *entry) message(s *subscription) *runtimev1.TopicEventBulkRequestEntry {

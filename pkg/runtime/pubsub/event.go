@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -33,6 +34,8 @@ type event struct {
 	outage appOutage
 	// rejected says that the broker is to give the event up.
 	rejected bool
+	// leftToPod says that a session has no route for the event.
+	leftToPod bool
 }
 
 // The results of an event in the metrics.
@@ -123,6 +126,10 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) (st
 		}
 		if err == nil {
 			return statusSuccess
+		}
+		if to, ok := e.recipient.(sessionApp); ok && errors.Is(err, joined.ErrNoRoute) {
+			e.leaveToPod(to.session)
+			continue
 		}
 		f := c.broker.newFailure(s, err, failures+1)
 		f.rejectable = e.delivery.Reject != nil

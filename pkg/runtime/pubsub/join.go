@@ -8,7 +8,11 @@ import (
 	"slices"
 	"sync"
 
+	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
+	"google.golang.org/protobuf/types/known/emptypb"
+
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -29,7 +33,7 @@ func (e *event) pickRecipient() recipient {
 // pickSession returns the session that gets the event at this moment, or nil for the sidecar's own app.
 func (e *event) pickSession() *sessions.Session {
 	c := e.consumer
-	if c.sessionSlots == nil {
+	if c.sessionSlots == nil || e.leftToPod {
 		return nil
 	}
 	values := e.baggage
@@ -37,6 +41,32 @@ func (e *event) pickSession() *sessions.Session {
 		values = baggageInPayload(e.message.Data)
 	}
 	return c.block.o.Sessions.Pick(values)
+}
+
+// leaveToPod makes the sidecar's own app the recipient of an event for which the session has no route.
+func (e *event) leaveToPod(session *sessions.Session) {
+	e.leftToPod = true
+	what := fmt.Sprintf("events of the topic %s in %s", e.consumer.topic, e.consumer.broker.name)
+	session.WarnNoRoute(what, what)
+}
+
+// sessionLacksTopic reports whether the gRPC app of a session has failed with err, or has dropped what it got, because it
+// does not subscribe to the topic. An app that lists no topics may still handle a declared subscription.
+func sessionLacksTopic(ctx context.Context, s *subscription, err error, dropped bool) bool {
+	session := joined.Session(ctx)
+	suspect := dropped || joined.MayLackRoute(ctx, err)
+	if session == nil || !suspect {
+		return false
+	}
+	list, err := app.Callback(ctx, session.App, runtimev1.AppCallbackClient.ListTopicSubscriptions, &emptypb.Empty{})
+	if err != nil {
+		return false
+	}
+	listed := slices.ContainsFunc(list.GetSubscriptions(), func(own *runtimev1.TopicSubscription) bool {
+		return own.GetPubsubName() == s.PubsubName && own.GetTopic() == s.Topic
+	})
+	listsItsTopics := s.typ == programmaticType || len(list.GetSubscriptions()) > 0
+	return listsItsTopics && !listed
 }
 
 // baggageInPayload returns the baggage of a CloudEvent that a raw subscription gets as its data. It returns "" for

@@ -115,6 +115,7 @@ func (s *Session) serve(ctx context.Context, m *member, sidecar Sidecar, wire *j
 	s.review()
 	s.mu.Unlock()
 
+	wire.Warn = s.warnOfSidecar
 	err := wire.Serve(ctx, s.dialApp)
 
 	s.mu.Lock()

@@ -68,6 +68,8 @@ type Session struct {
 	opened, lost, leaving bool
 	// warned has the warnings that were printed.
 	warned map[string]bool
+	// warnedAbout has the subjects of the sidecars' warnings.
+	warnedAbout joinapi.Subjects
 }
 
 // Open joins the sidecars of an app, and returns when the local app can use them. ctx limits only that. Call Close.
@@ -212,6 +214,13 @@ func (s *Session) warnOnce(text string) (printed bool) {
 	s.warned[text] = true
 	s.o.Warn(text)
 	return true
+}
+
+// warnOfSidecar prints the first warning about each subject.
+func (s *Session) warnOfSidecar(w joinapi.Warning) {
+	if s.warnedAbout.Add(w.About) {
+		s.o.Warn(w.Text)
+	}
 }
 
 // fail ends the session with an error, unless it has ended.

@@ -393,3 +393,19 @@ func TestTokens(t *testing.T) {
 	_, err = open(t, c, joinapi.Hello{Name: "two"}, &app{})
 	require.ErrorContains(t, err, "set DAPR_API_TOKEN")
 }
+
+func TestOneWarningForEventsWithoutARoute(t *testing.T) {
+	t.Parallel()
+	s := newSystem(t)
+	pods := []*rig.Sidecar{s.pod(joinapi.ModeDeployed), s.pod(joinapi.ModeDeployed)}
+	l := mustOpen(t, s.target(pods...), &app{name: "one", noEvents: true})
+	for i, pod := range pods {
+		pod.WaitLog("the session one of dev@laptop has started")
+		pod.Call(http.MethodPost, "/v1.0/publish/bus/orders", `"x"`, "Content-Type: application/json", "Baggage: dapr-session=one").Is(t, 204, "")
+		s.deployed.awaitSeen(t, strings.Repeat("x\n", i+1))
+	}
+	const warning = "The local app has no route for events of the topic orders in bus"
+	awaitText(t, &l.out, warning, 1)
+	l.Leave(t.Context())
+	require.Equal(t, 1, strings.Count(l.out.String(), warning))
+}

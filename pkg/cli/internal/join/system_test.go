@@ -61,6 +61,8 @@ type app struct {
 	name string
 	// topics and actorTypes are what it declares.
 	topics, actorTypes []string
+	// noEvents says that it has no route for events.
+	noEvents bool
 	// seen has a line for each event and each call of /hang.
 	seen lockedbuffer.Buffer
 }
@@ -76,6 +78,10 @@ func (a *app) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/dapr/config":
 		json.NewEncoder(w).Encode(map[string]any{"entities": a.actorTypes})
 	case "/event":
+		if a.noEvents {
+			http.NotFound(w, r)
+			return
+		}
 		var event struct{ Data string }
 		json.NewDecoder(r.Body).Decode(&event)
 		fmt.Fprintln(&a.seen, event.Data)

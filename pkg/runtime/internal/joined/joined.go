@@ -1,7 +1,8 @@
 // Package joined has what events, input bindings and jobs share when a session of "dapr run --join" gets them.
 //
 // A developer stops, restarts and leaves the local app at any time. So only its answers count as failures. Without an
-// answer, the block sends the same again: to the session while it lasts, and then to the pod's app.
+// answer, the block sends the same again: to the session while it lasts, and then to the pod's app. What the local app
+// has no route for goes to the pod's app at once.
 package joined
 
 import (
@@ -45,8 +46,11 @@ func App(ctx context.Context, pod *app.Channel) *app.Channel {
 }
 
 // Explain wraps ErrNoAnswer around the error of a call of the app, or of reading its response, if ctx sends the call
-// to a session and the error is not the app's answer.
+// to a session and the error is not the app's answer. It wraps ErrNoRoute around the gRPC code Unimplemented.
 func Explain(ctx context.Context, err error) error {
+	if Session(ctx) != nil && status.Code(err) == codes.Unimplemented {
+		return fmt.Errorf("%w: %w", ErrNoRoute, err)
+	}
 	_, toSession := ctx.Value(sessionKey{}).(*sessions.Session)
 	if err == nil || !toSession || ctx.Err() != nil || app.Answered(err) {
 		return err

@@ -30,9 +30,10 @@ const joinable = joinapi.Variable + "=" + joinapi.ModeDeployed
 type laptop struct {
 	*joinapi.Session
 	net.Conn
-	hung  atomic.Bool
-	port  atomic.Pointer[string] // of the local app
-	ended chan error
+	hung     atomic.Bool
+	port     atomic.Pointer[string] // of the local app
+	ended    chan error
+	warnings chan joinapi.Warning
 }
 
 func (l *laptop) Write(p []byte) (int, error) {
@@ -60,11 +61,12 @@ func (s *sidecar) dialAPI() net.Conn {
 // joinWith opens a session for the local app on the port.
 func (s *sidecar) joinWith(h joinapi.Hello, port string) *laptop {
 	s.T.Helper()
-	l := &laptop{Conn: s.dialAPI(), ended: make(chan error, 1)}
+	l := &laptop{Conn: s.dialAPI(), ended: make(chan error, 1), warnings: make(chan joinapi.Warning, joinapi.MaxWarnings)}
 	l.port.Store(&port)
 	var err error
 	l.Session, err = joinapi.Join(s.T.Context(), l, "", h)
 	require.NoError(s.T, err)
+	l.Warn = func(w joinapi.Warning) { l.warnings <- w }
 	go func() {
 		l.ended <- l.Serve(s.T.Context(), func(ctx context.Context) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+*l.port.Load())

@@ -75,8 +75,7 @@ func (r *Registry) answer(conn net.Conn) {
 // run welcomes a session, and returns after its end.
 func (r *Registry) run(s *Session, conn net.Conn) {
 	defer r.running.Done()
-	log := r.o.Log.With("session", s.Name, "user", s.hello.User, "host", s.hello.Host)
-	log.Info(fmt.Sprintf("the session %s of %s has started", s.Name, s.info().Who()), "takeAll", s.hello.TakeAll, "isApp", s.isApp)
+	s.log.Info(fmt.Sprintf("the session %s of %s has started", s.Name, s.info().Who()), "takeAll", s.hello.TakeAll, "isApp", s.isApp)
 	if err := joinapi.WriteAnswer(conn, joinapi.Answer{Welcome: r.welcome(s)}); err != nil {
 		s.end(err)
 	} else {
@@ -88,7 +87,7 @@ func (r *Registry) run(s *Session, conn net.Conn) {
 		})
 	}
 	r.remove(s)
-	log.Info(fmt.Sprintf("the session %s of %s has ended: %v", s.Name, s.info().Who(), context.Cause(s.ctx)))
+	s.log.Info(fmt.Sprintf("the session %s of %s has ended: %v", s.Name, s.info().Who(), context.Cause(s.ctx)))
 	s.close()
 }
 

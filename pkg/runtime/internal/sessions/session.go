@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"net"
 	"sync/atomic"
 	"time"
@@ -35,14 +37,18 @@ type Session struct {
 	gate    *app.Gate
 	leaving atomic.Bool
 
+	log    *slog.Logger
+	warned joinapi.Subjects
+
 	// link is set when linked is closed. The session is open before that, so that a call which follows the welcome
 	// finds it.
 	link   *joinapi.Link
 	linked chan struct{}
 }
 
-func newSession(hello joinapi.Hello) *Session {
+func newSession(hello joinapi.Hello, log *slog.Logger) *Session {
 	s := &Session{Name: hello.Name, hello: hello, since: time.Now().UTC(), gate: new(app.Gate), linked: make(chan struct{})}
+	s.log = log.With("session", s.Name, "user", hello.User, "host", hello.Host)
 	s.ctx, s.end = context.WithCancelCause(context.Background())
 	return s
 }
@@ -64,6 +70,17 @@ func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 // then returns another destination. It is false for a nil session.
 func (s *Session) Gone(err error) bool {
 	return s != nil && errors.Is(err, app.ErrNotListening) && !s.receives()
+}
+
+// WarnNoRoute tells the user and the log that the pod's app gets what, because the local app has no route for it.
+// Only the first call about a subject warns. Call it after an answer of App. It does not block.
+func (s *Session) WarnNoRoute(about, what string) {
+	if !s.warned.Add(about) {
+		return
+	}
+	s.log.Warn(fmt.Sprintf("the local app of the session %s has no route for %s, so the pod's app takes over", s.Name, what))
+	text := fmt.Sprintf("The local app has no route for %s, so the app in the cluster takes over. Add the route to handle them here", what)
+	go s.link.Warn(s.ctx, joinapi.Warning{About: about, Text: text})
 }
 
 func (s *Session) alive() bool { return s.ctx.Err() == nil }

@@ -101,7 +101,7 @@ func (r *Registry) admit(hello joinapi.Hello) (*Session, *joinapi.Error) {
 	if refusal := r.check(hello); refusal != nil {
 		return nil, refusal
 	}
-	s := newSession(hello)
+	s := newSession(hello, r.o.Log)
 	s.isApp = r.holder != nil && r.holder.wants(hello)
 	if refusal := r.checkProtocol(s); refusal != nil {
 		return nil, refusal
