@@ -10,14 +10,13 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/boltfile"
@@ -126,7 +125,7 @@ func (s *Store) Load(_ context.Context, visit func(key, value []byte) error) err
 func (s *Store) Apply(_ context.Context, changes []scheduler.Change) error {
 	err := s.update(changes)
 	adds := slices.ContainsFunc(changes, func(c scheduler.Change) bool { return c.Value != nil })
-	if isFull(err) && !adds && os.Remove(s.reservePath()) == nil {
+	if fulldisk.Is(err) && !adds && os.Remove(s.reservePath()) == nil {
 		s.hasReserve = false
 		err = s.update(changes)
 	}
@@ -165,23 +164,11 @@ func (s *Store) makeReserve() {
 
 var errUnknownLayout = errors.New("a newer version or another program has written it")
 
-func isFull(err error) bool {
-	if err == nil {
-		return false
-	}
-	full := []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EFBIG}
-	if runtime.GOOS == "windows" {
-		full = []syscall.Errno{39, 112} // ERROR_HANDLE_DISK_FULL, ERROR_DISK_FULL
-	}
-	// When bbolt cannot grow the file, it keeps only the text of the cause.
-	return slices.ContainsFunc(full, func(code syscall.Errno) bool { return strings.Contains(err.Error(), code.Error()) })
-}
-
 func (s *Store) explain(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case isFull(err):
+	case fulldisk.Is(err):
 		return fmt.Errorf("%w: there is no room for %s; free some space on that disk, or delete jobs", scheduler.ErrFull, s.path)
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("the file of the jobs, %s, is open in another process; stop that one", s.path)

@@ -2,33 +2,23 @@ package boltstore_test
 
 import (
 	"bytes"
-	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
+	"github.com/hyperdapr/dapr/test/smalldisk"
 )
 
 // smallDisk returns a folder on a disk of its own, and a function that fills the disk with another file.
 func smallDisk(t *testing.T) (folder string, fill func() (makeRoom func())) {
 	t.Helper()
-	folder = t.TempDir()
-	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, "size=16m"); err != nil {
-		t.Skipf("cannot mount a disk: %v", err)
-	}
-	t.Cleanup(func() { assert.NoError(t, syscall.Unmount(folder, 0)) })
-	return folder, func() func() {
-		other := filepath.Join(folder, "other")
-		require.ErrorIs(t, os.WriteFile(other, make([]byte, 17<<20), 0o600), syscall.ENOSPC)
-		return func() { require.NoError(t, os.Remove(other)) }
-	}
+	folder = smalldisk.New(t, 16)
+	return folder, func() func() { return smalldisk.Fill(t, folder) }
 }
 
 func TestSuiteOnASmallDisk(t *testing.T) {

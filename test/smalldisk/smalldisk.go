@@ -1,0 +1,2 @@
+// Package smalldisk gives a test on Linux a disk that it can fill.
+package smalldisk
