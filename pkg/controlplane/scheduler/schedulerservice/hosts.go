@@ -77,7 +77,7 @@ func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Sc
 		case leadsOthers, leaderOnly && sent == nil:
 			timeout = time.After(moveOnAfter)
 		case timeout == nil: // there may be an election, or this replica may be cut off
-			timeout = time.After(leaderTimeout)
+			timeout = time.After(route.patience())
 		}
 		select {
 		case <-route.ended:

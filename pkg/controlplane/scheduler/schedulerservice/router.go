@@ -19,6 +19,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -59,6 +60,14 @@ type route struct {
 }
 
 func (r *route) isLocal() bool { return r.reason == nil && r.conn == nil }
+
+// patience is how long a call waits for a leader. A full disk lasts, and the caller should learn of it before it gives up.
+func (r *route) patience() time.Duration {
+	if fulldisk.Is(r.reason) {
+		return 0
+	}
+	return leaderTimeout
+}
 
 func newRouter(p *service.Process, self etcdstore.Candidate, identity *security.Provider) *router {
 	r := &router{
@@ -129,7 +138,7 @@ func (r *router) find(ctx context.Context) (*route, error) {
 			return route, nil
 		}
 		if timeout == nil {
-			timeout = time.After(leaderTimeout)
+			timeout = time.After(route.patience())
 		}
 		select {
 		case <-route.ended:
