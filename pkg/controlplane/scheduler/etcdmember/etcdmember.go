@@ -25,8 +25,11 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/diskspace"
@@ -84,8 +87,12 @@ type Config struct {
 	// Promotions gets the operator's requests to found a new cluster with this member's data. Each is a channel with
 	// room for the answer, which is an error unless all other members have lost theirs.
 	Promotions <-chan chan<- error
+	// Restart replaces the process with a new one, when etcd would end it for a full disk. It returns only if it fails.
+	Restart func() error
 
 	promoted bool
+	began    time.Time
+	stopping <-chan struct{}
 }
 
 // A Member is a running member of etcd.
@@ -101,6 +108,7 @@ type Member struct {
 	config    *Config
 	server    *etcdserver.EtcdServer
 	hardQuota int64 // negative for none
+	allocated int64 // how many bytes of the database's file have their blocks
 	admitting sync.Mutex
 }
 
@@ -128,8 +136,13 @@ func Run(ctx context.Context, c Config, use func(context.Context, *Member) error
 	if c.Wait == nil {
 		c.Wait = func(error) {}
 	}
-	if err := c.makeDataFolder(); err != nil {
+	c.began = time.Now()
+	c.stopping = ctx.Done()
+	if err := c.makeDataFolder(); err != nil && !fulldisk.Is(err) {
 		return fmt.Errorf("--etcd-data-dir %q must be a folder that this user can write: %w", c.Folder, err)
+	}
+	if !c.awaitRoom(ctx) {
+		return nil
 	}
 	c.IdentityFolder = cmp.Or(c.IdentityFolder, c.dataFolder())
 	// An earlier process may still be ending. etcd itself would wait for ever.
@@ -145,6 +158,9 @@ func Run(ctx context.Context, c Config, use func(context.Context, *Member) error
 	for err = c.run(ctx, use); errors.Is(err, errRootsChanged) || errors.Is(err, errPromoted); err = c.run(ctx, use) {
 		c.promoted = errors.Is(err, errPromoted)
 		c.Log.Info("Restarting etcd, because " + err.Error())
+		if !c.awaitRoom(ctx) {
+			return unlock()
+		}
 	}
 	return errors.Join(err, unlock())
 }
@@ -199,6 +215,7 @@ func (c *Config) run(parent context.Context, use func(context.Context, *Member) 
 	running.Go(func() { end(c.awaitPromotion(ctx, &member)) })
 	etcd, err := c.start(ctx)
 	if err != nil {
+		c.restartIfFull(err) // etcd may have left its files locked
 		return result(err)
 	}
 	m := &Member{
@@ -212,6 +229,7 @@ func (c *Config) run(parent context.Context, use func(context.Context, *Member) 
 		defer time.AfterFunc(handOverTime, etcd.Server.HardStop).Stop()
 		etcd.Close()
 	}()
+	m.allocateAhead()
 	member.Store(m)
 	peers.serve(m)
 	running.Go(func() {
@@ -309,7 +327,8 @@ func (c *Config) startIn(ctx context.Context, cluster []Peer) (*embed.Etcd, erro
 	if e.SnapshotCatchUpEntries = catchUpEntries; len(c.Peers) == 1 {
 		e.SnapshotCatchUpEntries /= 10
 	}
-	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(Logger(ctx, c.Log))
+	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(Logger(ctx, c.Log).WithOptions(
+		zap.WithFatalHook(fatalHook{c, zapcore.WriteThenFatal}), zap.WithPanicHook(fatalHook{c, zapcore.WriteThenPanic})))
 	if c.Identity != nil {
 		if err := c.dialWithIdentity(e); err != nil {
 			return nil, err

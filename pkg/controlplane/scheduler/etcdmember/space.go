@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -18,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
-// etcd ends its process when its disk is full, and at its own quota it refuses even the keys of an election.
+// etcd cannot go on when its disk is full, and at its own quota it refuses even the keys of an election.
 // So a member counts as full well before either.
 const (
 	// diskReserve is how many bytes must be free on the disk or in the database's file.
@@ -46,7 +45,7 @@ func (c *Config) quotaMargin() int64 { return c.Quota/4 + quotaReserve }
 // a quota can still be elected, and delete jobs.
 func (c *Config) hardQuota() int64 {
 	size := c.Quota
-	if info, err := os.Stat(filepath.Join(c.dataFolder(), "member", "snap", "db")); err == nil {
+	if info, err := os.Stat(c.databaseFile()); err == nil {
 		size = max(size, info.Size())
 	}
 	return size + c.quotaMargin()
@@ -78,7 +77,8 @@ func (m *Member) Full() string {
 	case u.used >= m.config.Quota:
 		return fmt.Sprintf("database space exceeded: %s has reached its quota of %d bytes; delete jobs, or raise --etcd-space-quota", m.config.Name, m.config.Quota)
 	case u.diskRoom() <= 0:
-		return fmt.Sprintf("the disk of %s has less than %d MiB free; delete jobs, or enlarge the volume of --etcd-data-dir", m.config.Name, diskReserve>>20)
+		return fmt.Sprintf("the disk of %s has less than %d MiB free; delete jobs, or enlarge the volume of --etcd-data-dir %s, or free some space there",
+			m.config.Name, diskReserve>>20, m.config.Folder)
 	}
 	return ""
 }
@@ -107,6 +107,7 @@ func (m *Member) maintain(ctx context.Context) {
 			last = err.Error()
 			m.config.Log.Warn("Space in etcd cannot be freed; trying again", "error", err)
 		}
+		m.allocateAhead()
 		pause = max(time.Second, 9*time.Since(began))
 	}
 }
@@ -190,6 +191,7 @@ func (j *janitor) defragment(ctx context.Context) error {
 	if err := j.server.Defragment(); err != nil {
 		return err
 	}
+	j.allocated = 0 // the file is a new one
 	u := j.usage()
 	j.defragmented, j.live = j.compacted, min(j.live, u.used)
 	j.config.Log.Info(fmt.Sprintf("Defragmented etcd from %d to %d bytes", before, u.file))

@@ -181,6 +181,7 @@ func (r *replica) campaign(ctx context.Context) error {
 	r.Metrics.MustRegister(etcdmember.Metrics{})
 	config := o.member
 	config.Identity, config.Log, config.Wait, config.Promotions = r.identity, r.Log, r.router.wait, r.promotions
+	config.Restart = restart
 	return etcdmember.Run(ctx, config, func(ctx context.Context, m *etcdmember.Member) error {
 		err := r.store.MarkForced(ctx, m.Client, o.tuning.forceNew)
 		if m.Promoted {
