@@ -55,7 +55,7 @@ func elect(ctx context.Context, o *options, c *candidate, l net.Listener, identi
 		c.resign(status.Errorf(codes.Unavailable, "placement %q is shutting down", o.id))
 		return nil
 	}
-	r, end, err := startRaft(o, c.layer, c.log)
+	r, end, err := startRaft(ctx, o, c.layer, c.health, c.log)
 	if err != nil {
 		return err
 	}

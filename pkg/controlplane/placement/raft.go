@@ -9,15 +9,12 @@ import (
 	"log/slog"
 	"math"
 	"net"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -27,13 +24,13 @@ import (
 const peerTimeout = 5 * time.Second
 
 // startRaft starts raft. The caller must call end after it has shut raft down.
-func startRaft(o *options, layer *peerLayer, log *slog.Logger) (r *raft.Raft, end func(), err error) {
+func startRaft(ctx context.Context, o *options, layer *peerLayer, health *service.Health, log *slog.Logger) (r *raft.Raft, end func(), err error) {
 	self, _ := o.self()
 	logger := raftLogger(log)
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: layer, MaxPool: len(o.peers), Timeout: peerTimeout, Logger: logger,
 	})
-	logs, stable, end, err := openLog(o.logPath)
+	store, end, err := openLog(ctx, o.logPath, health, log)
 	if err != nil {
 		return nil, nil, errors.Join(err, transport.Close())
 	}
@@ -54,30 +51,11 @@ func startRaft(o *options, layer *peerLayer, log *slog.Logger) (r *raft.Raft, en
 	// Nothing depends on how soon followers learn about a commit.
 	c.CommitTimeout = c.HeartbeatTimeout / 2
 	c.ShutdownOnRemove = false // the replica may be added again
-	r, err = raft.NewRaft(c, emptyFSM{}, logs, stable, snapshots, transport)
+	r, err = raft.NewRaft(c, emptyFSM{}, store, store, snapshots, transport)
 	if err != nil {
 		return nil, nil, fmt.Errorf("start raft: %w", err)
 	}
 	return r, end, nil
-}
-
-// openLog opens the raft log in a folder, or in memory if path is empty.
-func openLog(path string) (raft.LogStore, raft.StableStore, func(), error) {
-	if path == "" {
-		s := raft.NewInmemStore()
-		return s, s, func() {}, nil
-	}
-	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, nil, nil, fmt.Errorf("--raft-logstore-path %q: %w", path, err)
-	}
-	s, err := raftboltdb.New(raftboltdb.Options{
-		Path:        filepath.Join(path, "raft.db"),
-		BoltOptions: &bbolt.Options{Timeout: peerTimeout}, // wait for an earlier process to release the file
-	})
-	if err != nil {
-		return nil, nil, nil, fmt.Errorf("--raft-logstore-path %q: %w", path, err)
-	}
-	return s, s, func() { _ = s.Close() }, nil
 }
 
 // emptyFSM is raft's state machine. The replicas share no state besides the leader.
