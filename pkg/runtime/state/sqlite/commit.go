@@ -49,7 +49,7 @@ func (s *Store) lead(own ...*write) {
 	tx, err := s.db.BeginTx(context.WithoutCancel(own[0].ctx), nil)
 	if err != nil {
 		for _, w := range own {
-			w.done <- err
+			w.done <- s.explain(err)
 		}
 		return
 	}
@@ -58,7 +58,7 @@ func (s *Store) lead(own ...*write) {
 	results := slices.Repeat([]error{errAborted}, len(group))
 	defer func() { // also after a panic
 		for i, w := range group {
-			w.done <- results[i]
+			w.done <- s.explain(results[i])
 		}
 	}()
 	err = s.commit(tx, group)

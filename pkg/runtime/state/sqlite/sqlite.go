@@ -21,13 +21,17 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/dapr/components-contrib/state"
 	driver "github.com/dapr/components-contrib/state/sqlite"
 	"github.com/dapr/kit/logger"
 	"github.com/google/uuid"
+	"modernc.org/sqlite"
+	codes "modernc.org/sqlite/lib"
 
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/sqliteopen"
 )
 
@@ -43,6 +47,7 @@ type Store struct {
 
 	log        logger.Logger
 	table      string
+	folder     string // of the file, or ""
 	db         *sql.DB
 	statements [statements]*sql.Stmt
 }
@@ -62,6 +67,7 @@ func New(log logger.Logger) state.Store {
 func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	table, _ := md.GetProperty("tableName")
 	s.table = cmp.Or(table, "state")
+	s.folder = folder(md)
 	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, md)
 	if err == nil {
 		s.SQLiteStore = opened.(*driver.SQLiteStore)
@@ -70,12 +76,20 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		return s.prepare(context.WithoutCancel(ctx))
 	}
 	// If the folder does not exist, SQLite only says "out of memory".
-	if folder := folder(md); folder != "" {
-		if _, statErr := os.Stat(folder); errors.Is(statErr, fs.ErrNotExist) {
-			return fmt.Errorf("the folder %s of metadata connectionString does not exist: create it: %w", folder, err)
-		}
+	if _, statErr := os.Stat(s.folder); s.folder != "" && errors.Is(statErr, fs.ErrNotExist) {
+		return fmt.Errorf("the folder %s of metadata connectionString does not exist: create it: %w", s.folder, err)
 	}
-	return err
+	return s.explain(err)
+}
+
+// explain names a full disk, for which SQLite has several errors that name no file.
+func (s *Store) explain(err error) error {
+	const primaryCode = 0xff // the low byte of an extended result code
+	e, ok := errors.AsType[*sqlite.Error](err)
+	if !ok || s.folder == "" || !slices.Contains([]int{codes.SQLITE_FULL, codes.SQLITE_IOERR, codes.SQLITE_CANTOPEN}, e.Code()&primaryCode) {
+		return err
+	}
+	return fulldisk.Explain(s.folder, err)
 }
 
 // folder returns the folder of the database file. It returns "" if there is no file, or
@@ -83,6 +97,12 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 func folder(md state.Metadata) string {
 	name, _ := md.GetProperty("connectionString", "url")
 	name, _, _ = strings.Cut(strings.TrimPrefix(name, "file:"), "?")
+	if path, ok := strings.CutPrefix(name, "///"); ok { // a URI without a host
+		name = "/" + path
+		if filepath.VolumeName(path) != "" {
+			name = path
+		}
+	}
 	name, err := url.PathUnescape(name)
 	if err != nil || name == "" || strings.HasPrefix(name, ":memory:") || strings.HasPrefix(name, "//") {
 		return ""

@@ -28,7 +28,7 @@ func TestMissingFolder(t *testing.T) {
 func TestFolder(t *testing.T) {
 	for connection, want := range map[string]string{
 		"state.db": ".", "data/state.db": "data", "file:data/with%20space/state.db?mode=rw": "data/with space",
-		":memory:": "", "file::memory:?cache=shared": "", "file:///data/state.db": "", "%zz": "", "": "",
+		":memory:": "", "file::memory:?cache=shared": "", "file:///data/state.db": "/data", "file://host/state.db": "", "%zz": "", "": "",
 	} {
 		require.Equal(t, filepath.FromSlash(want), folder(properties(connection)), connection)
 	}
