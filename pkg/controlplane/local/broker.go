@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nkeys"
+
+	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
 )
 
 const (
@@ -31,8 +34,6 @@ const (
 	brokerTimeout = 10 * time.Second
 	// diskTimeout limits the start and the work on the stream, which wait for the disk.
 	diskTimeout = 30 * time.Second
-	// repairInterval is how often the service looks whether the broker can store messages.
-	repairInterval = 5 * time.Second
 )
 
 // broker is a NATS server that keeps the messages of all topics in files.
@@ -42,6 +43,10 @@ type broker struct {
 	log     *slog.Logger
 	// own is the key of this process, which never leaves its memory.
 	own nkeys.KeyPair
+	// failed has an element after the server has logged an error.
+	failed chan struct{}
+	// refuser is the connection that answers messages while the disk is full, or nil.
+	refuser atomic.Pointer[nats.Conn]
 }
 
 // startBroker starts a broker on a port of the loopback address, or on any free port if it is
@@ -54,7 +59,7 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 	// By default, the server refuses a stream that may outgrow the free disk space.
 	storage := natsserver.JetStreamConfig{StoreDir: folder, MaxStore: 2 * maxBytes}
 	server, err := natsserver.NewServer(&natsserver.Options{
-		ServerName: "dapr", Host: "127.0.0.1", Port: cmp.Or(port, natsserver.RANDOM_PORT),
+		ServerName: localbroker.ServerName, Host: "127.0.0.1", Port: cmp.Or(port, natsserver.RANDOM_PORT),
 		CustomClientAuthentication: signers{key, own}, AlwaysEnableNonce: true, AuthTimeout: brokerTimeout.Seconds(),
 		MaxPayload: maxMessage, MaxControlLine: 4096,
 		// A message is written to its file before it is acknowledged, so it outlives
@@ -66,8 +71,8 @@ func startBroker(ctx context.Context, folder string, port int, key nkeys.KeyPair
 	if err != nil {
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
-	server.SetLogger(natsLog{log}, false, false)
-	b := &broker{server, storage, log, own}
+	b := &broker{server: server, storage: storage, log: log, own: own, failed: make(chan struct{}, 1)}
+	server.SetLogger(natsLog{log, b.failed}, false, false)
 	server.Start()
 	if !server.ReadyForConnections(diskTimeout) {
 		b.close()
@@ -138,13 +143,18 @@ func (b *broker) purge(ctx context.Context) error {
 	})
 }
 
-// manage calls f with a connection that may do what clients may not.
-func (b *broker) manage(ctx context.Context, f func(context.Context, jetstream.JetStream) error) error {
+// connect returns a connection that may do what clients may not.
+func (b *broker) connect() (*nats.Conn, error) {
 	public, err := b.own.PublicKey()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	conn, err := nats.Connect("", nats.InProcessServer(b.server), nats.Nkey(public, b.own.Sign), nats.Timeout(brokerTimeout))
+	return nats.Connect("", nats.InProcessServer(b.server), nats.Nkey(public, b.own.Sign), nats.Timeout(brokerTimeout), nats.NoReconnect())
+}
+
+// manage calls f with a connection from connect.
+func (b *broker) manage(ctx context.Context, f func(context.Context, jetstream.JetStream) error) error {
+	conn, err := b.connect()
 	if err != nil {
 		return err
 	}
@@ -161,7 +171,12 @@ func (b *broker) manage(ctx context.Context, f func(context.Context, jetstream.J
 func (b *broker) address() string { return b.server.Addr().String() }
 
 // clients returns the number of connected clients.
-func (b *broker) clients() int { return b.server.NumClients() }
+func (b *broker) clients() int {
+	if b.refuses() {
+		return b.server.NumClients() - 1
+	}
+	return b.server.NumClients()
+}
 
 // messages returns the number of messages that the broker keeps.
 func (b *broker) messages() uint64 {
@@ -172,34 +187,27 @@ func (b *broker) messages() uint64 {
 	return info.Messages
 }
 
-// repair opens the files of the broker again if it could not write to them. After a full disk, the
-// server itself would refuse all messages until it ends.
-func (b *broker) repair() {
-	problem := b.server.Healthz(nil).Error
-	if problem == "" {
-		return
-	}
-	b.log.Warn("the broker could not store a message, and opens its files again: " + problem)
-	err := b.server.ShutdownJetStream()
-	if err == nil {
-		err = b.server.EnableJetStream(&b.storage)
-	}
-	if err != nil {
-		b.log.Error("the broker cannot open its files", "error", err)
-	}
-}
-
 func (b *broker) close() {
 	b.server.Shutdown()
 	b.server.WaitForShutdown()
 }
 
 // natsLog writes the warnings and errors of the server to the log of the service.
-type natsLog struct{ log *slog.Logger }
+type natsLog struct {
+	log    *slog.Logger
+	failed chan<- struct{}
+}
 
 func (natsLog) Noticef(string, ...any)           {}
 func (natsLog) Debugf(string, ...any)            {}
 func (natsLog) Tracef(string, ...any)            {}
 func (l natsLog) Warnf(format string, v ...any)  { l.log.Warn("broker: " + fmt.Sprintf(format, v...)) }
-func (l natsLog) Errorf(format string, v ...any) { l.log.Error("broker: " + fmt.Sprintf(format, v...)) }
-func (l natsLog) Fatalf(format string, v ...any) { l.log.Error("broker: " + fmt.Sprintf(format, v...)) }
+func (l natsLog) Fatalf(format string, v ...any) { l.Errorf(format, v...) }
+
+func (l natsLog) Errorf(format string, v ...any) {
+	l.log.Error("broker: " + fmt.Sprintf(format, v...))
+	select {
+	case l.failed <- struct{}{}:
+	default:
+	}
+}

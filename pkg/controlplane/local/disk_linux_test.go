@@ -9,20 +9,16 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/smalldisk"
 )
 
 // smallDisk returns a folder with room for 2 MB, and a function that makes more room.
 func smallDisk(t *testing.T) (folder string, grow func()) {
 	t.Helper()
-	folder = t.TempDir()
-	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, "size=2m"); err != nil {
-		t.Skipf("cannot mount a disk: %v", err)
-	}
-	t.Cleanup(func() { assert.NoError(t, syscall.Unmount(folder, 0)) })
+	folder = smalldisk.New(t, 2)
 	return folder, func() {
 		t.Helper()
 		require.NoError(t, syscall.Mount("tmpfs", folder, "tmpfs", syscall.MS_REMOUNT, "size=20m"))
@@ -62,6 +58,11 @@ func TestBrokerOnAFullDisk(t *testing.T) {
 		}, "the message is stored, or the disk is full")
 	}
 	require.Positive(t, published)
+	b.repair()
+	_, err = js.Publish("a", []byte("refused"))
+	require.ErrorContains(t, err, "the disk of "+folder+" is full; free some space there")
+	require.Equal(t, 1, b.clients())
+
 	grow()
 	b.repair()
 	_, err = js.Publish("a", []byte("after"))
@@ -82,7 +83,7 @@ func TestRedisOnAFullDisk(t *testing.T) {
 	for err == nil {
 		err = c.RPush(ctx, "list", large).Err()
 	}
-	require.ErrorContains(t, err, "is the disk full?")
+	require.ErrorContains(t, err, "is the disk full? Free some space in "+folder)
 	require.ErrorContains(t, c.Set(ctx, "before", 2, 0).Err(), "is the disk full?")
 	require.Equal(t, "1", c.Get(ctx, "before").Val())
 

@@ -31,6 +31,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/local/traces"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -68,6 +69,9 @@ func run(ctx context.Context, p *service.Process, folder string, idle, placement
 		return err
 	}
 	defer func() { err = errors.Join(err, release()) }()
+	if err := fulldisk.Check(folder, fulldisk.Room); err != nil { // the broker would start without some of its data
+		return err
+	}
 
 	last, err := localservice.Read(folder)
 	if err != nil {
@@ -314,6 +318,11 @@ func (l *local) wait(ctx context.Context, idle time.Duration) {
 	for !l.unused(idle) {
 		select {
 		case <-ticker.C:
+			if l.broker.refuses() {
+				l.broker.repair()
+			}
+		case <-l.broker.failed:
+			l.broker.check()
 		case <-repair.C:
 			l.broker.repair()
 		case <-ctx.Done():

@@ -16,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
 	"github.com/hyperdapr/dapr/pkg/internal/variables"
 	"github.com/hyperdapr/dapr/pkg/localservice"
@@ -205,7 +206,13 @@ func (u *Use) Start(running context.Context) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(running))
 	detach := context.AfterFunc(running, cancel)
 	defer detach()
-	s, wait, err := u.openServices(ctx, needs)
+	// A sidecar that started without the service would never learn the broker's address.
+	var s localservice.Service
+	var wait func()
+	err := fulldisk.Retry(ctx, func() (err error) {
+		s, wait, err = u.openServices(ctx, needs)
+		return err
+	}, func(err error) { u.Warn(fmt.Sprintf("Waiting to start the local service: %v", err)) })
 	if err != nil && ctx.Err() == nil {
 		u.Warn(fmt.Sprintf("The message broker and the stand-ins for Redis and Zipkin did not start, so some components and traces will not work: %v", err))
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
@@ -76,6 +77,9 @@ func startOrReplace(ctx context.Context, l layout.Layout, program string, env []
 
 // launchLocal starts the local service as a process that belongs to no run.
 func launchLocal(program, folder string, env []string) (ended <-chan struct{}, err error) {
+	if err := fulldisk.Check(folder, fulldisk.Room); err != nil { // the service could not even log that
+		return nil, err
+	}
 	log, err := os.OpenFile(localservice.Log(folder), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, err

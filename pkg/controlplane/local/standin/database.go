@@ -35,8 +35,9 @@ type database struct {
 	events []event
 	// eventClasses is the setting notify-keyspace-events.
 	eventClasses string
-	// diskFull refuses all writes, and admitted none.
-	diskFull, admitted bool
+	// unwritable is the error of the journal, with which all writes are refused. admitted refuses none.
+	unwritable error
+	admitted   bool
 }
 
 // caller is a client or a script.

@@ -2,7 +2,6 @@ package standin
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 )
@@ -23,8 +22,6 @@ const (
 	// These are estimates of the memory that a key and a string need besides their bytes.
 	keyOverhead, stringOverhead = 400, 32
 )
-
-var errDiskFull = errors.New("MISCONF the stand-in for Redis cannot write to its journal: is the disk full?")
 
 func sizeOf(strings []string) int {
 	size := 0
@@ -53,8 +50,8 @@ func (d *database) refusal(verb string) error {
 	}
 	_, onStream := streamCommands[verb]
 	switch {
-	case d.diskFull:
-		return errDiskFull
+	case d.unwritable != nil:
+		return d.unwritable
 	case verb == "XADD" && d.streamSize >= d.limits.Data:
 		return fmt.Errorf("OOM the stand-in for Redis is full: it keeps at most %d MiB of events, and most wait in the topic %q. "+
 			"Run all apps that subscribe to it, delete it with redis-cli, or use a Redis server", d.limits.Data>>20, d.largestStream())
@@ -80,7 +77,7 @@ func (d *database) largestStream() string {
 // trim removes the oldest processed entries that exceed Limits.History. A busy stream does not
 // take the share of a quiet one.
 func (d *database) trim() {
-	if !d.untrimmed || d.streamSize <= d.limits.History || d.diskFull {
+	if !d.untrimmed || d.streamSize <= d.limits.History || d.unwritable != nil {
 		return
 	}
 	type history struct {

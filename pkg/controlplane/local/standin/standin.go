@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -144,16 +145,24 @@ func (s *Server) execute(run func() string) (reply string, changed <-chan struct
 	defer s.mu.Unlock()
 	s.data.setTime(s.now().UnixMilli())
 	s.data.expire()
-	s.data.diskFull = s.save() != nil
+	s.data.unwritable = s.explain(s.save())
 	reply = run()
 	if len(s.data.changes) == 0 {
 		return reply, s.changed
 	}
 	if err := s.save(); err != nil {
 		s.log.Error("the Redis stand-in cannot save a change", "error", err)
-		reply = encode(errDiskFull, false)
+		reply = encode(s.explain(err), false)
 	}
 	return reply, s.changed
+}
+
+// explain returns what clients are told about an error of the journal.
+func (s *Server) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("MISCONF the stand-in for Redis cannot write to its journal: is the disk full? Free some space in %s: %w", filepath.Dir(s.journal.path), err)
 }
 
 // save writes the changes to the journal, after those that it could not write before, and tells

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -178,11 +179,14 @@ func (s *Store) receive(decode func(body []byte, isJSON bool) ([]zipkin.Span, er
 				err = s.Add(r.Context(), spans)
 			}
 		}
-		if err != nil {
+		switch {
+		case fulldisk.Is(err):
+			http.Error(w, err.Error(), http.StatusInsufficientStorage)
+		case err != nil:
 			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
+		default:
+			w.WriteHeader(http.StatusAccepted)
 		}
-		w.WriteHeader(http.StatusAccepted)
 	}
 }
 

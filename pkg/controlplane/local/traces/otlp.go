@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -25,7 +26,10 @@ type exports struct {
 
 // Export implements the service.
 func (e *exports) Export(ctx context.Context, req *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
-	if err := e.store.Add(ctx, fromOTLP(req, hex.EncodeToString)); err != nil {
+	switch err := e.store.Add(ctx, fromOTLP(req, hex.EncodeToString)); {
+	case fulldisk.Is(err):
+		return nil, status.Error(codes.ResourceExhausted, err.Error())
+	case err != nil:
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	return &collectorv1.ExportTraceServiceResponse{}, nil

@@ -14,8 +14,9 @@ import (
 	"sync"
 	"time"
 
-	_ "modernc.org/sqlite" // the driver
+	"modernc.org/sqlite"
 
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -43,7 +44,8 @@ CREATE INDEX IF NOT EXISTS by_start ON spans (start);`
 
 // Store keeps spans in a file. It is safe for concurrent use.
 type Store struct {
-	db *sql.DB
+	db     *sql.DB
+	folder string
 
 	mu    sync.Mutex
 	added int // since old spans were deleted
@@ -62,7 +64,7 @@ func Open(folder string) (*Store, error) {
 	if _, err := db.Exec(schema); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the traces in %s: %w", folder, err), db.Close())
 	}
-	return &Store{db: db, added: cleanEvery}, nil
+	return &Store{db: db, folder: folder, added: cleanEvery}, nil
 }
 
 // Close closes the file.
@@ -70,6 +72,14 @@ func (s *Store) Close() error { return s.db.Close() }
 
 // Add keeps spans. A span that is there already is replaced.
 func (s *Store) Add(ctx context.Context, spans []zipkin.Span) error {
+	err := s.add(ctx, spans)
+	if _, ok := errors.AsType[*sqlite.Error](err); ok {
+		return fulldisk.Explain(s.folder, err)
+	}
+	return err
+}
+
+func (s *Store) add(ctx context.Context, spans []zipkin.Span) error {
 	tx, err := s.db.BeginTx(ctx, nil)
 	if err != nil {
 		return err

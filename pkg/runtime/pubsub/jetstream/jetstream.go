@@ -37,6 +37,8 @@ type driver struct {
 	sessions sync.Map
 	// consumers has a consumerRef for each topic that Unsettled was asked about.
 	consumers sync.Map
+	// publishing has the *context.CancelCauseFunc of each running publication as a key.
+	publishing sync.Map
 
 	mu sync.Mutex
 	// connection ends when the current connection breaks.
@@ -60,6 +62,9 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) (err error) {
 		return err
 	}
 	d.js, err = d.settings.jetStream(d.conn)
+	if err == nil {
+		err = d.watchLocalBroker()
+	}
 	if err != nil {
 		d.conn.Close()
 	}

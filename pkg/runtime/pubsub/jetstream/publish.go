@@ -62,7 +62,7 @@ func newOutgoing(ctx context.Context, topic string, data []byte, metadata map[st
 // Publish returns when the server has the event.
 func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error {
 	m := newOutgoing(ctx, req.Topic, req.Data, req.Metadata)
-	ctx, cancel := d.whileConnected(ctx)
+	ctx, cancel := d.whileStoring(ctx)
 	defer cancel()
 	ack, err := d.js.PublishMsg(ctx, m.Msg)
 	if errors.Is(err, nats.ErrMaxPayload) && m.Header.Get(pubsub.OriginKey) != "" { // the dead letter matters more
@@ -80,7 +80,7 @@ func (d *driver) Publish(ctx context.Context, req *contrib.PublishRequest) error
 
 // BulkPublish sends all events in order, and then waits for the server's answers. It returns an error if any has failed.
 func (d *driver) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequest) (response contrib.BulkPublishResponse, err error) {
-	ctx, cancel := d.whileConnected(ctx)
+	ctx, cancel := d.whileStoring(ctx)
 	defer cancel()
 	messages := make([]outgoing, len(req.Entries))
 	answers := make([]jetstream.PubAckFuture, len(req.Entries))

@@ -1,0 +1,101 @@
+package local
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	natsserver "github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
+)
+
+// After a failed write, the server neither stores nor answers any message until it opens its files again. While the
+// disk is full, the broker answers in its place.
+const (
+	// refusedPrefix replaces prefix while the broker refuses messages.
+	refusedPrefix = "refused."
+	// repairInterval is how often the service looks whether the broker can store messages.
+	repairInterval = 5 * time.Second
+)
+
+// check makes the broker refuse messages if, and only if, a full disk has stopped the server. It returns the server's
+// problem, or "".
+func (b *broker) check() (problem string) {
+	problem = b.server.Healthz(nil).Error
+	full := problem != "" && (fulldisk.IsText(problem) || fulldisk.Check(b.storage.StoreDir, fulldisk.Room) != nil)
+	var err error
+	switch refusing := b.refuses(); {
+	case full && !refusing:
+		err = b.refuse()
+	case !full && refusing:
+		err = b.accept()
+	}
+	if err != nil {
+		b.log.Error("the broker cannot tell its clients about its disk", "error", err)
+	}
+	return problem
+}
+
+// repair opens the files of the broker again if it could not write to them. It waits for room, because the server
+// would lose what it cannot save when it closes them.
+func (b *broker) repair() {
+	problem := b.check()
+	if problem == "" || fulldisk.Check(b.storage.StoreDir, fulldisk.Room) != nil {
+		return
+	}
+	b.log.Warn("the broker could not store a message, and opens its files again: " + problem)
+	err := b.server.ShutdownJetStream()
+	if err == nil {
+		err = b.server.EnableJetStream(&b.storage)
+	}
+	if err != nil {
+		b.log.Error("the broker cannot open its files", "error", err)
+	}
+	b.check()
+}
+
+func (b *broker) refuses() bool { return b.refuser.Load() != nil }
+
+// refuse answers all further messages with an error, and tells the clients whose messages are on their way.
+func (b *broker) refuse() (err error) {
+	reason := "the local broker cannot store events, because " + fulldisk.Error(b.storage.StoreDir).Error()
+	b.log.Error(reason)
+	answer, err := json.Marshal(map[string]jetstream.APIError{"error": {
+		Code: http.StatusServiceUnavailable, ErrorCode: jetstream.ErrorCode(natsserver.JSStreamStoreFailedF), Description: reason,
+	}})
+	if err != nil {
+		return err
+	}
+	conn, err := b.connect()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			conn.Close()
+		}
+	}()
+	_, err = conn.Subscribe(refusedPrefix+">", func(m *nats.Msg) { _ = m.Respond(answer) }) // its sender may want no answer
+	if err := errors.Join(err, conn.FlushTimeout(brokerTimeout)); err != nil {
+		return err
+	}
+	if err := b.server.GlobalAccount().AddMapping(">", refusedPrefix+">"); err != nil {
+		return err
+	}
+	b.refuser.Store(conn)
+	_ = conn.Publish(localbroker.FailureSubject, []byte(reason)) // otherwise those clients run into their time limits
+	return nil
+}
+
+func (b *broker) accept() error {
+	if err := b.server.GlobalAccount().AddMapping(">", prefix+">"); err != nil {
+		return err
+	}
+	b.log.Info("the broker stores messages again")
+	return b.refuser.Swap(nil).Drain()
+}
