@@ -5,13 +5,14 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/hyperdapr/dapr/test/counters"
 	"github.com/hyperdapr/dapr/test/rig"
 )
 
 // chaosHost is a sidecar with its app.
 type chaosHost struct {
 	rig.Node
-	app *chaosApp
+	app *counters.App
 }
 
 // chaosStore is a state store.
@@ -28,7 +29,7 @@ type chaosStore struct {
 type chaosCluster struct {
 	*rig.Cluster
 	store   chaosStore
-	history chaosHistory
+	history counters.History
 	hosts   []*chaosHost
 }
 
@@ -42,8 +43,8 @@ func newChaosCluster(t *testing.T, store chaosStore) *chaosCluster {
 		g := c.Join(&host.Node)
 		g.Home, g.Program, g.Resources = home, store.sidecar, rig.ActorStore(store.name, store.setting, linked)
 		host.Start = func() { // the app begins anew with its sidecar
-			host.app = &chaosApp{host: host.Name, sidecar: host.URL, client: c.Client, history: &c.history}
-			g.AppPort = rig.ServeApp(t, host.app.handler())
+			host.app = &counters.App{Host: host.Name, Sidecar: host.URL, Client: c.Client, History: &c.history}
+			g.AppPort = rig.ServeApp(t, host.app.Handler())
 			host.Process = rig.StartSidecar(t, "counters", g).Process
 		}
 		host.Start()

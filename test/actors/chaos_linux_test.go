@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hyperdapr/dapr/test/counters"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
@@ -71,16 +72,16 @@ func (c *chaosCluster) startCallers() (stop func()) {
 		callers.Go(func() {
 			random, actor := rand.New(rand.NewPCG(*chaosSeed, uint64(i+1))), "a"+strconv.Itoa(i)
 			for n := 0; ctx.Err() == nil; n++ {
-				p := chaosPromise{actor: actor, cause: "call-" + strconv.Itoa(n)}
-				path, body := "/method/"+p.cause, ""
+				p := counters.Promise{Actor: actor, Cause: "call-" + strconv.Itoa(n)}
+				path, body := "/method/"+p.Cause, ""
 				if random.IntN(5) == 0 {
-					p.cause = "reminder-" + strconv.Itoa(n)
+					p.Cause = "reminder-" + strconv.Itoa(n)
 					// The default policy gives up after three retries.
-					path, body = "/reminders/"+p.cause, fmt.Sprintf(`{"dueTime":"%dms","failurePolicy":{"constant":{"interval":"1s"}}}`, random.IntN(1000))
+					path, body = "/reminders/"+p.Cause, fmt.Sprintf(`{"dueTime":"%dms","failurePolicy":{"constant":{"interval":"1s"}}}`, random.IntN(1000))
 				}
 				call, cancel := context.WithTimeout(ctx, 2*time.Second)
-				if chaosCall(call, c.Client, http.MethodPut, c.hosts[random.IntN(3)].URL+"/v1.0/actors/Counter/"+actor+path, body, &p.count) == nil {
-					c.history.promise(p)
+				if counters.Call(call, c.Client, http.MethodPut, c.hosts[random.IntN(3)].URL+"/v1.0/actors/Counter/"+actor+path, body, &p.Count) == nil {
+					c.history.Promise(p)
 				}
 				cancel()
 				time.Sleep(time.Duration(random.Int64N(int64(chaosLongestPause))))
@@ -130,17 +131,17 @@ func (c *chaosCluster) strikeLeader(n *rig.Node, fault string) {
 
 // strikeHost arranges that writes of the host arrive after other hosts have taken over its actors.
 func (c *chaosCluster) strikeHost(n *chaosHost, fault string) {
-	defer n.app.stalled.Store(false)
+	defer n.app.Stalled.Store(false)
 	switch fault {
 	case "kill":
 		n.Process.Kill()
 		c.awaitProgress()
 		n.Start()
 	case "pause": // the writes wait in the sidecar's sockets
-		n.app.stalled.Store(true)
+		n.app.Stalled.Store(true)
 		time.Sleep(2 * chaosLongestPause)
 		n.Process.Signal(syscall.SIGSTOP)
-		n.app.stalled.Store(false)
+		n.app.Stalled.Store(false)
 		c.awaitTakeover()
 		n.Process.Signal(syscall.SIGCONT)
 	case "cut": // the writes wait in the link to the store, where only the store can refuse them
@@ -163,14 +164,14 @@ func (c *chaosCluster) awaitProgress() {
 
 // progress returns a condition: every actor has been written again, and a new reminder has fired.
 func (c *chaosCluster) progress() func() bool {
-	oldWrites, oldPromises := c.history.snapshot()
+	oldWrites, oldPromises := c.history.Snapshot()
 	return func() bool {
-		writes, promises := c.history.snapshot()
+		writes, promises := c.history.Snapshot()
 		written, reminded := make(map[string]bool), false
 		for _, w := range writes[len(oldWrites):] {
-			if w.accepted {
-				written[w.actor] = true
-				reminded = reminded || slices.Contains(promises[len(oldPromises):], chaosPromise{w.actor, w.cause, 0})
+			if w.Accepted {
+				written[w.Actor] = true
+				reminded = reminded || slices.Contains(promises[len(oldPromises):], counters.Promise{Actor: w.Actor, Cause: w.Cause})
 			}
 		}
 		return len(written) == chaosActors && reminded
@@ -179,36 +180,13 @@ func (c *chaosCluster) progress() func() bool {
 
 // check waits for the reminders that are still to come, and compares the history with the store.
 func (c *chaosCluster) check() {
-	eventually.NoError(c.T, 2*rig.Deadline, func() error {
-		// A write that is accepted after the values were read would look lost.
-		before, promises := c.history.snapshot()
-		last, err := c.stored()
-		if err != nil {
-			return err
-		}
-		writes, _ := c.history.snapshot()
-		if problems := chaosCheck(writes, promises, last); len(problems) > 0 || !slices.Equal(before, writes) {
-			return fmt.Errorf("guarantees are broken, or the writes do not end: %q", problems)
-		}
-		c.T.Logf("%d increments and reminders were acknowledged, and %d writes attempted", len(promises), len(writes))
-		return nil
-	})
-}
-
-// stored reads the values from the store, without the actors.
-func (c *chaosCluster) stored() (map[string]chaosValue, error) {
-	last := make(map[string]chaosValue)
+	var actors []string
 	for i := range chaosActors {
-		var answer struct{ State []struct{ Value chaosValue } }
-		actor := "a" + strconv.Itoa(i)
-		if err := chaosCall(c.T.Context(), c.Client, http.MethodGet, c.hosts[0].URL+"/v1.0-alpha1/actors/Counter/"+actor+"/state?key=value", "", &answer); err != nil {
-			return nil, err
-		}
-		for _, entry := range answer.State {
-			last[actor] = entry.Value
-		}
+		actors = append(actors, "a"+strconv.Itoa(i))
 	}
-	return last, nil
+	eventually.NoError(c.T, 2*rig.Deadline, func() error { return c.history.Verify(c.T.Context(), c.Client, c.hosts[0].URL, actors) })
+	writes, promises := c.history.Snapshot()
+	c.T.Logf("%d increments and reminders were acknowledged, and %d writes attempted", len(promises), len(writes))
 }
 
 func sqliteFile(tb testing.TB) string {
