@@ -39,10 +39,10 @@ PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 # The packages whose tests run without the race detector. Most link all drivers or Helm, and to compile
 # these a second time would take several minutes. With the detector, pkg/system/socket does nothing, and
 # the library's driver for Kafka fails. The tools in embed/ and test/ run none of the product's goroutines.
-# The two slowest packages start first. The suites of the drivers start last, because they miss their
-# deadlines beside the many daemons of these two.
-WITHOUT_RACE := $(addprefix $(MODULE)/,test/dashboard test/docs cmd/daprd-all docs/gen docs/man \
-	$(addprefix embed/,pack packchart packlicenses internal/operands) $(addprefix test/,house check platforms release released/goapi) \
+# The slowest packages start first. The suites of the drivers start last, because they miss their
+# deadlines beside the many daemons of these.
+WITHOUT_RACE := $(addprefix $(MODULE)/,test/dashboard test/docs test/faults cmd/daprd-all docs/gen docs/man \
+	$(addprefix embed/,pack packchart packlicenses internal/operands) $(addprefix test/,house check counters platforms release released/goapi) \
 	$(addprefix pkg/cli/,doctor helm installer dashboard dashboard/source dashboard/traffic) $(addprefix pkg/cli/cmd/,dashboard doctor initcmd root uninstall upgrade) \
 	pkg/runtime/components/all pkg/system/socket test/components test/stores test/brokers)
 # "go test" also compiles the packages that have no tests, so leave them out. The slowest packages start first.
@@ -70,7 +70,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test-quick test test-compile test-with-race test-without-race fuzz test-kubernetes test-first-cluster test-second-cluster lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
+.PHONY: help deps build payload image check test-quick test test-compile test-with-race test-without-race fuzz test-faults test-kubernetes test-first-cluster test-second-cluster lint bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -139,6 +139,13 @@ test-without-race:
 
 fuzz: ## run every fuzz test for FUZZTIME (1m)
 	@.ci/fuzz
+
+FAULTS ?= all
+ROUNDS ?= 1
+SEED   ?= 1
+test-faults: ## cut the networks between hosts, and print when work resumes; FAULTS (all), ROUNDS (1), SEED (1) (root)
+	@.ci/deps faults
+	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)
 
 # These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
 CLUSTERS     ?= 2
