@@ -62,6 +62,20 @@ prometheus.io/path: /
 {{- end -}}
 {{- end -}}
 
+{{- /*
+The fields of a Deployment that say how many pods run. By default, an update starts a pod before it ends one. If each
+topology domain has a pod and may have only one, the new pod would stay pending.
+*/ -}}
+{{- define "dapr.scale" -}}
+{{- $ha := .root.Values.global.ha -}}
+replicas: {{ include "dapr.replicas" . }}
+{{- if and $ha.enabled (hasPrefix "required" $ha.podAntiAffinityPolicy) }}
+strategy:
+  rollingUpdate:
+    maxUnavailable: 1
+{{- end }}
+{{- end -}}
+
 {{- /* Address and identity of the certificate authority. */ -}}
 {{- define "dapr.sentryAddress" -}}
 {{ .root.Values.global.mtls.sentryAddress | default (printf "dapr-sentry.%s.svc%s:443" .root.Release.Namespace .root.Values.global.dnsSuffix) }}
@@ -105,16 +119,20 @@ affinity:
             - {key: kubernetes.io/arch, operator: In, values: [{{ $global.daprControlPlaneArch | default "amd64, arm64" }}]}
   {{- if or $global.ha.enabled .ha }}
   podAntiAffinity:
+    {{- /* Nodes without the label of topologyKey meet every rule for it, so the host name is always a preference. */}}
+    {{- $preferred := uniq (list $global.ha.topologyKey "kubernetes.io/hostname") }}
     {{- if hasPrefix "required" $global.ha.podAntiAffinityPolicy }}
     requiredDuringSchedulingIgnoredDuringExecution:
       - topologyKey: {{ $global.ha.topologyKey }}
         labelSelector:
           matchLabels:
             app: {{ .name }}
-    {{- else }}
+    {{- $preferred = rest $preferred }}
+    {{- end }}
+    {{- if $preferred }}
     preferredDuringSchedulingIgnoredDuringExecution:
       {{- $name := .name }}
-      {{- range uniq (list $global.ha.topologyKey "kubernetes.io/hostname") }}
+      {{- range $preferred }}
       - weight: 100
         podAffinityTerm:
           topologyKey: {{ . }}

@@ -11,7 +11,7 @@ metadata:
     {{- include "dapr.texts" . | trim | nindent 4 }}
   {{- end }}
 spec:
-  replicas: {{ include "dapr.replicas" $ctx }}
+  {{- include "dapr.scale" $ctx | nindent 2 }}
   selector:
     matchLabels:
       app: dapr-operator
