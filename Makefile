@@ -149,10 +149,10 @@ test-faults: ## cut the networks between hosts, and print when work resumes; FAU
 
 # These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
 CLUSTERS     ?= 2
-FIRST_HALF   := ^Test(AirGapped|HighAvailability|Chart|Installation|Actors)$$
+FIRST_HALF   := ^Test(AirGapped|HighAvailability|Operations|Actors|Testcontainers)$$
 CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 36m -v ./test/kubernetes
-test-kubernetes: build ## run the tests that need a cluster, in two one-node clusters (root)
-	@.ci/deps cluster apps
+test-kubernetes: build ## run the tests that need a cluster, in two clusters (root)
+	@.ci/deps cluster apps previous
 	@$(MAKE) --no-print-directory --keep-going --output-sync -j$(CLUSTERS) test-first-cluster test-second-cluster
 
 test-first-cluster:

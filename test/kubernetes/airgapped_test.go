@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/hyperdapr/dapr/pkg/version"
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
@@ -55,13 +56,16 @@ func TestAirGapped(t *testing.T) {
 	c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml")
 	c.dapr(t, "uninstall", "-k", "--all", "--yes")
 	c.nothingLeft(t)
-	c.removeRuntimeImages(t)
+	// The other tests get the image under its usual name, which saves them the time to build it again.
+	c.ctr(t, "images", "tag", sidecar, "ghcr.io/"+version.Owner+strings.TrimPrefix(sidecar, mirror))
+	c.removeImages(t, mirror)
 }
 
-func (c cluster) removeRuntimeImages(t *testing.T) {
+// removeImages removes the images whose names contain a text.
+func (c cluster) removeImages(t *testing.T, text string) {
 	t.Helper()
 	for image := range strings.FieldsSeq(c.images(t)) {
-		if strings.Contains(image, "/dapr") {
+		if strings.Contains(image, text) {
 			c.ctr(t, "images", "rm", image)
 		}
 	}

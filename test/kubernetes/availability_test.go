@@ -4,6 +4,8 @@ package kubernetes
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,35 +16,79 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
-// TestHighAvailability kills replicas of every service, replaces certificates and
-// removes the control plane while apps call each other. It leaves the cluster as it
-// was.
+// TestHighAvailability runs on three nodes. Under traffic, it upgrades from the previous release, kills and
+// drains replicas of every service, replaces certificates, loses a node and removes the control plane. Nothing that
+// was acknowledged may be lost. It leaves the cluster as it was.
 func TestHighAvailability(t *testing.T) {
 	c := startedCluster(t)
-	images(t, c)
-	// Certificates are renewed every few seconds, so that all steps happen during
-	// renewals.
-	c.dapr(t, "init", "-k", "--wait", "--timeout", "120", "--enable-ha",
+	tr := &traffic{c: c}
+	everything := []string{calls, events, jobs, writes}
+	c.runSteps(t, []step{
+		{name: "two workers join", do: threeNodes},
+		{name: "the previous release is installed", do: installPrevious},
+		{name: "the traffic starts", do: tr.start},
+		{name: "the control plane is upgraded", do: tr.step(upgradeControlPlane, calls)},
+		{name: "the sidecars are upgraded, under workflows", do: underWorkflows(tr.upgradeSidecars)},
+		{name: "a node is drained, under workflows", do: tr.step(underWorkflows(tr.drain), everything...)},
+		{name: "a process of each is killed", do: tr.step(crash, calls)},
+		{name: "the root certificate is replaced, and a pod without its sidecar", do: tr.step(replacedRoot, calls)},
+		{name: "a node vanishes", do: tr.step(tr.vanish)},
+		{name: "the control plane is removed", do: tr.uninstall},
+		{name: "the apps and the worker leave", do: oneNode},
+	})
+}
+
+func threeNodes(t *testing.T, c cluster) {
+	c.loadRuntime(t)
+	c.loadRedis(t)
+	c.loadProbe(t)
+	c.kubectl(t, "apply", "-f", sample("redis"))
+	previous := filepath.Join(filepath.Dir(c.previous(t).cli), "image.tar")
+	c.load(t, previous)
+	// New workers import the archives in this folder.
+	folder := filepath.Join(c.dir, "images")
+	require.NoError(t, os.Symlink(previous, filepath.Join(folder, "previous.tar")))
+	defer os.Remove(filepath.Join(folder, "previous.tar"))
+	c.ctr(t, "images", "export", filepath.Join(folder, "today.tar"), c.runtimeImage(t), "localhost/probe:1")
+	c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s") // while it can run only on the first node
+	c.workers(t, "add", "node2", "node3")
+}
+
+func installPrevious(t *testing.T, c cluster) {
+	c.previous(t).dapr(t, "init", "-k", "--wait", "--timeout", "240", "--enable-ha",
+		"--set", "global.ha.podAntiAffinityPolicy=required,global.ha.topologyKey=kubernetes.io/hostname",
+		// Certificates are renewed every few seconds, so that all steps happen during renewals.
 		"--set", "global.mtls.workloadCertTTL=40s", "--set", "dapr_operator.watchInterval=2s")
 	eventually.NoError(t, time.Minute, func() error { return c.threeReady(t) })
-	stateStore(t, c)
 	c.waitForInjector(t)
-	c.kubectl(t, "apply", "-f", sample("node"))
-	c.waitForPod(t, "app=node", "2/2")
-	l := c.startLoad(t)
+}
+
+func (tr *traffic) start(t *testing.T, c cluster) {
+	c.kubectl(t, "apply", "-f", "testdata/hosts.yaml", "-f", "testdata/traffic.yaml")
 	c.startProbe(t) // it hosts actors, and knows only the current root certificate
+	c.waitForHosts(t)
+	tr.await(t)
+	tr.reminders().clock(t, "start")
 	eventually.NoError(t, time.Minute, func() error { return c.placed(t, 0) })
-	c.runSteps(t, []step{
-		{name: "a process of each is killed", do: l.step(crash)},
-		{name: "a pod of each is deleted", do: l.step(deletion)},
-		{name: "the root certificate is replaced", do: l.step(replacedRoot)},
-		{name: "a pod without its sidecar is replaced", do: l.step(watchdogRestarts)},
-		{name: "the control plane is removed", do: l.step(func(t *testing.T, c cluster) { c.dapr(t, "uninstall", "-k", "--all", "--yes") })},
-	})
+}
+
+// uninstall ends actors and jobs, but no call may fail.
+func (tr *traffic) uninstall(t *testing.T, c cluster) {
+	before := tr.streams(t, "?reset")
+	c.dapr(t, "uninstall", "-k", "--all", "--yes")
+	tr.compare(t, before, tr.settle(t, calls), calls)
 	c.nothingLeft(t)
-	c.kubectl(t, "delete", "-f", "testdata/load.yaml", "-f", sample("node"), "-f", sample("redis"))
+}
+
+func oneNode(t *testing.T, c cluster) {
+	c.kubectl(t, "delete", "deployment/counters", "deployment/shop")
+	c.kubectl(t, "delete", "-f", "testdata/traffic.yaml", "-f", sample("redis"))
+	worker := c.kubectl(t, "get", "nodes", "-l", "kubernetes.io/hostname!="+firstNode, "-o", "jsonpath={.items[*].metadata.name}")
+	c.workers(t, "remove", worker)
+	c.forget(t, worker)
 	c.endProbe(t)
 	c.kubectl(t, "wait", "--for=delete", "pods", "--all", "--timeout=60s")
+	c.removeImages(t, "/dapr:"+previousVersion)
 }
 
 // threeReady returns an error unless every service has three ready pods.
@@ -136,41 +182,16 @@ func crash(t *testing.T, c cluster) {
 	eventually.NoError(t, time.Minute, func() error { return c.placed(t, tables) })
 }
 
-// deletion deletes pods, and deploys an app meanwhile.
-func deletion(t *testing.T, c cluster) {
-	deleted, tables := c.leaders(t), c.tables(t)
-	args := []string{"delete", "pods", "-n", "dapr-system", "--wait=false"}
-	for _, p := range deleted {
-		args = append(args, p.Metadata.Name)
-	}
-	t.Log(c.kubectl(t, args...))
-	c.kubectl(t, "apply", "-f", "testdata/newcomer.yaml")
-	eventually.NoError(t, time.Minute, func() error {
-		if len(c.pods(t, "app=newcomer")) != 1 {
-			return fmt.Errorf("there is no pod of the new app yet")
-		}
-		return nil
-	})
-	first := c.pods(t, "app=newcomer")[0].Metadata.Name
-	require.Equal(t, first, c.waitForPod(t, "app=newcomer", "2/2").Metadata.Name, "the first pod got a sidecar")
-	require.Contains(t, c.kubectl(t, "logs", first, "-c", "daprd"), "spiffe://public/ns/default/newcomer", "the sidecar has a certificate")
-
-	eventually.NoError(t, 60*time.Second, func() error { return c.threeReady(t) })
-	leader := c.leaders(t)["dapr-operator"]
-	require.NotEqual(t, deleted["dapr-operator"].Metadata.Name, leader.Metadata.Name, "another one leads")
-	eventually.NoError(t, time.Minute, func() error { return c.placed(t, tables) })
-	c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml")
-}
-
 // replacedRoot replaces the root certificate. Sidecars take the new one at different
 // times, and must trust each other meanwhile.
 func replacedRoot(t *testing.T, c cluster) {
-	node, caller := c.waitForPod(t, "app=node", "2/2"), c.waitForPod(t, "app=load", "2/2")
-	sidecar := node.Status.PodIP + ":50002"
+	callee, caller := c.pods(t, "app=shop")[0], c.waitForPod(t, "app=traffic", "2/2")
+	sidecar := callee.Status.PodIP + ":50002"
 	old := c.probe(t, "issuer", sidecar)
 	c.dapr(t, "mtls", "renew-certificate", "-k", "--valid-until", "100")
 	anchors := c.kubectl(t, "get", "configmap", "dapr-trust-bundle", "-n", "dapr-system", "-o", `jsonpath={.data.ca\.crt}`)
 	require.Equal(t, 2, strings.Count(anchors, "BEGIN CERTIFICATE"), "the old root and the new one")
+	watchdogRestarts(t, c) // in the time until the sidecars renew their certificates
 	for _, address := range []string{sidecar, caller.Status.PodIP + ":50002"} {
 		eventually.NoError(t, time.Minute, func() error {
 			if c.probe(t, "issuer", address) == old {
@@ -179,7 +200,7 @@ func replacedRoot(t *testing.T, c cluster) {
 			return nil
 		})
 	}
-	require.Equal(t, "answered 200\n", c.probe(t, "call", "itself", "probe", "GET order", sidecar), "a client that knows only the old root trusts the new certificates")
+	require.Equal(t, "answered 200\n", c.probe(t, "call", "itself", "probe", "GET order", "shop@"+sidecar), "a client that knows only the old root trusts the new certificates")
 }
 
 // watchdogRestarts deploys an app while there is no injector. The operator must replace

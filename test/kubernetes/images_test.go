@@ -128,10 +128,10 @@ func goarch(t testing.TB) string {
 	return strings.TrimSpace(string(out))
 }
 
-// loadApps imports the images of the two sample apps and of Redis into the node.
+// loadApps imports the images of the two sample apps into the node.
 func (c cluster) loadApps(t *testing.T) {
 	t.Helper()
-	if strings.Contains(c.images(t), "docker.io/library/redis:7") {
+	if strings.Contains(c.images(t), "localhost/hello-python:1") {
 		return // another test has loaded them
 	}
 	sample := filepath.Join("..", "..", "samples", "hello")
@@ -152,7 +152,14 @@ func (c cluster) loadApps(t *testing.T) {
 	python.folder(library, library, "test", "dist-packages", "idlelib", "tkinter", "__pycache__")
 	python.add(filepath.Join(sample, "python", "app.py"), "/app/app.py")
 	c.load(t, python.save("localhost/hello-python:1", "/usr/bin/python3", "app.py"))
+}
 
+// loadRedis imports the image of Redis into the node.
+func (c cluster) loadRedis(t *testing.T) {
+	t.Helper()
+	if strings.Contains(c.images(t), "docker.io/library/redis:7") {
+		return // another test has loaded it
+	}
 	redis := newFiles(t)
 	redis.program(find(t, "/usr/bin/redis-server"), "/usr/bin/redis-server")
 	redis.add("../../LICENSE", "/app/LICENSE") // creates the working directory
@@ -167,7 +174,7 @@ func (c cluster) loadProbe(t testing.TB) string {
 	if _, err := os.Stat(program); err == nil {
 		return program // another test has built it
 	}
-	build := exec.Command("go", "build", "-trimpath", "-o", program, "./probe")
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s", "-o", program, "./probe")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, string(out))

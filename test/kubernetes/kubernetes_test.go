@@ -1,6 +1,6 @@
 //go:build kubernetes
 
-// Package kubernetes tests Dapr in a real one-node cluster with the dapr command,
+// Package kubernetes tests Dapr in a real cluster with the dapr command,
 // kubectl, and apps in two languages. "make test-kubernetes" starts the cluster and
 // runs the tests.
 package kubernetes
@@ -146,7 +146,7 @@ func (c cluster) get(t *testing.T, url string) (string, error) {
 	return body, nil
 }
 
-// load imports an image archive into the node.
+// load imports an image archive into the first node.
 func (c cluster) load(t testing.TB, archive string) {
 	t.Helper()
 	out, err := c.run(t, filepath.Join(c.dir, "in-node"), "ctr", "-a", "/run/containerd/containerd.sock", "-n", "k8s.io", "images", "import", archive)
@@ -154,10 +154,21 @@ func (c cluster) load(t testing.TB, archive string) {
 	t.Log(strings.TrimSpace(out))
 }
 
+// runtimeImage returns the name of today's image of Dapr, if the node has it.
+func (c cluster) runtimeImage(t testing.TB) string {
+	t.Helper()
+	for name := range strings.FieldsSeq(c.images(t)) {
+		if strings.Contains(name, "/dapr:") && !strings.Contains(name, previousVersion) {
+			return name
+		}
+	}
+	return ""
+}
+
 // loadRuntime imports Dapr's image into the node.
 func (c cluster) loadRuntime(t testing.TB) {
 	t.Helper()
-	if strings.Contains(c.images(t), "/dapr:") {
+	if c.runtimeImage(t) != "" {
 		return // another test has loaded it
 	}
 	archive := filepath.Join(t.TempDir(), "dapr.tar")
@@ -172,7 +183,8 @@ type pod struct {
 		DeletionTimestamp string
 	}
 	Spec struct {
-		InitContainers []struct{ Name, RestartPolicy string }
+		NodeName       string
+		InitContainers []struct{ Name, Image, RestartPolicy string }
 	}
 	Status struct {
 		PodIP                                    string
@@ -198,6 +210,16 @@ func (p pod) containers() []containerStatus {
 		}
 	}
 	return all
+}
+
+// sidecarImage returns the image of the native sidecar, or nothing if the pod has none.
+func (p pod) sidecarImage() string {
+	for _, c := range p.Spec.InitContainers {
+		if c.Name == "daprd" {
+			return c.Image
+		}
+	}
+	return ""
 }
 
 // ready returns the ready and the total number of containers, such as "2/2".

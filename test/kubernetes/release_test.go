@@ -51,7 +51,7 @@ func TestRelease(t *testing.T) {
 		c.kubectl(t, "delete", "-f", "testdata/newcomer.yaml", "--cascade=foreground")
 		c.dapr(t, "uninstall", "-k", "--all", "--yes")
 		c.nothingLeft(t)
-		c.removeRuntimeImages(t)
+		c.removeImages(t, "/dapr")
 	}
 
 	t.Run("from a mirror", func(t *testing.T) {

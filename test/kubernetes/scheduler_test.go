@@ -18,17 +18,19 @@ import (
 
 const scheduler = "dapr-scheduler-server"
 
-// TestActors adds the scheduler to a control plane that has none, and then replaces hosts,
-// schedulers and the control plane under counters, a reminder and workflows. It leaves the
-// cluster as it was.
+// TestActors adds the scheduler to a control plane that has none, and then replaces
+// schedulers, their volumes and the control plane under counters, a reminder and workflows.
+// It leaves the cluster as it was.
 func TestActors(t *testing.T) {
 	c := startedCluster(t)
-	images(t, c)
+	c.loadRuntime(t)
+	c.loadRedis(t)
+	c.loadProbe(t)
 	c.runSteps(t, []step{
 		{name: "without a storage class the scheduler is left out", do: withoutStorage},
 		{name: "an upgrade adds the scheduler", do: schedulerAdded},
 	})
-	defer c.kubectl(t, "uncordon", "kubeone") // if a step fails
+	defer c.kubectl(t, "uncordon", firstNode) // if a step fails
 	c.kubectl(t, "apply", "-f", sample("redis"))
 	c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s")
 	c.kubectl(t, "apply", "-f", "testdata/counters.yaml")
@@ -41,12 +43,9 @@ func TestActors(t *testing.T) {
 		{name: "the admin of one namespace uses the commands", do: namespaceAdmin, optional: true},
 		{name: "the commands read and change state", do: stateCommands, optional: true},
 		{name: "the commands replay a dead letter", do: topicCommands, optional: true},
-		{name: "a rolling update of the hosts, under workflows", do: l.reminded(underWorkflows(rollingUpdate))},
+		{name: "one scheduler becomes three, under workflows", do: l.reminded(underWorkflows(threeSchedulers))},
 		{name: "the commands show the workflows", do: workflowCommands, optional: true},
 		{name: "the dashboard shows the cluster", do: dashboard, optional: true},
-		{name: "one scheduler becomes three", do: l.reminded(threeSchedulers)},
-		{name: "the leader of the schedulers is deleted", do: l.reminded(leaderDeleted)},
-		{name: "the deleted scheduler comes back", do: l.reminded(memberReturns)},
 		{name: "one volume is lost", do: l.reminded(oneVolumeLost)},
 		{name: "two volumes are lost", do: l.reminded(twoVolumesLost)},
 		// No actor answers without placement, so calls may fail.
@@ -125,42 +124,9 @@ func schedulerAdded(t *testing.T, c cluster) {
 	require.Contains(t, c.dapr(t, "logs", "-k", scheduler), scheduler+"-0: ")
 }
 
-func rollingUpdate(t *testing.T, c cluster) {
-	old := c.pods(t, "app=counters")
-	require.Contains(t, c.dapr(t, "restart", "-k", "counters", "--timeout", "120"), "app restarted successfully: counters")
-	for _, p := range c.pods(t, "app=counters") {
-		require.NotContains(t, []string{old[0].Metadata.UID, old[1].Metadata.UID}, p.Metadata.UID)
-	}
-	eventually.NoError(t, time.Minute, func() error {
-		if pods := strings.Fields(c.kubectl(t, "get", "pods", "-l", "app=counters", "-o", "name")); len(pods) != 2 {
-			return fmt.Errorf("an old host still runs: %s", pods)
-		}
-		return nil
-	})
-}
-
 func threeSchedulers(t *testing.T, c cluster) {
 	c.dapr(t, "upgrade", "-k", "--timeout", "180", "--set", "dapr_scheduler.replicaCount=3")
 	require.Len(t, c.replicas(t, scheduler), 3)
-}
-
-func leaderDeleted(t *testing.T, c cluster) {
-	leader := c.leader(t, scheduler, c.reportsLead(t, "dapr_scheduler_leader"))
-	// On a cordoned node the pod cannot come back, so the other two must take over.
-	c.kubectl(t, "cordon", "kubeone")
-	c.kubectl(t, "delete", "pod", "-n", "dapr-system", leader.Metadata.Name)
-	next := c.leader(t, scheduler, func(p pod) (bool, error) {
-		if p.Metadata.Name == leader.Metadata.Name {
-			return false, nil
-		}
-		return c.reportsLead(t, "dapr_scheduler_leader")(p)
-	})
-	t.Logf("%s leads in place of %s", next.Metadata.Name, leader.Metadata.Name)
-}
-
-func memberReturns(t *testing.T, c cluster) {
-	c.kubectl(t, "uncordon", "kubeone")
-	c.kubectl(t, "rollout", "status", "statefulset/"+scheduler, "-n", "dapr-system", "--timeout=90s")
 }
 
 // loseVolumes replaces the volumes of some replicas with empty ones. On a cordoned node, none of them
@@ -170,9 +136,9 @@ func loseVolumes(t *testing.T, c cluster, replicas ...string) {
 	for _, n := range replicas {
 		pods, claims = append(pods, "pod/"+scheduler+"-"+n), append(claims, "pvc/jobs-"+scheduler+"-"+n)
 	}
-	c.kubectl(t, "cordon", "kubeone")
+	c.kubectl(t, "cordon", firstNode)
 	c.kubectl(t, slices.Concat([]string{"delete", "-n", "dapr-system"}, claims, pods)...)
-	c.kubectl(t, "uncordon", "kubeone")
+	c.kubectl(t, "uncordon", firstNode)
 	for _, p := range pods {
 		c.kubectl(t, "wait", "-n", "dapr-system", "--for=create", p, "--timeout=90s")
 		c.kubectl(t, "wait", "-n", "dapr-system", "--for=jsonpath={.status.phase}=Running", p, "--timeout=90s")

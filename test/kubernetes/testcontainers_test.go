@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +22,7 @@ func TestTestcontainers(t *testing.T) {
 	c.loadRuntime(t)
 	text, err := os.ReadFile("testdata/testcontainers.yaml")
 	require.NoError(t, err)
-	image := regexp.MustCompile(`\S+/dapr:\S+`).FindString(c.images(t))
+	image := c.runtimeImage(t)
 	manifest := filepath.Join(t.TempDir(), "containers.yaml")
 	require.NoError(t, os.WriteFile(manifest, []byte(strings.ReplaceAll(string(text), "IMAGE", image)), 0o600))
 

@@ -17,7 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 )
 
-// TestWalkthrough follows docs/kubernetes.md from the installation to the removal.
+// TestWalkthrough follows docs/kubernetes.md from the installation to the removal. TestHighAvailability has the
+// upgrade.
 func TestWalkthrough(t *testing.T) {
 	c := startedCluster(t)
 	c.runSteps(t, []step{
@@ -35,7 +36,6 @@ func TestWalkthrough(t *testing.T) {
 		{name: "the current sample works too", do: func(t *testing.T, c cluster) { apps(t, c, deploy, "/v1.0/state/statestore") }},
 		{name: "a denied method is refused", do: deniedMethod},
 		{name: "a stolen identity is refused", do: stolenIdentity},
-		{name: "no call fails during an upgrade", do: func(t *testing.T, c cluster) { withoutFailures(t, c, upgrade) }},
 		{name: "certificates are renewed under load", do: func(t *testing.T, c cluster) { withoutFailures(t, c, renew) }},
 		{name: "user errors are explained", do: userErrors},
 		{name: "the apps keep running after an uninstallation", do: func(t *testing.T, c cluster) { withoutFailures(t, c, uninstall) }},
@@ -45,6 +45,7 @@ func TestWalkthrough(t *testing.T) {
 func images(t *testing.T, c cluster) {
 	c.loadRuntime(t)
 	c.loadApps(t)
+	c.loadRedis(t)
 	c.loadProbe(t)
 }
 
@@ -340,15 +341,6 @@ func withoutFailures(t *testing.T, c cluster, do func(*testing.T, cluster)) {
 	require.Equal(t, len(strings.Split(log, "\n")), sent, "a call has failed:\n%s", log)
 	require.Greater(t, sent, 3)
 	t.Logf("%d orders sent meanwhile, none lost", sent)
-}
-
-func upgrade(t *testing.T, c cluster) {
-	version := c.services(t)["dapr-operator"].Version
-	require.Contains(t, c.dapr(t, "upgrade", "-k", "--runtime-version", version, "--timeout", "240"), "Nothing to do")
-	// Other settings restart every service.
-	c.dapr(t, "upgrade", "-k", "--runtime-version", version, "--timeout", "240", "--set", "global.logAsJson=true")
-	c.waitForSentryLog(t, true)
-	status(t, c)
 }
 
 func renew(t *testing.T, c cluster) {

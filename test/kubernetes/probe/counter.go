@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,7 +11,7 @@ import (
 )
 
 // counters is the address of the actors of the type counter, at the pod's sidecar.
-const counters = "http://localhost:3500/v1.0/actors/counter/"
+const counters = api + "actors/counter/"
 
 // patience is how long an actor may be unavailable.
 const patience = time.Minute
@@ -40,7 +39,9 @@ func send(ctx context.Context, method, url, body string) (string, error) {
 // registers a reminder, and all methods return the count.
 func hostCounters(ctx context.Context, address string) error {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /dapr/config", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"entities":["counter"]}`) })
+	mux.HandleFunc("GET /dapr/config", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"entities":["counter"],"drainOngoingCallTimeout":"6s"}`) // a busy machine can stall a turn for the default of 2 s
+	})
 	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("POST /orders", takeOrder)
 	mux.HandleFunc("DELETE /actors/counter/{id}", func(http.ResponseWriter, *http.Request) {})
@@ -52,12 +53,7 @@ func hostCounters(ctx context.Context, address string) error {
 		}
 		fmt.Fprint(w, n)
 	})
-	server := &http.Server{Addr: address, Handler: mux, ReadHeaderTimeout: callTimeout}
-	defer context.AfterFunc(ctx, func() { server.Close() })()
-	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
+	return serve(ctx, address, mux)
 }
 
 func turn(ctx context.Context, actor, method string) (int, error) {
@@ -76,8 +72,7 @@ func turn(ctx context.Context, actor, method string) (int, error) {
 	return n, err
 }
 
-// callCounter calls a method of a counter until it succeeds. Calls fail between the end of a
-// host's app and that of its sidecar.
+// callCounter calls a method of a counter until it succeeds.
 func callCounter(ctx context.Context, id, method string) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

@@ -140,7 +140,11 @@ func call(ctx context.Context, as, claim, method, address string, out io.Writer)
 	if err != nil {
 		return err
 	}
-	theVictim := security.App(namespace, victim)
+	appID := victim
+	if named, rest, found := strings.Cut(address, "@"); found {
+		appID, address = named, rest
+	}
+	theVictim := security.App(namespace, appID)
 	options := peer.ClientOptions{}
 	switch as {
 	case "itself":
@@ -162,7 +166,7 @@ func call(ctx context.Context, as, claim, method, address string, out io.Writer)
 	client := peer.NewClient(options)
 	defer client.Close()
 	verb, path, _ := strings.Cut(method, " ")
-	answer, err := client.Invoke(ctx, peer.Target{Address: address, AppID: victim, Namespace: namespace}, &app.Request{
+	answer, err := client.Invoke(ctx, peer.Target{Address: address, AppID: appID, Namespace: namespace}, &app.Request{
 		Verb: verb, Path: path, Header: http.Header{"Dapr-Caller-App-Id": {claim}, "Dapr-Caller-Namespace": {namespace}},
 	})
 	if err != nil {

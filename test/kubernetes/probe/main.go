@@ -8,6 +8,8 @@
 //	probe work                         works for that workflow, with the sidecar in DAPR_GRPC_PORT
 //	probe count                        adds to these counters twenty times a second, and checks them
 //	probe counter ID METHOD            calls a counter, and prints its count
+//	probe traffic ADDRESS              sends calls, events, jobs and actor writes, and serves their record
+//	probe shop ADDRESS URL             takes these calls, events and jobs, and reports to the traffic at URL
 //	probe publish DATA                 publishes an event, which the hosts of the counters get
 //	probe start                        starts workflows that cannot end without an event, and prints their ids
 //	probe finish IDS                   raises that event, and checks the results and the histories
@@ -20,7 +22,7 @@
 //	probe actors ID                    registers an app as an actor host at the placement service
 //	probe issuer ADDRESS               prints the fingerprint of a sidecar's issuer certificate
 //	probe call AS CLAIM METHOD ADDRESS calls the sidecar of nodeapp in the name of the app CLAIM; AS is
-//	                                   "itself", "forged", "nobody" or "plaintext"
+//	                                   "itself", "forged", "nobody" or "plaintext". APP@ADDRESS names another app
 package main
 
 import (
@@ -67,7 +69,9 @@ func run(ctx context.Context, args []string, env func(string) string, out io.Wri
 			fmt.Fprintln(out, n)
 			return err
 		}},
-		"worker": {4, func(ctx context.Context, args []string) error { return worker(ctx, args[0], args[1], args[2], args[3]) }},
+		"traffic": {1, func(ctx context.Context, args []string) error { return traffic(ctx, args[0], env("HOSTNAME")) }},
+		"shop":    {2, func(ctx context.Context, args []string) error { return shop(ctx, args[0], args[1]) }},
+		"worker":  {4, func(ctx context.Context, args []string) error { return worker(ctx, args[0], args[1], args[2], args[3]) }},
 		"certificate": {3, func(ctx context.Context, args []string) error {
 			return certificate(ctx, args[0], args[1], args[2], out)
 		}},

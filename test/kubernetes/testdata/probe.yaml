@@ -13,6 +13,7 @@ metadata:
     dapr.io/app-id: probe
 spec:
   serviceAccountName: probe
+  nodeSelector: {kubernetes.io/hostname: kubeone}
   terminationGracePeriodSeconds: 2
   containers:
     - name: probe
