@@ -40,6 +40,8 @@ var ErrNotActive = errors.New("actor instance is missing")
 // ErrSkipped is the error of a Handler that has dropped a reminder or timer without calling the app. The call succeeds.
 var ErrSkipped = errors.New("the firing is outdated")
 
+var errUnreachable = errors.New("its sidecar cannot be reached")
+
 var errPermanent = errors.New("permanent")
 
 // Permanent marks an error of a Handler after which no policy repeats the call, such as an unknown method.
@@ -133,7 +135,7 @@ func fromPeer(ctx context.Context, err error) error {
 		broken := errors.New("the connection to the actor's sidecar has failed: " + s.Message())
 		return marked{marked{broken, app.ErrInterrupted}, ErrCutOff}
 	case unreachable(err):
-		return fmt.Errorf("%w: its sidecar cannot be reached: %s", ErrNotRun, s.Message())
+		return fmt.Errorf("%w: %w: %s", ErrNotRun, errUnreachable, s.Message())
 	}
 	return err
 }

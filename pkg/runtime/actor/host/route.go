@@ -24,6 +24,9 @@ const (
 	// take about 12 seconds, in which placement replaces a host that is gone, or 5 for a type without a host.
 	routeRetries, noHostRetries = 20, 13
 	firstPause, longestPause    = 20 * time.Millisecond, time.Second
+	// An attempt to reach a silent host takes seconds, so these limit their sum. A call outlasts a handover. A firing
+	// goes back sooner, because this sidecar may be the one that is cut off, and another can deliver it.
+	callSilence, firingSilence = 18 * time.Second, 2 * time.Second
 
 	// watchEvery is how often a call that waits for another sidecar checks whether that still hosts the actor.
 	watchEvery = 2 * time.Second
@@ -87,6 +90,7 @@ type route struct {
 	call    *Call
 	builtIn *resiliency.Policy // replaces the built-in retries, unless it is nil
 	retries int                // the built-in ones of all attempts, so that declared ones do not multiply them
+	silent  time.Duration      // how long its attempts have waited in vain for a connection
 }
 
 // deliver tries the call until it has run, or the built-in retries are used up.
@@ -112,8 +116,12 @@ func (r *route) next(err error) (pause time.Duration, again bool) {
 		p.MaxRetries = noHostRetries
 	case !errors.Is(err, ErrNotRun):
 		return 0, false
+	case r.isFiring() && r.silent > firingSilence:
+		return 0, false
 	case r.builtIn != nil:
 		p = *r.builtIn
+	case r.silent > callSilence:
+		return 0, false
 	}
 	if p.MaxRetries >= 0 && r.retries >= p.MaxRetries {
 		return 0, false
@@ -122,6 +130,9 @@ func (r *route) next(err error) (pause time.Duration, again bool) {
 	return p.Wait(r.retries), true
 }
 
+// isFiring reports whether the call comes from the scheduler, which sends it again if it is given back.
+func (r *route) isFiring() bool { return r.call.Reminder != nil && !r.call.Reminder.GetIsTimer() }
+
 func (r *route) attempt(ctx context.Context) (*app.Response, error) {
 	h, c := r.host, r.call
 	to, err := h.locate(ctx, c)
@@ -129,7 +140,12 @@ func (r *route) attempt(ctx context.Context) (*app.Response, error) {
 		return nil, err
 	}
 	if !to.Local {
-		return h.forward(ctx, to, c)
+		began := time.Now()
+		resp, err := h.forward(ctx, to, c)
+		if errors.Is(err, errUnreachable) {
+			r.silent += time.Since(began)
+		}
+		return resp, err
 	}
 	// The handler may change its call, which a later attempt must not see.
 	own, request := *c, *c.Request

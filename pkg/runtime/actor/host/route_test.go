@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
+	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
 // pair returns two hosts that reach each other. The second has the actor "far", and the first all others.
@@ -174,6 +176,21 @@ func TestACallWaitsForTheSuccessorOfADeadHost(t *testing.T) {
 	server.Stop()
 	defer time.AfterFunc(50*time.Millisecond, func() { near.cluster.owners.Delete("1") }).Stop()
 	require.NoError(t, near.call(t.Context(), "1", "m"))
+}
+
+func TestAFiringForASilentHostGoesBackAfterOneAttempt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
+	var attempts atomic.Int32
+	near, _ := pair(t, host.Settings{}, host.Options{Unanswered: func(placementclient.Host) { attempts.Add(1) }})
+	l, err := net.Listen("tcp", "127.0.0.1:0") // it never accepts, so no handshake ends
+	require.NoError(t, err)
+	defer l.Close()
+	near.cluster.owners.Store("1", &sidecar{address: l.Addr().String()})
+	_, err = near.Call(t.Context(), host.Call{Actor: cart("1"), Reminder: &internalsv1.Reminder{Name: "r"}})
+	require.ErrorIs(t, err, host.ErrNotRun)
+	require.Equal(t, int32(1), attempts.Load())
 }
 
 func TestWhoMayCall(t *testing.T) {
