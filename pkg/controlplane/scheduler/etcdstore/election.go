@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	// leaseTime is how long a leader may be silent before another scheduler takes over.
-	leaseTime = 5 * time.Second
+	// leaseTime is how long a leader may be silent before another scheduler takes over. It must outlast an election
+	// of etcd, which takes up to 2 seconds, and the beats around it.
+	leaseTime = 4 * time.Second
 	// soleLeaseTime applies where nobody could take over. It outlasts a defragmentation.
 	soleLeaseTime = time.Minute
 	// beat is the time between two renewals, between two looks at the candidates, and before another attempt.
