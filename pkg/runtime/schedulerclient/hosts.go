@@ -49,11 +49,17 @@ func (c *Client) followHosts(ctx context.Context) {
 	defer running.Wait()
 	pauses := retryPauses()
 	var failing time.Time // since when
+	var answered bool     // at the last address
 	for i := rand.N(len(c.o.Addresses)); ; i++ {
-		addresses := append(slices.Clone(c.o.Addresses), c.Connected()...)
+		addresses := c.o.Addresses
+		if !answered { // a known host is the last resort, because a leader cannot name its successor
+			addresses = slices.Concat(addresses, c.Connected())
+		}
+		answered = false
 		err := c.watchHosts(ctx, addresses[i%len(addresses)], func(hosts []string) {
 			pauses.Reset()
 			failing = time.Time{}
+			answered = true
 			c.setHosts(ctx, &running, hosts)
 		})
 		if status.Code(err) == codes.Unimplemented {

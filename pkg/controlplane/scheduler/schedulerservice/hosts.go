@@ -42,8 +42,9 @@ type server struct {
 	router *router
 }
 
-// moveOnAfter is how long a sidecar that follows the leader stays with a replica that it should not rely on.
-const moveOnAfter = 3 * time.Second
+// A sidecar that follows the leader stays for leaderStay with the leader itself, and for firstAnswerTimeout with a
+// replica that has named no leader yet. The first keeps a sidecar that reaches only the leader from asking in a tight loop.
+const leaderStay, firstAnswerTimeout = time.Second, 3 * time.Second
 
 // WatchHosts names all replicas or, with schedulerapi.LeaderOnlyHeader, the leader, and then each change. It names
 // none while there is no leader.
@@ -74,8 +75,10 @@ func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Sc
 		switch {
 		case route.reason == nil && !leadsOthers:
 			timeout = nil
-		case leadsOthers, leaderOnly && sent == nil:
-			timeout = time.After(moveOnAfter)
+		case leadsOthers:
+			timeout = time.After(leaderStay)
+		case leaderOnly && sent == nil:
+			timeout = time.After(min(firstAnswerTimeout, route.patience()))
 		case timeout == nil: // there may be an election, or this replica may be cut off
 			timeout = time.After(route.patience())
 		}
