@@ -111,7 +111,8 @@ func (c Check) Order() *placementv1.PlacementOrder {
 
 // ReadCheck returns the Check in an order.
 func ReadCheck(order *placementv1.PlacementOrder) (c Check, err error) {
-	if err := json.Unmarshal([]byte(order.GetTables().GetVersion()), &c); err != nil {
+	text := order.GetTables().GetVersion() //nolint:staticcheck // a check uses this field because Dapr no longer does
+	if err := json.Unmarshal([]byte(text), &c); err != nil {
 		return Check{}, fmt.Errorf("read placement's check: %w", err)
 	}
 	if len(c.Peers) > MaxPeers {

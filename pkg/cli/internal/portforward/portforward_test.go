@@ -264,11 +264,13 @@ func TestSilence(t *testing.T) {
 	run := func(name string, test func(*testing.T)) { cases.Go(func() { t.Run(name, test) }) }
 
 	run("an upgrade is not answered", func(t *testing.T) {
+		t.Helper()
 		c := &cluster{webSocket: func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }}
 		_, err := Open(t.Context(), c.config(t), "team", "shop-1")
 		require.ErrorIs(t, err, errNoAnswer)
 	})
 	run("the node is gone behind the API server", func(t *testing.T) {
+		t.Helper()
 		c := new(cluster)
 		f := c.forward(t)
 		conn := dial(t, f, echoPort)
@@ -277,6 +279,7 @@ func TestSilence(t *testing.T) {
 		requireEcho(t, dial(t, f, echoPort))
 	})
 	run("the API server is gone", func(t *testing.T) {
+		t.Helper()
 		c := new(cluster)
 		f := c.forward(t)
 		conn, first := dial(t, f, echoPort), f.current()
@@ -286,6 +289,7 @@ func TestSilence(t *testing.T) {
 		requireEcho(t, dial(t, f, echoPort))
 	})
 	run("a pod that says nothing and a slow reader are not silence", func(t *testing.T) {
+		t.Helper()
 		idle, unread := dial(t, new(cluster).forward(t), echoPort), dial(t, new(cluster).forward(t), floodPort)
 		require.NoError(t, idle.SetReadDeadline(time.Now().Add(silence.Limit+2*silence.ProbeInterval)))
 		require.ErrorContains(t, readError(idle), "timeout")
@@ -296,6 +300,7 @@ func TestSilence(t *testing.T) {
 		require.Equal(t, strings.Repeat("x", floodSize), string(got))
 	})
 	run("an unread connection does not stop the others", func(t *testing.T) {
+		t.Helper()
 		c := new(cluster)
 		f := c.forward(t)
 		kept, unread := dial(t, f, echoPort), dial(t, f, floodPort)
