@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/chartflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
@@ -96,17 +97,8 @@ func (o *clusterOptions) values(now time.Time) (helm.Values, error) {
 	v := helm.Values{}
 	v.Put(o.ha, "global", "ha", "enabled")
 	v.Put(o.mtls, "global", "mtls", "enabled")
-	if o.registry != "" {
-		registry, err := cmdutil.Registry(o.registry)
-		if err != nil {
-			return nil, err
-		}
-		v.Put(registry, "global", "registry")
-	}
-	for _, expression := range o.set {
-		if err := v.Set(expression); err != nil {
-			return nil, cmdutil.FlagErrorf("--set: %w", err)
-		}
+	if err := chartflags.Apply(v, o.registry, o.set); err != nil {
+		return nil, err
 	}
 	if !o.ca.Given() {
 		return v, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/chartflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
@@ -151,20 +152,8 @@ func notRunning(ctx context.Context, cluster *kubernetes.Client, namespace strin
 
 // change applies the flags to the current values of the chart.
 func (opts *upgradeOptions) change(v helm.Values) error {
-	if opts.registry != "" {
-		registry, err := cmdutil.Registry(opts.registry)
-		if err != nil {
-			return err
-		}
-		v.Put(registry, "global", "registry")
-	}
 	if opts.ha != nil {
 		v.Put(*opts.ha, "global", "ha", "enabled")
 	}
-	for _, expression := range opts.set {
-		if err := v.Set(expression); err != nil {
-			return cmdutil.FlagErrorf("--set: %w", err)
-		}
-	}
-	return nil
+	return chartflags.Apply(v, opts.registry, opts.set)
 }

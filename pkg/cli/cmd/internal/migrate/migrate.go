@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/chartflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
@@ -92,28 +93,12 @@ func (opts *options) check() (err error) {
 			return err
 		}
 	}
-	if err := opts.change(helm.Values{}); err != nil {
+	o.Change = func(v helm.Values) error { return chartflags.Apply(v, opts.registry, opts.set) }
+	if err := o.Change(helm.Values{}); err != nil {
 		return err
 	}
-	o.Change, o.Timeout = opts.change, time.Duration(opts.timeout)*time.Second
+	o.Timeout = time.Duration(opts.timeout) * time.Second
 	return cmdutil.CheckTimeout(opts.timeout)
-}
-
-// change applies the flags to the values of the chart.
-func (opts *options) change(v helm.Values) error {
-	if opts.registry != "" {
-		registry, err := cmdutil.Registry(opts.registry)
-		if err != nil {
-			return err
-		}
-		v.Put(registry, "global", "registry")
-	}
-	for _, expression := range opts.set {
-		if err := v.Set(expression); err != nil {
-			return cmdutil.FlagErrorf("--set: %w", err)
-		}
-	}
-	return nil
 }
 
 func (opts *options) run(ctx context.Context) error {
