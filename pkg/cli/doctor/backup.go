@@ -3,9 +3,6 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/scrape"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
@@ -77,22 +75,6 @@ func (c *Cluster) forwardedMetrics(ctx context.Context, pod *corev1.Pod, port in
 		return "", err
 	}
 	defer forward.Close()
-	transport := &http.Transport{
-		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return forward.Dial(ctx, port) },
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/metrics", nil)
-	if err != nil {
-		return "", err
-	}
-	res, err := transport.RoundTrip(req)
-	if err != nil {
-		return "", err
-	}
-	defer res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("it answers with the status %d", res.StatusCode)
-	}
-	page, err := io.ReadAll(io.LimitReader(res.Body, maxMetrics))
+	page, err := scrape.Metrics(ctx, forward.To(port), maxMetrics)
 	return string(page), err
 }

@@ -3,14 +3,13 @@ package source
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/scrape"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -85,7 +84,7 @@ func ofInstance(i instances.Instance) Replica {
 		host, _, _ := net.SplitHostPort(i.Address)
 		port := strconv.Itoa(i.MetricsPort)
 		for _, host := range slices.Compact([]string{"127.0.0.1", host}) {
-			text, err = scrape(ctx, sidecarapi.At(net.JoinHostPort(host, port)).Dial)
+			text, err = readMetrics(ctx, sidecarapi.At(net.JoinHostPort(host, port)).Dial)
 			if err == nil {
 				break
 			}
@@ -108,7 +107,7 @@ func (s Source) ofPod(pod kubernetes.App) Replica {
 			return nil, err
 		}
 		defer forward.Close()
-		return scrape(ctx, forward.To(pod.MetricsPort()))
+		return readMetrics(ctx, forward.To(pod.MetricsPort()))
 	}
 	return r
 }
@@ -138,22 +137,8 @@ func (r Replica) Metrics(ctx context.Context) (text []byte, err error) {
 	return r.metrics(ctx)
 }
 
-func scrape(ctx context.Context, dial func(context.Context) (net.Conn, error)) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/metrics", nil)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Accept-Encoding", "identity") // to compress would cost the sidecar more than to send
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
-	res, err := transport.RoundTrip(req)
-	if err != nil {
-		return nil, err
-	}
-	defer res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("read the metrics: status %s", res.Status)
-	}
-	text, err := io.ReadAll(io.LimitReader(res.Body, maxMetrics+1))
+func readMetrics(ctx context.Context, dial func(context.Context) (net.Conn, error)) ([]byte, error) {
+	text, err := scrape.Metrics(ctx, dial, maxMetrics+1)
 	if len(text) > maxMetrics {
 		return nil, fmt.Errorf("the metrics are larger than %d MiB: set spec.metrics.http.increasedCardinality to false", maxMetrics>>20)
 	}
