@@ -108,8 +108,9 @@ securityContext:
   runAsNonRoot: {{ .root.Values.runAsNonRoot }}
   seccompProfile:
     type: {{ $global.seccompProfile | default "RuntimeDefault" }}
-  {{- with .fsGroup }}
-  fsGroup: {{ . }}
+  {{- /* OpenShift refuses a group outside the range of the namespace, and sets one itself. */}}
+  {{- if and .fsGroup (not (and (eq .fsGroup 65532) (.root.Capabilities.APIVersions.Has "security.openshift.io/v1"))) }}
+  fsGroup: {{ .fsGroup }}
   {{- end }}
 {{- with $global.nodeSelector }}
 nodeSelector:

@@ -14,11 +14,7 @@
 {{- $_ := set $values "resources" $backup.resources }}
 {{- $root := dict "Release" .Release "Capabilities" .Capabilities "Chart" .Chart "Values" $values }}
 {{- $ctx := dict "root" $root "service" "scheduler-backup" "name" "dapr-scheduler-backup" }}
-{{- $group := int64 $values.securityContext.fsGroup }}
-{{- /* OpenShift refuses a group outside the range of the namespace, and sets one itself. */}}
-{{- if not (and (eq $group 65532) (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
-{{- $_ := set $ctx "fsGroup" $group }}
-{{- end }}
+{{- $_ := set $ctx "fsGroup" (int64 $values.securityContext.fsGroup) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -10,10 +10,8 @@
 {{- $members = append $members (printf "%s=%s.dapr-placement-server.%s.svc%s:%v" $pod $pod $.Release.Namespace $global.dnsSuffix $.Values.ports.raftRPCPort) }}
 {{- end }}
 {{- $onDisk := not .Values.cluster.forceInMemoryLog }}
-{{- $group := int64 .Values.fsGroup }}
-{{- /* OpenShift refuses a group outside the range of the namespace, and sets one itself. */}}
-{{- if and $onDisk (not (and (eq $group 65532) (.Capabilities.APIVersions.Has "security.openshift.io/v1"))) }}
-{{- $_ := set $ctx "fsGroup" $group }}
+{{- if $onDisk }}
+{{- $_ := set $ctx "fsGroup" (int64 .Values.fsGroup) }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet

@@ -12,10 +12,8 @@
 {{- end }}
 {{- $onDisk := and .Values.etcdEmbed (not .Values.cluster.inMemoryStorage) }}
 {{- $password := and (not .Values.etcdEmbed) .Values.etcdClientPassword }}
-{{- $group := int64 .Values.securityContext.fsGroup }}
-{{- /* OpenShift refuses a group outside the range of the namespace, and sets one itself. */}}
-{{- if and $onDisk (not (and (eq $group 65532) (.Capabilities.APIVersions.Has "security.openshift.io/v1"))) }}
-{{- $_ := set $ctx "fsGroup" $group }}
+{{- if $onDisk }}
+{{- $_ := set $ctx "fsGroup" (int64 .Values.securityContext.fsGroup) }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
