@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"regexp"
 	"strconv"
 	"strings"
 
 	contrib "github.com/dapr/components-contrib/nameresolution"
+
+	"github.com/hyperdapr/dapr/pkg/internal/resolvers"
 )
 
 // NewKubernetes returns a resolver that builds the DNS name of an app's sidecar.
@@ -33,11 +34,11 @@ func (r *kubernetes) Init(_ context.Context, md contrib.Metadata) error {
 		r.template = "{{.ID}}-dapr.{{.Namespace}}.svc." + cmp.Or(domain, "cluster.local") + ":{{.Port}}"
 		return nil
 	}
-	field := regexp.MustCompile(`{{\s*\.(ID|Namespace|Port)\s*}}`)
-	if rest := field.ReplaceAllString(template, ""); strings.Contains(rest, "{{") {
+	plain, ok := resolvers.Template(template)
+	if !ok {
 		return fmt.Errorf("template %q: only {{.ID}}, {{.Namespace}} and {{.Port}} are possible", template)
 	}
-	r.template = field.ReplaceAllString(template, "{{.$1}}")
+	r.template = plain
 	return nil
 }
 

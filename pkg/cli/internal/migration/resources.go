@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -136,7 +135,7 @@ func checkConfiguration(subject string, c *resource.Configuration, f *Findings) 
 	}
 	settings, _ := resolver.Configuration.(map[string]any)
 	template, _ := settings["template"].(string)
-	if rest := regexp.MustCompile(`{{\s*\.(ID|Namespace|Port)\s*}}`).ReplaceAllString(template, ""); strings.Contains(rest, "{{") {
+	if _, ok := resolvers.Template(template); !ok {
 		f.problem("%s: the template of spec.nameResolution may use only {{.ID}}, {{.Namespace}} and {{.Port}}", subject)
 	}
 }
