@@ -69,7 +69,7 @@ func (c *Client) Apps(ctx context.Context, namespace string) ([]App, error) {
 	}
 	var apps []App
 	for i := range pods.Items {
-		if app, ok := fromPod(&pods.Items[i]); ok {
+		if app, ok := AppOf(&pods.Items[i]); ok {
 			apps = append(apps, app)
 		}
 	}
@@ -92,8 +92,8 @@ func sidecar(pod *corev1.Pod) *corev1.Container {
 	return nil
 }
 
-// fromPod reads an app's id and port from the arguments of its sidecar.
-func fromPod(pod *corev1.Pod) (App, bool) {
+// AppOf reads an app's id and port from the arguments of its sidecar. It reports false if the pod has none.
+func AppOf(pod *corev1.Pod) (App, bool) {
 	container := sidecar(pod)
 	if container == nil {
 		return App{}, false

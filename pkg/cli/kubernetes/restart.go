@@ -67,7 +67,7 @@ func (c *Client) ownersOf(ctx context.Context, namespace, id string) ([]Workload
 	}
 	var owners []Workload
 	for i := range pods.Items {
-		if app, ok := fromPod(&pods.Items[i]); !ok || app.ID != id || app.ended {
+		if app, ok := AppOf(&pods.Items[i]); !ok || app.ID != id || app.ended {
 			continue
 		}
 		w, err := c.ownerOf(ctx, &pods.Items[i])

@@ -258,7 +258,7 @@ func (m *Migration) rollBack(ctx context.Context) error {
 
 // awaitInjector admits pods, and waits until they get sidecars again.
 func (m *Migration) awaitInjector(ctx context.Context) error {
-	if err := m.admitPods(ctx); err != nil || len(m.record.Apps) == 0 {
+	if err := m.admitPods(ctx); err != nil {
 		return err
 	}
 	// Dapr's injector serves only controllers and some users, so only a real pod can show that it works.

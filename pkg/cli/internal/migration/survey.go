@@ -74,22 +74,15 @@ type sidecarPod struct {
 
 // listPods returns the pods that have a sidecar and have not ended, by NAMESPACE/ID.
 func (m *Migration) listPods(ctx context.Context, namespace string) (map[string][]sidecarPod, error) {
-	apps, err := m.cluster.Apps(ctx, namespace)
-	if err != nil {
-		return nil, err
-	}
 	pods, err := m.cluster.Clientset.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list pods: %w", err)
 	}
-	byName := make(map[string]*corev1.Pod, len(pods.Items))
-	for i := range pods.Items {
-		byName[pods.Items[i].Namespace+"/"+pods.Items[i].Name] = &pods.Items[i]
-	}
 	all := make(map[string][]sidecarPod)
-	for _, app := range apps {
-		if pod := byName[app.Namespace+"/"+app.Pod]; pod != nil && !app.Ended() {
-			all[app.Namespace+"/"+app.ID] = append(all[app.Namespace+"/"+app.ID], sidecarPod{pod, app})
+	for i := range pods.Items {
+		if app, ok := kubernetes.AppOf(&pods.Items[i]); ok && !app.Ended() {
+			name := app.Namespace + "/" + app.ID
+			all[name] = append(all[name], sidecarPod{&pods.Items[i], app})
 		}
 	}
 	return all, nil
