@@ -2,85 +2,16 @@ package added_test
 
 import (
 	"flag"
-	"os"
-	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 
-	"github.com/bufbuild/protocompile"
 	"github.com/dapr/durabletask-go/api/protos"
-	"github.com/stretchr/testify/require"
-	gengo "google.golang.org/protobuf/cmd/protoc-gen-go/internal_gengo"
-	"google.golang.org/protobuf/compiler/protogen"
-	"google.golang.org/protobuf/reflect/protodesc"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
-	"google.golang.org/protobuf/types/pluginpb"
+
+	"github.com/hyperdapr/dapr/test/prototest"
 )
 
 var update = flag.Bool("update", false, "write the Go code of the .proto files")
 
-// folder is in the names of the .proto files, which must be unique in a program.
-const folder = "dapr/added/"
-
-// TestGeneratedCode runs protoc-gen-go in the version of go.mod. The files import the descriptors that are linked.
 func TestGeneratedCode(t *testing.T) {
-	names, err := filepath.Glob("*.proto")
-	require.NoError(t, err)
-	require.NotEmpty(t, names)
-	req := new(pluginpb.CodeGeneratorRequest)
-	parameters := []string{"paths=source_relative", "Morchestration.proto=" + reflect.TypeFor[protos.TaskRouter]().PkgPath()}
-	for _, name := range names {
-		req.FileToGenerate = append(req.FileToGenerate, folder+name)
-		parameters = append(parameters, "M"+folder+name+"=./added")
-	}
-	req.Parameter = new(strings.Join(parameters, ","))
-	compiler := protocompile.Compiler{Resolver: protocompile.ResolverFunc(resolve), SourceInfoMode: protocompile.SourceInfoStandard}
-	files, err := compiler.Compile(t.Context(), req.GetFileToGenerate()...)
-	require.NoError(t, err)
-	listed := make(map[string]bool)
-	for _, file := range files {
-		list(req, file, listed)
-	}
-	plugin, err := protogen.Options{}.New(req)
-	require.NoError(t, err)
-	for _, file := range plugin.Files {
-		if file.Generate {
-			gengo.GenerateFile(plugin, file)
-		}
-	}
-	res := plugin.Response()
-	require.Empty(t, res.GetError())
-	require.Len(t, res.GetFile(), len(names))
-	for _, file := range res.GetFile() {
-		name := strings.TrimPrefix(file.GetName(), folder)
-		if *update {
-			require.NoError(t, os.WriteFile(name, []byte(file.GetContent()), 0o644))
-		}
-		have, err := os.ReadFile(name)
-		require.NoError(t, err)
-		require.Equal(t, file.GetContent(), string(have), "run this test with -update")
-	}
-}
-
-func resolve(path string) (protocompile.SearchResult, error) {
-	if name, ours := strings.CutPrefix(path, folder); ours {
-		source, err := os.Open(name) // the compiler closes it
-		return protocompile.SearchResult{Source: source}, err
-	}
-	linked, err := protoregistry.GlobalFiles.FindFileByPath(path)
-	return protocompile.SearchResult{Desc: linked}, err
-}
-
-// list adds a file to the request, after the files that it imports.
-func list(req *pluginpb.CodeGeneratorRequest, file protoreflect.FileDescriptor, listed map[string]bool) {
-	if listed[file.Path()] {
-		return
-	}
-	listed[file.Path()] = true
-	for i := range file.Imports().Len() {
-		list(req, file.Imports().Get(i).FileDescriptor, listed)
-	}
-	req.ProtoFile = append(req.ProtoFile, protodesc.ToFileDescriptorProto(file))
+	prototest.Check(t, "dapr/added/", *update, "Morchestration.proto="+reflect.TypeFor[protos.TaskRouter]().PkgPath())
 }
