@@ -44,6 +44,8 @@ type Options struct {
 	// Scope, if set, returns a text that keeps the app's reminders apart from those of other scopes, or "". The client
 	// calls it when it first needs reminders, until it succeeds or fails with the code DataLoss. Reminders wait meanwhile.
 	Scope func(context.Context) (string, error)
+	// Sidecar is the name under which this sidecar reports its work. Without it, its app never counts as idle.
+	Sidecar string
 	// Streams is the number of streams on which each host sends firings.
 	Streams int
 	// Patience is how long a call waits while no scheduler serves.
@@ -63,6 +65,8 @@ type Client struct {
 	turn          atomic.Uint32
 	// opened has a value after a stream for reminders has opened.
 	opened chan struct{}
+	// reconnected has a value after a connection has become ready.
+	reconnected chan struct{}
 	// callWaits gets a value, if somebody listens, whenever a call has found no scheduler.
 	callWaits chan struct{}
 	// started is the time of New, and reached that of the first connection, or nil.
@@ -96,7 +100,7 @@ func New(o Options) *Client {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	c := &Client{
 		o: o, wanted: make(chan struct{}), tried: make(chan struct{}), callWaits: make(chan struct{}), trouble: errNoAnswer, offerChanged: make(chan struct{}),
-		scopeWanted: make(chan struct{}), opened: make(chan struct{}, 1), started: time.Now(),
+		scopeWanted: make(chan struct{}), opened: make(chan struct{}, 1), reconnected: make(chan struct{}, 1), started: time.Now(),
 	}
 	if o.Scope != nil {
 		c.noScope = errNoScope
@@ -166,6 +170,22 @@ func (c *Client) Connected() []string {
 	slices.Sort(addresses)
 	return addresses
 }
+
+// Conn returns an open connection to a host, for our additions to the protocol. It returns nil if there is none, and
+// does not make the client connect.
+func (c *Client) Conn() grpc.ClientConnInterface {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, h := range c.hosts {
+		if h.conn.GetState() == connectivity.Ready {
+			return h.conn
+		}
+	}
+	return nil
+}
+
+// Reconnected returns a channel for one receiver. It has a value after a connection has opened, as to a new leader.
+func (c *Client) Reconnected() <-chan struct{} { return c.reconnected }
 
 // JobMetadata returns the metadata of requests about the app's jobs.
 func (c *Client) JobMetadata() *schedulerv1.JobMetadata {

@@ -162,6 +162,10 @@ func (c *Client) keep(ctx context.Context, h *host) {
 			c.warned.Store(false)
 			c.o.Log.Info("connected to the scheduler (" + h.address + ")")
 			c.try()
+			select {
+			case c.reconnected <- struct{}{}:
+			default:
+			}
 		case connectivity.TransientFailure:
 			c.failed(errors.New("there is no connection to " + h.address))
 		}

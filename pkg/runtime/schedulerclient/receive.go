@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/demand"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -167,6 +168,9 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 	defer cancel()
 
 	initial := &schedulerv1.WatchJobsRequestInitial{Namespace: c.o.Namespace, AppId: c.o.AppID}
+	if c.o.Sidecar != "" {
+		demand.Introduce(initial, c.o.Sidecar)
+	}
 	for _, actorType := range o.types {
 		initial.ActorTypes = append(initial.ActorTypes, o.scope.add(actorType))
 	}
