@@ -51,6 +51,8 @@ var flags = []struct {
 	{name: "scheduler-host-address", value: "localhost:1"},
 	{name: "scheduler-job-streams", value: "5"},
 	{name: "actors-disseminate-timeout", value: "20s"},
+	{name: "wake-on-call", value: "true"},
+	{name: "wake-timeout", value: "20s"},
 	{name: "actors-service", value: "placement:localhost:1"},
 	{name: "reminders-service", value: "scheduler:localhost:1"},
 	{name: "max-body-size", value: "8Mi"},

@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
@@ -66,6 +67,8 @@ type Options struct {
 	Registry string
 	// Scheduler keeps the reminders. It may be nil.
 	Scheduler *schedulerclient.Client
+	// Work counts the turns, and holds the calls of apps that are asleep. It may be nil.
+	Work *workload.Tracker
 	// WhyNoPlacement and WhyNoScheduler say how the sidecar gets what it lacks.
 	WhyNoPlacement, WhyNoScheduler string
 	Store                          fenced.Backend
@@ -97,6 +100,8 @@ type Block struct {
 	host      *host.Host
 	store     *fenced.Store
 	timers    *timers
+	// turns counts those that the app runs.
+	turns atomic.Int64
 
 	// declared has the types that the app has named last, also while they are not hosted.
 	declared atomic.Pointer[map[string]*declaration]
@@ -155,6 +160,7 @@ func New(o Options) *Block {
 		AppID: o.AppID, Namespace: o.Namespace, Placement: askingPlacement{b.placement, b}, State: b.store, Peers: o.Peers, Registry: o.Registry,
 		Authorize: b.authorize, Unanswered: b.suspectPeer, Rules: o.Rules, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
+	o.Work.AddSource(b.load)
 	b.timers = newTimers(o.Clock, b.fireTimer)
 	b.metrics = newMetrics(o.Metrics, b.host, b.timers)
 	if b.starting = b.asksApp(); !b.starting {

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -122,6 +123,8 @@ func (b *Block) errInvoke(actor Ref, err error) error {
 		return as(codeInvoke, http.StatusTooManyRequests, codes.ResourceExhausted)
 	case errors.Is(err, host.ErrCycle):
 		return as(codeInvoke, http.StatusInternalServerError, codes.Internal)
+	case errors.As(err, new(*workload.AsleepError)):
+		return as(codeInvoke, http.StatusInternalServerError, status.Code(err))
 	case errors.Is(err, placementclient.ErrNoPlacement):
 		return as("ERR_ACTOR_NO_PLACEMENT", http.StatusBadRequest, codes.Unavailable)
 	case errors.Is(err, placementclient.ErrNoHost):

@@ -46,6 +46,7 @@ func (b *Block) report(types []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reported = types
+	b.o.Work.AddActorTypes(types)
 	b.placement.SetTypes(slices.Concat(types, b.internal))
 }
 

@@ -126,6 +126,8 @@ type handler struct {
 
 // Turn implements host.Handler.
 func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, err error) {
+	h.beginTurn()
+	defer h.endTurn()
 	method, err := methodOf(c)
 	if err != nil {
 		return nil, host.Permanent(err)

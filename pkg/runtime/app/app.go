@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/nearest"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 
@@ -87,6 +88,8 @@ type Options struct {
 	Observe func(req *Request, resp *Response, took time.Duration)
 	// ObserveRPC is called after each call of a callback of a gRPC app, except its health check. It may be nil.
 	ObserveRPC func(method string, request, response any, err error, start time.Time)
+	// Work counts the calls, except those of Reserve and InvokeAnyway. It may be nil.
+	Work *workload.Tracker
 	// Logger may be nil.
 	Logger *slog.Logger
 }
@@ -139,6 +142,7 @@ type Channel struct {
 	grpc    *grpcApp      // nil for an HTTP app
 	slots   chan struct{} // one value for each running call; nil without a limit
 	health  *Health       // nil without health checks
+	endWork func()        // Options.Work.End, which would be allocated for each call
 }
 
 // New returns a channel. It connects on the first call.
@@ -146,7 +150,7 @@ func New(o Options) (*Channel, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
-	c := &Channel{options: o, address: net.JoinHostPort(o.Host, strconv.Itoa(o.Port))}
+	c := &Channel{options: o, address: net.JoinHostPort(o.Host, strconv.Itoa(o.Port)), endWork: o.Work.End}
 	if o.Protocol.IsHTTP() {
 		c.app = newHTTPApp(o, c.address)
 	} else {
@@ -192,7 +196,7 @@ func (c *Channel) Invoke(ctx context.Context, req *Request) (*Response, error) {
 	}
 	if resp.Body == nil {
 		release()
-	} else if c.slots != nil {
+	} else if c.slots != nil || c.options.Work != nil {
 		resp.Body = &releasingBody{ReadCloser: resp.Body, release: release}
 	}
 	return resp, nil
@@ -245,7 +249,25 @@ func (e unavailableError) GRPCStatus() *status.Status {
 	return status.New(codes.Unavailable, e.Error())
 }
 
+// acquire is admit for a call that counts as the app's work, also while it waits.
 func (c *Channel) acquire(ctx context.Context) (release func(), err error) {
+	c.options.Work.Begin()
+	free, err := c.admit(ctx)
+	switch {
+	case err != nil:
+		c.endWork()
+		return nil, err
+	case c.slots == nil:
+		return c.endWork, nil
+	}
+	return func() {
+		free()
+		c.endWork()
+	}, nil
+}
+
+// admit waits until the app may get another call.
+func (c *Channel) admit(ctx context.Context) (release func(), err error) {
 	if c.health != nil && !c.health.Healthy() {
 		if c.health.waitChecked(ctx); !c.health.Healthy() {
 			return nil, ErrUnhealthy

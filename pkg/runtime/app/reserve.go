@@ -7,7 +7,7 @@ import (
 
 // Reserve waits and fails as Invoke does before it sends a call. Send the call with InvokeAnyway, and call release
 // when it should no longer count towards MaxConcurrency.
-func (c *Channel) Reserve(ctx context.Context) (release func(), err error) { return c.acquire(ctx) }
+func (c *Channel) Reserve(ctx context.Context) (release func(), err error) { return c.admit(ctx) }
 
 type checkKey struct{}
 

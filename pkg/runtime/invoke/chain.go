@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 )
 
 // Sidecars tell each other about retries, so that those of several sidecars in a row add up and
@@ -96,6 +97,7 @@ type attempts struct {
 	stream    bool    // the answer may be silent for long, so there is no time-out
 	marked    bool    // the call is for a session of "dapr run --join"
 	body      *replay // of a streamed request that may be repeated, or nil
+	hold      workload.Hold
 	count     int
 	reached   bool // an attempt may have reached the app
 	consumed  bool // an attempt has read from a body that can be read only once

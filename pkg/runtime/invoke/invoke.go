@@ -26,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
@@ -73,6 +74,8 @@ type Options struct {
 	// Tracer makes a span for each call of the app. It may be nil.
 	Tracer *tracing.Tracer
 	Log    *slog.Logger
+	// Work holds the calls of apps that are asleep. It may be nil.
+	Work *workload.Tracker
 	// Hooks is nil outside "dapr test".
 	Hooks testhooks.Hooks
 }
@@ -302,7 +305,7 @@ func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*ap
 	metrics := b.metrics.callee(c.appID)
 	sent := false
 	resp, err := b.call(ctx, &b.toSidecar, c.appID, req, func(ctx context.Context, a *attempts) (resp *app.Response, err error) {
-		err = b.reach(ctx, c, func(err error) bool { return a.harmless(req, err) }, func(to peer.Target) (err error) {
+		err = b.reachOrWake(ctx, c, &a.hold, func(err error) bool { return a.harmless(req, err) }, func(to peer.Target) (err error) {
 			sent = true
 			metrics.sent(unaryType)
 			start := time.Now()

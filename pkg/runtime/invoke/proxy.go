@@ -61,7 +61,7 @@ func (b *Block) ProxyFromApp(_ any, in grpc.ServerStream) error {
 	metrics := b.metrics.callee(c.appID)
 	metrics.sent(streamType)
 	err = p.forward(b.target(&b.toSidecar, c.appID, p.attempts, p.replayable), b.recordedProxy(c.appID, func(ctx context.Context, p *proxied) (answer *proxyAnswer, err error) {
-		err = b.reach(ctx, c, func(error) bool { return p.replayable() }, func(to peer.Target) error {
+		err = b.reachOrWake(ctx, c, &p.hold, func(error) bool { return p.replayable() }, func(to peer.Target) error {
 			conn, release, err := b.peers.Conn(to)
 			if err != nil {
 				return err

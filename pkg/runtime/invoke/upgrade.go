@@ -32,9 +32,22 @@ type tunnels struct {
 	ended bool
 }
 
-// AdmitUpgrade counts an upgraded connection until leave is called. The context ends with EndStreams. It
-// implements peer.Upgrader.
+// AdmitUpgrade counts an upgraded connection to the app until leave is called, also as its work. The context ends
+// with EndStreams. It implements peer.Upgrader.
 func (b *Block) AdmitUpgrade(ctx context.Context) (_ context.Context, leave func(), err error) {
+	ctx, closed, err := b.admitTunnel(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	b.o.Work.Begin()
+	return ctx, sync.OnceFunc(func() {
+		closed()
+		b.o.Work.End()
+	}), nil
+}
+
+// admitTunnel counts an upgraded connection from or to the app against their limit.
+func (b *Block) admitTunnel(ctx context.Context) (_ context.Context, leave func(), err error) {
 	t := &b.tunnels
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,7 +89,7 @@ func offeredUpgrade(r *http.Request) string {
 
 // serveUpgrade answers a request with an Upgrade. It returns after the handshake.
 func (b *Block) serveUpgrade(w http.ResponseWriter, r *http.Request, target string, req *app.Request) error {
-	open, leave, err := b.AdmitUpgrade(context.WithoutCancel(r.Context()))
+	open, leave, err := b.admitTunnel(context.WithoutCancel(r.Context()))
 	if err != nil {
 		return errUpgrade(target, err)
 	}

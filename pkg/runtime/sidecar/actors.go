@@ -21,7 +21,7 @@ func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor
 		WaitApp:          s.ready.WaitAppAlive, SetReady: func(reason string) { s.ready.Set(health.TargetActors, reason) }, CheckAccess: s.invoke.CheckAccess,
 		DialPlacement: s.placementDialer(), WhyNoPlacement: s.o.whyNoPlacement(), Round: s.o.DisseminateTimeout,
 		Peers:     peer.ClientOptions{Credentials: s.identity.peers(), MaxBodySize: s.o.messageLimit(), DisableDirect: s.o.DisableDirect},
-		Scheduler: s.scheduler, WhyNoScheduler: s.o.whyNoScheduler(), Store: states, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Kept: s.kept,
+		Scheduler: s.scheduler, Work: s.work, WhyNoScheduler: s.o.whyNoScheduler(), Store: states, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Kept: s.kept,
 		MaxBodySize: s.o.messageLimit(), Grace: s.o.GracefulShutdown, Rules: rules, Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
 	}
 	if s.o.Mode == ModeStandalone {

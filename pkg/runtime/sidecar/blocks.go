@@ -58,7 +58,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 	s.invoke = invoke.New(invoke.Options{
 		AppID: s.o.AppID, Namespace: s.o.Namespace, App: s.app, Middleware: s.middleware.ForApp, OpenResolver: s.openResolver, InternalPort: portOf(s.listeners.internal),
 		HostAddress: s.hostAddress(), Credentials: s.identity.peers(), DisableDirect: s.o.DisableDirect, MaxBodySize: s.o.messageLimit(), Rules: rules, Metrics: s.metrics, Tracer: s.tracer, Log: s.log,
-		Sessions: s.sessions, Hooks: hooks,
+		Sessions: s.sessions, Work: s.work, Hooks: hooks,
 	})
 	eventGrace := s.o.BlockShutdown + s.o.GracefulShutdown // subscriptions and bindings end when the block begins
 	events := pubsub.New(pubsub.Options{

@@ -118,6 +118,10 @@ func (s *Sidecar) runParts(ctx context.Context, set *resource.Settings, reload <
 			s.actors.Run(actorsCtx)
 			return nil
 		})
+		startActors(func() error { // it ends after the last call, and before the connection to the scheduler
+			s.work.Run(actorsCtx)
+			return nil
+		})
 		startServing(func() error { return s.announceReady(serveCtx) })
 		startReceiving(func() error { return s.receive(receiveCtx, ending) })
 		each(s.blocks, func(b block.Worker) {

@@ -121,6 +121,10 @@ type Options struct {
 	SchedulerStreams int
 	// DisseminateTimeout limits a round in which placement moves actors.
 	DisseminateTimeout time.Duration
+	// WakeOnCall makes invocations and actor calls wake this app when it is scaled to zero.
+	WakeOnCall bool
+	// WakeTimeout is how long the sidecar holds a call until another app has woken. With 0, it holds none.
+	WakeTimeout time.Duration
 	// LocalService is the folder of the local service, which has placement and the scheduler unless a flag
 	// names them or turns them off. LocalStarter is where "dapr run" starts that service on request. It sets
 	// both, by environment variables.

@@ -23,6 +23,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 )
 
 // longestPauseWait limits how long a request to pause waits for the app.
@@ -37,6 +38,7 @@ type pause struct {
 	gate   app.Gate
 	actors *actor.Block
 	ready  *health.Readiness
+	work   *workload.Tracker
 	log    *slog.Logger
 	// noEvents is set while the app gets no events.
 	noEvents atomic.Bool
@@ -118,7 +120,7 @@ func (p *pause) setNoEvents(none bool) {
 	p.ready.Set(health.TargetPause, reason)
 }
 
-// intercept makes the events of streaming subscriptions pass the gate. The streams stay open in a
+// intercept makes the events of streaming subscriptions pass the gate, and count as work. The streams stay open in a
 // pause, because many apps take the end of one for a fatal error.
 func (p *pause) intercept(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	if info.FullMethod != runtimev1.Dapr_SubscribeTopicEventsAlpha1_FullMethodName {
@@ -149,6 +151,7 @@ func (s *gatedStream) SendMsg(m any) error {
 		if err != nil {
 			return err
 		}
+		s.pause.work.Begin()
 		s.mu.Lock()
 		s.unanswered = append(s.unanswered, leave)
 		s.mu.Unlock()
@@ -173,6 +176,7 @@ func (s *gatedStream) finish(n int) {
 	n = min(n, len(s.unanswered))
 	for _, leave := range s.unanswered[:n] {
 		leave()
+		s.pause.work.End()
 	}
 	s.unanswered = s.unanswered[n:]
 }

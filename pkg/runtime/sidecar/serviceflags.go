@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 )
 
@@ -35,6 +36,8 @@ func (o *Options) addServiceFlags(f *pflag.FlagSet) *serviceFlags {
 	f.StringVar(&s.reminders, "reminders-service", "", "scheduler:ADDRESSES, in place of --"+schedulerFlag)
 	f.IntVar(&o.SchedulerStreams, "scheduler-job-streams", schedulerclient.DefaultStreams, "number of streams on which each scheduler sends jobs and reminders")
 	f.DurationVar(&o.DisseminateTimeout, "actors-disseminate-timeout", defaultDisseminateTimeout, "how long placement may take to move actors")
+	f.BoolVar(&o.WakeOnCall, "wake-on-call", false, "invocations and actor calls wake this app when it is scaled to zero")
+	f.DurationVar(&o.WakeTimeout, "wake-timeout", workload.DefaultWakeTimeout, "how long a call waits until another app has woken; 0: it fails without waking the app")
 	return s
 }
 
@@ -63,6 +66,13 @@ func (o *Options) readServices(s *serviceFlags, given func(string) bool, env Loo
 	if o.DisseminateTimeout <= 0 {
 		o.Warnings = append(o.Warnings, fmt.Sprintf("flag --actors-disseminate-timeout %s has no effect: use a time above zero, such as 30s", o.DisseminateTimeout))
 		o.DisseminateTimeout = defaultDisseminateTimeout
+	}
+	if o.WakeTimeout < 0 {
+		o.Warnings = append(o.Warnings, fmt.Sprintf("flag --wake-timeout %s has no effect: use a time such as 60s, or 0 to hold no calls", o.WakeTimeout))
+		o.WakeTimeout = workload.DefaultWakeTimeout
+	}
+	if why := o.whyNoScheduler(); o.WakeOnCall && why != "" {
+		o.Warnings = append(o.Warnings, "flag --wake-on-call has no effect, because "+why)
 	}
 }
 

@@ -16,7 +16,9 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
 	"github.com/hyperdapr/dapr/pkg/localservice"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -102,13 +104,13 @@ func replicas(ctx context.Context, addresses []string, lookup func(context.Conte
 }
 
 // newScheduler returns the client of the scheduler. It returns nil if the sidecar has none; Options.whyNoScheduler
-// then says why.
-func (s *Sidecar) newScheduler() *schedulerclient.Client {
+// then says why. name tells this sidecar from the other replicas.
+func (s *Sidecar) newScheduler(name string) *schedulerclient.Client {
 	if s.o.whyNoScheduler() != "" {
 		return nil
 	}
 	o := schedulerclient.Options{
-		Namespace: cmp.Or(s.o.Namespace, "default"), AppID: s.o.AppID, Addresses: s.o.SchedulerAddresses, Streams: s.o.SchedulerStreams,
+		Namespace: cmp.Or(s.o.Namespace, "default"), AppID: s.o.AppID, Sidecar: name, Addresses: s.o.SchedulerAddresses, Streams: s.o.SchedulerStreams,
 		Dial: func(address string) (*grpc.ClientConn, error) { return s.dialService(security.Scheduler, address) },
 		Log:  telemetry.Scope(s.base, "dapr.runtime.scheduler"),
 	}
@@ -121,6 +123,18 @@ func (s *Sidecar) newScheduler() *schedulerclient.Client {
 		}
 	}
 	return schedulerclient.New(o)
+}
+
+// newTracker returns what reports the app's work to the scheduler. It returns nil without a scheduler, and in a test
+// run, which nothing scales.
+func (s *Sidecar) newTracker(name string) *workload.Tracker {
+	if s.scheduler == nil || s.test != nil {
+		return nil
+	}
+	return workload.New(workload.Options{
+		App: wakeup.App{Namespace: s.o.Namespace, AppID: s.o.AppID}, Sidecar: name, Scheduler: s.scheduler,
+		WakeOnCall: s.o.WakeOnCall, WakeTimeout: s.o.WakeTimeout, Log: telemetry.Scope(s.base, "dapr.runtime.scheduler"),
+	})
 }
 
 // startScheduler starts the client of the scheduler, which runs until ctx ends.

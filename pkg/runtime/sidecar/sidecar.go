@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
 	"github.com/hyperdapr/dapr/pkg/runtime/metadata"
 	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
@@ -78,6 +79,7 @@ type Sidecar struct {
 	app        *app.Channel            // nil when the app takes no calls
 	sessions   *sessions.Registry      // nil unless "dapr run --join" is allowed
 	scheduler  *schedulerclient.Client // nil without a scheduler
+	work       *workload.Tracker       // nil without a scheduler
 	blocks     []block.Block
 	secrets    *secret.Block
 	middleware *middleware.Block
@@ -163,14 +165,16 @@ func (s *Sidecar) join() (err error) {
 
 // build creates the parts, but starts none of them.
 func (s *Sidecar) build(more []block.Block) (err error) {
-	s.pause = &pause{key: rand.Text(), ready: s.ready, log: s.log}
+	name := rand.Text()
+	s.scheduler = s.newScheduler(name)
+	s.work = s.newTracker(name)
+	s.pause = &pause{key: rand.Text(), ready: s.ready, work: s.work, log: s.log}
 	if s.sessions, err = s.newSessions(); err != nil {
 		return err
 	}
 	if s.app, err = s.newApp(); err != nil {
 		return err
 	}
-	s.scheduler = s.newScheduler()
 	s.blocks = append(s.newBlocks(), more...)
 	if s.sessions != nil {
 		s.blocks = append(s.blocks, s.sessions)

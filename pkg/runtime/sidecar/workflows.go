@@ -21,7 +21,7 @@ func (s *Sidecar) newWorkflows(states *state.Block) (*access.Policies, *signing.
 	policies := access.New(access.Options{AppID: s.o.AppID, MTLS: own != nil, Log: log, Metrics: s.metrics})
 	signer := signing.New(signing.Options{AppID: s.o.AppID, Namespace: s.o.Namespace, Identity: own, Log: log, Metrics: s.metrics})
 	return policies, signer, workflow.New(workflow.Options{
-		AppID: s.o.AppID, Namespace: s.o.Namespace, Store: states, Actors: s.actors, Scheduler: s.scheduler, Gate: &s.pause.gate,
+		AppID: s.o.AppID, Namespace: s.o.Namespace, Store: states, Actors: s.actors, Scheduler: s.scheduler, Work: s.work, Gate: &s.pause.gate,
 		WhyNoPlacement: s.o.whyNoPlacement(), WhyNoScheduler: s.o.whyNoScheduler(), MaxBodySize: s.o.messageLimit(),
 		Access: policies, Signer: signer, MCP: s.mcp, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Tracer: s.tracer, Log: s.base, Metrics: s.metrics,
 	})

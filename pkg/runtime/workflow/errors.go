@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -38,7 +39,8 @@ func (o operation) fail(subject string, err error) error {
 		return nil
 	}
 	cause := apierror.From(err)
-	if cause.HTTP == http.StatusBadRequest && cause.Code != noCode {
+	refused := cause.HTTP == http.StatusBadRequest || cause.HTTP == http.StatusTooManyRequests
+	if refused && cause.Code != noCode {
 		return cause
 	}
 	e := apierror.New(o.code, http.StatusInternalServerError, codes.Internal, "%s: %w", fmt.Sprintf(o.what, subject), cause)
@@ -85,6 +87,8 @@ func explained(ctx context.Context, appID string, err error) error {
 		return errNoStore(err)
 	case errors.Is(err, record.ErrInvalid):
 		return errInvalid(codeBadRequest, "%w", err)
+	case errors.As(err, new(*workload.AsleepError)):
+		return apierror.New(workflowapi.CodeNoWorker, http.StatusServiceUnavailable, codes.Unavailable, "%s", err.Error())
 	case errors.Is(err, engine.ErrNoWorker):
 		return apierror.New(workflowapi.CodeNoWorker, http.StatusServiceUnavailable, codes.Unavailable,
 			"no worker of the app %s is connected to a sidecar: start the app's workflow runtime, and check that it uses its sidecar's gRPC port", appID)

@@ -1,7 +1,6 @@
 package workflow
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -67,7 +66,10 @@ func (b *Block) do(ctx context.Context, metric string, n need, f func(context.Co
 		defer cancel(nil)
 		defer context.AfterFunc(b.serving, func() { cancel(errStopping) })()
 	}
-	return explained(ctx, cmp.Or(n.otherApp, b.o.AppID), f(ctx))
+	if n.otherApp != "" {
+		return explained(ctx, n.otherApp, b.inOtherApp(ctx, n.otherApp, f))
+	}
+	return explained(ctx, b.o.AppID, f(ctx))
 }
 
 // on is do for an operation on an existing instance.
@@ -113,6 +115,9 @@ func (b *Block) create(ctx context.Context, req *protos.CreateInstanceRequest) e
 	}
 	if md, ok := metadata.FromIncomingContext(ctx); ok {
 		ctx = tracing.NewContext(ctx, tracing.FromMetadata(md))
+	}
+	if err := b.checkQuota(ctx); err != nil {
+		return err
 	}
 	return b.do(ctx, observe.Create, n, func(ctx context.Context) error {
 		end := b.observer.Creating(ctx, req)
@@ -175,6 +180,9 @@ func (b *Block) purge(ctx context.Context, req *protos.PurgeInstancesRequest) (c
 func (b *Block) rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRequest) (id string, err error) {
 	n, err := b.needFor(req, services)
 	if err != nil {
+		return "", err
+	}
+	if err := b.checkQuota(ctx); err != nil {
 		return "", err
 	}
 	err = b.do(ctx, "", n, func(ctx context.Context) (err error) {

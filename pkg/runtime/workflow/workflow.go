@@ -25,6 +25,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/access"
@@ -53,6 +54,8 @@ type Options struct {
 	Scheduler *schedulerclient.Client
 	// WhyNoPlacement and WhyNoScheduler say how the sidecar gets what it lacks.
 	WhyNoPlacement, WhyNoScheduler string
+	// Work counts the turns and the activities, wakes other apps, and knows whether the namespace is full. It may be nil.
+	Work *workload.Tracker
 	// Gate is passed by each activity, so that whoever stops the app can wait for it.
 	Gate *app.Gate
 	// MaxBodySize limits a message to or from a worker, in bytes. 0 means 4 MiB.
@@ -130,7 +133,7 @@ func New(o Options) *Block {
 		Stalls: func() bool { return strings.EqualFold(b.config.Load().Spec.Workflow.OnCodeMismatch, "stall") },
 	})
 	b.activities = activity.New(activity.Options{
-		AppID: o.AppID, Namespace: o.Namespace, Workers: activityWorkers{b.pool, b}, Placement: o.Actors.Placement(), Peers: o.Actors.Host(),
+		AppID: o.AppID, Namespace: o.Namespace, Workers: activityWorkers{b.pool, b}, Placement: wakingPlacement{o.Actors.Placement(), b}, Peers: o.Actors.Host(),
 		Deliver: func(ctx context.Context, appID, instanceID, executionID string, result *protos.HistoryEvent) error {
 			return b.engine.Deliver(ctx, appID, instanceID, executionID, result)
 		},
@@ -138,8 +141,8 @@ func New(o Options) *Block {
 		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
 	b.engine = engine.New(engine.Options{
-		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: turnWorkers{b.pool, b.matcher, o.MCP}, Activities: b.activities, Scheduler: o.Scheduler,
-		Actors: o.Actors.Host(), Placement: o.Actors.Placement(),
+		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
+		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(),
 		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	return b

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -37,7 +38,7 @@ const callerHeader, callerNamespaceHeader = "Dapr-Caller-App-Id", "Dapr-Caller-N
 // Call runs a call on the sidecar that hosts its actor, and may change the header of its request. The response
 // has no Body, and is nil for a reminder or a timer on another sidecar.
 //
-// A call that has not run is repeated while its actor moves or its host is away. One that may have run is repeated
+// A call that has not run is repeated while its actor moves, its host is away or its app wakes. One that may have run is repeated
 // only by a declared policy, and only if it is a method. An error is the Handler's, Placement's, one of this
 // package, or the gRPC status that another sidecar has sent, whose message is complete for the app.
 //
@@ -91,6 +92,7 @@ type route struct {
 	builtIn *resiliency.Policy // replaces the built-in retries, unless it is nil
 	retries int                // the built-in ones of all attempts, so that declared ones do not multiply them
 	silent  time.Duration      // how long its attempts have waited in vain for a connection
+	hold    workload.Hold
 }
 
 // deliver tries the call until it has run, or the built-in retries are used up.
@@ -100,11 +102,34 @@ func (r *route) deliver(ctx context.Context) (*app.Response, error) {
 		if err == nil {
 			return resp, nil
 		}
+		woken, asleep := r.wake(ctx, err)
+		if asleep != nil {
+			return nil, asleep
+		}
+		if woken {
+			r.retries, r.silent = 0, 0
+			continue
+		}
 		pause, again := r.next(err)
 		if !again || !backoff.Sleep(ctx, pause) {
 			return nil, err
 		}
 	}
+}
+
+// waker is a Placement that can wake the app of an actor type.
+type waker interface {
+	// AwaitHost is workload.Tracker.Await for an actor whose type has no host.
+	AwaitHost(ctx context.Context, hold *workload.Hold, a Actor) (woken bool, err error)
+}
+
+// wake holds the call of a method that has found no host, if that wakes an app. A firing waits in the scheduler instead.
+func (r *route) wake(ctx context.Context, err error) (woken bool, _ error) {
+	w, canWake := r.host.o.Placement.(waker)
+	if !canWake || r.call.Reminder != nil || !errors.Is(err, placementclient.ErrNoHost) {
+		return false, nil
+	}
+	return w.AwaitHost(ctx, &r.hold, r.call.Actor)
 }
 
 // next reports whether a built-in retry follows an error, and when.

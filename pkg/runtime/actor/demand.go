@@ -1,0 +1,40 @@
+package actor
+
+import (
+	"context"
+
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
+)
+
+func (b *Block) beginTurn() {
+	b.turns.Add(1)
+	b.o.Work.Touch()
+}
+
+func (b *Block) endTurn() {
+	b.o.Work.Touch()
+	b.turns.Add(-1)
+}
+
+// load counts the calls that wait in the mailboxes of the app's actors, and those that the app runs.
+func (b *Block) load() (queued, running int) {
+	pending := 0
+	for _, c := range b.host.Counts() {
+		pending += c.Pending
+	}
+	running = int(b.turns.Load())
+	return max(pending-running, 0), running
+}
+
+// AwaitHost holds a call while the app of its actor wakes. The block for workflows does that itself for its types.
+func (p askingPlacement) AwaitHost(ctx context.Context, hold *workload.Hold, actor Ref) (woken bool, err error) {
+	if reserved.Is(actor.Type) {
+		return false, nil
+	}
+	return p.block.o.Work.Await(ctx, hold, wakeup.Target{ActorType: actor.Type}, func(ctx context.Context) bool {
+		hosts, _ := p.Hosts(ctx, actor.Type) // without tables there are none
+		return len(hosts) > 0
+	})
+}

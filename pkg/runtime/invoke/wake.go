@@ -1,0 +1,49 @@
+package invoke
+
+import (
+	"context"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
+	"github.com/hyperdapr/dapr/pkg/runtime/peer"
+)
+
+// reachOrWake is reach, but holds a call that no replica has got while its app wakes, if calls wake that app.
+func (b *Block) reachOrWake(ctx context.Context, c callee, hold *workload.Hold, again func(error) bool, f func(peer.Target) error) error {
+	for {
+		arrived := false
+		err := b.reach(ctx, c, again, func(to peer.Target) error {
+			err := f(to)
+			arrived = arrived || mayHaveArrived(err)
+			return err
+		})
+		if err == nil || arrived || !again(err) {
+			return err
+		}
+		target := wakeup.Target{App: wakeup.App{Namespace: c.namespace, AppID: c.appID}}
+		woken, asleep := b.o.Work.Await(ctx, hold, target, func(ctx context.Context) bool { return b.hasReplica(ctx, c) })
+		if asleep != nil {
+			return asleep
+		}
+		if !woken {
+			return err
+		}
+	}
+}
+
+// hasReplica reports whether a sidecar of the app accepts a connection. That is a new one, which looks up its name
+// again. In a cluster, the name has only the addresses of pods that are ready.
+func (b *Block) hasReplica(ctx context.Context, c callee) bool {
+	to, err := b.resolve(ctx, c)
+	if err != nil {
+		return false
+	}
+	if err := b.peers.Reach(ctx, to); err != nil {
+		b.handleUnavailable(c, to, status.Error(codes.Unavailable, err.Error()))
+		return false
+	}
+	return true
+}
