@@ -281,6 +281,16 @@ var table = []Annotation{
 		read:  into(maybe(trimmed), func(c *Config) **string { return &c.SchedulerAddress }),
 	},
 	{
+		Name: "wake-on-call", Default: "false", Flag: "--wake-on-call",
+		About: "invocations and actor calls wake this app when it is scaled to zero; the app must have run once with this annotation",
+		read:  into(truth, func(c *Config) *bool { return &c.WakeOnCall }),
+	},
+	{
+		Name: "wake-timeout", Flag: "--wake-timeout",
+		About: "how long a call of this app waits until another app has woken; 0: it fails without waking the app",
+		read:  into(duration, func(c *Config) *string { return &c.WakeTimeout }),
+	},
+	{
 		Name: "unix-domain-socket-path", Flag: "--unix-domain-socket",
 		About: "a folder in the app's containers; the APIs listen on unix sockets there instead of ports",
 		read:  into(folder, func(c *Config) *string { return &c.UnixDomainSocketPath }),

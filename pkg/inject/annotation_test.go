@@ -47,6 +47,8 @@ var samples = map[string][2]string{
 	"placement-host-address":           {"placement:1"},
 	"actors-disseminate-timeout":       {"9s"},
 	"scheduler-host-address":           {"scheduler:1"},
+	"wake-on-call":                     {"true", ""},
+	"wake-timeout":                     {"9s"},
 	"unix-domain-socket-path":          {"/sockets", socketFolder},
 }
 

@@ -97,6 +97,8 @@ func (c *Config) args(s *Settings) []string {
 	a.text("--actors-disseminate-timeout", c.ActorsDisseminateTimeout)
 	a.text("--app-binding-options-timeout", c.BindingOptionsTimeout)
 	a.text("--scheduler-host-address", c.schedulerAddress(s))
+	a.when(c.WakeOnCall, "--wake-on-call")
+	a.text("--wake-timeout", c.WakeTimeout)
 	a.text("--disable-init-endpoints", c.DisableInitEndpoints)
 	return a
 }

@@ -60,6 +60,8 @@ type Config struct {
 	PlacementAddress          *string // empty: no placement
 	SchedulerAddress          *string // empty: no scheduler
 	ActorsDisseminateTimeout  string
+	WakeOnCall                bool
+	WakeTimeout               string
 	UnixDomainSocketPath      string
 	PluggableComponents       []string
 	ComponentsSocketsFolder   string
