@@ -39,6 +39,13 @@ type ETagPredictor interface {
 	NextETag(etag string, metadata map[string]string) string
 }
 
+// FencedWriter is a driver with a faster way for transactions that have a fence: see Operation.NewETag.
+type FencedWriter interface {
+	// MultiFenced blocks and fails as Multi does. It returns the new ETag of the first operation's key, or "" if that
+	// operation is a delete. It is called concurrently.
+	MultiFenced(ctx context.Context, operations []contrib.TransactionalStateOperation) (etag string, err error)
+}
+
 // ActorStore describes the store that keeps the state of actors.
 type ActorStore struct {
 	Name string

@@ -57,6 +57,10 @@ type Operation struct {
 	// Type is "upsert" or "delete". A delete ignores Value, JSON and ContentType.
 	Type string
 	SaveRequest
+	// NewETag marks a transaction's first operation as its fence, if it is not nil. That operation must have a condition,
+	// and transactions with fences of different keys must share no key. After a fence's upsert has succeeded, NewETag
+	// gets the ETag of the key, if the driver is a FencedWriter.
+	NewETag *string
 }
 
 // Save writes values. If one write fails, the others can still succeed. If a key is in several requests, it
@@ -204,13 +208,32 @@ func (s *store) transact(ctx context.Context, operations []Operation, metadata m
 		return nil
 	}
 
-	err = doWrite(ctx, s.target, opTransaction, func(ctx context.Context) error {
-		return s.transactional.Multi(ctx, &contrib.TransactionalStateRequest{Operations: steps, Metadata: metadata})
-	})
+	if fenced, ok := s.driver.(FencedWriter); ok && operations[0].NewETag != nil {
+		err = s.transactFenced(ctx, fenced, steps, operations[0].NewETag)
+	} else {
+		err = doWrite(ctx, s.target, opTransaction, func(ctx context.Context) error {
+			return s.transactional.Multi(ctx, &contrib.TransactionalStateRequest{Operations: steps, Metadata: metadata})
+		})
+	}
 	if err != nil {
 		return errTransaction(s.name, err)
 	}
 	return nil
+}
+
+func (s *store) transactFenced(ctx context.Context, driver FencedWriter, steps []contrib.TransactionalStateOperation, newETag *string) error {
+	var written atomic.Pointer[string] // an attempt that took too long can still run
+	err := doWrite(ctx, s.target, opTransaction, func(ctx context.Context) error {
+		etag, err := driver.MultiFenced(ctx, steps)
+		if err == nil {
+			written.Store(&etag)
+		}
+		return err
+	})
+	if err == nil {
+		*newETag = *written.Load()
+	}
+	return err
 }
 
 // noVersion is the etag with which apps create a key only if it is missing. No value has it, and Dapr's drivers for

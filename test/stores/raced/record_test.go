@@ -35,6 +35,7 @@ const workflowType = "dapr.internal.default.app.workflow"
 func TestWorkflowRecords(t *testing.T) {
 	t.Parallel()
 	postgres := servers.Postgres(t)
+	t.Run("shared commits", func(t *testing.T) { testSharedCommits(t, postgres) })
 	for name, s := range map[string]component.Spec{
 		"memory":        spec("state.in-memory", "v1", map[string]string{}),
 		"SQLite":        spec("state.sqlite", "v1", map[string]string{"connectionString": unsyncedSQLite(t), "tableName": "other"}),

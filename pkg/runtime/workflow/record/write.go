@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,7 +106,7 @@ func (w *writer) transact(ctx context.Context, next *metadata, operations []stat
 	if err := w.learnETag(ctx); err != nil {
 		return err
 	}
-	fence := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: metadataKey}}
+	fence := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: metadataKey}, NewETag: new(string)}
 	if fence.ETag = in.etag; next != nil {
 		fence.Type, fence.Value, fence.Metadata = upsert, next.encode(rand.Uint64()), w.forever
 	}
@@ -126,7 +127,7 @@ func (w *writer) transact(ctx context.Context, next *metadata, operations []stat
 		}
 	}
 	if in.row, in.etag, in.meta = fence.Value, "", (metadata{}); next != nil {
-		in.meta, in.etag = *next, w.store.NextETag(fence.ETag, fence.Metadata)
+		in.meta, in.etag = *next, cmp.Or(*fence.NewETag, w.store.NextETag(fence.ETag, fence.Metadata))
 		in.meta.fromDapr = false
 	}
 	return nil

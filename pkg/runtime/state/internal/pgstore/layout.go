@@ -21,7 +21,9 @@ type layout struct {
 	etag, updated, expires string
 	// firstETag and nextETag are the SQL for a new row and for a changed one. They are empty if the server sets the column.
 	firstETag, nextETag string
-	parseETag           func(string) (string, error)
+	// writtenETag is the SQL for the etag of a row that the statement has just written.
+	writtenETag string
+	parseETag   func(string) (string, error)
 
 	columns     string // of the first release, for CREATE TABLE
 	rowID       string // the type of that column
@@ -39,13 +41,14 @@ var (
 		tableSetting: "tableName", migrations: 3,
 		names: func(table string) (string, string) { return cmp.Or(table, "state"), "migrations" },
 		json:  true, etag: "xmin", updated: "updatedate", expires: "expiredate", parseETag: parseNumber,
-		columns: jsonColumns, rowID: identity,
+		writtenETag: "txid_current() % 4294967296", // an insert into a partitioned table cannot return xmin
+		columns:     jsonColumns, rowID: identity,
 	}
 	v2 = layout{
 		tableSetting: "tablePrefix", migrations: 2,
 		names: func(prefix string) (string, string) { return prefix + "state", "migrations-state-v2-" + prefix },
 		etag:  "etag", updated: "updated_at", expires: "expires_at",
-		firstETag: "gen_random_uuid()", nextETag: "gen_random_uuid()", parseETag: parseUUID,
+		firstETag: "gen_random_uuid()", nextETag: "gen_random_uuid()", writtenETag: "etag", parseETag: parseUUID,
 		columns: "key text NOT NULL PRIMARY KEY, value bytea NOT NULL, etag uuid NOT NULL DEFAULT gen_random_uuid(), " +
 			"created_at timestamptz NOT NULL DEFAULT now(), updated_at timestamptz",
 		rowID: identity, indexExpiry: true,
@@ -54,7 +57,7 @@ var (
 		tableSetting: "tableName",
 		names:        func(table string) (string, string) { return cmp.Or(table, "state"), "" },
 		json:         true, etag: "etag", updated: "updatedate", expires: "expiredate",
-		firstETag: "1", nextETag: "saved.etag + 1", parseETag: parseNumber,
+		firstETag: "1", nextETag: "saved.etag + 1", writtenETag: "etag", parseETag: parseNumber,
 		columns: jsonColumns + ", etag int", rowID: "int8 NOT NULL DEFAULT unique_rowid()", indexExpiry: true,
 	}
 )
@@ -80,6 +83,8 @@ func parseUUID(etag string) (string, error) {
 type statements struct {
 	upsert, create, update string
 	remove, removeIf       string
+	// upsertAll has the parameters of upsert as arrays, in which no key comes twice.
+	upsertAll string
 	// selectRows ends with a condition that others can follow with AND.
 	selectRows, selectValues, selectKeys string
 }
@@ -105,6 +110,7 @@ func (l *layout) statements(table string) statements {
 	from := " FROM " + table + " WHERE " + live
 	return statements{
 		upsert:       upsert,
+		upsertAll:    l.upsertAll(table),
 		create:       upsert + " WHERE saved." + l.expires + " <= now()",
 		update:       fmt.Sprintf("UPDATE %s AS saved SET %s WHERE key = $1 AND %s::text = %s AND %s", table, change, l.etag, etagParameter, live),
 		remove:       "DELETE FROM " + table + " WHERE key = $1",
@@ -113,4 +119,24 @@ func (l *layout) statements(table string) statements {
 		selectValues: "SELECT key, " + value + from,
 		selectKeys:   "SELECT key, row_id" + from,
 	}
+}
+
+func (l *layout) upsertAll(table string) string {
+	columns, values := "key, value, "+l.expires, "key, value, now() + ttl * interval '1 second'"
+	given := "unnest($1::text[]) AS key, unnest($2::int8[]) AS ttl, "
+	change := fmt.Sprintf("value = excluded.value, %s = now(), %[2]s = excluded.%[2]s", l.updated, l.expires)
+	if l.json {
+		given += "unnest($3::text[])::jsonb AS value, unnest($4::bool[]) AS isbinary"
+		columns += ", isbinary"
+		values += ", isbinary"
+		change += ", isbinary = excluded.isbinary"
+	} else {
+		given += "unnest($3::bytea[]) AS value"
+	}
+	if l.firstETag != "" {
+		columns += ", etag"
+		values += ", " + l.firstETag
+		change += ", etag = " + l.nextETag
+	}
+	return fmt.Sprintf("INSERT INTO %s AS saved (%s) SELECT %s FROM (SELECT %s) AS given ON CONFLICT (key) DO UPDATE SET %s", table, columns, values, given, change)
 }

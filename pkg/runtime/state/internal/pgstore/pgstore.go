@@ -27,7 +27,7 @@ import (
 )
 
 type store struct {
-	sqlstate.Writer
+	sqlstate.Sharer
 	keyrule.Rule // only the server can check the length, because it compresses keys
 
 	log    logger.Logger

@@ -20,10 +20,17 @@ const (
 	serializationFailure = "40001"
 	deadlockDetected     = "40P01"
 	programLimitExceeded = "54000"
+	lockNotAvailable     = "55P03"
 )
 
 // maxIndexed is the length of the longest key that always fits into the table's index, in bytes.
 const maxIndexed = 2692
+
+// maxArrayBytes limits the values of one statement with several rows, because servers limit the size of a message.
+const maxArrayBytes = 1 << 20
+
+// limitLockWait keeps a locked row from delaying the other transactions of a shared commit for long.
+const limitLockWait = "SET LOCAL lock_timeout = '250ms'"
 
 // Check implements sqlstate.Table.
 func (s *store) Check(_ context.Context, w *sqlstate.Write) (err error) {
@@ -57,23 +64,24 @@ func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone 
 	defer conn.Release()
 
 	several := len(writes) > 1
-	guarded := allOrNone && several
+	shared := several && writes[1].NewETag != nil // the fences come first
 	var pipeline pgx.Batch
 	if several {
 		pipeline.Queue("BEGIN")
 	}
-	for i := range writes {
-		w := &writes[i]
-		statement, args := s.statement(w)
-		if guarded && w.Conditional() { // the server must fail, because COMMIT is already on its way
-			statement = "WITH written AS (" + statement + " RETURNING 1) SELECT 1 / count(*) FROM written"
+	if shared {
+		pipeline.Queue(limitLockWait)
+	}
+	guarded := allOrNone && several || writes[0].NewETag != nil
+	for i := 0; i < len(writes); {
+		n := plainSaves(writes[i:])
+		if n > 1 {
+			pipeline.Queue(s.sql.upsertAll, s.arrays(writes[i:i+n])...)
+		} else {
+			at := i
+			s.queue(&pipeline, &writes[i], guarded, func() { conflicts = append(conflicts, at) })
 		}
-		pipeline.Queue(statement, args...).Exec(func(tag pgconn.CommandTag) error {
-			if w.Conditional() && tag.RowsAffected() == 0 {
-				conflicts = append(conflicts, i)
-			}
-			return nil
-		})
+		i += max(n, 1)
 	}
 	if several {
 		pipeline.Queue("COMMIT")
@@ -85,12 +93,68 @@ func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone 
 		_, _ = conn.Exec(ctx, "ROLLBACK") // if this fails, the pool closes the connection
 	}
 	switch code := pgpool.Code(err); {
-	case guarded && code == divisionByZero, allOrNone && err == nil && len(conflicts) > 0:
+	case guarded && code == divisionByZero, shared && code == lockNotAvailable, allOrNone && err == nil && len(conflicts) > 0:
 		return nil, sqlstate.ErrConflict
 	case code == programLimitExceeded && slices.ContainsFunc(writes, func(w sqlstate.Write) bool { return len(w.Key) > maxIndexed }):
 		return nil, keyrule.Errorf("a key must have at most %d bytes with its prefix, after the server has compressed it", maxIndexed)
 	}
 	return conflicts, err
+}
+
+// queue adds the statement for one write. If its condition is not met, the transaction fails if it is guarded, and
+// otherwise the pipeline calls onConflict.
+func (s *store) queue(pipeline *pgx.Batch, w *sqlstate.Write, guarded bool, onConflict func()) {
+	statement, args := s.statement(w)
+	switch {
+	case !w.Conditional():
+		pipeline.Queue(statement, args...)
+	case guarded: // the server must fail, because COMMIT is already on its way
+		statement = "WITH written AS (" + statement + " RETURNING (" + s.layout.writtenETag + ")::text AS etag) SELECT 1 / count(*), max(etag) FROM written"
+		pipeline.Queue(statement, args...).QueryRow(func(row pgx.Row) error {
+			if w.NewETag == nil || w.Delete {
+				return row.Scan(nil, nil)
+			}
+			return row.Scan(nil, w.NewETag)
+		})
+	default:
+		pipeline.Queue(statement, args...).Exec(func(tag pgconn.CommandTag) error {
+			if tag.RowsAffected() == 0 {
+				onConflict()
+			}
+			return nil
+		})
+	}
+}
+
+// plainSaves returns how many of the first writes can share a statement: saves without a condition, of ascending keys.
+func plainSaves(writes []sqlstate.Write) int {
+	size := 0
+	for i := range writes {
+		w := &writes[i]
+		size += len(w.Value)
+		repeats := i > 0 && w.Key <= writes[i-1].Key
+		if w.Delete || w.Conditional() || repeats || size > maxArrayBytes {
+			return i
+		}
+	}
+	return len(writes)
+}
+
+// arrays returns the arguments of upsertAll.
+func (s *store) arrays(writes []sqlstate.Write) []any {
+	keys, ttls := column(writes, func(w *sqlstate.Write) string { return w.Key }), column(writes, func(w *sqlstate.Write) *int { return w.TTL })
+	if s.layout.json {
+		return []any{keys, ttls, column(writes, (*sqlstate.Write).JSON), column(writes, func(w *sqlstate.Write) bool { return w.Binary })}
+	}
+	return []any{keys, ttls, column(writes, func(w *sqlstate.Write) []byte { return w.Value })}
+}
+
+func column[T any](writes []sqlstate.Write, field func(*sqlstate.Write) T) []T {
+	values := make([]T, len(writes))
+	for i := range writes {
+		values[i] = field(&writes[i])
+	}
+	return values
 }
 
 func (s *store) statement(w *sqlstate.Write) (sql string, args []any) {

@@ -31,6 +31,8 @@ type Write struct {
 	Create bool
 	// TTL is in seconds. It is nil if the value never expires.
 	TTL *int
+	// NewETag is not nil for the fence of a transaction of Sharer. Table.Execute stores the key's new ETag there.
+	NewETag *string
 }
 
 // Conditional reports whether the write can have a conflict.
@@ -69,15 +71,13 @@ func (w Writer) Delete(ctx context.Context, r *state.DeleteRequest) error {
 }
 
 // Multi implements state.TransactionalStore.
-func (w Writer) Multi(ctx context.Context, r *state.TransactionalStateRequest) (err error) {
+func (w Writer) Multi(ctx context.Context, r *state.TransactionalStateRequest) error {
 	if len(r.Operations) == 0 {
 		return nil
 	}
-	writes := make([]Write, len(r.Operations))
-	for i, o := range r.Operations {
-		if writes[i], err = w.prepare(ctx, o); err != nil {
-			return err
-		}
+	writes, err := w.prepareAll(ctx, r.Operations)
+	if err != nil {
+		return err
 	}
 	_, err = w.execute(ctx, writes, true)
 	return err
@@ -142,11 +142,24 @@ func (w Writer) executeEach(ctx context.Context, writes []Write) (failed []error
 	return failed, nil
 }
 
-// execute sorts the writes by key, because transactions that lock their rows in the same order cannot deadlock. It retries
-// after a deadlock with another writer, or a serialization failure.
+// sortForLocks puts the fences first, and otherwise sorts by key, because transactions that lock their rows in the same
+// order cannot deadlock.
+func sortForLocks(writes []Write) {
+	slices.SortStableFunc(writes, func(a, b Write) int {
+		switch {
+		case a.NewETag != nil && b.NewETag == nil:
+			return -1
+		case a.NewETag == nil && b.NewETag != nil:
+			return 1
+		}
+		return strings.Compare(a.Key, b.Key)
+	})
+}
+
+// execute sorts the writes. It retries after a deadlock with another writer, or a serialization failure.
 func (w Writer) execute(ctx context.Context, writes []Write, allOrNone bool) ([]int, error) {
 	const attempts = 20
-	slices.SortStableFunc(writes, func(a, b Write) int { return strings.Compare(a.Key, b.Key) })
+	sortForLocks(writes)
 	for attempt := 1; ; attempt++ {
 		conflicts, err := w.Table.Execute(ctx, writes, allOrNone)
 		if err == nil || attempt == attempts || !w.Table.Aborted(err) {
@@ -156,6 +169,16 @@ func (w Writer) execute(ctx context.Context, writes []Write, allOrNone bool) ([]
 			return nil, err
 		}
 	}
+}
+
+func (w Writer) prepareAll(ctx context.Context, operations []state.TransactionalStateOperation) (writes []Write, err error) {
+	writes = make([]Write, len(operations))
+	for i, o := range operations {
+		if writes[i], err = w.prepare(ctx, o); err != nil {
+			return nil, err
+		}
+	}
+	return writes, nil
 }
 
 func (w Writer) prepare(ctx context.Context, o state.TransactionalStateOperation) (write Write, err error) {
