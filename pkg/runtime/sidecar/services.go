@@ -133,7 +133,7 @@ func (s *Sidecar) newTracker(name string) *workload.Tracker {
 	}
 	return workload.New(workload.Options{
 		App: wakeup.App{Namespace: s.o.Namespace, AppID: s.o.AppID}, Sidecar: name, Scheduler: s.scheduler,
-		WakeOnCall: s.o.WakeOnCall, WakeTimeout: s.o.WakeTimeout, Log: telemetry.Scope(s.base, "dapr.runtime.scheduler"),
+		WakeOnCall: s.o.WakeOnCall, Holder: s.sessions.IsHolder(), WakeTimeout: s.o.WakeTimeout, Log: telemetry.Scope(s.base, "dapr.runtime.scheduler"),
 	})
 }
 

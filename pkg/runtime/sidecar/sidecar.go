@@ -165,13 +165,13 @@ func (s *Sidecar) join() (err error) {
 
 // build creates the parts, but starts none of them.
 func (s *Sidecar) build(more []block.Block) (err error) {
+	if s.sessions, err = s.newSessions(); err != nil {
+		return err
+	}
 	name := rand.Text()
 	s.scheduler = s.newScheduler(name)
 	s.work = s.newTracker(name)
 	s.pause = &pause{key: rand.Text(), ready: s.ready, work: s.work, log: s.log}
-	if s.sessions, err = s.newSessions(); err != nil {
-		return err
-	}
 	if s.app, err = s.newApp(); err != nil {
 		return err
 	}

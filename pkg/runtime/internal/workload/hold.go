@@ -19,8 +19,9 @@ const (
 	// DefaultWakeTimeout is the default of --wake-timeout. It is enough for a pod to start, and for the DNS of a
 	// cluster to forget that the app had none.
 	DefaultWakeTimeout = time.Minute
-	// maxHeld limits the calls that a sidecar holds, and maxApps the apps for which it reports holds.
+	// maxHeld limits the calls that a sidecar holds.
 	maxHeld = 1000
+	// maxApps limits the apps for which it reports holds.
 	maxApps = 100
 	// maxTarget is the most bytes of the names of a target that wakes. Callers choose them, and found keeps them.
 	maxTarget = 2048

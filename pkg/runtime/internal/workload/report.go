@@ -155,7 +155,7 @@ func (t *Tracker) AddActorTypes(types []string) {
 // because an earlier version of the app may have said otherwise. It returns whether it must try again.
 func (t *Tracker) announce(ctx context.Context) (again bool) {
 	conn := t.o.Scheduler.Conn()
-	if conn == nil {
+	if conn == nil || t.o.Holder {
 		return false
 	}
 	t.mu.Lock()

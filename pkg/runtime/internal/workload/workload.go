@@ -35,6 +35,8 @@ type Options struct {
 	Scheduler Scheduler
 	// WakeOnCall says that invocations and actor calls wake this app.
 	WakeOnCall bool
+	// Holder says that the sidecar only stands in for the app, so it leaves alone what the app has announced.
+	Holder bool
 	// WakeTimeout is how long a call of another app is held. With 0, none is.
 	WakeTimeout time.Duration
 	Log         *slog.Logger
