@@ -189,6 +189,17 @@ func TestJobsOfAllPagesWithoutThoseOfWorkflows(t *testing.T) {
 	require.ErrorContains(t, err, "400 Bad Request: authentication failed")
 }
 
+func TestJobsOfAnUndoneMigrationAreRefused(t *testing.T) {
+	stored := map[string][]byte{"hyperdapr/format": []byte("1")}
+	_, err := serveEtcd(t, stored).export(t.Context())
+	require.NoError(t, err)
+
+	stored["hyperdapr/jobs/a"], stored["hyperdapr/jobs/b"] = []byte("a"), []byte("b")
+	_, err = serveEtcd(t, stored).export(t.Context())
+	require.ErrorContains(t, err, "2 jobs of an earlier installation")
+	require.ErrorContains(t, err, "etcdctl del --prefix hyperdapr/")
+}
+
 func TestValues(t *testing.T) {
 	daprs := helm.Values{}
 	require.NoError(t, daprs.Set("global.tag=1.18.1,global.ha.enabled=true,global.mtls.workloadCertTTL=24h,dapr_sentry.image.name=sentry,"+
