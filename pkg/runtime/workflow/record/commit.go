@@ -22,11 +22,11 @@ import (
 // that wraps ErrInvalid, the change can never be written. After any other error it may have been written, or may be
 // later: Load the instance again. Of that change and the next one from the same state, at most one takes effect.
 func (s *Store) Commit(ctx context.Context, in *Instance, c Change) error {
-	if !s.indexed.Load() && !s.indexed.Swap(true) {
+	if !s.indexed.Load() && !s.indexed.Swap(true) && (s.missesWrites() || !s.Indexed()) {
 		// It is cheapest while there are few instances. If it fails, a list tries again, and works without it.
 		_ = s.backend.IndexActors(ctx, s.actorType, metadataKey)
 	}
-	w, err := s.writer(in)
+	w, err := s.writer(ctx, in)
 	if err == nil {
 		err = w.commit(ctx, &c)
 	}
@@ -198,7 +198,11 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 		m.generation++
 	}
 	if c.Reset {
-		p, length, m.begunByDapr = progress{}, 0, false
+		p, length, m.begunByDapr, m.expires = progress{}, 0, false, 0
+	}
+	m.working = c.Working
+	if !c.Expires.IsZero() {
+		m.expires = max(nanoseconds(c.Expires), 1)
 	}
 	if c.Reset || m.run == 0 {
 		m.run = rand.Uint64() | 1
@@ -264,7 +268,7 @@ func (s *Store) Purge(ctx context.Context, in *Instance) error {
 	if in.row == nil {
 		return nil
 	}
-	w, err := s.writer(in)
+	w, err := s.writer(ctx, in)
 	if err == nil {
 		err = w.purge(ctx)
 	}

@@ -47,7 +47,7 @@ type Query struct {
 // Page has instances, newest first.
 type Page struct {
 	Instances []Summary
-	// Total is how many instances matched the filters, on all pages, when the store was scanned for this page.
+	// Total is how many instances matched the filters, on all pages, when the store was read for this page.
 	Total int
 	// Counts divides Total by status. The caller must not change it.
 	Counts map[protos.OrchestrationStatus]int
@@ -55,16 +55,42 @@ type Page struct {
 	Token string
 }
 
-// List returns the instances that match the query. It reads the metadata of all instances of the app, and no history
-// but those that Dapr wrote, once. From the third page on, it usually reads only the instances of the page: see cursor.
+// List returns the instances that match the query. With an index that is up to date, its cost is that of the page.
 // It fails if the store cannot list keys. The error of a wrong token wraps ErrInvalid. An instance in a newer format is
 // listed as STALLED, with its id and Damage.
-func (s *Store) List(ctx context.Context, q Query) (Page, error) {
+func (s *Store) List(ctx context.Context, q Query) (page Page, err error) {
+	var after *position
+	if q.Token != "" {
+		last, err := decodeToken(q.Token)
+		if err != nil {
+			return Page{}, err
+		}
+		after = &last
+	}
+	if q.Reindex {
+		if err := s.backend.ReindexActors(ctx, s.actorType, metadataKey); err != nil {
+			return Page{}, fmt.Errorf("list workflow instances: %w", err)
+		}
+	}
 	limit := pageSize(q.Limit, DefaultLimit)
+	if index := s.currentIndex(ctx, q.Reindex); index != nil {
+		page, err = s.listFromIndex(ctx, index, &q, after, limit)
+	} else {
+		page, err = s.listByScan(ctx, q, after, limit)
+	}
+	if err != nil {
+		return Page{}, fmt.Errorf("list workflow instances: %w", err)
+	}
+	return page, nil
+}
+
+// listByScan reads the metadata of all instances of the app, and no history but those that Dapr wrote, once. From the
+// third page on, it usually reads only the instances of the page: see cursor.
+func (s *Store) listByScan(ctx context.Context, q Query, after *position, limit int) (Page, error) {
 	c, ok := s.cursors.take(&q)
 	if !ok || q.Reindex || c.more && len(c.ahead) < limit {
 		var err error
-		if c, err = s.find(ctx, &q, limit); err != nil {
+		if c, err = s.find(ctx, &q, after, limit); err != nil {
 			return Page{}, err
 		}
 	}
@@ -75,7 +101,7 @@ func (s *Store) List(ctx context.Context, q Query) (Page, error) {
 		return err
 	})
 	if err != nil {
-		return Page{}, fmt.Errorf("list workflow instances: %w", err)
+		return Page{}, err
 	}
 	if c.ahead = c.ahead[len(listed):]; len(c.ahead) > 0 || c.more {
 		page.Token = listed[len(listed)-1].token()
@@ -88,29 +114,20 @@ func (s *Store) List(ctx context.Context, q Query) (Page, error) {
 
 // find scans for the instances that follow the query's token. Most callers want only the first page, so it looks
 // further only for those that have asked for another.
-func (s *Store) find(ctx context.Context, q *Query, limit int) (cursor, error) {
+func (s *Store) find(ctx context.Context, q *Query, after *position, limit int) (cursor, error) {
 	sel := selection{query: q, limit: limit, seen: make(map[uint64]struct{}), seed: maphash.MakeSeed(), counts: make(map[protos.OrchestrationStatus]int)}
-	if q.Token != "" {
-		after, err := decodeToken(q.Token)
-		if err != nil {
-			return cursor{}, err
-		}
-		sel.after, sel.limit = &after, limit+s.cursors.maxAhead
-	}
-	if q.Reindex {
-		if err := s.backend.ReindexActors(ctx, s.actorType, metadataKey); err != nil {
-			return cursor{}, fmt.Errorf("list workflow instances: %w", err)
-		}
+	if after != nil {
+		sel.after, sel.limit = after, limit+s.cursors.maxAhead
 	}
 	scan := s.cursors.scans.Add(1)
 	if err := s.scan(ctx, sel.offer); err != nil {
-		return cursor{}, fmt.Errorf("list workflow instances: %w", err)
+		return cursor{}, err
 	}
 	sel.trim()
 	return cursor{scan: scan, total: len(sel.seen), counts: sel.counts, ahead: sel.best, more: sel.last != nil}, nil
 }
 
-// describe reads an instance that a scan has found. The error is ErrNotFound if it is gone, or matches no more.
+// describe reads an instance that a scan or the index has found. The error is ErrNotFound if it is gone, or matches no more.
 func (s *Store) describe(ctx context.Context, q *Query, id string) (Summary, error) {
 	m, err := s.listedMetadata(ctx, id)
 	switch {
@@ -136,16 +153,21 @@ func (s *Store) listedMetadata(ctx context.Context, id string) (metadata, error)
 	if err != nil {
 		return metadata{}, err
 	}
-	if len(item.Data) == 0 {
+	return s.listedFrom(ctx, id, item.Data)
+}
+
+// listedFrom is listedMetadata for a row that has been read.
+func (s *Store) listedFrom(ctx context.Context, id string, row []byte) (metadata, error) {
+	if len(row) == 0 {
 		return metadata{}, ErrNotFound
 	}
-	m, err := decodeMetadata(item.Data)
+	m, err := decodeMetadata(row)
 	switch {
 	case errors.Is(err, errNewer):
 		return newerMetadata, nil
 	case err == nil && !m.exists():
 		return m, ErrNotFound
-	case err == nil && (!m.fromDapr || s.fromDapr.recall(id, item.Data, &m)):
+	case err == nil && (!m.fromDapr || s.fromDapr.recall(id, row, &m)):
 		return m, nil
 	}
 	err = s.completeFromDapr(ctx, id, &m)

@@ -62,6 +62,9 @@ type metadata struct {
 	created, updated int64 // Unix time in nanoseconds
 	// first and last are the positions of ExecutionStarted and ExecutionCompleted in the history, from 1, or 0.
 	first, last int
+	// working and expires are those of Change. expires is Unix time in nanoseconds, or 0.
+	working bool
+	expires int64
 }
 
 // format is the version of our field.
@@ -88,7 +91,9 @@ const (
 	extentField      = startField + tables // one for each table, left out if it is the table's end
 	begunByDaprField = extentField + tables
 	untaggedField    = begunByDaprField + 1 // one for each table
-	ownFields        = untaggedField + tables
+	workingField     = untaggedField + tables
+	expiresField     = workingField + 1
+	ownFields        = expiresField + 1
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -106,7 +111,10 @@ func (m *metadata) isCompact() bool {
 }
 
 func (m *metadata) summary(id string) Summary {
-	return Summary{ID: id, Name: m.name, Status: m.status, Created: toTime(m.created), Updated: toTime(m.updated), FromDapr: m.fromDapr}
+	return Summary{
+		ID: id, Name: m.name, Status: m.status, Created: toTime(m.created), Updated: toTime(m.updated), FromDapr: m.fromDapr,
+		Working: m.working, Expires: toTime(m.expires),
+	}
 }
 
 func toTime(nanoseconds int64) time.Time {
@@ -123,6 +131,7 @@ func (m *metadata) encode(write uint64) []byte {
 		formatField: format, writeField: write, runField: m.run, taggedField: protowire.EncodeBool(m.tagged),
 		statusField: uint64(m.status), createdField: uint64(m.created), updatedField: uint64(m.updated),
 		firstField: uint64(m.first), lastField: uint64(m.last), begunByDaprField: protowire.EncodeBool(m.begunByDapr),
+		workingField: protowire.EncodeBool(m.working), expiresField: uint64(m.expires),
 	}
 	dapr[generationField] = m.generation
 	for t, s := range m.spans {
@@ -202,6 +211,7 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 		generation: dapr[generationField], fromDapr: own[formatField] == 0, run: own[runField], tagged: own[taggedField] != 0,
 		begunByDapr: own[formatField] == 0 || own[begunByDaprField] != 0, name: string(name), status: protos.OrchestrationStatus(own[statusField]),
 		created: int64(own[createdField]), updated: int64(own[updatedField]), first: int(own[firstField]), last: int(own[lastField]),
+		working: own[workingField] != 0, expires: int64(own[expiresField]),
 	}
 	for t := range tables {
 		length, start, extent := dapr[lengthField[t]], own[startField+t], own[extentField+t]

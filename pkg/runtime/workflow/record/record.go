@@ -79,12 +79,13 @@ type Store struct {
 	keepRaw   bool
 	fromDapr  summaries
 	cursors   cursors
-	indexed   atomic.Bool // a commit has asked for the index of the list
+	upkeep    upkeep
+	indexed   atomic.Bool // a commit has prepared the store for scans
 }
 
 // New returns a Store. actorType is "dapr.internal.NAMESPACE.APP.workflow".
 func New(b Backend, actorType string, o Options) *Store {
-	return &Store{backend: b, actorType: actorType, keepRaw: o.KeepRaw, cursors: cursors{maxAhead: maxAhead}}
+	return &Store{backend: b, actorType: actorType, keepRaw: o.KeepRaw, cursors: cursors{maxAhead: maxAhead}, upkeep: upkeep{wanted: make(chan struct{}, 1)}}
 }
 
 // Instance is what the store has of an instance. Commit and Purge keep it up to date. Others must not change it,
@@ -143,6 +144,9 @@ type Summary struct {
 	Created, Updated time.Time
 	// FromDapr says that Dapr has made the last write. Its timers and activities were jobs of Dapr's scheduler.
 	FromDapr bool
+	// Working and Expires are those of Change. A write of Dapr or of an older sidecar clears both.
+	Working bool
+	Expires time.Time
 
 	// Get fills the following fields, and so does List with Query.Details.
 
@@ -181,4 +185,8 @@ type Change struct {
 	Signatures, Certificates, ExternalCertificates [][]byte
 	// Propagated replaces the propagated history, if it is not nil.
 	Propagated *protos.PropagatedHistory
+	// Working says that the instance has work that a dead owner would leave undone. Each commit says it anew.
+	Working bool
+	// Expires replaces the time at which retention purges the instance, if it is not zero. Reset first clears that time.
+	Expires time.Time
 }

@@ -11,6 +11,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -34,13 +35,15 @@ type writer struct {
 	in    *Instance
 	store state.ActorStore
 	tag   string
+	// indexed says that the store has an index.
+	indexed bool
 	// room is how many operations a transaction can have beside that for the metadata.
 	room int
 	// forever is the metadata of a write that the store's time to live must not apply to.
 	forever map[string]string
 }
 
-func (s *Store) writer(in *Instance) (*writer, error) {
+func (s *Store) writer(ctx context.Context, in *Instance) (*writer, error) {
 	store, err := s.backend.ActorStore()
 	if err != nil {
 		return nil, err
@@ -58,6 +61,11 @@ func (s *Store) writer(in *Instance) (*writer, error) {
 			return nil, fmt.Errorf("%w: the state store %s cannot take the keys for this id: %w", ErrInvalid, store.Name, err)
 		}
 	}
+	index, err := s.index(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w.indexed = index != nil
 	if store.Expires {
 		w.forever = map[string]string{"ttlInSeconds": "-1"}
 	}
@@ -119,12 +127,25 @@ func (w *writer) transact(ctx context.Context, next *metadata, operations []stat
 	if w.store.Index != nil && (in.row == nil || in.meta.fromDapr || in.damaged || next == nil) {
 		fence.Metadata = merged(fence.Metadata, w.store.Index.Indexed())
 	}
+	changesEntry := false
+	if w.indexed && next != nil {
+		fence.Value = append([]byte(instanceindex.Signature), fence.Value...)
+		entry := next.entry()
+		// Load may have derived another summary than the row has, so the row decides.
+		before, err := decodeMetadata(in.row)
+		if changesEntry = err != nil || !signed(in.row) || before.entry() != entry; changesEntry {
+			fence.Metadata = merged(fence.Metadata, entry.Metadata())
+		}
+	}
 	// It comes first, so that databases with locks on rows order the transactions of an instance by it.
 	all := append(append(make([]state.Operation, 0, 1+len(operations)), fence), operations...)
 	if err := w.backend.TransactActorKeys(ctx, w.actorType, in.ID, all); err != nil {
 		if err = w.outcome(ctx, fence.Value, err); err != nil {
 			return err
 		}
+	}
+	if w.indexed && (changesEntry || next == nil) {
+		w.upkeep.noteWrite()
 	}
 	if in.row, in.etag, in.meta = fence.Value, "", (metadata{}); next != nil {
 		in.meta, in.etag = *next, cmp.Or(*fence.NewETag, w.store.NextETag(fence.ETag, fence.Metadata))

@@ -1,0 +1,81 @@
+package state
+
+import (
+	"context"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+)
+
+// openIndexTimeout limits the creation of an empty index.
+const openIndexTimeout = 10 * time.Second
+
+// InstanceIndex returns the index of the workflow instances that are actors of a type, or nil if the store has none.
+// The first call for a store blocks while it creates the index.
+func (b *Block) InstanceIndex(ctx context.Context, actorType string) (instanceindex.Index, error) {
+	open, err := b.openForActors()
+	if err != nil {
+		return nil, err
+	}
+	defer open.Release()
+	driver, ok := open.Component.driver.(instanceindex.Driver)
+	if !ok {
+		return nil, nil
+	}
+	// Each commit asks, and the answer is in memory after the first. So this does not count as a call of the store.
+	ctx, cancel := context.WithTimeout(ctx, openIndexTimeout)
+	defer cancel()
+	index, err := driver.InstanceIndex(ctx, b.appID+separator+actorType+separator)
+	if err != nil {
+		return nil, errKeys(open.Component.name, err)
+	}
+	if index == nil {
+		return nil, nil
+	}
+	return guardedIndex{index, open.Component}, nil
+}
+
+// guardedIndex applies the policies of a store to the calls of its index. They fail if a reload has closed the store.
+type guardedIndex struct {
+	index instanceindex.Index
+	store *store
+}
+
+func callIndex[T any](ctx context.Context, s *store, call func(context.Context) (T, error)) (T, error) {
+	result, err := outbound.Call(ctx, s.target, opKeys, call)
+	if err != nil {
+		return result, errKeys(s.name, err)
+	}
+	return result, nil
+}
+
+func (g guardedIndex) Read(ctx context.Context, r instanceindex.Range, limit int) ([]instanceindex.Hit, error) {
+	return callIndex(ctx, g.store, func(ctx context.Context) ([]instanceindex.Hit, error) { return g.index.Read(ctx, r, limit) })
+}
+
+func (g guardedIndex) Count(ctx context.Context, r instanceindex.Range) (map[int32]int, error) {
+	return callIndex(ctx, g.store, func(ctx context.Context) (map[int32]int, error) { return g.index.Count(ctx, r) })
+}
+
+func (g guardedIndex) Stale(ctx context.Context) ([]instanceindex.Mark, bool, error) {
+	type step struct {
+		marks []instanceindex.Mark
+		more  bool
+	}
+	result, err := callIndex(ctx, g.store, func(ctx context.Context) (s step, err error) {
+		s.marks, s.more, err = g.index.Stale(ctx)
+		return s, err
+	})
+	return result.marks, result.more, err
+}
+
+func (g guardedIndex) Mark(ctx context.Context, ids []string) error {
+	_, err := callIndex(ctx, g.store, func(ctx context.Context) (any, error) { return nil, g.index.Mark(ctx, ids) })
+	return err
+}
+
+func (g guardedIndex) Repair(ctx context.Context, repairs []instanceindex.Repair) error {
+	_, err := callIndex(ctx, g.store, func(ctx context.Context) (any, error) { return nil, g.index.Repair(ctx, repairs) })
+	return err
+}

@@ -1,0 +1,207 @@
+package record
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+)
+
+const (
+	// listSteps is how many batches of stale entries a list repairs. If there are more, it scans.
+	listSteps = 4
+	// upkeepEvery is how many entries a sidecar writes between two runs of the upkeep.
+	upkeepEvery = 256
+	// upkeepPause is the least time between two runs, and upkeepRetry that after an error.
+	upkeepPause, upkeepRetry = time.Second, 10 * time.Second
+	// sampleSize is how many unfinished instances a list compares with an index that can miss writes.
+	sampleSize = 32
+	// recheckAfter is how long a rolling update is expected to go on after a write of an older sidecar.
+	recheckAfter = 5 * time.Minute
+)
+
+// upkeep is the state of the work that keeps the index right.
+type upkeep struct {
+	wanted  chan struct{} // has room for one request to KeepIndex
+	written atomic.Uint64 // entries
+	foreign atomic.Bool   // a repair has met an instance whose writer has not kept the index
+	// sampled is where the next sample begins, or nil for the start of the list.
+	sampled atomic.Pointer[instanceindex.Position]
+}
+
+func (u *upkeep) request() {
+	select {
+	case u.wanted <- struct{}{}:
+	default:
+	}
+}
+
+// noteWrite requests the upkeep for the first entry that this sidecar has written, and then regularly.
+func (u *upkeep) noteWrite() {
+	if u.written.Add(1)%upkeepEvery == 1 {
+		u.request()
+	}
+}
+
+// KeepIndex brings the instances that other programs have written into the index, until ctx ends. It works only after
+// commits and lists. Without it, lists do that work in small parts, and scan until it is done.
+func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
+	var recheck <-chan time.Time
+	for failing := false; ; {
+		work := s.catchUpWholly
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.upkeep.wanted:
+		case <-recheck:
+			work, recheck = s.recheck, nil
+		}
+		index, err := s.index(ctx)
+		if index != nil {
+			err = work(ctx, index)
+		}
+		pause := upkeepPause
+		if err != nil && ctx.Err() == nil {
+			if !failing {
+				log.Warn("the index of workflow instances cannot be brought up to date, so lists may be slow", "error", err)
+			}
+			pause = upkeepRetry
+			s.upkeep.request()
+		}
+		failing = err != nil
+		if s.upkeep.foreign.Swap(false) && s.missesWrites() {
+			recheck = time.After(recheckAfter)
+		}
+		backoff.Sleep(ctx, pause)
+	}
+}
+
+// missesWrites reports whether the store can overlook that another program has changed an instance.
+func (s *Store) missesWrites() bool {
+	store, _ := s.backend.ActorStore()
+	return store.Index != nil
+}
+
+// currentIndex returns the index if it can be brought up to date quickly, or with reindex at all. Otherwise it returns nil.
+func (s *Store) currentIndex(ctx context.Context, reindex bool) instanceindex.Index {
+	index, _ := s.index(ctx)
+	if index == nil {
+		return nil
+	}
+	if !reindex && s.missesWrites() && s.sample(ctx, index) != nil {
+		return nil
+	}
+	steps := listSteps
+	if reindex {
+		steps = math.MaxInt
+	}
+	done, _ := s.catchUp(ctx, index, steps) // KeepIndex reports the error
+	if !done || s.upkeep.foreign.Load() {
+		s.upkeep.request()
+	}
+	if !done {
+		return nil
+	}
+	return index
+}
+
+func (s *Store) catchUpWholly(ctx context.Context, index instanceindex.Index) error {
+	_, err := s.catchUp(ctx, index, math.MaxInt)
+	return err
+}
+
+// catchUp repairs at most a number of batches of stale entries, and reports whether that were all.
+func (s *Store) catchUp(ctx context.Context, index instanceindex.Index, steps int) (done bool, err error) {
+	for range steps {
+		marks, more, err := index.Stale(ctx)
+		if err == nil && len(marks) > 0 {
+			err = s.repair(ctx, index, marks)
+		}
+		if err != nil || !more {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+func (s *Store) repair(ctx context.Context, index instanceindex.Index, marks []instanceindex.Mark) error {
+	repairs := make([]instanceindex.Repair, len(marks))
+	err := each(ctx, len(marks), func(ctx context.Context, i int) error {
+		entry, foreign, err := s.readEntry(ctx, marks[i].ID)
+		repairs[i] = instanceindex.Repair{Mark: marks[i], Entry: entry}
+		if foreign {
+			s.upkeep.foreign.Store(true)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return index.Repair(ctx, repairs)
+}
+
+// sample compares the next few unfinished instances with their entries. If another program has changed one, it may
+// have changed any, so all are checked again.
+func (s *Store) sample(ctx context.Context, index instanceindex.Index) error {
+	r, _ := (&Query{Statuses: []protos.OrchestrationStatus{
+		protos.OrchestrationStatus_ORCHESTRATION_STATUS_PENDING, protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING,
+		protos.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED, protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED,
+	}}).indexRange()
+	if from := s.upkeep.sampled.Swap(nil); from != nil {
+		r.From = *from
+	}
+	hits, err := index.Read(ctx, r, sampleSize+1)
+	if err != nil {
+		return err
+	}
+	if len(hits) > sampleSize {
+		s.upkeep.sampled.Store(&hits[sampleSize].Position)
+		hits = hits[:sampleSize]
+	}
+	var missed atomic.Bool
+	err = each(ctx, len(hits), func(ctx context.Context, i int) error {
+		entry, foreign, err := s.readEntry(ctx, hits[i].ID)
+		if foreign && (entry.Status != hits[i].Status || entry.Order != hits[i].Order) {
+			missed.Store(true)
+		}
+		return err
+	})
+	if err != nil || !missed.Load() {
+		return err
+	}
+	return s.backend.ReindexActors(ctx, s.actorType, metadataKey)
+}
+
+// recheck repairs the entry of each instance whose last writer has not kept the index. Lists use the index meanwhile.
+func (s *Store) recheck(ctx context.Context, index instanceindex.Index) error {
+	for token := ""; ; {
+		page, err := s.backend.ListActors(ctx, s.actorType, metadataKey, instanceindex.Batch, token)
+		if err != nil {
+			return err
+		}
+		var ids []string
+		for _, item := range page.Items {
+			if !signed(item.Data) {
+				ids = append(ids, item.Key)
+			}
+		}
+		if len(ids) > 0 {
+			if err := index.Mark(ctx, ids); err != nil {
+				return err
+			}
+			if err := s.catchUpWholly(ctx, index); err != nil {
+				return err
+			}
+		}
+		if token = page.Token; token == "" {
+			s.upkeep.foreign.Store(false) // these instances are no reason for another round
+			return nil
+		}
+	}
+}
