@@ -18,7 +18,14 @@ func (s *Scheduler) Admin() schedulerapi.Admin { return admin{s} }
 
 // DeleteNamespace deletes all jobs and reminders of a namespace.
 func (s *Scheduler) DeleteNamespace(ctx context.Context, namespace string) error {
-	_, err := s.Admin().Delete(ctx, schedulerapi.DeleteRequest{Prefixes: []string{
+	e, err := s.serving(ctx)
+	if err != nil {
+		return err
+	}
+	if err := e.forgetHosts(ctx, namespace); err != nil {
+		return err
+	}
+	_, err = s.Admin().Delete(ctx, schedulerapi.DeleteRequest{Prefixes: []string{
 		schedulerapi.Prefix(schedulerapi.Job, namespace), schedulerapi.Prefix(schedulerapi.Reminder, namespace),
 	}})
 	return err
@@ -123,7 +130,7 @@ func (a admin) Import(ctx context.Context, req schedulerapi.ImportRequest) (sche
 		if job == nil {
 			result.Finished++
 		} else {
-			writes = append(writes, &write{key: job.key, job: job, overwrite: req.Overwrite})
+			writes = append(writes, &write{key: job.key, job: job, overwrite: req.Overwrite, imported: true})
 		}
 	}
 	if err := e.commit(ctx, writes...); err != nil {

@@ -34,20 +34,21 @@ type engine struct {
 	clock     clock.Clock
 	log       *slog.Logger
 	metrics   *metrics
-	maxMemory int64
+	notes     Notes // or nil
+	hasScaler bool
 
 	loaded, stopped chan struct{}
 	stop            func()
 	loadedAt        time.Time
 	permits         semaphores.Set
-	// These wake the timer and the writer.
-	hasEarlierJob, hasWrites, hasProgress signal
+	// These wake the timer and the writers.
+	hasEarlierJob, hasWrites, hasProgress, hasNewHost signal
 
 	mu     sync.Mutex
 	jobs   *btree.BTree[*entry]
 	probe  entry // for searches in jobs
-	memory int64
-	future queue // the jobs that are not due yet
+	space  space
+	future timeline
 	// unreadable has the keys that the store has and jobs lacks, until they are written or deleted.
 	unreadable map[string]bool
 
@@ -56,6 +57,11 @@ type engine struct {
 	joined     chan struct{} // closed and replaced when a stream opens
 	lastFiring uint64
 	schedules  map[string]schedule.Schedule
+
+	apps     map[appKey]*app
+	asked    map[appKey]time.Time // when an autoscaler has last asked about an app
+	swept    time.Time
+	hostApps hostApps
 
 	writes     []*write
 	writesSize int
@@ -77,19 +83,25 @@ func (s signal) send() {
 
 func newEngine(store Store, o Options, m *metrics) *engine {
 	e := &engine{
-		store: store, clock: o.Clock, log: o.Log, metrics: m, maxMemory: o.MaxMemory,
+		store: store, clock: o.Clock, log: o.Log, metrics: m, notes: o.Notes, hasScaler: o.HasScaler,
+		space:  space{maxTotal: o.MaxMemory, maxNamespace: o.MaxNamespaceMemory, namespaces: map[string]*int64{}},
 		loaded: make(chan struct{}), stopped: make(chan struct{}), joined: make(chan struct{}),
-		hasEarlierJob: newSignal(), hasWrites: newSignal(), hasProgress: newSignal(),
+		hasEarlierJob: newSignal(), hasWrites: newSignal(), hasProgress: newSignal(), hasNewHost: newSignal(),
 		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),
 		routes: map[string]*route{}, schedules: map[string]schedule.Schedule{}, unstored: map[string]struct{}{},
+		apps: map[appKey]*app{}, asked: map[appKey]time.Time{},
+		hostApps: hostApps{ids: map[string]map[string]string{}, unstored: map[string]string{}},
 	}
 	e.stop = sync.OnceFunc(func() { close(e.stopped) })
 	return e
 }
 
-func (e *engine) isStopped() bool {
+func (e *engine) isLoaded() bool  { return isClosed(e.loaded) }
+func (e *engine) isStopped() bool { return isClosed(e.stopped) }
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-e.stopped:
+	case <-c:
 		return true
 	default:
 		return false
@@ -106,6 +118,9 @@ func (e *engine) run(ctx context.Context) error {
 	e.loadedAt = e.clock.Now()
 	close(e.loaded)
 	wg.Go(e.keepTime)
+	hostsCtx, stopHosts := context.WithCancel(ctx)
+	defer stopHosts()
+	wg.Go(func() { e.keepStoringHosts(hostsCtx) })
 
 	// Firing ends at once with ctx, but the store gets a moment more.
 	storeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -131,6 +146,9 @@ func unlessEnded(ctx context.Context, err error) error {
 }
 
 func (e *engine) load(ctx context.Context) error {
+	if err := e.loadHosts(ctx); err != nil {
+		return err
+	}
 	unreadable := make(map[string]bool)
 	var example string
 	err := e.store.Load(ctx, func(key, value []byte) error {
@@ -146,7 +164,7 @@ func (e *engine) load(ctx context.Context) error {
 		} else {
 			e.mu.Lock()
 			e.insert(job)
-			e.future.add(job)
+			e.future.add(e.routeOf(job), job)
 			e.mu.Unlock()
 		}
 		return ctx.Err()
@@ -197,8 +215,9 @@ func (e *engine) fireDue() (now time.Time, next instant) {
 				e.mu.Unlock()
 				return now, next
 			}
-			e.future.remove(job)
+			r := e.future.remove(job)
 			e.fire(job)
+			e.tidy(r) // the job may have expired
 		}
 		e.mu.Unlock()
 	}
@@ -267,7 +286,7 @@ func (e *engine) insert(job *entry) {
 	if old, replaced := e.jobs.ReplaceOrInsert(job); replaced {
 		e.forget(old)
 	}
-	e.memory += int64(job.size())
+	e.space.add(job.namespace(), int64(job.size()))
 }
 
 func (e *engine) remove(key string) {
@@ -279,13 +298,17 @@ func (e *engine) remove(key string) {
 
 func (e *engine) forget(job *entry) {
 	job.gone = true
-	e.memory -= int64(job.size())
-	if q := job.in; q != nil {
-		q.remove(job)
-		if q.route != nil {
-			e.tidy(q.route)
-		}
+	e.space.add(job.namespace(), -int64(job.size()))
+	q := job.in
+	if q == nil {
+		return
 	}
+	if q == &q.route.future {
+		e.future.remove(job)
+	} else {
+		q.remove(job)
+	}
+	e.tidy(q.route)
 }
 
 // enqueue lets a job wait for its time.
@@ -294,8 +317,12 @@ func (e *engine) enqueue(job *entry, now time.Time) {
 		e.fire(job)
 		return
 	}
-	e.future.add(job)
+	r := e.routeOf(job)
+	e.future.add(r, job)
 	if job.index == 0 {
+		r.app.notify()
+	}
+	if e.future.first() == job {
 		e.hasEarlierJob.send()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -51,10 +52,24 @@ func (e *entry) routeKey() string {
 	return e.key[:end]
 }
 
+// namespace returns the name as it is in the key.
+func (e *entry) namespace() string {
+	_, rest, _ := strings.Cut(e.key, schedulerapi.Separator)
+	name, _, _ := strings.Cut(rest, schedulerapi.Separator)
+	return name
+}
+
+// ofWorkflow reports whether the job is a reminder of one of the actor types that run workflows.
+func (e *entry) ofWorkflow() bool {
+	rest, isReminder := strings.CutPrefix(e.key, string(schedulerapi.Reminder)+schedulerapi.Separator)
+	_, actorType, _ := strings.Cut(rest, schedulerapi.Separator)
+	return isReminder && reserved.Is(actorType)
+}
+
 // A queue is a heap of entries, with the one that is due first on top.
 type queue struct {
 	entries []*entry
-	route   *route // nil for the queue of jobs that are not due yet
+	route   *route
 }
 
 func (q *queue) first() *entry {

@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 // maxLateRoutes is the most series of the metric for late jobs, because apps choose the names of actor types.
@@ -43,14 +41,14 @@ func (h health) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	e.mu.Lock()
-	memory, late := e.memory, e.lateRoutes()
+	memory, late := e.space.total, e.lateRoutes()
 	e.mu.Unlock()
 	out <- prometheus.MustNewConstMetric(h.memory, prometheus.GaugeValue, float64(memory))
-	out <- prometheus.MustNewConstMetric(h.limit, prometheus.GaugeValue, float64(e.maxMemory))
+	out <- prometheus.MustNewConstMetric(h.limit, prometheus.GaugeValue, float64(e.space.maxTotal))
 
 	slices.SortFunc(late, func(a, b lateRoute) int { return cmp.Or(cmp.Compare(a.due, b.due), strings.Compare(a.key, b.key)) })
 	for _, r := range late[:min(len(late), maxLateRoutes)] {
-		key, _ := schedulerapi.ParseKey(r.key + schedulerapi.Separator) // with an empty id and name
+		key := partsOf(r.key)
 		kind, target := "job", key.AppID
 		if key.ActorType != "" {
 			kind, target = "actor", key.ActorType
@@ -71,13 +69,7 @@ type lateRoute struct {
 // lateRoutes needs the lock.
 func (e *engine) lateRoutes() (late []lateRoute) {
 	for _, r := range e.routes {
-		oldest := r.ready.first()
-		for _, q := range r.held {
-			if first := q.first(); oldest == nil || first != nil && first.due < oldest.due {
-				oldest = first
-			}
-		}
-		if oldest != nil {
+		if oldest := r.oldest(); oldest != nil {
 			late = append(late, lateRoute{r.key, oldest.due})
 		}
 	}

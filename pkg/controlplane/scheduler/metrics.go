@@ -38,7 +38,7 @@ func newMetrics(r prometheus.Registerer, current func() *engine) *metrics {
 		Name: "dapr_scheduler_trigger_latency", Help: "Time from sending a firing to its result, in milliseconds.",
 		Buckets: []float64{100, 500, 1000, 5000, 10000},
 	}, []string{"type"})
-	r.MustRegister(latency, newGauges(current), newHealth(current))
+	r.MustRegister(latency, newGauges(current), newHealth(current), newTenants(current))
 	of := func(kind string) *counters {
 		return &counters{
 			created: created.WithLabelValues(kind), createFailed: createFailed.WithLabelValues(kind), deleted: deleted.WithLabelValues(kind),

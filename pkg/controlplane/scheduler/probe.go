@@ -31,7 +31,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 		r.probe(status)
 	}
 	postponed := make(map[*entry]time.Time) // the heap must not change during the loop
-	for _, job := range e.future.entries {
+	for job := range e.future.all {
 		if key, ok := job.ofInstance(); ok {
 			if strings.HasPrefix(key.Name, reserved.RecoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
 				status.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s has unfinished work", key.ActorID))
@@ -45,9 +45,9 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 		}
 	}
 	for job, to := range postponed {
-		e.future.remove(job)
+		r := e.future.remove(job)
 		job.planned, job.due, job.attempts = instantOf(to), instantOf(to), 0
-		e.future.add(job)
+		e.future.add(r, job)
 		e.markUnstored(job.key)
 	}
 }

@@ -82,5 +82,5 @@ func (e *engine) hosts(key schedulerapi.Key) (hosts bool, joined <-chan struct{}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := e.routes[schedulerapi.Prefix(schedulerapi.Reminder, key.Namespace, key.ActorType)]
-	return r != nil && slices.ContainsFunc(r.members, func(m *member) bool { return m.stream.appID == key.AppID }), e.joined
+	return r != nil && slices.ContainsFunc(r.members, func(m *member) bool { return m.stream.app.id == key.AppID }), e.joined
 }

@@ -9,11 +9,15 @@ import (
 )
 
 // A route takes the firings of one app's jobs, or of one actor type's reminders, to the streams that accept them.
-// It exists while it has streams or firings. The engine's lock guards all types in this file.
+// It exists while it has streams or jobs. The engine's lock guards all types in this file.
 type route struct {
 	key       string
 	actorType string // or empty
 	counters  *counters
+	app       *app // whose demand its jobs are
+
+	future queue // not due yet
+	index  int   // in the timeline
 
 	members []*member
 	turn    int   // where the search for a member begins
@@ -36,7 +40,8 @@ type member struct {
 
 // A stream is one call of WatchJobs.
 type stream struct {
-	appID      string
+	app        *app
+	sidecar    string // its name in reports, or empty if it sends none
 	members    []*member
 	unanswered map[uint64]*firing
 	unsent     []*firing
@@ -58,6 +63,17 @@ func (r *route) waiting() int {
 		n += q.Len()
 	}
 	return n
+}
+
+// oldest returns the job that has waited longest, or nil.
+func (r *route) oldest() *entry {
+	oldest := r.ready.first()
+	for _, q := range r.held {
+		if first := q.first(); oldest == nil || first != nil && first.due < oldest.due {
+			oldest = first
+		}
+	}
+	return oldest
 }
 
 func (r *route) runningWith(key string) int {
@@ -109,21 +125,38 @@ func (r *route) earliest() *entry {
 	return job
 }
 
-func (e *engine) route(key string) *route {
+// partsOf returns the namespace, and the app or the actor type, of a route's key.
+func partsOf(routeKey string) schedulerapi.Key {
+	parts, _ := schedulerapi.ParseKey(routeKey + schedulerapi.Separator) // with an empty id and name
+	return parts
+}
+
+func (e *engine) routeOf(job *entry) *route {
+	if r := e.routes[job.routeKey()]; r != nil { // which spares decoding the job
+		return r
+	}
+	return e.route(job.routeKey(), job.definition().appID)
+}
+
+// route returns the route with a key, which an app's job or stream needs.
+func (e *engine) route(key, appID string) *route {
 	r := e.routes[key]
 	if r == nil {
 		r = &route{key: strings.Clone(key), limits: map[string]int{}, held: map[string]*queue{}, runningByKey: map[string]int{}}
-		r.ready.route = r
-		parts, _ := schedulerapi.ParseKey(r.key + schedulerapi.Separator) // with an empty id and name
+		r.ready.route, r.future.route = r, r
+		parts := partsOf(r.key)
 		r.actorType, r.counters = parts.ActorType, e.metrics.of(parts.ActorType)
 		e.routes[r.key] = r
+		e.assign(r, e.app(e.appOf(r, parts, appID)))
 	}
 	return r
 }
 
 func (e *engine) tidy(r *route) {
-	if len(r.members) == 0 && r.waiting() == 0 {
+	if len(r.members) == 0 && r.future.Len() == 0 && r.waiting() == 0 {
 		delete(e.routes, r.key)
+		delete(r.app.routes, r)
+		e.tidyApp(r.app)
 	}
 }
 
@@ -133,7 +166,8 @@ func (e *engine) fire(job *entry) {
 		e.finish(job)
 		return
 	}
-	r := e.route(job.routeKey())
+	r := e.routeOf(job)
+	r.app.notify()
 	if len(r.members) == 0 {
 		r.counters.undelivered.Inc()
 	} else if r.atLimit("") {
@@ -175,6 +209,7 @@ func (e *engine) dispatch(r *route) {
 		f := &firing{id: e.lastFiring, job: job, member: m, concurrencyKey: key, sent: e.clock.Now()}
 		m.stream.unanswered[f.id], m.stream.unsent = f, append(m.stream.unsent, f)
 		m.stream.hasUnsent.send()
+		m.stream.app.notify() // several apps can host one actor type
 	}
 }
 
@@ -202,17 +237,20 @@ func (f *firing) putBack() *route {
 }
 
 // join opens a stream for routes, which are given by their keys, with the stream's limits for each.
-func (e *engine) join(appID string, routes map[string]map[string]int) *stream {
+func (e *engine) join(of appKey, sidecar string, routes map[string]map[string]int) *stream {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	s := &stream{appID: appID, unanswered: map[uint64]*firing{}, hasUnsent: newSignal()}
+	s := &stream{app: e.app(of), sidecar: sidecar, unanswered: map[uint64]*firing{}, hasUnsent: newSignal()}
+	s.app.streams[s] = struct{}{}
+	s.app.notify()
 	e.streams++
 	close(e.joined)
 	e.joined = make(chan struct{})
 	for key, limits := range routes {
-		r := e.route(key)
+		r := e.route(key, of.id)
 		m := &member{stream: s, route: r, limits: limits}
 		s.members, r.members = append(s.members, m), append(r.members, m)
+		e.noteHost(r)
 		if len(limits) > 0 {
 			r.setLimits()
 		}
@@ -233,12 +271,16 @@ func (e *engine) leave(s *stream) {
 	for _, m := range s.members {
 		r := m.route
 		r.members = slices.DeleteFunc(r.members, func(other *member) bool { return other == m })
+		e.noteHost(r)
 		if len(m.limits) > 0 {
 			r.setLimits()
 		}
 		e.dispatch(r)
 		e.tidy(r)
 	}
+	s.app.extend(s.sidecar, e.clock.Now()) // the sidecar may only be replacing its stream
+	delete(s.app.streams, s)
+	e.tidyApp(s.app)
 }
 
 // nextUnsent returns the id of a firing to send, and a copy of its job.

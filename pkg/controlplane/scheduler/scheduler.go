@@ -53,6 +53,16 @@ type Options struct {
 	Address string
 	// MaxMemory is the limit for all jobs together, in bytes. The default is 2 GiB.
 	MaxMemory int64
+	// MaxNamespaceMemory is a quota for each namespace, in bytes. With or without it, a namespace takes no new jobs
+	// at about 90 % of what the others leave. The reminders of workflows and imported jobs may exceed both.
+	MaxNamespaceMemory int64
+	// Notes keep which app hosts an actor type for the next Run, unless they are nil.
+	Notes Notes
+	// HasScaler says that autoscalers can ask for the demand of apps.
+	HasScaler bool
+	// WakesOnCall says whether the calls that another namespace holds for an app are its demand. Without this
+	// function, they never are.
+	WakesOnCall func(ctx context.Context, namespace, appID string) (bool, error)
 }
 
 // A Scheduler is the server of Dapr's service Scheduler. Its calls wait while Run loads the jobs, and answer

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/demand"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -75,7 +76,7 @@ func (s *Scheduler) receive(e *engine, call schedulerv1.Scheduler_WatchJobsServe
 	if err != nil {
 		return err
 	}
-	stream := e.join(initial.GetAppId(), routes)
+	stream := e.join(appKey{initial.GetNamespace(), initial.GetAppId()}, demand.SidecarOf(initial), routes)
 	defer e.leave(stream)
 	go func() { ended <- e.send(stream, call) }()
 	for {

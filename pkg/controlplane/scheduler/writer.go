@@ -29,10 +29,13 @@ type write struct {
 	overwrite bool
 	// unhurried lets the write wait as progress does, so that it can share the sync of another.
 	unhurried bool
+	// imported frees the write from the quota of its namespace, because a backup must fit again.
+	imported bool
 
-	existed bool
-	err     error // errExists, or one with a status
-	request *request
+	reserved int64 // bytes
+	existed  bool
+	err      error // errExists, or one with a status
+	request  *request
 }
 
 func (w *write) size() int { return max(w.job.size(), len(w.key)+entryOverhead) }
@@ -229,7 +232,14 @@ func (e *engine) takeProgress(b *batch) {
 }
 
 func (e *engine) takeWrites(b *batch) {
-	memory := e.memory
+	// The growth of each write counts against the later ones of the batch. It is counted for good when it is stored.
+	defer func() {
+		for _, w := range b.writes {
+			if w.reserved > 0 {
+				e.space.add(w.job.namespace(), -w.reserved)
+			}
+		}
+	}()
 	for len(e.writes) > 0 {
 		w := e.writes[0]
 		// Two changes of one key share a batch only if the store takes or refuses both alike.
@@ -248,11 +258,11 @@ func (e *engine) takeWrites(b *batch) {
 			w.finish(nil)
 		case w.job != nil && old != nil && !w.overwrite:
 			w.finish(errExists)
-		case growth > 0 && memory+growth > e.maxMemory:
-			w.finish(status.Errorf(codes.ResourceExhausted,
-				"the jobs and reminders of all apps have reached the scheduler's limit of %d bytes; delete some, or keep their data in a state store", e.maxMemory))
 		default:
-			memory += max(growth, 0)
+			if err := e.space.reserve(w, growth); err != nil {
+				w.finish(err)
+				continue
+			}
 			b.jobs[w.key], b.size, b.writes = w.job, b.size+w.size(), append(b.writes, w)
 		}
 	}

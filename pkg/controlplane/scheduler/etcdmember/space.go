@@ -126,7 +126,9 @@ func (j *janitor) clean(ctx context.Context) error {
 	u := j.usage()
 	growth, room := u.used-j.live, min(j.config.Quota-u.used, u.diskRoom())
 	j.live = min(j.live, u.used)
-	if alarmed || room <= max(growth, 0) || growth > max(historySize, j.live/2) {
+	// Near the end of the room, history and deleted jobs would lower the quotas of namespaces.
+	nearlyFull := room < u.used/4 && j.server.KV().Rev() != j.compacted
+	if alarmed || nearlyFull || room <= max(growth, 0) || growth > max(historySize, j.live/2) {
 		if err := j.compact(ctx); err != nil {
 			return fmt.Errorf("compact: %w", err)
 		}

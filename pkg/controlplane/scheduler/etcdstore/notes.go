@@ -3,6 +3,7 @@ package etcdstore
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -16,7 +17,10 @@ const (
 	forcedNote = "forced"
 )
 
-var _ recovery.Notes = (*Store)(nil)
+var (
+	_ recovery.Notes  = (*Store)(nil)
+	_ scheduler.Notes = (*Store)(nil)
+)
 
 // Note returns a text that SetNote has stored, or "". It works while this scheduler leads.
 func (s *Store) Note(ctx context.Context, key string) (string, error) {
@@ -34,6 +38,25 @@ func (s *Store) Note(ctx context.Context, key string) (string, error) {
 		return "", nil
 	}
 	return string(answer.Kvs[0].Value), nil
+}
+
+// Notes returns the texts whose keys have a prefix, by key. It works while this scheduler leads.
+func (s *Store) Notes(ctx context.Context, prefix string) (map[string]string, error) {
+	session := s.leading.Load()
+	if session == nil {
+		return nil, scheduler.ErrNotLeader
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	answer, err := session.client.Get(ctx, s.prefix+noteKeys+prefix, clientv3.WithPrefix())
+	if err != nil {
+		return nil, fmt.Errorf("read from etcd: %w", err)
+	}
+	notes := make(map[string]string, len(answer.Kvs))
+	for _, kv := range answer.Kvs {
+		notes[strings.TrimPrefix(string(kv.Key), s.prefix+noteKeys)] = string(kv.Value)
+	}
+	return notes, nil
 }
 
 // SetNote stores a short text beside the jobs. It works while this scheduler leads.

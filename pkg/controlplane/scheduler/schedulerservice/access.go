@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
+	"github.com/hyperdapr/dapr/pkg/internal/demand"
 	"github.com/hyperdapr/dapr/pkg/internal/jobexport"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -77,7 +78,7 @@ func (r *router) isBackup(ctx context.Context) bool {
 // backup may list jobs, and nothing else.
 func (r *router) guardAdmin(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	method, isAdmin := strings.CutPrefix(info.FullMethod, "/"+schedulerapi.AdminService+"/")
-	if !isAdmin {
+	if !isAdmin && !strings.HasPrefix(info.FullMethod, "/"+demand.Service+"/") {
 		return handler(ctx, req)
 	}
 	permitted := r.fromReplica(ctx) || method == "List" && r.isBackup(ctx)

@@ -34,11 +34,12 @@ const (
 type options struct {
 	flags *pflag.FlagSet
 
-	id              string
-	address         string
-	port, adminPort *int
-	broadcast       string
-	maxMemory       size
+	id                            string
+	address                       string
+	port, adminPort               *int
+	broadcast                     string
+	scalerPort                    *int
+	maxMemory, maxNamespaceMemory size
 
 	mode            string
 	namespace       string // of the control plane
@@ -82,6 +83,8 @@ func defineFlags(fs *pflag.FlagSet) *options {
 	o.adminPort = service.Port(fs, "admin-port", 50007, "port on loopback for dapr scheduler, which reaches the jobs of all apps")
 	fs.StringVar(&o.broadcast, "override-broadcast-host-port", "", "HOST:PORT at which sidecars reach this replica (default: its own address)")
 	fs.Var(&o.maxMemory, "max-jobs-memory", "limit for all jobs and reminders together")
+	fs.Var(&o.maxNamespaceMemory, "max-namespace-jobs-memory", "quota for the jobs and reminders of each namespace (default, and at most: about 90 % of what the other namespaces leave)")
+	o.scalerPort = service.Port(fs, "scaler-port", 0, "port on which anyone can read the demand of apps, as KEDA's external scaler, such as 50008 (default: off)")
 	fs.StringVar(&o.mode, "mode", "standalone", "standalone or kubernetes")
 	fs.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	fs.BoolVar(&o.watchNamespaces, "watch-namespaces", true, "with --mode kubernetes, delete the jobs of a namespace that is deleted")

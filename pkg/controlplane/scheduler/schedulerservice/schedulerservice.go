@@ -27,7 +27,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/demand"
 	"github.com/hyperdapr/dapr/pkg/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -86,6 +88,13 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 		return err
 	}
 	defer adminListener.Close()
+	var scalerListener net.Listener
+	if *o.scalerPort != 0 {
+		if scalerListener, err = freeport.Listen(o.address, *o.scalerPort, "--scaler-port"); err != nil {
+			return err
+		}
+		defer scalerListener.Close()
+	}
 
 	address := net.JoinHostPort(o.host(p.Env), strconv.Itoa(freeport.Port(l)))
 	self := etcdstore.Candidate{ID: o.id, Address: address, Broadcast: cmp.Or(o.broadcast, address), Secret: rand.Text()}
@@ -95,7 +104,11 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	})
 	r.router.holdsLease = r.store.Leads
 	r.engine = scheduler.New(r.store, scheduler.Options{
-		Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, GuardReminders: o.tls, MaxMemory: o.maxMemory.bytes,
+		Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, GuardReminders: o.tls,
+		MaxMemory: o.maxMemory.bytes, MaxNamespaceMemory: o.maxNamespaceMemory.bytes, Notes: r.store, HasScaler: scalerListener != nil,
+		WakesOnCall: func(ctx context.Context, namespace, appID string) (bool, error) {
+			return wakeup.OnCall(ctx, r.store, namespace, appID)
+		},
 	})
 	server, admin := r.servers()
 
@@ -126,6 +139,9 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	})
 	g.Go(func() error { return service.ServeGRPC(ctx, l, server) })
 	g.Go(func() error { return service.ServeGRPC(ctx, adminListener, admin) })
+	if scalerListener != nil {
+		g.Go(func() error { return r.serveScaler(ctx, scalerListener) })
+	}
 	p.Log.Info(fmt.Sprintf("scheduler %q is listening on %s, and for dapr scheduler on %s", o.id, l.Addr(), adminListener.Addr()))
 	p.Ready()
 	return g.Wait()
@@ -153,6 +169,9 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	schedulerapi.RegisterAdmin(public, r.engine.Admin())
 	schedulerapi.RegisterPermits(public, r.engine.Hold)
 	recovery.Register(public, r.store, r.router.authorize)
+	wakeup.Register(public, r.store, r.router.authorize, r.engine.Watched)
+	demand.Register(public, r.engine.Demand())
+	demand.RegisterAdmin(public, r.engine.Demand())
 
 	toLeader := func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		if strings.HasPrefix(info.FullMethod, "/"+recovery.ReplicaService+"/") {
@@ -163,6 +182,7 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	admin = grpc.NewServer(append(scheduler.ServerOptions(), grpc.UnaryInterceptor(toLeader))...)
 	recovery.RegisterReplica(admin, r.promote)
 	schedulerapi.RegisterAdmin(admin, r.engine.Admin())
+	demand.RegisterAdmin(admin, r.engine.Demand())
 	return public, admin
 }
 
@@ -189,7 +209,11 @@ func (r *replica) campaign(ctx context.Context) error {
 	}
 	r.Metrics.MustRegister(etcdmember.Metrics{})
 	config := o.member
-	config.Space = spaceGauges(r.Metrics)
+	setGauges := spaceGauges(r.Metrics)
+	config.Space = func(used, room int64) {
+		setGauges(used, room)
+		r.engine.SetRoom(room)
+	}
 	config.Identity, config.Log, config.Wait, config.Promotions = r.identity, r.Log, r.router.wait, r.promotions
 	config.Restart = restart
 	if r.cluster != nil {

@@ -1,0 +1,36 @@
+package schedulerservice
+
+import (
+	"context"
+	"net"
+
+	"golang.org/x/net/netutil"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/externalscaler"
+	"github.com/hyperdapr/dapr/pkg/internal/silence"
+)
+
+// maxScalerConnections keeps the clients of the scaler, who need no certificate, from using up the file descriptors.
+const maxScalerConnections = 256
+
+// serveScaler answers KEDA until ctx ends.
+func (r *replica) serveScaler(ctx context.Context, l net.Listener) error {
+	r.Log.Info("The scaler for KEDA is listening on " + l.Addr().String())
+	l = netutil.LimitListener(silence.Listener(l), maxScalerConnections) // ServeGRPC cannot watch the wrapped connections
+	return service.ServeGRPC(ctx, l, externalscaler.NewServer(r.askLeader, ctx.Done()))
+}
+
+// askLeader is an externalscaler.Source.
+func (r *replica) askLeader(ctx context.Context, q demand.Query) (demand.State, error) {
+	route, err := r.router.find(ctx)
+	if err != nil {
+		return demand.State{}, err
+	}
+	if route.isLocal() {
+		return r.engine.Demand().Get(ctx, q)
+	}
+	state, err := demand.Get(onBehalf(ctx, route.leader), route.conn, q)
+	return state, route.explain(err)
+}
