@@ -39,6 +39,10 @@
 {{- if .Values.dapr_scheduler.etcdEmbed }}
 {{- $_ := set $ports "etcd-peer" $scheduler }}
 {{- end }}
+{{- if (.Values.dapr_scheduler.scaler).enabled }}
+{{- $keda := dict "kubernetes.io/metadata.name" (.Values.dapr_scheduler.scaler.namespace | default "keda") }}
+{{- $_ := set $ports "scaler" (list (dict "namespaceSelector" (dict "matchLabels" $keda))) }}
+{{- end }}
 {{- $services = append $services (list "scheduler" "dapr-scheduler-server" $ports) }}
 {{- end }}
 {{- if include "dapr.backup.enabled" . }}

@@ -145,6 +145,7 @@ var changes = []string{
 		"dapr_scheduler.etcdSnapshotCount=1 dapr_scheduler.etcdMaxSnapshots=2 dapr_scheduler.etcdMaxWals=3 dapr_scheduler.etcdBackendBatchLimit=4 " +
 		"dapr_scheduler.etcdBackendBatchInterval=5ms dapr_scheduler.etcdMaxTxnOps=600 dapr_scheduler.etcdDefragThresholdMB=7 " +
 		"dapr_scheduler.etcdInitialElectionTickAdvance=true dapr_scheduler.etcdMetrics=extensive",
+	"dapr_scheduler.scaler.enabled=true",
 	"dapr_scheduler.extraArgs={--max-jobs-memory=1Gi}",
 	"dapr_scheduler.overrideBroadcastHostPort=gateway.example.com:443",
 	"dapr_scheduler.statefulsetAnnotations.a=b",

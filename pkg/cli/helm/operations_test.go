@@ -26,7 +26,8 @@ import (
 // operationsChanges are like changes, for the values at the top of the chart.
 var operationsChanges = []string{
 	"networkPolicy.enabled=true networkPolicy.extraSidecars[0].ipBlock.cidr=10.1.0.0/16 networkPolicy.apiServer[0].ipBlock.cidr=10.2.0.0/28 " +
-		"networkPolicy.monitoring[0].namespaceSelector.matchLabels.team=metrics networkPolicy.extraIngress[0].ports[0].port=15008",
+		"networkPolicy.monitoring[0].namespaceSelector.matchLabels.team=metrics networkPolicy.extraIngress[0].ports[0].port=15008 " +
+		"dapr_scheduler.scaler.enabled=true dapr_scheduler.scaler.namespace=autoscaling",
 	"podMonitor.enabled=true",
 	"podMonitor.enabled=true podMonitor.sidecars=false podMonitor.interval=15s podMonitor.labels.release=1 podMonitor.apiVersion=azmonitoring.coreos.com/v1",
 	"alerts.enabled=true alerts.labels.release=prometheus alerts.disabled={DaprJobsLate}",

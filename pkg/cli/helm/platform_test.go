@@ -89,7 +89,7 @@ func TestWebhookDoesNotConflictWithTheEnforcerOfAKS(t *testing.T) {
 
 func TestServicesHaveUniqueSelectors(t *testing.T) {
 	seen := make(map[string]string)
-	for name, service := range decode[corev1.Service](t, render(t, loadChart(t)), "Service") {
+	for name, service := range decode[corev1.Service](t, render(t, loadChart(t), "dapr_scheduler.scaler.enabled=true"), "Service") {
 		selector := fmt.Sprint(service.Spec.Selector)
 		require.Empty(t, seen[selector], "it has the selector of %s", name)
 		seen[selector] = name

@@ -53,6 +53,13 @@ etcdInitialElectionTickAdvance: false
 # "extensive" adds histograms of etcd's calls to the metrics.
 etcdMetrics: basic
 
+# The external scaler from which KEDA reads the demand of apps. Its port has no TLS, and gives only counts.
+scaler:
+  # Opens the port 50008, behind the Service dapr-scheduler-scaler.
+  enabled: false
+  # KEDA's namespace. With networkPolicy.enabled, only its pods reach the port.
+  namespace: keda
+
 # More flags, such as --etcd-client-ca-file with a file from global.extraVolumes.scheduler.
 extraArgs: []
 # No effect: the scheduler has no pool of workers.

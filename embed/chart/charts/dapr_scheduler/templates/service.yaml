@@ -41,4 +41,21 @@ spec:
     dapr.io/control-plane: scheduler
   ports:
     - {name: api, port: 443, targetPort: api, protocol: {{ .Values.ports.protocol }}, appProtocol: tls}
+{{- if (.Values.scaler).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: dapr-scheduler-scaler
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "dapr.labels" $ctx | nindent 4 }}
+spec:
+  # Any ready pod asks the leader. The second label makes the selector unique.
+  selector:
+    app: dapr-scheduler-server
+    app.kubernetes.io/component: scheduler
+  ports:
+    - {name: scaler, port: 50008, targetPort: scaler, protocol: {{ .Values.ports.protocol }}, appProtocol: grpc}
+{{- end }}
 {{- end }}

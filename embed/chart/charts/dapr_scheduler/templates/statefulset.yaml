@@ -60,6 +60,9 @@ spec:
             - --mode=kubernetes
             - --id=$(POD_NAME)
             - --port=50006
+            {{- if (.Values.scaler).enabled }}
+            - --scaler-port=50008
+            {{- end }}
             {{- with .Values.overrideBroadcastHostPort }}
             - --override-broadcast-host-port={{ . }}
             {{- end }}
@@ -114,6 +117,9 @@ spec:
             {{- include "dapr.env" $ctx | nindent 12 }}
           ports:
             - {name: api, containerPort: 50006, protocol: TCP}
+            {{- if (.Values.scaler).enabled }}
+            - {name: scaler, containerPort: 50008, protocol: TCP}
+            {{- end }}
             {{- if .Values.etcdEmbed }}
             - {name: etcd-peer, containerPort: {{ .Values.ports.etcdGRPCPeerPort }}, protocol: TCP}
             {{- end }}
