@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
 	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
@@ -126,8 +127,8 @@ func argument(args []string, flag string) string {
 }
 
 // FindApp returns the pod with the given name of an app, or the app's first pod when
-// the name is empty: one that has not ended, if there is one. The error lists the apps
-// that exist.
+// the name is empty: one that has not ended, if there is one. The error says that the app
+// is asleep, or lists the apps that exist.
 func (c *Client) FindApp(ctx context.Context, namespace, id, pod string) (App, error) {
 	apps, err := c.Apps(ctx, namespace)
 	if err != nil {
@@ -147,6 +148,11 @@ func (c *Client) FindApp(ctx context.Context, namespace, id, pod string) (App, e
 			return app, nil
 		}
 		pods = append(pods, app.Pod)
+	}
+	if len(pods) == 0 && id != "" {
+		if err := asleep.Refuse(ctx, c.Clientset.AppsV1(), namespace, id); err != nil {
+			return App{}, err
+		}
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)

@@ -17,6 +17,7 @@ type listOptions struct {
 
 	kubernetes    bool
 	allNamespaces bool
+	includeAsleep bool
 	namespace     string
 	output        string
 }
@@ -33,13 +34,18 @@ something else started it. On a terminal, the list has the most important column
 
 With --kubernetes, list the pods in a cluster that have a sidecar. If you may not list
 those of all namespaces, list those in the namespace of the kubeconfig's context. If
-somebody has joined an app with "dapr run --join", the list shows the sessions too.`,
+somebody has joined an app with "dapr run --join", the list shows the sessions too.
+
+The table also has the apps that are asleep, which means scaled to zero, with the work
+that waits for them. JSON and YAML have one entry for each pod, and those apps only with
+--include-asleep.`,
 		Example: `  dapr list
   dapr list --output json
 
   # List the apps in the current Kubernetes cluster
   dapr list --kubernetes
-  dapr list --kubernetes --namespace shop`,
+  dapr list --kubernetes --namespace shop
+  dapr list --kubernetes --include-asleep --output json`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if opts.allNamespaces && opts.namespace != "" {
@@ -52,6 +58,7 @@ somebody has joined an app with "dapr run --join", the list shows the sessions t
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "List the apps in the current Kubernetes cluster")
 	flags.StringVarP(&opts.namespace, "namespace", "n", "", "With -k: list the apps in this namespace only")
 	flags.BoolVarP(&opts.allNamespaces, "all-namespaces", "A", false, "With -k: list the apps in all namespaces (the default)")
+	flags.BoolVar(&opts.includeAsleep, "include-asleep", false, "With -k: add the apps that are scaled to zero to JSON and YAML output")
 	cmdutil.ClusterFlags(cmd, f)
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml", "table")
 	return cmd

@@ -1,6 +1,7 @@
 package root
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,7 +10,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -51,6 +54,37 @@ func servicePod(app, name string) *corev1.Pod {
 
 func appPod(namespace, name string, args ...string) *corev1.Pod {
 	return pod(namespace, name, nil, corev1.Container{Name: "app"}, corev1.Container{Name: "daprd", Args: append([]string{"/daprd"}, args...)})
+}
+
+func sleepingApp(namespace, id string) *appsv1.Deployment {
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: id + "-v1", CreationTimestamp: metav1.NewTime(born)}}
+	d.Spec.Replicas = new(int32)
+	d.Spec.Template.Annotations = map[string]string{"dapr.io/enabled": "true", "dapr.io/app-id": id, "dapr.io/app-port": "8080"}
+	return d
+}
+
+func TestSleepingAppsAsText(t *testing.T) {
+	unixOnly(t)
+	p := newPerson(t)
+	p.cluster = fakeCluster([]runtime.Object{
+		appPod("default", "cart-1", "--app-id", "cart"), sleepingApp("default", "cart"), sleepingApp("default", "mail"), sleepingApp("night", "report"),
+	}, nil)
+	var b strings.Builder
+	types := func(lines ...string) {
+		for _, line := range lines {
+			b.WriteString(p.types(strings.Fields(line)...) + "\n")
+		}
+	}
+	types("list -k", "list -k -o json", "list -k -n night -o json --include-asleep",
+		"logs -k -a mail", "invoke -k -a mail -m send", "restart -k mail", "workflow list -k -n night")
+
+	b.WriteString("# without the right to list Deployments\n")
+	p.cluster.Clientset.(*fake.Clientset).PrependReactor("list", "deployments", func(a k8stesting.Action) (bool, runtime.Object, error) {
+		return true, nil, apierrors.NewForbidden(a.GetResource().GroupResource(), "", errors.New("no right"))
+	})
+	types("list -k", "list -k -o json --include-asleep", "logs -k -a mail")
+	const minute = "2006-01-02 15:04"
+	golden.Equal(t, "asleep.txt", strings.ReplaceAll(b.String(), born.Local().Format(minute), born.Format(minute)))
 }
 
 func object(kind, namespace, name string, fields map[string]any) *unstructured.Unstructured {

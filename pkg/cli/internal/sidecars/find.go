@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
@@ -113,6 +114,9 @@ func (f Finder) findPods(ctx context.Context, namespace, appID string) (Set, err
 	// After a restart, calls must go to a new pod. The old ones can still have actors and events.
 	if found := slices.Concat(staying, ending); len(found) > 0 {
 		return found, nil
+	}
+	if err := asleep.Refuse(ctx, f.Cluster.Clientset.AppsV1(), namespace, appID); err != nil {
+		return nil, err
 	}
 	if appID == "" {
 		return nil, fmt.Errorf(`no such pod runs in the namespace %s; give another with --namespace, or see "dapr list -k -A"`, namespace)

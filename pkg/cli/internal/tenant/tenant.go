@@ -128,3 +128,11 @@ func (s *Sidecar) ask(ctx context.Context, cluster *kubernetes.Client, token str
 	}
 	return nil
 }
+
+// WhyNoScheduler returns a short reason for the failure of a request to the scheduler.
+func WhyNoScheduler(err error) string {
+	if Forbidden(err) {
+		return "you may not reach the scheduler"
+	}
+	return err.Error()
+}
