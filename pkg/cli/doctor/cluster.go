@@ -7,12 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
@@ -53,6 +55,8 @@ type snapshot struct {
 	pods []corev1.Pod
 	// metricsOf returns the page of metrics at a pod's port.
 	metricsOf func(ctx context.Context, pod *corev1.Pod, port int) (string, error)
+	// scheduler connects to the scheduler of the control plane.
+	scheduler asleep.Scheduler
 }
 
 // clusterChecks are the checks of a cluster. Each may depend on those before it.
@@ -69,6 +73,7 @@ var clusterChecks = []check[*snapshot]{
 	{"pods", checkPods},
 	{"workloads", checkWorkloads},
 	{"scheduler", checkScheduler},
+	{"demand", checkDemand},
 	{"storage", checkStorage},
 	{"resources", checkClusterResources},
 }
@@ -118,6 +123,9 @@ func (c *Cluster) look(ctx context.Context) (*snapshot, error) {
 // read reads the snapshot. server is the version of Kubernetes.
 func (c *Cluster) read(ctx context.Context, server string) (_ *snapshot, err error) {
 	s := &snapshot{Cluster: c, server: server, namespace: installer.DefaultNamespace, metricsOf: c.forwardedMetrics}
+	s.scheduler = func(ctx context.Context) (*grpc.ClientConn, func(), error) {
+		return c.Client.Scheduler(ctx, s.namespace)
+	}
 	what := "all namespaces"
 	if s.services, err = c.Client.ControlPlane(ctx); forbidden(err) {
 		s.only = tenant.Namespace(c.Client, c.Namespace)

@@ -14,6 +14,7 @@ var namespaceChecks = []check[*snapshot]{
 	{"pods", checkPods},
 	{"workloads", checkWorkloads},
 	{"connections", checkConnections},
+	{"demand", checkDemand},
 	{"resources", ifPermitted(checkClusterResources)},
 }
 

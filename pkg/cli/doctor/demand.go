@@ -1,0 +1,61 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
+	"github.com/hyperdapr/dapr/pkg/quantity"
+)
+
+// checkDemand names the apps that are scaled to zero, and warns of those that their work does not wake.
+func checkDemand(ctx context.Context, s *snapshot) ([]Finding, error) {
+	apps, err := asleep.List(ctx, s.Client.Clientset.AppsV1(), s.only, func(namespace, id string) bool {
+		return slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool {
+			if pod.Namespace != namespace {
+				return false
+			}
+			app, ok := kubernetes.AppOf(&pod)
+			return ok && app.ID == id && !app.Ended()
+		})
+	})
+	switch {
+	case forbidden(err):
+		return []Finding{info("apps that are scaled to zero are not checked: %v", err).fix(askAdministrator)}, nil
+	case err != nil:
+		return nil, err
+	case len(apps) == 0:
+		return []Finding{okay("no app is scaled to zero")}, nil
+	}
+	unknown := asleep.AddDemand(ctx, apps, s.only, s.scheduler)
+
+	var found []Finding
+	var resting []string
+	now := s.Now()
+	for _, app := range apps {
+		name, work := app.Namespace+"/"+app.ID, app.Demand.Describe(now)
+		switch {
+		case app.Demand.Stuck(now):
+			cause, fix := app.Demand.WhyStuck()
+			found = append(found, warn("the app %s is asleep, and its work does not wake it: %s", name, work).
+				effect(cause).fix("%s; or: %s", fix, app.ScaleCommand()))
+		case unknown != nil:
+			resting = append(resting, name)
+		default:
+			resting = append(resting, fmt.Sprintf("%s (demand: %s)", name, work))
+		}
+	}
+	if len(resting) > 0 {
+		f := info("%s asleep: %s", quantity.Count(len(resting), "app"), few(resting))
+		if unknown != nil {
+			f = f.effect("the demand is unknown: " + tenant.WhyNoScheduler(unknown))
+		}
+		found = append(found, f)
+	}
+	return found, nil
+}
