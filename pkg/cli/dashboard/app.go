@@ -43,7 +43,7 @@ func (s *Server) loadTraffic(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	if len(found) == 0 {
-		return nil, r.notRunning(id)
+		return nil, r.notRunning(ctx, id)
 	}
 	points := found[0].Points()
 	t := appTraffic{

@@ -54,6 +54,7 @@ type attention struct {
 type namespaceState struct {
 	seen               lastSeen
 	letters, workflows shared[[]attentionItem]
+	sleepers           shared[sleepers]
 }
 
 func unread(what string, cause any, link string) attentionItem {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 )
@@ -53,7 +54,7 @@ func (r *request) loggedApps(ctx context.Context) ([]string, error) {
 	case err != nil:
 		return nil, err
 	case len(ids) == 0 && r.Source.InCluster():
-		return nil, r.noApps()
+		return nil, r.noneRunning(ctx)
 	case len(ids) == 0:
 		return nil, &notice{Icon: "logs", Title: "No logs yet", Text: "Start an app with its sidecar, and the output of both appears here.", Command: r.noApps().Command}
 	case len(ids) > maxClusterLogs && r.Source.InCluster():
@@ -120,6 +121,9 @@ func followLog(ctx context.Context, r *request, send func(any)) error {
 }
 
 func noLogs(err error) error {
+	if sleeping, ok := errors.AsType[*asleep.Error](err); ok {
+		return &notice{Icon: "logs", Title: "No logs", Text: "The logs of " + sleeping.App.ID + " appear here when it wakes."}
+	}
 	return &notice{Icon: "logs", Title: "No logs", Text: `Logs exist only for pods and for apps started with "dapr run" (` + err.Error() + ")."}
 }
 

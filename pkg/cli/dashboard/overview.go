@@ -28,7 +28,7 @@ func (s *Server) addOverview() {
 	}})
 }
 
-// health is the state of an app or a sidecar. The tone "done" is that of an app that has done its work. Why is "" if there is nothing to explain.
+// health is the state of an app or a sidecar. The tone "done" is that of an app that has done its work, or sleeps. Why is "" if there is nothing to explain.
 type health struct{ Tone, Label, Why string }
 
 func healthOf(s traffic.Sidecar) health {
@@ -56,6 +56,9 @@ type appRow struct {
 	Health health
 	// Startable means that the action "app-start" can start it.
 	Startable bool
+	// Asleep means that it is scaled to zero. Demand then describes the work that waits for it.
+	Asleep bool
+	Demand string
 }
 
 // newAppRow gives the app the health of its worst replica.
@@ -75,11 +78,11 @@ type overview struct {
 	IDs       []string
 	Rows      []appRow
 	Next      string
-	// Expected counts the apps that have not finished.
-	Healthy, Expected int
-	Sum               traffic.Rate
-	Slowest           appRow
-	Map               picture
+	// Expected counts the apps that have neither finished nor are Asleep.
+	Healthy, Expected, Asleep int
+	Sum                       traffic.Rate
+	Slowest                   appRow
+	Map                       picture
 }
 
 func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
@@ -88,7 +91,8 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	announced, failed := r.absentApps()
-	if len(running) == 0 && len(announced) == 0 {
+	sleeping := r.sleepers(ctx, running)
+	if len(running) == 0 && len(announced) == 0 && len(sleeping.apps) == 0 {
 		return nil, cmp.Or[error](failed, r.noApps())
 	}
 	var o overview
@@ -97,8 +101,10 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 		o.Rows = append(o.Rows, newAppRow(a, now))
 		maps.Copy(edges, a.Edges(now))
 	}
-	stored, _ := s.states.LoadOrStore(r.Source.Namespace, new(namespaceState))
-	state := stored.(*namespaceState)
+	for _, a := range sleeping.apps {
+		o.Rows = append(o.Rows, sleeping.row(a, now))
+	}
+	state := r.state()
 	o.Rows = withMissing(o.Rows, announced, state.seen.update(running, now), edges)
 	for _, row := range o.Rows {
 		o.add(row)
@@ -113,6 +119,12 @@ func (s *Server) loadOverview(ctx context.Context, r *request) (any, error) {
 	return o, nil
 }
 
+// state returns what the server remembers of the request's namespace, which must have apps.
+func (r *request) state() *namespaceState {
+	stored, _ := r.server.states.LoadOrStore(r.Source.Namespace, new(namespaceState))
+	return stored.(*namespaceState)
+}
+
 // add counts an app in the figures.
 func (o *overview) add(row appRow) {
 	o.IDs = append(o.IDs, row.ID)
@@ -120,7 +132,9 @@ func (o *overview) add(row appRow) {
 	o.Sum.PerSecond += row.Now.PerSecond
 	o.Sum.Total += row.Now.Total
 	o.Sum.Failed += row.Now.Failed
-	if row.Health.Tone != "done" {
+	if row.Asleep {
+		o.Asleep++
+	} else if row.Health.Tone != "done" {
 		o.Expected++
 	}
 	if row.Health.Tone == "ok" {

@@ -185,7 +185,10 @@ func (r *request) noApps() *notice {
 }
 
 // notRunning is the notice of a view that needs the sidecar of one app.
-func (r *request) notRunning(id string) *notice {
+func (r *request) notRunning(ctx context.Context, id string) *notice {
+	if n := r.asleepNotice(ctx, id); n != nil {
+		return n
+	}
 	n := r.noApps()
 	n.Title = id + " is not running"
 	if a, ok := r.absentApp(id); ok {
@@ -208,9 +211,9 @@ func (r *request) sidecars(ctx context.Context, id string) (actors.Sidecars, err
 	}
 	switch ids, failed := r.Source.AppIDs(ctx); {
 	case failed == nil && id != "" && !slices.Contains(ids, id):
-		err = r.notRunning(id)
+		err = r.notRunning(ctx, id)
 	case failed == nil && len(ids) == 0:
-		err = r.noApps()
+		err = r.noneRunning(ctx)
 	}
 	return sidecars, err
 }
@@ -219,7 +222,7 @@ func (r *request) sidecars(ctx context.Context, id string) (actors.Sidecars, err
 func (r *request) apps(ctx context.Context) ([]string, error) {
 	ids, err := r.Source.AppIDs(ctx)
 	if err == nil && len(ids) == 0 {
-		return nil, r.noApps()
+		return nil, r.noneRunning(ctx)
 	}
 	return ids, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
@@ -48,13 +49,20 @@ func (s Source) finder() sidecars.Finder {
 	return sidecars.Finder{Cluster: s.Cluster, Layout: s.Layout, Token: s.Token}
 }
 
-// Namespaces returns the source's own namespace and those that have sidecars, sorted. With an error, it
-// returns only its own.
+// Namespaces returns the source's own namespace and those that have sidecars or sleeping apps, sorted. With an
+// error, it returns only its own.
 func (s Source) Namespaces(ctx context.Context) ([]string, error) {
 	names := []string{s.Namespace}
 	found, err := s.finder().List(ctx, "")
 	for _, sidecar := range found {
 		names = append(names, sidecar.Namespace)
+	}
+	if err == nil && s.InCluster() {
+		// The namespaces with pods are useful without these, and a name may come twice.
+		sleepers, _ := asleep.List(ctx, s.Cluster.Clientset.AppsV1(), "", func(string, string) bool { return false })
+		for _, app := range sleepers {
+			names = append(names, app.Namespace)
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names), err
