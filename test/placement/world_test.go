@@ -37,11 +37,13 @@ type world struct {
 	// down and up count the bytes from and to placement.
 	down, up atomic.Int64
 	sidecars int
+	// appID is that of the next sidecars.
+	appID string
 }
 
 func newWorld(tb testing.TB, o placement.Options, daprProtocol bool) *world {
 	tb.Helper()
-	w := &world{tb: tb, options: o, daprProtocol: daprProtocol}
+	w := &world{tb: tb, options: o, daprProtocol: daprProtocol, appID: "counter"}
 	w.startPlacement()
 	tb.Cleanup(func() { w.stop() })
 	return w
@@ -96,7 +98,7 @@ func (w *world) clientOptions(connect func(context.Context) (net.Conn, error)) p
 		Dial: func(context.Context) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///placement", options...)
 		},
-		Namespace: "shop", AppID: "counter", Address: fmt.Sprintf("10.0.%d.%d:50002", w.sidecars/250, w.sidecars%250),
+		Namespace: "shop", AppID: w.appID, Address: fmt.Sprintf("10.0.%d.%d:50002", w.sidecars/250, w.sidecars%250),
 	}
 }
 

@@ -78,12 +78,19 @@ type member struct {
 	noAcks bool
 	// hasTables is set after the first complete round.
 	hasTables bool
+	// round is nil between its rounds.
+	round *round
+	// sent has the last tables that it has got. base is the version of the last valid ones.
+	sent *updates
+	base uint64
+	// wanted is set while a change waits to begin a round with it. It gets no other round then.
+	wanted bool
 
 	// serves is set if the sidecar may be serving actors under its lease.
 	serves  bool
 	heard   time.Time // its first report or its last heartbeat
 	silence *time.Timer
-	// acknowledged is the version of the last acknowledgement.
+	// acknowledged is the version of the last tables that it has acknowledged.
 	acknowledged uint64
 	// heartbeat is the version of a heartbeat that has no answer yet.
 	heartbeat *uint64
@@ -177,7 +184,7 @@ func (d *directory) report(m *member, h *placementv1.Host) {
 	if m.host == nil {
 		n := d.namespaces[h.GetNamespace()]
 		if n == nil {
-			n = &namespace{directory: d, name: h.GetNamespace(), changed: true, absent: make(map[*member]struct{}), inquiries: make(map[string]*inquiry)}
+			n = &namespace{directory: d, name: h.GetNamespace(), absent: make(map[*member]struct{}), inquiries: make(map[string]*inquiry)}
 			d.namespaces[n.name] = n
 		}
 		m.ns, m.noAcks = n, h.GetOperation() == placementv1.HostOperation_UNKNOWN && m.hello == nil
@@ -236,8 +243,12 @@ func (d *directory) remove(m *member) {
 		for _, q := range n.inquiries {
 			delete(q.involved, m)
 		}
-		if n.round != nil {
-			n.round.remove(m)
+		if m.round != nil {
+			m.round.remove(m)
+			m.round = nil
+		}
+		for _, r := range n.rounds {
+			delete(r.waiting, m)
 		}
 		if m.serves {
 			n.absent[m] = struct{}{}
@@ -317,7 +328,7 @@ func (d *directory) state() *placementv1.StatePlacementTables {
 			h := proto.CloneOf(m.host)
 			h.Operation = placementv1.HostOperation_UNKNOWN // not part of the state
 			if m.isAside() {
-				h.Entities = slices.DeleteFunc(h.Entities, func(t string) bool { return n.tables[t].GetLoadMap()[h.GetName()] == nil })
+				h.Entities = slices.DeleteFunc(h.Entities, func(t string) bool { return !n.tables.lists(t, m) })
 			}
 			t.Hosts = append(t.Hosts, h)
 		}

@@ -195,7 +195,7 @@ func TestChangesDuringARound(t *testing.T) {
 	c := join(t, d, "shop", "c", "Cart")
 	receiveAll(a, b, c)
 
-	// A new sidecar waits for the next round. The tables do not contain one that has left.
+	// A new host waits for the next round. The tables do not contain one that has left.
 	late, guest := join(t, d, "shop", "late", "Cart"), join(t, d, "shop", "guest")
 	d.leave(b.m, false)
 	a.mute = ""
@@ -205,23 +205,37 @@ func TestChangesDuringARound(t *testing.T) {
 	receiveAll(a, c, late, guest)
 	require.Equal(t, "lock 3, update 3, unlock 3, lock 4, update 4, unlock 4", a.take())
 	require.Equal(t, "lock 4, update 4, unlock 4", late.take())
-	require.Equal(t, "lock 4, update 4, unlock 4", guest.take())
+	require.Equal(t, "lock 2, update 2, unlock 2, lock 3, update 3, unlock 3, lock 4, update 4, unlock 4", guest.take())
 	require.Equal(t, []string{"a:50002", "c:50002", "late:50002"}, guest.hosts("Cart"))
+}
+
+func TestHostThatLeavesDuringItsFirstRoundIsRemoved(t *testing.T) {
+	d := leading(0)
+	a := join(t, d, "shop", "a", "Cart")
+	receiveAll(a)
+	a.mute = "update"
+	b := join(t, d, "shop", "b", "Cart")
+	receiveAll(a, b)
+	d.leave(b.m, false)
+	a.mute = ""
+	a.acknowledge("update", 2)
+	receiveAll(a)
+	require.Equal(t, []string{"a:50002"}, a.hosts("Cart"))
 }
 
 func TestReconnectChangesNothing(t *testing.T) {
 	d := leading(0)
 	a, b := join(t, d, "shop", "a", "Cart"), join(t, d, "shop", "b", "Cart")
-	guest := join(t, d, "shop", "guest")
-	receiveAll(a, b, guest)
-	guest2 := join(t, d, "shop", "guest2")
+	receiveAll(a, b)
 	a.take()
-	// b reconnects during the round for a new sidecar.
+	// b reconnects while a gets the tables of another app.
+	other := join(t, d, "shop", "other", "User")
+	receiveAll(other)
 	d.leave(b.m, false)
 	again := join(t, d, "shop", "b", "Cart")
-	receiveAll(a, guest, guest2, again)
-	require.Empty(t, a.take())
-	require.Equal(t, "lock 2, update 2, unlock 2", again.take())
+	receiveAll(a, other, again)
+	require.Equal(t, "lock 3, update 3, unlock 3", a.take())
+	require.Equal(t, "lock 3, update 3, unlock 3", again.take())
 	require.Equal(t, []string{"a:50002", "b:50002"}, again.hosts("Cart"))
 }
 

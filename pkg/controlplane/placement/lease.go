@@ -78,14 +78,14 @@ func (d *directory) renew(m *member) {
 }
 
 // mayUnlock reports whether no sidecar outside the round can serve an actor that the round moves.
-func (n *namespace) mayUnlock() bool {
-	if n.round.sameTables {
+func (n *namespace) mayUnlock(r *round) bool {
+	if !r.changes() || r.validAs != 0 {
 		return n.surelyLeads()
 	}
 	for m := range n.absent {
 		// One that was lost after its acknowledgement delays only the next round. Otherwise a
 		// series of losses would keep this one from ending.
-		if m.acknowledged != n.round.version {
+		if r.concerns(m) && m.acknowledged != r.version {
 			return false
 		}
 	}
@@ -101,22 +101,27 @@ func (n *namespace) beginLease(m *member) {
 	}
 
 	// Only one process can have an address, so m takes over its earlier streams.
+	known := false
 	for _, old := range slices.AppendSeq(slices.Clone(n.members), maps.Keys(n.absent)) {
 		if name := m.host.GetName(); old.hello != nil && name != "" && old.host.GetName() == name && old.host.GetId() == m.host.GetId() {
-			m.serves = m.serves || old.serves
+			m.serves, known = m.serves || old.serves, true
 			n.end(old, status.Errorf(codes.Aborted, "another stream has reported the address %s", name))
 			n.endLease(old)
 		}
 	}
+	n.resuming = n.resuming || m.hello.Hosting && !known
 
 	// Heartbeats keep the old tables of m alive, so no new ones may be unlocked without it.
-	if r := n.round; m.serves && r != nil && !r.sameTables && r.phase != unlock {
-		r.members = append(r.members, m)
-		if r.phase == update {
-			if len(r.waiting) == 0 {
-				n.limitPhase()
-			}
-			n.update(m)
+	i := slices.IndexFunc(n.rounds, func(r *round) bool { return r.concerns(m) && r.validAs == 0 })
+	if !m.serves || i < 0 {
+		return
+	}
+	r := n.rounds[i]
+	m.round, r.members = r, append(r.members, m)
+	if r.phase == update {
+		idle := len(r.waiting) == 0
+		if n.update(m); idle {
+			n.limitPhase(r)
 		}
 	}
 }

@@ -1,8 +1,9 @@
 // Package placement is the service that tells sidecars which host each actor lives on.
 //
 // Every sidecar keeps a stream to the leading replica. When hosts of actors come or go,
-// the leader takes all sidecars of the namespace through a round of three orders: lock
-// (stop calling actors), update (the new tables) and unlock. Sidecars of ours get no lock,
+// the leader takes the sidecars of their app through a round of three orders: lock
+// (stop calling actors), update (the new tables) and unlock. The other sidecars of the
+// namespace get the same orders, but no round waits for them. Sidecars of ours get no lock,
 // only the changes of the tables, and a lease; see pkg/placementapi. The tables exist only
 // in the leader's memory; a new leader waits for the reports of the sidecars and builds
 // them from these. Raft is used only to elect the leader.

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"maps"
 	"strconv"
 	"sync"
 
@@ -60,6 +61,22 @@ func takenTypes(members []*member) map[string]map[string]bool {
 	return taken
 }
 
+// with returns t with the tables that other has for some types.
+func (t tables) with(types map[string]bool, other tables) tables {
+	next := make(tables, len(t))
+	maps.Copy(next, t)
+	for actorType := range types {
+		if next[actorType] = other[actorType]; other[actorType] == nil {
+			delete(next, actorType)
+		}
+	}
+	return next
+}
+
+func (t tables) lists(actorType string, m *member) bool {
+	return t[actorType].GetLoadMap()[m.host.GetName()] != nil
+}
+
 // since returns the entries of the order placementapi.Change that turns old into t.
 func (t tables) since(old tables) tables {
 	change := make(tables)
@@ -70,6 +87,9 @@ func (t tables) since(old tables) tables {
 		change[actorType].LoadMap[name] = &placementv1.Host{Id: appID}
 	}
 	for actorType, table := range t {
+		if table == old[actorType] {
+			continue
+		}
 		before := old[actorType].GetLoadMap()
 		for name, host := range table.GetLoadMap() {
 			if before[name].GetId() != host.GetId() {
@@ -78,6 +98,9 @@ func (t tables) since(old tables) tables {
 		}
 	}
 	for actorType, table := range old {
+		if table == t[actorType] {
+			continue
+		}
 		after := t[actorType].GetLoadMap()
 		for name := range table.GetLoadMap() {
 			if after[name] == nil {
@@ -91,33 +114,35 @@ func (t tables) since(old tables) tables {
 // updates has the orders that bring sidecars to one version of the tables. Each is made when
 // the first sidecar needs it.
 type updates struct {
-	dapr, whole, change, nothing func() *placementv1.PlacementOrder
-	digest                       func() placementapi.Digest
+	tables      tables
+	version     uint64
+	replication int64
+
+	dapr, whole func() *placementv1.PlacementOrder
+	changes     map[uint64]*placementv1.PlacementOrder // by the version that they change
+	digest      func() placementapi.Digest
 }
 
-func newUpdates(previous, t tables, version uint64, replication int64) *updates {
-	order := func(operation string, entries func() tables) func() *placementv1.PlacementOrder {
-		return sync.OnceValue(func() *placementv1.PlacementOrder {
-			return &placementv1.PlacementOrder{Operation: operation, Version: version, Tables: &placementv1.PlacementTables{
-				Entries: entries(), ReplicationFactor: replication,
-				Version: strconv.FormatUint(version, 10), // old sidecars only read this field
-			}}
-		})
-	}
-	return &updates{
-		dapr:    order(placementapi.Update, func() tables { return t }),
-		whole:   order(placementapi.Update, func() tables { return t.since(nil) }),
-		change:  order(placementapi.Change, func() tables { return t.since(previous) }),
-		nothing: order(placementapi.Change, func() tables { return nil }),
-		digest: sync.OnceValue(func() (d placementapi.Digest) {
-			for actorType, table := range t {
-				for name, host := range table.GetLoadMap() {
-					d.Add(actorType, name, host.GetId(), replication)
-				}
+func newUpdates(t tables, version uint64, replication int64) *updates {
+	u := &updates{tables: t, version: version, replication: replication, changes: make(map[uint64]*placementv1.PlacementOrder)}
+	u.dapr = sync.OnceValue(func() *placementv1.PlacementOrder { return u.newOrder(placementapi.Update, t) })
+	u.whole = sync.OnceValue(func() *placementv1.PlacementOrder { return u.newOrder(placementapi.Update, t.since(nil)) })
+	u.digest = sync.OnceValue(func() (d placementapi.Digest) {
+		for actorType, table := range t {
+			for name, host := range table.GetLoadMap() {
+				d.Add(actorType, name, host.GetId(), replication)
 			}
-			return d
-		}),
-	}
+		}
+		return d
+	})
+	return u
+}
+
+func (u *updates) newOrder(operation string, entries tables) *placementv1.PlacementOrder {
+	return &placementv1.PlacementOrder{Operation: operation, Version: u.version, Tables: &placementv1.PlacementTables{
+		Entries: entries, ReplicationFactor: u.replication,
+		Version: strconv.FormatUint(u.version, 10), // old sidecars only read this field
+	}}
 }
 
 // order returns the shortest order that the member understands.
@@ -125,10 +150,13 @@ func (u *updates) order(m *member) *placementv1.PlacementOrder {
 	switch {
 	case m.hello == nil:
 		return u.dapr()
-	case m.hasTables:
-		return u.change()
+	case m.sent != nil:
+		if u.changes[m.sent.version] == nil {
+			u.changes[m.sent.version] = u.newOrder(placementapi.Change, u.tables.since(m.sent.tables))
+		}
+		return u.changes[m.sent.version]
 	case m.hello.Tables != 0 && m.hello.Tables == u.digest():
-		return u.nothing()
+		return u.newOrder(placementapi.Change, nil)
 	default:
 		return u.whole()
 	}
