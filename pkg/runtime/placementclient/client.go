@@ -62,8 +62,8 @@ type Options struct {
 
 	// Moved is called when tables change, before any other host may serve the actors that this
 	// one loses. It must end the turns of the active actors for which moved is true, and
-	// deactivate them. Owns is false for them already. When ctx ends, Moved must cancel the
-	// turns that still run and return promptly.
+	// deactivate them, or have their next hosts wait for that; see Client.Move. Owns is false for
+	// them already. When ctx ends, Moved must cancel the turns that still run and return promptly.
 	Moved func(ctx context.Context, moved func(actorType, id string) bool)
 	// Lost is called when the sidecar has lost its tables, also at the end of Run. Other hosts
 	// may get its actors at any moment, so Lost must cancel all turns and deactivate all actors.
@@ -163,6 +163,15 @@ func (c *Client) Lookup(ctx context.Context, actorType, id string) (Host, error)
 func (c *Client) Owns(actorType, id string) bool {
 	host, err := c.find(c.view.Load(), actorType, id)
 	return err == nil && host.Local
+}
+
+// Move returns this sidecar, and the host of an actor in the newest tables, which may not be valid
+// yet. next is zero if there is none. It does not wait, and does not set Local.
+func (c *Client) Move(actorType, id string) (self, next Host) {
+	if tables := c.view.Load().tables; len(tables) > 0 {
+		next = tables[len(tables)-1][actorType].owner(id)
+	}
+	return c.self(), next
 }
 
 // Serving returns nil while the sidecar has valid tables, and otherwise an error that wraps

@@ -331,7 +331,7 @@ func (s *stream) announce(ctx context.Context, order *placementv1.PlacementOrder
 		}
 		v = now
 	})
-	if s.o.Moved != nil && v.unlocked && v.lists(s.self()) {
+	if s.o.Moved != nil && v.unlocked { // a host that has left the tables may still be deactivating
 		s.o.Moved(ctx, func(actorType, id string) bool {
 			host, stable := v.owner(actorType, id)
 			return !stable || host != s.self()
