@@ -53,6 +53,9 @@ type chaos struct {
 func (c *chaos) upTo(d time.Duration) time.Duration { return time.Duration(c.random.Int64N(int64(d))) }
 
 func (c *chaos) add(address string) {
+	if address == "" { // two apps share the type
+		c.appID = []string{"counter", "counter", "meter"}[c.random.IntN(3)]
+	}
 	s := c.start(address, c.upTo(40*time.Millisecond), actorType)
 	s.drain.Store(int64(c.upTo(2 * time.Second)))
 	c.alive, c.staying = append(c.alive, s), append(c.staying, s)
@@ -65,7 +68,7 @@ func (c *chaos) disturb() {
 	}
 	s := c.staying[c.random.IntN(len(c.staying))]
 	isIt := func(other *sidecar) bool { return other == s }
-	switch c.random.IntN(10) {
+	switch c.random.IntN(12) {
 	case 0:
 		c.add("")
 	case 1:
@@ -81,6 +84,8 @@ func (c *chaos) disturb() {
 		c.alive, c.staying = slices.DeleteFunc(c.alive, isIt), slices.DeleteFunc(c.staying, isIt)
 		c.leaving.Go(s.stop)
 		if c.random.IntN(2) == 0 {
+			self, _ := s.Move("", "")
+			c.appID = self.AppID
 			c.add(s.address)
 		}
 	case 3:
@@ -98,6 +103,14 @@ func (c *chaos) disturb() {
 		s.SetTypes([][]string{nil, {actorType}, {actorType, "Other"}}[c.random.IntN(3)])
 	case 9:
 		s.drain.Store(int64(c.upTo(12 * time.Second)))
+	case 10, 11: // the rounds of another app run at the same time
+		c.appID = "bystander"
+		other, life := c.start("", c.upTo(300*time.Millisecond), "Third"), c.upTo(5*time.Second)
+		c.leaving.Go(func() {
+			time.Sleep(life)
+			other.kill()
+			other.stop()
+		})
 	}
 }
 
