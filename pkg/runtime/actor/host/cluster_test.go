@@ -52,6 +52,8 @@ type cluster struct {
 	states fenced.Backend
 	first  *sidecar
 	owners sync.Map // of an actor's id to its *sidecar; first has all others
+	// handsOver lets its hosts call the next hosts of their actors.
+	handsOver bool
 }
 
 func newCluster(tb testing.TB) *cluster {
@@ -127,6 +129,15 @@ func (s *sidecar) Lookup(_ context.Context, actorType, id string) (placementclie
 		owner = s
 	}
 	return placementclient.Host{Address: owner.address, AppID: "shop", Local: owner == s}, s.Serving()
+}
+
+func (s *sidecar) Move(actorType, id string) (self, next placementclient.Host) {
+	next, _ = s.Lookup(s.cluster.tb.Context(), actorType, id)
+	next.Local = false
+	if s.cluster.handsOver {
+		return placementclient.Host{Address: s.address, AppID: "shop"}, next
+	}
+	return self, placementclient.Host{AppID: "another app"}
 }
 
 func (s *sidecar) Owns(actorType, id string) bool {

@@ -13,12 +13,14 @@ const (
 	// maxWorkers is how many actors are deactivated at the same time. At most maxReleasing of the workers delete
 	// owner keys, so that a store that is down delays no deactivation.
 	maxWorkers, maxReleasing = 32, 8
+	// maxRushing replaces maxWorkers while the deactivations have a deadline; see rush.
+	maxRushing = 256
 	// deactivateTimeout limits the app's answer to a deactivation, and the deletion of an owner key.
 	deactivateTimeout = 30 * time.Second
 	// lostTimeout is how long Lost waits for the deactivations.
 	lostTimeout = 2 * time.Second
-	// stallTimeout is how long Moved waits while no deactivation ends. With the default time for draining, it is
-	// below the 8 seconds after which placement drops a host.
+	// stallTimeout is how long Moved and the successors of a handover wait while no deactivation ends. With the default
+	// time for draining, it is below the 8 seconds after which placement drops a host.
 	stallTimeout = 4 * time.Second
 )
 
@@ -44,22 +46,43 @@ type ending struct {
 	drained bool
 	// disowned says that another host may have the actor already.
 	disowned bool
+	// successor is the next host of the actor, if the round of placement has ended before the deactivation.
+	successor *successor
+	// urgent says that a call waits for the deactivation, and begun that a worker has taken it.
+	urgent, begun bool
+}
+
+func (e *ending) ended() bool {
+	select {
+	case <-e.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// mayHaveSuccessor reports whether another host may have activated the actor. It reads the clock, so it is right at
+// once after a pause of the process.
+func (e *ending) mayHaveSuccessor() bool {
+	return e.disowned || e.successor != nil && !e.successor.asks()
 }
 
 // cleanupQueue has the deactivations and the deletions of owner keys that run in the background.
 type cleanupQueue struct {
-	due       []*mailbox      // to deactivate
+	due       []*ending       // some may have begun out of turn
 	released  []*fenced.State // whose owner keys are to delete
 	workers   int
 	releasing int
+	rushing   int       // the calls of rush that have not ended
 	lastMoved time.Time // the end of the last deactivation that was not for being idle
 	nextSweep time.Time // zero if the sweeper waits until it is woken
 	closed    bool
 }
 
-// Moved drains and deactivates the actors for which moved is true. Their waiting calls go to the next host. When
-// ctx ends or the deactivations stall, it cancels the turns that still run, and the deactivations go on in the
-// background. It is the callback of the same name for placement.
+// Moved drains and deactivates the actors for which moved is true. Their waiting calls go to the next host. It does
+// not wait for the deactivations that the next host has agreed to wait for. When ctx ends or the deactivations stall,
+// it cancels the turns that still run, and the deactivations go on in the background. It is the callback of the same
+// name for placement.
 func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool) {
 	h.mu.Lock()
 	all := make([]*mailbox, 0, h.mailboxes)
@@ -77,7 +100,9 @@ func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool)
 		}
 		h.mu.Lock()
 		if m.of.mailboxes[m.id] == m {
-			endings = append(endings, h.evict(m, Moved, m.of.settings.DrainTimeout))
+			if e := h.evict(m, Moved, m.of.settings.DrainTimeout); e != nil {
+				endings = append(endings, e)
+			}
 			if len(m.running) > 0 {
 				drain = max(drain, m.of.settings.DrainTimeout)
 			}
@@ -96,7 +121,7 @@ func (h *Host) Moved(ctx context.Context, moved func(actorType, id string) bool)
 		cancel()
 	}()
 	h.release(ctx, moved)
-	h.await(ctx, endings)
+	h.await(ctx, h.handOver(ctx, endings))
 }
 
 // Lost cancels all turns and deactivates all actors. After two seconds, the deactivations go on in the background.
@@ -107,7 +132,7 @@ func (h *Host) Lost(error) {
 	for _, t := range h.types {
 		for _, m := range t.mailboxes {
 			if e := h.evict(m, Lost, 0); e != nil {
-				e.disowned = true
+				h.disown(e)
 				endings = append(endings, e)
 			}
 		}
@@ -130,6 +155,7 @@ func (h *Host) Deactivate(ctx context.Context, a Actor) (wasActive bool, err err
 	}
 	e := h.end(m, Requested)
 	h.cutAfter(e, m.of.settings.DrainTimeout)
+	h.hurry(e)
 	h.mu.Unlock()
 	select {
 	case <-e.done:
@@ -193,8 +219,9 @@ func (h *Host) cutAfter(e *ending, drain time.Duration) {
 	}
 }
 
-// await waits for deactivations, which may be nil. When ctx ends, it cancels the turns that delay them.
-func (h *Host) await(ctx context.Context, all []*ending) {
+// await waits for deactivations, which may be nil. When ctx ends, it cancels the turns that delay them, and returns
+// how many have not ended.
+func (h *Host) await(ctx context.Context, all []*ending) (left int) {
 	for _, e := range all {
 		if e == nil {
 			continue
@@ -203,33 +230,85 @@ func (h *Host) await(ctx context.Context, all []*ending) {
 		case <-e.done:
 		case <-ctx.Done():
 			h.mu.Lock()
-			e.disowned = true
-			h.cutAfter(e, 0)
+			if !e.ended() {
+				h.disown(e)
+				left++
+			}
 			h.mu.Unlock()
 		}
 	}
+	return left
+}
+
+// disown lets other hosts activate an actor before its deactivation has ended.
+func (h *Host) disown(e *ending) {
+	e.disowned = true
+	h.cutAfter(e, 0)
+	h.handedOver(e)
+}
+
+// hurry lets a deactivation for which a call waits pass the queue. The callers limit how many of these run.
+func (h *Host) hurry(e *ending) {
+	e.urgent = true
+	if e.begun || len(e.in.running) > 0 || h.cleanup.closed {
+		return
+	}
+	e.begun = true
+	h.cleanup.workers++
+	h.working.Go(func() { h.work(e) })
 }
 
 func (h *Host) deactivateSoon(m *mailbox) {
 	if m.ending.cut != nil {
 		m.ending.cut.Stop()
 	}
-	h.cleanup.due = append(h.cleanup.due, m)
+	if m.ending.urgent || len(m.waiting) > 0 {
+		h.hurry(m.ending)
+		return
+	}
+	h.cleanup.due = append(h.cleanup.due, m.ending)
 	h.startWorker()
 }
 
-func (h *Host) startWorker() {
-	if !h.cleanup.closed && h.cleanup.workers < maxWorkers {
-		h.cleanup.workers++
-		h.working.Go(h.work)
+// workerLimit returns how many workers may take deactivations from the queue.
+func (c *cleanupQueue) workerLimit() int {
+	if c.rushing > 0 {
+		return maxRushing
+	}
+	return maxWorkers
+}
+
+// rush adds workers until its result is called. It is for deactivations that must end before the sidecar or the app
+// does, or within a round of placement. Both functions take the lock.
+func (h *Host) rush() (end func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.cleanup.rushing++
+	for range min(len(h.cleanup.due), maxRushing) {
+		h.startWorker()
+	}
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.cleanup.rushing--
 	}
 }
 
-// work empties the cleanup queue.
-func (h *Host) work() {
+func (h *Host) startWorker() {
+	if c := &h.cleanup; !c.closed && c.workers < c.workerLimit() {
+		c.workers++
+		h.working.Go(func() { h.work(nil) })
+	}
+}
+
+// work empties the cleanup queue. It begins with first, unless that is nil.
+func (h *Host) work(first *ending) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for h.background.Err() == nil {
+	if first != nil {
+		h.deactivate(first.in)
+	}
+	for c := &h.cleanup; h.background.Err() == nil && c.workers <= c.workerLimit(); {
 		if m := h.nextDue(); m != nil {
 			h.deactivate(m)
 		} else if !h.releaseNext() {
@@ -243,17 +322,22 @@ func (h *Host) work() {
 // nextDue returns the next actor to deactivate, or nil. An idle one takes calls until a worker is free for it.
 func (h *Host) nextDue() *mailbox {
 	c := &h.cleanup
-	if len(c.due) == 0 {
-		c.due = nil
-		m := h.longestIdle()
-		if m == nil || m.due().After(h.o.Clock.Now()) {
-			return nil
+	for {
+		if len(c.due) == 0 {
+			c.due = nil
+			m := h.longestIdle()
+			if m == nil || m.due().After(h.o.Clock.Now()) {
+				return nil
+			}
+			h.end(m, Idle)
 		}
-		h.end(m, Idle)
+		e := c.due[0]
+		c.due[0], c.due = nil, c.due[1:]
+		if !e.begun {
+			e.begun = true
+			return e.in
+		}
 	}
-	m := c.due[0]
-	c.due[0], c.due = nil, c.due[1:]
-	return m
 }
 
 // deactivate ends the activation of an actor. It gives up the lock while the app answers.
@@ -277,6 +361,7 @@ func (h *Host) deactivate(m *mailbox) {
 	}
 	m.state, m.ending = nil, nil
 	close(e.done)
+	h.handedOver(e)
 	h.advance(m)
 }
 

@@ -167,7 +167,10 @@ type Host struct {
 	overruns  map[Actor][]*overrun
 	lastTurn  uint64
 	cleanup   cleanupQueue
-	closed    bool
+	handover  handover
+	// predecessors has the handovers to this sidecar, by their ids.
+	predecessors map[string]*predecessor
+	closed       bool
 }
 
 // actorType has the actors of one type. It stays after Unregister, with those that the app may still remember.
@@ -200,7 +203,7 @@ func New(o Options) *Host {
 		o: o, peers: peer.NewClient(o.Peers), secrets: secrets{folder: o.Registry},
 		caller: []string{o.AppID}, callerNamespace: []string{o.Namespace}, turnPrefix: rand.Text()[:10],
 		wake: make(chan struct{}, 1), types: make(map[string]*actorType), turns: make(map[string]*turn),
-		unanswered: lru.New(maxUnanswered), overruns: make(map[Actor][]*overrun),
+		unanswered: lru.New(maxUnanswered), overruns: make(map[Actor][]*overrun), predecessors: make(map[string]*predecessor),
 	}
 	h.background, h.stop = context.WithCancel(context.Background())
 	return h
@@ -245,8 +248,13 @@ func (h *Host) Unregister(ctx context.Context, names ...string) {
 		}
 	}
 	h.mu.Unlock()
+	if len(all) > 0 {
+		defer h.rush()()
+	}
 	h.release(ctx, func(actorType, _ string) bool { return slices.Contains(names, actorType) })
-	h.await(ctx, all)
+	if left := h.await(ctx, all); left > 0 {
+		h.o.Log.Warn("the time to deactivate the actors is over, so other replicas no longer wait for them. At a shutdown, --dapr-graceful-shutdown-seconds sets it", "actors", left)
+	}
 }
 
 // Close unregisters all types, and waits until ctx ends for their actors. Then it ends the work in the background

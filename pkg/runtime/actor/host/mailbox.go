@@ -134,6 +134,9 @@ func (h *Host) queue(a Actor, t *turn) (cycle, err error) {
 		}
 		t.admitted = make(chan error, 1)
 		m.waiting = append(m.waiting, t)
+		if m.ending != nil {
+			h.hurry(m.ending)
+		}
 	}
 	m.of.pending++
 	return cycle, nil

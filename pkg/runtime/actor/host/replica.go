@@ -39,8 +39,11 @@ func watchHost(ctx context.Context, l lister, actorType string, asked placementc
 	}
 }
 
-// unplaced returns the handler of a hosted type with Settings.Unplaced, or nil.
+// unplaced returns the handler of a hosted type with Settings.Unplaced, or nil. Every host serves handovers.
 func (h *Host) unplaced(name string) Handler {
+	if name == handoverType {
+		return handoverCalls{h}
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if t := h.types[name]; t != nil && t.hosted && t.settings.Unplaced {

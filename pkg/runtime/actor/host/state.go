@@ -87,7 +87,7 @@ func (h *Host) mayClaim(m *mailbox, s *fenced.State) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if m.state != s || m.ending != nil && m.ending.disowned {
+	if m.state != s || m.ending != nil && m.ending.mayHaveSuccessor() {
 		return fmt.Errorf("%w: %s has moved", fenced.ErrLost, m.actor())
 	}
 	return nil

@@ -83,11 +83,12 @@ func (h *Host) activate(ctx context.Context, a Actor, t *turn) error {
 		}
 		return nil
 	}
+	m := t.in
+	h.awaitPredecessors(ctx, m)
 	// The turn is in its mailbox already. So if the actor moves after this check, Moved finds it.
 	if !h.o.Placement.Owns(a.Type, a.ID) {
 		return ErrMoved
 	}
-	m := t.in
 	h.mu.Lock()
 	remembered := m.remembered
 	h.mu.Unlock()
