@@ -7,6 +7,7 @@ import (
 	operatorv1 "github.com/dapr/dapr/pkg/proto/operator/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -32,7 +33,8 @@ func (s *operatorServer) caller(ctx context.Context, namespace string) (caller, 
 	if id.Namespace != namespace {
 		return caller{}, status.Errorf(codes.PermissionDenied, "identity does not match requested namespace: %s may not read resources of the namespace %q", id, namespace)
 	}
-	return caller{namespace: id.Namespace, appID: id.AppID}, nil
+	p, _ := peer.FromContext(ctx) // the certificate came from it
+	return caller{namespace: id.Namespace, appID: id.AppID, address: p.Addr.String()}, nil
 }
 
 func (s *operatorServer) list(ctx context.Context, plural, namespace string) ([][]byte, error) {

@@ -70,6 +70,7 @@ func background(t *testing.T, run func(context.Context) error) (stop func()) {
 func startResources(t *testing.T, c *testCluster) *resources {
 	t.Helper()
 	r := newResources(c.cluster, telemetry.Discard())
+	r.secrets.recent, r.listPause = 0, 0 // the tests on virtual time have the real values
 	complete := make(chan struct{})
 	background(t, func(ctx context.Context) error {
 		return r.run(ctx, func(missing string) {
@@ -131,7 +132,7 @@ func TestSecretsOfAConfiguration(t *testing.T) {
 		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "collector"}, Data: map[string][]byte{"token": []byte("hunter2")}},
 		object(t, `{"apiVersion":"dapr.io/v1alpha1","kind":"Configuration","metadata":{"namespace":"shop","name":"tracing"},
 			"spec":{"tracing":{"otel":{"headers":[{"name":"x-key","secretKeyRef":{"name":"collector","key":"token"}}]}}}}`)))
-	document, err := r.get(t.Context(), configurations, caller{"shop", "orders"}, "tracing")
+	document, err := r.get(t.Context(), configurations, caller{namespace: "shop", appID: "orders"}, "tracing")
 	require.NoError(t, err)
 	require.Contains(t, string(document), `"value":"aHVudGVyMg=="`)
 }
@@ -147,7 +148,7 @@ func TestSecretsOfAnMCPServer(t *testing.T) {
 		`"stdio":{"env":[{"name":"KEY","secretKeyRef":{"name":"key"}}]}`:           0,
 	} {
 		document, err := r.encode(t.Context(), mcpServers, object(t,
-			`{"apiVersion":"dapr.io/v1alpha1","kind":"MCPServer","metadata":{"namespace":"shop","name":"tools"},"spec":{"endpoint":{`+endpoint+`}}}`))
+			`{"apiVersion":"dapr.io/v1alpha1","kind":"MCPServer","metadata":{"namespace":"shop","name":"tools"},"spec":{"endpoint":{`+endpoint+`}}}`), time.Now())
 		require.NoError(t, err)
 		require.Equal(t, want, strings.Count(string(document), `"value":"aHVudGVyMg=="`), endpoint)
 	}
@@ -160,7 +161,7 @@ func TestUnreadableSecrets(t *testing.T) {
 	var out lockedbuffer.Buffer
 	r := newResources(c.cluster, telemetry.NewLogger(&out, telemetry.LogOptions{}))
 	for _, name := range []string{"gone", "closed", ""} {
-		_, err := r.encode(t.Context(), components, component(t, "shop", "store", `,"spec":{"metadata":[{"name":"p","secretKeyRef":{"name":"`+name+`","key":""}}]}`))
+		_, err := r.encode(t.Context(), components, component(t, "shop", "store", `,"spec":{"metadata":[{"name":"p","secretKeyRef":{"name":"`+name+`","key":""}}]}`), time.Now())
 		require.NoError(t, err)
 	}
 	require.Contains(t, out.String(), `Component shop/store refers to the Secret \"gone\", which does not exist in its namespace`)
@@ -168,7 +169,7 @@ func TestUnreadableSecrets(t *testing.T) {
 	require.Equal(t, 2, strings.Count(out.String(), "\n"), "an empty reference is ignored")
 
 	c.api.Answer(http.MethodGet, "/api/v1/namespaces/shop/secrets/late", kubeapitest.Refuse(http.StatusInternalServerError, metav1.StatusReasonInternalError, "busy"))
-	_, err := r.encode(t.Context(), components, component(t, "shop", "store", `,"spec":{"metadata":[{"name":"p","secretKeyRef":{"name":"late"}}]}`))
+	_, err := r.encode(t.Context(), components, component(t, "shop", "store", `,"spec":{"metadata":[{"name":"p","secretKeyRef":{"name":"late"}}]}`), time.Now())
 	require.ErrorContains(t, err, `read the Secret "late" of Component shop/store: busy`, "a component without its secret could not be opened")
 }
 
@@ -213,7 +214,7 @@ func TestFollowChangesInScope(t *testing.T) {
 	ctx := t.Context()
 	begun := make(chan struct{})
 	stop := background(t, func(ctx context.Context) error {
-		return r.follow(ctx, components, caller{"shop", "orders"}, func() error {
+		return r.follow(ctx, components, caller{namespace: "shop", appID: "orders"}, func() error {
 			close(begun)
 			return nil
 		}, func(d []byte, typ operatorv1.ResourceEventType) error {

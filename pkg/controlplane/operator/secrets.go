@@ -26,19 +26,53 @@ func keyOf(plural string, o *unstructured.Unstructured) resourceKey {
 // digest identifies a spec with its secrets. The zero value means that sidecars may have different ones.
 type digest [sha256.Size]byte
 
-// encode returns the resource as JSON. References to secrets of the store
-// "kubernetes" are replaced by the secrets. It fails if the API server does not answer: a component
+// encode returns the resource as JSON. References to secrets of the store "kubernetes" are replaced by the
+// secrets, which were not read before since. It fails if the API server does not answer: a component
 // without its secret could not be opened.
-func (r *resources) encode(ctx context.Context, plural string, o *unstructured.Unstructured) ([]byte, error) {
-	in := inliner{ctx: ctx, c: r.c, log: r.log, o: o, read: make(map[types.NamespacedName]map[string][]byte)}
+func (r *resources) encode(ctx context.Context, plural string, o *unstructured.Unstructured, since time.Time) ([]byte, error) {
+	in := inliner{get: r.secretsSince(ctx, since), log: r.log, o: o}
 	in.resource(plural)
 	if in.err != nil {
+		// Sidecars do not repeat a failed reload, so the next refresh must send the resource.
+		r.noteSent(keyOf(plural, o), digest{})
 		return nil, in.err
 	}
 	if in.inlined+in.unresolved > 0 {
 		r.noteSent(keyOf(plural, o), in.digest())
 	}
 	return json.Marshal(in.o)
+}
+
+// secretSource returns the data of a Secret, or an error of the API server.
+type secretSource func(types.NamespacedName) (map[string][]byte, error)
+
+func (r *resources) secretsSince(ctx context.Context, since time.Time) secretSource {
+	return func(key types.NamespacedName) (map[string][]byte, error) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		return r.secrets.get(key, since)
+	}
+}
+
+// oldestSecret returns since when the Secrets for a caller must have been read. Any read will do for a sidecar
+// that follows the kind, because refreshSecrets sends it what changes. One that starts may never ask again.
+func (r *resources) oldestSecret(plural string, who caller) time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.streams[streamKey{plural, who}] > 0 {
+		return time.Time{}
+	}
+	return time.Now().Add(-r.secrets.recent)
+}
+
+// forgetSecrets is called before a version of a resource can be listed, because its Secrets often change with it.
+func (r *resources) forgetSecrets(plural string, o *unstructured.Unstructured) {
+	in := inliner{log: slog.New(slog.DiscardHandler), o: o, get: func(key types.NamespacedName) (map[string][]byte, error) {
+		r.secrets.forget(key)
+		return nil, nil
+	}}
+	in.resource(plural)
 }
 
 func (r *resources) noteSent(key resourceKey, d digest) {
@@ -51,21 +85,18 @@ func (r *resources) noteSent(key resourceKey, d digest) {
 }
 
 // refreshSecrets sends the resources again whose Secrets differ from those that sidecars have got. It reads each
-// Secret once. A resource with a Secret that cannot be read is not sent, so its component stays open.
+// Secret once, and forgets those that it has not needed. A resource with a Secret that cannot be read is not sent,
+// so its component stays open.
 func (r *resources) refreshSecrets(ctx context.Context) {
-	read := make(map[types.NamespacedName]map[string][]byte)
+	began := time.Now()
+	defer r.secrets.forgetBefore(began)
 	for key, sent := range r.followed() {
 		o := r.cached(key)
 		if o == nil {
 			continue
 		}
-		readCtx, cancel := context.WithTimeout(ctx, encodeTimeout)
-		in := inliner{ctx: readCtx, c: r.c, log: slog.New(slog.DiscardHandler), o: o, read: read}
+		in := inliner{get: r.secretsSince(ctx, began), log: slog.New(slog.DiscardHandler), o: o}
 		in.resource(key.plural)
-		cancel()
-		if in.err != nil && ctx.Err() == nil {
-			r.log.Warn("cannot check whether a Secret has changed", "error", in.err)
-		}
 		changed := in.inlined > 0 && in.unresolved == 0 && in.digest() != sent
 		if changed && r.cached(key) == o { // a newer version has its own event
 			r.log.Info(fmt.Sprintf("%s %s/%s is sent again, with the current values of its Secrets", o.GetKind(), key.namespace, key.name))
@@ -104,12 +135,11 @@ func (r *resources) cached(key resourceKey) *unstructured.Unstructured {
 
 // inliner replaces references to secrets by their values.
 type inliner struct {
-	ctx context.Context //nolint:containedctx // an inliner lives for one call
-	c   *cluster
+	get secretSource
 	log *slog.Logger
 	o   *unstructured.Unstructured
-	// read has the Secrets by namespace and name. Those that could not be read are nil.
-	read map[types.NamespacedName]map[string][]byte
+	// read has the Secrets by name, so that all keys of one are of the same version. Those that could not be read are nil.
+	read map[string]map[string][]byte
 	err  error // the first one
 
 	inlined, unresolved int // count the references
@@ -117,6 +147,7 @@ type inliner struct {
 
 // resource replaces in.o by a copy with the secrets, if its kind can have any.
 func (in *inliner) resource(plural string) {
+	in.read = make(map[string]map[string][]byte)
 	switch plural {
 	case components, configurations, endpoints:
 		in.o = in.o.DeepCopy()
@@ -181,23 +212,19 @@ func (in *inliner) walk(v any) {
 }
 
 func (in *inliner) secret(name string) map[string][]byte {
-	key := types.NamespacedName{Namespace: in.o.GetNamespace(), Name: name}
-	if data, known := in.read[key]; known {
+	if data, known := in.read[name]; known {
 		return data
 	}
-	var data map[string][]byte
-	secret, err := in.c.secrets.Get(in.ctx, in.o.GetNamespace(), name)
+	data, err := in.get(types.NamespacedName{Namespace: in.o.GetNamespace(), Name: name})
 	resource := fmt.Sprintf("%s %s/%s", in.o.GetKind(), in.o.GetNamespace(), in.o.GetName())
 	switch {
-	case err == nil:
-		data = secret.Data
 	case apierrors.IsNotFound(err):
 		in.log.Warn(fmt.Sprintf("%s refers to the Secret %q, which does not exist in its namespace", resource, name))
 	case apierrors.IsForbidden(err):
 		in.log.Warn(fmt.Sprintf("%s refers to the Secret %q, which cannot be read", resource, name), "error", err)
-	case in.err == nil:
+	case err != nil && in.err == nil:
 		in.err = fmt.Errorf("read the Secret %q of %s: %w", name, resource, err)
 	}
-	in.read[key] = data
+	in.read[name] = data
 	return data
 }

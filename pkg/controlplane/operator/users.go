@@ -22,6 +22,9 @@ import (
 // Configuration after each change of any resource.
 const trustUsersFor = time.Minute
 
+// podListPause is the least time between two lists of a namespace's pods. The sidecars of new apps wait for the next one.
+const podListPause = time.Second
+
 // users is what the pods of a namespace have said at one time.
 type users struct {
 	listed time.Time
@@ -38,8 +41,11 @@ func (u *users) allow(appID, configuration string) bool {
 
 // namespaceUsers has the last list of a namespace.
 type namespaceUsers struct {
+	last atomic.Pointer[users]
+
 	listing sync.Mutex
-	last    atomic.Pointer[users]
+	tried   time.Time // when the last request began
+	err     error     // of that request
 }
 
 func (r *resources) usersIn(namespace string) *namespaceUsers {
@@ -51,16 +57,29 @@ func (r *resources) usersIn(namespace string) *namespaceUsers {
 	return r.users[namespace]
 }
 
-// listUsers returns a list that has begun after the call. Callers that wait together share one.
-func (r *resources) listUsers(ctx context.Context, namespace string) (*users, error) {
-	n, asked := r.usersIn(namespace), time.Now()
-	ctx, cancel := context.WithTimeout(ctx, encodeTimeout)
-	defer cancel()
+// listUsers returns the result of a request that has begun after since. Callers that wait together share one,
+// also if it fails.
+func (r *resources) listUsers(namespace string, since time.Time) (*users, error) {
+	n := r.usersIn(namespace)
 	n.listing.Lock()
 	defer n.listing.Unlock()
-	if last := n.last.Load(); last != nil && last.listed.After(asked) {
-		return last, nil
+	if !n.tried.After(since) {
+		time.Sleep(time.Until(n.tried.Add(r.listPause)))
+		n.tried = time.Now()
+		var u *users
+		if u, n.err = r.readUsers(namespace); n.err == nil {
+			n.last.Store(u)
+		}
 	}
+	if n.err != nil {
+		return nil, n.err
+	}
+	return n.last.Load(), nil
+}
+
+func (r *resources) readUsers(namespace string) (*users, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+	defer cancel()
 	u := &users{listed: time.Now(), uses: make(map[use]bool), byHand: make(map[string]bool)}
 	// Only the metadata of the pods is kept: a namespace can have thousands. Version 0 lets
 	// the API server answer from its cache.
@@ -77,18 +96,21 @@ func (r *resources) listUsers(ctx context.Context, namespace string) (*users, er
 			u.byHand[appID] = true
 		}
 	}
-	n.last.Store(u)
 	return u, nil
 }
 
 // checkUser returns a gRPC status unless the caller may read the Configuration. While the pods cannot be read, the
 // last list counts.
-func (r *resources) checkUser(ctx context.Context, who caller, configuration string) error {
+func (r *resources) checkUser(who caller, configuration string) error {
+	since := time.Now()
 	last := r.usersIn(who.namespace).last.Load()
-	if last.allow(who.appID, configuration) && time.Since(last.listed) < trustUsersFor {
-		return nil
+	if last.allow(who.appID, configuration) {
+		since = since.Add(-trustUsersFor)
+		if last.listed.After(since) {
+			return nil
+		}
 	}
-	now, err := r.listUsers(ctx, who.namespace)
+	now, err := r.listUsers(who.namespace, since)
 	switch {
 	case now.allow(who.appID, configuration), err != nil && last.allow(who.appID, configuration):
 		return nil
