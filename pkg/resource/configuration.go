@@ -324,6 +324,10 @@ type Workflow struct {
 	// app's code: it can "fail", as in Dapr, or "stall" until a worker with the right
 	// code connects. Default: fail.
 	OnCodeMismatch string `json:"onCodeMismatch,omitempty"`
+	// ActivityDispatchMode says where an activity waits for a concurrency limit: with
+	// "pull" it goes to any replica with a free slot, and with "hashed" it waits for the
+	// replica that its id hashes to. Default: pull.
+	ActivityDispatchMode string `json:"activityDispatchMode,omitempty"`
 }
 
 // ConcurrencyLimit limits one workflow or activity.
@@ -332,6 +336,9 @@ type ConcurrencyLimit struct {
 	Name string `json:"name"`
 	// MaxConcurrent is how many may run at the same time.
 	MaxConcurrent int `json:"maxConcurrent"`
+	// DispatchMode replaces activityDispatchMode for this activity, which then needs no
+	// maxConcurrent. Workflows have no such mode.
+	DispatchMode string `json:"dispatchMode,omitempty"`
 }
 
 // StateRetentionPolicy says how long the state of finished workflows is kept.

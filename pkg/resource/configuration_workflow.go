@@ -15,6 +15,16 @@ func (c *Configuration) validateWorkflow(d *decoder) {
 	}
 	w := &c.Spec.Workflow
 	d.oneOf("spec.workflow.onCodeMismatch", w.OnCodeMismatch, "fail", "stall")
+	d.oneOf("spec.workflow.activityDispatchMode", w.ActivityDispatchMode, "pull", "hashed")
+	for i, l := range w.ActivityConcurrencyLimits {
+		d.oneOf(fmt.Sprintf("spec.workflow.activityConcurrencyLimits[%d].dispatchMode", i), l.DispatchMode, "pull", "hashed")
+	}
+	for i := range w.WorkflowConcurrencyLimits {
+		if l := &w.WorkflowConcurrencyLimits[i]; l.DispatchMode != "" {
+			ignore(fmt.Sprintf("spec.workflow.workflowConcurrencyLimits[%d].dispatchMode", i), "only activities have a dispatch mode: remove the field")
+			l.DispatchMode = ""
+		}
+	}
 	for _, limit := range []struct {
 		name  string
 		value *int
@@ -32,7 +42,7 @@ func (c *Configuration) validateWorkflow(d *decoder) {
 			switch item := fmt.Sprintf("spec.workflow.%s[%d]", name, i); {
 			case l.Name == "":
 				ignore(item+".name", "missing, so the item limits nothing")
-			case l.MaxConcurrent < 1:
+			case l.MaxConcurrent < 0, l.MaxConcurrent == 0 && l.DispatchMode == "":
 				ignore(item+".maxConcurrent", "%d limits nothing: use 1 or more, or remove the item", l.MaxConcurrent)
 			case slices.ContainsFunc(kept, func(k ConcurrencyLimit) bool { return k.Name == l.Name }):
 				ignore(item+".name", "%q has a limit already, and that one applies: remove one of them", l.Name)

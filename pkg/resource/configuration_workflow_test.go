@@ -45,3 +45,23 @@ func TestAnUnknownReactionToACodeMismatchIsRefused(t *testing.T) {
 	_, err := LoadConfiguration(configFile(t, "  workflow: {onCodeMismatch: stal}\n"))
 	require.ErrorContains(t, err, `spec.workflow.onCodeMismatch: "stal" is not one of fail, stall`)
 }
+
+func TestDispatchModes(t *testing.T) {
+	c, err := LoadConfiguration(configFile(t, `  workflow:
+    activityDispatchMode: hashed
+    activityConcurrencyLimits: [{name: render, dispatchMode: pull}]
+    workflowConcurrencyLimits: [{name: video, maxConcurrent: 1, dispatchMode: pull}]
+`))
+	require.NoError(t, err)
+	assert.Equal(t, Workflow{
+		ActivityDispatchMode:      "hashed",
+		ActivityConcurrencyLimits: []ConcurrencyLimit{{Name: "render", DispatchMode: "pull"}},
+		WorkflowConcurrencyLimits: []ConcurrencyLimit{{Name: "video", MaxConcurrent: 1}},
+	}, c.Spec.Workflow)
+	require.Len(t, c.Warnings, 1)
+	assert.Equal(t, "spec.workflow.workflowConcurrencyLimits[0].dispatchMode", c.Warnings[0].Field)
+
+	_, err = LoadConfiguration(configFile(t, "  workflow: {activityDispatchMode: pul, activityConcurrencyLimits: [{name: a, dispatchMode: push}]}\n"))
+	require.ErrorContains(t, err, `spec.workflow.activityDispatchMode: "pul" is not one of pull, hashed`)
+	require.ErrorContains(t, err, `spec.workflow.activityConcurrencyLimits[0].dispatchMode: "push" is not one of pull, hashed`)
+}

@@ -270,7 +270,7 @@ spec:
                     maxConcurrentActivityInvocations: {type: integer, format: int32, minimum: 0}
                     globalMaxConcurrentWorkflowInvocations: {type: integer, format: int32, minimum: 0}
                     globalMaxConcurrentActivityInvocations: {type: integer, format: int32, minimum: 0}
-                    workflowConcurrencyLimits: &limits
+                    workflowConcurrencyLimits:
                       type: array
                       items:
                         type: object
@@ -278,7 +278,20 @@ spec:
                         properties:
                           name: {type: string, minLength: 1}
                           maxConcurrent: {type: integer, format: int32, minimum: 1}
-                    activityConcurrencyLimits: *limits
+                    activityDispatchMode: &dispatchMode
+                      description: Whether an activity goes to any replica with a free slot, or waits for the one that its id hashes to.
+                      type: string
+                      pattern: '^(?i:pull|hashed)?$'
+                    activityConcurrencyLimits:
+                      type: array
+                      items:
+                        type: object
+                        required: [name]
+                        anyOf: [{required: [maxConcurrent]}, {required: [dispatchMode]}]
+                        properties:
+                          name: {type: string, minLength: 1}
+                          maxConcurrent: {type: integer, format: int32, minimum: 1}
+                          dispatchMode: *dispatchMode
                     onCodeMismatch:
                       description: Whether an instance fails or stalls if the app's code does not fit its history.
                       type: string

@@ -67,6 +67,7 @@ spec:
     globalMaxConcurrentWorkflowInvocations: 3
     globalMaxConcurrentActivityInvocations: 4
     workflowConcurrencyLimits: [{name: w, maxConcurrent: 5}]
-    activityConcurrencyLimits: [{name: a, maxConcurrent: 6}]
+    activityConcurrencyLimits: [{name: a, maxConcurrent: 6, dispatchMode: pull}]
+    activityDispatchMode: hashed
     stateRetentionPolicy: {anyTerminal: 1h, completed: 2h, failed: 3h, terminated: 4h}
     onCodeMismatch: stall

@@ -104,7 +104,8 @@ spec:
     globalMaxConcurrentWorkflowInvocations: 3
     globalMaxConcurrentActivityInvocations: 4
     workflowConcurrencyLimits: [{name: w, maxConcurrent: 1}]
-    activityConcurrencyLimits: [{name: a, maxConcurrent: 1}]
+    activityConcurrencyLimits: [{name: a, maxConcurrent: 1}, {name: b, dispatchMode: pull}]
+    activityDispatchMode: hashed
     stateRetentionPolicy: {anyTerminal: 1h, completed: 2h, failed: 720h, terminated: 0s}
     onCodeMismatch: stall
 ---
