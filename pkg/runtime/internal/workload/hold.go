@@ -180,12 +180,24 @@ func (t *Tracker) forgetMissed() {
 
 // holds returns what waits for other apps, sorted.
 func (t *Tracker) holds() []demand.Hold {
+	steps := make(map[wakeup.App]int)
+	for _, backlog := range t.backlogs {
+		for appID, n := range backlog() {
+			steps[wakeup.App{Namespace: t.o.App.Namespace, AppID: appID}] += n
+		}
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.forgetMissed()
 	counts := maps.Clone(t.held)
 	for app := range t.missed {
-		counts[app]++
+		counts[app] += max(steps[app], 1)
+		delete(steps, app)
+	}
+	for app, n := range steps {
+		if demand.IsName(app.AppID) && (counts[app] > 0 || len(counts) < maxApps) {
+			counts[app] += n
+		}
 	}
 	var all []demand.Hold
 	for app, n := range counts {

@@ -54,6 +54,7 @@ type Tracker struct {
 	// needs a new answer.
 	began, urgent, asked chan struct{}
 	sources              []func() (queued, running int)
+	backlogs             []func() map[string]int
 
 	// shared lets concurrent calls ask the scheduler, or probe an app, only once.
 	shared singleflight.Group
@@ -124,6 +125,14 @@ func (t *Tracker) Touch() {
 func (t *Tracker) AddSource(load func() (queued, running int)) {
 	if t != nil {
 		t.sources = append(t.sources, load)
+	}
+}
+
+// AddBacklog adds work that waits in this sidecar for other apps of its namespace, and counts as their demand. backlog
+// returns it by app ID, and must not block. Call AddBacklog before Run.
+func (t *Tracker) AddBacklog(backlog func() map[string]int) {
+	if t != nil {
+		t.backlogs = append(t.backlogs, backlog)
 	}
 }
 
