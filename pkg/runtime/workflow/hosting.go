@@ -134,8 +134,7 @@ func (w activityWorkers) RunActivity(ctx context.Context, req *protos.ActivityRe
 		return nil, workers.ErrNoWorker
 	}
 	defer leave()
-	w.block.o.Work.Begin()
-	defer w.block.o.Work.End()
+	w.block.o.Work.Touch()
 	within, end := w.block.observer.Activity(ctx, req)
 	req.ParentTraceContext = within
 	res, err := w.run(ctx, req)

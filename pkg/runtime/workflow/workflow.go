@@ -137,6 +137,7 @@ func New(o Options) *Block {
 		Deliver: func(ctx context.Context, appID, instanceID, executionID string, result *protos.HistoryEvent) error {
 			return b.engine.Deliver(ctx, appID, instanceID, executionID, result)
 		},
+		Reserve: b.reserveSlot, Hashed: b.hashed,
 		Balanced: func() bool { return b.config.Load().FeatureEnabled("WorkflowsClusteredDeployment") },
 		Access:   o.Access, Signer: o.Signer, Clock: o.Clock, Hooks: o.Hooks, Log: b.log,
 	})
@@ -145,6 +146,8 @@ func New(o Options) *Block {
 		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(),
 		Retention: b.retention, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
+	o.Work.AddSource(b.activities.Load)
+	o.Work.AddBacklog(b.activities.Backlog)
 	return b
 }
 

@@ -167,6 +167,15 @@ func (p *Policies) ActivityAfter(caller, name string, history *protos.Propagated
 	})
 }
 
+// NamesActivity reports whether the app caller may call the activity of that name with some history. It neither counts
+// nor logs its answer.
+func (p *Policies) NamesActivity(caller, name string) bool {
+	r := p.rulesFor(caller)
+	return r == nil || slices.ContainsFunc(r.byCaller[caller], func(rule resource.WorkflowAccessRule) bool {
+		return slices.ContainsFunc(rule.Activities, func(g resource.ActivityGrant) bool { return matches(g.Name, name) })
+	})
+}
+
 func (p *Policies) decide(caller, kind, operation, name string, allows func(resource.WorkflowAccessRule) bool) error {
 	r := p.rulesFor(caller)
 	if r == nil {

@@ -3,6 +3,10 @@
 // The owner of an instance calls the replica that placement gives an activity, and the call lasts until the result is
 // there. So the owner notices when that replica dies, and starts the activity again. The replica keeps a table of
 // what it runs: a later call joins a run, and a result without a caller goes to whoever owns the instance by then.
+//
+// A replica without a free slot declines the call. The activity then waits at the owner, in a queue for its app and
+// name. The queue reserves a slot on every replica, and sends its oldest activity to the first that has one.
+//
 // Nothing here is stored. After a crash, the engine starts again what the history shows as unfinished.
 package activity
 
@@ -10,9 +14,9 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -27,9 +31,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
-
-// maxActive limits the activities of one instance that run at once. The others wait in a list, without a goroutine.
-const maxActive = 1000
 
 // Type returns the actor type of an app's activities.
 func Type(namespace, appID string) string {
@@ -116,6 +117,13 @@ type Options struct {
 	// and may keep and change the event.
 	Deliver func(ctx context.Context, appID, instanceID, executionID string, result *protos.HistoryEvent) error
 
+	// Reserve blocks until this sidecar has a free slot for an activity with a name, or until ctx ends. The Runner then
+	// passes at most one activity to Workers, with a context from workers.Admitted, and calls release once. Its errors
+	// are temporary. Nil means that there is always a free slot.
+	Reserve func(ctx context.Context, name string) (release func(), err error)
+	// Hashed reports whether the activities with a name wait for a slot of the replica that placement gives them. It must
+	// not block. Nil means that none does.
+	Hashed func(name string) bool
 	// Balanced reports whether workers reach the replicas through a load balancer. Only then is an answer without a
 	// token offered to other replicas: it might as well be a late one, which would pass for that of a later turn.
 	Balanced func() bool
@@ -142,27 +150,17 @@ type Runner struct {
 	stop    context.CancelFunc
 	working sync.WaitGroup
 
-	mu        sync.Mutex // also protects all groups and starts
+	mu        sync.Mutex // also protects all groups, starts, queues and feeders
 	instances map[string]*group
+	queues    map[queueKey]*queue
 	runs      map[key]*run
-}
-
-// group has the unfinished tasks of one instance.
-type group struct {
-	ctx    context.Context //nolint:containedctx // of its goroutines; ends with Cancel
-	cancel context.CancelFunc
-	starts map[key]*start
-	queue  []*start // those without a goroutine
-	active int      // goroutines
-	warned time.Time
-}
-
-// start is a task on the side of its instance.
-type start struct {
-	Task
-	status Status
-	// released is set while the sidecar does not own the instance.
-	released bool
+	reserved  map[ticket]*reservation
+	// waiting counts the starts without a goroutine, by the app that is to run them.
+	waiting map[string]int
+	// sent counts the tasks from queues that replicas have.
+	sent map[route]int
+	// admitting counts the runs that wait for a slot, and executing those that have one.
+	admitting, executing atomic.Int64
 }
 
 // Status describes an unfinished activity of an instance that this sidecar owns.
@@ -170,7 +168,7 @@ type Status struct {
 	TaskID int32
 	// AppID is the app that runs it.
 	AppID string
-	// Queued says that it waits, because the instance runs as many activities as it may.
+	// Queued says that it waits, because no replica has a free slot or the instance runs as many activities as it may.
 	Queued bool
 	// Replica is the address of the sidecar that has it, or empty. Local says that this is the one.
 	Replica string
@@ -190,7 +188,10 @@ func New(o Options) *Runner {
 		o.Clock = clock.RealClock{}
 	}
 	o.Hooks = testhooks.Or(o.Hooks, o.Test)
-	r := &Runner{o: o, instances: make(map[string]*group), runs: make(map[key]*run)}
+	r := &Runner{
+		o: o, instances: make(map[string]*group), queues: make(map[queueKey]*queue), runs: make(map[key]*run),
+		reserved: make(map[ticket]*reservation), waiting: make(map[string]int), sent: make(map[route]int),
+	}
 	r.life, r.stop = context.WithCancel(context.Background())
 	return r
 }
@@ -201,111 +202,4 @@ func (r *Runner) Close() {
 	r.stop()
 	r.mu.Unlock()
 	r.working.Wait()
-}
-
-// Start makes an activity run until there is a result for Options.Deliver, unless it runs already. It does not wait.
-// An activity that can never run, because it is denied or too large, gets a TaskFailed.
-func (r *Runner) Start(t Task) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.life.Err() != nil {
-		return
-	}
-	g := r.instances[t.InstanceID]
-	if g == nil {
-		g = &group{starts: make(map[key]*start)}
-		g.ctx, g.cancel = context.WithCancel(r.life)
-		r.instances[t.InstanceID] = g
-	}
-	k := t.key(r.o.AppID)
-	if s := g.starts[k]; s != nil {
-		s.released = false
-		return
-	}
-	s := &start{Task: t, status: Status{
-		TaskID: k.taskID, AppID: cmp.Or(t.Event.GetRouter().GetTargetAppID(), r.o.AppID), Queued: g.active == maxActive, Since: r.o.Clock.Now(),
-	}}
-	g.starts[k] = s
-	if s.status.Queued {
-		g.queue = append(g.queue, s)
-		return
-	}
-	g.active++
-	r.working.Go(func() {
-		for s != nil {
-			s = r.runUntilDelivered(g, s)
-		}
-	})
-}
-
-// next forgets a task, and returns the following one for its goroutine, or nil. The caller holds mu.
-func (r *Runner) next(g *group, ended *start) *start {
-	delete(g.starts, ended.key(r.o.AppID))
-	if len(g.queue) > 0 && g.ctx.Err() == nil {
-		s := g.queue[0]
-		g.queue[0], g.queue, s.status.Queued = nil, g.queue[1:], false
-		return s
-	}
-	if g.active--; g.active == 0 {
-		g.cancel()
-		if r.instances[ended.InstanceID] == g {
-			delete(r.instances, ended.InstanceID)
-		}
-	}
-	return nil
-}
-
-// Moved says that this sidecar no longer owns some instances. Their activities are not started or repeated from here,
-// until Start names them again. Those that run go on, and their results are delivered. gone must not block.
-func (r *Runner) Moved(gone func(instanceID string) bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for id, g := range r.instances {
-		if !gone(id) {
-			continue
-		}
-		for _, s := range g.queue {
-			delete(g.starts, s.key(r.o.AppID))
-		}
-		g.queue = nil
-		for _, s := range g.starts {
-			s.released = true
-		}
-	}
-}
-
-// Cancel gives up the activities of an instance that was terminated or purged. Those that no worker has yet do not run.
-func (r *Runner) Cancel(instanceID string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if g := r.instances[instanceID]; g != nil {
-		g.cancel()
-		delete(r.instances, instanceID)
-	}
-}
-
-// CancelAll is Cancel for all instances.
-func (r *Runner) CancelAll() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, g := range r.instances {
-		g.cancel()
-	}
-	clear(r.instances)
-}
-
-// Unfinished describes the started activities of an instance, in the order of their numbers.
-func (r *Runner) Unfinished(instanceID string) []Status {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	g := r.instances[instanceID]
-	if g == nil {
-		return nil
-	}
-	all := make([]Status, 0, len(g.starts))
-	for _, s := range g.starts {
-		all = append(all, s.status)
-	}
-	slices.SortFunc(all, func(a, b Status) int { return cmp.Compare(a.TaskID, b.TaskID) })
-	return all
 }

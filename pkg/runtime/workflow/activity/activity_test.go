@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
+	"github.com/hyperdapr/dapr/pkg/semaphores"
 )
 
 // cluster is the replicas "a", "b" and "c" of one app, with their workers and the owner of all instances.
@@ -31,6 +33,16 @@ type cluster struct {
 	mu      sync.Mutex
 	placed  string // the replica for all activities
 	refusal error  // of Deliver
+	hosts   []string
+	// limit is the number of a replica's slots for each name, or 0.
+	limit  int
+	hashed bool
+	// silent answers no call, and older knows nothing of slots.
+	silent, older string
+
+	slots    semaphores.Set
+	calls    atomic.Int64
+	disowned atomic.Bool
 }
 
 // attempt is an activity in a worker. It ends with what is sent to end.
@@ -48,9 +60,10 @@ func withCluster(t *testing.T, test func(t *testing.T, c *cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{runners: map[string]*activity.Runner{}, started: make(chan attempt, 5000), results: make(chan string, 5000), over: make(chan struct{})}
-		for _, name := range []string{"a", "b", "c"} {
+		c.hosts = []string{"a", "b", "c"}
+		for _, name := range c.hosts {
 			r := replica{c, name}
-			c.runners[name] = activity.New(activity.Options{AppID: "shop", Workers: r, Placement: r, Peers: r, Deliver: c.deliver})
+			c.runners[name] = activity.New(activity.Options{AppID: "shop", Workers: r, Placement: r, Peers: r, Deliver: c.deliver, Reserve: r.reserve, Hashed: c.isHashed})
 			defer c.runners[name].Close()
 		}
 		defer close(c.over)
@@ -78,6 +91,19 @@ func (c *cluster) deliver(_ context.Context, appID, instanceID, executionID stri
 func (c *cluster) waiting() int {
 	time.Sleep(time.Minute)
 	return len(c.started)
+}
+
+func (c *cluster) isHashed(string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.hashed
+}
+
+func (r replica) reserve(ctx context.Context, name string) (func(), error) {
+	r.mu.Lock()
+	limit := r.limit
+	r.mu.Unlock()
+	return r.slots.Acquire(ctx, r.name+"/"+name, limit)
 }
 
 func (r replica) RunActivity(context.Context, *protos.ActivityRequest) (*protos.ActivityResponse, error) {
@@ -115,14 +141,29 @@ func (r replica) Lookup(context.Context, string, string) (placementclient.Host, 
 	return r.host(r.placed), nil
 }
 
-func (replica) Owns(string, string) bool { return true }
+func (r replica) Owns(string, string) bool { return !r.disowned.Load() }
 
-func (r replica) Hosts(context.Context, string) ([]placementclient.Host, error) {
-	return []placementclient.Host{r.host("a"), r.host("b"), r.host("c")}, nil
+func (r replica) Hosts(context.Context, string) (all []placementclient.Host, _ error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range r.hosts {
+		all = append(all, r.host(name))
+	}
+	return all, nil
 }
 
 func (r replica) CallAt(ctx context.Context, to placementclient.Host, c host.Call) (*app.Response, error) {
 	c.Caller = host.Caller{AppID: "shop", Remote: true}
+	r.calls.Add(1)
+	r.mu.Lock()
+	silent, older := r.silent, r.older
+	r.mu.Unlock()
+	if to.Address == silent {
+		return nil, host.ErrNotRun
+	}
+	if to.Address == older || r.name == older {
+		c.Request.Header.Del("Dapr-Workflow-Slot")
+	}
 	var resp *app.Response
 	served := make(chan error, 1)
 	go func() {
@@ -155,7 +196,7 @@ func TestActivityIsRepeatedUntilItHasAResult(t *testing.T) {
 		first := <-c.started
 		a.Start(task("e", 0, true))
 		assert.Zero(t, c.waiting(), "it runs already")
-		assert.Equal(t, "b", a.Unfinished("x::1")[0].Replica)
+		assert.Equal(t, first.replica, a.Unfinished("x::1")[0].Replica)
 
 		c.set("a", nil)
 		first.end <- workers.ErrWorkerGone

@@ -1,8 +1,32 @@
 package activity
 
+import "maps"
+
 // Busy reports whether this sidecar runs an activity, or has a result that its instance may not have yet.
 func (r *Runner) Busy() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.runs) > 0
+}
+
+// Load counts the activities of this app that wait at this sidecar, and those that its workers have. If there are none,
+// all that its instances await from other sidecars counts as one that runs. Load does not block, and its cost is constant.
+func (r *Runner) Load() (queued, running int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	queued = r.waiting[r.o.AppID] + int(r.admitting.Load())
+	running = int(r.executing.Load())
+	if queued+running == 0 && len(r.instances) > 0 {
+		running = 1
+	}
+	return queued, running
+}
+
+// Backlog counts the activities of other apps that wait at this sidecar, by app.
+func (r *Runner) Backlog() map[string]int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	backlog := maps.Clone(r.waiting)
+	delete(backlog, r.o.AppID)
+	return backlog
 }

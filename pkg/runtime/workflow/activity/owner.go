@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -13,7 +14,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -26,72 +26,106 @@ const (
 	warnAfter, warnEvery = 5, time.Minute
 	// askTimeout limits a short call of another replica.
 	askTimeout = 10 * time.Second
+	// maxDoubt is how long a task is held back because a replica that may run it does not answer. Placement drops a
+	// replica that has died much sooner.
+	maxDoubt = 30 * time.Second
 )
 
-// runUntilDelivered repeats a task until its result is delivered, or it is no longer wanted. It returns the next task.
-func (r *Runner) runUntilDelivered(g *group, s *start) *start {
-	k, recovered := s.key(r.o.AppID), s.Recovered
-	pauses := backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
+// errDoubt means that a task may be running on a replica that does not answer.
+var errDoubt = errors.New("a replica that may be running the activity does not answer")
+
+// runUntilDelivered repeats a task until its result is delivered, it is no longer wanted, or it has to wait in a queue.
+// The first attempt goes to the offered slot, unless that is nil.
+func (r *Runner) runUntilDelivered(ctx context.Context, s *start, offered *slot) {
+	k := s.key(r.o.AppID)
 	for {
-		held, err := r.attempt(g.ctx, s, k, recovered)
+		held, err := r.attempt(ctx, s, k, offered)
+		r.vacate(offered)
+		offered = nil
 		if permanent.FromReplica(err) {
 			var failure *protos.HistoryEvent
-			if failure, err = r.attested(&s.Task, nil, err); err == nil {
+			if failure, err = r.attested(s.task, nil, err); err == nil {
 				held = r.keep(k, failure)
 			}
 		}
-		if err != nil {
-			r.failed(g, s, err)
-			recovered = true
-			_ = pauses.Wait(g.ctx) // checked below
-		} else if held != nil {
-			r.deliver(g.ctx, k, held)
+		mustWait := errors.Is(err, errNoSlot) || errors.Is(err, placementclient.ErrNoHost)
+		switch {
+		case held != nil:
+			r.deliver(ctx, k, held)
+		case err != nil && !mustWait:
+			r.failed(ctx, s, err)
+			_ = s.tries.pauses.Wait(ctx) // checked below
 		}
+
 		r.mu.Lock()
-		if err == nil || s.released || g.ctx.Err() != nil {
-			s = r.next(g, s)
-			r.mu.Unlock()
-			return s
+		over := err == nil || s.released || ctx.Err() != nil
+		if over || mustWait {
+			s.tries.cancel()
+			s.tries.cancel = nil
+			s.group.running--
+			if over {
+				r.forget(s)
+			} else {
+				r.enqueue(s)
+			}
 		}
 		r.mu.Unlock()
+		if over || mustWait {
+			return
+		}
 	}
+}
+
+// actorOf returns the actor of a task, or a permanent error.
+func (r *Runner) actorOf(t *Task) (host.Actor, error) {
+	actor := host.Actor{Type: Type(r.o.Namespace, r.queueKeyOf(t).appID), ID: t.key(r.o.AppID).actorID()}
+	if namespace := t.Event.GetRouter().GetTargetAppNamespace(); namespace != "" && namespace != r.o.Namespace {
+		return actor, fmt.Errorf("%w: the activity is in the namespace %q, and workflows can call only their own, %q", host.ErrDenied, namespace, r.o.Namespace)
+	}
+	return actor, host.CheckActor(actor)
 }
 
 // attempt runs a task, or joins its run. It returns the result as a run that the caller must leave, or nil if the
 // result takes another way.
-func (r *Runner) attempt(ctx context.Context, s *start, k key, recovered bool) (*run, error) {
-	to := placementclient.Host{Local: true}
-	actor := host.Actor{Type: Type(r.o.Namespace, s.status.AppID), ID: k.actorID()}
-	if namespace := s.Event.GetRouter().GetTargetAppNamespace(); namespace != "" && namespace != r.o.Namespace {
-		return nil, fmt.Errorf("%w: the activity is in the namespace %q, and workflows can call only their own, %q", host.ErrDenied, namespace, r.o.Namespace)
-	}
-	if err := host.CheckActor(actor); err != nil {
+func (r *Runner) attempt(ctx context.Context, s *start, k key, offered *slot) (*run, error) {
+	actor, err := r.actorOf(s.task)
+	if err != nil {
 		return nil, err
 	}
+	to := placementclient.Host{Local: true}
 	known := r.join(k)
 	if known == nil {
-		var err error
-		if to, err = r.locate(ctx, actor, k, recovered); err != nil {
+		if to, err = r.locate(ctx, s, actor, offered); err != nil {
 			return nil, err
 		}
 	}
 	r.mu.Lock()
-	s.status.Replica, s.status.Local, s.status.Since = to.Address, to.Local, r.o.Clock.Now()
+	s.tries.replica, s.tries.local = to.Address, to.Local
+	s.tries.sent = r.o.Clock.Now()
 	r.mu.Unlock()
+	slotID := anySlot
+	if offered != nil {
+		slotID = offered.id
+	}
 	switch {
 	case known != nil:
 		return r.await(ctx, k, known)
 	case to.Local:
-		return r.execute(ctx, k, &s.Task)
+		return r.execute(ctx, k, s.task, r.claim(ticket{k.appID, s.task.name(), slotID}))
 	}
 
-	body, err := proto.Marshal(&protos.ActivityInvocation{HistoryEvent: s.Event, PropagatedHistory: s.PropagatedHistory})
+	body, err := s.task.encode()
 	if err != nil {
 		return nil, err
 	}
-	answer, err := r.o.Peers.CallAt(ctx, to, callOf(actor, k, executeMethod, body))
+	call := callOf(actor, k, executeMethod, body)
+	call.Request.Header.Set(slotHeader, slotID)
+	answer, err := r.o.Peers.CallAt(ctx, to, call)
 	if err == nil && answer.Status == int(codes.PermissionDenied) {
 		return nil, status.Error(codes.PermissionDenied, answer.Message)
+	}
+	if err == nil && answer.Status == int(codes.ResourceExhausted) {
+		return nil, errNoSlot
 	}
 	if err != nil || len(answer.Data) == 0 { // a sidecar of Dapr only acknowledges, and sends the result to the instance
 		return nil, err
@@ -103,44 +137,75 @@ func (r *Runner) attempt(ctx context.Context, s *start, k key, recovered bool) (
 	return r.keep(k, result), nil
 }
 
-// locate returns the replica for a task. A task that was started under other tables may run on any of them.
-func (r *Runner) locate(ctx context.Context, actor host.Actor, k key, recovered bool) (placementclient.Host, error) {
+// locate returns the replica for a task, or errNoSlot if older tasks wait for one.
+func (r *Runner) locate(ctx context.Context, s *start, actor host.Actor, offered *slot) (placementclient.Host, error) {
 	placed, err := r.o.Placement.Lookup(ctx, actor.Type, actor.ID)
-	if err != nil || !recovered {
+	if err != nil {
 		return placed, err
 	}
-	found, ok := r.ask(ctx, actor.Type, placed, func() host.Call { return callOf(actor, k, findMethod, nil) })
-	if ok {
-		return found, nil
+	if s.tries.mayRun {
+		if at, found, err := r.find(ctx, s, actor); found || err != nil {
+			return at, err
+		}
 	}
-	return placed, ctx.Err()
+	if offered != nil && offered.feeder != nil {
+		return offered.feeder.replica, nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if offered == nil && r.queues[r.queueKeyOf(s.task)] != nil {
+		return placed, errNoSlot
+	}
+	return placed, nil
 }
 
-// ask makes a call of all other replicas but one, and returns the first that says yes. One that fails says no.
-func (r *Runner) ask(ctx context.Context, actorType string, except placementclient.Host, call func() host.Call) (placementclient.Host, bool) {
+// find looks for a task that may have been started before. Any replica may have had a slot for it, so all must say no.
+func (r *Runner) find(ctx context.Context, s *start, actor host.Actor) (at placementclient.Host, found bool, err error) {
+	at, found, silent := r.ask(ctx, actor.Type, func() host.Call { return callOf(actor, s.key(r.o.AppID), findMethod, nil) })
+	if err := ctx.Err(); err != nil {
+		return at, false, err
+	}
+	if !found && silent != nil {
+		if s.tries.doubtSince.IsZero() {
+			s.tries.doubtSince = time.Now()
+		}
+		if time.Since(s.tries.doubtSince) < maxDoubt {
+			return at, false, fmt.Errorf("%w: %w", errDoubt, silent)
+		}
+	}
+	s.tries.mayRun = false
+	s.tries.doubtSince = time.Time{}
+	return at, found, nil
+}
+
+// ask makes a call of all other replicas, and returns the first that says yes. One that fails says no. silent is the
+// error of one that has not answered at all, or nil.
+func (r *Runner) ask(ctx context.Context, actorType string, call func() host.Call) (at placementclient.Host, found bool, silent error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	replicas, _ := r.o.Placement.Hosts(ctx, actorType) // without tables there is nobody to ask
-	answers, asked := make(chan *placementclient.Host, len(replicas)), 0
+	replicas, silent := r.o.Placement.Hosts(ctx, actorType)
+	replicas = slices.DeleteFunc(replicas, func(h placementclient.Host) bool { return h.Local })
+	type reply struct {
+		from placementclient.Host
+		yes  bool
+		err  error
+	}
+	replies := make(chan reply, len(replicas))
 	for _, replica := range replicas {
-		if replica.Local || replica == except {
-			continue
-		}
-		asked++
 		go func() {
-			if answer, err := r.o.Peers.CallAt(ctx, replica, call()); err == nil && string(answer.Data) == yes {
-				answers <- &replica
-			} else {
-				answers <- nil
-			}
+			answer, err := r.o.Peers.CallAt(ctx, replica, call())
+			replies <- reply{replica, err == nil && string(answer.Data) == yes, err}
 		}()
 	}
-	for range asked {
-		if replica := <-answers; replica != nil {
-			return *replica, true
+	for range replicas {
+		switch got := <-replies; {
+		case got.yes:
+			return got.from, true, nil
+		case errors.Is(got.err, host.ErrNotRun), errors.Is(got.err, host.ErrCutOff), got.err != nil && ctx.Err() != nil:
+			silent = got.err
 		}
 	}
-	return placementclient.Host{}, false
+	return at, false, silent
 }
 
 func callOf(actor host.Actor, k key, method string, body []byte) host.Call {
@@ -150,25 +215,30 @@ func callOf(actor host.Actor, k key, method string, body []byte) host.Call {
 }
 
 // failed records an attempt without a result.
-func (r *Runner) failed(g *group, s *start, err error) {
+func (r *Runner) failed(ctx context.Context, s *start, err error) {
 	r.mu.Lock()
-	now := r.o.Clock.Now()
-	if s.status.Replica != "" {
-		s.status.Since = now
+	t := s.tries
+	if !t.sent.IsZero() {
+		s.since = r.o.Clock.Now()
+		t.mayRun = true
 	}
-	s.status.Replica, s.status.Local, s.status.Err = "", false, err
-	s.status.Failures++
-	warn := s.status.Failures >= warnAfter && time.Since(g.warned) > warnEvery && g.ctx.Err() == nil
+	t.replica, t.local, t.sent = "", false, time.Time{}
+	t.err = err
+	t.failures++
+	warn := t.failures >= warnAfter && time.Since(time.Unix(s.group.warned, 0)) > warnEvery && ctx.Err() == nil
 	if warn {
-		g.warned = time.Now()
+		s.group.warned = time.Now().Unix()
 	}
 	r.mu.Unlock()
-	if !warn {
-		return
+	if warn {
+		r.warn(s.group.id, r.queueKeyOf(s.task), err)
 	}
+}
+
+func (r *Runner) warn(instanceID string, what queueKey, err error) {
 	why := "an activity cannot be run, and is tried again"
 	if errors.Is(err, placementclient.ErrNoHost) {
 		why = "an activity waits until its app has a workflow worker"
 	}
-	r.o.Log.Warn(why, "instance", s.InstanceID, "activity", s.Event.GetTaskScheduled().GetName(), "app", s.status.AppID, "error", err)
+	r.o.Log.Warn(why, "instance", instanceID, "activity", what.name, "app", what.appID, "error", err)
 }

@@ -14,9 +14,9 @@ func (r *Runner) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 	const runs = "the activity %s of the workflow instance %s runs"
 	for id, g := range r.instances {
 		for _, start := range g.starts {
-			what := fmt.Sprintf(runs, start.Event.GetTaskScheduled().GetName(), id)
-			if err := start.status.Err; err != nil && start.status.Replica == "" {
-				what += " again after: " + err.Error()
+			what := fmt.Sprintf(runs, r.targetOf(start).name, id)
+			if status := r.statusOf(start); status.Err != nil && status.Replica == "" {
+				what += " again after: " + status.Err.Error()
 			}
 			s.Add(testhooks.Workflow, what)
 		}
@@ -25,7 +25,7 @@ func (r *Runner) Probe(_ context.Context, _ testhooks.Probe, s *testhooks.Status
 		select {
 		case <-run.done:
 		default:
-			if g := r.instances[k.instanceID]; g == nil || g.starts[k] == nil { // another sidecar owns the instance, or it was terminated
+			if k.appID != r.o.AppID || r.startOf(k) == nil { // another sidecar owns the instance, or it was terminated
 				s.Add(testhooks.Workflow, fmt.Sprintf(runs, run.name, k.instanceID))
 			}
 		}

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
@@ -91,14 +90,16 @@ func (r *Runner) await(ctx context.Context, k key, joined *run) (*run, error) {
 	return nil, err
 }
 
-// execute gives a task to a worker of this sidecar, unless one has it. The caller must leave the returned run.
-func (r *Runner) execute(ctx context.Context, k key, t *Task) (*run, error) {
+// execute gives a task to a worker of this sidecar, unless one has it. The caller must leave the returned run. The error
+// is errNoSlot if the task has to wait at its owner.
+func (r *Runner) execute(ctx context.Context, k key, t *Task, entry admission) (*run, error) {
 	scheduled := t.Event.GetTaskScheduled()
 	own, added := r.enter(k, scheduled.GetName())
 	if !added {
+		entry.waive()
 		return r.await(ctx, k, own)
 	}
-	res, err := r.runFor(ctx, k.appID, &protos.ActivityRequest{
+	res, err := r.runInSlot(ctx, k.appID, entry, &protos.ActivityRequest{
 		Name: scheduled.GetName(), Version: scheduled.GetVersion(), Input: scheduled.GetInput(),
 		WorkflowInstance: &protos.WorkflowInstance{InstanceId: k.instanceID}, TaskId: k.taskID, TaskExecutionId: scheduled.GetTaskExecutionId(),
 		ParentTraceContext: scheduled.GetParentTraceContext(), PropagatedHistory: t.PropagatedHistory,
@@ -135,7 +136,7 @@ func (r *Runner) resultOf(t *Task, res *protos.ActivityResponse, reason error) *
 
 // deliver passes the result of a run to its instance, and leaves the run. Until then, a new owner finds it here.
 func (r *Runner) deliver(ctx context.Context, k key, finished *run) {
-	pauses := backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
+	pauses := newPauses()
 	began, failures := time.Now(), 0
 	for ctx.Err() == nil {
 		err := r.o.Deliver(ctx, k.appID, k.instanceID, k.executionID, proto.CloneOf(finished.result))

@@ -15,7 +15,6 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
@@ -23,14 +22,20 @@ import (
 const (
 	// executeMethod takes an ActivityInvocation, as in Dapr, and answers with the event of the result.
 	executeMethod = "Execute"
-	// findMethod answers yes if the sidecar runs the task, or has its result.
+	// findMethod answers yes if the sidecar runs the task, or has its result. With a slotHeader, it reserves a slot
+	// instead, for the activity that the body names: an older sidecar then answers no, like one that gives no slots.
 	findMethod = "Find"
+	// freeMethod gives back the slot that findMethod has reserved.
+	freeMethod = "FreeSlot"
 	// These take the answer of a worker, and answer yes if the sidecar has waited for it.
 	completeActivityMethod, completeWorkflowMethod = "CompleteActivityTask", "CompleteWorkflowTask"
 
 	yes = "yes"
 	// executionHeader has the quoted execution ID of a task.
 	executionHeader = "Dapr-Workflow-Execution"
+	// slotHeader has the ID that the caller gives a reservation, or anySlot. With it, executeMethod may decline the task
+	// with the status ResourceExhausted. Older sidecars neither send nor read it.
+	slotHeader, anySlot = "Dapr-Workflow-Slot", "any"
 )
 
 var (
@@ -46,8 +51,15 @@ func (r *Runner) Turn(ctx context.Context, c *host.Call) (*app.Response, error) 
 	switch c.Request.Path {
 	case executeMethod:
 		return r.serveExecute(ctx, c)
+	case freeMethod:
+		r.claim(ticketOf(c)).waive()
+		return answer(true), nil
 	case findMethod:
 		k, err := keyOf(c)
+		if t := ticketOf(c); err == nil && t.id != "" {
+			reserved, err := r.reserve(ctx, t)
+			return answer(reserved), err
+		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return answer(r.runs[k] != nil), err
@@ -105,6 +117,11 @@ func keyOf(c *host.Call) (key, error) {
 	return key{}, fmt.Errorf("%w: an activity needs the caller's app ID, and an ID of the form INSTANCE::TASK::GENERATION", host.ErrInvalid)
 }
 
+// ticketOf returns the reservation that a call of findMethod or freeMethod names.
+func ticketOf(c *host.Call) ticket {
+	return ticket{c.Caller.AppID, string(c.Request.Data), c.Request.Header.Get(slotHeader)}
+}
+
 func (r *Runner) serveExecute(ctx context.Context, c *host.Call) (*app.Response, error) {
 	k, err := keyOf(c)
 	if err != nil {
@@ -116,14 +133,20 @@ func (r *Runner) serveExecute(ctx context.Context, c *host.Call) (*app.Response,
 	if err != nil || event.GetTaskScheduled() == nil || event.GetEventId() != k.taskID {
 		return nil, fmt.Errorf("%w: the body is no ActivityInvocation for the task %d", host.ErrInvalid, k.taskID)
 	}
-	if err := r.admit(k.appID, &invocation); status.Code(err) == codes.PermissionDenied {
-		return &app.Response{Status: int(codes.PermissionDenied), Message: status.Convert(err).Message()}, nil
-	} else if err != nil {
+	entry := r.claim(ticket{k.appID, event.GetTaskScheduled().GetName(), c.Request.Header.Get(slotHeader)})
+	if err := r.admit(k.appID, &invocation); err != nil {
+		entry.waive()
+		if status.Code(err) == codes.PermissionDenied {
+			return &app.Response{Status: int(codes.PermissionDenied), Message: status.Convert(err).Message()}, nil
+		}
 		return nil, err
 	}
 	finished, err := r.execute(ctx, k, &Task{
 		InstanceID: k.instanceID, ExecutionID: k.executionID, Generation: k.generation, Event: event, PropagatedHistory: invocation.GetPropagatedHistory(),
-	})
+	}, entry)
+	if errors.Is(err, errNoSlot) && entry.mayDecline {
+		return &app.Response{Status: int(codes.ResourceExhausted), Message: err.Error()}, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +198,7 @@ func (r *Runner) forward(ctx context.Context, own error, method, token string, r
 		return err
 	}
 	actor := host.Actor{Type: Type(r.o.Namespace, r.o.AppID), ID: "answer"}
-	if _, taken := r.ask(ctx, actor.Type, placementclient.Host{}, func() host.Call { return callOf(actor, key{}, method, body) }); !taken {
+	if _, taken, _ := r.ask(ctx, actor.Type, func() host.Call { return callOf(actor, key{}, method, body) }); !taken {
 		return status.Errorf(codes.NotFound, "%v: the answer is late or repeated", own)
 	}
 	return nil

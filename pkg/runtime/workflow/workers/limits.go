@@ -18,7 +18,7 @@ type Scheduler interface {
 // admit waits for the limits of an item. All items take them in the same order, so they cannot deadlock, and the
 // narrowest first, so an item that waits for its name holds up no other names.
 func (p *Pool) admit(ctx context.Context, it *item, name string) error {
-	if err := ctx.Err(); err != nil || p.o.Limits == nil {
+	if err := ctx.Err(); err != nil || p.o.Limits == nil || ctx.Value(admittedKey{}) != nil {
 		return err
 	}
 	l := p.o.Limits()
@@ -50,6 +50,29 @@ func (p *Pool) Admit(ctx context.Context, activity string) (release func(), err 
 		return nil, err
 	}
 	return it.release, nil
+}
+
+// Reserve is Admit for an activity that a worker is to run, and also waits until one has room. Pass the activity to
+// RunActivity with a context from Admitted. The errors are ErrNoWorker, that of ctx, and that of the scheduler.
+func (p *Pool) Reserve(ctx context.Context, activity string) (release func(), err error) {
+	if release, err = p.Admit(ctx, activity); err != nil {
+		return nil, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, err := p.await(ctx, nil, false); err != nil {
+		release()
+		return nil, err
+	}
+	p.wakeOne() // the room is not taken yet, and may never be
+	return release, nil
+}
+
+type admittedKey struct{}
+
+// Admitted returns a context for an activity that has its share of the limits already, from Reserve or Admit.
+func Admitted(ctx context.Context) context.Context {
+	return context.WithValue(ctx, admittedKey{}, true)
 }
 
 // takeShared takes a limit of all replicas. It takes it here first, so that the scheduler has few waiting calls.

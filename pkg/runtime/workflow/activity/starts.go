@@ -1,0 +1,297 @@
+package activity
+
+import (
+	"cmp"
+	"container/list"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+)
+
+// maxActive limits the activities of one instance that run or wait in a queue. The others wait for these, so that a
+// large fan-out does not hold up other instances.
+const maxActive = 1000
+
+// group has the unfinished tasks of one instance.
+type group struct {
+	id     string
+	starts []*start // in the order of start.compare
+	// surplus are those beyond maxActive.
+	surplus []*start
+	// running counts the starts with a goroutine.
+	running int
+	warned  int64 // in Unix seconds
+}
+
+// start is a task on the side of its instance. It has a goroutine, or is in a queue, or is in group.surplus. A sidecar
+// may have very many in queues, so the fields that these need are few.
+type start struct {
+	group       *group
+	executionID string
+	generation  uint64
+	taskID      int32
+	// recovered is Task.Recovered, until tries.mayRun replaces it.
+	recovered bool
+	// released is set while the sidecar does not own the instance, and forgotten once the start has left its group.
+	released, forgotten bool
+	// since is when it began to wait or to fail.
+	since time.Time
+
+	// task is nil in a queue. There, encoded has it, and place is its element.
+	task    *Task
+	encoded []byte
+	queue   *queue
+	place   *list.Element
+	// tries is nil before the first attempt, and in a queue unless it has something to remember.
+	tries *tries
+}
+
+// tries describes the attempts at a task.
+type tries struct {
+	// cancel ends the goroutine, and is nil without one.
+	cancel context.CancelFunc
+	// sent is when the current attempt went to a replica, or zero.
+	sent     time.Time
+	replica  string
+	local    bool
+	failures int
+	err      error
+
+	// The remaining fields belong to the goroutine.
+
+	pauses backoff.Doubling
+	// mayRun says that some replica may have the task, and doubtSince since when one of them has not answered that.
+	mayRun     bool
+	doubtSince time.Time
+}
+
+func (s *start) key(appID string) key {
+	return key{appID, s.group.id, s.executionID, s.generation, s.taskID}
+}
+
+func (s *start) compare(k key) int {
+	return cmp.Or(cmp.Compare(s.taskID, k.taskID), cmp.Compare(s.generation, k.generation), cmp.Compare(s.executionID, k.executionID))
+}
+
+func (s *start) hasGoroutine() bool { return s.tries != nil && s.tries.cancel != nil }
+
+// startOf returns the start of a task of this app, or nil. The caller holds mu.
+func (r *Runner) startOf(k key) *start {
+	if g := r.instances[k.instanceID]; g != nil {
+		if i, found := slices.BinarySearchFunc(g.starts, k, (*start).compare); found {
+			return g.starts[i]
+		}
+	}
+	return nil
+}
+
+// targetOf returns the app and the name of a start. The caller holds mu.
+func (r *Runner) targetOf(s *start) queueKey {
+	if s.queue != nil {
+		return s.queue.queueKey
+	}
+	return r.queueKeyOf(s.task)
+}
+
+// Start makes an activity run until there is a result for Options.Deliver, unless it runs already. It does not wait.
+// An activity that can never run, because it is denied or too large, gets a TaskFailed.
+func (r *Runner) Start(t Task) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.life.Err() != nil {
+		return
+	}
+	g := r.instances[t.InstanceID]
+	if g == nil {
+		g = &group{id: t.InstanceID}
+		r.instances[g.id] = g
+	}
+	k := t.key(r.o.AppID)
+	i, found := slices.BinarySearchFunc(g.starts, k, (*start).compare)
+	if found {
+		g.starts[i].released = false
+		return
+	}
+	s := &start{
+		group: g, executionID: k.executionID, generation: k.generation, taskID: k.taskID, recovered: t.Recovered, since: r.o.Clock.Now(), task: &t,
+	}
+	g.starts = slices.Insert(g.starts, i, s)
+	if len(g.starts) > maxActive {
+		g.surplus = append(g.surplus, s)
+		r.countWaiting(s, 1)
+		return
+	}
+	r.activate(s)
+}
+
+// activate tries a task at once, unless older ones wait for a slot. The caller holds mu.
+func (r *Runner) activate(s *start) {
+	if !s.recovered && r.queues[r.queueKeyOf(s.task)] != nil {
+		if _, err := r.actorOf(s.task); err == nil {
+			r.enqueue(s)
+			return
+		}
+	}
+	r.spawn(s, nil)
+}
+
+// spawn gives a task its goroutine. offered may be nil. The caller holds mu.
+func (r *Runner) spawn(s *start, offered *slot) {
+	if r.life.Err() != nil {
+		return
+	}
+	if s.tries == nil {
+		s.tries = &tries{pauses: newPauses(), mayRun: s.recovered}
+	}
+	ctx, cancel := context.WithCancel(r.life)
+	s.tries.cancel = cancel
+	s.group.running++
+	r.working.Go(func() { r.runUntilDelivered(ctx, s, offered) })
+}
+
+func newPauses() backoff.Doubling {
+	return backoff.Doubling{First: firstPause, Longest: longestPause, Jitter: true}
+}
+
+// countWaiting notes that a start begins or ends to wait without a goroutine. The caller holds mu.
+func (r *Runner) countWaiting(s *start, change int) {
+	appID := r.targetOf(s).appID
+	r.waiting[appID] += change
+	if r.waiting[appID] == 0 {
+		delete(r.waiting, appID)
+	}
+}
+
+// forget removes a start that is not in group.surplus, and activates the next one from there. The caller holds mu.
+func (r *Runner) forget(s *start) {
+	if s.forgotten {
+		return
+	}
+	g := s.group
+	r.giveUp(s)
+	i, _ := slices.BinarySearchFunc(g.starts, s.key(r.o.AppID), (*start).compare)
+	g.starts = slices.Delete(g.starts, i, i+1)
+	if len(g.surplus) > 0 {
+		next := g.surplus[0]
+		g.surplus[0] = nil
+		g.surplus = g.surplus[1:]
+		r.countWaiting(next, -1)
+		r.activate(next)
+	}
+	if len(g.starts) == 0 {
+		delete(r.instances, g.id)
+	}
+}
+
+// giveUp takes a start out of its queue, or ends its goroutine. The caller holds mu, and removes it from its group.
+func (r *Runner) giveUp(s *start) {
+	s.forgotten = true
+	if s.queue != nil {
+		r.dequeue(s)
+	}
+	if s.hasGoroutine() {
+		s.tries.cancel()
+	}
+}
+
+// prune gives up the tasks of a group, or only those without a goroutine. The caller holds mu.
+func (r *Runner) prune(g *group, all bool) {
+	for _, s := range g.surplus {
+		r.countWaiting(s, -1)
+	}
+	g.surplus = nil
+	g.starts = slices.DeleteFunc(g.starts, func(s *start) bool {
+		if all || !s.hasGoroutine() {
+			r.giveUp(s)
+		}
+		return s.forgotten
+	})
+	if len(g.starts) == 0 {
+		delete(r.instances, g.id)
+	}
+}
+
+// Moved says that this sidecar no longer owns some instances. Their activities are not started or repeated from here,
+// until Start names them again. Those that run go on, and their results are delivered. gone must not block.
+func (r *Runner) Moved(gone func(instanceID string) bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, g := range r.instances {
+		if !gone(id) {
+			continue
+		}
+		r.prune(g, false)
+		for _, s := range g.starts {
+			s.released = true
+		}
+	}
+}
+
+// Cancel gives up the activities of an instance that was terminated or purged. Those that no worker has yet do not run.
+func (r *Runner) Cancel(instanceID string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if g := r.instances[instanceID]; g != nil {
+		r.prune(g, true)
+	}
+}
+
+// CancelAll is Cancel for all instances.
+func (r *Runner) CancelAll() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, g := range r.instances {
+		r.prune(g, true)
+	}
+}
+
+// Settled says that an instance has the result of a task. If the task waits in a queue, the result is that of a run
+// which a former owner has started, and the task does not run again.
+func (r *Runner) Settled(instanceID, executionID string, generation uint64, taskID int32) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.startOf(key{r.o.AppID, instanceID, executionID, generation, taskID}); s != nil && s.queue != nil {
+		r.forget(s)
+	}
+}
+
+// OnlyQueued reports whether an instance has unfinished activities, and all of them are Status.Queued.
+func (r *Runner) OnlyQueued(instanceID string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	g := r.instances[instanceID]
+	return g != nil && g.running == 0
+}
+
+// Unfinished describes the started activities of an instance, in the order of their numbers.
+func (r *Runner) Unfinished(instanceID string) []Status {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	g := r.instances[instanceID]
+	if g == nil {
+		return nil
+	}
+	all := make([]Status, len(g.starts))
+	for i, s := range g.starts {
+		all[i] = r.statusOf(s)
+	}
+	return all
+}
+
+// statusOf describes a start. The caller holds mu.
+func (r *Runner) statusOf(s *start) Status {
+	status := Status{TaskID: s.taskID, AppID: r.targetOf(s).appID, Queued: !s.hasGoroutine(), Since: s.since}
+	if t := s.tries; t != nil {
+		status.Failures, status.Err = t.failures, t.err
+		if !t.sent.IsZero() {
+			status.Replica, status.Local, status.Since = t.replica, t.local, t.sent
+		}
+	}
+	if q := s.queue; q != nil && q.err != nil {
+		status.Failures += q.failures
+		status.Err = q.err
+	}
+	return status
+}
