@@ -78,7 +78,7 @@ func measureFanOut(ctx context.Context, b *testing.B, run *bench, program string
 			mu.Lock()
 			defer mu.Unlock()
 			return have[version] == sidecars
-		}, "all sidecars load "+version)
+		}, "all sidecars load %s", version)
 	}
 	stores := kubeapi.Of[unstructured.Unstructured](api.Client(), resource.Group, "v1alpha1", "components")
 	changes := 0
