@@ -196,10 +196,11 @@ demo: ## run two apps with their sidecars, and kill a third in the middle of a w
 	$(GOBUILD) -o .cache/demo/ ./cmd/dapr ./cmd/daprd ./cmd/controlplane
 	test/demo/demo.sh .cache/demo
 
-bench: build ## measure latency, throughput, CPU time and memory
+bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER installs Restate and DBOS there, and compares with them too
 	$(RUN) ./test/bench
 	@.ci/deps test
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
+	$(if $(PEERS),$(RUN) ./test/bench -peers '$(PEERS)' -duration 12s)
 
 SOAK_TIME ?= 30m
 soak: build ## call two sidecars for SOAK_TIME (30m), and compare their memory at the beginning and the end

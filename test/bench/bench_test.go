@@ -85,6 +85,10 @@ func TestOwnProcess(t *testing.T) {
 	precise, err := cpuTime(os.Getpid())
 	require.NoError(t, err)
 	require.InDelta(t, ticks.Seconds(), precise.Seconds(), 0.5)
+
+	family, err := familyCPU(os.Getppid())
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, family, ticks)
 }
 
 func TestTable(t *testing.T) {

@@ -10,6 +10,8 @@
 //
 // With -reminders 1000000, it kills a scheduler that has so many, and measures its next start instead.
 //
+// With -peers FOLDER, it installs Restate and DBOS there, and compares their workflow engines with ours instead.
+//
 // CPU is the time that the measured processes used, by the kernel's account. That of
 // the load generator counts only where it is itself the client of a message broker.
 package main
@@ -21,6 +23,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strconv"
@@ -52,6 +55,8 @@ type options struct {
 	reminders   int // 0: measure
 	waiting     int // workflows
 	finished    int // workflows
+	// peers is the folder for the packages of other workflow engines; "": do not compare with them.
+	peers string
 	// withoutActors is the sidecar to compare the start of an app without actors with; "" is daprd.
 	withoutActors string
 }
@@ -69,6 +74,7 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags.DurationVar(&o.turn, "turn", 50*time.Millisecond, "with -against: how long one sidecar is measured before the other")
 	flags.DurationVar(&o.soak, "soak", 0, "call the sidecars for this time, and compare their memory")
 	flags.IntVar(&o.reminders, "reminders", 0, "kill a scheduler that has so many reminders, and measure its next start")
+	flags.StringVar(&o.peers, "peers", "", "install Restate and DBOS with npm into this folder, and compare their workflow engines with ours")
 	flags.IntVar(&o.waiting, "waiting", 100_000, "the number of waiting workflows")
 	flags.IntVar(&o.finished, "finished", 100_000, "the number of workflows to list and purge, beside a tenth of it")
 	flags.StringVar(&role, "role", "", "what a child process is: app, actors, bare, proxy, test or worker")
@@ -96,6 +102,9 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	if _, err := os.Stat(o.daprd); err != nil {
 		return fmt.Errorf("%w: run make build first", err)
 	}
+	if o.peers != "" && !filepath.IsAbs(o.peers) {
+		return fmt.Errorf("-peers: %q is not an absolute path: name a folder outside the repository", o.peers)
+	}
 	return within(ctx, o, progress, func(ctx context.Context, b *bench) error {
 		if o.soak > 0 {
 			return b.runSoak(ctx, out)
@@ -105,7 +114,14 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 		}
 		if against != "" {
 			o.daprd = against
-			return within(ctx, o, progress, func(ctx context.Context, other *bench) error { return b.compare(ctx, other, out) })
+			compare := b.compare
+			if o.peers != "" {
+				compare = b.comparePeers
+			}
+			return within(ctx, o, progress, func(ctx context.Context, other *bench) error { return compare(ctx, other, out) })
+		}
+		if o.peers != "" {
+			return b.comparePeers(ctx, nil, out)
 		}
 		r, err := b.measure(ctx)
 		if err != nil {

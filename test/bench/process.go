@@ -59,9 +59,9 @@ func (p *process) failed(what string, err error) error {
 
 var errEnded = errors.New("it has ended")
 
-// wait tries until the child is ready, ends, or 10 s are over.
+// wait tries until the child is ready, ends, or 30 s are over.
 func (p *process) wait(ctx context.Context, ready func(context.Context) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	for !ready(ctx) {
 		select {
@@ -240,25 +240,50 @@ func cpuTime(pid int) (time.Duration, error) {
 
 // cpuTicks reads what every kernel tells, in hundredths of a second.
 func cpuTicks(pid int) (time.Duration, error) {
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	s, err := readStat(fmt.Sprintf("/proc/%d/stat", pid))
+	return s.own, err
+}
+
+// familyCPU is cpuTicks for a process and its children, also those that have ended.
+func familyCPU(pid int) (time.Duration, error) {
+	s, err := readStat(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
-		return 0, fmt.Errorf("read the processor time (Linux only): %w", err)
+		return 0, err
+	}
+	total := s.own + s.endedChildren
+	files, err := filepath.Glob("/proc/[0-9]*/stat")
+	for _, file := range files {
+		if child, err := readStat(file); err == nil && child.parent == pid { // others may have ended since
+			total += child.own
+		}
+	}
+	return total, err
+}
+
+type processStat struct {
+	parent             int
+	own, endedChildren time.Duration
+}
+
+func readStat(file string) (s processStat, err error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return s, fmt.Errorf("read the processor time (Linux only): %w", err)
 	}
 	// The program's name may hold spaces; the fields after it do not.
 	fields := strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
-	const utime, stime = 11, 12
-	if len(fields) <= stime {
-		return 0, fmt.Errorf("/proc/%d/stat: %w", pid, io.ErrUnexpectedEOF)
+	const ppid, utime, stime, cutime, cstime = 1, 11, 12, 13, 14
+	if len(fields) <= cstime {
+		return s, fmt.Errorf("%s: %w", file, io.ErrUnexpectedEOF)
 	}
-	var ticks int64
-	for _, field := range []string{fields[utime], fields[stime]} {
-		n, err := strconv.ParseInt(field, 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("/proc/%d/stat: %w", pid, err)
+	var n [cstime + 1]int
+	for _, i := range []int{ppid, utime, stime, cutime, cstime} {
+		if n[i], err = strconv.Atoi(fields[i]); err != nil {
+			return s, fmt.Errorf("%s: %w", file, err)
 		}
-		ticks += n
 	}
-	return time.Duration(ticks) * 10 * time.Millisecond, nil
+	const tick = 10 * time.Millisecond
+	return processStat{n[ppid], time.Duration(n[utime]+n[stime]) * tick, time.Duration(n[cutime]+n[cstime]) * tick}, nil
 }
 
 // memory is the private memory of a process (RssAnon), in bytes. It leaves out the pages of the program's

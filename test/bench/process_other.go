@@ -2,6 +2,11 @@
 
 package main
 
-import "syscall"
+import (
+	"os/exec"
+	"syscall"
+)
 
 func diesWithParent() *syscall.SysProcAttr { return nil }
+
+func withoutRoot(string, string, ...*exec.Cmd) error { return nil }
