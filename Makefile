@@ -200,6 +200,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER i
 	$(RUN) ./test/bench
 	@.ci/deps test
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
+	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
 	$(if $(PEERS),$(RUN) ./test/bench -peers '$(PEERS)' -duration 12s)
 
 SOAK_TIME ?= 30m
