@@ -13,7 +13,6 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/redis/go-redis/v9"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
@@ -75,6 +74,9 @@ func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group)
 			return h.sidecar.failed(part.title, err)
 		}
 	}
+	if err := b.measureQueued(ctx, r); err != nil {
+		return err
+	}
 	return b.measureFinished(ctx, r)
 }
 
@@ -101,7 +103,7 @@ func (b *bench) stepGroups(ctx context.Context, others []group) ([]group, error)
 	}}}}, nil
 }
 
-func (b *bench) workflowHost(ctx context.Context, title, database string) (h *workflowHost, err error) {
+func (b *bench) workflowHost(ctx context.Context, title, database string, flags ...string) (h *workflowHost, err error) {
 	appID := strings.ToLower("bench-" + strings.ReplaceAll(title, " ", "-") + "-" + database)
 	h = &workflowHost{appID: appID}
 	var env string
@@ -126,7 +128,7 @@ func (b *bench) workflowHost(ctx context.Context, title, database string) (h *wo
 	if err != nil {
 		return nil, err
 	}
-	h.sidecar, _, err = b.sidecarOf(ctx, b.daprd, env, appID, "--resources-path", store)
+	h.sidecar, _, err = b.sidecarOf(ctx, b.daprd, env, appID, append(flags, "--resources-path", store)...)
 	if _, err = b.keep(h.sidecar, err); err != nil {
 		return nil, err
 	}
@@ -237,15 +239,7 @@ func (b *bench) measureWaiting(ctx context.Context, r *report, h *workflowHost) 
 	if err != nil {
 		return err
 	}
-	starts, startCtx := errgroup.WithContext(ctx)
-	starts.SetLimit(32)
-	for range b.waiting {
-		starts.Go(func() error {
-			_, err := h.start(startCtx, flows.Plan{{Event: "approval"}})
-			return err
-		})
-	}
-	if err := starts.Wait(); err != nil {
+	if err := h.startMany(ctx, b.waiting, flows.Plan{{Event: "approval"}}); err != nil {
 		return err
 	}
 	time.Sleep(2 * time.Second) // as for the idle memory
