@@ -35,6 +35,7 @@ func (b *Block) Work(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
 	following.Go(func() { b.followRole(ctx) })
+	following.Go(func() { b.records.KeepIndex(ctx, b.log) })
 	if b.o.Scheduler != nil && b.o.Hooks == nil {
 		b.o.Scheduler.AfterLoss(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), b.restore)
 	}

@@ -36,6 +36,7 @@ func TestWorkflowRecords(t *testing.T) {
 	t.Parallel()
 	postgres := servers.Postgres(t)
 	t.Run("shared commits", func(t *testing.T) { testSharedCommits(t, postgres) })
+	t.Run("index on PostgreSQL", func(t *testing.T) { testIndexOnPostgreSQL(t, postgres) })
 	for name, s := range map[string]component.Spec{
 		"memory":        spec("state.in-memory", "v1", map[string]string{}),
 		"SQLite":        spec("state.sqlite", "v1", map[string]string{"connectionString": unsyncedSQLite(t), "tableName": "other"}),
@@ -51,6 +52,11 @@ func TestWorkflowRecords(t *testing.T) {
 			t.Parallel()
 			t.Run("Dapr's rows", func(t *testing.T) { testRowsOfDapr(t, b) })
 			t.Run("list", func(t *testing.T) { testListOfRecords(t, b) })
+			indexed := name != "memory" && name != "etcd"
+			t.Run("index against scan", func(t *testing.T) { testIndexAgainstScan(t, b, indexed) })
+			if indexed && name != "stand-in" && name != "PostgreSQL v2" { // these have the code of others
+				t.Run("cost of a page", func(t *testing.T) { testCostOfAPage(t, b) })
+			}
 			t.Run("racing owners", func(t *testing.T) { testRacingOwners(t, b) })
 			seeds, counts := uint64(1), map[string]int{}
 			if name == "memory" { // it is fast enough for the rare orders of steps

@@ -70,6 +70,10 @@ func TestWorkflowIndexOnRedis(t *testing.T) {
 			require.NoError(t, s.client.Del(ctx, workflowIndex).Err())
 			s.create("f")
 			require.Equal(t, []string{"a", "c", "d", "e", "f"}, s.list(record.Query{}), "a lost index is built again")
+			for _, key := range []string{"entries", "lists"} {
+				require.NoError(t, s.client.Del(ctx, "app||"+workflowType+"||index-v1-"+key).Err())
+				require.Equal(t, []string{"a", "c", "d", "e", "f"}, s.list(record.Query{}), "without its %s", key)
+			}
 			require.NoError(t, s.client.Del(ctx, "app||"+workflowType+"||c||metadata").Err())
 			require.Equal(t, []string{"a", "d", "e", "f"}, s.list(record.Query{}))
 		})

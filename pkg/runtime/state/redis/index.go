@@ -7,10 +7,11 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
 )
 
 // The index of the keys APP||TYPE||ID||KEY is the set APP||TYPE||index-KEY, with each ID. It may have IDs whose key is
-// gone. Members are only ever removed together with their key, so any number of scans can fill it at the same time.
+// gone. A member is only ever removed with or after its key, so any number of scans can fill it at the same time.
 // A database with shards has no index, because no transaction could change it together with a key.
 
 const (
@@ -39,6 +40,24 @@ func indexWrite(w write) (change write, ok bool) {
 		change.what = "remove"
 	}
 	return change, true
+}
+
+// indexWrites returns the changes of both indexes that the metadata of a write asks for.
+func (s *Store) indexWrites(w write, metadata map[string]string) (changes []write) {
+	update := instanceindex.UpdateOf(w.key, metadata)
+	if update == nil && metadata[indexed] == "" {
+		return nil
+	}
+	if change, ok := indexWrite(w); ok {
+		changes = append(changes, change)
+	}
+	if prefix, id, ok := instanceindex.Split(w.key); ok && w.what == "delete" {
+		return append(changes, s.instancesOf(prefix).entryWrites(id, nil)...)
+	}
+	if update != nil {
+		changes = append(changes, s.instancesOf(update.Prefix).entryWrites(update.ID, &update.Entry)...)
+	}
+	return changes
 }
 
 // Indexed implements the building block's IndexKeeper.

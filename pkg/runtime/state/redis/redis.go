@@ -29,6 +29,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
@@ -36,6 +37,8 @@ import (
 type Store struct {
 	*driver.StateStore // only for the names of the settings: it never connects
 
+	log         logger.Logger
+	indexSetup  instanceindex.Setup
 	client      *redisclient.Client
 	pipeline    *pipeline              // for single reads and writes; nil if client must send them
 	hasJSON     bool                   // the server supports JSON documents
@@ -47,7 +50,7 @@ type Store struct {
 
 // New returns a store. Call Init before other methods.
 func New(log logger.Logger) state.Store {
-	return &Store{StateStore: driver.NewRedisStateStore(log).(*driver.StateStore)}
+	return &Store{StateStore: driver.NewRedisStateStore(log).(*driver.StateStore), log: log}
 }
 
 // Init connects to the server. Close the store even if Init fails.

@@ -2,7 +2,7 @@ package redis
 
 import (
 	"context"
-	_ "embed" // the script
+	_ "embed" // the scripts
 	"encoding/json"
 	"fmt"
 	"math"
@@ -18,8 +18,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
-//go:embed write.lua
-var writeScript string
+var (
+	//go:embed entry.lua
+	entryScript string
+	//go:embed write.lua
+	operationsScript string
+
+	writeScript = entryScript + operationsScript
+)
 
 var writeScriptHash = redis.NewScript(writeScript).Hash()
 
@@ -58,10 +64,8 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 		if err != nil {
 			return err
 		}
-		if o.GetMetadata()[indexed] != "" && !s.sharded.Load() {
-			if change, ok := indexWrite(writes[i]); ok {
-				indexes = append(indexes, change)
-			}
+		if !s.sharded.Load() {
+			indexes = append(indexes, s.indexWrites(writes[i], o.GetMetadata())...)
 		}
 	}
 	if len(indexes) > 0 {

@@ -3,7 +3,8 @@
 -- KEYS has the key of each operation. ARGV has four values for each operation:
 --   1  "set", "delete", or "setjson" to save the value as a JSON document. "add" and
 --      "remove" change a set with the value as the member. They may fail, because a user
---      who has no right to sets cannot have built an index
+--      who has no right to sets cannot have built an index. "entry" calls setEntry of
+--      entry.lua, with its key and value and those of the two "argument" that follow
 --   2  the version that the key must have, "" for any version, or "-" if the key must
 --      not exist. After "-", a "set" may have the first version of the key in place of 1
 --   3  the value
@@ -58,7 +59,9 @@ for i, key in ipairs(KEYS) do
     redis.pcall("SADD", key, value)
   elseif what == "remove" then
     redis.pcall("SREM", key, value)
-  else
+  elseif what == "entry" then
+    setEntry(key, KEYS[i + 1], KEYS[i + 2], value, ARGV[4 * i + 3])
+  elseif what ~= "argument" then
     if what == "set" then
       if kind(key) ~= "hash" then
         redis.call("DEL", key)

@@ -50,6 +50,7 @@ type Store struct {
 	folder     string // of the file, or ""
 	db         *sql.DB
 	statements [statements]*sql.Stmt
+	instances  instances
 }
 
 // New returns a store. Call Init before other methods.

@@ -13,6 +13,7 @@ const (
 	updateRow // if it has the etag
 	deleteRow
 	deleteVersion // if it has the etag
+	saveEntry     // of the index of instances, which prepares it
 	statements
 )
 
@@ -26,7 +27,7 @@ func (s *Store) prepare(ctx context.Context) (err error) {
 		VALUES (?, ?, ?, DATETIME('now', ?), ?, CURRENT_TIMESTAMP)
 		ON CONFLICT (key) DO UPDATE SET value = excluded.value, is_binary = excluded.is_binary, etag = excluded.etag,
 			expiration_time = excluded.expiration_time, update_time = excluded.update_time`
-	for i, text := range [statements]string{
+	for i, text := range [saveEntry]string{
 		selectRow: `SELECT value, is_binary, etag, expiration_time FROM ` + s.table + ` WHERE key = ? AND ` + unexpired,
 		upsertRow: upsert,
 		insertRow: upsert + ` WHERE NOT ` + unexpired,

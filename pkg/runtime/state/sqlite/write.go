@@ -12,6 +12,7 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/google/uuid"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
 
@@ -85,6 +86,13 @@ func (s *Store) transact(ctx context.Context, requests ...state.TransactionalSta
 		if err != nil {
 			return err
 		}
+		if update := instanceindex.UpdateOf(request.GetKey(), request.GetMetadata()); update != nil {
+			entry, err := s.entryOperation(ctx, update)
+			if err != nil {
+				return err
+			}
+			operations = append(operations, entry)
+		}
 	}
 	return s.write(ctx, operations)
 }
@@ -97,7 +105,9 @@ type operation struct {
 }
 
 // conditional reports whether it is a conflict if the operation changes no row.
-func (o operation) conditional() bool { return o.statement != upsertRow && o.statement != deleteRow }
+func (o operation) conditional() bool {
+	return o.statement == insertRow || o.statement == updateRow || o.statement == deleteVersion
+}
 
 func setOperation(r *state.SetRequest) (o operation, err error) {
 	if err := state.CheckRequestOptions(r.Options); err != nil {

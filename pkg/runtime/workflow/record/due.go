@@ -11,8 +11,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
 )
 
-// duePage is how many entries Working and Expiring read at a time.
-const duePage = 100
+// Working and Expiring read minDuePage entries first, because most callers need few, and then up to maxDuePage at a time.
+const minDuePage, maxDuePage = 4, 128
 
 // Working calls visit for each instance whose last commit had Change.Working. visit may block, and change instances.
 // With an index, the cost is that of the visited instances. Without one, it scans all.
@@ -52,8 +52,8 @@ func (s *Store) walk(ctx context.Context, list instanceindex.List, order orderIn
 		return s.walkByScan(ctx, order, visit)
 	}
 	r := instanceindex.Range{List: list, From: instanceindex.Position{Order: math.MinInt64}, To: math.MaxInt64}
-	for {
-		hits, err := index.Read(ctx, r, duePage)
+	for size := minDuePage; ; size = min(2*size, maxDuePage) {
+		hits, err := index.Read(ctx, r, size)
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (s *Store) walk(ctx context.Context, list instanceindex.List, order orderIn
 				return nil
 			}
 		}
-		if len(hits) < duePage {
+		if len(hits) < size {
 			return nil
 		}
 		r.From = hits[len(hits)-1].Next()

@@ -39,6 +39,7 @@ type store struct {
 	metadata  string // the table with notes about other tables, in quotes
 	sql       statements
 	collector commonsql.GarbageCollector
+	instances instances
 }
 
 // neverRepeating is embedded by the stores whose etag is the ID of a transaction, or random.

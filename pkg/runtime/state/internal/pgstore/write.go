@@ -33,7 +33,10 @@ const maxArrayBytes = 1 << 20
 const limitLockWait = "SET LOCAL lock_timeout = '250ms'"
 
 // Check implements sqlstate.Table.
-func (s *store) Check(_ context.Context, w *sqlstate.Write) (err error) {
+func (s *store) Check(ctx context.Context, w *sqlstate.Write) (err error) {
+	if err := s.checkEntry(ctx, w); err != nil {
+		return err
+	}
 	if w.ETag != "" {
 		w.ETag, err = s.layout.parseETag(w.ETag)
 	}
@@ -63,8 +66,9 @@ func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone 
 	}
 	defer conn.Release()
 
-	several := len(writes) > 1
-	shared := several && writes[1].NewETag != nil // the fences come first
+	entries := s.entries(writes)
+	several := len(writes)+len(entries) > 1
+	shared := len(writes) > 1 && writes[1].NewETag != nil // the fences come first
 	var pipeline pgx.Batch
 	if several {
 		pipeline.Queue("BEGIN")
@@ -82,6 +86,9 @@ func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone 
 			s.queue(&pipeline, &writes[i], guarded, func() { conflicts = append(conflicts, at) })
 		}
 		i += max(n, 1)
+	}
+	for _, entry := range entries {
+		pipeline.Queue(entry.SQL, entry.Args...)
 	}
 	if several {
 		pipeline.Queue("COMMIT")

@@ -15,6 +15,7 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
 
@@ -33,6 +34,8 @@ type Write struct {
 	TTL *int
 	// NewETag is not nil for the fence of a transaction of Sharer. Table.Execute stores the key's new ETag there.
 	NewETag *string
+	// Entry goes into the index of workflow instances with a fence, if it is not nil.
+	Entry *instanceindex.Update
 }
 
 // Conditional reports whether the write can have a conflict.
@@ -210,7 +213,7 @@ func toSave(r *state.SetRequest) (w Write, err error) {
 	if err := state.CheckRequestOptions(r.Options); err != nil {
 		return Write{}, err
 	}
-	w = Write{Key: r.Key, Create: !r.HasETag() && r.Options.Concurrency == state.FirstWrite}
+	w = Write{Key: r.Key, Create: !r.HasETag() && r.Options.Concurrency == state.FirstWrite, Entry: instanceindex.UpdateOf(r.Key, r.Metadata)}
 	if w.TTL, err = utils.ParseTTL(r.Metadata); err != nil {
 		return Write{}, fmt.Errorf("error parsing TTL: %w", err)
 	}

@@ -1,0 +1,119 @@
+package pgstore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
+)
+
+// instances is the index of workflow instances.
+type instances struct {
+	setup  instanceindex.Setup
+	schema *sqlindex.Schema // set when setup is ready
+}
+
+// InstanceIndex implements instanceindex.Driver.
+func (s *store) InstanceIndex(ctx context.Context, prefix string) (instanceindex.Index, error) {
+	if s.layout == &cockroachDB { // it lacks the triggers and the advisory locks
+		return nil, nil
+	}
+	if ready, err := s.instances.setup.Ready(ctx, s.log, s.createIndex); !ready {
+		return nil, err
+	}
+	return s.instances.schema.Index(indexDatabase{s.pool}, prefix), nil
+}
+
+func (s *store) createIndex(ctx context.Context) (err error) {
+	defer func() {
+		// The classes are: the connection, the login, a lack of resources, and a server that starts or stops.
+		code := pgpool.Code(err)
+		if code != "" && !slices.Contains([]string{"08", "28", "53", "57"}, code[:min(len(code), 2)]) {
+			err = fmt.Errorf("%w: %w", instanceindex.ErrRefused, err)
+		}
+	}()
+	var namespace, table string
+	const find = "SELECT nspname::text, relname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE pg_class.oid = $1::text::regclass"
+	if err := s.pool.QueryRow(ctx, find, s.table).Scan(&namespace, &table); err != nil {
+		return err
+	}
+	schema := sqlindex.PostgreSQL(namespace, table, s.layout.json)
+	var exists, allowed bool
+	if err := s.pool.QueryRow(ctx, schema.Exists).Scan(&exists); err != nil {
+		return err
+	}
+	if !exists {
+		if err := (indexDatabase{s.pool}).Transact(ctx, sqlindex.Statement{SQL: schema.Create[0]}); err != nil {
+			return err
+		}
+	}
+	const rights = "SELECT bool_and(has_table_privilege(t, p)) FROM unnest($1::text[]) t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p"
+	if err := s.pool.QueryRow(ctx, rights, schema.Tables()).Scan(&allowed); err != nil {
+		return err
+	}
+	if !allowed {
+		return fmt.Errorf("%w: grant its user SELECT, INSERT, UPDATE and DELETE on %s", instanceindex.ErrRefused, strings.Join(schema.Tables(), ", "))
+	}
+	s.instances.schema = schema
+	return nil
+}
+
+// checkEntry fails if a write has an entry that the store cannot write. That happens only across a reload.
+func (s *store) checkEntry(ctx context.Context, w *sqlstate.Write) error {
+	if w.Entry == nil {
+		return nil
+	}
+	index, err := s.InstanceIndex(ctx, w.Entry.Prefix)
+	if index == nil && err == nil {
+		return instanceindex.ErrRefused
+	}
+	return err
+}
+
+// entries returns the statements for the entries that the fences of transactions have.
+func (s *store) entries(writes []sqlstate.Write) (statements []sqlindex.Statement) {
+	for i := range writes {
+		if w := &writes[i]; w.Entry != nil && w.NewETag != nil {
+			statements = append(statements, s.instances.schema.Save(w.Entry))
+		}
+	}
+	return statements
+}
+
+// indexDatabase implements sqlindex.Database.
+type indexDatabase struct{ pool *pgpool.Pool }
+
+func (d indexDatabase) Query(ctx context.Context, s sqlindex.Statement, columns []any, row func()) error {
+	ctx, cancel := d.pool.Limit(ctx)
+	defer cancel()
+	rows, err := d.pool.Query(ctx, s.SQL, s.Args...)
+	if err != nil {
+		return err
+	}
+	_, err = pgx.ForEachRow(rows, columns, func() error {
+		row()
+		return nil
+	})
+	return err
+}
+
+// Transact sends one pipeline, so that the server never holds a lock while it waits for a host that may have vanished.
+func (d indexDatabase) Transact(ctx context.Context, statements ...sqlindex.Statement) error {
+	ctx, cancel := d.pool.Limit(ctx)
+	defer cancel()
+	var pipeline pgx.Batch
+	// With a stricter isolation, a statement would not see what was done while it waited for a lock.
+	pipeline.Queue("BEGIN ISOLATION LEVEL READ COMMITTED")
+	for _, s := range statements {
+		pipeline.Queue(s.SQL, s.Args...)
+	}
+	pipeline.Queue("COMMIT")
+	return d.pool.SendBatch(ctx, &pipeline).Close() // the pool closes a connection whose transaction has failed
+}

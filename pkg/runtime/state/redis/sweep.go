@@ -1,0 +1,168 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+)
+
+// Redis has no triggers. But every release keeps the set of ids, so an older sidecar has created or purged instances if
+// the set and the entries differ in size. A sweep then marks all instances, a few at a time. Its key has the phase and
+// the cursor, so that sidecars share the work and a restart loses none.
+
+// The phases of a sweep.
+const (
+	findKeys    = "keys"    // adds the instances in the database to the set; only if the set is not whole
+	findEntries = "entries" // adds those that have an entry, because they may be gone
+	markIDs     = "ids"     // marks the members of the set
+)
+
+// sweepSteps limits the commands that look through keys in one call of Stale.
+const sweepSteps = 8
+
+// beginScript begins a sweep if one is needed. It returns the sweep or "", the number of marks, and 1 if the sizes
+// differ. An entry has from two to four members in the lists, unless one of the two keys was lost.
+const beginScript = `local ids, entries, lists, marks, sweep = unpack(KEYS)
+local at, marked = redis.call("GET", sweep) or "", redis.call("HLEN", marks)
+local whole, n, members = redis.call("SISMEMBER", ids, ""), redis.call("HLEN", entries), redis.call("ZCARD", lists)
+if members > 4 * n then
+  redis.call("DEL", lists)
+  members = 0
+end
+local differs = redis.call("SCARD", ids) - whole ~= n or members < 2 * n
+if whole == 0 and string.sub(at, 1, 4) ~= "` + findKeys + `" then
+  at = "` + findKeys + ` 0"
+  redis.call("SET", sweep, at)
+elseif differs and at == "" and marked == 0 then
+  at = "` + findEntries + ` 0"
+  redis.call("SET", sweep, at)
+end
+return {at, marked, differs and 1 or 0}`
+
+// advanceScript replaces the sweep ARGV[1] with ARGV[2], unless another sidecar was faster. "" ends it.
+const advanceScript = `if redis.call("GET", KEYS[1]) ~= ARGV[1] then return 0 end
+if ARGV[2] == "" then redis.call("DEL", KEYS[1]) else redis.call("SET", KEYS[1], ARGV[2]) end
+return 0`
+
+// repairScript has three values in ARGV for each instance: its id, the version of its mark, and its heads. The key of
+// its metadata follows those of the index. If that was missing and is there now, the mark stays.
+var repairScript = entryScript + `local ids, entries, lists, marks = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
+for i = 1, #ARGV / 3 do
+  local id, version, heads = ARGV[3 * i - 2], ARGV[3 * i - 1], ARGV[3 * i]
+  if redis.call("HGET", marks, id) == version and (heads ~= "" or redis.call("EXISTS", KEYS[4 + i]) == 0) then
+    redis.call(heads == "" and "SREM" or "SADD", ids, id)
+    setEntry(entries, lists, marks, id, heads)
+  end
+end
+return 0`
+
+// Stale implements instanceindex.Index.
+func (x instances) Stale(ctx context.Context) (marks []instanceindex.Mark, more bool, err error) {
+	state, err := x.store.client.Eval(ctx, beginScript, []string{x.ids, x.entries, x.lists, x.marks, x.sweep}).Slice()
+	if err != nil {
+		return nil, false, fmt.Errorf("redis: %w", err)
+	}
+	at, _ := state[0].(string)
+	marked, _ := state[1].(int64)
+	sweepFollows := at == "" && state[2] == int64(1)
+	for step := 0; at != "" && marked == 0 && step < sweepSteps; step++ {
+		if at, marked, err = x.advance(ctx, at); err != nil {
+			return nil, false, fmt.Errorf("redis: %w", err)
+		}
+	}
+	if marked > 0 || at == "" && state[0] != "" { // another sidecar may have marked some in this sweep
+		if marks, more, err = x.readMarks(ctx); err != nil {
+			return nil, false, fmt.Errorf("redis: %w", err)
+		}
+	}
+	return marks, more || at != "" || sweepFollows, nil
+}
+
+// advance does one step of a sweep. It returns where the sweep is then, or "" at its end.
+func (x instances) advance(ctx context.Context, at string) (next string, marked int64, err error) {
+	client := x.store.client
+	phase, digits, _ := strings.Cut(at, " ")
+	cursor, _ := strconv.ParseUint(digits, 10, 64) // a damaged one begins the phase again
+	var found []string
+	var members []any
+	switch phase {
+	case findKeys:
+		found, cursor, err = client.Scan(ctx, cursor, globEscaper.Replace(x.prefix)+"?*"+instanceindex.Suffix, scanStep).Result()
+		for _, key := range found {
+			members = append(members, key[len(x.prefix):len(key)-len(instanceindex.Suffix)])
+		}
+		if cursor == 0 {
+			members, next = append(members, whole), findEntries+" 0"
+		}
+	case findEntries:
+		found, cursor, err = client.HScan(ctx, x.entries, cursor, "", scanStep).Result()
+		for i := 0; i < len(found); i += 2 {
+			members = append(members, found[i])
+		}
+		next = markIDs + " 0"
+	default:
+		// The server may return more than it is asked for, and one call of Stale should return them all.
+		if found, cursor, err = client.SScan(ctx, x.ids, cursor, "", instanceindex.Batch*4/5).Result(); err == nil {
+			marked, err = int64(len(found)), x.Mark(ctx, found)
+		}
+	}
+	if err == nil && len(members) > 0 {
+		err = client.SAdd(ctx, x.ids, members...).Err()
+	}
+	if err != nil {
+		return "", 0, err
+	}
+	if cursor != 0 {
+		next = phase + " " + strconv.FormatUint(cursor, 10)
+	}
+	return next, marked, client.Eval(ctx, advanceScript, []string{x.sweep}, at, next).Err()
+}
+
+func (x instances) readMarks(ctx context.Context) (marks []instanceindex.Mark, more bool, err error) {
+	for cursor := uint64(0); ; {
+		var pairs []string
+		if pairs, cursor, err = x.store.client.HScan(ctx, x.marks, cursor, "", instanceindex.Batch).Result(); err != nil {
+			return nil, false, err
+		}
+		for i := 0; i+1 < len(pairs); i += 2 {
+			if len(marks) == instanceindex.Batch {
+				return marks, true, nil
+			}
+			version, _ := strconv.ParseInt(pairs[i+1], 10, 64)
+			marks = append(marks, instanceindex.Mark{ID: pairs[i], Version: version})
+		}
+		if cursor == 0 {
+			return marks, false, nil
+		}
+	}
+}
+
+// Mark implements instanceindex.Index.
+func (x instances) Mark(ctx context.Context, ids []string) error {
+	version := rand.Int64()
+	var pairs []any
+	for _, id := range ids {
+		if id != whole {
+			pairs = append(pairs, id, version)
+		}
+	}
+	if len(pairs) == 0 {
+		return nil
+	}
+	return x.store.client.HSet(ctx, x.marks, pairs...).Err()
+}
+
+// Repair implements instanceindex.Index.
+func (x instances) Repair(ctx context.Context, repairs []instanceindex.Repair) error {
+	keys := []string{x.ids, x.entries, x.lists, x.marks}
+	var args []any
+	for _, r := range repairs {
+		keys = append(keys, x.prefix+r.ID+instanceindex.Suffix)
+		args = append(args, r.ID, r.Version, heads(r.Entry))
+	}
+	return x.store.client.Eval(ctx, repairScript, keys, args...).Err()
+}

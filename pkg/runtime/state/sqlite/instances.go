@@ -1,0 +1,116 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlindex"
+)
+
+// instances is the index of workflow instances.
+type instances struct {
+	setup  instanceindex.Setup
+	schema *sqlindex.Schema // set when setup is ready, as is the statement saveEntry
+}
+
+// InstanceIndex implements instanceindex.Driver.
+func (s *Store) InstanceIndex(ctx context.Context, prefix string) (instanceindex.Index, error) {
+	if ready, err := s.instances.setup.Ready(ctx, s.log, s.createIndex); !ready {
+		return nil, err
+	}
+	return s.instances.schema.Index(indexDatabase{s}, prefix), nil
+}
+
+func (s *Store) createIndex(ctx context.Context) error {
+	schema := sqlindex.SQLite(s.table)
+	var exists bool
+	err := s.db.QueryRowContext(ctx, schema.Exists).Scan(&exists)
+	if err == nil && !exists {
+		err = s.exclusively(ctx, func(tx *sql.Tx) error {
+			err := tx.QueryRowContext(ctx, schema.Exists).Scan(&exists) // another process may have been faster
+			for i := 0; err == nil && !exists && i < len(schema.Create); i++ {
+				_, err = tx.ExecContext(ctx, schema.Create[i])
+			}
+			return err
+		})
+	}
+	if err == nil {
+		s.instances.schema = schema
+		s.statements[saveEntry], err = s.db.PrepareContext(ctx, schema.SaveSQL) //nolint:sqlclosecheck // it ends with the database
+	}
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("%w: %w", instanceindex.ErrRefused, err)
+	}
+	return err
+}
+
+// entryOperation returns the operation that writes an entry.
+func (s *Store) entryOperation(ctx context.Context, u *instanceindex.Update) (operation, error) {
+	index, err := s.InstanceIndex(ctx, u.Prefix)
+	if err != nil {
+		return operation{}, err
+	}
+	if index == nil { // that happens only across a reload
+		return operation{}, instanceindex.ErrRefused
+	}
+	return operation{statement: saveEntry, arguments: s.instances.schema.Save(u).Args}, nil
+}
+
+// exclusively runs write in a transaction that no other write joins, and commits it unless write fails.
+func (s *Store) exclusively(ctx context.Context, write func(*sql.Tx) error) error {
+	if err := acquire(ctx, s.writer); err != nil {
+		return err
+	}
+	defer func() { <-s.writer }()
+	tx, err := s.db.BeginTx(context.WithoutCancel(ctx), nil)
+	if err != nil {
+		return s.explain(err)
+	}
+	defer tx.Rollback() //nolint:errcheck // it fails after a commit
+	if err := write(tx); err != nil {
+		return s.explain(err)
+	}
+	return s.explain(tx.Commit())
+}
+
+// indexDatabase implements sqlindex.Database. Its statements are short, so they are not interrupted.
+type indexDatabase struct{ *Store }
+
+func (d indexDatabase) Query(ctx context.Context, s sqlindex.Statement, columns []any, row func()) error {
+	if err := acquire(ctx, d.readers); err != nil {
+		return err
+	}
+	defer func() { <-d.readers }()
+	rows, err := d.db.QueryContext(context.WithoutCancel(ctx), s.SQL, s.Args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		if err := rows.Scan(columns...); err != nil {
+			return err
+		}
+		row()
+	}
+	return rows.Err()
+}
+
+func (d indexDatabase) Transact(ctx context.Context, statements ...sqlindex.Statement) error {
+	return d.exclusively(ctx, func(tx *sql.Tx) (err error) {
+		ctx := context.WithoutCancel(ctx)
+		prepared := make(map[string]*sql.Stmt)
+		for _, s := range statements {
+			if prepared[s.SQL] == nil {
+				if prepared[s.SQL], err = tx.PrepareContext(ctx, s.SQL); err != nil { //nolint:sqlclosecheck // they end with the transaction
+					return err
+				}
+			}
+			if _, err := prepared[s.SQL].ExecContext(ctx, s.Args...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
