@@ -45,7 +45,7 @@ majority. Their volumes then show that there may be three.
   "etcdSpaceQuota" "etcdCompactionMode" "etcdCompactionRetention" "etcdSnapshotCount" "etcdMaxSnapshots" "etcdMaxWals"
   "etcdBackendBatchLimit" "etcdBackendBatchInterval" "etcdMaxTxnOps" "etcdDefragThresholdMB" "etcdInitialElectionTickAdvance"
   "etcdMetrics" "extraArgs" "workers" "overrideBroadcastHostPort" "statefulsetAnnotations" "service" "ports" "securityContext" "resources"
-  "extraEnvVars" "topologySpreadConstraints" "livenessProbe" "readinessProbe" "debug") }}
+  "extraEnvVars" "topologySpreadConstraints" "livenessProbe" "readinessProbe" "scaler" "debug") }}
 {{- range keys (omit .Values.cluster "storageClassName" "storageSize" "inMemoryStorage" "etcdDataDirPath" "etcdDataDirWinPath") }}
 {{- $unknown = append $unknown (print "cluster." .) }}
 {{- end }}
