@@ -161,6 +161,9 @@ func (b *bench) measure(ctx context.Context) (_ *report, err error) {
 	if err := b.measureWorkflows(ctx, r, groups); err != nil {
 		return nil, err
 	}
+	if err := b.measureTenants(ctx, r); err != nil {
+		return nil, err
+	}
 	if err := b.measureCheck(ctx, r); err != nil {
 		return nil, err
 	}

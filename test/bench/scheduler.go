@@ -105,13 +105,15 @@ func (b *bench) runRestart(ctx context.Context, out io.Writer) error {
 	return err
 }
 
-// scheduler starts one replica. The ports are those for the admin calls, for sidecars and for etcd's peers.
-func (b *bench) scheduler(ctx context.Context, ports []string) (*process, error) {
-	return b.keep(start(command(ctx, b.controlplane(), "scheduler", "--id=bench", "--etcd-data-dir", filepath.Join(b.home, "etcd"),
-		"--admin-port", ports[0], "--port", ports[1], "--etcd-initial-cluster=bench=http://127.0.0.1:"+ports[2],
+// scheduler starts one replica. The ports are those for the admin calls, for sidecars and for etcd's peers. The flags
+// override the others.
+func (b *bench) scheduler(ctx context.Context, ports []string, flags ...string) (*process, error) {
+	return b.keep(start(command(ctx, b.controlplane(), append([]string{
+		"scheduler", "--id=bench", "--etcd-data-dir", filepath.Join(b.home, "etcd"),
+		"--admin-port", ports[0], "--port", ports[1], "--etcd-initial-cluster=bench=http://127.0.0.1:" + ports[2],
 		"--etcd-client-port=0", "--healthz-port=0", "--metrics-port=0",
 		"--listen-address=127.0.0.1", "--healthz-listen-address=127.0.0.1", "--metrics-listen-address=127.0.0.1",
-	), "127.0.0.1:"+ports[0]))
+	}, flags...)...), "127.0.0.1:"+ports[0]))
 }
 
 // nthReminder scatters the ids, because keys that arrive in their order would flatter etcd.
