@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -27,6 +28,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -36,7 +38,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/test/authority"
 	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/keda"
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/servers"
 )
 
 func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {
@@ -179,11 +183,20 @@ func TestSchedulerWithATinyQuota(t *testing.T) {
 	s := newReplicas(t, 1, "http", "--etcd-space-quota=2Mi")[0]
 	startReplicas(t, s)
 	require.NoError(t, s.schedule(shopJob("due"), "0s", 0))
+	metrics, smallQuota := "http://"+s.logged("metrics server started on"), regexp.MustCompile(`namespace_quota_bytes\S+ \S+e\+06`)
+	s.Await("the quota follows from the storage", func() bool {
+		page, err := rig.Request(http.DefaultClient, http.MethodGet, metrics, "")
+		return err == nil && smallQuota.MatchString(page.Body)
+	})
+	require.ErrorContains(t, s.schedule(shopJob("huge"), "1h", 2<<20), "most of what other namespaces leave of the scheduler's storage")
+
+	// Only an import gets past the quota of its namespace.
+	big := &schedulerv1.Job{DueTime: new("1h"), Data: &anypb.Any{Value: make([]byte, 200<<10)}}
 	var stored []string
 	var err error
 	eventually.True(t, func() bool {
 		name := fmt.Sprintf("big%04d", len(stored))
-		if err = s.schedule(shopJob(name), "1h", 200<<10); err == nil {
+		if _, err = s.admin.Import(t.Context(), schedulerapi.ImportRequest{Records: []schedulerapi.Record{{Key: shopJob(name), Job: big}}}); err == nil {
 			stored = append(stored, name)
 		}
 		return err != nil && len(stored) > 10
@@ -260,6 +273,9 @@ func TestSchedulersWithMTLS(t *testing.T) {
 	t.Cleanup(func() { _ = wait() })
 	address, roots := sentry.Args[2], filepath.Join(folder, "credentials", "ca.crt")
 	all := newReplicas(t, 3, "https", "--tls-enabled", "--sentry-address", address, "--trust-anchors-file", roots)
+	for _, r := range all {
+		r.args = append(r.args, "--scaler-port", servers.FreePort(t))
+	}
 	startReplicas(t, all...)
 
 	id := security.ID{TrustDomain: "localhost", Namespace: "default"}
@@ -298,6 +314,12 @@ func TestSchedulersWithMTLS(t *testing.T) {
 		require.Equal(t, codes.PermissionDenied, status.Code(err))
 		require.NoError(t, r.schedule(shopJob("a"), "1h", 0))
 		require.Contains(t, r.names(), "a")
+
+		// KEDA needs no certificate, and an app cannot read the demand of others on its own port.
+		trigger := keda.NewTrigger(r.dial(r.logged("for KEDA is listening on"), insecure.NewCredentials()), "shop", map[string]string{"wakeBefore": "2h"})
+		require.NoError(t, r.persist(trigger.AwaitActive))
+		err = conn.Invoke(t.Context(), "/dapr.scheduler.demand.v1.Demand/List", wrapperspb.Bytes([]byte(`""`)), new(wrapperspb.BytesValue))
+		require.Equal(t, codes.PermissionDenied, status.Code(err))
 
 		// Only the control plane's backup lists all jobs, and it can change none.
 		asBackup := schedulerapi.NewAdminClient(r.dial(r.address, backup.ClientCredentials(scheduler)))
