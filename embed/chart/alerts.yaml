@@ -44,6 +44,13 @@ groups:
         annotations:
           summary: Jobs and reminders take {{ $value | humanizePercentage }} of the scheduler's limit, at which it refuses new ones.
           description: Delete jobs, or raise --max-jobs-memory together with the pods' memory.
+      - alert: DaprNamespaceFillingUp
+        expr: max by (namespace, job_namespace) (dapr_scheduler_namespace_memory_bytes{namespace="dapr-system"} / dapr_scheduler_namespace_quota_bytes{namespace="dapr-system"}) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The jobs of {{ $labels.job_namespace }} take {{ $value | humanizePercentage }} of its quota, at which new jobs and workflows are refused.
+          description: Delete jobs, or raise --max-namespace-jobs-memory or --max-jobs-memory.
       # The constant covers a volume that other files have filled.
       - alert: DaprSchedulerStorageFillingUp
         expr: dapr_scheduler_storage_room_bytes{namespace="dapr-system"} < dapr_scheduler_storage_used_bytes{namespace="dapr-system"} / 4 + 32 * 2^20

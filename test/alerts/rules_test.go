@@ -43,6 +43,7 @@ const (
 	memory      = "dapr_scheduler_jobs_memory_bytes" + system
 	used        = `dapr_scheduler_storage_used_bytes{namespace="dapr-system",pod="s0"}`
 	room        = `dapr_scheduler_storage_room_bytes{namespace="dapr-system",pod="s0"}`
+	tenant      = `dapr_scheduler_namespace_memory_bytes{namespace="dapr-system",job_namespace="shop"}`
 	late        = `dapr_scheduler_jobs_late_seconds{namespace="dapr-system",job_namespace="shop",type="job",target="orders"}`
 	backupDue   = "dapr_scheduler_backup_due_timestamp" + system
 	expiry      = "dapr_sentry_chain_expiry_timestamp" + system
@@ -58,6 +59,7 @@ var healthy = series{
 	placement + `0"}`: "1x60", placement + `1"}`: "0x60", placement + `2"}`: "0x60",
 	scheduler + `0"}`: "1x60", scheduler + `1"}`: "0x60", scheduler + `2"}`: "0x60",
 	memory: "790x60", "dapr_scheduler_jobs_memory_limit_bytes" + system: "1000x60",
+	tenant: "89x60", `dapr_scheduler_namespace_quota_bytes{namespace="dapr-system",job_namespace="shop"}`: "100x60",
 	used: "3e9x60", room: "1e9x60", backupDue: "7200x60", expiry: "2700000x60", // 31 days
 }
 
@@ -88,6 +90,7 @@ var topics = [][]scenario{{
 	{"jobs fill the memory", series{memory: "850x60"}, map[string]string{"DaprSchedulerMemoryFillingUp": "take 85% of"}},
 	{"jobs fill a volume", series{room: "536870912x60"}, map[string]string{"DaprSchedulerStorageFillingUp": "after s0 has stored 512MiB more"}},
 	{"other files fill a volume", series{used: "1e5x60", room: "1048576x60"}, map[string]string{"DaprSchedulerStorageFillingUp": "1MiB more"}},
+	{"a namespace nears its quota", series{tenant: "95x60"}, map[string]string{"DaprNamespaceFillingUp": "of shop take 95% of"}},
 	{"a compaction makes room", series{room: "1e9x54 1e6x5"}, nil},
 }, {
 	{"an app restarts", series{late: "_x56 0+60x4"}, nil},

@@ -120,9 +120,11 @@ func TestNetworkPolicies(t *testing.T) {
 		"placement raft":      "placement",
 		"scheduler api":       "scheduler-backup scheduler sidecar",
 		"scheduler etcd-peer": "scheduler",
+		"scheduler scaler":    "all", // of the namespace shop
 		"injector metrics":    "all", "operator metrics": "all", "sentry metrics": "all",
 		"placement metrics": "all", "scheduler metrics": "all", "scheduler-backup metrics": "all",
-	}, openPorts(t, "dapr_sentry.oidc.enabled=true", "dapr_sentry.ports.targetPort=50003", "dapr_scheduler.ports.etcdGRPCPeerPort=2480"))
+	}, openPorts(t, "dapr_sentry.oidc.enabled=true", "dapr_sentry.ports.targetPort=50003", "dapr_scheduler.ports.etcdGRPCPeerPort=2480",
+		"dapr_scheduler.scaler.enabled=true", "dapr_scheduler.scaler.namespace=shop"))
 
 	require.Equal(t, map[string]string{"sentry grpc": "all"}, openPorts(t,
 		"dapr_sidecar_injector.hostNetwork=true", "global.rbac.namespaced=true", "global.actors.enabled=false", "global.scheduler.enabled=false",
@@ -132,7 +134,7 @@ func TestNetworkPolicies(t *testing.T) {
 		"operator webhook": "all", "operator api": "sidecar", "sentry grpc": "operator placement scheduler-backup scheduler sidecar",
 		"placement api": "sidecar", "placement raft": "placement", "scheduler api": "scheduler-backup scheduler sidecar",
 	}, openPorts(t, "podMonitor.enabled=false", "alerts.enabled=false", "global.prometheus.enabled=false", "dapr_sidecar_injector.enabled=false",
-		"dapr_scheduler.etcdEmbed=false", "dapr_scheduler.etcdClientEndpoints={etcd:2379}"))
+		"dapr_scheduler.etcdEmbed=false", "dapr_scheduler.etcdClientEndpoints={etcd:2379}", "dapr_scheduler.scaler.enabled=true"))
 }
 
 func TestPodMonitorsFindThePortsOfMetrics(t *testing.T) {
