@@ -32,6 +32,9 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 	}
 	postponed := make(map[*entry]time.Time) // the heap must not change during the loop
 	for job := range e.future.all {
+		if job.recoversSidecar() { // it repeats for a few seconds after the work is done, so nothing waits or stops for it
+			continue
+		}
 		if key, ok := job.ofInstance(); ok {
 			if strings.HasPrefix(key.Name, reserved.RecoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
 				status.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s has unfinished work", key.ActorID))
@@ -96,10 +99,25 @@ func (e *entry) ofInstance() (schedulerapi.Key, bool) {
 	return key, reserved.Is(key.ActorType) && strings.HasSuffix(key.ActorType, "."+reserved.Workflow)
 }
 
+// recoversSidecar reports whether the job is a recovery reminder for all workflow instances of a sidecar.
+func (e *entry) recoversSidecar() bool {
+	if !strings.Contains(e.key, reserved.RecoveryPrefix) { // much quicker than parsing
+		return false
+	}
+	key, _ := schedulerapi.ParseKey(e.key) // it was checked before the job was added
+	return isSweeper(key) && strings.HasPrefix(key.Name, reserved.RecoveryPrefix)
+}
+
+func isSweeper(key schedulerapi.Key) bool {
+	return reserved.Is(key.ActorType) && strings.HasSuffix(key.ActorType, "."+reserved.Sweeper)
+}
+
 func (e *entry) describe() string {
 	switch key, _ := schedulerapi.ParseKey(e.key); { // it was checked before the job was added
 	case key.ActorType == "":
 		return fmt.Sprintf("the job %s of app %s", key.Name, key.AppID)
+	case isSweeper(key):
+		return "the recovery or retention of workflows"
 	case reserved.Is(key.ActorType):
 		return "a timer of the workflow instance " + key.ActorID
 	default:

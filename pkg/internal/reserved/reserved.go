@@ -7,7 +7,7 @@ import "strings"
 // Prefix begins the type of each of the sidecar's own actors, and the name of each built-in workflow.
 const Prefix = "dapr.internal."
 
-// RecoveryPrefix begins the name of the reminder that a workflow instance has while it has unfinished work.
+// RecoveryPrefix begins the name of the reminder that a sidecar or a workflow instance has while it has unfinished work.
 const RecoveryPrefix = "recover-"
 
 // The kinds of actors that run the workflows of an app. Each is the last part of an actor type.
@@ -15,6 +15,7 @@ const (
 	Workflow    = "workflow"
 	Activity    = "activity"
 	Retentioner = "retentioner"
+	Sweeper     = "sweeper"
 	Worker      = "worker"
 )
 

@@ -8,6 +8,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -68,12 +69,27 @@ func (b *Block) host(ctx context.Context) {
 	types := []actor.InternalType{
 		{Name: engine.WorkflowType(ns, appID), Settings: instances, Handler: b.engine},
 		{Name: engine.RetentionType(ns, appID), Settings: instances, Handler: b.engine},
+		{Name: b.sweeperType(), Settings: instances, Handler: b.engine},
 		{Name: activity.Type(ns, appID), Settings: activity.Settings(), Handler: replicaCalls{b.activities, b.matcher}},
 	}
 	if b.hasWorker && b.builtin.present {
 		types = append(types, actor.InternalType{Name: b.workerType(), Settings: instances, Handler: b.engine})
 	}
 	b.o.Actors.HostInternal(ctx, types...)
+}
+
+func (b *Block) sweeperType() string {
+	return reserved.ActorType(b.o.Namespace, b.o.AppID, reserved.Sweeper)
+}
+
+// allSweep implements engine.Options.AllSweep. A sidecar reports its types together, so counting the hosts is enough.
+func (b *Block) allSweep(ctx context.Context) bool {
+	owners, err := b.o.Actors.Placement().Hosts(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID))
+	if err != nil {
+		return false
+	}
+	sweepers, err := b.o.Actors.Placement().Hosts(ctx, b.sweeperType())
+	return err == nil && len(sweepers) >= len(owners)
 }
 
 // Leave waits up to drain until the running activities have ended and their results are recorded, and begins no

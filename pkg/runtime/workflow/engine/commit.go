@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -78,6 +79,8 @@ type transaction struct {
 	started *event
 	// needsTurn says that it leaves events in the inbox of an instance that is not suspended.
 	needsTurn bool
+	// sweptAt is the time of the reminder that sees to its expiry, or zero.
+	sweptAt time.Time
 }
 
 // plan returns the transaction for a change.
@@ -153,6 +156,10 @@ func (c *committer) commit(next change) error {
 		return err
 	}
 	c.afterCommit(&tx, oldHistory)
+	if !tx.sweptAt.IsZero() && !c.engine.opts.Clock.Now().Before(tx.sweptAt) {
+		// The sweep may have come before this commit. After an error, the next sweep for another instance finds this one.
+		_ = c.engine.scheduleExpirySoon(ctx)
+	}
 	return nil
 }
 
@@ -189,9 +196,10 @@ func (c *committer) afterCommit(tx *transaction, oldHistory []*event) {
 func (c *committer) flush() error { return c.commit(change{saveRest: true}) }
 
 // ensureReminders creates the reminders for the new events of a transaction, and for an inbox that needs a turn. If
-// the write then fails, they fire and are ignored.
+// the write then fails, they fire and are ignored. It also sets what the transaction tells the store's index.
 func (c *committer) ensureReminders(tx *transaction) error {
 	var reminders []reminder
+	var expires time.Time
 	needsRecovery := false
 	for _, e := range tx.History {
 		switch t := e.GetEventType().(type) {
@@ -202,8 +210,9 @@ func (c *committer) ensureReminders(tx *transaction) error {
 		case *protos.HistoryEvent_ExecutionTerminated:
 			needsRecovery = needsRecovery || t.ExecutionTerminated.GetRecurse()
 		case *protos.HistoryEvent_ExecutionCompleted:
-			// This replaces the reminders of the timers, because an instance that has ended awaits none.
-			reminders = c.engine.retentionReminders(e)
+			// An instance that has ended awaits no timer.
+			reminders = nil
+			expires = c.engine.expiryOf(e)
 			needsRecovery = needsRecovery || parentOf(tx.started) != nil
 		}
 	}
@@ -213,12 +222,40 @@ func (c *committer) ensureReminders(tx *transaction) error {
 	case tx.needsTurn:
 		needsRecovery = true
 	}
-	if needsRecovery {
-		if err := c.recovery.armForCommit(); err != nil {
+	hasWork := needsRecovery || c.outboxOutlasts(tx)
+	if needsRecovery || hasWork && !c.recovery.hasReminder() {
+		if err := c.recovery.armForCommit(c.data.working()); err != nil {
 			return err
 		}
+		tx.Working = !c.recovery.hasReminder()
+	}
+	switch {
+	case expires.IsZero():
+	case c.engine.usesIndex():
+		var err error
+		if tx.sweptAt, err = c.engine.ensureExpiry(c.ctx, expires); err != nil {
+			return err
+		}
+		tx.Expires = expires
+	default:
+		reminders = append(reminders, retentionReminder(expires))
 	}
 	return c.engine.createReminders(c.ctx, c.id, tx.started, reminders)
+}
+
+// outboxOutlasts reports whether something that has been sent still has no answer after a transaction.
+func (c *committer) outboxOutlasts(tx *transaction) bool {
+	sent := c.outbox.activities
+	if len(c.outbox.messages) > 0 || len(sent) > len(tx.acknowledged) {
+		return true
+	}
+	open := maps.Clone(sent)
+	for _, r := range tx.acknowledged {
+		if kind, id, _ := dedup.Of(r.event); kind == dedup.KindTask {
+			delete(open, workKey{r.execution, id, workRunActivity})
+		}
+	}
+	return len(open) > 0
 }
 
 // dispatch sends what the committed events ask for, beginning at the index from of the history. It also deletes the

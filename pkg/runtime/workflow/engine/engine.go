@@ -19,9 +19,11 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/dapr/durabletask-go/api/protos"
+	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -121,6 +123,10 @@ type Options struct {
 	// Retention returns how long an instance is kept after it has ended with a status. If it is nil or returns false,
 	// the instance stays until it is purged.
 	Retention func(protos.OrchestrationStatus) (time.Duration, bool)
+	// AllSweep reports whether each sidecar that owns instances of the app also hosts the type reserved.Sweeper, as those
+	// of earlier releases do not. Only then does one reminder protect all work of this sidecar. Set it if the engine is
+	// registered for that type. If it is nil, or Records has no index, each instance has its own reminders.
+	AllSweep func(context.Context) bool
 	// Access decides what other apps may do, and Signer signs and verifies. Both may be nil. With a Signer that can be on,
 	// Records must keep the raw history.
 	Access *access.Policies
@@ -136,16 +142,21 @@ type Options struct {
 }
 
 // Engine runs the instances of one app that placement gives to this sidecar, and reaches all others. Register it as
-// the handler of WorkflowType and RetentionType, with host.Settings.Concurrent. It is safe for concurrent use.
+// the handler of WorkflowType and RetentionType (see also Options.AllSweep), with host.Settings.Concurrent. It is safe
+// for concurrent use.
 //
 // The errors of its operations are gRPC statuses for what an instance refuses: NotFound, AlreadyExists,
 // FailedPrecondition, InvalidArgument, ResourceExhausted and PermissionDenied. Others wrap ErrNoWorker, or come from
 // the store, the scheduler or the network; after those, the operation may have taken effect.
 type Engine struct {
-	opts                        Options
-	workflowType, retentionType string
-	lastTimestamp               atomic.Int64
-	warnUnverified, warnPurged  rate.Sometimes
+	opts                                     Options
+	workflowType, retentionType, sweeperType string
+	lastTimestamp                            atomic.Int64
+	warnUnverified, warnPurged, warnExpired  rate.Sometimes
+
+	claims  claims
+	leasing singleflight.Group
+	expiry  expiryState
 
 	ctx        context.Context //nolint:containedctx // of all instances; ends with Close
 	cancel     context.CancelFunc
@@ -173,10 +184,12 @@ func New(o Options) *Engine {
 	}
 	e := &Engine{
 		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
-		stalled: make(map[string]stalledInstance),
+		stalled: make(map[string]stalledInstance), sweeperType: reserved.ActorType(o.Namespace, o.AppID, reserved.Sweeper),
+		claims: claims{byID: make(map[string]claim)},
 	}
 	e.warnUnverified.Interval = warnEvery
 	e.warnPurged.Interval = warnEvery
+	e.warnExpired.Interval = warnEvery
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	o.Observer.WatchStalls(e.countStalled)
 	return e
@@ -206,7 +219,12 @@ func (e *Engine) Release(ctx context.Context, actorType string, gone func(id str
 			e.remove(in)
 		}
 	}
+	if unused := e.releaseClaims(gone); unused.name != "" {
+		e.goroutines.Go(func() { e.deleteLease(ctx, unused) })
+	}
 	e.mu.Unlock()
+	// A test that resets its state releases all instances, and deletes all reminders.
+	e.expiry.remember(time.Time{})
 	for _, in := range leaving {
 		select {
 		case <-in.mailbox.drained:

@@ -30,6 +30,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
@@ -46,6 +47,7 @@ const maxPayload = 1 << 20
 
 var (
 	workflowType = engine.WorkflowType("default", "shop")
+	sweeperType  = "dapr.internal.default.shop.sweeper"
 	errDead      = errors.New("the sidecar was killed")
 	errInjected  = errors.New("injected")
 )
@@ -80,6 +82,9 @@ type environment struct {
 	maxRow  atomic.Int64
 	lagging atomic.Bool
 
+	// noIndex is for the store, and oldReplica says that the app has a sidecar that cannot sweep.
+	noIndex, oldReplica atomic.Bool
+
 	// policies apply to the sidecars that start later.
 	policies *access.Policies
 
@@ -92,6 +97,7 @@ type environment struct {
 
 	mu                             sync.Mutex
 	rows                           map[string]state.Item
+	entries                        map[string]instanceindex.Entry
 	jobs                           map[schedulerapi.Key]*job
 	ran                            map[string]int // by the input of the activity
 	sidecars                       []*sidecar
@@ -119,7 +125,13 @@ type sidecar struct {
 func withEachSDK(t *testing.T, workflows map[string]task.Workflow, test func(t *testing.T, env *environment)) {
 	t.Helper()
 	for name, worker := range sdks {
-		t.Run(name, func(t *testing.T) { withSDK(t, worker, workflows, test) })
+		t.Run(name, func(t *testing.T) {
+			withSDK(t, worker, workflows, func(t *testing.T, env *environment) {
+				// The store makes no difference to an SDK, so one of them also covers a store without an index.
+				env.noIndex.Store(name == "Python")
+				test(t, env)
+			})
+		})
 	}
 }
 
@@ -127,6 +139,7 @@ func withSDK(t *testing.T, worker sdk, workflows map[string]task.Workflow, test 
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		env := &environment{t: t, sdk: worker, rows: make(map[string]state.Item), jobs: make(map[schedulerapi.Key]*job), ran: make(map[string]int)}
+		env.entries = make(map[string]instanceindex.Entry)
 		env.deploy(workflows)
 		env.start()
 		defer env.close()
@@ -159,7 +172,7 @@ func (env *environment) start() {
 	})
 	s.Engine = engine.New(engine.Options{
 		AppID: "shop", Records: record.New(s, workflowType, record.Options{}), Workers: s, Activities: s.runner, Actors: s, Placement: placement{s}, Scheduler: scheduler{s},
-		Access: env.policies,
+		Access: env.policies, AllSweep: func(context.Context) bool { return !env.oldReplica.Load() },
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {
 			if env.retention == nil {
 				return 0, false
@@ -319,6 +332,7 @@ func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations 
 			}
 		}
 		env.transactions++
+		env.updateIndex(id, operations[0])
 		for _, o := range operations {
 			if o.Type == "delete" {
 				delete(env.rows, id+"||"+o.Key)
@@ -374,7 +388,7 @@ func (s *sidecar) runWorkflow(ctx context.Context, req *protos.WorkflowRequest) 
 	return res, nil
 }
 
-func (s *sidecar) RunActivity(_ context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
+func (s *sidecar) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*protos.ActivityResponse, error) {
 	if s.dead.Load() {
 		return nil, errDead
 	}
@@ -382,6 +396,10 @@ func (s *sidecar) RunActivity(_ context.Context, req *protos.ActivityRequest) (*
 	s.env.ran[req.GetInput().GetValue()]++
 	s.env.mu.Unlock()
 	time.Sleep(10 * time.Millisecond)
+	if req.GetName() == "linger" {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	if n, err := strconv.Atoi(req.GetInput().GetValue()); err == nil && req.GetName() == "fill" {
 		return &protos.ActivityResponse{Result: text(strconv.Quote(strings.Repeat("x", n)))}, nil
 	}
@@ -497,15 +515,34 @@ func (s scheduler) DeleteByMetadata(_ context.Context, req *schedulerv1.DeleteBy
 	})
 }
 
-// reminders returns the names of all reminders, without what makes them unique.
-func (env *environment) reminders() []string {
+// jobNames returns the names of all reminders after those of their actors, without what makes them unique.
+func (env *environment) jobNames() []string {
 	synctest.Wait()
 	env.mu.Lock()
 	defer env.mu.Unlock()
 	var names []string
 	for k := range env.jobs {
 		kind, _, _ := strings.Cut(k.Name, "-")
-		names = append(names, k.ActorID+" "+kind)
+		if k.ActorType == sweeperType {
+			names = append(names, k.Name[:strings.LastIndex(k.Name, "-")])
+		} else {
+			names = append(names, k.ActorID+" "+kind)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// reminders is jobNames for single instances. The mark as working counts as a recovery reminder. A sidecar's lease,
+// which outlasts the work, does not.
+func (env *environment) reminders() []string {
+	names := slices.DeleteFunc(env.jobNames(), func(name string) bool { return name == "recover-sidecar" })
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	for id, entry := range env.entries {
+		if entry.Working {
+			names = append(names, id+" recover")
+		}
 	}
 	slices.Sort(names)
 	return names

@@ -204,12 +204,11 @@ func (in *instance) process() {
 			err = in.advance()
 		}
 	}
+	if err == nil {
+		err = in.settle()
+	}
 	if err != nil {
 		in.rollBack(err)
-		return
-	}
-	if in.data.loaded() && !in.needsRecovery() {
-		in.recovery.disarm()
 	}
 }
 

@@ -63,7 +63,7 @@ func historyLost(damage error) *protos.TaskFailureDetails {
 	return &protos.TaskFailureDetails{ErrorType: FailureHistoryLost, ErrorMessage: damage.Error(), IsNonRetriable: true}
 }
 
-// load reads the record, and repairs it after a failed write or a migration from Dapr.
+// load reads the record, and repairs it after a failed write, a change of its owner or a migration from Dapr.
 func (in *instance) load() error {
 	rec, err := in.engine.read(in.ctx, in.id)
 	if rec == nil {
@@ -117,6 +117,9 @@ func (in *instance) repair(damage error, write *unconfirmedWrite) error {
 		if d.rec.Summary().FromDapr {
 			return in.takeOver(true)
 		}
+	}
+	if in.isOrphan() {
+		return in.takeOver(false)
 	}
 	if write.mayHaveAddedWork(d.index.Ended) {
 		return in.resend()

@@ -122,8 +122,8 @@ func (in *instance) checkPurge(expected expectation, force bool) error {
 // deleted. It returns errParked while they are on their way, and a refusal if they keep failing.
 func (in *instance) awaitOutbox() error {
 	if !in.outbox.caughtUp && mayHaveMessages(in.data) {
-		// A recovery reminder shows that a former owner has left work unfinished.
-		names, err := in.engine.reminderNames(in.ctx, in.id)
+		// A recovery reminder shows that a former owner has left work unfinished. If the record shows that, the load has sent it.
+		names, err := in.engine.reminderNames(in.ctx, in.engine.workflowType, in.id)
 		if err != nil {
 			return err
 		}

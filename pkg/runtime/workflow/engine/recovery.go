@@ -2,115 +2,84 @@ package engine
 
 import (
 	"context"
-	"crypto/rand"
+	"errors"
 	"strings"
 	"time"
 
-	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
-
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
-const (
-	// The recovery reminder fires every recoverEvery. After slowAfter firings without a commit, it fires every
-	// slowRecoverEvery.
-	recoverEvery     = 3 * time.Second
-	slowRecoverEvery = 30 * time.Second
-	slowAfter        = 20
-)
-
-// recoveryReminder is the repeating reminder that this sidecar has created for an instance. The zero value is none.
-type recoveryReminder struct {
-	name string
-	slow bool
-	// firings counts those since the last commit.
-	firings int
-	// stale says that it is older than the loaded record, so that another owner may have deleted it.
-	stale bool
-}
-
-// recovery keeps the recovery reminder of an instance. The reminder exists from before a commit that leaves work behind
-// until that work is done. Its name is random, so a sidecar that gets a firing with an unknown name knows that it must
-// take over (see instance.takeOver).
-type recovery struct {
-	*scope
-	reminder recoveryReminder
-}
+// recovery is an instance's access to its claim, which the engine keeps.
+type recovery struct{ *scope }
 
 func isRecoveryReminder(name string) bool { return strings.HasPrefix(name, reserved.RecoveryPrefix) }
 
-func (r *recovery) armed() bool { return r.reminder.name != "" }
+func (r *recovery) armed() bool { return r.engine.claims.get(r.id).armed }
 
-// arm creates the reminder, unless this sidecar has done that.
-func (r *recovery) arm() error {
-	if r.armed() {
-		return nil
-	}
-	return r.create()
-}
+// hasReminder reports whether the instance has a recovery reminder of its own. Without one, it relies on the lease,
+// and its record must be marked as working.
+func (r *recovery) hasReminder() bool { return r.engine.claims.get(r.id).reminder.name != "" }
+
+// arm makes sure that the instance has a claim, and that a reminder protects it.
+func (r *recovery) arm() error { return r.protect(false) }
 
 // armForCommit is arm, but also replaces a stale reminder, which another owner may have deleted. A reminder that is
 // younger than the loaded record is safe: another owner deletes it only after a write of its own, and that write makes
 // this sidecar's commit fail.
-func (r *recovery) armForCommit() error {
-	old := r.reminder
-	if !old.stale {
-		return r.arm()
+//
+// listed says that the record is marked as working already. Each sweep finds such a record, so its commits need no
+// valid lease, and go on while the scheduler is away.
+func (r *recovery) armForCommit(listed bool) error {
+	if listed && r.armed() && !r.hasReminder() {
+		return nil
 	}
-	if err := r.create(); err != nil {
+	return r.protect(true)
+}
+
+func (r *recovery) protect(replaceStale bool) error {
+	if err := r.engine.claim(r.id, func() bool { return r.ctx.Err() == nil }); err != nil {
 		return err
 	}
-	r.engine.deleteReminders(r.id, old.name)
+	if err := r.engine.protect(r.ctx, r.id, replaceStale); err != nil {
+		return err
+	}
+	r.update(func(c *claim) { c.armed = true })
 	return nil
 }
 
-func (r *recovery) create() error {
-	name := reserved.RecoveryPrefix + strings.ToLower(rand.Text()[:12])
-	if err := r.repeat(name, recoverEvery); err != nil {
-		return err
-	}
-	r.reminder = recoveryReminder{name: name}
-	return nil
+// update changes the claim, unless the instance has left. A claim with its id may belong to its successor then.
+func (r *recovery) update(change func(*claim)) {
+	r.engine.claims.update(r.id, func(c *claim) {
+		if r.ctx.Err() == nil {
+			change(c)
+		}
+	})
 }
 
-func (r *recovery) repeat(name string, every time.Duration) error {
-	job := &schedulerv1.Job{Schedule: new("@every " + every.String())}
-	if r.engine.opts.ClockJumps {
-		schedulerapi.SetCollapse(job)
-	}
-	return r.engine.createReminder(r.ctx, r.engine.workflowType, r.id, name, job)
-}
-
-// disarm deletes the reminder of an instance that only waits.
+// disarm ends the claim of an instance that only waits.
 func (r *recovery) disarm() {
-	if r.armed() && r.ctx.Err() == nil {
-		r.engine.deleteReminders(r.id, r.reminder.name)
-		r.forget()
+	c := &r.engine.claims
+	c.mu.Lock()
+	held, ok := c.byID[r.id]
+	ends := ok && r.ctx.Err() == nil
+	if ends {
+		delete(c.byID, r.id)
+		c.used = true
+	}
+	c.mu.Unlock()
+	if ends && held.reminder.name != "" {
+		r.engine.deleteReminders(r.id, held.reminder.name)
 	}
 }
 
-// forget drops the reminder from memory, but does not delete it in the scheduler.
-func (r *recovery) forget() { r.reminder = recoveryReminder{} }
+// forget makes the claim unprotected, but deletes no reminder in the scheduler.
+func (r *recovery) forget() { r.update(func(c *claim) { *c = claim{} }) }
 
-func (r *recovery) noteLoad() { r.reminder.stale = r.armed() }
+func (r *recovery) noteLoad() { r.update(func(c *claim) { c.reminder.stale = true }) }
 
-func (r *recovery) noteCommit() { r.reminder.firings = 0 }
-
-// noteFiring counts a firing. After slowAfter firings without a commit, it slows the reminder down and returns true.
-func (r *recovery) noteFiring() (overdue bool) {
-	r.reminder.firings++
-	if r.reminder.firings < slowAfter {
-		return false
-	}
-	if !r.reminder.slow {
-		// After an error, the next firing tries again.
-		err := r.repeat(r.reminder.name, slowRecoverEvery)
-		r.reminder.slow = err == nil
-	}
-	return true
-}
+func (r *recovery) noteCommit() { r.update(func(c *claim) { c.reminder.firings = 0 }) }
 
 // checkFirstCommit runs after the commit that creates an instance, whatever its outcome. During a slow commit, the
 // reminders may have fired at another owner, which has found no instance and has deleted them.
@@ -151,7 +120,7 @@ func (e *Engine) serveRecover(ctx context.Context, id string) error {
 }
 
 // takeOver sends all work that a former owner, which may be Dapr, has left unfinished. With withTimers, it also
-// creates the reminders of the open timers, or the retention reminder of an instance that has ended.
+// creates the reminders of the open timers, or applies the retention policy to an instance that has ended.
 func (in *instance) takeOver(withTimers bool) error {
 	d := in.data
 	if !d.rec.Exists() {
@@ -159,7 +128,7 @@ func (in *instance) takeOver(withTimers bool) error {
 	}
 	if d.index.Ended != nil {
 		if withTimers {
-			return in.engine.createReminders(in.ctx, in.id, d.start, in.engine.retentionReminders(d.index.Ended))
+			return in.applyRetention()
 		}
 		return in.resend()
 	}
@@ -173,18 +142,79 @@ func (in *instance) takeOver(withTimers bool) error {
 		}
 	}
 	in.turns.retryStalled = true
-	if err := in.resend(); err != nil {
+	if err := in.sendAndArm(); err != nil {
 		return err
 	}
 	// The former owner may only be slow. This empty write fences it, so that it cannot commit work that nobody would send.
 	return in.committer.commit(change{})
 }
 
-// resend sends all that the history shows as unfinished, except timers, and creates the reminder for that work.
+// resend sends all that the history shows as unfinished, except timers, and protects that work.
 func (in *instance) resend() error {
+	if err := in.sendAndArm(); err != nil {
+		return err
+	}
+	if in.needsRecovery() && !in.data.working() && !in.recovery.hasReminder() {
+		// A sweep finds only what is marked as working.
+		return in.committer.commit(change{})
+	}
+	return nil
+}
+
+func (in *instance) sendAndArm() error {
 	in.outbox.sendUnfinished()
 	if in.needsRecovery() {
 		return in.recovery.arm()
 	}
 	return nil
 }
+
+// isOrphan reports whether the record has work that a former owner has left, and that this sidecar has not sent.
+func (in *instance) isOrphan() bool { return in.data.working() && !in.recovery.armed() }
+
+// review sends the work of a claimed instance that nobody does: that of a former owner, the turn of a stalled
+// instance, and activities that were lost.
+func (in *instance) review() error {
+	if in.isOrphan() {
+		return in.takeOver(false)
+	}
+	if !in.recovery.armed() {
+		// The record in memory may be older than a former owner's last commit.
+		stored, err := in.engine.opts.Records.Get(in.ctx, in.id)
+		if err == nil && stored.Working {
+			return record.ErrConflict
+		}
+		if errors.Is(err, record.ErrNotFound) {
+			return nil
+		}
+		return err
+	}
+	in.turns.updateStallRetry()
+	if in.outbox.forgetLostActivities() {
+		in.outbox.sendUnfinished()
+	}
+	return nil
+}
+
+// settle ends the claim of an instance that has no work left. The last commit has normally removed the mark of the
+// record already, but it cannot know whether a message is going to be delivered.
+func (in *instance) settle() error {
+	d := in.data
+	if !d.loaded() || in.needsRecovery() {
+		return nil
+	}
+	if d.working() {
+		if d.checkVerified(in.engine.opts.Signer) != nil {
+			// The record stays as it is, and the claim takes it over once it can be verified.
+			return nil //nolint:nilerr // advance has refused the requests
+		}
+		if err := in.committer.commit(change{}); err != nil && !permanent.FromStore(err) {
+			return err
+		}
+	}
+	in.recovery.disarm()
+	return nil
+}
+
+// working reports whether the loaded record is marked as having work that would be lost with its owner.
+func (d *mutableState) working() bool { return d.rec.Summary().Working }

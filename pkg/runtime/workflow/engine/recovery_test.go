@@ -98,6 +98,7 @@ func runEverything(t *testing.T, env *environment, instances int) {
 		}
 	}
 	assert.Empty(t, env.reminders())
+	assert.Empty(t, env.jobNames())
 	assert.Zero(t, env.engine().Count(workflowType))
 }
 
@@ -105,10 +106,16 @@ func TestAnInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
 	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore} {
 		for at, reached := 1, true; reached; at++ {
 			t.Run(fmt.Sprint(f, "at", at), func(t *testing.T) {
-				withSDK(t, goSDK, everything, func(t *testing.T, env *environment) {
-					env.faultAt(at, f, &reached)
-					runEverything(t, env, 1)
-				})
+				reached = false
+				for _, noIndex := range []bool{false, true} {
+					withSDK(t, goSDK, everything, func(t *testing.T, env *environment) {
+						env.noIndex.Store(noIndex)
+						var reachedHere bool
+						env.faultAt(at, f, &reachedHere)
+						runEverything(t, env, 1)
+						reached = reached || reachedHere
+					})
+				}
 			})
 		}
 	}
@@ -144,8 +151,10 @@ func TestAPausedOwnerThatWakesAndDiesLeavesAReminder(t *testing.T) {
 		_, _ = await(c)
 		return sum(echo(c, 7))
 	}}
-	for fatal := 1; fatal <= 4; fatal++ {
+	for n := range 8 {
+		fatal := n%4 + 1
 		withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+			env.noIndex.Store(n >= 4)
 			require.NoError(t, env.create("w", "a"))
 			commit, wakes, awake := env.nextWrite()+1, time.Now().Add(time.Minute), 0
 			env.faults = func(write int) fault {
@@ -169,6 +178,7 @@ func TestInstancesSurviveRandomFaults(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			withSDK(t, []sdk{goSDK, pythonSDK, javaSDK, dotnetSDK}[seed%4], everything, func(t *testing.T, env *environment) {
+				env.noIndex.Store(seed%3 == 0)
 				random := rand.New(rand.NewPCG(seed, 0))
 				env.faults = func(int) fault {
 					if n := random.IntN(25); n <= int(killedAfter) {

@@ -15,7 +15,6 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -40,8 +39,6 @@ const (
 const (
 	// refireAfter is how long the scheduler waits before it repeats a firing that has failed.
 	refireAfter = time.Second
-	// minRetention gives the client of a short workflow time to ask for its output before it is purged.
-	minRetention = time.Second
 	// maxScheduling limits the concurrent calls from one instance to the scheduler.
 	maxScheduling = 32
 )
@@ -77,16 +74,12 @@ func startReminder(started *event) reminder {
 	return reminder{name: startPrefix + fingerprint(executionOf(started)), due: started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime()}
 }
 
-// retentionReminders returns the reminder that purges an instance, if there is a policy for its end.
-func (e *Engine) retentionReminders(ended *event) []reminder {
-	if e.opts.Retention == nil {
-		return nil
-	}
-	keep, limited := e.opts.Retention(ended.GetExecutionCompleted().GetWorkflowStatus())
-	if !limited {
-		return nil
-	}
-	return []reminder{{name: retentionName, due: ended.GetTimestamp().AsTime().Add(max(keep, minRetention)), retention: true}}
+func retentionReminder(expires time.Time) reminder {
+	return reminder{name: retentionName, due: expires, retention: true}
+}
+
+func dueAt(t time.Time) *schedulerv1.Job {
+	return &schedulerv1.Job{DueTime: new(t.UTC().Format(time.RFC3339Nano))}
 }
 
 // createReminders creates reminders for an execution.
@@ -97,7 +90,7 @@ func (e *Engine) createReminders(ctx context.Context, id string, started *event,
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxScheduling)
 	for _, r := range reminders {
-		job := &schedulerv1.Job{DueTime: new(r.due.UTC().Format(time.RFC3339Nano))}
+		job := dueAt(r.due)
 		actorType := e.workflowType
 		if r.retention {
 			actorType = e.retentionType
@@ -120,7 +113,7 @@ func (e *Engine) createReminder(ctx context.Context, actorType, id, name string,
 	if err == nil {
 		return nil
 	}
-	failure := fmt.Errorf("create the reminder %s of workflow instance %s: %s", name, id, status.Convert(err).Message())
+	failure := fmt.Errorf("create the reminder %s of %s: %s", name, e.describe(actorType, id), status.Convert(err).Message())
 	if permanent.FromScheduler(err) {
 		// The commit that needs this reminder can never succeed, so it counts as refused by the store.
 		return fmt.Errorf("%w: %w", record.ErrInvalid, failure)
@@ -128,11 +121,19 @@ func (e *Engine) createReminder(ctx context.Context, actorType, id, name string,
 	return failure
 }
 
-// reminderNames returns the names of an instance's reminders.
-func (e *Engine) reminderNames(ctx context.Context, id string) (names []string, _ error) {
-	jobs, err := e.opts.Scheduler.List(ctx, &schedulerv1.ListJobsRequest{Metadata: e.opts.Scheduler.ReminderMetadata(e.workflowType, id)})
+// describe names the owner of a reminder in an error.
+func (e *Engine) describe(actorType, id string) string {
+	if actorType == e.sweeperType {
+		return "the app's workflows"
+	}
+	return "workflow instance " + id
+}
+
+// reminderNames returns the names of an actor's reminders.
+func (e *Engine) reminderNames(ctx context.Context, actorType, id string) (names []string, _ error) {
+	jobs, err := e.opts.Scheduler.List(ctx, &schedulerv1.ListJobsRequest{Metadata: e.opts.Scheduler.ReminderMetadata(actorType, id)})
 	if err != nil {
-		return nil, fmt.Errorf("list the reminders of workflow instance %s: %s", id, status.Convert(err).Message())
+		return nil, fmt.Errorf("list the reminders of %s: %s", e.describe(actorType, id), status.Convert(err).Message())
 	}
 	for _, job := range jobs {
 		name := job.GetName()
@@ -153,15 +154,18 @@ func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*p
 	}
 	waitsForStartTime := started.GetExecutionStarted().GetScheduledStartTimestamp() != nil && slices.Contains(inbox, started)
 	if waitsForStartTime && workflowhistory.ProgressOf(inbox).Suspension == nil {
-		needed[startReminder(started).name] = -1
+		// Once the start time has come, the mark as working replaces the reminder.
+		if stored, err := e.opts.Records.Get(ctx, id); err != nil || !stored.Working {
+			needed[startReminder(started).name] = -1
+		}
 	}
 	if len(needed) == 0 {
 		return nil, nil
 	}
-	names, err := e.reminderNames(ctx, id)
+	names, err := e.reminderNames(ctx, e.workflowType, id)
 	for _, name := range names {
 		if isRecoveryReminder(name) {
-			// Once the start time has come, the recovery reminder replaces that of the start.
+			// So does a recovery reminder of the instance.
 			name = startReminder(started).name
 		}
 		delete(needed, name)
@@ -205,9 +209,18 @@ func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 		if name == purgedName {
 			return e.deliverPurgeNotice(ctx, c.Reminder.GetData())
 		}
-		return e.purgeExpired(ctx, c.ID, c.Reminder.GetData())
+		// The data is the id of the execution that has ended. Dapr's reminders have none, and apply to any execution.
+		var execution wrapperspb.StringValue
+		_ = c.Reminder.GetData().UnmarshalTo(&execution)
+		return e.purgeExpired(ctx, c.ID, execution.GetValue())
 	}
-	handled := e.handleEvictedFiring(c.ID, name)
+	if c.Type == e.sweeperType {
+		if due, ok := parseExpiry(name); ok {
+			return e.sweepExpired(ctx, due)
+		}
+		return e.handleSweeperFiring(ctx, c.ID, name)
+	}
+	handled := isRecoveryReminder(name) && e.handleOwnFiring(ctx, c.ID, name)
 	if handled {
 		return nil
 	}
@@ -216,24 +229,11 @@ func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 	return e.submit(ctx, c.ID, r)
 }
 
-// purgeExpired handles the firing of a retention reminder, whose data is the id of the execution that has ended.
-func (e *Engine) purgeExpired(ctx context.Context, id string, data *anypb.Any) error {
-	var execution wrapperspb.StringValue
-	_ = data.UnmarshalTo(&execution) // Dapr's reminders have no data, and apply to any execution.
-	to := address{id: id, expectation: expectation{execution: execution.GetValue()}}
-	err := e.call(ctx, to, methodPurge, &protos.PurgeInstancesRequest{}, nil)
-	if code := status.Code(err); code == codes.NotFound || code == codes.FailedPrecondition {
-		// The instance is gone already, or its id is in use again.
-		return nil
-	}
-	return err
-}
-
 // admitReminder handles the firing of a reminder of WorkflowType. One that it does not know is a former owner's.
 func (in *instance) admitReminder(r *request, name string) error {
 	d := in.data
-	if name == in.recovery.reminder.name {
-		in.handleOwnRecoveryFiring()
+	if isRecoveryReminder(name) && name == in.engine.claims.get(in.id).reminder.name {
+		// It has fired before the scheduler had answered its creation.
 		return nil
 	}
 	timer, obsolete := timerOf(d, name)
@@ -263,20 +263,6 @@ func (in *instance) admitReminder(r *request, name string) error {
 		in.engine.deleteReminders(in.id, name)
 	}
 	return nil
-}
-
-// handleOwnRecoveryFiring handles the recovery reminder that this sidecar has created. No owner has died then, so it
-// only retries a stall, and activities that were lost.
-func (in *instance) handleOwnRecoveryFiring() {
-	in.turns.updateStallRetry()
-	overdue := in.recovery.noteFiring()
-	if !overdue {
-		return
-	}
-	lost := in.outbox.forgetLostActivities()
-	if lost {
-		in.outbox.sendUnfinished()
-	}
 }
 
 // timerOf returns the event of the timer with a reminder's name, or nil. obsolete says that the timer needs no firing.

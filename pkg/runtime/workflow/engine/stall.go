@@ -61,15 +61,14 @@ func (e *Engine) mayResolveStall(a turnAttempt) bool {
 
 // stalledInstance is all that a sidecar remembers of a stalled instance between its turns.
 type stalledInstance struct {
-	reminder recoveryReminder
-	last     turnAttempt
-	stall    stallLabels
+	last  turnAttempt
+	stall stallLabels
 }
 
 // evictStalled drops an instance from memory that only waits for the end of its stall. The caller holds mu.
 func (e *Engine) evictStalled(in *instance) {
 	e.remove(in)
-	e.stalled[in.id] = stalledInstance{in.recovery.reminder, in.turns.last, in.stall}
+	e.stalled[in.id] = stalledInstance{in.turns.last, in.stall}
 }
 
 // restoreStalled gives a new instance what evictStalled has kept of it. The caller holds mu.
@@ -77,28 +76,34 @@ func (e *Engine) restoreStalled(in *instance) {
 	if s, ok := e.stalled[in.id]; ok {
 		delete(e.stalled, in.id)
 		in.stall = s.stall
-		in.recovery.reminder = s.reminder
 		in.turns.last = s.last
 		in.turns.retryStalled = e.mayResolveStall(s.last)
 	}
 }
 
-// handleEvictedFiring counts a firing of the recovery reminder of an evicted stalled instance, which saves a read of the
-// store. It returns false if the firing is another one, or if the instance must be loaded for it.
-func (e *Engine) handleEvictedFiring(id, reminder string) bool {
+func (e *Engine) isEvictedAsStalled(id string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	s, ok := e.stalled[id]
-	if !ok || s.reminder.name != reminder {
-		return false
+	_, ok := e.stalled[id]
+	return ok
+}
+
+// resolvableStalls returns the stalled instances that may be due for another turn.
+func (e *Engine) resolvableStalls() (ids []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for id, s := range e.stalled {
+		if e.mayResolveStall(s.last) {
+			ids = append(ids, id)
+		}
 	}
-	s.reminder.firings++
-	mustSlowDown := !s.reminder.slow && s.reminder.firings >= slowAfter
-	if mustSlowDown || e.mayResolveStall(s.last) {
-		return false
+	for id, in := range e.instances {
+		// Without a goroutine, the fields of the instance do not change.
+		if in.stall.reason != "" && !in.mailbox.hasGoroutine() && in.state() == stateStalled && e.mayResolveStall(in.turns.last) {
+			ids = append(ids, id)
+		}
 	}
-	e.stalled[id] = s
-	return true
+	return ids
 }
 
 // stallLabels say which code a stalled instance waits for. They are zero for any other instance.

@@ -105,6 +105,5 @@ func (in *instance) needsLoad() bool {
 	return in.committer.unconfirmed != nil || len(in.backlog) > 0
 }
 
-// needsRecovery reports whether the instance has work that would be lost with the sidecar, and so needs its recovery
-// reminder.
+// needsRecovery reports whether the instance has work that would be lost with the sidecar, and so needs a claim.
 func (in *instance) needsRecovery() bool { return in.outbox.busy() || in.state().needsTurn() }

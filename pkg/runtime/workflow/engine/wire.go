@@ -42,6 +42,9 @@ const (
 // forceHeader makes a stalled instance take a termination.
 const forceHeader = "Dapr-Workflow-Force"
 
+// sweepHeader makes methodRecover leave alone an instance whose owner does its work. An older sidecar ignores it.
+const sweepHeader = "Dapr-Workflow-Sweep"
+
 // ErrNoWorker means that no replica of an app has a connected worker, so that its instances have no owner.
 var ErrNoWorker = errors.New("no workflow worker is connected")
 
@@ -68,6 +71,8 @@ type expectation struct {
 	execution, parent string
 	// force says that the instance may be stalled.
 	force bool
+	// sweep says that the instance was marked as working.
+	sweep bool
 	// caller is the app that expects it. Only the owner sets it.
 	caller string
 }
@@ -80,7 +85,7 @@ func (x expectation) matches(started *event) bool {
 }
 
 func expectationOf(h http.Header) expectation {
-	return expectation{execution: h.Get(executionHeader), parent: h.Get(parentHeader), force: h.Get(forceHeader) != ""}
+	return expectation{execution: h.Get(executionHeader), parent: h.Get(parentHeader), force: h.Get(forceHeader) != "", sweep: h.Get(sweepHeader) != ""}
 }
 
 // call calls the owner of an instance. in and out may be nil. A refusal of the owner comes back as a gRPC status.
@@ -107,6 +112,9 @@ func (e *Engine) call(ctx context.Context, to address, method string, in, out pr
 	}
 	if to.force {
 		req.Header[forceHeader] = []string{"true"}
+	}
+	if to.sweep {
+		req.Header[sweepHeader] = []string{"true"}
 	}
 	resp, err := e.opts.Actors.Call(ctx, host.Call{Actor: actor, Request: req})
 	switch {
@@ -140,7 +148,7 @@ func (r refusal) GRPCStatus() *status.Status { return r.s }
 
 func errNotFound(id string) error { return refuse(codes.NotFound, "no such instance exists: %s", id) }
 
-// Turn implements host.Handler for WorkflowType and RetentionType, which must be concurrent types.
+// Turn implements host.Handler for the engine's types, which must be concurrent.
 func (e *Engine) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
 	if c.Reminder != nil {
 		// Without mTLS, a firing has no identity that could be checked.
@@ -209,6 +217,9 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 			return e.serveWait(ctx, c.ID, condition.GetValue())
 		})
 	case methodRecover:
+		if expected.sweep {
+			return nil, e.serveSweep(ctx, c.ID)
+		}
 		return nil, e.serveRecover(ctx, c.ID)
 	case methodTroubles:
 		return e.serveTroubles(c.ID)
