@@ -1,6 +1,8 @@
 package workflows
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -83,14 +85,36 @@ func (a *app) post(path string) func() string {
 	}
 }
 
-// A new leader calls no app idle for some seconds, so the part that needs that answer comes last.
+// A new leader calls no app idle for some seconds, so the parts that need that answer come last.
 func TestScalerAndQuotas(t *testing.T) {
 	t.Parallel()
 	s := newScaled(t)
-	web := s.start(t, "web", rig.Given{})
+	web, slow := s.start(t, "web", rig.Given{}), s.start(t, "slow", rig.Given{})
+	release := slow.workAndSleep()
 	t.Run("a full namespace refuses only what is new", func(t *testing.T) { s.fillNamespace(t, web) })
 	t.Run("workflows wake other apps", func(t *testing.T) { s.wakeByWorkflows(t, web) })
+
+	s.await(t, "unknown", false)
+	active, err := keda.NewTrigger(s.scaler, "slow", nil).IsActive(t.Context())
+	require.NoError(t, err)
+	require.True(t, active, "an activity has run since the leader's election")
+	release()
 	t.Run("calls wake the apps that opt in", func(t *testing.T) { s.wakeByCalls(t, web) })
+	s.await(t, "slow", false)
+}
+
+// workAndSleep starts a workflow whose activity runs until release is called, and which then sleeps for a week.
+func (a *app) workAndSleep() (release func()) {
+	a.T.Helper()
+	ctx, release := context.WithCancel(a.T.Context())
+	a.work(code{
+		activities: map[string]task.Activity{"work": func(task.ActivityContext) (any, error) { <-ctx.Done(); return "done", nil }},
+		workflows: map[string]task.Workflow{"slow": func(w *task.WorkflowContext) (any, error) {
+			return "done", errors.Join(w.CallActivity("work").Await(nil), w.CreateTimer(7*24*time.Hour).Await(nil))
+		}},
+	})
+	a.run("slow")
+	return release
 }
 
 func (s scaled) fillNamespace(t *testing.T, other *app) {
