@@ -43,7 +43,7 @@ majority. Their volumes then show that there may be three.
 {{- $unknown := keys (omit .Values
   "global" "replicaCount" "logLevel" "image" "cluster" "etcdEmbed" "etcdClientEndpoints" "etcdClientUsername" "etcdClientPassword"
   "etcdSpaceQuota" "etcdCompactionMode" "etcdCompactionRetention" "etcdSnapshotCount" "etcdMaxSnapshots" "etcdMaxWals"
-  "etcdBackendBatchLimit" "etcdBackendBatchInterval" "etcdMaxTxnOps" "etcdDefragThresholdMB" "etcdInitialElectionTickAdvance" "scaler"
+  "etcdBackendBatchLimit" "etcdBackendBatchInterval" "etcdMaxTxnOps" "etcdDefragThresholdMB" "etcdInitialElectionTickAdvance"
   "etcdMetrics" "extraArgs" "workers" "overrideBroadcastHostPort" "statefulsetAnnotations" "service" "ports" "securityContext" "resources"
   "extraEnvVars" "topologySpreadConstraints" "livenessProbe" "readinessProbe" "scaler" "debug") }}
 {{- range keys (omit .Values.cluster "storageClassName" "storageSize" "inMemoryStorage" "etcdDataDirPath" "etcdDataDirWinPath") }}
