@@ -11,8 +11,9 @@ import (
 // nameEnding follows the name of the state's table in all names of the index. It has the version of the format.
 const nameEnding = "_workflows_v1"
 
-// The triggers mark each new row of metadata, also one with the signature, because it may be a copy. The entry that a
-// commit writes next removes that mark.
+// The triggers mark each new row of metadata, also one with the signature, because it may be a copy. In SQLite, the
+// entry that a commit writes next removes that mark. In PostgreSQL that would leave a dead row, so the trigger waits for
+// the end of the transaction, and skips an entry that this has written.
 
 // SQLite returns the schema for a table whose name needs no quotes.
 func SQLite(table string) *Schema {
@@ -70,7 +71,8 @@ func PostgreSQL(schema, table string, json bool) *Schema {
 		create = append(create, fmt.Sprintf("CREATE TRIGGER %s AFTER %s WHEN (%s) EXECUTE PROCEDURE %s", name(ending), event, condition, function))
 	}
 	follow := function("_follow", fmt.Sprintf(
-		`IF TG_OP = 'TRUNCATE' THEN DELETE FROM %[1]s; ELSIF TG_OP = 'DELETE' THEN DELETE FROM %[1]s WHERE key = old.key COLLATE "C"; ELSE %[2]s; END IF`,
+		`IF TG_OP = 'INSERT' THEN %[2]s WHERE %[1]s.stale IS NOT NULL; ELSIF TG_OP = 'UPDATE' THEN %[2]s;
+		ELSIF TG_OP = 'DELETE' THEN DELETE FROM %[1]s WHERE key = old.key COLLATE "C"; ELSE DELETE FROM %[1]s; END IF`,
 		s.entries, s.mark("new.key", s.random)))
 	count := function("_count", fmt.Sprintf("IF TG_OP <> 'INSERT' THEN %s; END IF; IF TG_OP <> 'DELETE' THEN %s; END IF", s.count("old", -1), s.count("new", 1)))
 	unsigned := fmt.Sprintf("substr(new.value, 1, 3) <> decode('%x', 'hex')", instanceindex.Signature)
@@ -78,7 +80,8 @@ func PostgreSQL(schema, table string, json bool) *Schema {
 		unsigned = `new.value::text NOT LIKE '"` + base64.StdEncoding.EncodeToString([]byte(instanceindex.Signature)) + `%'`
 	}
 	const eachRow = " FOR EACH ROW"
-	trigger("_insert", "INSERT ON "+s.state+eachRow, s.isMetadata("new.key"), follow)
+	create = append(create, fmt.Sprintf("CREATE CONSTRAINT TRIGGER %s AFTER INSERT ON %s INITIALLY DEFERRED FOR EACH ROW WHEN (%s) EXECUTE PROCEDURE %s",
+		name("_insert"), s.state, s.isMetadata("new.key"), follow))
 	trigger("_update", "UPDATE ON "+s.state+eachRow, s.isMetadata("new.key")+" AND "+unsigned, follow)
 	trigger("_delete", "DELETE ON "+s.state+eachRow, s.isMetadata("old.key"), follow)
 	trigger("_truncate", "TRUNCATE ON "+s.state, "true", follow)
