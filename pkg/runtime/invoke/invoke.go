@@ -305,17 +305,24 @@ func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*ap
 	metrics := b.metrics.callee(c.appID)
 	sent := false
 	resp, err := b.call(ctx, &b.toSidecar, c.appID, req, func(ctx context.Context, a *attempts) (resp *app.Response, err error) {
+		var failures []failedTry
 		err = b.reachOrWake(ctx, c, &a.hold, func(err error) bool { return a.harmless(req, err) }, func(to peer.Target) (err error) {
 			sent = true
 			metrics.sent(unaryType)
 			start := time.Now()
 			if resp, err = a.send(req, func(req *app.Request) (*app.Response, error) { return b.peers.Invoke(ctx, to, req) }); err != nil {
-				metrics.received(unaryType, int(status.Code(err)), time.Since(start))
+				failures = append(failures, failedTry{status.Code(err), time.Since(start)})
 				return err
 			}
 			metrics.received(unaryType, resp.Status, time.Since(start))
 			return nil
 		})
+		// The try that finds an app asleep is no failure if the app then answers.
+		if woken := err == nil && a.hold.Waited(); !woken {
+			for _, f := range failures {
+				metrics.received(unaryType, int(f.code), f.after)
+			}
+		}
 		if err != nil && !a.harmless(req, err) {
 			err = harmfulError{err}
 		}
@@ -326,6 +333,12 @@ func (b *Block) invokePeer(ctx context.Context, c callee, req *app.Request) (*ap
 		metrics.received(unaryType, int(codes.Unavailable), 0)
 	}
 	return resp, err
+}
+
+// failedTry is a request to one sidecar that has got no response.
+type failedTry struct {
+	code  codes.Code
+	after time.Duration
 }
 
 // maxReplicas is how many sidecars of an app one attempt tries.

@@ -52,6 +52,9 @@ type Hold struct {
 	until time.Time
 }
 
+// Waited reports whether Await has found the call's app asleep.
+func (h *Hold) Waited() bool { return !h.until.IsZero() }
+
 // Await is for a call that has found no replica, and has not been sent. If the call wakes an app, Await holds it until
 // ready returns true, and then returns true: the caller tries again, and may call Await again. If it wakes none, Await
 // returns false at once. An empty namespace is the sidecar's own. Any error is an *AsleepError.
@@ -66,7 +69,7 @@ func (t *Tracker) Await(ctx context.Context, h *Hold, target wakeup.Target, read
 		return false, nil
 	}
 	key := fmt.Sprintf("%#v", target)
-	if h.until.IsZero() {
+	if !h.Waited() {
 		appID := t.find(ctx, key, target)
 		if appID == "" {
 			return false, nil
