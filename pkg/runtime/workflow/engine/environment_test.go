@@ -28,6 +28,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
@@ -90,6 +91,7 @@ type environment struct {
 
 	current  atomic.Pointer[sidecar]
 	noWorker atomic.Bool
+	noSlot   atomic.Bool
 	stalls   atomic.Bool // onCodeMismatch
 	turns    atomic.Int64
 	reads    atomic.Int64
@@ -165,7 +167,7 @@ func (env *environment) start() {
 	s := &sidecar{env: env}
 	s.matcher = matching.New(matching.Options{AppID: "shop", Stalls: env.stalls.Load, Workers: s, Placement: placement{s}})
 	s.runner = activity.New(activity.Options{
-		AppID: "shop", Workers: s, Placement: placement{s},
+		AppID: "shop", Workers: s, Placement: placement{s}, Reserve: env.reserve,
 		Deliver: func(ctx context.Context, appID, id, execution string, result *protos.HistoryEvent) error {
 			return s.Deliver(ctx, appID, id, execution, result)
 		},
@@ -182,6 +184,16 @@ func (env *environment) start() {
 	})
 	env.sidecars = append(env.sidecars, s)
 	env.current.Store(s)
+}
+
+// reserve waits while noSlot is set.
+func (env *environment) reserve(ctx context.Context, _ string) (release func(), err error) {
+	for env.noSlot.Load() {
+		if !backoff.Sleep(ctx, time.Second) {
+			return nil, ctx.Err()
+		}
+	}
+	return func() {}, nil
 }
 
 // kill cuts a sidecar off, and starts the next. The caller holds mu.

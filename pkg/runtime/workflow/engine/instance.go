@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// An instance without work stays in memory for idleTimeout, unless maxIdle instances are idle already.
+	// An instance without work stays in memory for idleTimeout, unless maxIdle instances are idle already. So does one
+	// whose activities are all queued.
 	idleTimeout = 2 * time.Second
 	maxIdle     = 1000
 
@@ -158,22 +159,38 @@ func (in *instance) sleep() {
 		wakeTime = in.data.saveBy
 	case state == stateReady:
 		wakeTime = in.turns.notBefore
-	case len(in.backlog) > 0 || in.outbox.busy():
+	case in.awaitsOnlyActivities(state) && !in.outbox.onlyQueued():
+		// The activities run, or have yet to be declined. The looks get rarer, so that long activities cost little.
+		wakeTime = now.Add(idleTimeout + max(now.Sub(in.idleDeadline(now)), 0))
+	case len(in.backlog) > 0 || in.outbox.busy() && !in.awaitsOnlyActivities(state):
 		// The instance stays in memory until an event or an answer wakes it.
 	case state == stateStalled && in.recovery.armed():
 		in.engine.evictStalled(in)
 	case state.needsTurn():
 		// The instance stays in memory, because it has events for a worker.
 	case in.mayStayIdle(now):
-		if in.idleUntil.IsZero() {
-			in.idleUntil = now.Add(idleTimeout)
-		}
-		wakeTime = in.idleUntil
+		wakeTime = in.idleDeadline(now)
 		in.mailbox.setState(mailboxIdle)
 	default:
 		in.engine.remove(in)
 	}
 	in.mailbox.wakeAt(wakeTime)
+}
+
+// awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. Its claim
+// stays, and outbox.recall finds the activities in the history. That cannot tell which ones an ended instance awaits.
+func (in *instance) awaitsOnlyActivities(state instanceState) bool {
+	waits := state == stateWaiting || state == stateSuspended
+	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.backlog) == 0
+	return waits && onlyActivities && in.recovery.armed()
+}
+
+// idleDeadline returns idleUntil, which it sets if the instance has only now begun to wait.
+func (in *instance) idleDeadline(now time.Time) time.Time {
+	if in.idleUntil.IsZero() {
+		in.idleUntil = now.Add(idleTimeout)
+	}
+	return in.idleUntil
 }
 
 // mayStayIdle reports whether an instance without work stays in memory, which saves its next request a read of the

@@ -72,6 +72,7 @@ func (in *instance) load() error {
 	verifyErr := in.engine.Verify(rec, err)
 	in.data.load(rec, verifyErr)
 	in.outbox.caughtUp = false
+	in.outbox.recall(in.recovery.armed())
 	in.recovery.noteLoad()
 	write := in.committer.takeUnconfirmed()
 	if write.began(executionOf(in.data.start)) {

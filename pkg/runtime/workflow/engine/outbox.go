@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -47,6 +48,17 @@ type message struct {
 	done   chan struct{}
 }
 
+// activityQueues is what Activities may implement in addition, as *activity.Runner does. Its methods follow the same rules.
+type activityQueues interface {
+	// OnlyQueued reports whether an instance has unfinished activities, and no replica has any of them. The engine holds
+	// its lock during the call.
+	OnlyQueued(instanceID string) bool
+	// Settled says that an instance needs no result of a task any more. If that is queued, it does not run.
+	Settled(instanceID, executionID string, generation uint64, taskID int32)
+}
+
+var _ activityQueues = (*activity.Runner)(nil)
+
 // outbox sends what committed events ask for: activities, children, events, and the result for a parent. It is not
 // stored, because sendUnfinished fills it again from the history. So everything is sent at least once.
 type outbox struct {
@@ -61,6 +73,8 @@ type outbox struct {
 	slots      chan struct{} // limits the calls of messages
 	// caughtUp says that all that the loaded history asks for has been sent from here.
 	caughtUp bool
+	// recalled is set by the first load.
+	recalled bool
 }
 
 // busy reports whether something has been sent and has no answer.
@@ -130,6 +144,61 @@ func (o *outbox) cancel(key workKey) *message {
 // forgetActivity stops waiting for an activity whose result is committed or obsolete.
 func (o *outbox) forgetActivity(execution string, id int32) {
 	delete(o.activities, workKey{execution, id, workRunActivity})
+	if queues, ok := o.engine.opts.Activities.(activityQueues); ok {
+		queues.Settled(o.id, execution, o.data.rec.Generation, id)
+	}
+}
+
+// onlyQueued reports whether all open activities wait here for a slot or a replica. That is not so before those of a
+// former owner have been sent, which recall would then take for sent.
+func (o *outbox) onlyQueued() bool {
+	queues, ok := o.engine.opts.Activities.(activityQueues)
+	if !ok || !queues.OnlyQueued(o.id) {
+		return false
+	}
+	return !slices.ContainsFunc(o.openActivities(), func(key workKey) bool {
+		_, sent := o.activities[key]
+		return !sent
+	})
+}
+
+// recall runs after each load. If the instance has left the memory with a claim, the first one notes its open
+// activities as sent. It starts none: the review of claims finds those that were lost meanwhile.
+func (o *outbox) recall(claimed bool) {
+	first := !o.recalled
+	o.recalled = true
+	if !first || !claimed || o.data.index.Ended != nil {
+		return
+	}
+	for _, key := range o.openActivities() {
+		o.activities[key] = struct{}{}
+	}
+}
+
+func (o *outbox) openActivities() (keys []workKey) {
+	for _, i := range o.unanswered() {
+		if step := o.data.rec.History[i]; step.GetTaskScheduled() != nil {
+			keys = append(keys, o.keyOf(step, workRunActivity))
+		}
+	}
+	return keys
+}
+
+// unanswered returns the indexes in the history of the open steps whose results do not wait for a turn.
+func (o *outbox) unanswered() (steps []int) {
+	d := o.data
+	arrived := make(map[int32]bool)
+	for _, e := range d.waiting() {
+		if _, id, ok := dedup.Of(e); ok {
+			arrived[id] = true
+		}
+	}
+	for _, i := range d.index.steps.Open() {
+		if !arrived[d.rec.History[i].GetEventId()] {
+			steps = append(steps, i)
+		}
+	}
+	return steps
 }
 
 // forgetLostActivities forgets all activities if none of them runs, because their results were given up. It reports
@@ -159,16 +228,8 @@ func (o *outbox) reset() {
 func (o *outbox) sendUnfinished() {
 	d := o.data
 	if d.index.Terminated == nil && !d.failedAsTampered() {
-		arrived := make(map[int32]bool)
-		for _, e := range d.waiting() {
-			if _, id, ok := dedup.Of(e); ok {
-				arrived[id] = true
-			}
-		}
-		for _, i := range d.index.steps.Open() {
-			if !arrived[d.rec.History[i].GetEventId()] {
-				o.send(i, true)
-			}
+		for _, i := range o.unanswered() {
+			o.send(i, true)
 		}
 	}
 	if d.index.Ended != nil {
