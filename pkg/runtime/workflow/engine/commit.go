@@ -140,14 +140,15 @@ func (c *committer) commit(next change) error {
 		began := time.Now()
 		defer c.recovery.checkFirstCommit(began)
 	}
+	// The time runs from before the check of the lease, so that a sidecar that is paused after it does not write late.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), commitTimeout)
+	defer cancel()
 	if err := c.ensureReminders(&tx); err != nil {
 		return err
 	}
 	if err := c.ctx.Err(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), commitTimeout)
-	defer cancel()
 	oldHistory := d.rec.History
 	if err := c.engine.opts.Records.Commit(ctx, d.rec, tx.Change); err != nil {
 		if tx.Reset && !permanent.FromStore(err) {
