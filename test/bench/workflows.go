@@ -77,6 +77,9 @@ func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group)
 	if err := b.measureQueued(ctx, r); err != nil {
 		return err
 	}
+	if err := b.measureRetained(ctx, r); err != nil {
+		return err
+	}
 	return b.measureFinished(ctx, r)
 }
 
