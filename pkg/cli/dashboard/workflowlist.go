@@ -39,7 +39,7 @@ func (r *request) workflowQuery() (q workflowapi.Query, err error) {
 	return q, nil
 }
 
-// countWorkflows returns how many instances of a query have each of the statuses. The sidecar scans all instances.
+// countWorkflows returns how many instances of a query have each of the statuses. Without an index, the sidecar scans.
 func countWorkflows(ctx context.Context, app *workflows.App, q workflowapi.Query, statuses ...string) (map[string]int, error) {
 	q.Statuses, q.Limit, q.Token = statuses, 1, ""
 	page, err := app.Page(ctx, q)
