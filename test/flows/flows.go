@@ -33,6 +33,8 @@ type Step struct {
 
 	// Work is how long each activity takes.
 	Work time.Duration `json:"work,omitempty"`
+	// App runs the activities, if it is not the workflow's own.
+	App string `json:"app,omitempty"`
 }
 
 // Result is that of an activity, an event or a workflow. That of a workflow is the sum of those it has received.
@@ -88,7 +90,13 @@ func follow(ctx *task.WorkflowContext) (any, error) {
 }
 
 func (s Step) do(ctx *task.WorkflowContext, index int, sum *Result) error {
-	call := func(i int) task.Task { return ctx.CallActivity("work", task.WithActivityInput(job{i + 1, s.Work})) }
+	call := func(i int) task.Task {
+		options := []task.CallActivityOption{task.WithActivityInput(job{i + 1, s.Work})}
+		if s.App != "" {
+			options = append(options, task.WithActivityAppID(s.App))
+		}
+		return ctx.CallActivity("work", options...)
+	}
 	var tasks []task.Task
 	switch {
 	case s.Chain > 0:

@@ -28,12 +28,12 @@ func TestActors(t *testing.T) {
 	c.loadRuntime(t)
 	c.loadRedis(t)
 	c.loadProbe(t)
+	c.kubectl(t, "apply", "-f", sample("redis")) // it starts while the control plane does
 	c.runSteps(t, []step{
 		{name: "without a storage class the scheduler is left out", do: withoutStorage},
 		{name: "an upgrade adds the scheduler", do: schedulerAdded},
 	})
 	defer c.kubectl(t, "uncordon", firstNode) // if a step fails
-	c.kubectl(t, "apply", "-f", sample("redis"))
 	c.kubectl(t, "rollout", "status", "deployment/redis", "--timeout=90s")
 	c.kubectl(t, "apply", "-f", "testdata/counters.yaml")
 	c.kubectl(t, "rollout", "status", "deployment/counters", "--timeout=120s")
@@ -48,6 +48,7 @@ func TestActors(t *testing.T) {
 		{name: "one scheduler becomes three, under workflows", do: l.reminded(underWorkflows(threeSchedulers))},
 		{name: "the commands show the workflows", do: workflowCommands, optional: true},
 		{name: "the dashboard shows the cluster", do: dashboard, optional: true},
+		{name: "apps scale to zero and back", do: scaleToZero, optional: true},
 		{name: "one volume is lost", do: l.reminded(oneVolumeLost)},
 		{name: "two volumes are lost", do: l.reminded(twoVolumesLost)},
 		{name: "a sync of plain manifests goes back to one scheduler", do: l.reminded(oneSchedulerAgain)},
@@ -120,7 +121,9 @@ func withoutStorage(t *testing.T, c cluster) {
 }
 
 func schedulerAdded(t *testing.T, c cluster) {
-	require.Regexp(t, "Objects to create: .*StatefulSet "+scheduler, c.dapr(t, "upgrade", "-k", "--timeout", "120"))
+	upgraded := c.dapr(t, "upgrade", "-k", "--timeout", "120", "--set", "dapr_scheduler.scaler.enabled=true")
+	require.NotContains(t, upgraded, "has no effect")
+	require.Regexp(t, "Objects to create: .*StatefulSet "+scheduler, upgraded)
 	running := c.kubectl(t, "get", "pods", "-n", "dapr-system", "-l", "app=dapr-sidecar-injector", "--field-selector=status.phase=Running", "-o", "name")
 	require.Len(t, strings.Fields(running), 1, "the old injector has ended, which would give a pod no scheduler")
 	status(t, c)

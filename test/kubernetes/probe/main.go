@@ -15,6 +15,7 @@
 //	probe finish IDS                   raises that event, and checks the results and the histories
 //	probe worker ADDRESS NAME TOPIC URL
 //	                                   reports its calls and events to URL
+//	probe sleeper ADDRESS ACTOR-TYPE   takes every kind of work that wakes an app, and prints jobs and calls
 //	probe registry ADDRESS             serves a container registry, and prints the requests
 //	probe certificate ID NAMESPACE TOKEN-FILE
 //	                                   requests an app's certificate from sentry
@@ -72,6 +73,7 @@ func run(ctx context.Context, args []string, env func(string) string, out io.Wri
 		"traffic": {1, func(ctx context.Context, args []string) error { return traffic(ctx, args[0], env("HOSTNAME")) }},
 		"shop":    {2, func(ctx context.Context, args []string) error { return shop(ctx, args[0], args[1]) }},
 		"worker":  {4, func(ctx context.Context, args []string) error { return worker(ctx, args[0], args[1], args[2], args[3]) }},
+		"sleeper": {2, func(ctx context.Context, args []string) error { return sleeper(ctx, args[0], args[1], out) }},
 		"certificate": {3, func(ctx context.Context, args []string) error {
 			return certificate(ctx, args[0], args[1], args[2], out)
 		}},
