@@ -39,7 +39,7 @@ func (b *bench) measureFinished(ctx context.Context, r *report) error {
 		var peak [2]memory                // by command, at the larger size
 		for size, n := range []int{b.finished / 10, b.finished} {
 			fmt.Fprintf(b.progress, "%s: %d on %s\n", finishedTitle, n, database)
-			if err := h.multiply(ctx, n); err != nil {
+			if _, err := h.multiply(ctx, n); err != nil {
 				return h.sidecar.failed("create the instances", err)
 			}
 			for c, args := range commands {
@@ -83,18 +83,23 @@ func (b *bench) onAll(ctx context.Context, cli, appID string, args []string, n i
 
 const copyPrefix = "copy-"
 
-// multiply lets the database make n copies of the last instance. To run as many would take minutes.
-func (h *workflowHost) multiply(ctx context.Context, n int) (err error) {
+// multiply lets the database make n copies of the last instance. To run as many would take minutes. It returns how
+// long the sidecar then takes to add them to its index.
+func (h *workflowHost) multiply(ctx context.Context, n int) (indexing time.Duration, err error) {
 	id := fmt.Sprintf("||order-%d||", h.started.Load())
-	if h.redis != nil {
+	switch {
+	case h.redis != nil:
 		err = copyInRedis(ctx, h.redis.addr, id, n)
-	} else {
+	case h.postgres != "":
+		err = copyInPostgres(ctx, h.postgres, id, n)
+	default:
 		err = copyInSQLite(ctx, h.file, id, n)
 	}
+	began := time.Now()
 	if err == nil {
 		_, err = h.list(ctx, workflowapi.Query{Reindex: true})
 	}
-	return err
+	return time.Since(began), err
 }
 
 func copyInRedis(ctx context.Context, addr, id string, n int) error {

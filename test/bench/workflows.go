@@ -31,7 +31,7 @@ const (
 const stepTitle, historyTitle, waitingTitle = "workflow step", "workflow history", "waiting workflows"
 
 // The databases of a workflowHost.
-const redisStore, sqliteStore = "Redis", "SQLite"
+const redisStore, sqliteStore, postgresStore = "Redis", "SQLite", "PostgreSQL"
 
 // shortChain and longChain are numbers of activities in a row.
 const shortChain, longChain = 10, 1000
@@ -40,8 +40,9 @@ const shortChain, longChain = 10, 1000
 type workflowHost struct {
 	appID            string
 	sidecar, service *process
-	redis            *process // nil with SQLite
+	redis            *process // nil with another database
 	file             string   // of SQLite
+	postgres         string   // the URL
 	hub              protos.TaskHubSidecarServiceClient
 	started          atomic.Int64
 }
@@ -80,6 +81,9 @@ func (b *bench) measureWorkflows(ctx context.Context, r *report, others []group)
 	if err := b.measureRetained(ctx, r); err != nil {
 		return err
 	}
+	if err := b.measurePages(ctx, r); err != nil {
+		return err
+	}
 	return b.measureFinished(ctx, r)
 }
 
@@ -114,19 +118,22 @@ func (b *bench) workflowHost(ctx context.Context, title, database string, flags 
 		return nil, err
 	}
 	var metadata map[string]string
-	if database == sqliteStore {
+	switch database {
+	case sqliteStore:
 		h.file = filepath.Join(b.home, appID+".db")
 		metadata = defaultStore(h.file)
-	} else {
+	case postgresStore:
+		if h.postgres, err = b.startPostgres(ctx, new(contender)); err != nil {
+			return nil, err
+		}
+		metadata = map[string]string{"connectionString": h.postgres}
+	default:
 		if h.redis, err = b.keep(startRedis(ctx, b.home)); err != nil {
 			return nil, err
 		}
 		metadata = map[string]string{"redisHost": h.redis.addr}
 	}
 	metadata["actorStateStore"] = "true"
-	if title == finishedTitle { // a scan is one call of the store, and can take more than the default on a busy machine
-		metadata[map[string]string{redisStore: "readTimeout", sqliteStore: "timeout"}[database]] = "1m"
-	}
 	store, err := b.component("statestore", "state."+strings.ToLower(database), metadata)
 	if err != nil {
 		return nil, err
