@@ -46,6 +46,8 @@ type recoveryReminder struct {
 	stale bool
 }
 
+func (r recoveryReminder) mustSlowDown() bool { return !r.slow && r.firings >= slowAfter }
+
 // claims are those of an engine, with its lease.
 type claims struct {
 	mu    sync.Mutex // may be taken with Engine.mu held
@@ -123,28 +125,15 @@ func (e *Engine) repeatReminder(ctx context.Context, actorType, id, name string,
 	return e.createReminder(ctx, actorType, id, name, job)
 }
 
-// handleOwnFiring reports whether a firing is of the reminder that this sidecar has created for an instance. No owner
-// has died then, so it only slows the reminder down.
-func (e *Engine) handleOwnFiring(ctx context.Context, id, name string) bool {
+// handleOwnFiring counts a firing of the reminder that this sidecar has created for an instance. No owner has died
+// then. It returns false if the firing is another one, or if the instance must slow the reminder down.
+func (e *Engine) handleOwnFiring(id, name string) bool {
 	own := e.claims.update(id, func(c *claim) {
 		if c.reminder.name == name {
 			c.reminder.firings++
 		}
 	}).reminder
-	if own.name != name {
-		return false
-	}
-	if own.slow || own.firings < slowAfter {
-		return true
-	}
-	// After an error, the next firing tries again. If the claim ends meanwhile, the reminder fires as an unknown one.
-	err := e.repeatReminder(ctx, e.workflowType, id, name, slowRecoverEvery)
-	e.claims.update(id, func(c *claim) {
-		if c.reminder.name == name {
-			c.reminder.slow = err == nil
-		}
-	})
-	return true
+	return own.name == name && !own.mustSlowDown()
 }
 
 // releaseClaims forgets the claims of instances that have left. Their reminders stay, and call the next owners. It

@@ -74,6 +74,12 @@ func (r *recovery) disarm() {
 	}
 }
 
+// slowDown makes the instance's own reminder fire less often. After an error, the next firing tries again.
+func (r *recovery) slowDown(name string) {
+	err := r.engine.repeatReminder(r.ctx, r.engine.workflowType, r.id, name, slowRecoverEvery)
+	r.update(func(c *claim) { c.reminder.slow = err == nil })
+}
+
 // forget makes the claim unprotected, but deletes no reminder in the scheduler.
 func (r *recovery) forget() { r.update(func(c *claim) { *c = claim{} }) }
 

@@ -220,7 +220,7 @@ func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 		}
 		return e.handleSweeperFiring(ctx, c.ID, name)
 	}
-	handled := isRecoveryReminder(name) && e.handleOwnFiring(ctx, c.ID, name)
+	handled := isRecoveryReminder(name) && e.handleOwnFiring(c.ID, name)
 	if handled {
 		return nil
 	}
@@ -232,8 +232,10 @@ func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 // admitReminder handles the firing of a reminder of WorkflowType. One that it does not know is a former owner's.
 func (in *instance) admitReminder(r *request, name string) error {
 	d := in.data
-	if isRecoveryReminder(name) && name == in.engine.claims.get(in.id).reminder.name {
-		// It has fired before the scheduler had answered its creation.
+	if own := in.engine.claims.get(in.id).reminder; isRecoveryReminder(name) && name == own.name {
+		if own.mustSlowDown() {
+			in.recovery.slowDown(name)
+		}
 		return nil
 	}
 	timer, obsolete := timerOf(d, name)
