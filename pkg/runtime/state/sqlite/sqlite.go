@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -69,7 +70,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	table, _ := md.GetProperty("tableName")
 	s.table = cmp.Or(table, "state")
 	s.folder = folder(md)
-	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, md)
+	opened, err := sqliteopen.Init(ctx, func() state.Store { return driver.NewSQLiteStateStore(s.log) }, withoutTempFiles(md))
 	if err == nil {
 		s.SQLiteStore = opened.(*driver.SQLiteStore)
 		s.db = s.GetDBAccess().GetConnection()
@@ -81,6 +82,25 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		return fmt.Errorf("the folder %s of metadata connectionString does not exist: create it: %w", s.folder, err)
 	}
 	return s.explain(err)
+}
+
+// withoutTempFiles makes SQLite keep temporary data in memory, unless connectionString has a temp_store. In a table with
+// triggers, each statement journals the pages that it changes. Beyond 64 KiB, that journal would need a folder for
+// temporary files, which a container with a read-only root lacks.
+func withoutTempFiles(md state.Metadata) state.Metadata {
+	md.Properties = maps.Clone(md.Properties)
+	for name, value := range md.Properties {
+		isConnection := strings.EqualFold(name, "connectionString") || strings.EqualFold(name, "url")
+		if !isConnection || value == "" || strings.Contains(strings.ToLower(value), "temp_store") {
+			continue
+		}
+		separator := "?"
+		if strings.Contains(value, "?") {
+			separator = "&"
+		}
+		md.Properties[name] = value + separator + "_pragma=temp_store(MEMORY)"
+	}
+	return md
 }
 
 // explain names a full disk, for which SQLite has several errors that name no file.

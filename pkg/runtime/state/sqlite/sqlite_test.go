@@ -34,6 +34,18 @@ func TestFolder(t *testing.T) {
 	}
 }
 
+func TestTemporaryDataStaysInMemoryByDefault(t *testing.T) {
+	const inFiles, inMemory = 1, 2
+	for options, want := range map[string]int{"": inMemory, "?_pragma=synchronous(NORMAL)": inMemory, "?_pragma=TEMP_STORE(FILE)": inFiles} {
+		s := newStore()
+		require.NoError(t, s.Init(t.Context(), properties(filepath.Join(t.TempDir(), "state.db")+options)))
+		t.Cleanup(func() { require.NoError(t, s.Close()) })
+		var got int
+		require.NoError(t, s.db.QueryRowContext(t.Context(), "PRAGMA temp_store").Scan(&got))
+		require.Equal(t, want, got, options)
+	}
+}
+
 func TestCanceledWhileWaitingForOtherWrites(t *testing.T) {
 	s := New(telemetry.ForDriver(telemetry.Discard())).(*Store)
 	require.NoError(t, s.Init(t.Context(), properties(filepath.Join(t.TempDir(), "state.db"))))
