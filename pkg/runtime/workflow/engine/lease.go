@@ -180,10 +180,15 @@ func (e *Engine) sweepWorking(ctx context.Context) error {
 // no read of the store if its work is sent from here already.
 func (e *Engine) serveSweep(ctx context.Context, id string) error {
 	id = strings.Clone(id)
-	if err := e.claim(id, func() bool { return e.opts.Actors.Owns(host.Actor{Type: e.workflowType, ID: id}) }); err != nil {
+	owned := func() bool { return e.opts.Actors.Owns(host.Actor{Type: e.workflowType, ID: id}) }
+	if err := e.claim(id, owned); err != nil {
 		return err
 	}
 	if err := e.protect(ctx, id, false); err != nil {
+		return err
+	}
+	// An instance that has left before there was a lease causes no other sweep, so this one must follow it.
+	if err := e.claim(id, owned); err != nil {
 		return err
 	}
 	if !e.claims.get(id).armed {
