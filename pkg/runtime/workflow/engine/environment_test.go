@@ -100,6 +100,7 @@ type environment struct {
 	mu                             sync.Mutex
 	rows                           map[string]state.Item
 	entries                        map[string]instanceindex.Entry
+	marked                         []string // the instances whose entries are yet to be built
 	jobs                           map[schedulerapi.Key]*job
 	ran                            map[string]int // by the input of the activity
 	sidecars                       []*sidecar

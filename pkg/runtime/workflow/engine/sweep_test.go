@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"testing"
@@ -60,6 +61,38 @@ func (x storeIndex) Read(_ context.Context, r instanceindex.Range, limit int) (h
 }
 
 func (storeIndex) Mark(context.Context, []string) error { return errInjected }
+
+// Stale returns one mark at a time, so that a few instances make a long build.
+func (x storeIndex) Stale(context.Context) (marks []instanceindex.Mark, more bool, _ error) {
+	env := x.s.env
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	if len(env.marked) == 0 {
+		return nil, false, nil
+	}
+	return []instanceindex.Mark{{ID: env.marked[0]}}, len(env.marked) > 1, nil
+}
+
+func (x storeIndex) Repair(_ context.Context, repairs []instanceindex.Repair) error {
+	env := x.s.env
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	for _, r := range repairs {
+		env.marked = slices.DeleteFunc(env.marked, func(id string) bool { return id == r.ID })
+		if r.Entry != nil {
+			env.entries[r.ID] = *r.Entry
+		}
+	}
+	return nil
+}
+
+// dropIndex leaves the index as it is at the start of a build.
+func (env *environment) dropIndex() {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	env.marked = slices.Collect(maps.Keys(env.entries))
+	clear(env.entries)
+}
 
 // held is a workflow whose activity never ends, after an event.
 var held = map[string]task.Workflow{"held": func(c *task.WorkflowContext) (any, error) {
