@@ -149,6 +149,7 @@ func (c *committer) commit(next change) error {
 	if err := c.ctx.Err(); err != nil {
 		return err
 	}
+	defer c.engine.checkSweptAt(tx.sweptAt)
 	oldHistory := d.rec.History
 	if err := c.engine.opts.Records.Commit(ctx, d.rec, tx.Change); err != nil {
 		if tx.Reset && !permanent.FromStore(err) {
@@ -157,10 +158,6 @@ func (c *committer) commit(next change) error {
 		return err
 	}
 	c.afterCommit(&tx, oldHistory)
-	if !tx.sweptAt.IsZero() && !c.engine.opts.Clock.Now().Before(tx.sweptAt) {
-		// The sweep may have come before this commit. After an error, the next sweep for another instance finds this one.
-		_ = c.engine.scheduleExpirySoon(ctx)
-	}
 	return nil
 }
 

@@ -29,6 +29,8 @@ const (
 	expiryPrefix = "expire-"
 	// lastExpiryYear keeps that number in range. An instance that would expire later is kept for ever.
 	lastExpiryYear = 2250
+	// noExecution is the id of no execution, so a purge that expects it spares an instance that has begun meanwhile.
+	noExecution = "none"
 
 	// minRetention gives the client of a short workflow time to ask for its output before it is purged.
 	minRetention = time.Second
@@ -124,6 +126,13 @@ func (e *Engine) scheduleExpirySoon(ctx context.Context) error {
 	return e.scheduleExpiry(ctx, nextSweepAfter(e.opts.Clock.Now()))
 }
 
+// checkSweptAt runs after a commit, whatever its outcome. The reminder for its expiry may have fired before it.
+func (e *Engine) checkSweptAt(sweptAt time.Time) {
+	if !sweptAt.IsZero() && !e.opts.Clock.Now().Before(sweptAt) {
+		_ = e.scheduleExpirySoon(e.ctx) // The next sweep for another instance finds this one too.
+	}
+}
+
 func nextSweepAfter(t time.Time) time.Time { return t.Truncate(expireEvery).Add(expireEvery) }
 
 func parseExpiry(name string) (due time.Time, ok bool) {
@@ -183,7 +192,8 @@ func (e *Engine) purgeIfExpired(ctx context.Context, id string, now time.Time) e
 	defer cancel()
 	s, err := e.opts.Records.Get(ctx, id)
 	if errors.Is(err, record.ErrNotFound) {
-		return nil
+		// A purge that was interrupted may have left rows behind.
+		return e.purgeExpired(ctx, id, noExecution)
 	}
 	if err != nil || s.Expires.IsZero() || s.Expires.After(now) {
 		return err

@@ -198,7 +198,10 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 		m.generation++
 	}
 	if c.Reset {
-		p, length, m.begunByDapr, m.expires = progress{}, 0, false, 0
+		p, length, m.begunByDapr = progress{}, 0, false
+	}
+	if c.Reset || !in.Exists() {
+		m.expires = 0
 	}
 	m.working = c.Working
 	if !c.Expires.IsZero() {
@@ -290,7 +293,8 @@ func (w *writer) purge(ctx context.Context) error {
 	if in.hasPropagated {
 		deletes = append(deletes, w.drop(propagatedKey))
 	}
-	rest := metadata{tagged: in.meta.tagged}
+	// With its expiry, retention finds the rest.
+	rest := metadata{tagged: in.meta.tagged, expires: in.meta.expires}
 	for t, at := range in.meta.spans {
 		rest.spans[t].extent = at.extent
 	}

@@ -47,7 +47,7 @@ func orderOf(created int64) int64 { return ^created }
 
 func (m *metadata) entry() instanceindex.Entry {
 	if !m.exists() {
-		return instanceindex.Entry{Status: unlisted}
+		return instanceindex.Entry{Status: unlisted, Expires: m.expires}
 	}
 	return m.listedEntry()
 }
@@ -156,7 +156,8 @@ func (s *Store) readEntry(ctx context.Context, id string) (_ *instanceindex.Entr
 	m, err := s.listedFrom(ctx, id, item.Data)
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return &instanceindex.Entry{Status: unlisted}, !signed(item.Data), nil
+		rest, _ := decodeMetadata(item.Data) // a damaged row has no expiry
+		return &instanceindex.Entry{Status: unlisted, Expires: rest.expires}, !signed(item.Data), nil
 	case err != nil:
 		return nil, false, err
 	}
