@@ -1,0 +1,144 @@
+package engine_test
+
+import (
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/task"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func (env *environment) countRows() int {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return len(env.rows)
+}
+
+func (env *environment) expiryOf(id string) int64 {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return env.entries[id].Expires
+}
+
+func TestASweepSurvivesAFaultAtEveryWrite(t *testing.T) {
+	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
+		for at, reached := 0, true; reached; at++ {
+			withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
+				env.hold(2)
+				env.faultAt(env.nextWrite()+at, f, &reached)
+				env.restart()
+				time.Sleep(15 * time.Second)
+				for _, id := range []string{"0", "1"} {
+					require.Len(t, env.current.Load().runner.Unfinished(id), 1, fmt.Sprint("fault ", f, " at write ", at))
+				}
+			})
+		}
+	}
+}
+
+func TestASweepFollowsAnInstanceThatMovesOn(t *testing.T) {
+	withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
+		env.hold(1)
+		env.restart()
+		second, lease := env.current.Load(), env.nextWrite()
+		env.faults = func(write int) fault {
+			if write == lease {
+				env.start()
+				second.replaced.Store(true)
+				second.Release(t.Context(), workflowType, func(string) bool { return true })
+			}
+			return none
+		}
+		time.Sleep(3 * time.Second)
+		second.Close() // It deletes its lease, which protects nothing.
+		time.Sleep(3 * time.Second)
+		assert.Equal(t, 2, env.runs("7"))
+	})
+}
+
+func TestSweepsFindAllWhileTheIndexIsBuiltAgain(t *testing.T) {
+	const n = 8
+	t.Run("recovery", func(t *testing.T) {
+		withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
+			env.hold(n)
+			env.dropIndex()
+			env.restart()
+			time.Sleep(3 * time.Second)
+			assert.Equal(t, 2*n, env.runs("7"))
+		})
+	})
+	t.Run("retention", func(t *testing.T) {
+		withSDK(t, goSDK, simple, func(t *testing.T, env *environment) {
+			env.retention = keepFor(time.Minute)
+			for i := range n {
+				require.NoError(t, env.create("chain", strconv.Itoa(i)))
+				time.Sleep(2 * time.Second)
+			}
+			env.dropIndex()
+			time.Sleep(2 * time.Minute)
+			assert.Zero(t, env.countRows())
+			assert.Empty(t, env.jobNames())
+		})
+	})
+}
+
+func TestRetentionFinishesAnInterruptedPurge(t *testing.T) {
+	long := map[string]task.Workflow{"await": await, "long": func(c *task.WorkflowContext) (any, error) {
+		var all []task.Task
+		for i := range 60 { // more rows than fit in a transaction
+			all = append(all, echo(c, i))
+		}
+		return sum(all...)
+	}}
+	for _, then := range []string{"nothing", "a new index", "a new instance"} {
+		t.Run(then, func(t *testing.T) {
+			withSDK(t, goSDK, long, func(t *testing.T, env *environment) {
+				env.retention = keepFor(time.Minute)
+				require.NoError(t, env.create("long", "a"))
+				time.Sleep(time.Minute)
+				env.faultAt(env.nextWrite(), killedAfter, new(bool))
+				time.Sleep(time.Second)
+				require.False(t, env.exists("a"))
+				require.NotZero(t, env.countRows())
+				switch then {
+				case "a new index":
+					env.dropIndex()
+				case "a new instance":
+					require.NoError(t, env.create("await", "a"))
+					time.Sleep(time.Second)
+					assert.Zero(t, env.expiryOf("a"))
+					return
+				}
+				time.Sleep(time.Minute)
+				assert.Zero(t, env.countRows())
+				assert.Empty(t, env.jobNames())
+			})
+		})
+	}
+}
+
+func TestRetentionFindsASlowCommitWhoseAnswerIsLost(t *testing.T) {
+	withSDK(t, goSDK, simple, func(t *testing.T, env *environment) {
+		env.retention = keepFor(time.Second)
+		require.NoError(t, env.create("await", "a"))
+		time.Sleep(time.Second)
+		commit := env.nextWrite() + 1 // after the reminder
+		answered := time.Now().Add(5 * time.Second)
+		env.faults = func(write int) fault {
+			switch {
+			case write == commit:
+				env.current.Load().pausedUntil = answered
+				return answerLost
+			case write < 0 && time.Now().Equal(answered): // the read that would tell the outcome
+				return refused
+			}
+			return none
+		}
+		require.NoError(t, env.raise("a", "go", 1))
+		time.Sleep(time.Minute)
+		assert.False(t, env.exists("a"))
+	})
+}
