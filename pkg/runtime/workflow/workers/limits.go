@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 )
 
 // Scheduler counts what runs on all replicas of the app. *schedulerclient.Client implements it. The Pool calls it from
@@ -55,17 +56,48 @@ func (p *Pool) Admit(ctx context.Context, activity string) (release func(), err 
 // Reserve is Admit for an activity that a worker is to run, and also waits until one has room. Pass the activity to
 // RunActivity with a context from Admitted. The errors are ErrNoWorker, that of ctx, and that of the scheduler.
 func (p *Pool) Reserve(ctx context.Context, activity string) (release func(), err error) {
-	if release, err = p.Admit(ctx, activity); err != nil {
+	it := &item{release: func() {}}
+	if err = p.admit(ctx, it, activity); err == nil {
+		err = p.takeRoom(ctx, it)
+	}
+	if err != nil {
+		it.release()
 		return nil, err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if _, err := p.await(ctx, nil, false); err != nil {
-		release()
-		return nil, err
+	return it.release, nil
+}
+
+// takeRoom waits until fewer activities are reserved than the workers can have at once.
+func (p *Pool) takeRoom(ctx context.Context, it *item) error {
+	for {
+		p.mu.Lock()
+		room, unchanged := 0, p.unchanged
+		for _, w := range p.workers {
+			room += min(w.maxItems, math.MaxInt-room)
+		}
+		p.mu.Unlock()
+		switch room {
+		case 0:
+			return ErrNoWorker
+		case math.MaxInt:
+			return nil
+		}
+		waiting, cancel := context.WithCancel(ctx)
+		stop := context.AfterFunc(unchanged, cancel)
+		err := it.keep(p.slots.Acquire(waiting, "room", room))
+		stop()
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
 	}
-	p.wakeOne() // the room is not taken yet, and may never be
-	return release, nil
+}
+
+// noteChange counts a worker that has connected or disconnected, and returns the count. The caller holds mu.
+func (p *Pool) noteChange() uint64 {
+	p.endUnchanged()
+	p.unchanged, p.endUnchanged = context.WithCancel(context.Background())
+	return p.changes.Add(1)
 }
 
 type admittedKey struct{}

@@ -97,6 +97,9 @@ type Pool struct {
 	sent      map[address]*item
 	pending   map[*item]struct{} // not sent yet
 	waiters   []waiter           // of the items that wait, because all workers are full
+	// unchanged ends when a worker connects or disconnects.
+	unchanged    context.Context //nolint:containedctx // only a signal
+	endUnchanged context.CancelFunc
 	// connected is when the first of the workers came. Answers to turns from before that are expected until graceUntil.
 	connected, graceUntil time.Time
 	// breaks counts the streams in a row that have ended soon after a large item.
@@ -140,6 +143,7 @@ func New(o Options) *Pool {
 		o: o, tokenPrefix: rand.Text()[:10], kept: lru.New(maxKept), closed: make(chan struct{}),
 		sent: make(map[address]*item), pending: make(map[*item]struct{}), warnings: rate.NewLimiter(1, maxWarnings),
 	}
+	p.unchanged, p.endUnchanged = context.WithCancel(context.Background())
 	p.close = sync.OnceFunc(func() { close(p.closed) })
 	return p
 }
@@ -233,7 +237,7 @@ func (p *Pool) add(w *worker) error {
 		p.connected = p.o.Clock.Now()
 		p.graceUntil = p.connected.Add(lateAnswers)
 	}
-	p.workers, w.id = append(p.workers, w), p.changes.Add(1)
+	p.workers, w.id = append(p.workers, w), p.noteChange()
 	p.wakeAll()
 	return nil
 }
@@ -243,7 +247,7 @@ func (p *Pool) remove(w *worker) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.workers = slices.DeleteFunc(p.workers, func(other *worker) bool { return other == w })
-	p.changes.Add(1)
+	p.noteChange()
 	p.noteBreak(w)
 	unanswered := len(w.items)
 	for it := range w.items {

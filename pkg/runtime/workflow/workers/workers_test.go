@@ -285,6 +285,34 @@ func TestNodeWorkerGetsNoMoreThanItKeeps(t *testing.T) {
 	})
 }
 
+func TestReservationsFitTheLimitAndTheWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := workers.New(workers.Options{Limits: func() resource.Workflow { return resource.Workflow{MaxConcurrentActivityInvocations: 120} }})
+		_, err := p.Reserve(t.Context(), "a")
+		require.ErrorIs(t, err, workers.ErrNoWorker)
+
+		w := connect(t, p, "grpc-node-js/1.13.0", "")
+		reserved := make(chan func(), 150)
+		for range cap(reserved) {
+			go func() {
+				if release, err := p.Reserve(t.Context(), "a"); err == nil {
+					reserved <- release
+				}
+			}()
+		}
+		synctest.Wait()
+		require.Len(t, reserved, 100)
+		(<-reserved)()
+		synctest.Wait()
+		require.Len(t, reserved, 100)
+
+		other := connect(t, p, "grpc-node-js/1.13.0", "")
+		require.Len(t, reserved, 120)
+		activity(workers.Admitted(t.Context()), p, "a", 0)
+		assert.Equal(t, 1, w.has()+other.has(), "a reserved activity does not wait for the limit again")
+	})
+}
+
 func TestWorkerThatKeepsHistoriesGetsOnlyNewEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var size int
