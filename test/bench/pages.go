@@ -50,6 +50,11 @@ func (b *bench) measurePagesOn(ctx context.Context, r *report, database string) 
 		if indexing[i], err = hosts[i].multiply(ctx, n); err != nil {
 			return hosts[i].sidecar.failed("create the instances", err)
 		}
+		if database == postgresStore { // autovacuum does this within a minute, and would run during the measurement
+			if err := executeInPostgres(ctx, hosts[i].postgres, "VACUUM ANALYZE"); err != nil {
+				return err
+			}
+		}
 	}
 	r.workflows = append(r.workflows, []string{
 		fmt.Sprintf("add %d existing instances to the index, %s", b.finished, database),
@@ -93,13 +98,17 @@ func (b *bench) measurePagesOn(ctx context.Context, r *report, database string) 
 }
 
 func copyInPostgres(ctx context.Context, url, id string, n int) error {
+	return executeInPostgres(ctx, url, `WITH one AS MATERIALIZED (SELECT * FROM state WHERE strpos(key, $1) > 0)
+		INSERT INTO state (key, value, isbinary) SELECT replace(key, $1, '||' || $2 || md5(n::text) || '||'), value, isbinary FROM generate_series(1, $3) n, one`,
+		id, copyPrefix, n)
+}
+
+func executeInPostgres(ctx context.Context, url, statement string, args ...any) error {
 	db, err := pgx.Connect(ctx, url)
 	if err != nil {
 		return err
 	}
-	defer db.Close(ctx) //nolint:errcheck // the rows are committed
-	_, err = db.Exec(ctx, `WITH one AS MATERIALIZED (SELECT * FROM state WHERE strpos(key, $1) > 0)
-		INSERT INTO state (key, value, isbinary) SELECT replace(key, $1, '||' || $2 || md5(n::text) || '||'), value, isbinary FROM generate_series(1, $3) n, one`,
-		id, copyPrefix, n)
+	defer db.Close(ctx) //nolint:errcheck // the statement is committed
+	_, err = db.Exec(ctx, statement, args...)
 	return err
 }
