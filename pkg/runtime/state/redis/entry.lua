@@ -1,7 +1,16 @@
+-- Deletes the entries or the lists if the other key is lost, as by eviction. Otherwise the next entry would hide the
+-- loss, and members without an entry would stay for ever. A sweep builds both again.
+local function dropHalf(entries, lists)
+  if redis.pcall("EXISTS", entries, lists) == 1 then
+    redis.pcall("DEL", entries, lists)
+  end
+end
+
 -- Replaces the entry of a workflow instance in the index, and removes its mark. heads has the beginnings of its members
 -- in the sorted set, with spaces between them, or is "" to remove the entry. The commands may fail, because a commit
 -- must not stop in the middle.
 local function setEntry(entries, lists, marks, id, heads)
+  dropHalf(entries, lists)
   local old = redis.pcall("HGET", entries, id)
   if type(old) == "string" then
     for head in string.gmatch(old, "%S+") do

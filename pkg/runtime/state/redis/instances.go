@@ -47,10 +47,10 @@ func (x instances) checkRights(ctx context.Context) error {
 	}
 	pipe := x.store.client.Pipeline()
 	tries := []redis.Cmder{
-		pipe.ZAddXX(ctx, x.lists, redis.Z{Member: ""}), pipe.ZRem(ctx, x.lists, ""), pipe.ZCard(ctx, x.lists),
+		pipe.ZAddXX(ctx, x.lists, redis.Z{Member: ""}), pipe.ZRem(ctx, x.lists, ""), pipe.Exists(ctx, x.lists),
 		pipe.ZLexCount(ctx, x.lists, "(", "("), pipe.ZRangeByLex(ctx, x.lists, &redis.ZRangeBy{Min: "(", Max: "("}),
 		pipe.HDel(ctx, x.marks, ""), pipe.HLen(ctx, x.entries), pipe.HScan(ctx, x.marks, 0, "", 1),
-		pipe.SCard(ctx, x.ids), pipe.SScan(ctx, x.ids, 0, "", 1), pipe.StrLen(ctx, x.sweep),
+		pipe.SCard(ctx, x.ids), pipe.SScan(ctx, x.ids, 0, "", 1), pipe.StrLen(ctx, x.sweep), pipe.Scan(ctx, 0, x.sweep, 1),
 	}
 	redisclient.Exec(ctx, pipe)
 	for _, try := range tries {

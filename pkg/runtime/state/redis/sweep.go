@@ -25,15 +25,12 @@ const (
 const sweepSteps = 8
 
 // beginScript begins a sweep if one is needed. It returns the sweep or "", the number of marks, and 1 if the sizes
-// differ. An entry has from two to four members in the lists, unless one of the two keys was lost.
-const beginScript = `local ids, entries, lists, marks, sweep = unpack(KEYS)
+// differ.
+var beginScript = entryScript + `local ids, entries, lists, marks, sweep = unpack(KEYS)
+dropHalf(entries, lists)
 local at, marked = redis.call("GET", sweep) or "", redis.call("HLEN", marks)
-local whole, n, members = redis.call("SISMEMBER", ids, ""), redis.call("HLEN", entries), redis.call("ZCARD", lists)
-if members > 4 * n then
-  redis.call("DEL", lists)
-  members = 0
-end
-local differs = redis.call("SCARD", ids) - whole ~= n or members < 2 * n
+local whole = redis.call("SISMEMBER", ids, "")
+local differs = redis.call("SCARD", ids) - whole ~= redis.call("HLEN", entries)
 if whole == 0 and string.sub(at, 1, 4) ~= "` + findKeys + `" then
   at = "` + findKeys + ` 0"
   redis.call("SET", sweep, at)
