@@ -25,6 +25,9 @@ type Setup struct {
 	refused time.Time
 }
 
+// Lost makes the next call of Ready call create again, because a part of the index may be gone.
+func (s *Setup) Lost() { s.ready.Store(false) }
+
 // Ready reports whether the index can be used. It calls create, one call at a time, until that has succeeded. An error
 // that wraps ErrRefused is logged once and not returned.
 func (s *Setup) Ready(ctx context.Context, log logger.Logger, create func(context.Context) error) (bool, error) {

@@ -37,7 +37,7 @@ func (s *Store) write(ctx context.Context, operations []operation) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return <-w.done
+	return s.noteLoss(<-w.done)
 }
 
 // lead commits its own writes with those that wait, gives each its result, and frees s.writer.

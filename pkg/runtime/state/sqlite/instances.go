@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlindex"
@@ -36,12 +37,23 @@ func (s *Store) createIndex(ctx context.Context) error {
 			return err
 		})
 	}
-	if err == nil {
+	if err == nil && s.statements[saveEntry] == nil { // otherwise commits are reading both
 		s.instances.schema = schema
 		s.statements[saveEntry], err = s.db.PrepareContext(ctx, schema.SaveSQL) //nolint:sqlclosecheck // it ends with the database
 	}
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w: %w", instanceindex.ErrRefused, err)
+	}
+	return err
+}
+
+// lacksTable reads the text of the error, because it has no code of its own.
+func lacksTable(err error) bool { return err != nil && strings.Contains(err.Error(), "no such table") }
+
+// noteLoss returns err. If that is about a missing table, the next use of the index creates it again.
+func (s *Store) noteLoss(err error) error {
+	if lacksTable(err) {
+		s.instances.setup.Lost()
 	}
 	return err
 }
@@ -85,7 +97,7 @@ func (d indexDatabase) Query(ctx context.Context, s sqlindex.Statement, columns 
 	defer func() { <-d.readers }()
 	rows, err := d.db.QueryContext(context.WithoutCancel(ctx), s.SQL, s.Args...)
 	if err != nil {
-		return err
+		return d.noteLoss(err)
 	}
 	defer rows.Close()
 	for rows.Next() {
@@ -104,11 +116,11 @@ func (d indexDatabase) Transact(ctx context.Context, statements ...sqlindex.Stat
 		for _, s := range statements {
 			if prepared[s.SQL] == nil {
 				if prepared[s.SQL], err = tx.PrepareContext(ctx, s.SQL); err != nil { //nolint:sqlclosecheck // they end with the transaction
-					return err
+					return d.noteLoss(err)
 				}
 			}
 			if _, err := prepared[s.SQL].ExecContext(ctx, s.Args...); err != nil {
-				return err
+				return d.noteLoss(err)
 			}
 		}
 		return nil

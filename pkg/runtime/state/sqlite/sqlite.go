@@ -75,7 +75,11 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 		s.SQLiteStore = opened.(*driver.SQLiteStore)
 		s.db = s.GetDBAccess().GetConnection()
 		s.db.SetMaxIdleConns(cap(s.readers) + 2) // with those of the writer and of a scan
-		return s.prepare(context.WithoutCancel(ctx))
+		err = s.prepare(context.WithoutCancel(ctx))
+		if lacksTable(err) && s.createIndex(ctx) == nil { // the triggers of the index have outlived its tables
+			err = s.prepare(context.WithoutCancel(ctx))
+		}
+		return err
 	}
 	// If the folder does not exist, SQLite only says "out of memory".
 	if _, statErr := os.Stat(s.folder); s.folder != "" && errors.Is(statErr, fs.ErrNotExist) {

@@ -28,7 +28,7 @@ func (s *store) InstanceIndex(ctx context.Context, prefix string) (instanceindex
 	if ready, err := s.instances.setup.Ready(ctx, s.log, s.createIndex); !ready {
 		return nil, err
 	}
-	return s.instances.schema.Index(indexDatabase{s.pool}, prefix), nil
+	return s.instances.schema.Index(indexDatabase{s}, prefix), nil
 }
 
 func (s *store) createIndex(ctx context.Context) (err error) {
@@ -50,7 +50,7 @@ func (s *store) createIndex(ctx context.Context) (err error) {
 		return err
 	}
 	if !exists {
-		if err := (indexDatabase{s.pool}).Transact(ctx, sqlindex.Statement{SQL: schema.Create[0]}); err != nil {
+		if err := (indexDatabase{s}).Transact(ctx, sqlindex.Statement{SQL: schema.Create[0]}); err != nil {
 			return err
 		}
 	}
@@ -61,8 +61,18 @@ func (s *store) createIndex(ctx context.Context) (err error) {
 	if !allowed {
 		return fmt.Errorf("%w: grant its user SELECT, INSERT, UPDATE and DELETE on %s", instanceindex.ErrRefused, strings.Join(schema.Tables(), ", "))
 	}
-	s.instances.schema = schema
+	if s.instances.schema == nil { // otherwise commits are reading it
+		s.instances.schema = schema
+	}
 	return nil
+}
+
+// noteLoss returns err. If that is about a missing table, the next use of the index creates it again.
+func (s *store) noteLoss(err error) error {
+	if pgpool.Code(err) == undefinedTable {
+		s.instances.setup.Lost()
+	}
+	return err
 }
 
 // checkEntry fails if a write has an entry that the store cannot write. That happens only across a reload.
@@ -88,32 +98,38 @@ func (s *store) entries(writes []sqlstate.Write) (statements []sqlindex.Statemen
 }
 
 // indexDatabase implements sqlindex.Database.
-type indexDatabase struct{ pool *pgpool.Pool }
+type indexDatabase struct{ *store }
 
 func (d indexDatabase) Query(ctx context.Context, s sqlindex.Statement, columns []any, row func()) error {
-	ctx, cancel := d.pool.Limit(ctx)
-	defer cancel()
-	rows, err := d.pool.Query(ctx, s.SQL, s.Args...)
-	if err != nil {
-		return err
-	}
-	_, err = pgx.ForEachRow(rows, columns, func() error {
-		row()
-		return nil
+	return d.send(ctx, func(pipeline *pgx.Batch) {
+		pipeline.Queue(s.SQL, s.Args...).Query(func(rows pgx.Rows) error {
+			_, err := pgx.ForEachRow(rows, columns, func() error {
+				row()
+				return nil
+			})
+			return err
+		})
 	})
-	return err
 }
 
-// Transact sends one pipeline, so that the server never holds a lock while it waits for a host that may have vanished.
 func (d indexDatabase) Transact(ctx context.Context, statements ...sqlindex.Statement) error {
+	return d.send(ctx, func(pipeline *pgx.Batch) {
+		for _, s := range statements {
+			pipeline.Queue(s.SQL, s.Args...)
+		}
+	})
+}
+
+// send runs a transaction as one pipeline, so that the server never holds a lock while it waits for a host that may
+// have vanished.
+func (d indexDatabase) send(ctx context.Context, queue func(*pgx.Batch)) error {
 	ctx, cancel := d.pool.Limit(ctx)
 	defer cancel()
 	var pipeline pgx.Batch
-	// With a stricter isolation, a statement would not see what was done while it waited for a lock.
+	// With a stricter isolation, a statement would not see what was done while it waited for a lock, and concurrent
+	// commits would make reads fail.
 	pipeline.Queue("BEGIN ISOLATION LEVEL READ COMMITTED")
-	for _, s := range statements {
-		pipeline.Queue(s.SQL, s.Args...)
-	}
+	queue(&pipeline)
 	pipeline.Queue("COMMIT")
-	return d.pool.SendBatch(ctx, &pipeline).Close() // the pool closes a connection whose transaction has failed
+	return d.noteLoss(d.pool.SendBatch(ctx, &pipeline).Close()) // the pool closes a connection whose transaction has failed
 }

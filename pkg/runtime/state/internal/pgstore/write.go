@@ -19,6 +19,7 @@ const (
 	divisionByZero       = "22012"
 	serializationFailure = "40001"
 	deadlockDetected     = "40P01"
+	undefinedTable       = "42P01"
 	programLimitExceeded = "54000"
 	lockNotAvailable     = "55P03"
 )
@@ -105,7 +106,7 @@ func (s *store) Execute(ctx context.Context, writes []sqlstate.Write, allOrNone 
 	case code == programLimitExceeded && slices.ContainsFunc(writes, func(w sqlstate.Write) bool { return len(w.Key) > maxIndexed }):
 		return nil, keyrule.Errorf("a key must have at most %d bytes with its prefix, after the server has compressed it", maxIndexed)
 	}
-	return conflicts, err
+	return conflicts, s.noteLoss(err)
 }
 
 // queue adds the statement for one write. If its condition is not met, the transaction fails if it is guarded, and

@@ -20,7 +20,8 @@ func SQLite(table string) *Schema {
 	name := func(ending string) string { return table + nameEnding + ending }
 	s := newSchema(table, name)
 	s.random, s.like = "random()", "GLOB "+keyPattern("*")
-	s.Exists = "SELECT EXISTS (SELECT 1 FROM sqlite_master WHERE type = 'trigger' AND name = '" + name("_insert") + "' COLLATE NOCASE)"
+	needed := append(s.Tables(), name("_insert"))
+	s.Exists = fmt.Sprintf("SELECT count(*) = %d FROM sqlite_master WHERE name COLLATE NOCASE IN ('%s')", len(needed), strings.Join(needed, "', '"))
 	s.fold = []Statement{{SQL: s.addToCounts(s.changes)}, {SQL: "DELETE FROM " + s.changes}, {SQL: "DELETE FROM " + s.counts + " WHERE n = 0"}}
 	s.Create = s.createTables(name, "text", "blob", " WITHOUT ROWID")
 	trigger := func(ending, event, condition string, body ...string) {
@@ -49,7 +50,11 @@ func PostgreSQL(schema, table string, json bool) *Schema {
 	qualified := func(ending string) string { return identifier(schema) + "." + name(ending) }
 	s := newSchema(identifier(schema)+"."+identifier(table), qualified)
 	s.random, s.like = "(random() * 9e15)::bigint", "LIKE "+keyPattern("%")
-	s.Exists = fmt.Sprintf("SELECT EXISTS (SELECT 1 FROM pg_trigger WHERE tgrelid = %s::regclass AND tgname = %s)", literal(s.state), literal(base+nameEnding+"_insert"))
+	s.Exists = fmt.Sprintf("SELECT (SELECT count(*) = 2 FROM pg_trigger WHERE %s::regclass IN (tgrelid, tgconstrrelid) AND tgname IN (%s, %s))",
+		literal(s.state), literal(base+nameEnding+"_insert"), literal(base+nameEnding+"_tie"))
+	for _, table := range s.Tables() {
+		s.Exists += " AND to_regclass(" + literal(table) + ") IS NOT NULL"
+	}
 	lock := fmt.Sprintf("pg_advisory_xact_lock(%d)", instanceindex.Hash(s.entries))
 	s.fold = []Statement{
 		{SQL: "SELECT " + lock},
@@ -82,6 +87,9 @@ func PostgreSQL(schema, table string, json bool) *Schema {
 	const eachRow = " FOR EACH ROW"
 	create = append(create, fmt.Sprintf("CREATE CONSTRAINT TRIGGER %s AFTER INSERT ON %s INITIALLY DEFERRED FOR EACH ROW WHEN (%s) EXECUTE PROCEDURE %s",
 		name("_insert"), s.state, s.isMetadata("new.key"), follow))
+	// This one never fires. It is dropped with the state's table, and unlike the others, a dump of only that table lacks it.
+	create = append(create, fmt.Sprintf("CREATE CONSTRAINT TRIGGER %s AFTER INSERT ON %s FROM %s FOR EACH ROW WHEN (false) EXECUTE PROCEDURE %s",
+		name("_tie"), s.build, s.state, follow))
 	trigger("_update", "UPDATE ON "+s.state+eachRow, s.isMetadata("new.key")+" AND "+unsigned, follow)
 	trigger("_delete", "DELETE ON "+s.state+eachRow, s.isMetadata("old.key"), follow)
 	trigger("_truncate", "TRUNCATE ON "+s.state, "true", follow)
@@ -89,8 +97,9 @@ func PostgreSQL(schema, table string, json bool) *Schema {
 	trigger("_move", "UPDATE ON "+s.entries+eachRow, "(old.name, old.status, old.place) IS DISTINCT FROM (new.name, new.status, new.place)", count)
 	trigger("_remove", "DELETE ON "+s.entries+eachRow, "old.app IS NOT NULL", count)
 
-	// All writes of the state wait behind a trigger that waits for its lock.
-	s.Create = []string{"DO " + literal(fmt.Sprintf("BEGIN PERFORM %s; PERFORM set_config('lock_timeout', '2s', true); IF NOT (%s) THEN %s; END IF; END",
+	// All writes of the state wait behind a trigger that waits for its lock. The limit comes first, so that the waits of
+	// several sidecars do not add up.
+	s.Create = []string{"DO " + literal(fmt.Sprintf("BEGIN PERFORM set_config('lock_timeout', '2s', true); PERFORM %s; IF NOT (%s) THEN %s; END IF; END",
 		lock, s.Exists, strings.Join(create, "; ")))}
 	return s
 }

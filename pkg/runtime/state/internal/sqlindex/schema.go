@@ -11,8 +11,8 @@ const entryColumns = "app, name, status, place, id, working, expires"
 
 // Schema has the SQL for the index of one table of state.
 type Schema struct {
-	// Exists is a query for one boolean: whether the table of the state has the triggers. Without them, what there is of
-	// the index belongs to an earlier table.
+	// Exists is a query for one boolean: whether the index has its tables, and the table of the state the triggers.
+	// Without those, what there is of the index belongs to an earlier table.
 	Exists string
 	// Create replaces the index with an empty one. The driver must run it in a transaction, and only one at a time.
 	Create []string
