@@ -37,6 +37,7 @@ func TestWorkflowRecords(t *testing.T) {
 	postgres := servers.Postgres(t)
 	t.Run("shared commits", func(t *testing.T) { testSharedCommits(t, postgres) })
 	t.Run("index on PostgreSQL", func(t *testing.T) { testIndexOnPostgreSQL(t, postgres) })
+	t.Run("dropped index on PostgreSQL", func(t *testing.T) { testDroppedIndexOnPostgreSQL(t, postgres) })
 	for name, s := range map[string]component.Spec{
 		"memory":        spec("state.in-memory", "v1", map[string]string{}),
 		"SQLite":        spec("state.sqlite", "v1", map[string]string{"connectionString": unsyncedSQLite(t), "tableName": "other"}),
@@ -57,6 +58,7 @@ func TestWorkflowRecords(t *testing.T) {
 			if indexed && name != "stand-in" && name != "PostgreSQL v2" { // these have the code of others
 				t.Run("cost of a page", func(t *testing.T) { testCostOfAPage(t, b) })
 			}
+			t.Run("copied instance", func(t *testing.T) { testCopiedInstance(t, b) })
 			t.Run("racing owners", func(t *testing.T) { testRacingOwners(t, b) })
 			seeds, counts := uint64(1), map[string]int{}
 			if name == "memory" { // it is fast enough for the rare orders of steps

@@ -76,6 +76,7 @@ func TestWorkflowIndexOnRedis(t *testing.T) {
 			}
 			require.NoError(t, s.client.Del(ctx, "app||"+workflowType+"||c||metadata").Err())
 			require.Equal(t, []string{"a", "d", "e", "f"}, s.list(record.Query{}))
+			testEvictedKey(t, s)
 		})
 	}
 }
@@ -89,4 +90,7 @@ func TestWorkflowListWithoutTheRightToSets(t *testing.T) {
 	require.NoError(t, s.records.Purge(ctx, purged))
 	require.Equal(t, []string{"b"}, s.list(record.Query{Reindex: true}))
 	require.Zero(t, s.client.Exists(ctx, workflowIndex).Val())
+
+	require.NoError(t, s.client.Do(ctx, "ACL", "SETUSER", "default", "+@set", "-scan").Err())
+	require.False(t, openIndexed(t, s.client.Options().Addr).records.Indexed(), "without SCAN, the index could never be built")
 }
