@@ -187,7 +187,7 @@ linters:
       - linters: [staticcheck]
         text: Conversation(Input|Request|Response|Result) is deprecated
       # Their function literals are the bodies of tests.
-      - path: workflow/(engine|activity)/[^/]+_test\.go$
+      - path: (workflow/(engine|activity)/[^/]+|scheduler/demand|workload/workload)_test\.go$
         linters: [thelper]
       # Their methods are the bodies of tests, which a table lists.
       - path: ^test/(clock/|brokers/raced/(login|rabbitmq_.+)_test\.go$|stores/postgresql_test\.go$)

@@ -106,14 +106,14 @@ func (c *contender) row(callers int, hasGoal bool, efforts map[string]effort) []
 
 // measure adds one turn to an effort. A median of turns would leave out rare work, such as a checkpoint.
 func (c *contender) measure(ctx context.Context, callers int, e effort) (effort, error) {
-	add := func(sign time.Duration) error {
+	add := func(sign int) error {
 		for total, processes := range map[*time.Duration][]*process{&e.engine: c.engine, &e.database: c.database, &e.app: {c.app}} {
 			for _, p := range processes {
 				cpu, err := familyCPU(p.pid())
 				if err != nil {
 					return err
 				}
-				*total += sign * cpu
+				*total += time.Duration(sign) * cpu
 			}
 		}
 		return nil

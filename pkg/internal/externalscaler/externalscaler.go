@@ -55,7 +55,7 @@ func NewServer(source Source, stopped <-chan struct{}) *grpc.Server {
 }
 
 func unary[Request, Answer any](s *scaler, name string, serve func(context.Context, *Request) (*Answer, error)) grpc.MethodDesc {
-	handle := func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) { //nolint:revive // gRPC fixes the order
+	handle := func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
 		if err := s.admit(); err != nil {
 			return nil, err
 		}

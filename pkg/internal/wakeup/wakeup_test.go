@@ -70,7 +70,7 @@ func TestOnlyAnAppThatHasOptedInAndIsWatchedWakes(t *testing.T) {
 	require.Equal(t, "orders", find("other", wakeup.Target{App: app("orders")}))
 	require.Empty(t, find("other", cart), "actors take no calls of other namespaces")
 	note, _ := stored.Load("app||shop||wake-on-call-v1")
-	require.Equal(t, `{"deleted":["cart"],"orders":["cart"]}`, note, "later releases must read this format")
+	require.JSONEq(t, `{"deleted":["cart"],"orders":["cart"]}`, note.(string), "later releases must read this format")
 
 	require.Equal(t, codes.PermissionDenied, status.Code(announce("stranger", true)))
 	require.Equal(t, codes.InvalidArgument, status.Code(announce("", true)))

@@ -26,6 +26,7 @@ func (l listed) List(context.Context, string) ([]demand.App, error) { return l.a
 
 // schedulerOf returns a scheduler that lists the apps. Without any, it is one of an earlier release.
 func schedulerOf(t *testing.T, apps ...demand.App) asleep.Scheduler {
+	t.Helper()
 	server := grpc.NewServer()
 	if len(apps) > 0 {
 		demand.RegisterAdmin(server, listed{apps: apps})

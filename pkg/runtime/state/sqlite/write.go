@@ -73,28 +73,31 @@ func (s *Store) Multi(ctx context.Context, r *state.TransactionalStateRequest) e
 
 // transact checks and encodes the requests before it waits for its turn, so that no other write waits for that.
 func (s *Store) transact(ctx context.Context, requests ...state.TransactionalStateOperation) (err error) {
-	operations := make([]operation, len(requests))
-	for i, request := range requests {
+	operations := make([]operation, 0, len(requests))
+	var entries []operation // they follow all writes, whose triggers mark them
+	for _, request := range requests {
+		var next operation
 		switch r := request.(type) {
 		case state.SetRequest:
-			operations[i], err = setOperation(&r)
+			next, err = setOperation(&r)
 		case state.DeleteRequest:
-			operations[i], err = deleteOperation(&r)
+			next, err = deleteOperation(&r)
 		default:
 			err = fmt.Errorf("unsupported operation: %s", request.Operation())
 		}
 		if err != nil {
 			return err
 		}
+		operations = append(operations, next)
 		if update := instanceindex.UpdateOf(request.GetKey(), request.GetMetadata()); update != nil {
 			entry, err := s.entryOperation(ctx, update)
 			if err != nil {
 				return err
 			}
-			operations = append(operations, entry)
+			entries = append(entries, entry)
 		}
 	}
-	return s.write(ctx, operations)
+	return s.write(ctx, append(operations, entries...))
 }
 
 // operation is one run of a prepared statement.

@@ -193,7 +193,7 @@ func (r *Runner) setReplicas(ctx context.Context, q *queue, replicas []placement
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ctx.Err() != nil {
-		return "", nil //nolint:nilerr // the queue has ended
+		return "", nil // the queue has ended
 	}
 	for _, replica := range replicas {
 		if q.feeders[replica] == nil {
