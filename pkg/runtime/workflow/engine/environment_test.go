@@ -433,6 +433,9 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 		return nil, placementclient.ErrNoHost
 	case s.replaced.Load():
 		return s.env.current.Load().Call(ctx, c)
+	case s.env.oldReplica.Load() && c.Request != nil && c.Request.Header.Get("Dapr-Workflow-Sweep") != "":
+		// An older sidecar sends nothing for an instance that has ended, so no sweep may rely on this call.
+		return new(app.Response), nil
 	}
 	c.Caller.AppID = "shop"
 	return s.Turn(ctx, &c)

@@ -162,18 +162,24 @@ func (e *Engine) sweepWorking(ctx context.Context) error {
 	var calls errgroup.Group
 	calls.SetLimit(maxRecovering)
 	listErr := e.opts.Records.Working(ctx, func(id string) {
-		calls.Go(func() error {
-			err := e.call(ctx, address{id: id, expectation: expectation{sweep: true}}, methodRecover, nil, nil)
-			if permanent.FromInstance(err) {
-				return nil
-			}
-			return err
-		})
+		calls.Go(func() error { return e.sweepInstance(ctx, id) })
 	})
 	if err := calls.Wait(); err != nil {
 		return err
 	}
 	return listErr
+}
+
+func (e *Engine) sweepInstance(ctx context.Context, id string) error {
+	if e.opts.AllSweep == nil || !e.opts.AllSweep(ctx) {
+		// The owner may be an older sidecar. Only a recovery reminder makes it send the messages of an instance that has ended.
+		return e.createReminder(ctx, e.workflowType, id, randomName(reserved.RecoveryPrefix), dueAt(e.opts.Clock.Now()))
+	}
+	err := e.call(ctx, address{id: id, expectation: expectation{sweep: true}}, methodRecover, nil, nil)
+	if permanent.FromInstance(err) {
+		return nil
+	}
+	return err
 }
 
 // serveSweep answers methodRecover for a sweep. It returns nil once the instance has a protected claim. That needs
