@@ -244,4 +244,13 @@ func testIndexOnPostgreSQL(t *testing.T, url string) { //nolint:thelper // it is
 	create(owner, "e")
 	execute("DROP TABLE " + table)
 	require.Zero(t, total(openAs("postgres")), "a new table gets a new index")
+
+	execute("DROP SCHEMA own CASCADE; CREATE ROLE lasting LOGIN; CREATE SCHEMA own AUTHORIZATION lasting")
+	lasting := openAs("lasting")
+	execute("CREATE ROLE guest LOGIN; GRANT ALL ON SCHEMA own TO guest; GRANT ALL ON ALL TABLES IN SCHEMA own TO guest; CREATE ROLE expiring LOGIN IN ROLE lasting")
+	require.False(t, openAs("guest").Indexed(), "no write may depend on the rights of a guest")
+	require.True(t, openAs("expiring").Indexed())
+	execute("REVOKE ALL ON ALL TABLES IN SCHEMA own FROM expiring; DROP ROLE expiring")
+	create(lasting, "f")
+	require.Equal(t, 1, total(lasting))
 }

@@ -51,7 +51,7 @@ func (s *store) createIndex(ctx context.Context) (err error) {
 	}
 	if !exists {
 		if err := (indexDatabase{s}).Transact(ctx, sqlindex.Statement{SQL: schema.Create[0]}); err != nil {
-			return err
+			return fmt.Errorf("create it as the owner of the table %s: %w", s.table, err)
 		}
 	}
 	const rights = "SELECT bool_and(has_table_privilege(t, p)) FROM unnest($1::text[]) t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) p"

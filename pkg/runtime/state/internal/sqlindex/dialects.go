@@ -62,9 +62,11 @@ func PostgreSQL(schema, table string, json bool) *Schema {
 		{SQL: "DELETE FROM " + s.counts + " WHERE n = 0"},
 	}
 
-	create := s.createTables(name, `text COLLATE "C"`, "bytea", "")
+	// The index belongs to the owner of the state's table. A user that expires would take the triggers' rights with it.
+	create := []string{"PERFORM set_config('role', pg_get_userbyid(relowner), true) FROM pg_class WHERE oid = " + literal(s.state) + "::regclass"}
+	create = append(create, s.createTables(name, `text COLLATE "C"`, "bytea", "")...)
 	create = append(create, "ALTER TABLE "+s.changes+" REPLICA IDENTITY FULL") // otherwise a publication of all tables forbids deletes
-	// The functions run with the rights of their creator, so that a writer of the state needs no right to the index.
+	// The functions run with the rights of that owner, so that a writer of the state needs no right to the index.
 	function := func(ending, body string) string {
 		call := qualified(ending) + "()"
 		create = append(create, "DROP FUNCTION IF EXISTS "+call+" CASCADE",
