@@ -1102,9 +1102,10 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret", "azurecloud",
 		"azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret", "cloud",
-		"concurrency", "consumerid", "contenttype", "daprfirstversion", "entraidauthmethods", "maxlenapprox", "maxretries", "maxretrybackoff",
-		"metadata", "microsoftentraidauthmethods", "priority", "queryindexname", "queuedepth", "rawpayload", "spncertificate", "spncertificatefile",
-		"spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl", "useazuread",
+		"concurrency", "consumerid", "contenttype", "daprfirstversion", "daprindexed", "entraidauthmethods", "maxlenapprox", "maxretries",
+		"maxretrybackoff", "metadata", "microsoftentraidauthmethods", "priority", "queryindexname", "queuedepth", "rawpayload", "spncertificate",
+		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "streamttl", "tenantid", "ttl",
+		"useazuread",
 	}},
 	{Type: "state.sqlite", Version: "v1", Title: "SQLite", Capabilities: []string{
 		"ETAG", "TRANSACTIONAL", "TTL",
