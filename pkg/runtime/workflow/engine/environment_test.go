@@ -244,6 +244,13 @@ func (env *environment) close() {
 	time.Sleep(time.Minute)
 }
 
+// inject sets the faults while a sidecar may be working.
+func (env *environment) inject(faults func(write int) fault) {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	env.faults = faults
+}
+
 // faultAt gives one write a fault. reached says whether there was such a write.
 func (env *environment) faultAt(at int, f fault, reached *bool) {
 	env.mu.Lock()

@@ -97,6 +97,11 @@ func (e *Engine) renewLease() (bool, error) {
 	}
 	c := &e.claims
 	c.mu.Lock()
+	if e.ctx.Err() != nil { // Close would miss this lease.
+		c.mu.Unlock()
+		e.deleteLease(e.ctx, next)
+		return false, host.ErrMoved
+	}
 	// This is zero if instances have left in the meantime, so that the old lease still causes their sweep.
 	old := c.retireLease()
 	c.lease = next

@@ -183,14 +183,14 @@ func TestACommitAfterTheSweepIsFoundByTheSecond(t *testing.T) {
 	withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
 		require.NoError(t, env.create("held", "a"))
 		paused, commit := env.current.Load(), env.nextWrite()+1
-		env.faults = func(write int) fault {
+		env.inject(func(write int) fault {
 			if write != commit {
 				return none
 			}
 			paused.pause()
 			paused.dead.Store(true) // this is its last write
 			return killedAfter
-		}
+		})
 		require.Error(t, env.raise("a", "go", 1))
 		assert.Zero(t, env.runs("7"))
 		time.Sleep(2 * time.Minute)

@@ -44,14 +44,14 @@ func TestASweepFollowsAnInstanceThatMovesOn(t *testing.T) {
 		env.hold(1)
 		env.restart()
 		second, lease := env.current.Load(), env.nextWrite()
-		env.faults = func(write int) fault {
+		env.inject(func(write int) fault {
 			if write == lease {
 				env.start()
 				second.replaced.Store(true)
 				second.Release(t.Context(), workflowType, func(string) bool { return true })
 			}
 			return none
-		}
+		})
 		time.Sleep(3 * time.Second)
 		second.Close() // It deletes its lease, which protects nothing.
 		time.Sleep(3 * time.Second)
@@ -127,7 +127,7 @@ func TestRetentionFindsASlowCommitWhoseAnswerIsLost(t *testing.T) {
 		time.Sleep(time.Second)
 		commit := env.nextWrite() + 1 // after the reminder
 		answered := time.Now().Add(5 * time.Second)
-		env.faults = func(write int) fault {
+		env.inject(func(write int) fault {
 			switch {
 			case write == commit:
 				env.current.Load().pausedUntil = answered
@@ -136,7 +136,7 @@ func TestRetentionFindsASlowCommitWhoseAnswerIsLost(t *testing.T) {
 				return refused
 			}
 			return none
-		}
+		})
 		require.NoError(t, env.raise("a", "go", 1))
 		time.Sleep(time.Minute)
 		assert.False(t, env.exists("a"))
