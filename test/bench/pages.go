@@ -108,7 +108,7 @@ func executeInPostgres(ctx context.Context, url, statement string, args ...any) 
 	if err != nil {
 		return err
 	}
-	defer db.Close(ctx) //nolint:errcheck // the statement is committed
+	defer db.Close(ctx)
 	_, err = db.Exec(ctx, statement, args...)
 	return err
 }
