@@ -201,7 +201,7 @@ bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER i
 	@.ci/deps test
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
-	$(if $(PEERS),$(RUN) ./test/bench -peers '$(PEERS)' -duration 12s)
+	$(if $(PEERS),$(RUN) ./test/bench -peers '$(PEERS)' -duration 24s)
 
 SOAK_TIME ?= 30m
 soak: build ## call two sidecars for SOAK_TIME (30m), and compare their memory at the beginning and the end
