@@ -39,6 +39,8 @@ type cluster struct {
 	hashed bool
 	// silent answers no call, and older knows nothing of slots.
 	silent, older string
+	// denying refuses all calls.
+	denying string
 
 	slots    semaphores.Set
 	calls    atomic.Int64
@@ -156,10 +158,13 @@ func (r replica) CallAt(ctx context.Context, to placementclient.Host, c host.Cal
 	c.Caller = host.Caller{AppID: "shop", Remote: true}
 	r.calls.Add(1)
 	r.mu.Lock()
-	silent, older := r.silent, r.older
+	silent, older, denying := r.silent, r.older, r.denying
 	r.mu.Unlock()
 	if to.Address == silent {
 		return nil, host.ErrNotRun
+	}
+	if to.Address == denying {
+		return nil, host.ErrDenied
 	}
 	if to.Address == older || r.name == older {
 		c.Request.Header.Del("Dapr-Workflow-Slot")

@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
 // replicaPoll is how often a queue looks for new replicas in the sidecar's copy of the placement tables.
@@ -302,6 +303,9 @@ func (r *Runner) reserveAt(ctx context.Context, f *feeder, t ticket) (bool, erro
 		return r.reserve(ctx, t)
 	}
 	answer, err := r.o.Peers.CallAt(ctx, f.replica, r.slotCall(f, findMethod, t))
+	if permanent.FromReplica(err) { // The tasks go without a reservation, and fail with the same refusal.
+		return false, nil
+	}
 	return err == nil && string(answer.Data) == yes, err
 }
 

@@ -110,6 +110,21 @@ func TestNewReplicasTakeQueuedActivities(t *testing.T) {
 	}
 }
 
+func TestQueuedActivitiesFailIfTheAppThatWakesDeniesThem(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		owner := c.runners["a"]
+		startInstances(owner, 0, 3, nil)
+		require.Zero(t, c.waiting())
+		require.True(t, owner.OnlyQueued("0"))
+
+		c.change(func() { c.denying = "b" })
+		c.limitTo("b")
+		require.Zero(t, c.waiting())
+		require.Len(t, c.results, 3)
+		assert.Contains(t, <-c.results, host.ErrDenied.Error())
+	})
+}
+
 func TestQueuedActivitiesCostNoGoroutineAndNoCall(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
 		owner := c.runners["a"]
