@@ -26,6 +26,9 @@ const (
 	maxScope  = 64
 )
 
+// ExternalPrefix begins the scheduler's keys in an etcd of the user, by default.
+const ExternalPrefix = "hyperdapr/"
+
 // CreatedNote is the note with the time at which the data was created, or recovered from one replica. The data of
 // releases without notes does not have it.
 const CreatedNote = "created"

@@ -10,14 +10,13 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
 const (
-	// ourPrefix is that of the keys which our scheduler has in an external etcd.
-	ourPrefix = "hyperdapr/"
-	pageKeys  = 500
+	pageKeys = 500
 	// maxPageSize holds pageKeys of the 1.5 MiB that etcd takes by default, in base64.
 	maxPageSize = 1 << 30
 )
@@ -43,13 +42,13 @@ func (e *etcd) export(ctx context.Context) ([]byte, error) {
 		e.token = login.Token
 	}
 	// In the user's own etcd, the jobs of a migration that was undone are still there.
-	earlier, err := e.folder(ctx, ourPrefix+"jobs")
+	earlier, err := e.folder(ctx, recovery.ExternalPrefix+"jobs")
 	if err != nil {
 		return nil, err
 	}
 	if len(earlier) > 0 {
 		return nil, fmt.Errorf("etcd also has %s of an earlier installation of this program, which would fire again; delete them with: etcdctl del --prefix %s",
-			quantity.Count(len(earlier), "job"), ourPrefix)
+			quantity.Count(len(earlier), "job"), recovery.ExternalPrefix)
 	}
 	var file struct{ Jobs, Counters map[string][]byte }
 	if file.Jobs, err = e.folder(ctx, "dapr/jobs"); err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
+	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
 )
 
@@ -25,7 +26,7 @@ const (
 	// An embedded etcd has the names of Dapr's keys, for the tools that count them. An etcd of the user may hold
 	// Dapr's own jobs under these names.
 	embeddedPrefix = "dapr/"
-	externalPrefix = "hyperdapr/"
+	externalPrefix = recovery.ExternalPrefix
 
 	minQuota = 1 << 20
 )
