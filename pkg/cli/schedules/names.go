@@ -26,13 +26,11 @@ func Name(k schedulerapi.Key) string {
 	if k.ActorType == "" {
 		return App + "/" + k.AppID + "/" + k.Name
 	}
-	if rest, ok := strings.CutPrefix(k.ActorType, reserved.NamespacePrefix(k.Namespace)); ok {
-		if app, ok := strings.CutSuffix(rest, "."+Workflow); ok {
-			return Workflow + "/" + app + "/" + k.ActorID + "/" + k.Name
-		}
-		if app, ok := strings.CutSuffix(rest, "."+Activity); ok && k.Name == activityReminder {
-			return Activity + "/" + app + "/" + k.ActorID
-		}
+	switch app, kind, _ := reserved.Split(k.Namespace, k.ActorType); {
+	case kind == Workflow:
+		return Workflow + "/" + app + "/" + k.ActorID + "/" + k.Name
+	case kind == Activity && k.Name == activityReminder:
+		return Activity + "/" + app + "/" + k.ActorID
 	}
 	return Actor + "/" + k.ActorType + "/" + k.ActorID + "/" + k.Name
 }

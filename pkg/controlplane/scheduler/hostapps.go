@@ -54,8 +54,8 @@ func (e *engine) appOf(r *route, parts schedulerapi.Key, cause string) appKey {
 	id := cause
 	if parts.ActorType == "" {
 		id = parts.AppID
-	} else if rest, ok := strings.CutPrefix(parts.ActorType, reserved.NamespacePrefix(parts.Namespace)); ok {
-		id, _, _ = strings.Cut(rest, ".")
+	} else if owner, _, ok := reserved.Split(parts.Namespace, parts.ActorType); ok {
+		id = owner
 	} else if host, ok := e.hostApps.ids[parts.Namespace][r.key]; ok {
 		id = host
 	}

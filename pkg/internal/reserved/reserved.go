@@ -32,3 +32,15 @@ func AppPrefix(namespace, appID string) string { return NamespacePrefix(namespac
 func ActorType(namespace, appID, kind string) string {
 	return Prefix + namespace + "." + appID + "." + kind
 }
+
+// Split is the reverse of ActorType. ok is false unless the type is a reserved one of the namespace.
+func Split(namespace, actorType string) (appID, kind string, ok bool) {
+	rest, ok := strings.CutPrefix(actorType, NamespacePrefix(namespace))
+	if !ok {
+		return "", "", false
+	}
+	if dot := strings.LastIndexByte(rest, '.'); dot >= 0 {
+		return rest[:dot], rest[dot+1:], true
+	}
+	return rest, "", true
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -47,8 +46,7 @@ func (w countedWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReq
 
 // otherAppOf returns the app that has one of the types of workflows, or "" if that is this one.
 func (b *Block) otherAppOf(actorType string) string {
-	appAndKind := strings.TrimPrefix(actorType, reserved.NamespacePrefix(b.o.Namespace))
-	appID := appAndKind[:max(strings.LastIndexByte(appAndKind, '.'), 0)]
+	appID, _, _ := reserved.Split(b.o.Namespace, actorType)
 	if appID == b.o.AppID {
 		return ""
 	}

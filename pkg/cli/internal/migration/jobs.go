@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -94,8 +93,8 @@ func parseJobs(export []byte) (jobs schedules.Backup, withWorkflows []string, er
 		return jobs, nil, err
 	}
 	jobs.Records = slices.DeleteFunc(jobs.Records, func(r schedulerapi.Record) bool {
-		rest, ofEngine := strings.CutPrefix(r.Key.ActorType, reserved.NamespacePrefix(r.Key.Namespace))
-		if app, kind, _ := strings.Cut(rest, "."); ofEngine && kind != reserved.Retentioner {
+		app, kind, ofEngine := reserved.Split(r.Key.Namespace, r.Key.ActorType)
+		if ofEngine && kind != reserved.Retentioner {
 			withWorkflows = append(withWorkflows, r.Key.Namespace+"/"+app)
 		}
 		return ofEngine

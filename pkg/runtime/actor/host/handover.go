@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
@@ -20,7 +21,7 @@ import (
 
 // handoverType is the actor type in the messages of a handover. No sidecar hosts it, so one that does not know these
 // messages refuses them. Its actors are then deactivated within the round.
-const handoverType = "dapr.internal.handover"
+const handoverType = reserved.Prefix + "handover"
 
 // The methods of handoverType.
 const (

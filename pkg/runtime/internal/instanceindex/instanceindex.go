@@ -13,6 +13,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 )
 
 const (
@@ -74,7 +76,7 @@ func UpdateOf(key string, metadata map[string]string) *Update {
 // Split returns the parts of the key of an instance's metadata. ok is false for other keys.
 func Split(key string) (prefix, id string, ok bool) {
 	parts := strings.SplitAfterN(key, "||", 3)
-	if len(parts) < 3 || !strings.HasPrefix(parts[1], "dapr.internal.") {
+	if len(parts) < 3 || !reserved.Is(parts[1]) {
 		return "", "", false
 	}
 	id, ok = strings.CutSuffix(parts[2], Suffix)
