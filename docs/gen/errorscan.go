@@ -16,7 +16,7 @@ import (
 const (
 	apiErrorPackage = "pkg/apierror"
 	// joinProtocol has the codes between the command line and a sidecar, which no app sees.
-	joinProtocol = "pkg/internal/joinapi"
+	joinProtocol = "pkg/internal/protocol/joinapi"
 )
 
 var upperName = regexp.MustCompile(`^[A-Z][A-Z0-9_]*$`)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/variables"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/envsubst"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
@@ -39,7 +39,7 @@ func LoadConfigurationWith(lookupEnv func(string) (string, bool), files ...strin
 			continue
 		}
 		if lookupEnv != nil {
-			data = variables.Insert(data, lookupEnv)
+			data = envsubst.Insert(data, lookupEnv)
 		}
 		errs = append(errs, merged.merge(file, data))
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/lifecycletype"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/lifecycletype"
 )
 
 // validateWorkflow reports mistakes in the values for workflows, and removes those that have no effect.

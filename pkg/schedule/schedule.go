@@ -9,7 +9,7 @@ import (
 
 	"github.com/dapr/kit/cron"
 
-	"github.com/hyperdapr/dapr/pkg/internal/cronzone"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/cronzone"
 )
 
 const every = "@every "

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/excerpt"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 )
 
 // The routes of a sidecar that say what has happened, and what it has.
@@ -127,7 +127,7 @@ func (m *Mode) RecordCall(c Call, body []byte) {
 	c.From, c.To = cmp.Or(c.From, m.self.AppID), cmp.Or(c.To, m.self.AppID)
 	m.world.noteURL(&c)
 	var cut bool
-	c.Body, c.BodyBase64, cut = excerpt.Of(body, MaxContent)
+	c.Body, c.BodyBase64, cut = mockapi.Excerpt(body, MaxContent)
 	c.Truncated = c.Truncated || cut
 	m.calls.add(c, len(c.To)+len(c.ActorID)+len(c.Workflow)+len(c.Verb)+len(c.Method)+len(c.Query)+len(c.Body)+len(c.BodyBase64)+len(c.Error))
 }

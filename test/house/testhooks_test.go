@@ -15,7 +15,7 @@ func TestBlocksKnowOnlyTheHooks(t *testing.T) {
 	checked := 0
 	sources(t, func(path string, fset *token.FileSet, file *ast.File) {
 		name, ok := strings.CutPrefix(path, "pkg/runtime/")
-		if !ok || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "sidecar/") || strings.HasPrefix(name, "internal/testhooks/") {
+		if !ok || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, "sidecar/") || strings.HasPrefix(name, "internal/daprtest/testhooks/") {
 			return
 		}
 		checked++

@@ -66,7 +66,7 @@ func fields(m *machine) (all []string) {
 		if path.Dir(folder) == "pkg/cli/standalone" { // the first release has them in one package
 			folder = path.Dir(folder)
 		}
-		if folder == "pkg/internal/jobexport" { // the releases have the export's format in the CLI
+		if path.Base(folder) == "jobexport" { // the releases have the export's format in the CLI
 			folder = "pkg/cli/schedules"
 		}
 		for _, i := range file.Imports {

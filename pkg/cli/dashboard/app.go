@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/control"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/appcontrol"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 )
 
@@ -114,7 +114,7 @@ func planRestart(r *request) (plan, error) {
 	p := plan{
 		Title: "Restart " + id, Warning: "The app restarts and loses its in-memory data.", Command: r.Command("restart", id),
 		run: func(ctx context.Context) (outcome, error) {
-			return done, control.Restart(ctx, r.Source, id)
+			return done, appcontrol.Restart(ctx, r.Source, id)
 		},
 	}
 	if r.Source.InCluster() {
@@ -132,7 +132,7 @@ func planStop(r *request) (plan, error) {
 		Title: "Stop " + id, Warning: "The app finishes its in-flight work and stops with its sidecar. Calls to it fail until you start it again.",
 		Command: r.Command("stop", id),
 		run: func(ctx context.Context) (outcome, error) {
-			return outcome{Message: id + " stopped."}, control.Stop(ctx, r.Source, id)
+			return outcome{Message: id + " stopped."}, appcontrol.Stop(ctx, r.Source, id)
 		},
 	}, nil
 }

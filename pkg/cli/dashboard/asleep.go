@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 )
 
 // demandEvery is the shortest time between two questions to the scheduler, each of which opens a tunnel.
@@ -15,7 +15,7 @@ const demandEvery = 4 * time.Second
 
 // sleepers are the apps of a namespace that are scaled to zero.
 type sleepers struct {
-	apps []asleep.App
+	apps []scaledtozero.App
 	// unknown says why they have no demand, or is nil.
 	unknown error
 }
@@ -28,7 +28,7 @@ func (r *request) sleepers(ctx context.Context, running []traffic.App) sleepers 
 	}
 	recent, err := r.state().sleepers.get(ctx, demandEvery, func(ctx context.Context) sleepers {
 		s := sleepers{apps: slices.Clone(apps)}
-		s.unknown = asleep.AddDemand(ctx, s.apps, r.Source.Namespace, r.Source.Scheduler)
+		s.unknown = scaledtozero.AddDemand(ctx, s.apps, r.Source.Namespace, r.Source.Scheduler)
 		return s
 	})
 	if err != nil {
@@ -42,8 +42,8 @@ func (r *request) sleepers(ctx context.Context, running []traffic.App) sleepers 
 	return sleepers{apps, recent.unknown}
 }
 
-func (s sleepers) find(id string) (a asleep.App, ok bool) {
-	i := slices.IndexFunc(s.apps, func(a asleep.App) bool { return a.ID == id })
+func (s sleepers) find(id string) (a scaledtozero.App, ok bool) {
+	i := slices.IndexFunc(s.apps, func(a scaledtozero.App) bool { return a.ID == id })
 	if i < 0 {
 		return a, false
 	}
@@ -59,7 +59,7 @@ func (r *request) asleepNotice(ctx context.Context, id string) *notice {
 	}
 	return &notice{
 		Icon: "pause", Title: id + " is asleep", Command: a.ScaleCommand(),
-		Text: attention.Asleep(a, s.unknown, time.Now()).Health.Why + " The command starts a replica. " + asleep.WithKEDA + ".",
+		Text: attention.Asleep(a, s.unknown, time.Now()).Health.Why + " The command starts a replica. " + scaledtozero.WithKEDA + ".",
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
@@ -43,7 +43,7 @@ func TestANamespaceWhoseAppsSleep(t *testing.T) {
 func TestASleepingAppNeedsAttentionOnlyIfItsWorkWaits(t *testing.T) {
 	now := time.Now()
 	for waited, label := range map[time.Duration]string{time.Second: "Asleep", time.Hour: "Not waking"} {
-		row := attention.Asleep(asleep.App{ID: "mail", Demand: &asleep.Demand{Due: 1, Since: now.Add(-waited)}}, nil, now)
+		row := attention.Asleep(scaledtozero.App{ID: "mail", Demand: &scaledtozero.Demand{Due: 1, Since: now.Add(-waited)}}, nil, now)
 		assert.Equal(t, label, row.Health.Label)
 		items, _ := attention.OfApps([]appRow{row})
 		assert.Equal(t, label == "Not waking", len(items) > 0)

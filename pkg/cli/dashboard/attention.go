@@ -7,7 +7,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 )
 
 const (

@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/absent"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
-	"github.com/hyperdapr/dapr/pkg/internal/introspection"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/eventually"
 )
@@ -58,8 +58,8 @@ dapr_runtime_service_invocation_endpoint_total{endpoint="bureau",status="503"} 3
 				{"pubsub":"p","topic":"u","deadLetterTopic":"e","problem":"the broker is down"}]}`)
 		}
 	})
-	for _, a := range []absent.App{{ID: "mail", ExitCode: 3}, {ID: "late", WaitsFor: []string{"db"}}, {ID: "migration"}, {ID: "foreign", Namespace: "north", Stopped: true}} {
-		_, withdraw, err := absent.Announce(t.Context(), s.source.Layout.Instances(), a)
+	for _, a := range []inactiveapps.App{{ID: "mail", ExitCode: 3}, {ID: "late", WaitsFor: []string{"db"}}, {ID: "migration"}, {ID: "foreign", Namespace: "north", Stopped: true}} {
+		_, withdraw, err := inactiveapps.Announce(t.Context(), s.source.Layout.Instances(), a)
 		require.NoError(t, err)
 		t.Cleanup(withdraw)
 	}

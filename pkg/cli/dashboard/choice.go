@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"html/template"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/delayedevents"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/delayedevents"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/topicapi"

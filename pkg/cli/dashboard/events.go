@@ -9,7 +9,7 @@ import (
 	"html/template"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/topics"
 	"github.com/hyperdapr/dapr/pkg/instances"

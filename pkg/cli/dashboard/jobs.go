@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/control"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/appcontrol"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -46,7 +46,7 @@ func newJob(j schedules.Job) job {
 	case schedules.App:
 		row.Icon, row.Owner, row.Link = "app", key.AppID, link("app", "id", key.AppID)
 	case schedules.Event:
-		pubsub, topic := delayed.TopicOf(key.ActorID)
+		pubsub, topic := delayedevent.TopicOf(key.ActorID)
 		row.Icon, row.Owner, row.Link = "events", app+" / "+topic, link("events", "pubsub", pubsub, "topic", topic, "of", attention.OfDelayed)
 		row.Delayed = true
 	case schedules.Actor:
@@ -96,7 +96,7 @@ func loadReminders(ctx context.Context, r *request) (any, error) {
 }
 
 func (r *request) jobs(ctx context.Context, prefixes []string, token string) (l jobList, err error) {
-	s, stop, err := control.Scheduler(ctx, r.Source, func(text string) { l.Notes = append(l.Notes, text) })
+	s, stop, err := appcontrol.Scheduler(ctx, r.Source, func(text string) { l.Notes = append(l.Notes, text) })
 	if err != nil {
 		return l, err
 	}
@@ -120,7 +120,7 @@ func planDeleteJob(r *request) (plan, error) {
 		p.Warning = "The delayed event will never be published."
 	}
 	p.run = func(ctx context.Context) (outcome, error) {
-		s, stop, err := control.Scheduler(ctx, r.Source, func(string) {})
+		s, stop, err := appcontrol.Scheduler(ctx, r.Source, func(string) {})
 		if err != nil {
 			return outcome{}, err
 		}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 )
 
@@ -120,7 +120,7 @@ func followLog(ctx context.Context, r *request, send func(any)) error {
 }
 
 func noLogs(err error) error {
-	if sleeping, ok := errors.AsType[*asleep.Error](err); ok {
+	if sleeping, ok := errors.AsType[*scaledtozero.Error](err); ok {
 		return &notice{Icon: "logs", Title: "No logs", Text: "The logs of " + sleeping.App.ID + " appear here when it wakes."}
 	}
 	return &notice{Icon: "logs", Title: "No logs", Text: `Logs exist only for pods and for apps started with "dapr run" (` + err.Error() + ")."}

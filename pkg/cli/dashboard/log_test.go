@@ -19,7 +19,7 @@ import (
 	clientset "k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
 )
 
 // logLine is a line with the methods that its template needs.

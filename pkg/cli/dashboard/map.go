@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
 )
 
 func TestMessagesAreMasked(t *testing.T) {

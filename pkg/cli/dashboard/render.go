@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -35,8 +35,8 @@ func (s *Server) parseTemplates() {
 		"link": link, "logAt": logAt, "text": printable.Line, "count": quantity.Count, "number": number, "duration": duration, "version": version.Version,
 		"icon": icon, "mask": credential.Mask, "json": formatted, "rate": perSecond, "health": attention.HealthOf,
 		"int": func(n int64) int { return int(n) },
-		"target": func(path string) routetarget.Target {
-			t, _ := routetarget.Parse(path) // a path of the app has no Kind
+		"target": func(path string) eventrule.Target {
+			t, _ := eventrule.ParseTarget(path) // a path of the app has no Kind
 			return t
 		},
 		"list":    func(items ...string) []string { return items },

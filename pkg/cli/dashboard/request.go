@@ -17,8 +17,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/attention"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/control"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/appcontrol"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -193,7 +193,7 @@ func (r *request) notRunning(ctx context.Context, id string) *notice {
 	}
 	n := r.noApps()
 	n.Title = id + " is not running"
-	if a, ok := control.Absent(r.Source, id); ok {
+	if a, ok := appcontrol.Absent(r.Source, id); ok {
 		h := attention.HealthOfAbsent(a)
 		n.Text, n.Command = h.Label+". "+h.Why, ""
 		if len(a.WaitsFor) == 0 {

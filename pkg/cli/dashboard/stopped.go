@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/control"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/appcontrol"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 )
 
@@ -47,12 +47,12 @@ func planAppStart(r *request) (plan, error) {
 		return plan{}, errors.New("in a cluster, Kubernetes starts apps: use kubectl")
 	}
 	id := r.Get("id")
-	a, ok := control.Absent(r.Source, id)
+	a, ok := appcontrol.Absent(r.Source, id)
 	if !ok || len(a.WaitsFor) > 0 {
 		return plan{}, fmt.Errorf(`%s is not a stopped app of a run file that still runs: start it with "dapr run"`, id)
 	}
 	p := plan{Title: "Start " + id, run: func(ctx context.Context) (outcome, error) {
-		return outcome{Message: id + " started."}, control.Start(ctx, r.Source, a)
+		return outcome{Message: id + " started."}, appcontrol.Start(ctx, r.Source, a)
 	}}
 	if a.RunFile != apps.StandardInput {
 		p.Command = r.PlainCommand("run", "-f", a.RunFile, id)

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tracetree"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/credential"
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/internal/genai"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/logsearch"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tracetree"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 	"github.com/hyperdapr/dapr/pkg/quantity"
@@ -79,7 +79,7 @@ func (s *snapshot) sidecarNotReady(ctx context.Context, pod *corev1.Pod) (Findin
 
 // checkStorage checks that the services of the control plane have their volumes.
 func checkStorage(ctx context.Context, s *snapshot) ([]Finding, error) {
-	sets, err := s.Client.Clientset.AppsV1().StatefulSets(s.namespace).List(ctx, metav1.ListOptions{LabelSelector: chartlabel.ControlPlane})
+	sets, err := s.Client.Clientset.AppsV1().StatefulSets(s.namespace).List(ctx, metav1.ListOptions{LabelSelector: installation.ControlPlaneSelector})
 	if err != nil {
 		return nil, fmt.Errorf("list stateful sets: %w", err)
 	}

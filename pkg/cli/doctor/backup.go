@@ -10,8 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/scrape"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/scrape"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 

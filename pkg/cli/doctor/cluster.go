@@ -14,9 +14,9 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
@@ -56,7 +56,7 @@ type snapshot struct {
 	// metricsOf returns the page of metrics at a pod's port.
 	metricsOf func(ctx context.Context, pod *corev1.Pod, port int) (string, error)
 	// scheduler connects to the scheduler of the control plane.
-	scheduler asleep.Scheduler
+	scheduler scaledtozero.Scheduler
 }
 
 // clusterChecks are the checks of a cluster. Each may depend on those before it.
@@ -203,7 +203,7 @@ func checkControlPlane(ctx context.Context, s *snapshot) ([]Finding, error) {
 		found = append(found, warn("control planes run in the namespaces %s", few(namespaces)).
 			effect("they add sidecars to the same pods; only the first is checked here").fix("dapr uninstall -k -n NAMESPACE, for those that are not wanted"))
 	}
-	workloads, err := s.Client.Workloads(ctx, s.namespace, chartlabel.ControlPlane)
+	workloads, err := s.Client.Workloads(ctx, s.namespace, installation.ControlPlaneSelector)
 	if err != nil {
 		return found, err
 	}

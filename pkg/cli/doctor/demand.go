@@ -7,15 +7,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
 // checkDemand names the apps that are scaled to zero, and warns of those that their work does not wake.
 func checkDemand(ctx context.Context, s *snapshot) ([]Finding, error) {
-	apps, err := asleep.List(ctx, s.Client.Clientset.AppsV1(), s.only, func(namespace, id string) bool {
+	apps, err := scaledtozero.List(ctx, s.Client.Clientset.AppsV1(), s.only, func(namespace, id string) bool {
 		return slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool {
 			if pod.Namespace != namespace {
 				return false
@@ -32,7 +32,7 @@ func checkDemand(ctx context.Context, s *snapshot) ([]Finding, error) {
 	case len(apps) == 0:
 		return []Finding{okay("no app is scaled to zero")}, nil
 	}
-	unknown := asleep.AddDemand(ctx, apps, s.only, s.scheduler)
+	unknown := scaledtozero.AddDemand(ctx, apps, s.only, s.scheduler)
 
 	var found []Finding
 	var resting []string

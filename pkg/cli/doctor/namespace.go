@@ -3,7 +3,7 @@ package doctor
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/procinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/procinfo"
 	"github.com/hyperdapr/dapr/pkg/instances"
 	"github.com/hyperdapr/dapr/pkg/system/unixsocket"
 )

@@ -17,9 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/buildtag"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/imagecopy"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/released"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
@@ -42,11 +41,11 @@ type imageSource struct {
 }
 
 func newImageSource(cluster *kubernetes.Client) imageSource {
-	s := imageSource{cluster: cluster.Clientset, pinned: released.Image(), own: released.Architectures()}
+	s := imageSource{cluster: cluster.Clientset, pinned: imagetag.ReleasedImage(), own: imagetag.ReleasedArchitectures()}
 	if s.pinned == "" && len(embed.LinuxPayloads()) < 2 {
 		s.own = []string{runtime.GOARCH}
 	}
-	if tag := buildtag.Of(version.Version(), version.Commit(), embed.LinuxPayloads()); tag != version.Version() {
+	if tag := imagetag.Of(version.Version(), version.Commit(), embed.LinuxPayloads()); tag != version.Version() {
 		s.build, s.commit = tag, version.Commit()
 	}
 	return s

@@ -16,8 +16,7 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/foreign"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
@@ -30,7 +29,7 @@ const (
 	// release is the name of the Helm release.
 	release = "dapr"
 	// selector finds the Deployments and StatefulSets of the release.
-	selector = chartlabel.ControlPlane + ",app.kubernetes.io/instance=" + release
+	selector = installation.ControlPlaneSelector + ",app.kubernetes.io/instance=" + release
 	// undoTimeout bounds the undoing of a failed operation, whose own time may be over.
 	undoTimeout = 2 * time.Minute
 )
@@ -154,7 +153,7 @@ func (c *ControlPlane) refuseDapr(ctx context.Context, namespace string, everywh
 	if c.images.cluster == nil {
 		return nil
 	}
-	return foreign.Refuse(ctx, c.images.cluster, namespace, everywhere)
+	return installation.RefuseForeign(ctx, c.images.cluster, namespace, everywhere)
 }
 
 // installed returns the newest revision of the release in every namespace that has one.

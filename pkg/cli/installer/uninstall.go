@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/foreign"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
@@ -57,7 +57,7 @@ func (c *ControlPlane) PlanUninstall(ctx context.Context, o UninstallOptions) (*
 	if _, err := c.Cluster.ServerVersion(ctx); err != nil {
 		return nil, err
 	}
-	if err := c.refuseDapr(ctx, o.Namespace, false); errors.Is(err, foreign.ErrUnfinished) {
+	if err := c.refuseDapr(ctx, o.Namespace, false); errors.Is(err, installation.ErrUnfinishedMigration) {
 		return nil, err
 	}
 	r := &UninstallPlan{Namespace: o.Namespace, options: o}

@@ -12,8 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -150,7 +150,7 @@ func (c *Client) FindApp(ctx context.Context, namespace, id, pod string) (App, e
 		pods = append(pods, app.Pod)
 	}
 	if len(pods) == 0 && id != "" {
-		if err := asleep.Refuse(ctx, c.Clientset.AppsV1(), namespace, id); err != nil {
+		if err := scaledtozero.Refuse(ctx, c.Clientset.AppsV1(), namespace, id); err != nil {
 			return App{}, err
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes/managedby"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/printable"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
@@ -54,7 +54,7 @@ func Connect(o Options) (*Client, error) {
 	// an error of its own when a deadline is near.
 	t.config.QPS = -1
 	t.config.WarningHandlerWithContext = warnings{o.Warn}
-	t.config.Dial = silence.Dialer(requestTimeout).DialContext
+	t.config.Dial = deadpeer.Dialer(requestTimeout).DialContext
 	shared := sharingConnections(t.config)
 	set, err := clientset.NewForConfig(shared)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/buildtag"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
 	build "github.com/hyperdapr/dapr/pkg/version"
 )
 
@@ -81,7 +81,7 @@ func (c *Client) ControlPlane(ctx context.Context) ([]Service, error) {
 func (c *Client) withoutPods(ctx context.Context, running []Service) []Service {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	deployments, err := c.Clientset.AppsV1().Deployments("").List(ctx, metav1.ListOptions{LabelSelector: chartlabel.ControlPlane})
+	deployments, err := c.Clientset.AppsV1().Deployments("").List(ctx, metav1.ListOptions{LabelSelector: installation.ControlPlaneSelector})
 	if err != nil {
 		return nil
 	}
@@ -200,7 +200,7 @@ func tagOf(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	name := image[strings.LastIndex(image, "/")+1:] // a registry's port has a colon too
 	_, tag, _ := strings.Cut(name, ":")
-	return buildtag.Version(tag)
+	return imagetag.Version(tag)
 }
 
 // Versions returns the distinct versions of the services, sorted. An unfinished upgrade

@@ -14,9 +14,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 const (
@@ -65,7 +65,7 @@ func (c *Client) FollowSidecars(ctx context.Context, namespace, id string, out i
 				}
 				end := time.Now()
 				if errors.Is(err, syscall.ETIMEDOUT) { // nothing has arrived since the silence began
-					end = end.Add(-silence.Limit)
+					end = end.Add(-deadpeer.Limit)
 				}
 				ends.Store(container, end)
 				return nil

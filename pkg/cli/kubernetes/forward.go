@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
 

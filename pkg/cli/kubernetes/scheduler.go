@@ -13,7 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 )
 
 // schedulerAdminPort serves schedulerapi.Admin, and only the pod itself can reach it.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
-	"github.com/hyperdapr/dapr/pkg/internal/variables"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/envsubst"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
@@ -188,7 +188,7 @@ func (c *checker) readConfiguration(f *file, env []string) {
 	}
 	f.done = true
 	c.result.Files++
-	config, err := resource.LoadConfigurationWith(variables.In(c.env, f.env), f.path)
+	config, err := resource.LoadConfigurationWith(envsubst.In(c.env, f.env), f.path)
 	if c.add(f.path, err); config != nil {
 		c.resources = append(c.resources, config)
 	}
@@ -198,7 +198,7 @@ func (c *checker) readConfiguration(f *file, env []string) {
 func (c *checker) text(f *file) ([]byte, error) {
 	text, err := textfile.Read(f.path)
 	if hasConfiguration.Match(text) {
-		text = variables.Insert(text, variables.In(c.env, f.env))
+		text = envsubst.Insert(text, envsubst.In(c.env, f.env))
 	}
 	return text, err
 }

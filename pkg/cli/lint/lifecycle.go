@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/eventrule"
-	"github.com/hyperdapr/dapr/pkg/internal/lifecycletype"
-	"github.com/hyperdapr/dapr/pkg/internal/topicscope"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/topicscope"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/lifecycletype"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/internal/resolvers"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -155,7 +155,7 @@ func (c *checker) checkResource(r resource.Resource) {
 }
 
 func (c *checker) checkResolver(h *resource.Header, name string) {
-	known := resolvers.Names()
+	known := resolvernames.Names()
 	isVariable := strings.Contains(name, "$") // the sidecar's environment may set it
 	if name != "" && !isVariable && !slices.Contains(known, strings.ToLower(name)) {
 		c.problem(h, "spec.nameResolution.component", "no name resolution %q; use one of %s", name, strings.Join(known, ", "))

@@ -8,8 +8,7 @@ import (
 
 	kitstrings "github.com/dapr/kit/strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/eventrule"
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -29,7 +28,7 @@ func (c *checker) checkSubscription(s *resource.Subscription) {
 		}
 		field := at + string(compiled.Target.Kind)
 		anyTarget = cmp.Or(anyTarget, field)
-		if compiled.Target.Kind != routetarget.InvokeActor {
+		if compiled.Target.Kind != eventrule.InvokeActor {
 			workflow = cmp.Or(workflow, field)
 		}
 		if compiled.ID != nil || compiled.Input != nil {

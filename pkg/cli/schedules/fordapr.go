@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -33,7 +33,7 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 		if err != nil {
 			return 0, explain(err)
 		}
-		if appID, ok := delayed.AppOf(r.Key); ok {
+		if appID, ok := delayedevent.AppOf(r.Key); ok {
 			events[schedulerapi.Key{Namespace: r.Key.Namespace, AppID: appID, ActorType: r.Key.ActorType, ActorID: r.Key.ActorID}]++
 		}
 		if strings.HasPrefix(r.Key.ActorType, reserved.NamespacePrefix(r.Key.Namespace)) {
@@ -49,7 +49,7 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 		}
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(events), func(a, b schedulerapi.Key) int { return strings.Compare(a.String(), b.String()) }) {
-		pubsub, topic := delayed.TopicOf(key.ActorID)
+		pubsub, topic := delayedevent.TopicOf(key.ActorID)
 		s.warn(fmt.Sprintf("Left out: the delayed events of the app %q in namespace %q for the topic %q of %q (%d); Dapr would never publish them",
 			key.AppID, key.Namespace, topic, pubsub, events[key]))
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -57,7 +57,7 @@ func ParseName(namespace, name string) (schedulerapi.Key, error) {
 	case kind == Workflow && last >= 3:
 		key.ActorType, key.ActorID, key.Name = reserved.ActorType(namespace, parts[1], Workflow), strings.Join(parts[2:last], "/"), parts[last]
 	case kind == Event && last == 4:
-		key.ActorType, key.ActorID, key.Name = delayed.ActorType(namespace, parts[1]), parts[2]+"/"+parts[3], parts[4]
+		key.ActorType, key.ActorID, key.Name = delayedevent.ActorType(namespace, parts[1]), parts[2]+"/"+parts[3], parts[4]
 	case kind == Activity && last >= 2:
 		key.ActorType, key.ActorID, key.Name = reserved.ActorType(namespace, parts[1], Activity), strings.Join(parts[2:], "/"), activityReminder
 	default:
@@ -88,9 +88,9 @@ func Prefixes(namespace, filter string) ([]string, error) {
 	case kind == Actor && (len(rest) == 1 || len(rest) == 2):
 		return []string{prefix(schedulerapi.Reminder, rest...)}, nil
 	case kind == Event && len(rest) == 1:
-		return []string{prefix(schedulerapi.Reminder, delayed.ActorType(namespace, rest[0]))}, nil
+		return []string{prefix(schedulerapi.Reminder, delayedevent.ActorType(namespace, rest[0]))}, nil
 	case kind == Workflow && len(rest) == 0:
-		return []string{delayed.ReservedPrefix(namespace)}, nil
+		return []string{delayedevent.ReservedPrefix(namespace)}, nil
 	case kind == Workflow && len(rest) <= 2:
 		workflows := prefix(schedulerapi.Reminder, append([]string{reserved.ActorType(namespace, rest[0], Workflow)}, rest[1:]...)...)
 		activities := prefix(schedulerapi.Reminder, reserved.ActorType(namespace, rest[0], Activity))
@@ -108,15 +108,15 @@ func (s Scheduler) sparingEvents(ctx context.Context, prefixes []string) ([]stri
 		return prefixes, nil
 	}
 	key, _ := schedulerapi.ParseKey(prefixes[0] + schedulerapi.Separator + schedulerapi.Separator) // only its namespace matters
-	if prefixes[0] != delayed.ReservedPrefix(key.Namespace) {
+	if prefixes[0] != delayedevent.ReservedPrefix(key.Namespace) {
 		return prefixes, nil
 	}
-	types, err := delayed.ReservedTypes(ctx, s.admin, key.Namespace)
-	if !slices.ContainsFunc(types, delayed.Is) {
+	types, err := delayedevent.ReservedTypes(ctx, s.admin, key.Namespace)
+	if !slices.ContainsFunc(types, delayedevent.Is) {
 		return prefixes, explain(err)
 	}
 	var narrow []string
-	for _, t := range slices.DeleteFunc(types, delayed.Is) {
+	for _, t := range slices.DeleteFunc(types, delayedevent.Is) {
 		narrow = append(narrow, schedulerapi.Prefix(schedulerapi.Reminder, key.Namespace, t.ActorType))
 	}
 	return narrow, nil

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -167,8 +167,8 @@ func (s Scheduler) Page(ctx context.Context, prefixes []string, token string, li
 		after = page.Next
 		for _, r := range page.Records {
 			ofType := schedulerapi.Prefix(schedulerapi.Reminder, r.Key.Namespace, r.Key.ActorType)
-			if delayed.Is(r.Key) && !strings.HasPrefix(prefixes[i], ofType) {
-				after = delayed.AfterType(r.Key)
+			if delayedevent.Is(r.Key) && !strings.HasPrefix(prefixes[i], ofType) {
+				after = delayedevent.AfterType(r.Key)
 				break
 			}
 			jobs = append(jobs, jobOf(r))

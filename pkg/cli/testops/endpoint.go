@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 )
 
 // isEndpoint reports whether a sidecar has an HTTPEndpoint with the name. Calls and faults treat it like an app.

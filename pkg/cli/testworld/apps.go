@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"

@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/recording"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/recording"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"

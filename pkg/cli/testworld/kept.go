@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/procinfo"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/procinfo"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 )
 

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/recording"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/redact"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/recording"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/redact"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/secretsfile"
 )

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
-	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 )

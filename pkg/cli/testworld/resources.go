@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/local"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/internal/variables"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/envsubst"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -112,7 +112,7 @@ func (r *resources) applyConfiguration(app *runner.RunOptions, all []resource.Re
 	config := resource.NewConfiguration()
 	if app.Config != "" {
 		var err error
-		config, err = resource.LoadConfigurationWith(variables.In(app.Env, app.Isolation.Env), app.Config)
+		config, err = resource.LoadConfigurationWith(envsubst.In(app.Env, app.Isolation.Env), app.Config)
 		if err != nil {
 			return nil, err
 		}

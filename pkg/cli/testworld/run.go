@@ -7,7 +7,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/recording"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/recording"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )

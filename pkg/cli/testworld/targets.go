@@ -3,14 +3,14 @@ package testworld
 import (
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
 // dropUnscopedTargets takes the Subscriptions with targets from a sidecar, unless their scopes name it. The command's own
 // sidecar borrows the resources of an app, and would deliver each of its events a second time.
 func (r *resources) dropUnscopedTargets(appID string) {
-	hasTarget := func(rule resource.Rule) bool { return len(routetarget.Of(rule)) > 0 }
+	hasTarget := func(rule resource.Rule) bool { return len(eventrule.TargetOf(rule)) > 0 }
 	r.byApp[appID] = slices.DeleteFunc(r.byApp[appID], func(one resource.Resource) bool {
 		s, ok := one.(*resource.Subscription)
 		return ok && len(s.Scopes) == 0 && slices.ContainsFunc(s.Spec.Routes.Rules, hasTarget)
@@ -20,7 +20,7 @@ func (r *resources) dropUnscopedTargets(appID string) {
 // mockTargets sends the events of a Subscription's targets to the mock of its app, which has no actors and no workflows.
 func mockTargets(s *resource.Subscription) {
 	for i, rule := range s.Spec.Routes.Rules {
-		if targets := routetarget.Of(rule); len(targets) > 0 {
+		if targets := eventrule.TargetOf(rule); len(targets) > 0 {
 			s.Spec.Routes.Rules[i] = resource.Rule{Match: rule.Match, Path: "/" + targets[0].String()}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 // The kinds of steps. The last two take no time.

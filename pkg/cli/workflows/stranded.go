@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
@@ -89,9 +89,9 @@ func (a *App) addFeatures(ctx context.Context, l *Losses) {
 	for _, sub := range metadata.Subscriptions {
 		var paths []string
 		for _, rule := range sub.Rules {
-			if t, ok := routetarget.Parse(rule.Path); ok {
+			if t, ok := eventrule.ParseTarget(rule.Path); ok {
 				paths = append(paths, rule.Path)
-				if t.Kind == routetarget.RaiseEvent {
+				if t.Kind == eventrule.RaiseEvent {
 					l.raised = append(l.raised, t.Name)
 				}
 			}

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // Config returns how to reach the cluster: the file kubeconfig if it is given, else
@@ -51,7 +51,7 @@ func New(config *rest.Config) (*Client, error) {
 	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
 	config = rest.CopyConfig(config)
 	if config.Dial == nil {
-		config.Dial = silence.Dial
+		config.Dial = deadpeer.Dial
 	}
 	config.QPS = -1 // no limit: the API server itself shares its time fairly
 	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()

@@ -15,7 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nkeys"
 
-	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 )
 
 // After a failed write, the server neither stores nor answers any message until it opens its files again. While the

@@ -14,8 +14,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
 	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -122,7 +122,7 @@ func (s *markingStore) Apply(ctx context.Context, changes []scheduler.Change) er
 func (s *markingStore) mark(text string) error {
 	key, err := schedulerapi.ParseKey(text)
 	a := app{key.Namespace, key.AppID}
-	publisher, isEvent := delayed.AppOf(key)
+	publisher, isEvent := delayedevent.AppOf(key)
 	if isEvent {
 		a.id = publisher
 	}

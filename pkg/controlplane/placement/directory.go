@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reach"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -94,7 +94,7 @@ type member struct {
 	acknowledged uint64
 	// heartbeat is the version of a heartbeat that has no answer yet.
 	heartbeat *uint64
-	// standing is nil for a sidecar that takes no checks of package reach. It is set before the first report.
+	// standing is nil for a sidecar that takes no checks of package reachability. It is set before the first report.
 	standing *standing
 }
 
@@ -135,8 +135,8 @@ func (d *directory) receive(m *member, h *placementv1.Host, caller *security.ID)
 		d.renew(m)
 		return nil
 	}
-	if h.GetOperation() == reach.Found && m.standing != nil && m.host != nil {
-		finding, err := reach.ReadFinding(h)
+	if h.GetOperation() == reachability.Found && m.standing != nil && m.host != nil {
+		finding, err := reachability.ReadFinding(h)
 		if err != nil {
 			return status.Error(codes.InvalidArgument, err.Error())
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reach"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
 )
 
@@ -89,14 +89,14 @@ func (n *network) start(name, app string, s *standing, types ...string) *member 
 			case <-m.ended:
 				return
 			case <-calls:
-				if f, now := n.probe(name, reach.All, strings.Split("abcde", "")); s != nil && f.Failed() && !strings.Contains(now.idle, name) {
+				if f, now := n.probe(name, reachability.All, strings.Split("abcde", "")); s != nil && f.Failed() && !strings.Contains(now.idle, name) {
 					send(f.Message())
 				}
 			case o := <-m.orders:
 				switch o.GetOperation() {
 				case placementapi.Update, placementapi.Change:
 					send(&placementv1.Host{Operation: placementv1.HostOperation_UPDATE, Version: new(o.GetVersion())})
-				case reach.CheckOrder:
+				case reachability.CheckOrder:
 					assert.NotNil(n.t, s, "a sidecar gets a check that it has not offered to take")
 					go func() { send(n.answer(name, o).Message()) }()
 				}
@@ -106,14 +106,14 @@ func (n *network) start(name, app string, s *standing, types ...string) *member 
 	return m
 }
 
-func (n *network) probe(name string, parts reach.Parts, peers []string) (f reach.Finding, now faults) {
+func (n *network) probe(name string, parts reachability.Parts, peers []string) (f reachability.Finding, now faults) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if strings.Contains(n.faults.store, name) {
-		f.Lacks |= parts & reach.Store
+		f.Lacks |= parts & reachability.Store
 	}
 	if strings.Contains(n.faults.scheduler, name) {
-		f.Lacks |= parts & reach.Scheduler
+		f.Lacks |= parts & reachability.Scheduler
 	}
 	for _, peer := range peers {
 		if peer != name && (strings.Contains(n.faults.cuts, name+peer) || strings.Contains(n.faults.busy, peer)) {
@@ -123,8 +123,8 @@ func (n *network) probe(name string, parts reach.Parts, peers []string) (f reach
 	return f, n.faults
 }
 
-func (n *network) answer(name string, order *placementv1.PlacementOrder) reach.Finding {
-	check, err := reach.ReadCheck(order)
+func (n *network) answer(name string, order *placementv1.PlacementOrder) reachability.Finding {
+	check, err := reachability.ReadCheck(order)
 	assert.NoError(n.t, err)
 	var peers []string
 	for _, p := range check.Peers {
@@ -136,10 +136,10 @@ func (n *network) answer(name string, order *placementv1.PlacementOrder) reach.F
 	n.mu.Unlock()
 	f.Number = check.Number
 	if f.Failed() {
-		f.Took = reach.ProbeLimit
+		f.Took = reachability.ProbeLimit
 	}
 	if strings.Contains(now.busy, name) {
-		time.Sleep(reach.ProbeLimit)
+		time.Sleep(reachability.ProbeLimit)
 	}
 	time.Sleep(f.Took)
 	return f
@@ -262,7 +262,7 @@ func TestHandOverDoesNotFlap(t *testing.T) {
 	simulate(t, "a new leader", func(n *network) {
 		n.set(faults{store: "a"})
 		n.replicas("b")
-		n.still(func() { n.start("a", "carts", newStanding(reach.Store), "Cart") })
+		n.still(func() { n.start("a", "carts", newStanding(reachability.Store), "Cart") })
 		n.set(faults{})
 		n.expect(calm+handOver, "ab")
 	})
@@ -311,7 +311,7 @@ func TestRandomFaultsComeToRest(t *testing.T) {
 				hosts, _ := n.table("Cart")
 				require.NotEmpty(n.t, hosts, "%+v", f)
 				for _, host := range strings.Split(hosts, "") {
-					found, _ := n.probe(host, reach.All, strings.Split(hosts, ""))
+					found, _ := n.probe(host, reachability.All, strings.Split(hosts, ""))
 					require.False(n.t, found.Failed(), "%s of %s with %+v", host, hosts, f)
 				}
 				n.still(func() {})
@@ -323,8 +323,8 @@ func TestRandomFaultsComeToRest(t *testing.T) {
 func TestMalformedFindingEndsTheStream(t *testing.T) {
 	simulate(t, "", func(n *network) {
 		m := n.start("a", "carts", newStanding(0), "Cart")
-		require.ErrorContains(n.t, n.d.receive(m, &placementv1.Host{Operation: reach.Found}, nil), "read the finding")
-		tooMany := reach.Finding{Unreached: make([]string, reach.MaxPeers+1)}
+		require.ErrorContains(n.t, n.d.receive(m, &placementv1.Host{Operation: reachability.Found}, nil), "read the finding")
+		tooMany := reachability.Finding{Unreached: make([]string, reachability.MaxPeers+1)}
 		require.ErrorContains(n.t, n.d.receive(m, tooMany.Message(), nil), "the limit is 16")
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -73,8 +73,8 @@ type peerLayer struct {
 }
 
 func newPeerLayer(self raft.ServerAddress, l net.Listener, c *candidate, identity *security.Provider) *peerLayer {
-	p := &peerLayer{self: self, dial: silence.Dial}
-	l = silence.Listener(l)
+	p := &peerLayer{self: self, dial: deadpeer.Dial}
+	l = deadpeer.Listener(l)
 	isPeer := func(a net.Addr) bool { return len(c.peers) > 1 && (identity != nil || c.isPeer(a)) }
 	if identity == nil {
 		p.Listener = newPeerListener(l, c.answerProbe, isPeer)
@@ -89,7 +89,7 @@ func newPeerLayer(self raft.ServerAddress, l net.Listener, c *candidate, identit
 	}
 	p.Listener = newPeerListener(tls.NewListener(l, server), c.answerProbe, isPeer)
 	expect := func(got security.ID) error { return security.Exactly(identity.ID())(got) }
-	p.dial = (&tls.Dialer{NetDialer: silence.Dialer(0), Config: security.ClientConfig(identity, identity.Anchors(), expect)}).DialContext
+	p.dial = (&tls.Dialer{NetDialer: deadpeer.Dialer(0), Config: security.ClientConfig(identity, identity.Anchors(), expect)}).DialContext
 	return p
 }
 

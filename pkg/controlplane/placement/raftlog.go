@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 )
 
 // diskPart is the part of the service's health that is not ready while the log waits for room.

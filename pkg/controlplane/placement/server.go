@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reach"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -74,9 +74,9 @@ func (s *placementServer) ReportDaprStatus(stream placementv1.Placement_ReportDa
 // negotiate answers the first report with the terms, so that a refused sidecar gets none.
 func (s *placementServer) negotiate(stream placementv1.Placement_ReportDaprStatusServer, m *member, md metadata.MD, caller *security.ID) error {
 	header := placementapi.Metadata(s.directory.terms())
-	if aside, offered := reach.Offered(md); offered {
+	if aside, offered := reachability.Offered(md); offered {
 		m.standing = newStanding(aside)
-		header = metadata.Join(header, reach.Offer(0))
+		header = metadata.Join(header, reachability.Offer(0))
 	}
 	host, err := stream.Recv()
 	if err != nil {

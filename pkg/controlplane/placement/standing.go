@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reach"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
 )
 
 const (
@@ -23,32 +23,32 @@ const (
 // standing is what placement knows of the reach of a sidecar.
 type standing struct {
 	// failed has the last failure of each part.
-	failed map[reach.Parts]time.Time
+	failed map[reachability.Parts]time.Time
 	// worseSince is the start of the surveys in which it has been worse than another replica, or zero.
 	worseSince time.Time
 	// aside has the parts for which it is left out of the tables, and told those that its sidecar knows of.
-	aside, told reach.Parts
+	aside, told reachability.Parts
 	// hold is how long these parts must pass before it returns.
 	hold     time.Duration
 	returned time.Time
 }
 
 // newStanding returns that of a sidecar which an earlier stream has left aside for some parts, or for none.
-func newStanding(aside reach.Parts) *standing {
-	s := &standing{failed: make(map[reach.Parts]time.Time), aside: aside, told: aside, hold: calm}
+func newStanding(aside reachability.Parts) *standing {
+	s := &standing{failed: make(map[reachability.Parts]time.Time), aside: aside, told: aside, hold: calm}
 	s.fail(aside, time.Now())
 	return s
 }
 
-func (s *standing) fail(parts reach.Parts, at time.Time) {
-	for part := reach.Store; part <= reach.Peers; part <<= 1 {
+func (s *standing) fail(parts reachability.Parts, at time.Time) {
+	for part := reachability.Store; part <= reachability.Peers; part <<= 1 {
 		if parts&part != 0 {
 			s.failed[part] = at
 		}
 	}
 }
 
-func (s *standing) failedAfter(t time.Time) (parts reach.Parts) {
+func (s *standing) failedAfter(t time.Time) (parts reachability.Parts) {
 	for part, at := range s.failed {
 		if at.After(t) {
 			parts |= part
@@ -57,7 +57,7 @@ func (s *standing) failedAfter(t time.Time) (parts reach.Parts) {
 	return parts
 }
 
-func (s *standing) setAside(parts reach.Parts, now time.Time) {
+func (s *standing) setAside(parts reachability.Parts, now time.Time) {
 	switch {
 	case s.aside != 0:
 	case now.Sub(s.returned) < relapse:
@@ -71,11 +71,11 @@ func (s *standing) setAside(parts reach.Parts, now time.Time) {
 func (m *member) isAside() bool { return m.standing != nil && m.standing.aside != 0 }
 
 // judge updates the standing of an app's replicas after a survey. lacks has those whose answer counts.
-func judge(replicas []*member, lacks map[*member]reach.Parts, began, now time.Time) {
+func judge(replicas []*member, lacks map[*member]reachability.Parts, began, now time.Time) {
 	// A witness is in the tables, and has just shown what it can reach.
 	type witness struct {
 		*member
-		failed reach.Parts
+		failed reachability.Parts
 	}
 	var witnesses []witness
 	served := false
@@ -84,7 +84,7 @@ func judge(replicas []*member, lacks map[*member]reach.Parts, began, now time.Ti
 		m.standing.fail(parts, now)
 		if answered && !m.isAside() {
 			// Peers need no calm: their probes use new connections, and an earlier blame may have been wrong.
-			lately := m.standing.failedAfter(now.Add(-calm)) &^ reach.Peers
+			lately := m.standing.failedAfter(now.Add(-calm)) &^ reachability.Peers
 			witnesses = append(witnesses, witness{m, parts | lately})
 		}
 		served = served || !m.isAside() && parts == 0
@@ -92,7 +92,7 @@ func judge(replicas []*member, lacks map[*member]reach.Parts, began, now time.Ti
 	for _, m := range replicas {
 		s := m.standing
 		parts, answered := lacks[m]
-		var worse reach.Parts
+		var worse reachability.Parts
 		for _, w := range witnesses {
 			better := w.failed&^parts == 0
 			if more := parts &^ w.failed &^ worse; better && more != 0 && shareType(m, w.member) {
@@ -126,10 +126,10 @@ func shareType(a, b *member) bool {
 // blame returns what each replica lacks that has a finding. Findings of other sidecars only break ties, so that no app
 // can move the actors of another.
 //
-// If one replica cannot reach another, either may be at fault. So blame gives reach.Peers to one replica after the other,
+// If one replica cannot reach another, either may be at fault. So blame gives reachability.Peers to one replica after the other,
 // until all the rest reach each other.
-func blame(replicas []*member, findings map[*member]reach.Finding) map[*member]reach.Parts {
-	lacks := make(map[*member]reach.Parts)
+func blame(replicas []*member, findings map[*member]reachability.Finding) map[*member]reachability.Parts {
+	lacks := make(map[*member]reachability.Parts)
 	byAddress := make(map[string]*member)
 	for _, m := range replicas {
 		if f, answered := findings[m]; answered {
@@ -169,7 +169,7 @@ func blame(replicas []*member, findings map[*member]reach.Finding) map[*member]r
 				cmp.Compare(a.host.GetName(), b.host.GetName()),
 			)
 		})
-		lacks[worst] |= reach.Peers
+		lacks[worst] |= reachability.Peers
 		cuts = slices.DeleteFunc(cuts, func(c cut) bool { return c.from == worst || c.to == worst })
 	}
 	return lacks

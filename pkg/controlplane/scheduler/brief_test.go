@@ -11,14 +11,14 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
-// lister passes the lists of a delayed.Store to the scheduler, and keeps the last answer.
+// lister passes the lists of a delayedevent.Store to the scheduler, and keeps the last answer.
 type lister struct {
-	delayed.Scheduler
+	delayedevent.Scheduler
 	w    *world
 	last []*pb.NamedJob
 }
@@ -31,18 +31,18 @@ func (l *lister) List(ctx context.Context, req *pb.ListJobsRequest) ([]*pb.Named
 
 func TestDelayedEventsAreCountedWithoutSendingThem(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{})
-	direct := delayed.ThroughAdmin(w.Admin(), "default", "shop")
+	direct := delayedevent.ThroughAdmin(w.Admin(), "default", "shop")
 	brief := &lister{Scheduler: direct.Scheduler, w: w}
 	first := time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 	for topic, n := range map[string]int{"a": 9, "a/b": 1} {
 		for i := range n { // the keys are in the opposite order of the times
-			req, err := direct.Request(&delayed.Event{PubSub: "p", Topic: topic, Key: fmt.Sprint(n - i), Due: first.Add(time.Duration(i) * time.Hour)})
+			req, err := direct.Request(&delayedevent.Event{PubSub: "p", Topic: topic, Key: fmt.Sprint(n - i), Due: first.Add(time.Duration(i) * time.Hour)})
 			require.NoError(t, err)
 			_, err = w.ScheduleJob(t.Context(), req)
 			require.NoError(t, err)
 		}
 	}
-	for _, store := range []delayed.Store{direct, {Scheduler: brief, Namespace: "default", AppID: "shop"}} {
+	for _, store := range []delayedevent.Store{direct, {Scheduler: brief, Namespace: "default", AppID: "shop"}} {
 		topics, err := store.Topics(t.Context())
 		require.NoError(t, err)
 		require.ElementsMatch(t, []topicapi.Delayed{{PubSub: "p", Topic: "a", Events: 9, Next: first}, {PubSub: "p", Topic: "a/b", Events: 1, Next: first}}, topics)
@@ -57,7 +57,7 @@ func TestDelayedEventsAreCountedWithoutSendingThem(t *testing.T) {
 
 func TestDelayedEventsKeepToTheQuota(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{MaxMemory: 1 << 20, MaxNamespaceMemory: 1 << 10})
-	key := schedulerapi.Key{Namespace: "default", AppID: "shop", ActorType: delayed.ActorType("default", "shop"), ActorID: "p/t", Name: "k"}
+	key := schedulerapi.Key{Namespace: "default", AppID: "shop", ActorType: delayedevent.ActorType("default", "shop"), ActorID: "p/t", Name: "k"}
 	assertStatus(t, w.trySchedule(key, withData(2000), true), codes.ResourceExhausted, "has no room for more")
 	w.schedule(timer("default", "t"), withData(2000))
 }

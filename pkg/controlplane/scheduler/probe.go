@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -117,8 +117,8 @@ func (e *entry) describe() string {
 	switch key, _ := schedulerapi.ParseKey(e.key); { // it was checked before the job was added
 	case key.ActorType == "":
 		return fmt.Sprintf("the job %s of app %s", key.Name, key.AppID)
-	case delayed.Is(key):
-		pubsub, topic := delayed.TopicOf(key.ActorID)
+	case delayedevent.Is(key):
+		pubsub, topic := delayedevent.TopicOf(key.ActorID)
 		return fmt.Sprintf("the delayed event %s of app %s for the topic %s of %s", key.Name, e.definition().appID, topic, pubsub)
 	case isSweeper(key):
 		return "the recovery or retention of workflows"

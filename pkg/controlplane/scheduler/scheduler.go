@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/utils/clock"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -98,7 +98,7 @@ func ServerOptions() []grpc.ServerOption {
 		grpc.MaxRecvMsgSize(schedulerapi.MaxRequestSize),
 		grpc.StaticStreamWindowSize(schedulerapi.StreamWindow), grpc.StaticConnWindowSize(schedulerapi.ConnWindow),
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: silence.PingAfter, Timeout: silence.PingTimeout}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: deadpeer.PingAfter, Timeout: deadpeer.PingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}
 }

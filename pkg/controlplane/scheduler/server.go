@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -98,7 +98,7 @@ func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobReq
 		return nil, err
 	}
 	// Sidecars delete the reminders of workflows in the background, one or more for each instance.
-	w := &write{key: key.String(), unhurried: reserved.Is(key.ActorType) && !delayed.Is(key)}
+	w := &write{key: key.String(), unhurried: reserved.Is(key.ActorType) && !delayedevent.Is(key)}
 	if err := e.commit(ctx, w); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (s *Scheduler) ListJobs(ctx context.Context, req *schedulerv1.ListJobsReque
 	if err := s.guardAll(ctx, e, key, prefixOf(key)); err != nil {
 		return nil, err
 	}
-	if limit := delayed.Brief(req); limit > 0 && key.ActorType != "" {
+	if limit := delayedevent.Brief(req); limit > 0 && key.ActorType != "" {
 		return e.briefList(prefixOf(key), min(limit, schedulerapi.MaxPageJobs)), nil
 	}
 	answer, size := &schedulerv1.ListJobsResponse{}, 0

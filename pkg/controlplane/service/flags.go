@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/hyperdapr/dapr/pkg/internal/onedash"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/singledash"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/version"
@@ -95,7 +95,7 @@ func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 		fs.Lookup(name).Usage = "no effect: the feature is not available yet"
 	}
 
-	switch err := onedash.Parse(fs, o.Args); {
+	switch err := singledash.Parse(fs, o.Args); {
 	case errors.Is(err, pflag.ErrHelp):
 		about := o.About
 		if about == "" {

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // grace is how long running calls may continue after the context ends. It is
@@ -21,7 +21,7 @@ const grace = 10 * time.Second
 // finish. Handlers of endless streams should also watch the context.
 func ServeGRPC(ctx context.Context, l net.Listener, s *grpc.Server) error {
 	served := make(chan error, 1)
-	go func() { served <- s.Serve(silence.Listener(l)) }()
+	go func() { served <- s.Serve(deadpeer.Listener(l)) }()
 	select {
 	case err := <-served:
 		return err
@@ -40,14 +40,14 @@ func ServeGRPC(ctx context.Context, l net.Listener, s *grpc.Server) error {
 // ten seconds to finish.
 func ServeHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
 	s := newServer(h)
-	return serveHTTP(ctx, s, func() error { return s.Serve(silence.Listener(l)) })
+	return serveHTTP(ctx, s, func() error { return s.Serve(deadpeer.Listener(l)) })
 }
 
 // ServeHTTPS is ServeHTTP over TLS.
 func ServeHTTPS(ctx context.Context, l net.Listener, h http.Handler, config *tls.Config) error {
 	s := newServer(h)
 	s.TLSConfig = config
-	return serveHTTP(ctx, s, func() error { return s.ServeTLS(silence.Listener(l), "", "") })
+	return serveHTTP(ctx, s, func() error { return s.ServeTLS(deadpeer.Listener(l), "", "") })
 }
 
 func newServer(h http.Handler) *http.Server {

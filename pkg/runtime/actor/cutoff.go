@@ -3,8 +3,8 @@ package actor
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reach"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -19,7 +19,7 @@ var _ reachableStore = (*state.Block)(nil)
 
 // newChecker returns the checker that learns of the failed calls of the store and the scheduler.
 func (b *Block) newChecker() *selfcheck.Checker {
-	o := selfcheck.Options{Log: b.log, Peer: func(ctx context.Context, p reach.Peer) error {
+	o := selfcheck.Options{Log: b.log, Peer: func(ctx context.Context, p reachability.Peer) error {
 		return b.host.Reach(ctx, placementclient.Host{Address: p.Address, AppID: p.AppID})
 	}}
 	store, _ := b.o.Store.(reachableStore)
@@ -31,15 +31,15 @@ func (b *Block) newChecker() *selfcheck.Checker {
 	}
 	checker := selfcheck.New(o)
 	if store != nil {
-		store.OnActorStoreTrouble(func() { checker.Suspect(reach.Store) })
+		store.OnActorStoreTrouble(func() { checker.Suspect(reachability.Store) })
 	}
 	if b.o.Scheduler != nil {
-		b.o.Scheduler.OnTrouble(func() { checker.Suspect(reach.Scheduler) })
+		b.o.Scheduler.OnTrouble(func() { checker.Suspect(reachability.Scheduler) })
 	}
 	return checker
 }
 
 // suspectPeer is host.Options.Unanswered.
 func (b *Block) suspectPeer(h placementclient.Host) {
-	b.checker.SuspectPeer(reach.Peer{Address: h.Address, AppID: h.AppID})
+	b.checker.SuspectPeer(reachability.Peer{Address: h.Address, AppID: h.AppID})
 }

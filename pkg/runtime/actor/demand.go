@@ -5,7 +5,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 )
 
 func (b *Block) beginTurn() {

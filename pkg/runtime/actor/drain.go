@@ -3,7 +3,7 @@ package actor
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 )
 
 var _ testhooks.Drainer = (*Block)(nil)

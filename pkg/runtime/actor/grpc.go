@@ -12,12 +12,12 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/optional"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/collapse"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -28,7 +28,7 @@ func (b *Block) Methods() grpcapi.Methods {
 		"InvokeActor", "GetActorState", "ExecuteActorStateTransaction", "RegisterActorTimer", "UnregisterActorTimer",
 		"RegisterActorReminder", "GetActorReminder", "ListActorReminders", "UnregisterActorReminder", "UnregisterActorRemindersByType",
 		"SubscribeActorEventsAlpha1",
-	}, Added: []grpc.MethodDesc{added.Unary("GetActorTimer", server.getActorTimer), added.Unary("ListActorTimers", server.listActorTimers)}}
+	}, Added: []grpc.MethodDesc{proto119.Unary("GetActorTimer", server.getActorTimer), proto119.Unary("ListActorTimers", server.listActorTimers)}}
 }
 
 // rpc implements the actor methods of the Dapr service.
@@ -100,26 +100,26 @@ func (r rpc) RegisterActorTimer(ctx context.Context, in *runtimev1.RegisterActor
 	return new(emptypb.Empty), r.block.CreateTimer(ctx, alarm, in.GetCallback())
 }
 
-func (r rpc) getActorTimer(ctx context.Context, in *added.GetActorTimerRequest) (*added.GetActorTimerResponse, error) {
+func (r rpc) getActorTimer(ctx context.Context, in *proto119.GetActorTimerRequest) (*proto119.GetActorTimerResponse, error) {
 	t, err := r.block.getTimer(ctx, refIn(in), in.GetName())
 	if err != nil {
 		return nil, err
 	}
 	a := t.registered()
-	return &added.GetActorTimerResponse{
-		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional.String(a.DueTime), Period: optional.String(a.Period), Ttl: optional.String(a.TTL),
-		Callback: optional.String(t.firing.callback), Data: a.Data,
+	return &proto119.GetActorTimerResponse{
+		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optionalfield.String(a.DueTime), Period: optionalfield.String(a.Period), Ttl: optionalfield.String(a.TTL),
+		Callback: optionalfield.String(t.firing.callback), Data: a.Data,
 	}, nil
 }
 
-func (r rpc) listActorTimers(ctx context.Context, in *added.ListActorTimersRequest) (*added.ListActorTimersResponse, error) {
+func (r rpc) listActorTimers(ctx context.Context, in *proto119.ListActorTimersRequest) (*proto119.ListActorTimersResponse, error) {
 	all, err := r.block.listTimers(ctx, refIn(in))
-	out := new(added.ListActorTimersResponse)
+	out := new(proto119.ListActorTimersResponse)
 	for _, t := range all {
 		a := t.registered()
-		out.Timers = append(out.Timers, &added.NamedActorTimer{Name: a.Name, Timer: &added.ActorTimer{
-			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional.String(a.DueTime), Period: optional.String(a.Period), Ttl: optional.String(a.TTL),
-			Callback: optional.String(t.firing.callback), Data: a.Data,
+		out.Timers = append(out.Timers, &proto119.NamedActorTimer{Name: a.Name, Timer: &proto119.ActorTimer{
+			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optionalfield.String(a.DueTime), Period: optionalfield.String(a.Period), Ttl: optionalfield.String(a.TTL),
+			Callback: optionalfield.String(t.firing.callback), Data: a.Data,
 		}})
 	}
 	return out, err
@@ -134,7 +134,7 @@ func (r rpc) UnregisterActorTimer(_ context.Context, in *runtimev1.UnregisterAct
 func (r rpc) RegisterActorReminder(ctx context.Context, in *runtimev1.RegisterActorReminderRequest) (*emptypb.Empty, error) {
 	alarm := Alarm{Actor: refIn(in), Name: in.GetName(), DueTime: in.GetDueTime(), Period: in.GetPeriod(), TTL: in.GetTtl(), Data: packBytes(in.GetData())}
 	var err error
-	if alarm.CollapseMissed, err = collapse.Requested(ctx); err != nil {
+	if alarm.CollapseMissed, err = joboptions.CollapseRequested(ctx); err != nil {
 		return nil, err
 	}
 	return new(emptypb.Empty), r.block.CreateReminder(ctx, alarm, in.GetFailurePolicy(), in.Overwrite == nil || in.GetOverwrite())
@@ -146,9 +146,9 @@ func (r rpc) GetActorReminder(ctx context.Context, in *runtimev1.GetActorReminde
 	if err != nil {
 		return nil, err
 	}
-	collapse.Report(ctx, a.CollapseMissed)
+	joboptions.ReportCollapse(ctx, a.CollapseMissed)
 	return &runtimev1.GetActorReminderResponse{
-		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional.String(a.DueTime), Period: optional.String(a.Period), Ttl: optional.String(a.TTL), Data: a.Data,
+		ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optionalfield.String(a.DueTime), Period: optionalfield.String(a.Period), Ttl: optionalfield.String(a.TTL), Data: a.Data,
 	}, nil
 }
 
@@ -161,7 +161,7 @@ func (r rpc) ListActorReminders(ctx context.Context, in *runtimev1.ListActorRemi
 	out := new(runtimev1.ListActorRemindersResponse)
 	for _, a := range all {
 		out.Reminders = append(out.Reminders, &runtimev1.NamedActorReminder{Name: a.Name, Reminder: &runtimev1.ActorReminder{
-			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optional.String(a.DueTime), Period: optional.String(a.Period), Ttl: optional.String(a.TTL), Data: a.Data,
+			ActorType: a.Actor.Type, ActorId: a.Actor.ID, DueTime: optionalfield.String(a.DueTime), Period: optionalfield.String(a.Period), Ttl: optionalfield.String(a.TTL), Data: a.Data,
 		}})
 	}
 	return out, nil

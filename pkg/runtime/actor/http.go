@@ -12,8 +12,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/failurepolicy"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/jsonkey"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/joboptions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -127,7 +127,7 @@ func (t times) alarm(r *http.Request) Alarm {
 
 // policyIn returns the failure policy in the body of a request, or nil.
 func policyIn(body []byte) (*commonv1.JobFailurePolicy, error) {
-	body, err := failurepolicy.Normalize(body)
+	body, err := joboptions.NormalizeFailurePolicy(body)
 	if err != nil {
 		return nil, err
 	}

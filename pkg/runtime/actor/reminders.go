@@ -16,8 +16,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
-	"github.com/hyperdapr/dapr/pkg/internal/optional"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -54,7 +54,7 @@ func (b *Block) CreateReminder(ctx context.Context, a Alarm, policy *commonv1.Jo
 		return creating.fail(err)
 	}
 	job := &schedulerv1.Job{
-		DueTime: optional.String(spec.DueTime), Schedule: optional.String(spec.Schedule), Ttl: optional.String(spec.TTL), Repeats: spec.Repeats, Data: a.Data, FailurePolicy: policy,
+		DueTime: optionalfield.String(spec.DueTime), Schedule: optionalfield.String(spec.Schedule), Ttl: optionalfield.String(spec.TTL), Repeats: spec.Repeats, Data: a.Data, FailurePolicy: policy,
 	}
 	if a.CollapseMissed {
 		schedulerapi.SetCollapse(job)

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
 // The app opens the stream, so Dapr's names call its answers requests.
@@ -228,12 +228,12 @@ func (s *eventStream) fire(ctx context.Context, actor Ref, f firing, header http
 		out.ResponseType = &runtimev1.SubscribeActorEventsResponseAlpha1_TimerRequest{TimerRequest: &runtimev1.SubscribeActorEventsResponseTimerRequestAlpha1{
 			Id: id, ActorType: actor.Type, ActorId: actor.ID, Name: f.name, DueTime: f.dueTime, Period: f.period, Callback: f.callback, Data: f.data,
 		}}
-		err = added.Write(out.GetTimerRequest(), &added.SubscribeActorEventsResponseTimerRequestAlpha1{Metadata: metadataOf(header)})
+		err = proto119.Write(out.GetTimerRequest(), &proto119.SubscribeActorEventsResponseTimerRequestAlpha1{Metadata: metadataOf(header)})
 	} else {
 		out.ResponseType = &runtimev1.SubscribeActorEventsResponseAlpha1_ReminderRequest{ReminderRequest: &runtimev1.SubscribeActorEventsResponseReminderRequestAlpha1{
 			Id: id, ActorType: actor.Type, ActorId: actor.ID, Name: f.name, DueTime: f.dueTime, Period: f.period, Data: f.data,
 		}}
-		err = added.Write(out.GetReminderRequest(), &added.SubscribeActorEventsResponseReminderRequestAlpha1{Metadata: metadataOf(header)})
+		err = proto119.Write(out.GetReminderRequest(), &proto119.SubscribeActorEventsResponseReminderRequestAlpha1{Metadata: metadataOf(header)})
 	}
 	if err != nil {
 		return false, err

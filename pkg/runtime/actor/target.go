@@ -9,17 +9,17 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
-// InvokeForEvent implements Invoke of target.Routes.
-func (b *Block) InvokeForEvent(ctx context.Context, c target.Call) error {
+// InvokeForEvent implements Invoke of eventtarget.Routes.
+func (b *Block) InvokeForEvent(ctx context.Context, c eventtarget.Call) error {
 	actor := Ref{Type: c.Type, ID: c.ID}
 	if err := checkActor(actor); err != nil {
-		return fmt.Errorf("%w: %w", target.ErrRefused, err)
+		return fmt.Errorf("%w: %w", eventtarget.ErrRefused, err)
 	}
 	c.Header.Set("Content-Type", "application/json")
 	resp, err := b.Invoke(ctx, actor, &app.Request{Verb: http.MethodPut, Path: c.Method, Header: c.Header, Data: c.Input, ContentLength: int64(len(c.Input))})
@@ -27,7 +27,7 @@ func (b *Block) InvokeForEvent(ctx context.Context, c target.Call) error {
 	case err == nil && resp.Header[errorHeader] != nil: // some SDKs answer 200 with an exception
 		return newAppError(http.StatusInternalServerError, false, c.Method, string(resp.Data))
 	case hasNotRun(err):
-		return fmt.Errorf("%w: %w", target.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
 	}
 	return err
 }

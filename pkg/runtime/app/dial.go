@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/system/socket"
 )
 
@@ -22,7 +22,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout}
 	conn, err := d.DialContext(ctx, network, address)
 	if err == nil || !errors.Is(err, connectionRefused) {
-		silence.WatchRemote(conn)
+		deadpeer.WatchRemote(conn)
 		return socket.Conn(conn), err
 	}
 	host, port, splitErr := net.SplitHostPort(address)

@@ -7,7 +7,7 @@ import (
 	contrib "github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/kit/cron"
 
-	"github.com/hyperdapr/dapr/pkg/internal/cronzone"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/cronzone"
 )
 
 // replaceCron replaces the input of a cron binding. The library's driver has checked the schedule, but would

@@ -22,8 +22,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -129,16 +129,16 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 		if session == nil {
 			return outbound.Call(eventCtx, r.in.events, 0, send)
 		}
-		answer, err := outbound.Call(joined.With(eventCtx, session), r.sessionTarget(), 0, send)
-		if errors.Is(err, joined.ErrNoRoute) {
+		answer, err := outbound.Call(sessiondelivery.With(eventCtx, session), r.sessionTarget(), 0, send)
+		if errors.Is(err, sessiondelivery.ErrNoRoute) {
 			what := "events of the binding " + r.name
 			session.WarnNoRoute(what, what)
 			return outbound.Call(eventCtx, r.in.events, 0, send)
 		}
-		if !errors.Is(err, joined.ErrNoAnswer) {
+		if !errors.Is(err, sessiondelivery.ErrNoAnswer) {
 			return answer, err
 		}
-		joined.Wait(ctx, session)
+		sessiondelivery.Wait(ctx, session)
 	}
 	return nil, ctx.Err()
 }
@@ -147,7 +147,7 @@ func (r *receiver) deliver(ctx, eventCtx context.Context, event *contrib.ReadRes
 // breaker of the pod's app.
 func (r *receiver) sessionTarget() *outbound.Target {
 	target := &outbound.Target{Final: func(err error) bool {
-		return errors.Is(err, joined.ErrNoAnswer) || errors.Is(err, joined.ErrNoRoute)
+		return errors.Is(err, sessiondelivery.ErrNoAnswer) || errors.Is(err, sessiondelivery.ErrNoRoute)
 	}}
 	if p := r.in.events.Declared(); p != nil {
 		retries := *p
@@ -230,13 +230,13 @@ func (b *Block) send(ctx context.Context, name string, in *binding, event *contr
 	md := metadata.MD{}
 	link.WriteMetadata(md)
 	ctx = metadata.NewOutgoingContext(ctx, md)
-	answer, err := app.Callback(ctx, joined.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
+	answer, err := app.Callback(ctx, sessiondelivery.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnBindingEvent,
 		&runtimev1.BindingEventRequest{Name: name, Data: event.Data, Metadata: forGRPC(event.Metadata, event.ContentType)})
-	if joined.MayLackRoute(ctx, err) && leavesOut(ctx, joined.Session(ctx).App, name) {
-		return nil, joined.ErrNoRoute
+	if sessiondelivery.MayLackRoute(ctx, err) && leavesOut(ctx, sessiondelivery.Session(ctx).App, name) {
+		return nil, sessiondelivery.ErrNoRoute
 	}
 	if err != nil {
-		return nil, joined.Explain(ctx, err)
+		return nil, sessiondelivery.Explain(ctx, err)
 	}
 	if err := b.follow(ctx, answer); err != nil || !answered {
 		return nil, err
@@ -254,15 +254,15 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	app.RemoveHopByHop(header)
 	header.Set("Content-Type", contentType(event.Data, event.ContentType, event.Metadata))
 	link.WriteHeader(header)
-	resp, err := joined.App(ctx, b.o.App).Invoke(ctx, &app.Request{
+	resp, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, &app.Request{
 		Verb: http.MethodPost, Path: route, Header: header, Data: event.Data, ContentLength: int64(len(event.Data)),
 	})
 	if err != nil {
-		return nil, joined.Explain(ctx, err)
+		return nil, sessiondelivery.Explain(ctx, err)
 	}
 	defer resp.Close()
-	if joined.LacksRoute(ctx, resp.Status) {
-		return nil, fmt.Errorf("%w: it answers POST %s with %d", joined.ErrNoRoute, route, resp.Status)
+	if sessiondelivery.LacksRoute(ctx, resp.Status) {
+		return nil, fmt.Errorf("%w: it answers POST %s with %d", sessiondelivery.ErrNoRoute, route, resp.Status)
 	}
 	if !succeeded(resp) {
 		err := fmt.Errorf("the app answers POST %s with %d", route, resp.Status)
@@ -273,9 +273,9 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	}
 	if answered {
 		answer, err := resp.ReadAll(maxAnswer)
-		return answer, joined.Explain(ctx, err)
+		return answer, sessiondelivery.Explain(ctx, err)
 	}
-	return nil, joined.Explain(ctx, resp.Discard())
+	return nil, sessiondelivery.Explain(ctx, resp.Discard())
 }
 
 // withReason adds the start of the app's answer to the error of a failed event.

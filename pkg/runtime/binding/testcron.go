@@ -8,7 +8,7 @@ import (
 	contrib "github.com/dapr/components-contrib/bindings"
 	"github.com/dapr/kit/cron"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 )
 
 var _ testhooks.Prober = (*Block)(nil)

@@ -13,7 +13,7 @@ import (
 	contrib "github.com/dapr/components-contrib/bindings"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/svid"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
 )
 
 // Kind tells a Set how to open the components of a building block.

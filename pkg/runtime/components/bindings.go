@@ -12,7 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/smtp"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/webservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/redisbinding"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/drivers/redisbinding"
 )
 
 func init() {

@@ -9,7 +9,7 @@ import (
 	"github.com/dapr/components-contrib/nameresolution/sqlite"
 	kitlogger "github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/sqliteopen"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 )
 

@@ -1,7 +1,7 @@
 package components
 
 import (
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/natskv"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/drivers/natskv"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/inmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/redis"

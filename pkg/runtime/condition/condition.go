@@ -4,11 +4,11 @@ package condition
 import (
 	"github.com/google/cel-go/cel"
 
-	"github.com/hyperdapr/dapr/pkg/internal/expression"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
 )
 
 // Compile returns the program of a condition. The error names the position of the mistake. The
 // example is a condition for the same variables.
 func Compile(env *cel.Env, text, example string) (cel.Program, error) {
-	return expression.Condition(env, text, example)
+	return celexpr.Condition(env, text, example)
 }

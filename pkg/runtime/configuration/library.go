@@ -7,7 +7,7 @@ import (
 	contrib "github.com/dapr/components-contrib/configuration"
 	"github.com/dapr/components-contrib/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 )
 
 // FromLibrary makes a Driver of a driver of the component library. Such a driver does not say when

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
 // Methods returns the gRPC methods.
@@ -31,8 +31,8 @@ func (r rpc) ConverseAlpha1(ctx context.Context, in *runtimev1.ConversationReque
 
 // ConverseAlpha2 implements runtimev1.DaprServer.
 func (r rpc) ConverseAlpha2(ctx context.Context, in *runtimev1.ConversationRequestAlpha2) (*runtimev1.ConversationResponseAlpha2, error) {
-	more := new(added.ConversationRequestAlpha2)
-	if err := cmp.Or(added.Read(in, more), refuseAdded(more)); err != nil {
+	more := new(proto119.ConversationRequestAlpha2)
+	if err := cmp.Or(proto119.Read(in, more), refuseAdded(more)); err != nil {
 		return nil, err
 	}
 	return r.block.Converse(ctx, in)
@@ -40,7 +40,7 @@ func (r rpc) ConverseAlpha2(ctx context.Context, in *runtimev1.ConversationReque
 
 // refuseAdded refuses the fields of Dapr 1.19 that the interface of the drivers cannot carry. Ignoring a limit would
 // cost the caller money.
-func refuseAdded(in *added.ConversationRequestAlpha2) error {
+func refuseAdded(in *proto119.ConversationRequestAlpha2) error {
 	if in.GetMaxTokens() == 0 {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
 // group is the name of the operations in the Configuration's spec.api.
@@ -67,7 +67,7 @@ func (b *Block) converseAlpha1(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (b *Block) converseAlpha2(w http.ResponseWriter, r *http.Request) error {
-	in, more := new(runtimev1.ConversationRequestAlpha2), new(added.ConversationRequestAlpha2)
+	in, more := new(runtimev1.ConversationRequestAlpha2), new(proto119.ConversationRequestAlpha2)
 	var f flags
 	if err := cmp.Or(httpapi.DecodeJSON(r, &f, httpapi.Into(in), httpapi.Into(more)), refuseAdded(more)); err != nil {
 		return err

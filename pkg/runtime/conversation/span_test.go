@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modeltest"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/spantest"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/spantest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )

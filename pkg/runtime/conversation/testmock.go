@@ -13,10 +13,10 @@ import (
 	contribmetadata "github.com/dapr/components-contrib/metadata"
 	"github.com/tmc/langchaingo/llms"
 
-	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testmock"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testmock"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/introspection"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hyperdapr/dapr/pkg/internal/relabel"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/relabel"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
 

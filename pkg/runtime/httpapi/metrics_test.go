@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/internal/relabel"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/relabel"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/websites"
+	"github.com/hyperdapr/dapr/pkg/internal/network/crosssite"
 )
 
 // tokenHeader is the header of the API token, in canonical form.
@@ -46,7 +46,7 @@ func (o origins) all() bool { return slices.Contains(o, "*") }
 // on this machine, unless its origin is allowed.
 func refuseWebsites(allowed origins, next step) step {
 	return func(rec *recorder, r *http.Request) {
-		if reason := websites.Refusal(r, allowed); reason != "" {
+		if reason := crosssite.Refusal(r, allowed); reason != "" {
 			http.Error(rec, reason+", or allow the website with --allowed-origins", http.StatusForbidden)
 			return
 		}

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 )
 
 // Sidecars tell each other about retries, so that those of several sidecars in a row add up and

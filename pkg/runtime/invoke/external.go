@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testmock"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testmock"
 )
 
 // Endpoint is an external HTTP server that apps can call by name.
@@ -81,7 +81,7 @@ func newEndpoint(e Endpoint) (*endpoint, error) {
 func newTransport(config *tls.Config) *http.Transport {
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         silence.Dial,
+		DialContext:         deadpeer.Dial,
 		TLSClientConfig:     config,
 		TLSHandshakeTimeout: 10 * time.Second,
 		ForceAttemptHTTP2:   true,

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/failurepolicy"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/joboptions"
 )
 
 const (
@@ -48,7 +48,7 @@ func (b *Block) schedule(w http.ResponseWriter, r *http.Request) error {
 		}
 	)
 	if err := httpapi.DecodeJSON(r, &ours, func(body []byte) error {
-		body, err := failurepolicy.Normalize(body)
+		body, err := joboptions.NormalizeFailurePolicy(body)
 		if err != nil {
 			return err
 		}

@@ -15,9 +15,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -35,7 +35,7 @@ type Options struct {
 	// App is nil if the app takes no calls. Its jobs then wait for a replica that does.
 	App *app.Channel
 	// Workflows starts the instances of jobs. If it is nil, such jobs are refused.
-	Workflows target.Workflows
+	Workflows eventtarget.Workflows
 	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
 	Sessions *sessions.Registry
 	Tracer   *tracing.Tracer

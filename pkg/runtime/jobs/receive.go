@@ -26,8 +26,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -100,7 +100,7 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 		return nil
 	}
 	tracing.End(span, err)
-	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || errors.Is(err, joined.ErrNoAnswer) || err != nil && ctx.Err() != nil {
+	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || errors.Is(err, sessiondelivery.ErrNoAnswer) || err != nil && ctx.Err() != nil {
 		b.log.Debug(fmt.Sprintf("the job %q goes back to the scheduler: %v", name, err))
 		return schedulerclient.ErrNotDelivered
 	}
@@ -118,14 +118,14 @@ func (b *Block) fire(ctx context.Context, firing *schedulerv1.WatchJobsResponse)
 // deliver calls send for the session of "dapr run --join" that takes all, or else for the sidecar's own app.
 func (b *Block) deliver(ctx context.Context, name string, send func(context.Context) error) error {
 	if session := b.o.Sessions.Pick(); session != nil { // a job has no baggage
-		err := send(joined.With(ctx, session))
-		if !errors.Is(err, joined.ErrNoRoute) {
+		err := send(sessiondelivery.With(ctx, session))
+		if !errors.Is(err, sessiondelivery.ErrNoRoute) {
 			return err
 		}
 		session.WarnNoRoute("jobs", fmt.Sprintf("jobs such as %.100q", name)) // each job may have a name of its own
 	}
 	if b.o.Sessions.IsHolder() {
-		ctx = joined.With(ctx, nil)
+		ctx = sessiondelivery.With(ctx, nil)
 	}
 	return send(ctx)
 }
@@ -144,15 +144,15 @@ func (b *Block) confirm(ctx context.Context, firing *schedulerv1.WatchJobsRespon
 func (b *Block) sendGRPC(ctx context.Context, name string, data *anypb.Any, link tracing.Link) error {
 	md := metadata.MD{}
 	link.WriteMetadata(md)
-	_, err := b.onJob.Call(metadata.NewOutgoingContext(ctx, md), joined.App(ctx, b.o.App), &runtimev1.JobEventRequest{
+	_, err := b.onJob.Call(metadata.NewOutgoingContext(ctx, md), sessiondelivery.App(ctx, b.o.App), &runtimev1.JobEventRequest{
 		Name: name, Data: data, Method: "job/" + name, ContentType: data.GetTypeUrl(),
 		HttpExtension: &commonv1.HTTPExtension{Verb: commonv1.HTTPExtension_POST},
 	})
 	switch {
 	case status.Code(err) != codes.NotFound:
-		return joined.Explain(ctx, err)
-	case joined.Session(ctx) != nil:
-		return joined.ErrNoRoute
+		return sessiondelivery.Explain(ctx, err)
+	case sessiondelivery.Session(ctx) != nil:
+		return sessiondelivery.ErrNoRoute
 	}
 	return fmt.Errorf("%w: %w", errNoHandler, err)
 }
@@ -161,20 +161,20 @@ func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link
 	header := http.Header{"Content-Type": {"application/json"}}
 	link.WriteHeader(header)
 	path, body := "/job/"+name, httpBody(data)
-	res, err := joined.App(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: body, ContentLength: int64(len(body))})
+	res, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: body, ContentLength: int64(len(body))})
 	if err != nil {
-		return joined.Explain(ctx, err)
+		return sessiondelivery.Explain(ctx, err)
 	}
 	defer res.Close()
 	switch {
-	case joined.LacksRoute(ctx, res.Status):
-		return joined.ErrNoRoute
+	case sessiondelivery.LacksRoute(ctx, res.Status):
+		return sessiondelivery.ErrNoRoute
 	case res.Status == http.StatusNotFound:
 		return fmt.Errorf("%w: it answers POST %s with 404", errNoHandler, path)
 	case res.Status < http.StatusOK || res.Status >= http.StatusMultipleChoices:
 		return fmt.Errorf("the app answers POST %s with %d", path, res.Status)
 	}
-	return joined.Explain(ctx, res.Discard())
+	return sessiondelivery.Explain(ctx, res.Discard())
 }
 
 // httpBody returns the data of a job for an HTTP app: a JSON value as JSON, a wrapped string or wrapped bytes

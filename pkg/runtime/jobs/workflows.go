@@ -19,8 +19,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -78,7 +78,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 		faults := outbound.Target{Fault: outbound.Inject(b.o.Hooks, testhooks.Site{Name: name})}
 		err = outbound.Do(tracing.NewContext(ctx, link), &faults, 0, func(ctx context.Context) error { return b.o.Workflows.Start(ctx, start) })
 	}
-	if errors.Is(err, target.ErrOverlap) {
+	if errors.Is(err, eventtarget.ErrOverlap) {
 		tracing.End(span, nil)
 		b.metrics.recordSkip()
 		b.log.Info(fmt.Sprintf("a firing of the job %q is skipped, because %v", name, err))
@@ -88,7 +88,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 	if err != nil && ctx.Err() != nil {
 		return schedulerclient.ErrNotDelivered
 	}
-	if errors.Is(err, target.ErrUnavailable) {
+	if errors.Is(err, eventtarget.ErrUnavailable) {
 		b.warnWaiting.Do(func() { b.log.Warn(fmt.Sprintf("a firing of the job %q waits, because %v", name, err)) })
 		backoff.Sleep(ctx, unavailablePause)
 		return schedulerclient.ErrNotDelivered
@@ -96,7 +96,7 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 	b.metrics.record(began, err == nil)
 	b.metrics.recordStart(start.Workflow, err == nil)
 	switch {
-	case errors.Is(err, target.ErrRefused):
+	case errors.Is(err, eventtarget.ErrRefused):
 		b.log.Warn(fmt.Sprintf("a firing of the job %q is dropped, because %v", name, err))
 		return nil
 	case err != nil:
@@ -106,14 +106,14 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 }
 
 // startOf returns the start that a firing asks for. Its id is the job's name with the planned time of the firing.
-func startOf(firing *schedulerv1.WatchJobsResponse) (target.Start, error) {
+func startOf(firing *schedulerv1.WatchJobsResponse) (eventtarget.Start, error) {
 	w, err := jobstart.Of(firing)
 	if w == nil || err != nil {
 		// A sidecar of a later release may know the format.
-		return target.Start{}, fmt.Errorf("%w: %w", target.ErrUnavailable, cmp.Or(err, errors.ErrUnsupported))
+		return eventtarget.Start{}, fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, cmp.Or(err, errors.ErrUnsupported))
 	}
 	prefix := idPrefix(firing.GetName())
-	start := target.Start{Workflow: w.Name, InstanceID: prefix + "-" + jobstart.Planned(firing).Format("20060102T150405.999999Z")}
+	start := eventtarget.Start{Workflow: w.Name, InstanceID: prefix + "-" + jobstart.Planned(firing).Format("20060102T150405.999999Z")}
 	if w.Overlap == jobstart.Skip {
 		start.Series, start.Sender = prefix, jobstamp.Of(firing)
 	}

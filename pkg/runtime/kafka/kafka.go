@@ -27,7 +27,7 @@ import (
 	"github.com/dapr/kit/logger"
 	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	block "github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 
@@ -56,7 +56,7 @@ func (d *pubSub) Init(ctx context.Context, m pubsub.Metadata) (err error) {
 	if n, err := strconv.Atoi(block.Setting(m.Properties, "maxMessageBytes")); err == nil && n > 0 {
 		d.maxMessage = n
 	}
-	return d.start(*private.Field[*client.Kafka](d.PubSub, "kafka"))
+	return d.start(*unexported.Field[*client.Kafka](d.PubSub, "kafka"))
 }
 
 // normalize returns a copy of the settings that the library can take. It would keep the spaces in a list, and panic
@@ -154,7 +154,7 @@ func (d *binding) Init(ctx context.Context, m bindings.Metadata) (err error) {
 	if err := d.InputOutputBinding.Init(ctx, m); err != nil {
 		return err
 	}
-	return d.start(*private.Field[*client.Kafka](d.InputOutputBinding, "kafka"))
+	return d.start(*unexported.Field[*client.Kafka](d.InputOutputBinding, "kafka"))
 }
 
 // CheckCall implements the block's Checker. A call cannot choose its topic, and any key is possible.
@@ -167,7 +167,7 @@ func (d *binding) CheckCall(map[string]string) error {
 
 // Read implements bindings.InputBinding. It returns before the consumer group has a new member.
 func (d *binding) Read(ctx context.Context, handler bindings.Handler) error {
-	topics := slices.DeleteFunc(slices.Clone(*private.Field[[]string](d.InputOutputBinding, "topics")), func(topic string) bool {
+	topics := slices.DeleteFunc(slices.Clone(*unexported.Field[[]string](d.InputOutputBinding, "topics")), func(topic string) bool {
 		err := checkTopic(topic, true)
 		if err != nil {
 			d.log.Errorf("the app gets no events of the topic %.100q: %v", topic, err)

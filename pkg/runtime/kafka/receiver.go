@@ -15,7 +15,7 @@ import (
 	"github.com/dapr/kit/retry"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // subscription passes the messages of one or more topics to the building block.
@@ -54,10 +54,10 @@ func (r *receiver) start(c *client.Kafka) error {
 		return err
 	}
 	r.client = c
-	r.group = *private.Field[sarama.ConsumerGroup](c, "clients", "consumerGroup")
-	r.pause = *private.Field[time.Duration](c, "consumeRetryInterval")
-	r.retries = *private.Field[retry.Config](c, "backOffConfig")
-	if !*private.Field[bool](c, "consumeRetryEnabled") {
+	r.group = *unexported.Field[sarama.ConsumerGroup](c, "clients", "consumerGroup")
+	r.pause = *unexported.Field[time.Duration](c, "consumeRetryInterval")
+	r.retries = *unexported.Field[retry.Config](c, "backOffConfig")
+	if !*unexported.Field[bool](c, "consumeRetryEnabled") {
 		r.retries.MaxRetries = 0
 	}
 	ctx, cancel := context.WithCancel(context.Background())

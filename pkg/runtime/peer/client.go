@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
@@ -61,7 +61,7 @@ func NewClient(o ClientOptions) *Client {
 		if o.Credentials != nil {
 			creds = o.Credentials(t)
 		}
-		options := append(app.WithSendTracking(silence.Credentials(creds)),
+		options := append(app.WithSendTracking(deadpeer.Credentials(creds)),
 			grpc.WithDefaultCallOptions(
 				grpc.ForceCodecV2(Codec()),
 				grpc.MaxCallRecvMsgSize(o.MaxBodySize+wire.HeaderRoom), grpc.MaxCallSendMsgSize(o.MaxBodySize+wire.HeaderRoom)),

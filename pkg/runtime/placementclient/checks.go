@@ -7,8 +7,8 @@ import (
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reach"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
 )
 
 // LeftOut returns the types of SetTypes that placement has given to other replicas, because this sidecar is cut off.
@@ -35,12 +35,12 @@ func (c *Client) replicated(appID string) bool {
 	return false
 }
 
-// offerChecks returns the metadata with which the sidecar offers the addition of package reach, or nil.
+// offerChecks returns the metadata with which the sidecar offers the addition of package reachability, or nil.
 func (c *Client) offerChecks() metadata.MD {
 	if c.o.Checker == nil {
 		return nil
 	}
-	return reach.Offer(c.o.Checker.Aside())
+	return reachability.Offer(c.o.Checker.Aside())
 }
 
 // agreeOnChecks reads from placement's header whether it has accepted the offer.
@@ -48,11 +48,11 @@ func (s *stream) agreeOnChecks(header metadata.MD) {
 	if s.o.Checker == nil {
 		return
 	}
-	if _, accepted := reach.Offered(header); !accepted || s.terms == nil {
+	if _, accepted := reachability.Offered(header); !accepted || s.terms == nil {
 		s.o.Checker.SetAside(0)
 		return
 	}
-	s.checks, s.findings = make(chan reach.Check, 1), make(chan reach.Finding)
+	s.checks, s.findings = make(chan reachability.Check, 1), make(chan reachability.Finding)
 }
 
 // serveChecks returns when ctx ends, or at once if the stream has no checks.
@@ -64,7 +64,7 @@ func (s *stream) serveChecks(ctx context.Context) {
 
 // takeCheck passes on the check in an order. It does not wait, because the answers to heartbeats come the same way.
 func (s *stream) takeCheck(order *placementv1.PlacementOrder) error {
-	check, err := reach.ReadCheck(order)
+	check, err := reachability.ReadCheck(order)
 	if err != nil {
 		return err
 	}

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reach"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
 )
 
 // fixedPlacement sends one table, and collects findings.
@@ -28,7 +28,7 @@ type fixedPlacement struct {
 
 	header   metadata.MD
 	hosts    []string
-	findings chan reach.Finding
+	findings chan reachability.Finding
 }
 
 func (p *fixedPlacement) ReportDaprStatus(stream placementv1.Placement_ReportDaprStatusServer) error {
@@ -46,8 +46,8 @@ func (p *fixedPlacement) ReportDaprStatus(stream placementv1.Placement_ReportDap
 		if err != nil {
 			return err
 		}
-		if h.GetOperation() == reach.Found {
-			f, _ := reach.ReadFinding(h)
+		if h.GetOperation() == reachability.Found {
+			f, _ := reachability.ReadFinding(h)
 			p.findings <- f
 		}
 	}
@@ -55,7 +55,7 @@ func (p *fixedPlacement) ReportDaprStatus(stream placementv1.Placement_ReportDap
 
 func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
 	leases := placementapi.Metadata(placementapi.Terms{Lease: time.Hour})
-	checks := metadata.Join(leases, reach.Offer(0))
+	checks := metadata.Join(leases, reachability.Offer(0))
 	for name, c := range map[string]struct {
 		header metadata.MD
 		hosts  []string
@@ -68,7 +68,7 @@ func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				placement := &fixedPlacement{header: c.header, hosts: c.hosts, findings: make(chan reach.Finding, 100)}
+				placement := &fixedPlacement{header: c.header, hosts: c.hosts, findings: make(chan reachability.Finding, 100)}
 				listener, server := bufconn.Listen(16<<10), grpc.NewServer()
 				placementv1.RegisterPlacementServer(server, placement)
 				go server.Serve(listener)
@@ -94,12 +94,12 @@ func TestProbesOnlyWhenAHandOverIsPossible(t *testing.T) {
 				time.Sleep(time.Minute)
 				require.Zero(t, probes.Load())
 
-				checker.Suspect(reach.Store)
+				checker.Suspect(reachability.Store)
 				time.Sleep(time.Minute)
 				require.EqualValues(t, c.probes, probes.Load())
 				require.Len(t, placement.findings, c.probes)
 				if c.probes > 0 {
-					require.Equal(t, reach.Finding{Lacks: reach.Store, Took: time.Second}, <-placement.findings)
+					require.Equal(t, reachability.Finding{Lacks: reachability.Store, Took: time.Second}, <-placement.findings)
 				}
 			})
 		})

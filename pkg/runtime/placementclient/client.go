@@ -20,7 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/selfcheck"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/actor/selfcheck"
 )
 
 var (

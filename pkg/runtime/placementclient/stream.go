@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reach"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reachability"
 	"github.com/hyperdapr/dapr/pkg/placementapi"
 )
 
@@ -45,9 +45,9 @@ type stream struct {
 
 	orders chan *placementv1.PlacementOrder
 	acks   chan *placementv1.Host
-	// checks and findings are nil unless both ends know package reach.
-	checks   chan reach.Check
-	findings chan reach.Finding
+	// checks and findings are nil unless both ends know package reachability.
+	checks   chan reachability.Check
+	findings chan reachability.Finding
 	// reported has the types of the last report. After open, only send uses it.
 	reported []string
 	// announced is the version of the last tables of this stream, or nil.
@@ -257,9 +257,9 @@ func (s *stream) receive(ctx context.Context) error {
 					s.lease.extend(v, until)
 				}
 			})
-		case order.GetOperation() == reach.AsideOrder && s.checks != nil:
-			s.o.Checker.SetAside(reach.ReadAside(order))
-		case order.GetOperation() == reach.CheckOrder && s.checks != nil:
+		case order.GetOperation() == reachability.AsideOrder && s.checks != nil:
+			s.o.Checker.SetAside(reachability.ReadAside(order))
+		case order.GetOperation() == reachability.CheckOrder && s.checks != nil:
 			if err := s.takeCheck(order); err != nil {
 				return err
 			}

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
@@ -37,8 +37,8 @@ var (
 
 // appUnavailable reports whether the app or a target did not get the event, or a session has not answered it.
 func appUnavailable(err error) bool {
-	return errors.Is(err, errAppUnavailable) || errors.Is(err, target.ErrUnavailable) ||
-		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, joined.ErrNoAnswer)
+	return errors.Is(err, errAppUnavailable) || errors.Is(err, eventtarget.ErrUnavailable) ||
+		errors.Is(err, resiliency.ErrRefused) || errors.Is(err, sessiondelivery.ErrNoAnswer)
 }
 
 // maxAnswer is how much of the app's answer the sidecar reads to find the statuses, in bytes.
@@ -86,14 +86,14 @@ func (b *Block) sendHTTP(ctx context.Context, s *subscription, path string, e *c
 // maxAnswer bytes.
 func (b *Block) post(ctx context.Context, path string, header http.Header, contentType string, data []byte) ([]byte, error) {
 	header["Content-Type"] = []string{contentType}
-	resp, err := joined.App(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: data, ContentLength: int64(len(data))})
+	resp, err := sessiondelivery.App(ctx, b.o.App).Invoke(ctx, &app.Request{Verb: http.MethodPost, Path: path, Header: header, Data: data, ContentLength: int64(len(data))})
 	if err != nil {
 		return nil, classifyCallError(ctx, err)
 	}
 	defer resp.Close()
 	switch {
-	case joined.LacksRoute(ctx, resp.Status):
-		return nil, fmt.Errorf("%w: POST %s answered %d", joined.ErrNoRoute, path, resp.Status)
+	case sessiondelivery.LacksRoute(ctx, resp.Status):
+		return nil, fmt.Errorf("%w: POST %s answered %d", sessiondelivery.ErrNoRoute, path, resp.Status)
 	case resp.Status == http.StatusNotFound:
 		body := readErrorBody(resp)
 		return nil, withAnswer(fmt.Errorf("%w: POST %s answered 404", errDropped, path), body)
@@ -109,18 +109,18 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 		err = resp.Discard()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the app's answer: %w", joined.Explain(ctx, err))
+		return nil, fmt.Errorf("read the app's answer: %w", sessiondelivery.Explain(ctx, err))
 	}
 	return body, nil
 }
 
 func (b *Block) sendGRPC(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
-	answer, err := app.Callback(withHeader(ctx, e.header(s)), joined.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
+	answer, err := app.Callback(withHeader(ctx, e.header(s)), sessiondelivery.App(ctx, b.o.App), runtimev1.AppCallbackClient.OnTopicEvent, e.request(s, path))
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, joined.Explain(ctx, err))
+		return fmt.Errorf("%w OnTopicEvent: %w", errUnimplemented, sessiondelivery.Explain(ctx, err))
 	}
 	if sessionLacksTopic(ctx, s, err, answer.GetStatus() == runtimev1.TopicEventResponse_DROP) {
-		return joined.ErrNoRoute
+		return sessiondelivery.ErrNoRoute
 	}
 	if err != nil {
 		return classifyCallError(ctx, err)
@@ -150,5 +150,5 @@ func classifyCallError(ctx context.Context, err error) error {
 	if errors.Is(err, app.ErrNotListening) || errors.Is(err, app.ErrUnhealthy) || errors.Is(err, app.ErrBusy) {
 		err = fmt.Errorf("%w: %w", errAppUnavailable, err)
 	}
-	return joined.Explain(ctx, err)
+	return sessiondelivery.Explain(ctx, err)
 }

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 )
 
 // The defaults of a subscription with bulkSubscribe.
@@ -108,7 +108,7 @@ func (b *Block) newBatcher(br *broker, s *subscription) *batcher {
 // all of them.
 func (q *batcher) send(ctx context.Context, s *subscription, path string, e *cloudEvent) error {
 	item := &entry{id: uuid.NewString(), event: e}
-	key := batchKey{path, e.topic, joined.Session(ctx), e.source}
+	key := batchKey{path, e.topic, sessiondelivery.Session(ctx), e.source}
 	b, first := q.add(s, key, item)
 	if !first {
 		select {
@@ -285,12 +285,12 @@ func (b *Block) callGRPC(ctx context.Context, s *subscription, path string, entr
 	for _, e := range entries {
 		request.Entries = append(request.Entries, e.message(s))
 	}
-	answer, err := b.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.batchHeader(s)), joined.App(ctx, b.o.App), request)
+	answer, err := b.onBulkTopicEvent.Call(withHeader(ctx, entries[0].event.batchHeader(s)), sessiondelivery.App(ctx, b.o.App), request)
 	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, joined.Explain(ctx, err))
+		return fmt.Errorf("%w OnBulkTopicEvent or OnBulkTopicEventAlpha1: %w", errUnimplemented, sessiondelivery.Explain(ctx, err))
 	}
 	if sessionLacksTopic(ctx, s, err, dropsAll(answer)) {
-		return joined.ErrNoRoute
+		return sessiondelivery.ErrNoRoute
 	}
 	if err != nil {
 		return classifyCallError(ctx, err)

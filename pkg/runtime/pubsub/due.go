@@ -10,11 +10,11 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -44,7 +44,7 @@ func (b *Block) Work(ctx context.Context) {
 // fire publishes a delayed event. The end of working ends the pauses, but not an attempt.
 func (b *Block) fire(ctx, working context.Context, firing *schedulerv1.WatchJobsResponse) error {
 	var name topicName
-	name.pubsub, name.topic = delayed.TopicOf(firing.GetMetadata().GetTarget().GetActor().GetId())
+	name.pubsub, name.topic = delayedevent.TopicOf(firing.GetMetadata().GetTarget().GetActor().GetId())
 	// It would pass the scopes as this app. Dapr's scheduler, and an older one of ours, accept it.
 	if by := firing.GetMetadata().GetAppId(); by != "" && by != b.o.AppID {
 		b.log.Warn("a delayed event that another app has stored for this one is ignored", "component", name.pubsub, "topic", name.topic, "app", by)
@@ -54,7 +54,7 @@ func (b *Block) fire(ctx, working context.Context, firing *schedulerv1.WatchJobs
 	defer cancel()
 	defer context.AfterFunc(working, cancel)()
 
-	e, err := delayed.Decode(firing.GetData())
+	e, err := delayedevent.Decode(firing.GetData())
 	if err != nil {
 		b.noteDue(name, err)
 		return err
@@ -100,7 +100,7 @@ func (b *Block) awaitDue(ctx context.Context, due time.Time) (waited bool, err e
 		return false, nil
 	case b.o.Hooks != nil: // a jump has reached the scheduler first
 		waited = b.o.Hooks.SleepUntil(ctx, due)
-	case left > delayed.RetryInterval:
+	case left > delayedevent.RetryInterval:
 		b.log.Warn("a delayed event waits, because "+errEarly.Error()+": synchronize the clocks", "by", left.Round(time.Second))
 		return false, errEarly
 	default:
@@ -120,7 +120,7 @@ func (b *Block) withdrawn(ctx context.Context, firing *schedulerv1.WatchJobsResp
 }
 
 // publishDue checks the topic's name and scopes only if the publish has not.
-func (b *Block) publishDue(ctx context.Context, e *delayed.Event) error {
+func (b *Block) publishDue(ctx context.Context, e *delayedevent.Event) error {
 	opener := b.open
 	if e.Unchecked {
 		opener = func(pubsub string) (*component.Instance[*broker], error) { return b.openTopic(pubsub, e.Topic) }

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
-	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
@@ -52,7 +52,7 @@ func openForDue(t *testing.T, publish func(ctx context.Context, topic string) er
 
 func firingFor(t *testing.T, b *Block, topic string) *schedulerv1.WatchJobsResponse {
 	t.Helper()
-	req, err := b.delayedStore().Request(&delayed.Event{PubSub: "pubsub", Topic: topic, Key: "k", Due: time.Now(), Data: []byte("{}")})
+	req, err := b.delayedStore().Request(&delayedevent.Event{PubSub: "pubsub", Topic: topic, Key: "k", Due: time.Now(), Data: []byte("{}")})
 	require.NoError(t, err)
 	return &schedulerv1.WatchJobsResponse{Name: req.GetName(), Metadata: req.GetMetadata(), Data: req.GetJob().GetData()}
 }
@@ -64,7 +64,7 @@ func TestADueEventGoesBackDespiteEndlessRetries(t *testing.T) {
 		br.publishTarget.Declared = func() *resiliency.Policies {
 			return &resiliency.Policies{Retry: &resiliency.Policy{MaxRetries: -1, Wait: func(int) time.Duration { return time.Second }}}
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), delayed.RetryInterval)
+		ctx, cancel := context.WithTimeout(t.Context(), delayedevent.RetryInterval)
 		defer cancel()
 		require.ErrorIs(t, b.fire(ctx, ctx, firingFor(t, b, "t")), errDown)
 		require.Equal(t, "down", b.failing.problem(topicName{"pubsub", "t"}))

@@ -15,8 +15,8 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 )
 

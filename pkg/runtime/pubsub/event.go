@@ -11,8 +11,8 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
@@ -128,7 +128,7 @@ func (e *event) sendWithRetries(ctx, eventCtx context.Context, failures int) (st
 		if err == nil {
 			return statusSuccess
 		}
-		if to, ok := e.recipient.(sessionApp); ok && errors.Is(err, joined.ErrNoRoute) {
+		if to, ok := e.recipient.(sessionApp); ok && errors.Is(err, sessiondelivery.ErrNoRoute) {
 			e.leaveToPod(to.session)
 			continue
 		}
@@ -214,7 +214,7 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 // waitForApp waits before the next attempt. The event keeps its slot, so that no more events are read, unless
 // those may have another destination that works.
 func (e *event) waitForApp(ctx context.Context, err error) {
-	if errors.Is(err, target.ErrUnavailable) {
+	if errors.Is(err, eventtarget.ErrUnavailable) {
 		e.consumer.tracker.setOutage(e, err)
 		if len(e.consumer.current.Load().routes) > 1 {
 			e.releaseSlot(true)
@@ -329,11 +329,11 @@ func (e *event) logFailure(next action, s *subscription, f failure) {
 		e.log(slog.LevelWarn, "event dropped", "reason", err)
 	case next == drop:
 		e.log(slog.LevelWarn, "event dropped after all declared retries", "error", err)
-	case errors.Is(err, errRetry), errors.Is(err, target.ErrNoInstance) && f.count < quietAwaits:
+	case errors.Is(err, errRetry), errors.Is(err, eventtarget.ErrNoInstance) && f.count < quietAwaits:
 		e.log(slog.LevelDebug, "event is sent again", "reason", err)
 	case unusable(err):
 		e.warn("event is sent again, but will fail until the Subscription changes: correct its rule, or give it a deadLetterTopic", "error", err)
-	case errors.Is(err, target.ErrUnavailable):
+	case errors.Is(err, eventtarget.ErrUnavailable):
 		e.warn("event waits for its target", "error", err)
 	case errors.Is(err, outbound.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		e.warn("event is sent again, because the app has not answered in time: raise the declared time-out, or the limit of the component, such as processingTimeout for Redis")

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 )
 
@@ -71,9 +71,9 @@ func merge(request, event map[string]string) map[string]string {
 	all := make(map[string]string, len(request)+len(event))
 	maps.Copy(all, request)
 	for name, value := range event {
-		option := delayed.Option(name)
-		cancels, _ := strconv.ParseBool(value) // delayed.Parse refuses a wrong value
-		if isTime(name) || option == delayed.Cancel && cancels {
+		option := delayedevent.Option(name)
+		cancels, _ := strconv.ParseBool(value) // delayedevent.Parse refuses a wrong value
+		if isTime(name) || option == delayedevent.Cancel && cancels {
 			maps.DeleteFunc(all, func(name, _ string) bool { return isTime(name) })
 		}
 	}
@@ -82,8 +82,8 @@ func merge(request, event map[string]string) map[string]string {
 }
 
 func isTime(name string) bool {
-	option := delayed.Option(name)
-	return option == delayed.After || option == delayed.At
+	option := delayedevent.Option(name)
+	return option == delayedevent.After || option == delayedevent.At
 }
 
 func baggageOfCall(ctx context.Context) string {

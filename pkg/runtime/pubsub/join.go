@@ -11,10 +11,10 @@ import (
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/joined"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -57,8 +57,8 @@ func (e *event) leaveToPod(session *sessions.Session) {
 // sessionLacksTopic reports whether the gRPC app of a session has failed with err, or has dropped what it got, because it
 // does not subscribe to the topic. An app that lists no topics may still handle a declared subscription.
 func sessionLacksTopic(ctx context.Context, s *subscription, err error, dropped bool) bool {
-	session := joined.Session(ctx)
-	suspect := dropped || joined.MayLackRoute(ctx, err)
+	session := sessiondelivery.Session(ctx)
+	suspect := dropped || sessiondelivery.MayLackRoute(ctx, err)
 	if session == nil || !suspect {
 		return false
 	}
@@ -92,17 +92,19 @@ func (sessionApp) logSaturated(*consumer) {}
 
 // prepareCall drops the policies, because a breakpoint must not run into a time-out or open the pod's circuit breaker.
 func (a sessionApp) prepareCall(ctx context.Context, _ *outbound.Target) (context.Context, *outbound.Target) {
-	return joined.With(ctx, a.session), new(outbound.Target)
+	return sessiondelivery.With(ctx, a.session), new(outbound.Target)
 }
 
-func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) { joined.Wait(ctx, a.session) }
+func (a sessionApp) waitInOutage(ctx context.Context, _ *event, _ error) {
+	sessiondelivery.Wait(ctx, a.session)
+}
 
 // holderApp is the recipient of a sidecar whose own app is a session.
 type holderApp struct{ ownApp }
 
 // prepareCall marks the call, so that it counts as a failure only if the developer's app has answered it.
 func (holderApp) prepareCall(ctx context.Context, target *outbound.Target) (context.Context, *outbound.Target) {
-	return joined.With(ctx, nil), target
+	return sessiondelivery.With(ctx, nil), target
 }
 
 // sessionSlots has the slots of each session, so that a breakpoint takes none from the pod's app.

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -31,7 +31,7 @@ const (
 // Scheduler keeps delayed events. *schedulerclient.Client implements it, and describes the methods. The Block calls them
 // concurrently.
 type Scheduler interface {
-	delayed.Scheduler
+	delayedevent.Scheduler
 	Schedule(context.Context, *schedulerv1.ScheduleJobRequest) error
 	Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, stamp uint64) bool
 	ReceiveDelayed(context.Context, schedulerclient.Handler)
@@ -40,31 +40,31 @@ type Scheduler interface {
 
 // later is a publish that goes to the scheduler: an event to store, or the key of one to cancel.
 type later struct {
-	delayed.Event
+	delayedevent.Event
 	cancel bool
 	// entryID is that of a bulk request.
 	entryID string
 }
 
-func (b *Block) delayedStore() delayed.Store {
-	return delayed.Store{Scheduler: b.o.Scheduler, Namespace: cmp.Or(b.o.Namespace, "default"), AppID: b.o.AppID}
+func (b *Block) delayedStore() delayedevent.Store {
+	return delayedevent.Store{Scheduler: b.o.Scheduler, Namespace: cmp.Or(b.o.Namespace, "default"), AppID: b.o.AppID}
 }
 
 // prepare returns the message for the broker, or else what the scheduler gets in its place. It removes the options of
-// package delayed from the event's metadata, unless the broker delays the event itself.
+// package delayedevent from the event's metadata, unless the broker delays the event itself.
 func (b *Block) prepare(br *broker, topic string, e *Event) (message []byte, l *later, err error) {
-	var r delayed.Request
-	if delayed.Named(e.Metadata) != "" && !br.delaysItself(e.Metadata) {
-		if r, err = delayed.Parse(e.Metadata, testhooks.Now(br.hooks)); err != nil {
+	var r delayedevent.Request
+	if delayedevent.Named(e.Metadata) != "" && !br.delaysItself(e.Metadata) {
+		if r, err = delayedevent.Parse(e.Metadata, testhooks.Now(br.hooks)); err != nil {
 			return nil, nil, errDelayMetadata(br.name, err)
 		}
-		e.Metadata = delayed.Without(e.Metadata)
+		e.Metadata = delayedevent.Without(e.Metadata)
 		e.due = r.Due
 	}
 	if !r.Cancel {
 		message, err = b.encode(br, topic, e)
 	}
-	if err != nil || r == (delayed.Request{}) {
+	if err != nil || r == (delayedevent.Request{}) {
 		return message, nil, err
 	}
 	for name, value := range e.Metadata {
@@ -72,7 +72,7 @@ func (b *Block) prepare(br *broker, topic string, e *Event) (message []byte, l *
 			return nil, nil, errDelayMetadata(br.name, fmt.Errorf("%.50q is not UTF-8 text, which the metadata of a delayed event must be", name))
 		}
 	}
-	return nil, &later{cancel: r.Cancel, Event: delayed.Event{
+	return nil, &later{cancel: r.Cancel, Event: delayedevent.Event{
 		PubSub: br.name, Topic: topic, Key: cmp.Or(r.Key, uuid.NewString()), Due: r.Due, ContentType: e.ContentType, Metadata: e.Metadata, Data: message,
 	}}, nil
 }
@@ -104,7 +104,7 @@ func (b *Block) store(ctx context.Context, br *broker, l *later) error {
 }
 
 // checkSize refuses an event now that the broker would refuse when it is due.
-func (br *broker) checkSize(e *delayed.Event) error {
+func (br *broker) checkSize(e *delayedevent.Event) error {
 	if br.MaxSize == nil {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (b *Block) PublishEventually(ctx context.Context, pubsub, topic, key string
 	if err != nil {
 		return err
 	}
-	return b.publishLater(ctx, unopened, &later{Event: delayed.Event{
+	return b.publishLater(ctx, unopened, &later{Event: delayedevent.Event{
 		PubSub: pubsub, Topic: topic, Key: key, Due: testhooks.Now(b.o.Hooks).Truncate(time.Microsecond),
 		ContentType: e.ContentType, Metadata: e.Metadata, Data: message, Unchecked: true,
 	}})
@@ -168,4 +168,4 @@ func (b *Block) storeAll(ctx context.Context, br *broker, all []*later) (failed 
 	return failed
 }
 
-var errSameKey = errors.New("two entries have the same " + delayed.Key + ": give each entry its own, and none to the request")
+var errSameKey = errors.New("two entries have the same " + delayedevent.Key + ": give each entry its own, and none to the request")

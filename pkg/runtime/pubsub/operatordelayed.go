@@ -7,9 +7,9 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
@@ -60,7 +60,7 @@ func (b *Block) cancelDelayed(r *http.Request) (any, error) {
 		return nil, err
 	}
 	for _, key := range req.Keys {
-		if err := delayed.CheckKey(key); err != nil {
+		if err := delayedevent.CheckKey(key); err != nil {
 			return nil, errOperator(http.StatusBadRequest, "keys: %w", err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"go.opentelemetry.io/otel/attribute"
 
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"

@@ -14,14 +14,14 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sessions"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessions"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -42,7 +42,7 @@ type Options struct {
 	// with a stream, and have subscriptions whose routes are all targets.
 	App *app.Channel
 	// Targets reaches the actors and workflows that rules name. It may be nil.
-	Targets target.Routes
+	Targets eventtarget.Routes
 	// Sessions are those of "dapr run --join". It is nil unless the sidecar has opted in.
 	Sessions *sessions.Registry
 	// MaxBodySize limits the app's list of subscriptions, in bytes.

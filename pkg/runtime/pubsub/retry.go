@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
@@ -96,7 +96,7 @@ const quietAwaits = 8
 
 // awaitsInstance reports whether awaitInstance allows another attempt.
 func (f failure) awaitsInstance() bool {
-	return errors.Is(f.err, target.ErrNoInstance) && f.count <= awaitInstance.MaxRetries
+	return errors.Is(f.err, eventtarget.ErrNoInstance) && f.count <= awaitInstance.MaxRetries
 }
 
 // hasDeclaredRetry reports whether the user's policy allows another attempt.

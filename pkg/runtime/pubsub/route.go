@@ -6,8 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/eventrule"
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 )
 
 // route sends matching events to a path of the app, or to a target.
@@ -51,7 +50,7 @@ func (r *route) grace(period time.Duration) time.Duration {
 	switch {
 	case r.Target == nil:
 		return period + time.Second
-	case r.Target.Kind == routetarget.InvokeActor:
+	case r.Target.Kind == eventrule.InvokeActor:
 		return period * 3 / 4
 	}
 	return min(time.Second, period/2) // a workflow recognizes the repetition

@@ -3,7 +3,7 @@ package pubsub
 import (
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/internal/topicscope"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/topicscope"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 )
 

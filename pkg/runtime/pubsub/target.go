@@ -12,9 +12,9 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 
@@ -23,12 +23,12 @@ var errExpression = errors.New("an expression fails on the event")
 
 // unusable reports whether an event cannot reach its target until the Subscription changes.
 func unusable(err error) bool {
-	return errors.Is(err, errExpression) || errors.Is(err, target.ErrRefused)
+	return errors.Is(err, errExpression) || errors.Is(err, eventtarget.ErrRefused)
 }
 
 // concernsOnlyTheEvent reports whether an error must not open a circuit breaker, which would also stop good events.
 func concernsOnlyTheEvent(err error) bool {
-	return errors.Is(err, errDropped) || errors.Is(err, target.ErrNoInstance) || unusable(err)
+	return errors.Is(err, errDropped) || errors.Is(err, eventtarget.ErrNoInstance) || unusable(err)
 }
 
 // sendToTarget passes the event to the actor or workflow of its route. trace is that of the attempt.
@@ -60,20 +60,20 @@ func (e *event) arguments(ctx context.Context, r *route) (id string, input []byt
 	return id, input, nil
 }
 
-func (e *event) callTarget(ctx context.Context, t *routetarget.Target, id string, input []byte) error {
+func (e *event) callTarget(ctx context.Context, t *eventrule.Target, id string, input []byte) error {
 	targets := e.consumer.block.o.Targets
 	switch {
 	case targets == nil:
-		return fmt.Errorf("%w: this sidecar has no actors and no workflows", target.ErrUnavailable)
-	case t.Kind == routetarget.StartWorkflow:
-		return targets.Start(ctx, target.Start{Workflow: t.Name, InstanceID: id, Input: input})
-	case t.Kind == routetarget.RaiseEvent:
-		return targets.Raise(ctx, target.Event{InstanceID: id, Name: t.Name, Key: e.key(), Input: input})
+		return fmt.Errorf("%w: this sidecar has no actors and no workflows", eventtarget.ErrUnavailable)
+	case t.Kind == eventrule.StartWorkflow:
+		return targets.Start(ctx, eventtarget.Start{Workflow: t.Name, InstanceID: id, Input: input})
+	case t.Kind == eventrule.RaiseEvent:
+		return targets.Raise(ctx, eventtarget.Event{InstanceID: id, Name: t.Name, Key: e.key(), Input: input})
 	}
 	header := make(http.Header)
 	tracing.FromContext(ctx).WriteHeader(header)
 	app.SetHeader(header, baggage, e.baggage)
-	return targets.Invoke(ctx, target.Call{Type: t.Name, ID: id, Method: t.Method, Header: header, Input: input})
+	return targets.Invoke(ctx, eventtarget.Call{Type: t.Name, ID: id, Method: t.Method, Header: header, Input: input})
 }
 
 // key returns a UUID that is the same for each delivery of the event to this subscription, also after a replay, and

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 )
 
@@ -131,14 +131,14 @@ func TestFailuresOfTargets(t *testing.T) {
 		failure
 		want action
 	}{
-		"unavailable":                     {failure{err: target.ErrUnavailable, count: 99, declared: once, deadLetters: true}, waitForApp},
-		"no instance yet":                 {failure{err: target.ErrNoInstance, count: last, deadLetters: true, redelivery: Counted}, postpone},
-		"beyond the declared retries":     {failure{err: target.ErrNoInstance, count: last, declared: once, deadLetters: true, redelivery: Uncounted}, keep},
-		"no instance in the end":          {failure{err: target.ErrNoInstance, count: last + 1, deadLetters: true}, deadLetter},
-		"unless more are declared":        {failure{err: target.ErrNoInstance, count: last + 1, declared: always, deadLetters: true}, keep},
-		"or there is no place for it":     {failure{err: target.ErrNoInstance, count: last + 1, redelivery: Counted}, postpone},
+		"unavailable":                     {failure{err: eventtarget.ErrUnavailable, count: 99, declared: once, deadLetters: true}, waitForApp},
+		"no instance yet":                 {failure{err: eventtarget.ErrNoInstance, count: last, deadLetters: true, redelivery: Counted}, postpone},
+		"beyond the declared retries":     {failure{err: eventtarget.ErrNoInstance, count: last, declared: once, deadLetters: true, redelivery: Uncounted}, keep},
+		"no instance in the end":          {failure{err: eventtarget.ErrNoInstance, count: last + 1, deadLetters: true}, deadLetter},
+		"unless more are declared":        {failure{err: eventtarget.ErrNoInstance, count: last + 1, declared: always, deadLetters: true}, keep},
+		"or there is no place for it":     {failure{err: eventtarget.ErrNoInstance, count: last + 1, redelivery: Counted}, postpone},
 		"an expression skips retries":     {failure{err: errExpression, count: 1, declared: always, deadLetters: true}, deadLetter},
-		"so does a refusal":               {failure{err: target.ErrRefused, count: 1, declared: always, deadLetters: true}, deadLetter},
+		"so does a refusal":               {failure{err: eventtarget.ErrRefused, count: 1, declared: always, deadLetters: true}, deadLetter},
 		"neither is lost without a topic": {failure{err: errExpression, count: 99, redelivery: Counted}, postpone},
 	} {
 		next, _ := decide(tt.failure)

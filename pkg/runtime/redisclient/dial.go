@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 // dialer returns the function that opens connections. Unlike with that of go-redis, the pool notices when an idle
 // connection has gone silent, or the server has closed one with TLS. A command that is sent only once would fail on it.
 func dialer(o *redis.UniversalOptions) func(context.Context, string, string) (net.Conn, error) {
-	plain := silence.Dialer(cmp.Or(o.DialTimeout, defaultDialTimeout))
+	plain := deadpeer.Dialer(cmp.Or(o.DialTimeout, defaultDialTimeout))
 	if o.TLSConfig == nil {
 		return plain.DialContext
 	}

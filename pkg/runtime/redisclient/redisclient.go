@@ -21,7 +21,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/azurelogin"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
 )
 
 // Client is a pool of connections. It is safe for concurrent use.

@@ -3,7 +3,7 @@ package resiliency
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 

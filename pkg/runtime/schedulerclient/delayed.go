@@ -5,7 +5,7 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 )
 
 // maxDelayed is how many delayed events the replicas of an app publish at the same time. The others wait in the
@@ -21,7 +21,7 @@ func (c *Client) InUse() bool {
 	return c.reached.Load() != nil || c.o.Needed != nil && c.o.Needed()
 }
 
-func (c *Client) delayedType() string { return delayed.ActorType(c.o.Namespace, c.o.AppID) }
+func (c *Client) delayedType() string { return delayedevent.ActorType(c.o.Namespace, c.o.AppID) }
 
 // askForDelayed adds the delayed events to the first message of a stream.
 func (c *Client) askForDelayed(initial *schedulerv1.WatchJobsRequestInitial) {

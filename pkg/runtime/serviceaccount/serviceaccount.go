@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // Account says where a pod finds the API server and its service account.
@@ -67,7 +67,7 @@ func (a Account) Open() (*Client, error) {
 		Namespace: strings.TrimSpace(string(namespace)), account: a,
 		base: url.URL{Scheme: "https", Host: net.JoinHostPort(host, port), Path: "/api/v1/namespaces/"},
 		http: &http.Client{Transport: &http.Transport{
-			DialContext:     silence.Dial,
+			DialContext:     deadpeer.Dial,
 			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, TLSHandshakeTimeout: 10 * time.Second,
 			ResponseHeaderTimeout: 30 * time.Second, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
 		}},

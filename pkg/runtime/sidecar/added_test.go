@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
 const daprService = "/dapr.proto.runtime.v1.Dapr/"
@@ -42,8 +42,8 @@ type greeter struct{}
 
 func (greeter) Methods() grpcapi.Methods {
 	m := grpcapi.Methods{Group: "greeter"}
-	m.Added = append(m.Added, added.Unary("Greet", func(_ context.Context, in *added.NamedActorTimer) (*added.NamedActorTimer, error) {
-		return &added.NamedActorTimer{Name: "hello " + in.GetName()}, nil
+	m.Added = append(m.Added, proto119.Unary("Greet", func(_ context.Context, in *proto119.NamedActorTimer) (*proto119.NamedActorTimer, error) {
+		return &proto119.NamedActorTimer{Name: "hello " + in.GetName()}, nil
 	}))
 	return m
 }
@@ -57,8 +57,8 @@ func TestAnAddedMethodFollowsTheAPILists(t *testing.T) {
 		require.NoError(t, os.WriteFile(config, []byte("{apiVersion: dapr.io/v1alpha1, kind: Configuration, metadata: {name: c}, spec: {api: {"+lists+"}}}"), 0o600))
 		r := startWith(t, []block.Block{greeter{}}, t.TempDir(), nil, "--app-id", "a", "--config", config)
 		r.waitReady("/v1.0/healthz")
-		res := new(added.NamedActorTimer)
-		err := r.dial().Invoke(t.Context(), daprService+"Greet", &added.NamedActorTimer{Name: "ada"}, res)
+		res := new(proto119.NamedActorTimer)
+		err := r.dial().Invoke(t.Context(), daprService+"Greet", &proto119.NamedActorTimer{Name: "ada"}, res)
 		require.Equal(t, want, res.GetName())
 		if want == "" {
 			require.ErrorContains(t, err, "API lists do not allow it")

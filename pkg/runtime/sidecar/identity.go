@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/svid"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -164,7 +164,7 @@ func (s *Sidecar) operator() (source, *grpc.ClientConn, error) {
 	}
 	operator := s.identity.provider.ClientCredentials(security.Exactly(s.controlPlane(security.Operator)))
 	conn, err := grpc.NewClient(o.ControlPlaneAddress,
-		grpc.WithTransportCredentials(silence.Credentials(operator)),
+		grpc.WithTransportCredentials(deadpeer.Credentials(operator)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: operatorPing, Timeout: operatorPing}),
 		grpc.WithDefaultCallOptions(grpc.WaitForReady(true)),
 	)

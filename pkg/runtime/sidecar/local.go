@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/svid"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
 )
 
 // openAsApp opens a component, whose driver may log in to a cloud with the app's SPIFFE identity.

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpclient"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/opener"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )

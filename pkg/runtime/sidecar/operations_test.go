@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/unimplemented"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/unimplemented"
 )
 
 // The operations that only one API has. In Dapr, this is the same.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/appid"
-	"github.com/hyperdapr/dapr/pkg/internal/onedash"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/singledash"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/resource"
@@ -294,7 +294,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 
 	services := o.addServiceFlags(f)
 
-	if err := onedash.Parse(f, args); err != nil {
+	if err := singledash.Parse(f, args); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			return nil, &helpRequest{usage: f.FlagUsages()}
 		}

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
 	"github.com/hyperdapr/dapr/pkg/localservice"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/workload"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -42,9 +42,9 @@ func (s *Sidecar) dialService(service, address string) (*grpc.ClientConn, error)
 	}
 	// Each attempt resolves the name. gRPC's own resolver would keep the address of a deleted pod for 30 s.
 	return grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(silence.Credentials(credentials)),
+		grpc.WithTransportCredentials(deadpeer.Credentials(credentials)),
 		grpc.WithStaticStreamWindowSize(schedulerapi.StreamWindow), grpc.WithStaticConnWindowSize(schedulerapi.ConnWindow),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: silence.ClientPingAfter, Timeout: silence.PingTimeout}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: deadpeer.ClientPingAfter, Timeout: deadpeer.PingTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second},
 			MinConnectTimeout: serviceTimeout,

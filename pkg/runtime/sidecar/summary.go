@@ -7,7 +7,7 @@ import (
 
 	runtimev1 "github.com/dapr/dapr/pkg/proto/runtime/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 )
 
 const (
@@ -40,7 +40,7 @@ func (s *Sidecar) summary() string {
 func onlyTargets(sub *runtimev1.PubsubSubscription) bool {
 	rules := sub.GetRules().GetRules()
 	return len(rules) > 0 && !slices.ContainsFunc(rules, func(r *runtimev1.PubsubSubscriptionRule) bool {
-		_, isTarget := routetarget.Parse(r.GetPath())
+		_, isTarget := eventrule.ParseTarget(r.GetPath())
 		return !isTarget
 	})
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/apifilter"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 )
 
 // The operations of the API that the targets of a Subscription stand for. A gRPC method may append its version.
@@ -19,11 +19,11 @@ const (
 	raiseEvent    = "RaiseEventWorkflow"
 )
 
-// targets implements target.Routes. A rule or a job reaches only what the Configuration's lists let the app call itself.
+// targets implements eventtarget.Routes. A rule or a job reaches only what the Configuration's lists let the app call itself.
 type targets struct {
 	// The sidecar sets these before any event arrives.
-	target.Workflows
-	invoke func(context.Context, target.Call) error
+	eventtarget.Workflows
+	invoke func(context.Context, eventtarget.Call) error
 
 	// allowed has the operations that the API offers in some protocol and version.
 	allowed atomic.Pointer[map[string]bool]
@@ -51,27 +51,27 @@ func (t *targets) check(operation string) error {
 	return fmt.Errorf("the Configuration's spec.api does not allow %s: allow it, or remove the rule or job", operation)
 }
 
-// Check implements target.Routes.
+// Check implements eventtarget.Routes.
 func (t *targets) Check() error { return cmp.Or(t.check(startWorkflow), t.Workflows.Check()) }
 
-// Start implements target.Routes.
-func (t *targets) Start(ctx context.Context, s target.Start) error {
+// Start implements eventtarget.Routes.
+func (t *targets) Start(ctx context.Context, s eventtarget.Start) error {
 	if err := t.check(startWorkflow); err != nil {
 		return err
 	}
 	return t.Workflows.Start(ctx, s)
 }
 
-// Raise implements target.Routes.
-func (t *targets) Raise(ctx context.Context, e target.Event) error {
+// Raise implements eventtarget.Routes.
+func (t *targets) Raise(ctx context.Context, e eventtarget.Event) error {
 	if err := t.check(raiseEvent); err != nil {
 		return err
 	}
 	return t.Workflows.Raise(ctx, e)
 }
 
-// Invoke implements target.Routes.
-func (t *targets) Invoke(ctx context.Context, c target.Call) error {
+// Invoke implements eventtarget.Routes.
+func (t *targets) Invoke(ctx context.Context, c eventtarget.Call) error {
 	if err := t.check(invokeActor); err != nil {
 		return err
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"google.golang.org/grpc"
 
-	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testmock"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testmock"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 

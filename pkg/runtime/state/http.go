@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/jsonkey"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/jsonkey"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
 

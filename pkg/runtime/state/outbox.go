@@ -21,10 +21,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/jsontext"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -184,10 +184,10 @@ func (b *Block) transactAndPublish(ctx context.Context, s *store, operations []O
 // delayOption returns the name of an option of delayed events that a transaction has, or "". The metadata of its
 // operations has become fields of the events.
 func delayOption(metadata map[string]string, events []map[string]any) string {
-	option := delayed.Named(metadata)
+	option := delayedevent.Named(metadata)
 	for _, event := range events {
 		for name := range event {
-			option = cmp.Or(option, delayed.Option(name))
+			option = cmp.Or(option, delayedevent.Option(name))
 		}
 	}
 	return option

@@ -6,7 +6,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/internal/expiry"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
@@ -49,7 +49,7 @@ func (b *Block) Get(ctx context.Context, storeName string, r GetRequest) (Item, 
 	}
 	defer open.Release()
 	item, err := open.Component.get(ctx, r)
-	if b.hooks != nil && r.Metadata[expiry.AskKey] != "" { // a command asks, and shows the virtual time
+	if b.hooks != nil && r.Metadata[stateexpiry.AskKey] != "" { // a command asks, and shows the virtual time
 		if at, failure := time.Parse(time.RFC3339, item.Metadata[contrib.GetRespMetaKeyTTLExpireTime]); failure == nil {
 			item.Metadata[contrib.GetRespMetaKeyTTLExpireTime] = b.hooks.Now().Add(time.Until(at)).Round(time.Second).UTC().Format(time.RFC3339)
 		}

@@ -8,7 +8,7 @@ import (
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/hyperdapr/dapr/pkg/internal/genai"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
 )
 
 const (

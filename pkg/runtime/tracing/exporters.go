@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 
@@ -83,9 +83,9 @@ func (t *Tracer) collector(ctx context.Context, o resource.Otel) (*otlptrace.Exp
 // turn off the environment variables for certificates.
 func newHTTPClient(options []otlptracehttp.Option) otlptrace.Client {
 	exporter := otlptracehttp.NewClient(options...)
-	client := *private.Field[*http.Client](exporter, "client")
+	client := *unexported.Field[*http.Client](exporter, "client")
 	transport := client.Transport.(*http.Transport).Clone() // all exporters share it
-	transport.DialContext = silence.Dial
+	transport.DialContext = deadpeer.Dial
 	client.Transport = transport
 	return exporter
 }
@@ -94,7 +94,7 @@ func newHTTPClient(options []otlptracehttp.Option) otlptrace.Client {
 func newGRPCClient(options []otlptracegrpc.Option) otlptrace.Client {
 	return otlptracegrpc.NewClient(append(options, otlptracegrpc.WithDialOption(
 		// gRPC makes Timeout the socket's limit on unacknowledged data. Collectors refuse frequent pings.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: time.Hour, Timeout: silence.Limit}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: time.Hour, Timeout: deadpeer.Limit}),
 		grpc.WithIdleTimeout(time.Minute),                                // before a load balancer forgets the connection
 		grpc.WithUserAgent("OTel OTLP Exporter Go/"+otlptrace.Version()), // these options replace the exporter's own
 	))...)

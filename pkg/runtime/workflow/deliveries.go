@@ -11,21 +11,21 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
 )
 
-// deliveryTimeout limits a call of a target.Workflows.
+// deliveryTimeout limits a call of a eventtarget.Workflows.
 const deliveryTimeout = 30 * time.Second
 
 // Target returns the way in for the events of subscriptions and the firings of jobs.
-func (b *Block) Target() target.Workflows { return deliveries{b} }
+func (b *Block) Target() eventtarget.Workflows { return deliveries{b} }
 
 type deliveries struct{ block *Block }
 
-// Start implements target.Workflows.
-func (d deliveries) Start(ctx context.Context, s target.Start) error {
+// Start implements eventtarget.Workflows.
+func (d deliveries) Start(ctx context.Context, s eventtarget.Start) error {
 	b := d.block
 	input, err := d.inputOf(s.Workflow, s.Input)
 	if err != nil {
@@ -33,7 +33,7 @@ func (d deliveries) Start(ctx context.Context, s target.Start) error {
 	}
 	req := &protos.CreateInstanceRequest{InstanceId: s.InstanceID, Name: s.Workflow, Input: input}
 	if err := b.checkQuota(ctx); err != nil {
-		return fmt.Errorf("%w: %w", target.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
 	}
 	if s.Series != "" {
 		if err := d.deliver(ctx, "", func(ctx context.Context) error { return b.joinSeries(ctx, s) }); err != nil {
@@ -48,8 +48,8 @@ func (d deliveries) Start(ctx context.Context, s target.Start) error {
 	})
 }
 
-// Raise implements target.Workflows.
-func (d deliveries) Raise(ctx context.Context, e target.Event) error {
+// Raise implements eventtarget.Workflows.
+func (d deliveries) Raise(ctx context.Context, e eventtarget.Event) error {
 	input, err := d.inputOf(e.Name, e.Input)
 	if err != nil {
 		return err
@@ -58,28 +58,28 @@ func (d deliveries) Raise(ctx context.Context, e target.Event) error {
 	return d.deliver(ctx, observe.AddEvent, func(ctx context.Context) error { return d.block.engine.RaiseOnce(ctx, req, e.Key) })
 }
 
-// Check implements target.Workflows.
+// Check implements eventtarget.Workflows.
 func (d deliveries) Check() error { return d.block.usable(services) }
 
 // inputOf returns the input for a request. It refuses one that no worker could get, which would stall the instance.
 func (d deliveries) inputOf(name string, input []byte) (*wrapperspb.StringValue, error) {
 	if name == "" {
-		return nil, fmt.Errorf("%w: the name of the workflow or event is empty", target.ErrRefused)
+		return nil, fmt.Errorf("%w: the name of the workflow or event is empty", eventtarget.ErrRefused)
 	}
 	if limit := d.block.pool.MaxPayload(); len(input) > limit {
-		return nil, fmt.Errorf("%w: the input has %d bytes, and a workflow takes at most %d: pass less, or raise --max-body-size", target.ErrRefused, len(input), limit)
+		return nil, fmt.Errorf("%w: the input has %d bytes, and a workflow takes at most %d: pass less, or raise --max-body-size", eventtarget.ErrRefused, len(input), limit)
 	}
 	var value *wrapperspb.StringValue
 	if len(input) > 0 {
 		value = wrapperspb.String(string(input))
 	}
 	if err := checkText("input", value.GetValue()); err != nil {
-		return nil, fmt.Errorf("%w: %w", target.ErrRefused, err)
+		return nil, fmt.Errorf("%w: %w", eventtarget.ErrRefused, err)
 	}
 	return value, nil
 }
 
-// deliver runs an operation, and gives its error the meaning that package target has for it.
+// deliver runs an operation, and gives its error the meaning that package eventtarget has for it.
 func (d deliveries) deliver(ctx context.Context, metric string, operation func(context.Context) error) error {
 	// The app has work even if its worker has yet to connect.
 	d.block.o.Work.Touch()
@@ -91,17 +91,17 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 		return cause
 	})
 	switch code := status.Code(cause); {
-	case err == nil, errors.Is(err, target.ErrOverlap):
+	case err == nil, errors.Is(err, eventtarget.ErrOverlap):
 		return err
 	case code == codes.NotFound:
-		return fmt.Errorf("%w: %s", target.ErrNoInstance, status.Convert(cause).Message())
+		return fmt.Errorf("%w: %s", eventtarget.ErrNoInstance, status.Convert(cause).Message())
 	case permanent.FromInstance(cause), permanent.FromStore(cause):
-		return fmt.Errorf("%w: %s", target.ErrRefused, status.Convert(cause).Message())
+		return fmt.Errorf("%w: %s", eventtarget.ErrRefused, status.Convert(cause).Message())
 	case code == codes.ResourceExhausted, code == codes.FailedPrecondition:
 		// Only this instance has the problem, so it must not hold up the events of others for ever.
 		return errors.New(status.Convert(cause).Message())
 	case code == codes.Unimplemented:
-		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", target.ErrUnavailable)
+		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", eventtarget.ErrUnavailable)
 	}
-	return fmt.Errorf("%w: %w", target.ErrUnavailable, err)
+	return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
 }

@@ -3,7 +3,7 @@ package workflow
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
 )
 

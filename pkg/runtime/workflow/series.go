@@ -9,7 +9,7 @@ import (
 	contrib "github.com/dapr/components-contrib/state"
 
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
 
@@ -32,7 +32,7 @@ type latestRun struct {
 }
 
 // joinSeries makes an instance that is about to start the latest of a series, or returns why it must not start.
-func (b *Block) joinSeries(ctx context.Context, s target.Start) error {
+func (b *Block) joinSeries(ctx context.Context, s eventtarget.Start) error {
 	store, err := b.o.Store.ActorStore()
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (b *Block) checkEnded(ctx context.Context, latest latestRun, sender uint64)
 	case isNotFound(err):
 		return nil
 	case err == nil && instance.GetCompletedTimestamp() == nil:
-		return fmt.Errorf("%w: %s is %s", target.ErrOverlap, latest.InstanceID, statusName(instance.GetWorkflowStatus()))
+		return fmt.Errorf("%w: %s is %s", eventtarget.ErrOverlap, latest.InstanceID, statusName(instance.GetWorkflowStatus()))
 	}
 	return err
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcpworkflow"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 

@@ -4,14 +4,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/appid"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
 const codeAppID = "ERR_WORKFLOW_APP_ID_INVALID"
 
 // needFor returns what a request needs: own, unless it is about an instance of another app.
 func (b *Block) needFor(req proto.Message, own need) (need, error) {
-	app, namespace, err := added.Target(req)
+	app, namespace, err := proto119.Target(req)
 	switch {
 	case err != nil:
 		return own, err
@@ -38,12 +38,12 @@ func setTargetApp(req proto.Message, app string) error {
 	if err := checkAppID(app); err != nil {
 		return err
 	}
-	return added.SetTarget(req, app)
+	return proto119.SetTarget(req, app)
 }
 
 // copyTargetApp makes a request of the SDKs' service name the app that one of the management API names.
 func copyTargetApp(req, in proto.Message) error {
-	app, _, err := added.Target(in)
+	app, _, err := proto119.Target(in)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/procfs"
+	"github.com/hyperdapr/dapr/pkg/internal/system/procfs"
 )
 
 // Owner returns the process that listens on the port. Only root can see the processes

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/testworld"
-	"github.com/hyperdapr/dapr/pkg/internal/keptapp"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/keptapp"
 )
 
 // startKept starts a sidecar without an app for each app that has run and does not run: only a sidecar can read

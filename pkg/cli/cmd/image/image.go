@@ -18,9 +18,8 @@ import (
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/image"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/buildtag"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/imagecopy"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/released"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
@@ -116,7 +115,7 @@ from this registry, also into a cluster without access to the internet.`,
 }
 
 func newOptions(f *cmdutil.Factory) *imageOptions {
-	return &imageOptions{Factory: f, released: released.Image()}
+	return &imageOptions{Factory: f, released: imagetag.ReleasedImage()}
 }
 
 func (opts *imageOptions) sourceFlags(cmd *cobra.Command) {
@@ -277,13 +276,13 @@ func (opts *imageOptions) names(ref name.Tag, index v1.ImageIndex) ([]name.Tag, 
 	if err != nil {
 		return nil, err
 	}
-	refs := []name.Tag{ref, ref.Tag(buildtag.Of(version.Version(), version.Commit(), source.LinuxPayloads))}
+	refs := []name.Tag{ref, ref.Tag(imagetag.Of(version.Version(), version.Commit(), source.LinuxPayloads))}
 	if opts.binDir != "" || opts.from != "" {
 		manifest, err := index.RawManifest()
 		if err != nil {
 			return nil, err
 		}
-		refs = append(refs, ref.Tag(buildtag.OfContent(version.Version(), manifest)))
+		refs = append(refs, ref.Tag(imagetag.OfContent(version.Version(), manifest)))
 	}
 	return slices.CompactFunc(refs, func(a, b name.Tag) bool { return a.TagStr() == b.TagStr() }), nil
 }

@@ -20,8 +20,8 @@ import (
 
 	"github.com/hyperdapr/dapr/embed/embedtest"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/buildtag"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagecopy"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/images/imagetag"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
 )
@@ -93,7 +93,7 @@ func TestABuildFromSourceHasATagOfItsOwn(t *testing.T) {
 	defer server.Close()
 	team := strings.TrimPrefix(server.URL, "http://") + "/team"
 	source := cli{carried: []fs.FS{carried(t, elf.EM_X86_64)}}
-	tag := buildtag.Of("edge", "", source.carried)
+	tag := imagetag.Of("edge", "", source.carried)
 
 	out, err := source.run(t, newCmdPush, team)
 	require.NoError(t, err)

@@ -8,20 +8,20 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 
 // sleeping returns the apps that are scaled to zero. If their demand is not known, it says why and returns them without.
-func sleeping(ctx context.Context, opts *listOptions, cluster *kubernetes.Client, namespace string, pods []kubernetes.App) ([]asleep.App, error) {
-	apps, err := asleep.List(ctx, cluster.Clientset.AppsV1(), namespace, func(namespace, id string) bool {
+func sleeping(ctx context.Context, opts *listOptions, cluster *kubernetes.Client, namespace string, pods []kubernetes.App) ([]scaledtozero.App, error) {
+	apps, err := scaledtozero.List(ctx, cluster.Clientset.AppsV1(), namespace, func(namespace, id string) bool {
 		return slices.ContainsFunc(pods, func(pod kubernetes.App) bool { return pod.Namespace == namespace && pod.ID == id && !pod.Ended() })
 	})
 	if err != nil {
 		return nil, err
 	}
-	err = asleep.AddDemand(ctx, apps, namespace, func(ctx context.Context) (*grpc.ClientConn, func(), error) {
+	err = scaledtozero.AddDemand(ctx, apps, namespace, func(ctx context.Context) (*grpc.ClientConn, func(), error) {
 		services, err := cluster.ControlPlane(ctx)
 		if err != nil {
 			return nil, nil, err

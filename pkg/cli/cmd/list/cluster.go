@@ -8,10 +8,10 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tenant"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 )
 
 // clusterApp is an app in a cluster as the command prints it.
@@ -24,9 +24,9 @@ type clusterApp struct {
 	// Sessions are those of "dapr run --join".
 	Sessions []joinapi.Info `json:"sessions,omitempty"`
 	// Asleep marks an app without pods. Its age is that of its Workload, and its Demand is nil if it is not known.
-	Asleep   bool           `json:"asleep,omitempty"`
-	Workload string         `json:"workload,omitempty"`
-	Demand   *asleep.Demand `json:"demand,omitempty"`
+	Asleep   bool                 `json:"asleep,omitempty"`
+	Workload string               `json:"workload,omitempty"`
+	Demand   *scaledtozero.Demand `json:"demand,omitempty"`
 }
 
 func clusterRun(ctx context.Context, opts *listOptions) error {
@@ -46,7 +46,7 @@ func clusterRun(ctx context.Context, opts *listOptions) error {
 		return err
 	}
 	// Scripts take each entry for a pod, so they get sleeping apps only if they ask.
-	var sleepers []asleep.App
+	var sleepers []scaledtozero.App
 	if opts.includeAsleep || !cmdutil.IsData(opts.output) {
 		if sleepers, err = sleeping(ctx, opts, cluster, namespace, apps); err != nil {
 			if opts.includeAsleep {
@@ -62,7 +62,7 @@ func clusterRun(ctx context.Context, opts *listOptions) error {
 	return nil
 }
 
-func show(opts *listOptions, apps []kubernetes.App, sessions [][]joinapi.Info, sleepers []asleep.App) error {
+func show(opts *listOptions, apps []kubernetes.App, sessions [][]joinapi.Info, sleepers []scaledtozero.App) error {
 	now := opts.Now()
 	entry := func(namespace, id, port string, created time.Time) clusterApp {
 		number, _ := strconv.Atoi(port) // 0 if the app has no port

@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/logsearch"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/logsearch"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/logs"
 )
 

@@ -14,12 +14,12 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 )
 
 // NewCmdPublish returns the command "dapr publish".
@@ -107,10 +107,10 @@ type and data, it is published as it is.`,
 	flags.StringVarP(&dataFile, "data-file", "f", "", "File with the event, or - for standard input")
 	flags.StringVarP(&call.SocketDir, "unix-domain-socket", "u", "", "Folder of the sidecar's unix domain sockets")
 	flags.StringVarP(&metadata, "metadata", "m", "", "Options of the event, as a JSON object")
-	flags.String(delayFlags[delayed.After], "", "Deliver the event after this time, such as 30s, 2h or 7d")
-	flags.String(delayFlags[delayed.At], "", "Deliver the event at this time, such as 2030-01-31T09:00:00Z")
-	flags.String(delayFlags[delayed.Key], "", "Key of a delayed event; it replaces the waiting one with the same key")
-	flags.Bool(delayFlags[delayed.Cancel], false, "Publish nothing, and cancel the delayed event with --deliver-key")
+	flags.String(delayFlags[delayedevent.After], "", "Deliver the event after this time, such as 30s, 2h or 7d")
+	flags.String(delayFlags[delayedevent.At], "", "Deliver the event at this time, such as 2030-01-31T09:00:00Z")
+	flags.String(delayFlags[delayedevent.Key], "", "Key of a delayed event; it replaces the waiting one with the same key")
+	flags.Bool(delayFlags[delayedevent.Cancel], false, "Publish nothing, and cancel the delayed event with --deliver-key")
 	flags.StringVar(&event.Session, "session", "", `Mark the event for this session of "dapr run --join"`)
 	flags.BoolVarP(&inCluster, "kubernetes", "k", false, "Publish through an app in the current Kubernetes cluster")
 	cmdutil.CommandLineOnly(flags, "kubernetes") // scripts set DAPR_KUBERNETES for other commands, and publish on this machine
@@ -124,10 +124,10 @@ type and data, it is published as it is.`,
 }
 
 // delayFlags has the flag for each metadata entry of a delayed event.
-var delayFlags = map[string]string{delayed.After: "deliver-after", delayed.At: "deliver-at", delayed.Key: "deliver-key", delayed.Cancel: "deliver-cancel"}
+var delayFlags = map[string]string{delayedevent.After: "deliver-after", delayedevent.At: "deliver-at", delayedevent.Key: "deliver-key", delayedevent.Cancel: "deliver-cancel"}
 
 // addDelay adds the flags for a delayed event to the metadata, and returns what that asks for.
-func addDelay(cmd *cobra.Command, event *sidecarapi.Event, now time.Time) (delayed.Request, error) {
+func addDelay(cmd *cobra.Command, event *sidecarapi.Event, now time.Time) (delayedevent.Request, error) {
 	fromFlags := false
 	for name, flag := range delayFlags {
 		if !cmd.Flags().Changed(flag) {
@@ -137,13 +137,13 @@ func addDelay(cmd *cobra.Command, event *sidecarapi.Event, now time.Time) (delay
 			event.Metadata = make(map[string]string)
 		}
 		value := cmd.Flag(flag).Value.String()
-		if delay, err := workflows.ParseDuration(value); err == nil && name == delayed.After { // only flags have days and weeks
+		if delay, err := workflows.ParseDuration(value); err == nil && name == delayedevent.After { // only flags have days and weeks
 			value = delay.String()
 		}
 		event.Metadata[name] = value
 		fromFlags = true
 	}
-	r, err := delayed.Parse(event.Metadata, now)
+	r, err := delayedevent.Parse(event.Metadata, now)
 	if err != nil && fromFlags { // the sidecar judges --metadata, which a broker may read itself
 		return r, cmdutil.FlagErrorf("%w", err)
 	}

@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/foreign"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 )
 
 // withVersion adds the route that a fake cluster lacks.
@@ -41,7 +41,7 @@ func TestTheWayBackChecksResources(t *testing.T) {
 	subscription.SetAPIVersion("dapr.io/v2alpha1")
 	config := object("Configuration", "shop", "limits", map[string]any{"spec": map[string]any{"workflow": map[string]any{"activityTimeout": "5m"}}})
 	unfinished := []runtime.Object{&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "dapr-system", Name: foreign.Record, Labels: foreign.RecordLabels()},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "dapr-system", Name: installation.MigrationRecord, Labels: installation.MigrationRecordLabels()},
 		Data:       map[string]string{"migration.json": `{"version":1,"done":"install"}`},
 	}}
 	for _, c := range []struct {

@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join/cluster"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 )
 
 // joinOptions are the flags of "dapr run --join".

@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
 )
 
 // Now takes the place of the Factory's, because the times in these commands are virtual under "dapr test".

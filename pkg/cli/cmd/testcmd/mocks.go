@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/mocks"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/mocks"
 	"github.com/hyperdapr/dapr/pkg/cli/testclock"
 	"github.com/hyperdapr/dapr/pkg/cli/testworld"
-	"github.com/hyperdapr/dapr/pkg/internal/mockapi"
+	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 )
 
 func newCmdMock(f *cmdutil.Factory) *cobra.Command {

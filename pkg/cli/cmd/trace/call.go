@@ -3,7 +3,7 @@ package trace
 import (
 	"slices"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/tracetree"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/tracetree"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil/kube"
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/chartlabel"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/version"
 )
@@ -140,7 +140,7 @@ func upgradeRun(ctx context.Context, opts *upgradeOptions) error {
 func notRunning(ctx context.Context, cluster *kubernetes.Client, namespace string) (down []string) {
 	starting, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
-	_ = cluster.WaitReady(starting, namespace, chartlabel.ControlPlane, kubernetes.Progress{}) // the services say more
+	_ = cluster.WaitReady(starting, namespace, installation.ControlPlaneSelector, kubernetes.Progress{}) // the services say more
 	services, _ := cluster.ControlPlane(ctx)
 	for _, s := range services {
 		if s.Namespace == namespace && !s.Healthy {

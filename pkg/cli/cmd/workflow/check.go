@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/watchdog"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/workflowcheck"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/workflowcheck"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/runner"
 	"github.com/hyperdapr/dapr/pkg/cli/testworld"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"

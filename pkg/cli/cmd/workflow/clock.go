@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/testtime"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/daprtest/testtime"
 )
 
 // Now takes the place of the Factory's, because the times in these commands are virtual under "dapr test".

@@ -9,12 +9,12 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/scrape"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/scrape"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 )
 
 // maxMetrics is the limit for the metrics of one sidecar, in bytes.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/actors"
 	"github.com/hyperdapr/dapr/pkg/cli/doctor"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/asleep"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/instances"
@@ -70,7 +70,7 @@ func (s Source) Namespaces(ctx context.Context) ([]string, error) {
 	}
 	if err == nil && s.InCluster() {
 		// The namespaces with pods are useful without these, and a name may come twice.
-		sleepers, _ := asleep.List(ctx, s.Cluster.Clientset.AppsV1(), "", func(string, string) bool { return false })
+		sleepers, _ := scaledtozero.List(ctx, s.Cluster.Clientset.AppsV1(), "", func(string, string) bool { return false })
 		for _, app := range sleepers {
 			names = append(names, app.Namespace)
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 )
 
 // Line is an edge as the map draws it.
@@ -43,7 +43,7 @@ func (a App) Lines(now time.Time) map[Edge]Line {
 			topic := Node{KindTopic, sub.Topic, sub.Pubsub}
 			for _, rule := range sub.Rules {
 				routes[topic] = append(routes[topic], rule.Path)
-				if t, _ := routetarget.Parse(rule.Path); t.Kind == routetarget.StartWorkflow {
+				if t, _ := eventrule.ParseTarget(rule.Path); t.Kind == eventrule.StartWorkflow {
 					l.add(Edge{l.app, Node{Kind: KindWorkflow, Name: t.Name}})
 				}
 			}
@@ -89,14 +89,14 @@ func (l lines) route(topic Node, paths []string, raisedAt Node) {
 	edges := make(map[Edge]bool)
 	for _, path := range paths {
 		e := Edge{topic, l.app}
-		switch t, _ := routetarget.Parse(path); t.Kind {
-		case routetarget.StartWorkflow:
+		switch t, _ := eventrule.ParseTarget(path); t.Kind {
+		case eventrule.StartWorkflow:
 			e.To = Node{Kind: KindWorkflow, Name: t.Name}
 			l.add(e, "start")
-		case routetarget.RaiseEvent:
+		case eventrule.RaiseEvent:
 			e.To = raisedAt
 			l.add(e, "raise")
-		case routetarget.InvokeActor:
+		case eventrule.InvokeActor:
 			e.To = Node{Kind: KindActor, Name: t.Name}
 			l.add(e, "call")
 		}

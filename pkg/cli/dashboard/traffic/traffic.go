@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/panics"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )

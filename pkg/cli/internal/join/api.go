@@ -19,8 +19,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
-	"github.com/hyperdapr/dapr/pkg/internal/websites"
+	"github.com/hyperdapr/dapr/pkg/internal/network/crosssite"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/system/sameuser"
 )
 
@@ -90,7 +90,7 @@ func setStatus(h http.Header, e *apierror.Error) {
 
 // pass answers a request, or returns an error and writes nothing.
 func (p apiPort) pass(w http.ResponseWriter, r *http.Request) *apierror.Error {
-	if reason := websites.Refusal(r, nil); reason != "" {
+	if reason := crosssite.Refusal(r, nil); reason != "" {
 		return refused(reason)
 	}
 	rule := ruleFor(r.Method, r.URL)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/internal/routetarget"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 )
 
 // Losses describes what a cluster that has moved would lose under Dapr: fields of resources, and what the export for
@@ -59,7 +59,7 @@ func lackingInDapr(o *unstructured.Unstructured) (losses []string) {
 	switch o.GetKind() {
 	case "Subscription":
 		rules, _, _ := unstructured.NestedSlice(o.Object, "spec", "routes", "rules") // none if the field has another type
-		for _, kind := range []routetarget.Kind{routetarget.InvokeActor, routetarget.StartWorkflow, routetarget.RaiseEvent} {
+		for _, kind := range []eventrule.TargetKind{eventrule.InvokeActor, eventrule.StartWorkflow, eventrule.RaiseEvent} {
 			if slices.ContainsFunc(rules, func(rule any) bool { return has(rule, string(kind)) }) {
 				add("Dapr has no %s; give the rule a path, and a handler in the app", kind)
 			}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/foreign"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/printable"
@@ -48,7 +48,7 @@ func (m *Migration) tryImage(ctx context.Context, r *installer.Replacement) erro
 	c := operator.Containers[0]
 	pods := m.cluster.Clientset.CoreV1().Pods(m.Namespace)
 	pod, err := pods.Create(ctx, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: foreign.Record + "-", Labels: foreign.RecordLabels()},
+		ObjectMeta: metav1.ObjectMeta{GenerateName: installation.MigrationRecord + "-", Labels: installation.MigrationRecordLabels()},
 		Spec: corev1.PodSpec{
 			RestartPolicy: corev1.RestartPolicyNever, AutomountServiceAccountToken: new(false), SecurityContext: operator.SecurityContext,
 			ImagePullSecrets: operator.ImagePullSecrets, NodeSelector: operator.NodeSelector, Tolerations: operator.Tolerations,

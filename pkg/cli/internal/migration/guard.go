@@ -15,7 +15,7 @@ import (
 	admission "k8s.io/client-go/applyconfigurations/admissionregistration/v1"
 	meta "k8s.io/client-go/applyconfigurations/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/foreign"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/inject"
 )
@@ -34,7 +34,7 @@ const (
 	sidecarMessage = "dapr migrate admits no pod that asks for a sidecar and gets none"
 )
 
-func (m *Migration) guardName() string { return foreign.Record + "-" + m.Namespace }
+func (m *Migration) guardName() string { return installation.MigrationRecord + "-" + m.Namespace }
 
 func (m *Migration) setGuard(ctx context.Context, r rule) error {
 	pods := admission.MatchResources().WithResourceRules(admission.NamedRuleWithOperations().

@@ -17,12 +17,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -62,7 +62,7 @@ func (m *Migration) readJobs(ctx context.Context, v helm.Values) ([]byte, error)
 		if m.Etcd == "" {
 			return nil, errors.New("the jobs are in your own etcd; make it reachable from this machine, and pass its address with --etcd-endpoint HOST:PORT")
 		}
-		dial := func(ctx context.Context) (net.Conn, error) { return silence.Dial(ctx, "tcp", m.Etcd) }
+		dial := func(ctx context.Context) (net.Conn, error) { return deadpeer.Dial(ctx, "tcp", m.Etcd) }
 		return (&etcd{dial: dial, user: v.Text("dapr_scheduler", "etcdClientUsername"), password: v.Text("dapr_scheduler", "etcdClientPassword")}).export(ctx)
 	}
 	pods, err := m.podsOf(ctx, kubernetes.Scheduler)

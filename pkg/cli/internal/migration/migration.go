@@ -18,7 +18,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/foreign"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
@@ -55,7 +55,7 @@ type Migration struct {
 	installer *installer.ControlPlane
 	report    installer.Reporter
 	// dapr is empty in a run that continues another.
-	dapr   foreign.ControlPlane
+	dapr   installation.Foreign
 	record record
 	// notes are what the user has to do at the end.
 	notes []string
@@ -71,7 +71,7 @@ func Find(ctx context.Context, cluster *kubernetes.Client, o Options, report ins
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	found, err := foreign.Find(ctx, cluster.Clientset, o.Namespace)
+	found, err := installation.FindForeign(ctx, cluster.Clientset, o.Namespace)
 	switch {
 	case err != nil:
 		return nil, err

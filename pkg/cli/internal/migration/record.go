@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/foreign"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/installation"
 )
 
 const (
@@ -42,12 +42,12 @@ type record struct {
 }
 
 func (m *Migration) readRecord(ctx context.Context) error {
-	stored, err := m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace).Get(ctx, foreign.Record, metav1.GetOptions{})
+	stored, err := m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace).Get(ctx, installation.MigrationRecord, metav1.GetOptions{})
 	if err == nil {
 		err = m.record.decode(stored.Data[recordKey])
 	}
 	if err != nil {
-		return fmt.Errorf("read the ConfigMap %s: %w", foreign.Record, err)
+		return fmt.Errorf("read the ConfigMap %s: %w", installation.MigrationRecord, err)
 	}
 	m.record.resourceVersion = stored.ResourceVersion
 	if m.Folder != "" {
@@ -80,7 +80,7 @@ func (m *Migration) writeRecord(ctx context.Context) error {
 		return err
 	}
 	object := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: foreign.Record, Labels: foreign.RecordLabels(), ResourceVersion: m.record.resourceVersion},
+		ObjectMeta: metav1.ObjectMeta{Name: installation.MigrationRecord, Labels: installation.MigrationRecordLabels(), ResourceVersion: m.record.resourceVersion},
 		Data:       map[string]string{recordKey: string(text)},
 	}
 	configMaps := m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace)
@@ -96,7 +96,7 @@ func (m *Migration) writeRecord(ctx context.Context) error {
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), apierrors.IsNotFound(err):
 		return errors.New(`another "dapr migrate" has taken over`)
 	case err != nil:
-		return fmt.Errorf("write the ConfigMap %s: %w", foreign.Record, err)
+		return fmt.Errorf("write the ConfigMap %s: %w", installation.MigrationRecord, err)
 	}
 	m.record.resourceVersion = object.ResourceVersion
 	return nil
@@ -107,7 +107,7 @@ func (m *Migration) finish(ctx context.Context) error {
 	if err := m.removeGuard(ctx); err != nil {
 		return err
 	}
-	return gone(m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace).Delete(ctx, foreign.Record, metav1.DeleteOptions{}))
+	return gone(m.cluster.Clientset.CoreV1().ConfigMaps(m.Namespace).Delete(ctx, installation.MigrationRecord, metav1.DeleteOptions{}))
 }
 
 // gone drops the error about an object that does not exist.

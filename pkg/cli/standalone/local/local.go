@@ -16,9 +16,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/process"
-	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
-	"github.com/hyperdapr/dapr/pkg/internal/variables"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/envsubst"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -202,7 +202,7 @@ func (u *Use) Start(running context.Context) error {
 // configuration reads the app's Configuration.
 func (u *Use) configuration() *resource.Configuration {
 	if u.Config != "" {
-		if c, err := resource.LoadConfigurationWith(variables.In(u.Env), u.Config); err == nil { // the sidecar reports the error
+		if c, err := resource.LoadConfigurationWith(envsubst.In(u.Env), u.Config); err == nil { // the sidecar reports the error
 			return c
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/procfs"
+	"github.com/hyperdapr/dapr/pkg/internal/system/procfs"
 )
 
 // find lists the running processes of the run.

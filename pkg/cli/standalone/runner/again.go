@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/absent"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 )
 
 // announceAbsence tells other commands that an app of a run file has no sidecar, until withdraw is called. asked ends
 // with ctx, or when one of them asks to start the app.
-func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a absent.App) (asked context.Context, withdraw func()) {
+func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a inactiveapps.App) (asked context.Context, withdraw func()) {
 	if t.runFile == "" {
 		return ctx, func() {}
 	}
@@ -21,7 +21,7 @@ func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a absent.
 			a.Namespace = value
 		}
 	}
-	asked, withdraw, err := absent.Announce(ctx, o.Layout.Instances(), a)
+	asked, withdraw, err := inactiveapps.Announce(ctx, o.Layout.Instances(), a)
 	if err != nil {
 		t.console.Say(t.Report.Warning, "%s: the dashboard cannot show or start this app: %v", o.AppID, err)
 		return ctx, func() {}
@@ -31,7 +31,7 @@ func (t *together) announceAbsence(ctx context.Context, o *RunOptions, a absent.
 
 // announceWait is announceAbsence for an app that waits for others.
 func (t *together) announceWait(m *member) (withdraw func()) {
-	_, withdraw = t.announceAbsence(m.asked, &m.options, absent.App{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn))})
+	_, withdraw = t.announceAbsence(m.asked, &m.options, inactiveapps.App{WaitsFor: slices.Sorted(maps.Keys(m.options.DependsOn))})
 	return withdraw
 }
 
@@ -46,7 +46,7 @@ func (t *together) startOnRequest(ctx, over context.Context, place int, finish f
 		if over.Err() != nil {
 			return m
 		}
-		asked, withdraw := t.announceAbsence(over, &m.options, absent.App{Stopped: m.stopped, ExitCode: m.result.code, Broken: m.result.err != nil})
+		asked, withdraw := t.announceAbsence(over, &m.options, inactiveapps.App{Stopped: m.stopped, ExitCode: m.result.code, Broken: m.result.err != nil})
 		<-asked.Done()
 		withdraw()
 		if over.Err() != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/cli/internal/absent"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
 	"github.com/hyperdapr/dapr/pkg/cli/iostreams"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/apps"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -28,9 +28,9 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 		code, err := RunTogether(t.Context(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
 		done <- finished{code, err}
 	}()
-	announced := func(id string, before absent.App) (found absent.App) {
+	announced := func(id string, before inactiveapps.App) (found inactiveapps.App) {
 		eventually.True(t, func() bool {
-			all, _ := absent.List(shop.Layout.Instances())
+			all, _ := inactiveapps.List(shop.Layout.Instances())
 			for _, found = range all {
 				if found.ID == id && !found.Same(before) {
 					return true
@@ -40,9 +40,9 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 		}, "%s is announced:\n%s", id, screen)
 		return found
 	}
-	require.Equal(t, []string{"keeper"}, announced("late", absent.App{}).WaitsFor)
+	require.Equal(t, []string{"keeper"}, announced("late", inactiveapps.App{}).WaitsFor)
 
-	crashed := announced("crasher", absent.App{})
+	crashed := announced("crasher", inactiveapps.App{})
 	require.Equal(t, 7, crashed.ExitCode)
 	require.NoError(t, crashed.AskToStart())
 	require.False(t, announced("crasher", crashed).Stopped)
@@ -50,7 +50,7 @@ func TestAbsentAppsAreListedAndStartAgain(t *testing.T) {
 
 	waitShown(t, screen, "== open")
 	require.NoError(t, apps.Stop(t.Context(), shop.Layout, "shop"))
-	stopped := announced("shop", absent.App{})
+	stopped := announced("shop", inactiveapps.App{})
 	require.True(t, stopped.Stopped)
 	require.NoError(t, stopped.AskToStart())
 	eventually.True(t, func() bool { return strings.Count(screen.String(), "== open") == 2 }, "shop runs again:\n%s", screen)
@@ -70,10 +70,10 @@ func TestFailedSecondStartLeavesTheOthers(t *testing.T) {
 		code, err := RunTogether(t.Context(), file, Streams{Out: screen, Err: screen, Report: printer{screen}, Signals: signals})
 		done <- finished{code, err}
 	}()
-	var all []absent.App
+	var all []inactiveapps.App
 	listed := func(broken bool) {
 		eventually.True(t, func() bool {
-			all, _ = absent.List(once.Layout.Instances())
+			all, _ = inactiveapps.List(once.Layout.Instances())
 			return len(all) == 1 && all[0].Broken == broken
 		}, "the app is announced:\n%s", screen)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/install"
-	"github.com/hyperdapr/dapr/pkg/internal/resolvers"
-	"github.com/hyperdapr/dapr/pkg/internal/variables"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/envsubst"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -28,6 +28,6 @@ func (o *RunOptions) resolverNeedsAll() bool {
 	if o.Config == "" {
 		return false
 	}
-	config, err := resource.LoadConfigurationWith(variables.In(o.Env), o.Config) // the sidecar reports the error
-	return err == nil && resolvers.OnlyInAll(config.Spec.NameResolution.Component)
+	config, err := resource.LoadConfigurationWith(envsubst.In(o.Env), o.Config) // the sidecar reports the error
+	return err == nil && resolvernames.OnlyInAll(config.Spec.NameResolution.Component)
 }

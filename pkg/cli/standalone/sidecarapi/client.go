@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/internal/introspection"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 )
 
 // AnswerTimeout is the time in which a sidecar that starts or is busy must answer.

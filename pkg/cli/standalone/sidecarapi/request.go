@@ -13,7 +13,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/introspection"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 

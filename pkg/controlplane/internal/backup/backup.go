@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/jobexport"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/internal/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -101,7 +101,7 @@ func (o *options) run(ctx context.Context, p *service.Process) error {
 		return err
 	}
 	scheduler := security.ID{TrustDomain: o.trustDomain, Namespace: namespace, AppID: security.Scheduler}
-	credentials := silence.Credentials(identity.ClientCredentials(security.Exactly(scheduler)))
+	credentials := deadpeer.Credentials(identity.ClientCredentials(security.Exactly(scheduler)))
 	address := cmp.Or(o.schedulerAddress, "dapr-scheduler-server-a."+namespace+".svc:443")
 
 	// Each attempt has its own connection, so that it does not stay with a replica that is cut off from the others.

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/internal/genai"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	"modernc.org/sqlite"
 
-	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/internal/genai"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/genai"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/zipkin"
 )
 

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 )
 
 // Other files can fill the disk although the member has stopped growing, and etcd cannot go on after a failed write.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/textfile"
@@ -40,7 +40,7 @@ func (r *replica) connect(ctx context.Context) (*clientv3.Client, error) {
 	for warned := false; ; warned = true {
 		client, err := clientv3.New(clientv3.Config{
 			Context: life, Endpoints: o.endpoints, Username: o.username, Password: o.password, TLS: secure,
-			DialTimeout: dialTimeout, DialKeepAliveTime: silence.ClientPingAfter, DialKeepAliveTimeout: pingTimeout,
+			DialTimeout: dialTimeout, DialKeepAliveTime: deadpeer.ClientPingAfter, DialKeepAliveTimeout: pingTimeout,
 			MaxCallSendMsgSize: schedulerapi.MaxRequestSize, Logger: etcdmember.Logger(ctx, r.Log),
 		})
 		switch {

@@ -19,8 +19,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -115,7 +115,7 @@ func (r *router) follow(leader etcdstore.Candidate) {
 		credentials = r.identity.ClientCredentials(security.Exactly(r.identity.ID()))
 	}
 	conn, err := grpc.NewClient("passthrough:///"+leader.Address,
-		grpc.WithTransportCredentials(silence.Credentials(credentials)), grpc.WithNoProxy(), grpc.WithDefaultCallOptions(schedulerapi.LargeAnswers()))
+		grpc.WithTransportCredentials(deadpeer.Credentials(credentials)), grpc.WithNoProxy(), grpc.WithDefaultCallOptions(schedulerapi.LargeAnswers()))
 	if err != nil {
 		r.wait(fmt.Errorf("the leader %q has the address %q: %w", leader.ID, leader.Address, err))
 		return

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/internal/demand"
-	"github.com/hyperdapr/dapr/pkg/internal/externalscaler"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/scaling/externalscaler"
 )
 
 // maxScalerConnections keeps the clients of the scaler, who need no certificate, from using up the file descriptors.
@@ -18,7 +18,7 @@ const maxScalerConnections = 256
 // serveScaler answers KEDA until ctx ends.
 func (r *replica) serveScaler(ctx context.Context, l net.Listener) error {
 	r.Log.Info("The scaler for KEDA is listening on " + l.Addr().String())
-	l = netutil.LimitListener(silence.Listener(l), maxScalerConnections) // ServeGRPC cannot watch the wrapped connections
+	l = netutil.LimitListener(deadpeer.Listener(l), maxScalerConnections) // ServeGRPC cannot watch the wrapped connections
 	return service.ServeGRPC(ctx, l, externalscaler.NewServer(r.askLeader, ctx.Done()))
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/dapr/kit/logger"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/azurelogin"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
 )
 
 // NewStorageQueues returns the driver of bindings.azure.storagequeues. It also acknowledges the

@@ -13,7 +13,7 @@ import (
 	awscommon "github.com/dapr/components-contrib/common/aws"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // NewDynamoDB returns the driver of bindings.aws.dynamodb. The library's driver rounds numbers to
@@ -30,8 +30,8 @@ func NewDynamoDB(l logger.Logger) bindings.OutputBinding {
 		if err != nil {
 			return nil, err
 		}
-		client := *private.Field[awscommon.DynamoDBClient](driver, "dynamodbClient")
-		_, err = client.PutItem(ctx, &awsdynamodb.PutItemInput{TableName: private.Field[string](driver, "table"), Item: item})
+		client := *unexported.Field[awscommon.DynamoDBClient](driver, "dynamodbClient")
+		_, err = client.PutItem(ctx, &awsdynamodb.PutItemInput{TableName: unexported.Field[string](driver, "table"), Item: item})
 		return nil, err
 	}}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/dapr/components-contrib/bindings/twilio/sendgrid"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // NewSendGrid returns the driver of bindings.twilio.sendgrid. The library's driver rounds large numbers in
@@ -19,7 +19,7 @@ import (
 func NewSendGrid(l logger.Logger) bindings.OutputBinding {
 	return output{sendgrid.NewSendGrid(l), func(ctx context.Context, driver bindings.OutputBinding, req *bindings.InvokeRequest) (*bindings.InvokeResponse, error) {
 		const key = "dynamicTemplateData"
-		text := cmp.Or(req.Metadata[key], *private.Field[string](driver, "metadata", "DynamicTemplateData"))
+		text := cmp.Or(req.Metadata[key], *unexported.Field[string](driver, "metadata", "DynamicTemplateData"))
 		decoder := json.NewDecoder(strings.NewReader(text))
 		decoder.UseNumber()
 		var exact map[string]any
@@ -28,7 +28,7 @@ func NewSendGrid(l logger.Logger) bindings.OutputBinding {
 		}
 		// A copy of the driver gets the data as its default, which it does not decode again.
 		once := *driver.(*sendgrid.SendGrid)
-		*private.Field[map[string]any](&once, "metadata", "dynamicTemplateDataCache") = exact
+		*unexported.Field[map[string]any](&once, "metadata", "dynamicTemplateDataCache") = exact
 		without := *req
 		without.Metadata = maps.Clone(req.Metadata)
 		delete(without.Metadata, key)

@@ -14,7 +14,7 @@ import (
 	"github.com/dapr/components-contrib/bindings/alicloud/tablestore"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // NewTableStore returns the driver of bindings.alicloud.tablestore. The library's driver stores every number as a
@@ -29,7 +29,7 @@ func NewTableStore(l logger.Logger) bindings.OutputBinding {
 			return nil, err
 		}
 		change := &ots.PutRowChange{
-			TableName:  cmp.Or(req.Metadata["tableName"], *private.Field[string](driver, "metadata", "TableName")),
+			TableName:  cmp.Or(req.Metadata["tableName"], *unexported.Field[string](driver, "metadata", "TableName")),
 			PrimaryKey: new(ots.PrimaryKey),
 		}
 		change.SetCondition(ots.RowExistenceExpectation_IGNORE)
@@ -44,7 +44,7 @@ func NewTableStore(l logger.Logger) bindings.OutputBinding {
 			}
 		}
 		start := time.Now()
-		client := *private.Field[*ots.TableStoreClient](driver, "client")
+		client := *unexported.Field[*ots.TableStoreClient](driver, "client")
 		if _, err := client.PutRow(&ots.PutRowRequest{PutRowChange: change}); err != nil {
 			return nil, err
 		}

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // NewZeebeCommand returns the driver of bindings.zeebe.command. The library's driver rounds large numbers in
@@ -101,8 +101,8 @@ func isObject(data []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(data), 
 // keepVariables makes an open driver send the variables that the app has written. original returns them as a
 // string, or else nil.
 func keepVariables(driver any, original func(ctx context.Context, request any) any) {
-	client := *private.Field[zbc.Client](driver, "client")
-	*private.Field[pb.GatewayClient](client, "gateway") = pb.NewGatewayClient(exactVariables{*private.Field[*grpc.ClientConn](client, "connection"), original})
+	client := *unexported.Field[zbc.Client](driver, "client")
+	*unexported.Field[pb.GatewayClient](client, "gateway") = pb.NewGatewayClient(exactVariables{*unexported.Field[*grpc.ClientConn](client, "connection"), original})
 }
 
 type exactVariables struct {

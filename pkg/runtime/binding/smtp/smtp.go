@@ -27,7 +27,7 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // settings are the component's metadata. The metadata of a call can replace those of the
@@ -145,7 +145,7 @@ func (s *settings) compose(data []byte) (from string, recipients []string, messa
 }
 
 func (s *settings) send(ctx context.Context, from string, recipients []string, message []byte) error {
-	conn, err := silence.Dial(ctx, "tcp", net.JoinHostPort(strings.Trim(s.Host, "[]"), strconv.Itoa(s.Port)))
+	conn, err := deadpeer.Dial(ctx, "tcp", net.JoinHostPort(strings.Trim(s.Host, "[]"), strconv.Itoa(s.Port)))
 	if err != nil {
 		return err
 	}

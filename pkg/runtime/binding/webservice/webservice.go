@@ -20,9 +20,9 @@ import (
 	"github.com/dapr/kit/logger"
 	kitmetadata "github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // defaultMaxResponse is the size limit of a response, in bytes.
@@ -70,8 +70,8 @@ func (d *driver) Init(ctx context.Context, m bindings.Metadata) error {
 	if err := d.HTTPSource.Init(ctx, m); err != nil {
 		return err
 	}
-	client := *private.Field[*http.Client](d.HTTPSource, "client")
-	client.Transport.(*http.Transport).DialContext = silence.Dial
+	client := *unexported.Field[*http.Client](d.HTTPSource, "client")
+	client.Transport.(*http.Transport).DialContext = deadpeer.Dial
 	d.transport.next = client.Transport
 	client.Transport = d.transport
 	d.changedURL = address != own.URL

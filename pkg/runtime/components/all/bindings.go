@@ -13,8 +13,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/binding"
 	"github.com/hyperdapr/dapr/pkg/runtime/binding/library"
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/kinesis"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sqlbinding"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/drivers/kinesis"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/drivers/sqlbinding"
 	"github.com/hyperdapr/dapr/pkg/runtime/kafka"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/mqtt"
 )

@@ -1,7 +1,7 @@
 package all
 
 import (
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/consul"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/drivers/consul"
 	"github.com/hyperdapr/dapr/pkg/runtime/nameresolution"
 )
 

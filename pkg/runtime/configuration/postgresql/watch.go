@@ -13,12 +13,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 )
 
 // answerLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
-const answerLimit = silence.Limit - silence.PingAfter/2
+const answerLimit = deadpeer.Limit - deadpeer.PingAfter/2
 
 // listener is the connection that all subscriptions to one channel share.
 type listener struct {
@@ -185,7 +185,7 @@ func (l *listener) report(watchers []*watcher, key string, item *contrib.Item) {
 // wait returns the next notification, or nil if the connection is idle and the server answers a ping. TCP's probes
 // would not reach a server behind a proxy, and a subscription has no request that could fail.
 func wait(ctx context.Context, conn *pgx.Conn) (*pgconn.Notification, error) {
-	limited, cancel := context.WithTimeout(ctx, silence.PingAfter)
+	limited, cancel := context.WithTimeout(ctx, deadpeer.PingAfter)
 	defer cancel()
 	notification, err := conn.WaitForNotification(limited)
 	if err == nil || limited.Err() == nil || ctx.Err() != nil {

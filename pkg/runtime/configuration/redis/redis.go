@@ -24,7 +24,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
@@ -35,7 +35,7 @@ const (
 	// maxSize is the size limit, in bytes, of all values in a response.
 	maxSize = 64 << 20
 	// answerLimit is how long the server may leave a ping unanswered. Its loss is then noticed within 10 seconds.
-	answerLimit = silence.Limit - silence.PingAfter/2
+	answerLimit = deadpeer.Limit - deadpeer.PingAfter/2
 	// separator is between the value and the version of an item.
 	separator = "||"
 )
@@ -200,7 +200,7 @@ func (d *driver) watch(ctx context.Context, server *redis.Client, keys []string,
 	unconfirmed, asked := max(len(channels), 1), false
 	for err == nil {
 		// TCP's probes would not reach a server behind a proxy, and a subscription has no request that could fail.
-		patience := silence.PingAfter
+		patience := deadpeer.PingAfter
 		switch {
 		case unconfirmed > 0:
 			patience = 0 // the time limit of the call applies

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // maxAnswer is the largest answer, in bytes. A model writes some hundred kilobytes at most.
@@ -51,7 +51,7 @@ func New(url string, header http.Header) *Client {
 	return &Client{url: url, header: header, http: &http.Client{
 		Transport: &http.Transport{
 			Proxy:             http.ProxyFromEnvironment,
-			DialContext:       silence.Dialer(connectTimeout).DialContext,
+			DialContext:       deadpeer.Dialer(connectTimeout).DialContext,
 			ForceAttemptHTTP2: true, TLSHandshakeTimeout: connectTimeout, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 20,
 		},
 		// Another server must not get the key.

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/system/idleconn"
@@ -231,7 +231,7 @@ func (d *Client) update(addresses []string) {
 func (d *Client) dial(ctx context.Context, r *replica) (_ *directConn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	raw, err := silence.Dial(ctx, "tcp", r.address)
+	raw, err := deadpeer.Dial(ctx, "tcp", r.address)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/hyperdapr/dapr/pkg/internal/localbroker"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/localbroker"
 )
 
 // watchLocalBroker ends the publications that wait for an answer when the local broker says why it cannot store them.

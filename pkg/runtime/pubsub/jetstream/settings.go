@@ -15,7 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
@@ -100,7 +100,7 @@ func (s *settings) mode() contrib.ConcurrencyMode { return cmp.Or(s.ConcurrencyM
 func (s *settings) connect(disconnected func()) (*nats.Conn, error) {
 	options := append(s.identity(),
 		nats.MaxReconnects(-1), nats.IgnoreAuthErrorAbort(), // by default, it gives up after a while
-		nats.SetCustomDialer(silence.Dialer(nats.DefaultTimeout)),
+		nats.SetCustomDialer(deadpeer.Dialer(nats.DefaultTimeout)),
 		nats.ReconnectWait(500*time.Millisecond), nats.DisconnectErrHandler(func(*nats.Conn, error) { disconnected() }),
 	)
 	conn, err := nats.Connect(s.NatsURL, options...)

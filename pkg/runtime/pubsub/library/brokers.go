@@ -12,7 +12,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	kitstrings "github.com/dapr/kit/strings"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/azurelogin"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 )
 

@@ -9,7 +9,7 @@ import (
 	gcp "cloud.google.com/go/pubsub" //nolint:staticcheck // the library's driver has a client of this version
 	contrib "github.com/dapr/components-contrib/pubsub"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // gcpParallel is how many requests go to Google at once. Each ordering key needs its own.
@@ -26,9 +26,9 @@ type gcpBatcher struct {
 func newGCPBatcher(driver contrib.PubSub) batcher {
 	return &gcpBatcher{
 		driver:     driver,
-		client:     *private.Field[*gcp.Client](driver, "client"),
-		ordered:    *private.Field[bool](driver, "metadata", "EnableMessageOrdering"),
-		defaultKey: *private.Field[string](driver, "metadata", "OrderingKey"),
+		client:     *unexported.Field[*gcp.Client](driver, "client"),
+		ordered:    *unexported.Field[bool](driver, "metadata", "EnableMessageOrdering"),
+		defaultKey: *unexported.Field[string](driver, "metadata", "OrderingKey"),
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/delayed"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // pulsarDelays reports whether the driver reads all metadata about the delay. It knows only these names, in this case,
@@ -19,11 +19,11 @@ func pulsarDelays(metadata map[string]string) bool {
 	for name, value := range metadata {
 		var err error
 		switch {
-		case name == delayed.At:
+		case name == delayedevent.At:
 			_, err = time.Parse(time.RFC3339, value)
-		case name == delayed.After:
+		case name == delayedevent.After:
 			_, err = time.ParseDuration(value)
-		case delayed.Option(name) != "":
+		case delayedevent.Option(name) != "":
 			return false
 		}
 		if err != nil {
@@ -38,7 +38,7 @@ func pulsarDelays(metadata map[string]string) bool {
 type pulsarBatcher struct{ driver contrib.PubSub }
 
 func newPulsarBatcher(driver contrib.PubSub) batcher {
-	client := private.Field[pulsar.Client](driver, "client")
+	client := unexported.Field[pulsar.Client](driver, "client")
 	*client = pulsarClient{*client}
 	return pulsarBatcher{driver}
 }

@@ -14,7 +14,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 const (
@@ -33,12 +33,12 @@ type snsBatcher struct {
 }
 
 func newSNSBatcher(driver contrib.PubSub) batcher {
-	client := private.Field[*sns.Client](driver, "snsClient")
+	client := unexported.Field[*sns.Client](driver, "snsClient")
 	*client = sns.New((*client).Options(), sns.WithAPIOptions(func(stack *middleware.Stack) error {
 		return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("dryRun", snsDryRun), middleware.Before)
 	}))
 	b := &snsBatcher{driver: driver, client: *client, parallel: snsParallel}
-	if *private.Field[bool](driver, "metadata", "Fifo") {
+	if *unexported.Field[bool](driver, "metadata", "Fifo") {
 		b.parallel = 1
 	}
 	return b

@@ -8,14 +8,14 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	solace "github.com/dapr/components-contrib/pubsub/solace/amqp"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 )
 
 // solaceBatcher writes all entries to one link, in their order, without waiting for each confirmation.
 type solaceBatcher struct{ session *amqp.Session }
 
 func newSolaceBatcher(driver contrib.PubSub) batcher {
-	return solaceBatcher{*private.Field[*amqp.Session](driver, "session")}
+	return solaceBatcher{*unexported.Field[*amqp.Session](driver, "session")}
 }
 
 func (solaceBatcher) batchLen(entries []contrib.BulkMessageEntry) int { return len(entries) }

@@ -8,13 +8,13 @@ import (
 
 	client "github.com/eclipse/paho.mqtt.golang"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // noticeSilence makes the connections to the server fail when it is silent. The pings of MQTT stay as rare as they
 // are, because a client whose inbox is full does not read their answers.
 func noticeSilence(o *client.ClientOptions, server *url.URL) {
-	o.SetDialer(silence.Dialer(o.ConnectTimeout))
+	o.SetDialer(deadpeer.Dialer(o.ConnectTimeout))
 	if server.Scheme == "ws" || server.Scheme == "wss" {
 		o.SetCustomOpenConnectionFn(openWebSocket)
 	}
@@ -28,7 +28,7 @@ func openWebSocket(server *url.URL, o client.ClientOptions) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	silence.Watch(socketOf(conn))
+	deadpeer.Watch(socketOf(conn))
 	return conn, nil
 }
 

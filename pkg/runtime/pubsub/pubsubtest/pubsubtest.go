@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/runtime/resiliency"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -137,7 +137,7 @@ type fixture struct {
 	log       lockedbuffer.Buffer
 	scheduler scheduler
 	// targets is set for an app that has no port.
-	targets target.Routes
+	targets eventtarget.Routes
 
 	mu   sync.Mutex
 	seen map[string]map[string]int // deliveries by path and ID

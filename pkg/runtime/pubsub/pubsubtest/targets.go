@@ -14,14 +14,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/target"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
 
 // fakeTargets stands for the actors and workflows of a sidecar. The first call for each event takes effect, but fails.
 type fakeTargets struct {
-	target.Workflows
+	eventtarget.Workflows
 
 	mu sync.Mutex
 	// effects has what has happened, by the name under which a workflow would recognize a repetition.
@@ -44,13 +44,13 @@ func (f *fakeTargets) record(name, effect string, firstError error) error {
 	return nil
 }
 
-// Start implements target.Routes.
-func (f *fakeTargets) Start(_ context.Context, s target.Start) error {
-	return f.record(s.InstanceID, fmt.Sprintf("start %s %s", s.Workflow, s.Input), target.ErrUnavailable)
+// Start implements eventtarget.Routes.
+func (f *fakeTargets) Start(_ context.Context, s eventtarget.Start) error {
+	return f.record(s.InstanceID, fmt.Sprintf("start %s %s", s.Workflow, s.Input), eventtarget.ErrUnavailable)
 }
 
-// Raise implements target.Routes.
-func (f *fakeTargets) Raise(_ context.Context, e target.Event) error {
+// Raise implements eventtarget.Routes.
+func (f *fakeTargets) Raise(_ context.Context, e eventtarget.Event) error {
 	f.mu.Lock()
 	exists := f.done[e.InstanceID]
 	if !exists {
@@ -58,17 +58,17 @@ func (f *fakeTargets) Raise(_ context.Context, e target.Event) error {
 	}
 	f.mu.Unlock()
 	if !exists {
-		return target.ErrNoInstance
+		return eventtarget.ErrNoInstance
 	}
-	return f.record(e.Key, fmt.Sprintf("raise %s %s %s", e.Name, e.InstanceID, e.Input), target.ErrNoInstance)
+	return f.record(e.Key, fmt.Sprintf("raise %s %s %s", e.Name, e.InstanceID, e.Input), eventtarget.ErrNoInstance)
 }
 
-// Invoke implements target.Routes.
-func (f *fakeTargets) Invoke(_ context.Context, c target.Call) error {
+// Invoke implements eventtarget.Routes.
+func (f *fakeTargets) Invoke(_ context.Context, c eventtarget.Call) error {
 	if c.ID == "broken" {
 		return errors.New("the method has failed")
 	}
-	return f.record(c.Type+c.ID, fmt.Sprintf("call %s %s %s %s", c.Type, c.ID, c.Method, c.Input), target.ErrUnavailable)
+	return f.record(c.Type+c.ID, fmt.Sprintf("call %s %s %s %s", c.Type, c.ID, c.Method, c.Input), eventtarget.ErrUnavailable)
 }
 
 func (f *fakeTargets) await(t *testing.T, what string, reached func() bool) {

@@ -15,7 +15,7 @@ import (
 	contrib "github.com/dapr/components-contrib/pubsub"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub/internal/brokerurl"
 )
 
@@ -73,7 +73,7 @@ func (s *server) dial(ctx context.Context) (*connection, error) {
 	stopWatching := func() bool { return true }
 	config.Dial = func(network, address string) (_ net.Conn, err error) {
 		// A server that is short of memory reads nothing from publishers, and would not notice that one has given up.
-		c.socket, err = silence.Dialer(cmp.Or(s.timeout, dialTimeout)).DialContext(ctx, network, address)
+		c.socket, err = deadpeer.Dialer(cmp.Or(s.timeout, dialTimeout)).DialContext(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}

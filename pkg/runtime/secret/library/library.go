@@ -22,7 +22,7 @@ import (
 	"github.com/dapr/components-contrib/secretstores/hashicorp/vault"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 )
 
 type store struct {

@@ -8,7 +8,7 @@ import (
 	kitmetadata "github.com/dapr/kit/metadata"
 	"github.com/gocql/gocql"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // levels has the values of the setting consistency, in lower case.
@@ -40,8 +40,8 @@ func parse(properties map[string]string) (settings, *gocql.ClusterConfig, error)
 	cluster := gocql.NewCluster(hosts...)
 	cluster.Port, cluster.ProtoVersion, cluster.Consistency = c.Port, c.ProtoVersion, level
 	cluster.ConnectTimeout, cluster.Timeout = connectTimeout, answerTimeout
-	cluster.Dialer = silence.Dialer(connectTimeout)
-	cluster.ReconnectInterval = silence.PingAfter // the default leaves a host unused for a minute after it is back
+	cluster.Dialer = deadpeer.Dialer(connectTimeout)
+	cluster.ReconnectInterval = deadpeer.PingAfter // the default leaves a host unused for a minute after it is back
 	if c.Username != "" && c.Password != "" {
 		cluster.Authenticator = gocql.PasswordAuthenticator{Username: c.Username, Password: c.Password}
 	}

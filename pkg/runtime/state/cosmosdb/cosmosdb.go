@@ -23,8 +23,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/azurelogin"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/private"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/azurelogin"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/unexported"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -62,7 +62,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 	if s.container, err = client.NewContainer(c.Database, c.Collection); err != nil {
 		return err
 	}
-	*private.Field[*azcosmos.ContainerClient](s.StateStore, "client") = s.container
+	*unexported.Field[*azcosmos.ContainerClient](s.StateStore, "client") = s.container
 	return s.Ping(ctx)
 }
 

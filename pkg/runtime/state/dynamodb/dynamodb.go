@@ -28,8 +28,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/dapr/kit/metadata"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/unconfirmed"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
@@ -83,7 +83,7 @@ func (s *store) Init(ctx context.Context, md state.Metadata) error {
 // noticeSilence changes only the dialer, so that the client keeps settings such as AWS_CA_BUNDLE.
 func noticeSilence(o *dynamodb.Options) {
 	if client, ok := o.HTTPClient.(*awshttp.BuildableClient); ok {
-		o.HTTPClient = client.WithDialerOptions(func(d *net.Dialer) { *d = *silence.Dialer(d.Timeout) })
+		o.HTTPClient = client.WithDialerOptions(func(d *net.Dialer) { *d = *deadpeer.Dialer(d.Timeout) })
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // dialOptions make the client notice a silent server, and find it soon after it is back. gRPC's own pings cannot do
@@ -20,13 +20,13 @@ import (
 func dialOptions(endpoints []string) []grpc.DialOption {
 	const connectTimeout = 20 * time.Second // the default of gRPC, which includes the handshake
 	pauses := backoff.DefaultConfig
-	pauses.MaxDelay = silence.PingAfter
+	pauses.MaxDelay = deadpeer.PingAfter
 	options := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: connectTimeout})}
 	if slices.ContainsFunc(endpoints, needsDialerOfGRPC) {
 		return options
 	}
 	return append(options, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-		return silence.Dial(ctx, "tcp", address)
+		return deadpeer.Dial(ctx, "tcp", address)
 	}))
 }
 

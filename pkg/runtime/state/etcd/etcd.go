@@ -37,7 +37,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/expiry"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -166,12 +166,12 @@ func (s *Store) decode(ctx context.Context, r *state.GetRequest, found []*mvccpb
 	etag := strconv.FormatInt(kv.ModRevision, 10)
 	if s.plain {
 		response := &state.GetResponse{Data: kv.Value, ETag: &etag}
-		if kv.Lease != 0 && r.Metadata[expiry.AskKey] != "" {
+		if kv.Lease != 0 && r.Metadata[stateexpiry.AskKey] != "" {
 			lease, err := s.client.TimeToLive(ctx, clientv3.LeaseID(kv.Lease))
 			if err != nil {
 				return nil, fmt.Errorf("etcd: read the time to live: %w", err)
 			}
-			response.Metadata = expiry.In(time.Duration(lease.TTL) * time.Second)
+			response.Metadata = stateexpiry.In(time.Duration(lease.TTL) * time.Second)
 		}
 		return response, nil
 	}

@@ -29,7 +29,7 @@ import (
 	"go.mongodb.org/mongo-driver/mongo/readpref"
 	"go.mongodb.org/mongo-driver/mongo/writeconcern"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )
 
@@ -97,7 +97,7 @@ func (c *settings) client() (*options.ClientOptions, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := options.Client().SetAppName("dapr").SetDialer(silence.Dialer(0)).SetMaxConnIdleTime(maxIdleTime).ApplyURI(uri)
+	client := options.Client().SetAppName("dapr").SetDialer(deadpeer.Dialer(0)).SetMaxConnIdleTime(maxIdleTime).ApplyURI(uri)
 	err = client.Validate()
 	if _, quotesLogin := errors.AsType[url.EscapeError](err); quotesLogin {
 		return nil, errors.New("the connection string has a % that begins no escape: write it as %25")

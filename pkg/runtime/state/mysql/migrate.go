@@ -6,7 +6,7 @@ import (
 
 	client "github.com/go-sql-driver/mysql"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/mysqlpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
 )
 
 func createDatabase(ctx context.Context, config *client.Config) error {

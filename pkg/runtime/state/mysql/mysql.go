@@ -25,7 +25,7 @@ import (
 	"github.com/dapr/kit/metadata"
 	client "github.com/go-sql-driver/mysql"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/mysqlpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 )
 

@@ -10,20 +10,20 @@ import (
 
 	client "github.com/go-sql-driver/mysql"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/mysqlpool"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/mysqlpool"
 )
 
 // waitTimeout is the variable with the seconds that the server waits for a session's next statement.
 const waitTimeout = "wait_timeout"
 
 // poolForTransactions returns connections whose transactions the server ends when this host vanishes. By default it
-// keeps their locks for hours, and a session cannot ask for TCP's probes. So these sessions end after silence.Limit
+// keeps their locks for hours, and a session cannot ask for TCP's probes. So these sessions end after deadpeer.Limit
 // without a statement, and leave the pool before that. A statement that runs or waits for a lock has no such limit.
 //
 // It returns the usual pool if the user has chosen a limit, or the server has a lower one or refuses ours.
 func (s *Store) poolForTransactions(ctx context.Context, config *client.Config) (*sql.DB, error) {
-	const limit = int(silence.Limit / time.Second)
+	const limit = int(deadpeer.Limit / time.Second)
 	for name := range config.Params {
 		if strings.EqualFold(name, waitTimeout) {
 			return s.db, nil
@@ -39,7 +39,7 @@ func (s *Store) poolForTransactions(ctx context.Context, config *client.Config) 
 	if err != nil {
 		return nil, err
 	}
-	db.SetConnMaxIdleTime(silence.PingAfter)
+	db.SetConnMaxIdleTime(deadpeer.PingAfter)
 	if err = db.PingContext(ctx); err == nil {
 		return db, nil
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/dapr/components-contrib/state"
 	"github.com/redis/rueidis"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/system/socket"
 )
 
@@ -34,8 +34,8 @@ type pipeline struct {
 // A call that times out leaves the shared connection open, and TCP's probes do not reach a server behind a proxy. So the
 // client also sends a PING, at most two intervals after the last answer. Together the limits are 10 seconds.
 const (
-	pingInterval = silence.PingAfter / 2
-	answerLimit  = silence.Limit - pingInterval
+	pingInterval = deadpeer.PingAfter / 2
+	answerLimit  = deadpeer.Limit - pingInterval
 )
 
 func newPipeline(s *library.Settings) (*pipeline, error) {
@@ -80,7 +80,7 @@ func newPipeline(s *library.Settings) (*pipeline, error) {
 }
 
 func (p *pipeline) dial(ctx context.Context, address string, dialer *net.Dialer, secure *tls.Config) (net.Conn, error) {
-	conn, err := silence.Dialer(dialer.Timeout).DialContext(ctx, "tcp", address)
+	conn, err := deadpeer.Dialer(dialer.Timeout).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

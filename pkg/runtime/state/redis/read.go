@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 
-	"github.com/hyperdapr/dapr/pkg/internal/expiry"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
@@ -22,7 +22,7 @@ func (s *Store) Get(ctx context.Context, r *state.GetRequest) (*state.GetRespons
 			return nil, err
 		}
 	}
-	if s.pipeline != nil && !s.wantsJSON(r) && r.Metadata[expiry.AskKey] == "" {
+	if s.pipeline != nil && !s.wantsJSON(r) && r.Metadata[stateexpiry.AskKey] == "" {
 		found, err := s.pipeline.get(ctx, r.Key)
 		if _, refused := rueidis.IsRedisErr(err); !refused { // it is if the key has no hash but a string, for example
 			return found, err
@@ -84,7 +84,7 @@ func (s *Store) readAll(ctx context.Context, requests []state.GetRequest) []read
 		pipe := s.client.Pipeline()
 		for _, i := range open {
 			reads[i].decode = reads[i].formats[0](ctx, pipe, requests[i].Key)
-			if requests[i].Metadata[expiry.AskKey] != "" {
+			if requests[i].Metadata[stateexpiry.AskKey] != "" {
 				reads[i].left = pipe.PTTL(ctx, requests[i].Key)
 			}
 		}
@@ -118,7 +118,7 @@ func (r *reading) result() (*state.GetResponse, error) {
 	case left == missing: // it has just expired, and must not look like a value that stays
 		return new(state.GetResponse), nil
 	case left >= 0:
-		found.Metadata = expiry.In(left)
+		found.Metadata = stateexpiry.In(left)
 	}
 	return found, nil
 }

@@ -28,8 +28,8 @@ import (
 	"github.com/dapr/kit/logger"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/redisclient"
 )
 
@@ -152,7 +152,7 @@ func (*Store) NextETag(etag string, metadata map[string]string) string {
 func reach(ctx context.Context, hosts string) error {
 	var errs []error
 	for host := range strings.SplitSeq(hosts, ",") {
-		conn, err := silence.Dial(ctx, "tcp", host)
+		conn, err := deadpeer.Dial(ctx, "tcp", host)
 		if err == nil {
 			return conn.Close()
 		}

@@ -32,8 +32,8 @@ import (
 	"modernc.org/sqlite"
 	codes "modernc.org/sqlite/lib"
 
-	"github.com/hyperdapr/dapr/pkg/internal/fulldisk"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/sqliteopen"
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/sqliteopen"
 )
 
 // Reads need the processor, not the disk, so about one runs on each core. Each has a connection with a cache of 2 MB.

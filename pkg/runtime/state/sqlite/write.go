@@ -12,7 +12,7 @@ import (
 	"github.com/dapr/components-contrib/state/utils"
 	"github.com/google/uuid"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 )
 

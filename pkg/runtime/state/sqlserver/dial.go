@@ -7,7 +7,7 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 	"github.com/microsoft/go-mssqldb/msdsn"
 
-	"github.com/hyperdapr/dapr/pkg/internal/silence"
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 )
 
 // The drivers hide their connectors, so the client's table of protocols is the only way to their connections.
@@ -29,7 +29,7 @@ type watchingDialer struct{ tcpDialer }
 func (d watchingDialer) DialSqlConnection(ctx context.Context, c *mssql.Connector, config *msdsn.Config) (net.Conn, error) { //nolint:revive // the client names it
 	conn, err := d.tcpDialer.DialSqlConnection(ctx, c, config)
 	if _, chosen := config.Parameters[msdsn.KeepAlive]; err == nil && !chosen {
-		silence.Watch(conn)
+		deadpeer.Watch(conn)
 	}
 	return conn, err
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/expiry"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/stateexpiry"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/test/eventually"
 )
@@ -45,7 +45,7 @@ func (s *suite) timeToLive(t *testing.T) {
 		noError(t, s.trySave(t, "ttl-told", `1`, ttl("100")))
 		s.save(t, "ttl-none", `1`)
 		expires := func(key string) string {
-			item, err := s.block.Get(t.Context(), s.store, state.GetRequest{Key: key, Metadata: map[string]string{expiry.AskKey: "true"}})
+			item, err := s.block.Get(t.Context(), s.store, state.GetRequest{Key: key, Metadata: map[string]string{stateexpiry.AskKey: "true"}})
 			noError(t, err)
 			return item.Metadata["ttlExpireTime"]
 		}

@@ -9,7 +9,7 @@ import (
 	driver "github.com/dapr/components-contrib/state/cloudflare/workerskv"
 	"github.com/dapr/kit/logger"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/watchhttp"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/watchhttp"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/batch"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )

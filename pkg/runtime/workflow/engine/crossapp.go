@@ -12,7 +12,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
@@ -31,7 +31,7 @@ const (
 
 // addressOf returns the address of an instance in the app that a request names.
 func (e *Engine) addressOf(req proto.Message, id string) (address, error) {
-	appID, _, err := added.Target(req)
+	appID, _, err := proto119.Target(req)
 	if appID == e.opts.AppID {
 		appID = ""
 	}

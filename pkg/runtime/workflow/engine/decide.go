@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/replay"
-	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/answers"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
 )
@@ -199,11 +199,11 @@ func (input turnInput) eventOf(a *protos.WorkflowAction) (*event, error) {
 		return e, nil
 	}
 	// The applier does not know the field that links the retry of a child to its first attempt, so it is copied here.
-	more := new(added.CreateChildWorkflowAction)
-	if err := added.Read(child, more); err != nil {
+	more := new(proto119.CreateChildWorkflowAction)
+	if err := proto119.Read(child, more); err != nil {
 		return nil, err
 	}
-	err = added.Write(e.GetChildWorkflowInstanceCreated(), &added.ChildWorkflowInstanceCreatedEvent{RetryParentInstanceInfo: more.GetRetryParentInstanceInfo()})
+	err = proto119.Write(e.GetChildWorkflowInstanceCreated(), &proto119.ChildWorkflowInstanceCreatedEvent{RetryParentInstanceInfo: more.GetRetryParentInstanceInfo()})
 	return e, err
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 type event = protos.HistoryEvent

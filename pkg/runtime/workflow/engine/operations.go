@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
 // Create starts an instance. The request must have an id, which may be that of an instance that has ended, unless it
@@ -21,8 +21,8 @@ func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) 
 	if err != nil {
 		return err
 	}
-	more := new(added.CreateInstanceRequest)
-	if err := added.Read(req, more); err != nil {
+	more := new(proto119.CreateInstanceRequest)
+	if err := proto119.Read(req, more); err != nil {
 		return err
 	}
 	start := startEvent(e.opts.Clock.Now(), &protos.ExecutionStartedEvent{

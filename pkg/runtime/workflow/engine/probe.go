@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/testhooks"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 )
 
 // Probe implements testhooks.Prober. A waiting client is counted at the instance's owner, and not at the sidecar that

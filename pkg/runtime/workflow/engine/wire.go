@@ -15,7 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
 
@@ -187,8 +187,8 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 	case methodCreate, methodCreateUnique:
 		return decodeAndServe(c, func(req *protos.CreateWorkflowInstanceRequest) (proto.Message, error) {
 			// A sidecar of Dapr 1.19 asks for a unique id with a field, and not with methodCreateUnique.
-			more := new(added.CreateWorkflowInstanceRequest)
-			if err := added.Read(req, more); err != nil {
+			more := new(proto119.CreateWorkflowInstanceRequest)
+			if err := proto119.Read(req, more); err != nil {
 				return nil, refusal{status.Convert(err)}
 			}
 			unique := method == methodCreateUnique || more.GetEnforceUniqueInstanceId()

@@ -11,8 +11,8 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/pkg/internal/replay"
-	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )

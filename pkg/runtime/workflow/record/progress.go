@@ -3,7 +3,7 @@ package record
 import (
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 // progress has what the metadata says of a history. It follows the history event by event, so that a commit looks only

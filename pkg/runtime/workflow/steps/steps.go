@@ -6,7 +6,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 
-	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 // Begins reports whether an event begins an activity, a timer or a child.

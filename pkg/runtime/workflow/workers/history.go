@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 )
 
 // maxKept limits the instances whose last turn is remembered. Others get their whole history.
@@ -98,6 +98,6 @@ func encodeWhole(req *protos.WorkflowRequest, old keptHistory, size int) (item, 
 // delta returns a request for a worker that has the first events.
 func delta(req *protos.WorkflowRequest, kept int) *protos.WorkflowRequest {
 	short := withPast(req, req.GetPastEvents()[kept:])
-	_ = added.Write(short, &added.WorkflowRequest{CachedHistory: &added.CachedHistory{EventCount: int32(kept)}}) // it has no strings
+	_ = proto119.Write(short, &proto119.WorkflowRequest{CachedHistory: &proto119.CachedHistory{EventCount: int32(kept)}}) // it has no strings
 	return short
 }

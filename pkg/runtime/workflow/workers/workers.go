@@ -29,7 +29,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/hyperdapr/dapr/pkg/resource"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/added"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/semaphores"
 )
 
@@ -198,11 +198,11 @@ func (p *Pool) Serve(req *protos.GetWorkItemsRequest, stream Stream) error {
 		return nil
 	default:
 	}
-	var announced added.GetWorkItemsRequest
-	_ = added.Read(req, &announced) // a worker can do without capabilities
+	var announced proto119.GetWorkItemsRequest
+	_ = proto119.Read(req, &announced) // a worker can do without capabilities
 	w := &worker{
-		keepsHistory: slices.Contains(announced.GetCapabilities(), added.WorkerCapability_WORKER_CAPABILITY_STATEFUL_HISTORY),
-		takesPings:   slices.Contains(announced.GetCapabilities(), added.WorkerCapability_WORKER_CAPABILITY_HEALTH_PING),
+		keepsHistory: slices.Contains(announced.GetCapabilities(), proto119.WorkerCapability_WORKER_CAPABILITY_STATEFUL_HISTORY),
+		takesPings:   slices.Contains(announced.GetCapabilities(), proto119.WorkerCapability_WORKER_CAPABILITY_HEALTH_PING),
 		maxItems:     math.MaxInt, runsAtOnce: math.MaxInt, items: make(map[*item]struct{}), hasUnsent: make(chan struct{}, 1),
 	}
 	agent := strings.Join(metadata.ValueFromIncomingContext(stream.Context(), "user-agent"), " ")
@@ -304,7 +304,7 @@ func (p *Pool) send(ctx context.Context, w *worker, stream Stream) error {
 			unsent, w.unsent = w.unsent, nil
 			p.mu.Unlock()
 		case <-pings:
-			ping, _ := proto.Marshal(&added.WorkItem{HealthPing: new(added.HealthPing)}) // it has no strings
+			ping, _ := proto.Marshal(&proto119.WorkItem{HealthPing: new(proto119.HealthPing)}) // it has no strings
 			unsent = [][]byte{ping}
 		case <-ctx.Done():
 			return nil

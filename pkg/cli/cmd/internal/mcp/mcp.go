@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/cmd/internal/sourceflags"
 	"github.com/hyperdapr/dapr/pkg/cli/cmdutil"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/agenttools"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/mcp/agenttools"
 )
 
 // maxMessage is the limit for one message of the client, in bytes.

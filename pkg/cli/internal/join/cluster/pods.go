@@ -14,10 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/join"
-	"github.com/hyperdapr/dapr/pkg/cli/internal/portforward"
 	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/pkg/internal/joinapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 )
 
 // rewatchAfter is the pause after a watch has ended. An informer would wait up to a minute after a laptop's sleep, and

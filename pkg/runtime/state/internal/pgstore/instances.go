@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 )

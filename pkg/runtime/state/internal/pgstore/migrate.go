@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 )
 
 // migrate creates what is missing of the tables. It looks at the table itself, because Dapr's count of migrations is

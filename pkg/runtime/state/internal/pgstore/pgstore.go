@@ -21,7 +21,7 @@ import (
 	kit "github.com/dapr/kit/metadata"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/internal/sqlstate"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/keyrule"
 )

@@ -3,7 +3,7 @@ package sqlindex
 import (
 	"fmt"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
 // entryColumns are NULL in an entry that has only a mark so far.

@@ -11,7 +11,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
 // Statement is SQL with the parameters $1, $2 and so on.

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/lifecycletype"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/lifecycletype"
 )
 
 // maxSize is the limit in bytes for a CloudEvent with payloads. The strictest brokers take 256 KiB with headers, and

@@ -15,8 +15,8 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"k8s.io/utils/lru"
 
-	"github.com/hyperdapr/dapr/pkg/internal/replay"
-	"github.com/hyperdapr/dapr/pkg/internal/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 )
 
 // maxRemembered limits the instances whose last turn is remembered. The next turn of any other is checked.

@@ -1,0 +1,64 @@
+package workflowcheck
+
+import (
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/replay"
+)
+
+// explain returns the message and the fix of a finding. versioned says that all its instances have begun with a named
+// version. test/sdks follows each fix with a real SDK: add a case there for a new one.
+func explain(m replay.Mismatch, sdk string, versioned bool) (message, fix string) {
+	message = m.String()
+	switch m.Cause {
+	case hang:
+		return fmt.Sprintf("the worker %s on %s", m.Detail, m.Workflow), "Look for a loop or a blocking call in the workflow. If it is only slow, raise --turn-timeout."
+	case crash:
+		return fmt.Sprintf("the worker %s on %s", m.Detail, m.Workflow), "Look for the cause in the command's output."
+	case unreadable:
+		return fmt.Sprintf("the sidecar cannot read the history of %s (%s)", m.Workflow, m.Detail), `"dapr workflow history ID" shows why. Repeat the check, or purge a damaged instance.`
+	case inputChanged:
+		return fmt.Sprintf("%s now calls %s with another input or target app", m.Workflow, m.Was),
+			"These instances keep the result of the old call. If the new code cannot use it, they need the old code. " + keepOldCode(sdk, versioned)
+	case inputStamped:
+		return fmt.Sprintf("%s is not deterministic: it calls %s with another time or UUID in the input", m.Workflow, m.Was),
+			"Take times from the workflow's context, and make random values inside activities. The warning remains for the instances that have recorded other values."
+	case replay.NotDeterministic:
+		return message, "Sort a set or map before you loop over it, and get random values and outside data from activities. " +
+			"Then check again: terminate the instances that do not fit the corrected code, and start them anew."
+	case replay.WorkflowMissing, replay.VersionMissing:
+		return message, "Keep it registered until these instances have ended."
+	case replay.PatchChanged:
+		return message, "Keep each patch, with its name and in its order, until these instances have ended."
+	case replay.Throws:
+		return message, "Let the code accept the inputs and results that these instances have recorded."
+	case replay.StepChanged, replay.InputMoved:
+	}
+	fix = keepOldCode(sdk, versioned)
+	if m.Open && m.Was.Kind == replay.Activity {
+		fix += fmt.Sprintf(" The activity %s is still open, so keep it registered.", m.Was.Name)
+	}
+	return message, fix
+}
+
+// keepOldCode says how running instances can stay on their code.
+func keepOldCode(sdk string, versioned bool) string {
+	patch, with := "a patch", ""
+	switch sdk {
+	case "javascript":
+		return "The JavaScript SDK has no patches: keep the old workflow, and register the new code under another name."
+	case "go":
+		patch, with = `if ctx.IsPatched("NAME")`, " with AddVersionedWorkflow"
+	case "python":
+		patch, with = `if ctx.is_patched("NAME")`, " with @runtime.versioned_workflow"
+	case "java":
+		patch = `if (ctx.isPatched("NAME"))`
+	case "dotnet":
+		patch = `if (context.IsPatched("NAME"))`
+	}
+	fix := fmt.Sprintf("Put the change behind %s, with the old code in the else branch.", patch)
+	if versioned {
+		return fix + fmt.Sprintf(" Or leave their version as it was, and add a new one%s.", with)
+	}
+	return fix + " A new version does not help: an instance that began without one would run the latest."
+}

@@ -1,0 +1,235 @@
+package agenttools
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/doctor"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
+	"github.com/hyperdapr/dapr/pkg/quantity"
+)
+
+// noApps is the next step if no app runs.
+const noApps = `Start an app with "dapr run", or deploy it, and call again. "logs" has the output of apps that have stopped on this machine. ` +
+	`For another namespace, the user must start this server with --namespace.`
+
+type paged struct {
+	Skip uint16 `json:"skip,omitempty" jsonschema:"items to skip, as the previous answer says"`
+}
+
+type appsInput struct {
+	App string `json:"app,omitempty" jsonschema:"app ID, for its replicas, components, subscriptions and calls"`
+	paged
+}
+
+func (s *server) addApps() {
+	add(s, reads("attention", "What needs attention",
+		"Start here. Lists what is wrong now: apps that are down or degraded, failing calls, dead letters, overdue events, failed or stalled workflows, and problems that doctor finds. "+
+			"Each item names the call that shows its cause."), withSource(needsAttention))
+	add(s, reads("apps", "Apps", "Lists the apps with their health and traffic, or describes one app."), withSource(listApps))
+	add(s, reads("doctor", "Diagnostics", "Runs the checks of the installation and of the components in use. Gives the cause and the fix of each problem, and repairs nothing."),
+		withSource(examine))
+}
+
+// system is the apps of the namespace at one moment.
+type system struct {
+	running []traffic.App
+	// rows also has the apps that are stopped or asleep.
+	rows  []attention.App
+	edges map[traffic.Edge]traffic.Rate
+	// problem is why stopped apps may be missing.
+	problem error
+}
+
+func (c *call) system(ctx context.Context) (s system, err error) {
+	if s.running, err = c.monitor.ReadNow(ctx, c.Source, ""); err != nil {
+		return s, err
+	}
+	now := time.Now()
+	s.edges = make(map[traffic.Edge]traffic.Rate)
+	for _, a := range s.running {
+		s.rows = append(s.rows, attention.NewApp(a, now))
+		maps.Copy(s.edges, a.Edges(now))
+	}
+	if sleeping := attention.Sleeping(ctx, c.Source, s.running); len(sleeping) > 0 {
+		unknown := scaledtozero.AddDemand(ctx, sleeping, c.Namespace, c.Scheduler)
+		for _, a := range sleeping {
+			s.rows = append(s.rows, attention.Asleep(a, unknown, now))
+		}
+	}
+	announced, problem := attention.Absent(c.Source)
+	s.rows, s.problem = attention.WithMissing(s.rows, announced, nil, s.edges), problem
+	return s, nil
+}
+
+func needsAttention(ctx context.Context, c *call, in paged) (answer, error) {
+	var letters, overdue, workflows, findings []attention.Item
+	var group panics.Group
+	group.Go(func() error {
+		findings = attention.OfFindings(attention.Examine(ctx, c.Source, "dapr doctor"))
+		return nil
+	})
+	s, err := c.system(ctx)
+	group.Go(func() error {
+		letters = attention.DeadLetters(ctx, c.Source, s.running)
+		return nil
+	})
+	group.Go(func() error {
+		overdue = attention.OverdueEvents(ctx, c.Source, s.running)
+		return nil
+	})
+	workflows = attention.Workflows(ctx, c.Source, s.running)
+	_ = group.Wait() // none fails
+	if err != nil {
+		return answer{}, err
+	}
+	ofApps, pending := attention.OfApps(s.rows)
+	calls := attention.FailingCalls(s.rows, s.edges)
+	items := slices.Concat(ofApps, calls, letters, overdue, workflows, findings)
+	attention.Sort(items)
+	a := answer{
+		title:   fmt.Sprintf("Found %s among %s, errors first.", quantity.Count(len(items), "problem"), quantity.Count(len(s.rows), "app")),
+		problem: s.problem, whole: `The call in "details" has more.`, next: `Make the call in the field "details" of an item.`,
+	}
+	if len(calls) > 0 {
+		a.next += " After a fix, calls still count as failing for at least a minute: compare the times of their traces."
+	}
+	if pending {
+		a.omitted = "the apps whose sidecars have not answered. Repeat the call."
+	}
+	if len(s.rows) == 0 {
+		a.title, a.next = "No app is running. "+a.title, noApps
+	} else if len(items) == 0 {
+		a.next = `If something is wrong all the same, try "logs" with level=warn, and "events" for backlogs.`
+	}
+	list(&a, items, in.Skip, func(i attention.Item) any {
+		severity := map[string]string{"bad": "error", "warn": "warning"}[i.Tone]
+		return object{"severity", severity, "problem", i.Title, "note", i.Text, "details", detailsAt(i, s)}
+	})
+	return a, nil
+}
+
+// detailsAt translates the dashboard's view of an item to a call.
+func detailsAt(i attention.Item, s system) object {
+	q := map[string]string{}
+	for pair := range slices.Chunk(i.Query, 2) {
+		q[pair[0]] = pair[1]
+	}
+	switch i.View {
+	case "app":
+		isDown := slices.ContainsFunc(s.running, func(a traffic.App) bool { return a.ID == q["id"] && a.Sidecars[0].Down != "" })
+		if isDown || i.Start != "" {
+			return details("logs", "app", q["id"])
+		}
+		return details("apps", "app", q["id"])
+	case "traces":
+		return details("traces", "app", q["app"], "errors", true)
+	case "events":
+		return details("events", "app", q["app"], "pubsub", q["pubsub"], "topic", q["topic"], "of", q["of"])
+	case "workflows":
+		return details("workflows", "app", q["app"], "status", q["status"])
+	}
+	return details("doctor")
+}
+
+func listApps(ctx context.Context, c *call, in appsInput) (answer, error) {
+	s, err := c.system(ctx)
+	if err != nil {
+		return answer{}, err
+	}
+	a := answer{title: quantity.Count(len(s.rows), "app") + ".", problem: s.problem, whole: "Give app.", next: `Give app to describe one, or call "attention".`}
+	if len(s.rows) == 0 {
+		a.title, a.next = "No app is running.", noApps
+	}
+	if in.App == "" {
+		list(&a, s.rows, in.Skip, appSummary)
+		return a, nil
+	}
+	i := slices.IndexFunc(s.rows, func(row attention.App) bool { return row.ID == in.App })
+	if i < 0 {
+		return a, fmt.Errorf("no app has the ID %q", in.App)
+	}
+	a.title, a.about = "One app with its replicas, components, subscriptions and calls. Settings of components are never shown.", []any{appSummary(s.rows[i])}
+	a.size, a.long, a.whole, a.next = 3*pageSize, true, `"logs" may have it.`, `"logs" and "traces" show what it does, and "lint" finds mistakes in its components.`
+	list(&a, append(c.componentProblems(ctx, in.App), appFacts(s.rows[i], s.edges)...), in.Skip, same)
+	return a, nil
+}
+
+// componentProblems says why components and other resources are not loaded. Only this machine knows that.
+func (c *call) componentProblems(ctx context.Context, app string) (problems []object) {
+	all, _ := c.Sidecars(ctx, app) // an app that does not run has none
+	for _, s := range all.Set {
+		for _, problem := range s.Instance.Settings.Errors {
+			problems = append(problems, object{"replica", s.Name, "problem", problem})
+		}
+		for _, component := range s.Instance.Components {
+			if component.Problem != "" {
+				problems = append(problems, object{"component", component.Name, "type", component.Type, "replica", s.Name, "problem", component.Problem})
+			}
+		}
+	}
+	return problems
+}
+
+func appSummary(row attention.App) any {
+	var joined []string
+	for _, session := range row.Sessions() {
+		joined = append(joined, session.User)
+	}
+	return object{
+		"app", row.ID, "health", row.Health.Label, "why", row.Health.Why, "replicas", len(row.Sidecars),
+		"requests", row.Now.Total, "failed", row.Now.Failed, "p95Ms", row.Now.P95.Milliseconds(), "joinedBy", joined,
+	}
+}
+
+func appFacts(row attention.App, edges map[traffic.Edge]traffic.Rate) (facts []object) {
+	for _, s := range row.Sidecars {
+		facts = append(facts, object{
+			"replica", s.Name, "health", attention.HealthOf(s).Label, "started", s.Started, "appPort", s.AppPort, "httpPort", s.HTTPPort, "grpcPort", s.GRPCPort,
+			"protocol", s.Metadata.App.Protocol, "version", s.Metadata.Version, "workflowWorkers", s.Metadata.Workflows.ConnectedWorkers, "notLoaded", s.Closed, "missing", s.Missing,
+		})
+	}
+	if i := slices.IndexFunc(row.Sidecars, func(s traffic.Sidecar) bool { return s.Metadata.Version != "" }); i >= 0 {
+		for _, component := range row.Sidecars[i].Metadata.Components {
+			facts = append(facts, object{"component", component.Name, "type", component.Type})
+		}
+		for _, endpoint := range row.Sidecars[i].Metadata.HTTPEndpoints {
+			facts = append(facts, object{"httpEndpoint", endpoint.Name})
+		}
+		for _, sub := range row.Sidecars[i].Metadata.Subscriptions {
+			facts = append(facts, object{"subscription", sub.Topic, "pubsub", sub.Pubsub, "routes", sub.Rules, "deadLetterTopic", sub.DeadLetterTopic})
+		}
+		if w := row.Sidecars[i].Workflows; w.LifecycleTopic != "" {
+			facts = append(facts, object{"lifecycleEventsTo", w.LifecycleTopic, "pubsub", w.LifecyclePubSub})
+		}
+	}
+	app := traffic.Node{Kind: traffic.KindApp, Name: row.ID}
+	for _, e := range slices.SortedFunc(maps.Keys(edges), attention.CompareEdges) {
+		if e.From == app || e.To == app || e.From == (traffic.Node{Kind: traffic.KindJobs, Name: row.ID}) {
+			facts = append(facts, object{"from", fmt.Sprint(e.From.Kind, " ", e.From.Name), "to", fmt.Sprint(e.To.Kind, " ", e.To.Name), "total", edges[e].Total, "failed", edges[e].Failed})
+		}
+	}
+	return facts
+}
+
+func examine(ctx context.Context, c *call, in paged) (answer, error) {
+	found := attention.Examine(ctx, c.Source, "dapr doctor")
+	a := answer{
+		title: fmt.Sprintf("%s, and %s passed.", quantity.Count(len(found.Problems), "problem"), quantity.Count(len(found.Passed), "check")),
+		long:  true, whole: `"dapr doctor" prints them.`, omitted: `the checks that passed. "dapr doctor" prints them.`,
+		next: `Apply the fix of each problem, and call again. "lint" checks the project's files.`,
+	}
+	if len(found.Problems) == 0 {
+		a.next = `"attention" checks the running apps, and "lint" the project's files.`
+	}
+	list(&a, found.Problems, in.Skip, func(f doctor.Finding) any {
+		return object{"check", f.Check, "severity", f.Level, "found", f.Found, "why", f.Why, "fix", f.Fix}
+	})
+	return a, nil
+}

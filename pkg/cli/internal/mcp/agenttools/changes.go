@@ -1,0 +1,224 @@
+package agenttools
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/appcontrol"
+	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
+	"github.com/hyperdapr/dapr/pkg/cli/topics"
+	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/topicapi"
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// maxResponse is how much of an app's response is read, in bytes.
+const maxResponse = 1 << 20
+
+func (s *server) addChanges() {
+	add(s, changes("invoke", "Invoke an app", "Calls a method of a running app through its sidecar, and shows the response."), withSource(invoke))
+	add(s, changes("publish", "Publish an event", "Publishes an event to a topic, in the name of a running app."), withSource(publish))
+	add(s, changes("replay", "Replay dead letters", "Delivers the dead letters of a subscription to its app again. Those that fail again stay dead letters."), withSource(replay))
+	add(s, changes("cancel_delayed", "Cancel a delayed event", "Removes one event that was published for later."), withSource(cancelDelayed))
+	add(s, changes("restart", "Restart an app", "Restarts an app, so that it runs its changed code. Also starts an app of a run file that has stopped or crashed."), withSource(restart))
+	add(s, changes("steer_workflow", "Steer a workflow", "Starts a workflow, or suspends, resumes, terminates, reruns or purges one instance, or raises an event."), withSource(steer))
+}
+
+// connect returns a client of a sidecar of the app, which works until stop is called.
+func (c *call) connect(ctx context.Context, app string) (client sidecarapi.Client, stop func(), err error) {
+	all, err := c.Sidecars(ctx, app)
+	if err != nil {
+		return client, nil, err
+	}
+	return all.Connect(ctx)
+}
+
+type invokeInput struct {
+	App    string `json:"app" jsonschema:"app ID"`
+	Method string `json:"method" jsonschema:"path of the app, with an optional query, such as orders/7"`
+	Verb   string `json:"verb,omitempty" jsonschema:"GET, POST (the default), PUT, PATCH or DELETE"`
+	Data   string `json:"data,omitempty" jsonschema:"body, as JSON text"`
+}
+
+// asksForSecrets reports whether a method is a route of the secrets API, which an app may pass on to its sidecar.
+func asksForSecrets(method string) bool {
+	parts := slices.DeleteFunc(segments(method), func(part string) bool { return part == "." })
+	for i := 1; i < len(parts); i++ {
+		if strings.HasPrefix(parts[i-1], "v1.0") && parts[i] == "secrets" || parts[i-1] == "dapr.proto.runtime.v1.dapr" {
+			return true
+		}
+	}
+	return false
+}
+
+func invoke(ctx context.Context, c *call, in invokeInput) (answer, error) {
+	verb := cmp.Or(strings.ToUpper(in.Verb), http.MethodPost)
+	verbs := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
+	if err := cmp.Or(given("app", in.App, "method", in.Method), oneOf("verb", verb, verbs...), inPath("method", in.Method)); err != nil {
+		return answer{}, err
+	}
+	if asksForSecrets(in.Method) {
+		return answer{}, usage("method is a route of the secrets API, and these tools never return secrets")
+	}
+	client, stop, err := c.connect(ctx, in.App)
+	if err != nil {
+		return answer{}, notSentError{err}
+	}
+	defer stop()
+	response, err := client.Invoke(ctx, sidecarapi.Call{AppID: in.App, Method: in.Method, Verb: verb, Data: []byte(in.Data)})
+	if err != nil {
+		return answer{}, err
+	}
+	defer response.Close()
+	body, err := io.ReadAll(io.LimitReader(response, maxResponse+1))
+	a := answer{
+		title: "The app responded with success.", items: []any{object{"response", payload(body)}}, long: true, whole: `"dapr invoke" prints it, but calls the app again.`,
+		next: `"traces" and "logs" show what the call did.`,
+	}
+	if len(body) > maxResponse { // a part of JSON cannot be redacted by the names of its fields
+		a.items, a.omitted = nil, "the response, which is larger than 1 MiB. "+a.whole
+	}
+	return a, err
+}
+
+type publishInput struct {
+	App    string `json:"app" jsonschema:"ID of the app that publishes"`
+	PubSub string `json:"pubsub" jsonschema:"name of the pub/sub component"`
+	Topic  string `json:"topic" jsonschema:"topic"`
+	Data   string `json:"data" jsonschema:"the event's data, as JSON text"`
+}
+
+func publish(ctx context.Context, c *call, in publishInput) (answer, error) {
+	if err := cmp.Or(given("app", in.App, "pubsub", in.PubSub, "topic", in.Topic), inPath("pubsub", in.PubSub, "topic", in.Topic)); err != nil {
+		return answer{}, err
+	}
+	if !json.Valid([]byte(in.Data)) {
+		return answer{}, usage("data is not JSON: put plain text in double quotes")
+	}
+	client, stop, err := c.connect(ctx, in.App)
+	if err != nil {
+		return answer{}, notSentError{err}
+	}
+	defer stop()
+	a := answer{title: "The event was published.", next: `"events" shows whether it waits or became a dead letter, and "logs" what the subscribers did.`}
+	return a, client.Publish(ctx, sidecarapi.Event{Pubsub: in.PubSub, Topic: in.Topic}, []byte(in.Data))
+}
+
+type replayInput struct {
+	Topic     string   `json:"topic" jsonschema:"topic of the subscription"`
+	App       string   `json:"app,omitempty" jsonschema:"ID of the subscribing app, if there are several"`
+	PubSub    string   `json:"pubsub,omitempty" jsonschema:"name of the pub/sub component, if there are several"`
+	Positions []string `json:"positions,omitempty" jsonschema:"positions from the tool events; all dead letters if left out"`
+}
+
+func replay(ctx context.Context, c *call, in replayInput) (answer, error) {
+	if err := cmp.Or(given("topic", in.Topic), inPath("pubsub", in.PubSub, "topic", in.Topic)); err != nil {
+		return answer{}, err
+	}
+	all, err := c.Sidecars(ctx, "")
+	if err != nil {
+		return answer{}, notSentError{err}
+	}
+	subscriber, err := topics.Find(ctx, all, topics.Selection{PubSub: in.PubSub, Topic: in.Topic, AppID: in.App}, true)
+	if err != nil {
+		return answer{}, notSentError{err}
+	}
+	results, err := subscriber.By(topicapi.ByPosition).Replay(ctx, in.Positions)
+	tried := len(results)
+	failed := slices.DeleteFunc(results, func(r topicapi.Result) bool { return r.Error == "" })
+	a := answer{
+		title: fmt.Sprintf("The app processed %d of %s.", tried-len(failed), quantity.Count(tried, "dead letter")), problem: err, failed: err != nil,
+		whole: `The app's "logs" may have more.`, next: `"events" with of=dead-letters shows those that are left.`,
+	}
+	list(&a, failed[:min(len(failed), pageSize)], 0, same)
+	return a, nil
+}
+
+type restartInput struct {
+	App string `json:"app" jsonschema:"app ID"`
+}
+
+func restart(ctx context.Context, c *call, in restartInput) (answer, error) {
+	if err := given("app", in.App); err != nil {
+		return answer{}, err
+	}
+	a := answer{title: "The app was restarted.", next: `"apps" shows its health, and "logs" its output.`}
+	if stopped, ok := appcontrol.Absent(c.Source, in.App); ok {
+		if len(stopped.WaitsFor) > 0 {
+			return a, usage("the app has not started yet: it waits for %s", strings.Join(stopped.WaitsFor, ", "))
+		}
+		a.title = "The app was started."
+		return a, appcontrol.Start(ctx, c.Source, stopped)
+	}
+	if c.InCluster() {
+		a.title = "Kubernetes is replacing the app's pods."
+	} else if _, err := c.Sidecars(ctx, in.App); err != nil {
+		return a, notSentError{err}
+	}
+	return a, appcontrol.Restart(ctx, c.Source, in.App)
+}
+
+type steerInput struct {
+	App     string  `json:"app" jsonschema:"app ID"`
+	Action  string  `json:"action" jsonschema:"start, raise-event, suspend, resume, terminate, rerun or purge"`
+	ID      string  `json:"id,omitempty" jsonschema:"instance ID; optional only for start, where it replaces an instance that has ended"`
+	Name    string  `json:"name,omitempty" jsonschema:"the workflow to start, or the event to raise"`
+	Data    string  `json:"data,omitempty" jsonschema:"JSON text: the input for start or rerun, the event's data, or the output for terminate"`
+	EventID *uint32 `json:"eventId,omitempty" jsonschema:"for rerun: the task from which a new instance repeats all work; by default the first"`
+}
+
+func (in steerInput) validate() error {
+	const start = "start"
+	actions := []string{start, workflowapi.Raise, workflowapi.Suspend, workflowapi.Resume, workflowapi.Terminate, workflowapi.Rerun, workflowapi.Purge}
+	required := []string{"app", in.App, "action", in.Action}
+	if in.Action != start {
+		required = append(required, "id", in.ID)
+	}
+	if in.Action == start || in.Action == workflowapi.Raise {
+		required = append(required, "name", in.Name)
+	}
+	return cmp.Or(oneOf("action", in.Action, actions...), given(required...), inPath("id", in.ID))
+}
+
+func steer(ctx context.Context, c *call, in steerInput) (answer, error) {
+	if err := in.validate(); err != nil {
+		return answer{}, err
+	}
+	change := workflows.Change{Action: in.Action, FromFirstTask: in.EventID == nil}
+	change.Event, change.EventID = in.Name, *cmp.Or(in.EventID, new(uint32))
+	if in.Data != "" {
+		data, err := workflows.ParseData(in.Data)
+		if err != nil {
+			return answer{}, usage("data: %w", err)
+		}
+		change.Data = &data
+	}
+	app, err := c.workflows(ctx, in.App)
+	if err != nil {
+		return answer{}, notSentError{err}
+	}
+	defer app.Close()
+	var result workflows.Result
+	if in.Action == "start" {
+		result.NewID, result.Err = app.Start(ctx, workflowapi.StartRequest{Name: in.Name, ID: in.ID, Input: change.Data})
+	} else {
+		result = app.Apply(ctx, change, in.ID)
+	}
+	a := answer{title: "Done.", about: []any{object{"id", cmp.Or(result.NewID, in.ID), "skipped", result.Skipped}}, long: true, next: `"workflows" with this id shows its status.`}
+	switch {
+	case result.Skipped != "":
+		a.title = "There was nothing to do."
+	case result.NewID != "":
+		a.title = "A new instance was started."
+	case in.Action == workflowapi.Purge:
+		a.next = `"workflows" lists the instances that are left.`
+	}
+	return a, result.Err
+}

@@ -1,0 +1,149 @@
+package attention
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard/source"
+	"github.com/hyperdapr/dapr/pkg/cli/dashboard/traffic"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/inactiveapps"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
+	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/tenant"
+)
+
+// Health is the state of an app or a sidecar. The tone "done" is that of an app that has done its work, or sleeps. Why is "" if there is nothing to explain.
+type Health struct{ Tone, Label, Why string }
+
+// HealthOf returns the state of one sidecar.
+func HealthOf(s traffic.Sidecar) Health {
+	switch {
+	case s.Down != "":
+		return Health{"bad", s.Down, ""}
+	case !s.Asked:
+		return Health{"", "Checking", ""}
+	case s.Silent != "":
+		return Health{"bad", "Unreachable", s.Silent}
+	case len(s.Closed) > 0:
+		return Health{"warn", "Degraded", "Not loaded: " + strings.Join(s.Closed, ", ") + `. "dapr components" shows the reason.`}
+	case s.Unready != "":
+		return Health{"warn", "Not ready", s.Unready}
+	case s.PodUnready:
+		return Health{"warn", "Not ready", "A container of the pod " + s.Name + " is not ready."}
+	}
+	return Health{"ok", "Healthy", ""}
+}
+
+// App is an app at one moment. It has no sidecars if it does not run.
+type App struct {
+	traffic.App
+	Now    traffic.Point
+	Health Health
+	// Startable means that its "dapr run -f" can start it.
+	Startable bool
+	// Asleep means that it is scaled to zero. Demand then describes the work that waits for it.
+	Asleep bool
+	Demand string
+}
+
+// NewApp gives the app the health of its worst replica.
+func NewApp(a traffic.App, now time.Time) App {
+	row := App{App: a, Now: a.At(now), Health: HealthOf(a.Sidecars[0])}
+	tones := []string{"ok", "", "warn", "bad"}
+	for _, s := range a.Sidecars {
+		if h := HealthOf(s); slices.Index(tones, h.Tone) > slices.Index(tones, row.Health.Tone) {
+			row.Health = h
+		}
+	}
+	return row
+}
+
+// Absent returns the apps without a sidecar whose "dapr run -f" goes on. A cluster has none.
+func Absent(src source.Source) ([]inactiveapps.App, error) {
+	if src.InCluster() {
+		return nil, nil
+	}
+	all, err := inactiveapps.List(src.Layout.Instances())
+	return slices.DeleteFunc(all, func(a inactiveapps.App) bool { return cmp.Or(a.Namespace, "default") != src.Namespace }), err
+}
+
+// HealthOfAbsent returns the state of an app of a run file that has no sidecar.
+func HealthOfAbsent(a inactiveapps.App) Health {
+	switch {
+	case len(a.WaitsFor) > 0:
+		return Health{"warn", "Waiting", "It depends on " + strings.Join(a.WaitsFor, ", ") + "."}
+	case a.Broken:
+		return Health{"bad", "Failed", `It or its sidecar has failed. "dapr run" has printed the cause.`}
+	case a.Stopped:
+		return Health{"bad", "Stopped", "The other apps of its run file still run."}
+	case a.ExitCode != 0:
+		return Health{"bad", fmt.Sprintf("Exited with code %d", a.ExitCode), "Its log may show the cause."}
+	}
+	return Health{"done", "Finished", "It exited with code 0."}
+}
+
+// Sleeping returns the apps that are scaled to zero, without their demand. It returns none if the user may not list
+// workloads, which the doctor reports.
+func Sleeping(ctx context.Context, src source.Source, running []traffic.App) []scaledtozero.App {
+	if !src.InCluster() {
+		return nil
+	}
+	apps, _ := scaledtozero.List(ctx, src.Cluster.Clientset.AppsV1(), src.Namespace, func(_, id string) bool {
+		return slices.ContainsFunc(running, func(a traffic.App) bool { return a.ID == id })
+	})
+	return apps
+}
+
+// Asleep describes an app that is scaled to zero. unknown says why it has no demand, or is nil.
+func Asleep(a scaledtozero.App, unknown error, now time.Time) App {
+	row := App{App: traffic.App{ID: a.ID}, Asleep: true, Demand: "Demand: " + a.Demand.Describe(now)}
+	row.Health = Health{"done", "Asleep", row.Demand + "."}
+	switch {
+	case unknown != nil:
+		row.Health.Why = "Its demand is unknown: " + tenant.WhyNoScheduler(unknown) + "."
+	case a.Demand.Stuck(now):
+		cause, fix := a.Demand.WhyStuck()
+		row.Health = Health{"warn", "Not waking", row.Demand + ". It is still asleep, and " + cause + ": " + fix + "."}
+	}
+	return row
+}
+
+// WithMissing adds rows for the apps without a sidecar: those of run files, those that were seen a short time ago, and
+// those whose calls fail. Their figures are the callers'. seen says how long ago each ran. The result is sorted.
+func WithMissing(rows []App, announced []inactiveapps.App, seen map[string]string, edges map[traffic.Edge]traffic.Rate) []App {
+	missing := make(map[string]App)
+	for e, rate := range edges {
+		if e.To.Kind == traffic.KindApp && rate.Failing && !External(e.To.Name) {
+			missing[e.To.Name] = App{Health: Health{"bad", "Not running", "Other apps call it."}}
+		}
+	}
+	for id, ago := range seen {
+		missing[id] = App{Health: Health{cmp.Or(missing[id].Health.Tone, "warn"), "Not running", "It was last seen " + ago + "."}}
+	}
+	for _, a := range announced {
+		missing[a.ID] = App{Health: HealthOfAbsent(a), Startable: len(a.WaitsFor) == 0}
+	}
+	for _, row := range rows {
+		delete(missing, row.ID)
+	}
+	for id, row := range missing {
+		row.ID = id
+		for e, rate := range edges {
+			if e.To == (traffic.Node{Kind: traffic.KindApp, Name: id}) {
+				// The calls that it has answered were counted by its sidecar, and have gone with it.
+				row.Now.Total += rate.Failed
+				row.Now.Failed += rate.Failed
+			}
+		}
+		rows = append(rows, row)
+	}
+	slices.SortFunc(rows, func(a, b App) int { return cmp.Compare(a.ID, b.ID) })
+	return rows
+}
+
+// External reports whether the target of a call is an app of another namespace, a URL, or the empty label that stands
+// for too many targets.
+func External(target string) bool { return target == "" || strings.ContainsAny(target, ".:") }

@@ -1,0 +1,138 @@
+// Package eventrule compiles a rule of a Subscription, for the sidecar and for "dapr lint". It also computes the id and
+// the input that a rule's target gets for an event.
+package eventrule
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"unicode"
+
+	"github.com/google/cel-go/cel"
+
+	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
+	"github.com/hyperdapr/dapr/pkg/resource"
+)
+
+// maxName limits the names in a target, in bytes. The actor API has the same limit.
+const maxName = 1024
+
+// Rule is a compiled rule. It is safe for concurrent use.
+type Rule struct {
+	// Match is nil if the rule takes every event. Its variable is "event".
+	Match cel.Program
+	// Target is nil if the rule has a path.
+	Target *Target
+	// ID and Input are nil where the rule has the default.
+	ID, Input *Value
+}
+
+// Mistake is what is wrong with one field of a rule.
+type Mistake struct {
+	// Field is the path below the rule, such as "startWorkflow.id".
+	Field   string
+	Message string
+}
+
+// env returns the environment of rules. It takes a millisecond to build, so only programs with rules do.
+var env = sync.OnceValues(func() (*cel.Env, error) {
+	return cel.NewEnv(cel.CustomTypeAdapter(exactNumbers{}), cel.Variable(variable, cel.MapType(cel.StringType, cel.DynType)))
+})
+
+const variable = "event"
+
+// Compile returns the rule, which can be used only if there are no mistakes.
+func Compile(rule resource.Rule) (Rule, []Mistake) {
+	var c compiler
+	if strings.TrimSpace(rule.Match) != "" {
+		c.match(rule.Match)
+	}
+	targets := TargetOf(rule)
+	if len(targets) == 0 {
+		return c.Rule, c.mistakes
+	}
+	c.Target = &targets[len(targets)-1]
+	if len(targets) > 1 || rule.Path != "" {
+		c.mistakes = append(c.mistakes, Mistake{string(c.Target.Kind), "a rule has only one of path, invokeActor, startWorkflow and raiseEvent: remove the others"})
+		return c.Rule, c.mistakes
+	}
+	switch c.Target.Kind {
+	case InvokeActor:
+		t := rule.InvokeActor
+		c.actor(t.Type, t.Method)
+		c.values(t.ID, t.Input)
+	case StartWorkflow:
+		t := rule.StartWorkflow
+		c.name("name", t.Name, "")
+		c.values(t.ID, t.Input)
+	case RaiseEvent:
+		t := rule.RaiseEvent
+		c.name("name", t.Name, "")
+		c.values(t.ID, t.Input)
+	}
+	return c.Rule, c.mistakes
+}
+
+type compiler struct {
+	Rule
+	mistakes []Mistake
+}
+
+// fail adds a mistake in a field of the target.
+func (c *compiler) fail(field, format string, args ...any) {
+	c.mistakes = append(c.mistakes, Mistake{string(c.Target.Kind) + "." + field, fmt.Sprintf(format, args...)})
+}
+
+func (c *compiler) match(text string) {
+	e, err := env()
+	if err == nil {
+		c.Match, err = celexpr.Condition(e, text, `event.type == "order"`)
+	}
+	if err != nil {
+		c.mistakes = append(c.mistakes, Mistake{"match", err.Error()})
+	}
+}
+
+func (c *compiler) actor(actorType, method string) {
+	c.name("type", actorType, `/\?#`)
+	c.name("method", method, `/\?#`) // with a slash, an event could pass for a reminder
+	if reserved.Is(actorType) {
+		c.fail("type", "types that begin with %q are reserved for the sidecar: use startWorkflow or raiseEvent to reach a workflow", reserved.Prefix)
+	}
+	if strings.Contains(actorType, "||") {
+		c.fail("type", `%.100q contains "||", which no actor type has`, actorType)
+	}
+}
+
+func (c *compiler) name(field, name, forbidden string) {
+	bad := strings.IndexFunc(name, func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune(forbidden, r) })
+	switch {
+	case strings.TrimSpace(name) == "":
+		c.fail(field, "missing")
+	case len(name) > maxName:
+		c.fail(field, "has %d bytes; the limit is %d", len(name), maxName)
+	case bad >= 0:
+		c.fail(field, "%.100q contains %.1q: write only the name", name, name[bad:])
+	case name == "." || name == "..":
+		c.fail(field, "%q is not a name", name)
+	}
+}
+
+func (c *compiler) values(id, input string) {
+	var err error
+	switch {
+	case strings.TrimSpace(id) != "":
+		if c.ID, err = compileID(id); err != nil {
+			c.fail("id", "%v", err)
+		}
+	case c.Target.Kind != StartWorkflow:
+		c.fail("id", "missing: write a CEL expression, such as event.data.orderId")
+	}
+	if text := strings.TrimSpace(input); text == "" || text == "event.data" {
+		return
+	}
+	if c.Input, err = compileInput(input); err != nil {
+		c.fail("input", "%v", err)
+	}
+}

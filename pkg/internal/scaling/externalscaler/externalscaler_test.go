@@ -1,0 +1,102 @@
+package externalscaler_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/scaling/externalscaler"
+)
+
+func serve(t *testing.T, source externalscaler.Source, stopped <-chan struct{}) externalscaler.Client {
+	t.Helper()
+	l, server := bufconn.Listen(1<<16), externalscaler.NewServer(source, stopped)
+	go server.Serve(l)
+	t.Cleanup(server.Stop)
+	conn, err := grpc.NewClient("passthrough:///scaler", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }))
+	require.NoError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	return externalscaler.NewClient(conn)
+}
+
+func trigger(appID, key, value string) *externalscaler.ScaledObjectRef {
+	return &externalscaler.ScaledObjectRef{Namespace: "sales", ScalerMetadata: map[string]string{"appID": appID, key: value}}
+}
+
+func TestPolling(t *testing.T) {
+	states := map[demand.Query]demand.State{
+		{Namespace: "sales", AppID: "busy", WakeBefore: 30 * time.Second}: {Work: 25, Active: true},
+		{Namespace: "sales", AppID: "due", WakeBefore: time.Hour}:         {Active: true},
+	}
+	client := serve(t, func(_ context.Context, q demand.Query) (demand.State, error) { return states[q], nil }, nil)
+	for _, tt := range []struct {
+		ref          *externalscaler.ScaledObjectRef
+		work, target int64
+	}{
+		{trigger("busy", "targetWork", "5"), 25, 5},
+		{trigger("due", "wakeBefore", "1h"), 1, 10},
+		{trigger("idle", "scalerAddress", "scaler:50008"), 0, 10},
+	} {
+		spec, err := client.GetMetricSpec(t.Context(), tt.ref)
+		require.NoError(t, err)
+		require.Equal(t, tt.target, spec.GetMetricSpecs()[0].GetTargetSize())
+		metrics, err := client.GetMetrics(t.Context(), &externalscaler.GetMetricsRequest{ScaledObjectRef: tt.ref})
+		require.NoError(t, err)
+		require.Equal(t, tt.work, metrics.GetMetricValues()[0].GetMetricValue())
+		active, err := client.IsActive(t.Context(), tt.ref)
+		require.NoError(t, err)
+		require.Equal(t, tt.work > 0, active.GetResult())
+	}
+	for want, ref := range map[string]*externalscaler.ScaledObjectRef{
+		"the namespace of the ScaledObject":  {},
+		"set it to the pod's dapr.io/app-id": trigger("", "appId", "shop"),
+		`appID "a.b"`:                        trigger("a.b", "", ""),
+		`targetWork is "0"`:                  trigger("shop", "targetWork", "0"),
+		`wakeBefore is "30"`:                 trigger("shop", "wakeBefore", "30"),
+	} {
+		_, err := client.IsActive(t.Context(), ref)
+		require.Equal(t, codes.InvalidArgument, status.Code(err))
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestAStreamOutlastsALeaderAndEndsWithoutAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, stopped := time.Now(), make(chan struct{})
+		client := serve(t, func(_ context.Context, q demand.Query) (demand.State, error) {
+			if time.Since(began) < 5*time.Second {
+				return demand.State{}, status.Error(codes.Unavailable, "no leader")
+			}
+			if q.UntilActive {
+				time.Sleep(time.Until(began.Add(time.Minute)))
+			}
+			return demand.State{Active: time.Since(began) >= time.Minute}, nil
+		}, stopped)
+		_, err := client.IsActive(t.Context(), trigger("shop", "", ""))
+		require.Equal(t, codes.Unavailable, status.Code(err), "an unknown demand is not idle")
+
+		stream, err := client.StreamIsActive(t.Context(), trigger("shop", "", ""))
+		require.NoError(t, err)
+		for _, at := range []time.Duration{5 * time.Second, time.Minute, 62 * time.Second} {
+			answer, err := stream.Recv()
+			require.NoError(t, err)
+			require.Equal(t, at, time.Since(began))
+			require.Equal(t, at >= time.Minute, answer.GetResult())
+		}
+		close(stopped)
+		_, err = stream.Recv()
+		require.ErrorIs(t, err, io.EOF)
+	})
+}

@@ -1,0 +1,45 @@
+// Package celexpr compiles the expressions that users write in the language CEL.
+package celexpr
+
+import (
+	"fmt"
+
+	"github.com/google/cel-go/cel"
+)
+
+// The limits of one expression, so that none can keep the sidecar busy: its length in bytes,
+// and the steps of its evaluation.
+const (
+	maxLength = 10_000
+	maxSteps  = 1_000_000
+)
+
+// Check parses an expression and checks its types. The error names the position of the mistake.
+func Check(env *cel.Env, text string) (*cel.Ast, error) {
+	if len(text) > maxLength {
+		return nil, fmt.Errorf("the expression has %d bytes; the limit is %d", len(text), maxLength)
+	}
+	ast, issues := env.Compile(text)
+	if issues.Err() != nil {
+		first := issues.Errors()[0]
+		return nil, fmt.Errorf("column %d of %q: %s", first.Location.Column()+1, text, first.Message)
+	}
+	return ast, nil
+}
+
+// Program returns the program of a checked expression. It fails when it has taken too many steps.
+func Program(env *cel.Env, ast *cel.Ast) (cel.Program, error) {
+	return env.Program(ast, cel.CostLimit(maxSteps))
+}
+
+// Condition returns the program of an expression that is true or false. The example is a condition for the same variables.
+func Condition(env *cel.Env, text, example string) (cel.Program, error) {
+	ast, err := Check(env, text)
+	if err != nil {
+		return nil, err
+	}
+	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
+		return nil, fmt.Errorf("%q is a %s; write a condition, such as %s", text, t, example)
+	}
+	return Program(env, ast)
+}

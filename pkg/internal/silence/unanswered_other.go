@@ -1,8 +1,0 @@
-//go:build !linux
-
-package silence
-
-import "syscall"
-
-// limitUnanswered leaves unacknowledged data to the system's own limit.
-func limitUnanswered(syscall.RawConn) {}

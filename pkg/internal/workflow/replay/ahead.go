@@ -1,0 +1,88 @@
+package replay
+
+import (
+	"slices"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+)
+
+// turnsAhead limits the turns of LookAhead.
+const turnsAhead = 10
+
+// LookAhead is Find for the turns that an instance has yet to take, such as the second of two swapped steps. It begins with
+// the answer to the last checkpoint, and pretends that each open step succeeds with an empty result. Code that needs real
+// results fails on these, which ends the search. ask gives a turn to the worker, and the error is that of ask.
+func (l Lost) LookAhead(last Checkpoint, answer *protos.WorkflowResponse, ask func(past, events []*protos.HistoryEvent) (*protos.WorkflowResponse, error)) (*Mismatch, error) {
+	past := last.Past
+	for range turnsAhead {
+		past = slices.Clip(past)
+		for _, a := range sorted(answer) {
+			e := eventOfAction(a)
+			if e == nil {
+				return nil, nil
+			}
+			e.Timestamp = last.New[0].GetTimestamp()
+			past = append(past, e)
+		}
+		events := slices.Concat(last.New, history(past).emptyResults())
+		if len(l.positions) == 0 || len(events) == len(last.New) {
+			break
+		}
+		var err error
+		if answer, err = ask(past, events); err != nil {
+			return nil, err
+		}
+		if m := l.Find(answer); m != nil {
+			return m, nil
+		}
+		past, _ = Again(&protos.WorkflowRequest{PastEvents: past, NewEvents: events}, answer)
+	}
+	return nil, nil
+}
+
+// eventOfAction returns as much of the event that begins an activity, a child or a timer as a worker reads, or nil.
+func eventOfAction(a *protos.WorkflowAction) *protos.HistoryEvent {
+	e := &protos.HistoryEvent{EventId: a.GetId()}
+	switch step := stepOfAction(a); step.Kind {
+	case Activity:
+		e.EventType = &protos.HistoryEvent_TaskScheduled{TaskScheduled: &protos.TaskScheduledEvent{Name: step.Name}}
+	case Child:
+		e.EventType = &protos.HistoryEvent_ChildWorkflowInstanceCreated{ChildWorkflowInstanceCreated: &protos.ChildWorkflowInstanceCreatedEvent{Name: step.Name}}
+	case Timer, Wait:
+		timer := &protos.TimerCreatedEvent{FireAt: a.GetCreateTimer().GetFireAt()}
+		if step.Kind == Wait {
+			timer.Origin = &protos.TimerCreatedEvent_ExternalEvent{ExternalEvent: a.GetCreateTimer().GetExternalEvent()}
+		}
+		e.EventType = &protos.HistoryEvent_TimerCreated{TimerCreated: timer}
+	default:
+		return nil
+	}
+	return e
+}
+
+// emptyResults returns an event that ends each open step.
+func (h history) emptyResults() (results []*protos.HistoryEvent) {
+	var steps workflowhistory.Steps
+	for _, e := range h {
+		steps.Add(e)
+	}
+	for _, at := range steps.Open() {
+		id, e := h[at].GetEventId(), &protos.HistoryEvent{EventId: -1, Timestamp: h[at].GetTimestamp()}
+		switch step, _ := stepOfEvent(h[at]); step.Kind {
+		case Activity:
+			e.EventType = &protos.HistoryEvent_TaskCompleted{TaskCompleted: &protos.TaskCompletedEvent{TaskScheduledId: id}}
+		case Child:
+			e.EventType = &protos.HistoryEvent_ChildWorkflowInstanceCompleted{ChildWorkflowInstanceCompleted: &protos.ChildWorkflowInstanceCompletedEvent{TaskScheduledId: id}}
+		case Timer:
+			e.EventType = &protos.HistoryEvent_TimerFired{TimerFired: &protos.TimerFiredEvent{TimerId: id, FireAt: h[at].GetTimerCreated().GetFireAt()}}
+		case Wait:
+			e.EventType = &protos.HistoryEvent_EventRaised{EventRaised: &protos.EventRaisedEvent{Name: step.Name}}
+		default:
+			continue
+		}
+		results = append(results, e)
+	}
+	return results
+}

@@ -1,0 +1,55 @@
+// Package eventtarget is how events and jobs reach other building blocks, without importing them.
+package eventtarget
+
+import (
+	"context"
+	"errors"
+)
+
+// The errors of a target wrap one of these, and their text has the cause. Any other error is a failed attempt, which the
+// caller's retry policy applies to.
+var (
+	// ErrUnavailable means that the target cannot be reached at the moment, for example without placement, the store, the
+	// scheduler or a worker. The call may have taken effect. Repeat it after a pause, without using up retries.
+	ErrUnavailable = errors.New("the target is unavailable")
+	// ErrNoInstance means that the workflow instance does not exist yet, or was purged.
+	ErrNoInstance = errors.New("the workflow instance does not exist")
+	// ErrRefused means that a repetition would fail in the same way.
+	ErrRefused = errors.New("the target refuses it")
+	// ErrOverlap means that an earlier instance of the series has not ended, so that none was started.
+	ErrOverlap = errors.New("the previous instance has not ended")
+)
+
+// Workflows reaches the workflow instances of this app. It is safe for concurrent use. A method returns nil once its
+// effect is stored, also if an earlier call has stored it. It blocks for a limited time, or until ctx ends. A new instance
+// continues the trace that tracing.NewContext has put into ctx.
+type Workflows interface {
+	// Start creates an instance, unless one of the same workflow has its id, even one that has ended. It refuses the id
+	// of an instance of another workflow.
+	Start(ctx context.Context, s Start) error
+	// Raise raises an event, unless the instance has had one with its key. An instance that has ended ignores it.
+	Raise(ctx context.Context, e Event) error
+	// Check returns an error for the app if the sidecar cannot start workflows as it is set up. It does not block.
+	Check() error
+}
+
+// Start asks for a workflow instance.
+type Start struct {
+	// Workflow is the name of the workflow, and InstanceID the id of the instance.
+	Workflow, InstanceID string
+	// Series names the instances that must not overlap with this one, or is empty. It is valid as an instance's id.
+	Series string
+	// Sender tells the senders in a series apart, unless it is 0. Each asks for an instance only when it is done with its last.
+	Sender uint64
+	// Input is JSON, or empty for none.
+	Input []byte
+}
+
+// Event is an event for a workflow instance.
+type Event struct {
+	InstanceID, Name string
+	// Key is the same for each delivery of an event, and differs between events. It may have any length.
+	Key string
+	// Input is JSON, or empty for none.
+	Input []byte
+}

@@ -1,0 +1,17 @@
+package proto119_test
+
+import (
+	"flag"
+	"reflect"
+	"testing"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/test/prototest"
+)
+
+var update = flag.Bool("update", false, "write the Go code of the .proto files")
+
+func TestGeneratedCode(t *testing.T) {
+	prototest.Check(t, "dapr/proto119/", *update, "Morchestration.proto="+reflect.TypeFor[protos.TaskRouter]().PkgPath())
+}

@@ -1,0 +1,184 @@
+// Package pgpool connects the state stores, the configuration store and the binding to PostgreSQL. It reads the
+// settings that they share, and logs in with a password, Entra ID or AWS IAM.
+package pgpool
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"regexp"
+	"strings"
+	"time"
+
+	auth "github.com/dapr/components-contrib/common/authentication/postgresql"
+	"github.com/dapr/components-contrib/common/aws"
+	"github.com/dapr/kit/logger"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/system/idleconn"
+)
+
+const defaultTimeout = 20 * time.Second
+
+// Settings are those that all components for PostgreSQL have.
+type Settings struct {
+	auth.PostgresAuthMetadata `mapstructure:",squash"`
+	aws.DeprecatedPostgresIAM `mapstructure:",squash"`
+
+	Timeout time.Duration `mapstructure:"timeout" mapstructurealiases:"timeoutInSeconds"`
+}
+
+// Pool has the connections of one component.
+type Pool struct {
+	*pgxpool.Pool
+
+	timeout time.Duration
+}
+
+// Open connects to the server. properties are all settings of the component, for the login at a cloud.
+func Open(ctx context.Context, log logger.Logger, s Settings, properties map[string]string) (*Pool, error) {
+	if s.Timeout < 0 {
+		return nil, fmt.Errorf("timeout is %v: set a positive duration, such as 20s", s.Timeout)
+	}
+	config, err := configure(ctx, log, s, maps.Clone(properties))
+	if err != nil {
+		return nil, err
+	}
+	p := &Pool{timeout: cmp.Or(s.Timeout, defaultTimeout)}
+	if p.Pool, err = pgxpool.NewWithConfig(context.WithoutCancel(ctx), config); err != nil {
+		return nil, err
+	}
+	ctx, cancel := p.Limit(ctx)
+	defer cancel()
+	if err := p.Ping(ctx); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func configure(ctx context.Context, log logger.Logger, s Settings, properties map[string]string) (*pgxpool.Config, error) {
+	address, hostAddr, err := connectionURL(log, s)
+	if err != nil {
+		return nil, err
+	}
+	// The library would add the single settings to the connection string without quotes.
+	login := auth.PostgresAuthMetadata{
+		ConnectionString: address, ConnectionMaxIdleTime: s.ConnectionMaxIdleTime, QueryExecMode: s.QueryExecMode,
+		UseAzureAD: s.UseAzureAD, UseAWSIAM: s.UseAWSIAM && !s.UseAzureAD,
+	}
+	if err := login.InitWithMetadata(properties, auth.InitWithMetadataOpts{AzureADEnabled: true, AWSIAMEnabled: true}); err != nil {
+		return nil, err
+	}
+	config, err := login.GetPgxPoolConfig()
+	if invalid, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
+		invalid.ConnString = "connectionString" // pgx does not hide a password in the query of a URL
+		return nil, invalid
+	}
+	if err != nil {
+		return nil, err
+	}
+	if login.UseAWSIAM {
+		options, err := login.BuildAwsIamOptions(log, properties)
+		if err == nil {
+			err = loginWithIAM(ctx, config, *options)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("useAWSIAM: %w", err)
+		}
+	}
+	if hostAddr != "" { // the name of the host is still what the certificate must have
+		config.ConnConfig.LookupFunc = func(context.Context, string) ([]string, error) { return strings.Split(hostAddr, ","), nil }
+	}
+	if s.MaxConns > 0 {
+		config.MaxConns = int32(min(s.MaxConns, math.MaxInt32))
+	}
+	config.ConnConfig.DialFunc = deadpeer.Dial // pgx applies connect_timeout through the context
+	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Timeout, defaultTimeout))
+		defer cancel()
+		return watchClient(ctx, log, conn)
+	}
+	if idleconn.Supported {
+		// After a failed ping, the connection keeps its place in the pool while pgx dials its server to cancel the ping.
+		config.ShouldPing = func(ctx context.Context, p pgxpool.ShouldPingParams) bool {
+			return p.IdleDuration > time.Second && isOpen(ctx, p.Conn.PgConn())
+		}
+		config.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) { return isOpen(ctx, conn.PgConn()), nil }
+	}
+	return config, nil
+}
+
+// isOpen reports whether the server has left an idle connection open. It needs no round trip. The pool itself only
+// checks connections that were idle for a second, and a write cannot be repeated once it is sent.
+func isOpen(ctx context.Context, conn *pgconn.PgConn) bool {
+	if conn.SyncConn(ctx) != nil { // pgx may still be reading in the background
+		return false
+	}
+	socket := conn.Conn()
+	if secure, ok := socket.(*tls.Conn); ok {
+		socket = secure.NetConn()
+	}
+	checker, err := idleconn.New(socket)
+	return err != nil || checker.Quiet()
+}
+
+// Limit returns a context for one round trip, which ends after the component's timeout.
+func (p *Pool) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, p.timeout)
+}
+
+// Connect opens a connection outside the pool. The caller must close it.
+func (p *Pool) Connect(ctx context.Context) (*pgx.Conn, error) {
+	ctx, cancel := p.Limit(ctx)
+	defer cancel()
+	config := p.Config()
+	if config.BeforeConnect != nil {
+		if err := config.BeforeConnect(ctx, config.ConnConfig); err != nil {
+			return nil, err
+		}
+	}
+	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
+	if err != nil {
+		return nil, err
+	}
+	if err := config.AfterConnect(ctx, conn); err != nil { // it fails only if the connection is closed
+		return nil, err
+	}
+	return conn, nil
+}
+
+var namePart = regexp.MustCompile(`"(?:[^"]|"")+"|[^."]+`)
+
+// Table returns the parts of a name such as shop.Orders, as SQL reads it: in lower case, unless a part is in double quotes.
+func Table(name string) pgx.Identifier {
+	parts := namePart.FindAllString(strings.TrimSpace(name), -1)
+	for i, part := range parts {
+		if part[0] == '"' {
+			parts[i] = strings.ReplaceAll(part[1:len(part)-1], `""`, `"`)
+			continue
+		}
+		parts[i] = strings.Map(func(c rune) rune {
+			if 'A' <= c && c <= 'Z' { // PostgreSQL leaves other letters as they are
+				return c - 'A' + 'a'
+			}
+			return c
+		}, part)
+	}
+	return parts
+}
+
+// Code returns the SQLSTATE of an error from the server, and "" for other errors.
+func Code(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
+}

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package watchhttp
-
-import "net"
-
-// needsWatch is always true, because silence.Watch only sets options here.
-func needsWatch(*net.TCPConn) bool { return true }
