@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 80m # .ci/run gives the linters only the CPU time that the tests leave
-  build-tags: [grpcnotrace, kubernetes, release, emulated, site]
+  build-tags: [grpcnotrace, disable_grpc_modules, kubernetes, release, emulated, site]
   modules-download-mode: readonly
 
 linters:

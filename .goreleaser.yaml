@@ -15,7 +15,7 @@ builds:
     # Use the same flags as the Makefile, so that Go compiles each package only once.
     flags: [-trimpath, -buildvcs=false, -gcflags=all=-dwarf=false]
     ldflags: ["-s -w {{ .Env.VERSION_FLAGS }}"]
-    tags: [payload, ownpayload, grpcnotrace]
+    tags: [payload, ownpayload, grpcnotrace, disable_grpc_modules]
     # goreleaser does not set the time of the commit by itself.
     mod_timestamp: "{{ .Env.SOURCE_DATE_EPOCH }}"
   # "make release-parts" has built the other programs.

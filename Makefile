@@ -10,10 +10,11 @@ COMMIT      ?= $(shell git rev-parse HEAD 2>/dev/null)
 COMMIT_TIME ?= $(shell git log -1 --format=%cI 2>/dev/null)
 GIT_VERSION ?= $(shell git describe --tags --always --abbrev=12 --match 'v*' 2>/dev/null)
 
-# All builds use these settings, so that Go compiles each package only once, in all checkouts. The tag
-# leaves out a part of gRPC that nobody uses: it needs html/template, with which the linker keeps all
-# methods, and daprd would be a third larger. The linker drops debug information, so none is compiled.
-TAG      := grpcnotrace
+# All builds use these settings, so that Go compiles each package only once, in all checkouts. The first
+# tag leaves out a part of gRPC that nobody uses: it needs html/template, with which the linker keeps all
+# methods, and daprd would be a third larger. The second leaves out xDS, which only the gRPC client of Google
+# Cloud Storage needs; the drivers use its HTTP client. The linker drops debug information, so none is compiled.
+TAG      := grpcnotrace,disable_grpc_modules
 GO_FLAGS := -trimpath -tags=$(TAG) -gcflags=all=-dwarf=false
 SETTINGS := CGO_ENABLED=0 GOFLAGS='$(GO_FLAGS)'
 # The compiler and the linker are faster if they collect their garbage only near a limit.

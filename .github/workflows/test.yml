@@ -63,7 +63,7 @@ jobs:
             packages: ./pkg/system/... ./pkg/instances ./pkg/cli/iostreams ./pkg/cli/standalone/...
     env:
       CGO_ENABLED: "0"
-      GOFLAGS: -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false
+      GOFLAGS: -trimpath -tags=grpcnotrace,disable_grpc_modules -gcflags=all=-dwarf=false
     steps:
       - run: git config --global core.autocrlf false
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -3,6 +3,7 @@ package house
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,12 +23,17 @@ func readFile(t *testing.T, name string) string {
 
 // With other flags, Go compiles all dependencies a second time, which takes minutes and fails no test.
 func TestBuildsShareTheirFlags(t *testing.T) {
+	tags := regexp.MustCompile(`(?m)^TAG +:= (\S+)$`).FindStringSubmatch(readFile(t, "Makefile"))
+	require.NotNil(t, tags)
+	for _, name := range []string{".golangci.yml", ".goreleaser.yaml"} {
+		assert.Contains(t, readFile(t, name), strings.ReplaceAll(tags[1], ",", ", "), "%s must have the tags of the Makefile", name)
+	}
 	for name, prefix := range map[string]string{
 		"Makefile":                   "GO_FLAGS := ",
 		".ci/deps":                   "GOFLAGS='",
 		".github/workflows/test.yml": "GOFLAGS: ",
 	} {
-		text := strings.ReplaceAll(readFile(t, name), "$(TAG)", "grpcnotrace")
+		text := strings.ReplaceAll(readFile(t, name), "$(TAG)", tags[1])
 		found := strings.Contains(text, prefix+programs.GoFlags)
 		assert.True(t, found, "%s must set GOFLAGS to %s", name, programs.GoFlags)
 	}
