@@ -37,31 +37,10 @@ HOST      := $(shell go env GOOS)_$(shell go env GOARCH)
 EXE       := $(shell go env GOEXE)
 PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64
 
-# The packages whose tests run without the race detector. Most link all drivers or Helm, and to compile
-# these a second time would take several minutes. With the detector, pkg/system/socket does nothing, and
-# the library's driver for Kafka fails. The tools in embed/ and test/ run none of the product's goroutines.
-# The slowest packages start first. The suites of the drivers start last, because they miss their
-# deadlines beside the many daemons of these.
-WITHOUT_RACE := $(addprefix $(MODULE)/,test/dashboard test/docs test/faults cmd/daprd-all docs/gen docs/man \
-	$(addprefix embed/,pack packchart packlicenses internal/operands) $(addprefix test/,house check counters platforms release released/goapi) \
-	$(addprefix pkg/cli/,doctor helm installer dashboard dashboard/source dashboard/traffic) $(addprefix pkg/cli/cmd/,dashboard doctor initcmd root uninstall upgrade) \
-	pkg/runtime/components/all pkg/system/socket test/components test/stores test/brokers)
-# "go test" also compiles the packages that have no tests, so leave them out. The slowest packages start first.
-WITH_RACE = $(filter-out $(WITHOUT_RACE),$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $(addprefix ./test/,daprd e2e workflows actors sdks released install clock brokers/raced stores/raced) ./...))
 # Many tests wait for timers and servers, so run one more package at once than there are cores.
 PARALLEL = -p $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 1)))
-# The tests with the race detector need a second build of their dependencies. These flags make it cheaper.
-# - Large libraries in which the tests spend little time compile a third faster without inlining.
-# - SQLite is translated C, whose memory lies outside Go's heap. The detector cannot watch it, and would only make it slow.
-NOT_INLINED := k8s.io/... github.com/aws/... github.com/google/gnostic-models/... github.com/redis/rueidis/... github.com/twmb/...
-NOT_WATCHED := modernc.org/libc modernc.org/sqlite/lib
-RACE_SETTINGS := CGO_ENABLED=1 GOFLAGS='$(GO_FLAGS) $(foreach p,$(NOT_INLINED),"-gcflags=$(p)=-dwarf=false -l") $(foreach p,$(NOT_WATCHED),"-gcflags=$(p)=-dwarf=false -race=false")'
-# With the race detector, Go uses the linker of the C compiler by default, which is slower.
-RACE_FLAGS := -race $(if $(filter linux_%,$(HOST)),-ldflags='-s -w -linkmode=internal')
-
-# The programs that tests start. test/programs looks for them in .cache/programs.
-PLAIN_PROGRAMS := $(addprefix ./cmd/,dapr daprd daprd-all controlplane) ./test/e2e/testapp ./test/sdks/orders ./test/flows/worker
-RACED_PROGRAMS := ./cmd/daprd ./cmd/controlplane
+# This tool knows the tier of each package, what its tests need, and whether they have the race detector.
+CHECK := $(RUN) ./test/check
 
 LINT := .ci/golangci-lint
 RUFF := .cache/python/ruff/bin/ruff
@@ -72,12 +51,12 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test-quick test test-compile test-with-race test-without-race fuzz test-faults test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
+.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers fuzz test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-deps: ## install everything that the other targets need on Debian; they work without a network
+deps: ## install what both tiers of tests and the linters need on Debian; then they work without a network
 	@.ci/deps
 
 build: payload ## build bin/dapr, bin/daprd, bin/daprd-all and bin/controlplane
@@ -106,9 +85,9 @@ image: build programs-linux_amd64 programs-linux_arm64 ## build the container im
 	bin/dapr$(EXE) image save --bin-dir bin dist/dapr-image.tar
 
 BASE ?= main
-check: ## test and lint what depends on the changes since BASE (main); SLOW=1 adds the slow tests
+check: ## test and lint what depends on the changes since BASE (main); SLOW=1 adds the affected parts of test-all
 	@.ci/deps lint
-	@$(RUN) ./test/check -base '$(BASE)' -linter $(LINT) $(if $(SLOW),-slow)
+	@$(CHECK) -base '$(BASE)' -linter $(LINT) $(if $(SLOW),-slow)
 
 # The core of each program, after the main job. A package belongs here only if it needs no server and no fake
 # of Kubernetes' clientset, which takes a minute to compile. The slowest packages start first.
@@ -121,25 +100,21 @@ QUICK := ./test/portable ./pkg/cli/standalone/runner \
 test-quick: ## test the core of all programs, and the main job with real processes (needs only Go)
 	$(if $(filter darwin_%,$(HOST)),TMPDIR=/private/tmp) $(SETTINGS) $(TEST) $(PARALLEL) $(QUICK)
 
-test: test-compile ## run all tests that need no cluster, with the race detector
-	@PREBUILT_PROGRAMS='$(PLAIN_PROGRAMS)' $(MAKE) --no-print-directory --keep-going -j1 test-with-race test-without-race
+test: ## run the first tier: the unit tests, and the main stories with real processes
+	@$(CHECK) -tier first
 
-# Compile the tests and the programs that they build first, so that no test shares the cores with a compiler.
-test-compile:
-	@.ci/deps test
-	@echo 'compiling the tests'
-	@$(SETTINGS) go list $(LESS_GC) -buildvcs=false -export -test $(WITHOUT_RACE) >/dev/null
-	@$(SETTINGS) go build $(LESS_GC) -buildvcs=false -ldflags='-s -w' -o .cache/programs/plain/ $(PLAIN_PROGRAMS)
-	@$(RACE_SETTINGS) go list $(LESS_GC) -buildvcs=false -race -export -test $(WITH_RACE) >/dev/null
-	@$(RACE_SETTINGS) go build $(LESS_GC) -buildvcs=false $(RACE_FLAGS) -o .cache/programs/race/ $(RACED_PROGRAMS)
+test-all: ## run both tiers, the linters, the clusters, and the tests of the release and the website (root)
+	@.ci/run all
 
-# By default, each program with the race detector sleeps for a second before it exits: every package, and every
-# copy of itself that a test starts.
-test-with-race:
-	GORACE=atexit_sleep_ms=0 $(RACE_SETTINGS) go test $(LESS_GC) -vet=off $(RACE_FLAGS) $(PARALLEL) -timeout 25m $(WITH_RACE)
+test-both-tiers:
+	@$(CHECK) -tier both
 
-test-without-race:
-	$(SETTINGS) $(TEST) $(PARALLEL) -timeout 25m $(WITHOUT_RACE)
+# .ci/run compiles the tests while it waits for a cluster.
+compile-test:
+	@$(CHECK) -tier first -compile
+
+compile-test-both-tiers:
+	@$(CHECK) -tier both -compile
 
 fuzz: ## run every fuzz test for FUZZTIME (1m)
 	@.ci/fuzz
@@ -152,11 +127,15 @@ test-faults: ## kill programs under 2,000 events; cut the networks between hosts
 	$(SETTINGS) $(TEST) -v ./test/workflows -run TestEventsStartOneInstanceEach -order-events 2000
 	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)
 
-# These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
-CLUSTERS     ?= 2
-FIRST_HALF   := ^Test(AirGapped|HighAvailability|Migration|Operations|Actors|Testcontainers)$$
 CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 36m -v ./test/kubernetes
-test-kubernetes: build ## run the tests that need a cluster, in two clusters (root)
+test-walkthrough: build ## run the walkthrough and the upgrade from the previous release, in one cluster (root)
+	@.ci/deps cluster apps previous
+	TEST_TIER=first $(SETTINGS) test/cluster/run.sh $(CLUSTER_TEST) -run '^Test(Walkthrough|HighAvailability)$$'
+
+# These tests mostly wait, so two clusters each run one half of them. Keep the halves equally long.
+CLUSTERS   ?= 2
+FIRST_HALF := ^Test(AirGapped|HighAvailability|Migration|Operations|Actors|Testcontainers)$$
+test-kubernetes: build ## run all tests that need a cluster, in two clusters (root)
 	@.ci/deps cluster apps previous
 	@$(MAKE) --no-print-directory --keep-going --output-sync -j$(CLUSTERS) test-first-cluster test-second-cluster
 
@@ -217,7 +196,7 @@ demo: ## run two apps with their sidecars, and kill a third in the middle of a w
 
 bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER installs Restate and DBOS there, and compares with them too
 	$(RUN) ./test/bench
-	@.ci/deps test
+	@.ci/deps test servers
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
 	$(if $(PEERS),$(RUN) ./test/bench -peers '$(PEERS)' -duration 24s)

@@ -32,7 +32,7 @@ install: build ## install dapr, which contains the runtime, into PREFIX/bin (/us
 	@echo 'dapr was installed into $(BINDIR)'
 
 test-release: $(if $(RELEASE_DIR),,build) ## install dapr in every way, also from RELEASE_DIR, and use it (root)
-	@.ci/deps test
+	@.ci/deps test installers apps
 	RELEASE_DIR=$(abspath $(RELEASE_DIR)) $(SETTINGS) $(TEST) -tags release,$(TAG) -parallel 3 -timeout 14m -run '^(TestProgram$$|TestFreshMachine|TestSource)' -v ./test/install
 
 release: release-files ## publish a release of the current tag (see docs/releasing.md)

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 var (
@@ -36,9 +37,7 @@ const (
 // TestChaos increments counters and registers reminders on three hosts, while hosts and the leaders of placement
 // and the scheduler are killed, paused and cut off. In each round, the three stores together meet all nine faults.
 func TestChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	for i, store := range []chaosStore{
 		{"sqlite", "daprd", "connectionString", sqliteFile, true},

@@ -71,6 +71,19 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestAffectedTargets(t *testing.T) {
+	for changed, want := range map[string][]string{
+		"pkg/inject/inject.go":            {"test-kubernetes", "test-release"},
+		"pkg/inject/inject_test.go":       nil,
+		"test/kubernetes/testdata/a.yaml": {"test-kubernetes"},
+		"install/install.sh":              {"test-release"},
+		"docs/state.md":                   {"test-site"},
+		"test/daprd/app_test.go":          nil,
+	} {
+		require.Equal(t, want, affectedTargets([]string{changed}), changed)
+	}
+}
+
 func TestChangedFiles(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)

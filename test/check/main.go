@@ -1,5 +1,5 @@
-// Command check tests and lints what depends on the changed files. "make check" runs it in the root of the
-// repository, with the build settings of the Makefile.
+// Command check chooses the tests and runs them: those that depend on the changed files for "make check", and a tier
+// for "make test" and "make test-all". make runs it in the root of the repository, with its build settings.
 package main
 
 import (
@@ -16,17 +16,41 @@ import (
 )
 
 func main() {
+	tiers := flag.String("tier", "", `run the "first" tier of tests or "both", whatever has changed`)
+	compileOnly := flag.Bool("compile", false, "with -tier, only compile the tests")
 	base := flag.String("base", "main", "compare the files with the merge base of HEAD and this commit")
 	slow := flag.Bool("slow", false, "also run the slow tests that depend on the changes")
 	linter := flag.String("linter", "golangci-lint", "path of golangci-lint")
 	flag.Parse()
-	if err := run(*base, *slow, *linter); err != nil {
+	tree, err := readRepository(".")
+	if err == nil {
+		err = tree.checkTiers()
+	}
+	switch {
+	case err != nil:
+	case *tiers == "":
+		err = checkChanges(tree, *base, *slow, *linter)
+	case *tiers == "first" || *tiers == "both":
+		err = runTiers(tree, *tiers == "first", *compileOnly)
+	default:
+		err = fmt.Errorf(`-tier is %q: use "first" or "both"`, *tiers)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "check:", err)
 		os.Exit(1)
 	}
 }
 
-func run(base string, slow bool, linter string) error {
+// readRepository reads the files that git tracks or does not ignore.
+func readRepository(root string) (*tree, error) {
+	files, err := git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+	if err != nil {
+		return nil, err
+	}
+	return readTree(os.DirFS(root), files)
+}
+
+func checkChanges(tree *tree, base string, slow bool, linter string) error {
 	changed, err := changedFiles(".", base)
 	if err != nil {
 		return err
@@ -35,22 +59,17 @@ func run(base string, slow bool, linter string) error {
 		fmt.Printf("No file differs from %s. BASE=HEAD~1 checks the last commit.\n", base)
 		return nil
 	}
-	files, err := git(".", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
-	if err != nil {
-		return err
-	}
-	tree, err := readTree(os.DirFS("."), files)
-	if err != nil {
-		return err
-	}
 	p := tree.plan(changed)
 	if slow {
 		p.full, p.short, p.left = slices.Concat(p.full, p.short, p.left), nil, nil
 	}
 	fmt.Printf("changed files: %d, packages to test: %d, to lint: %d\n", len(changed), len(p.full)+len(p.short), len(p.lint))
+	if err := command(nil, ".ci/deps", needsOf(p.full)...); err != nil {
+		return err
+	}
 
 	// The linters run vet. Without -count, the go command repeats only the tests whose inputs have changed.
-	test := []string{"go", "test", "-vet=off", "-timeout=14m"}
+	test := []string{"go", "test", "-vet=off", "-timeout=25m"}
 	var all errgroup.Group
 	all.Go(func() error { return runWith(test, p.full) })
 	all.Go(func() error { return runWith(append(slices.Clone(test), "-short"), p.short) })
@@ -58,8 +77,10 @@ func run(base string, slow bool, linter string) error {
 	all.Go(func() error { return runWith([]string{"shellcheck"}, p.scripts) })
 	err = all.Wait()
 
-	if len(p.left) > 0 {
-		fmt.Println(`Left to "make check SLOW=1" or "make test":`, strings.Join(p.left, " "))
+	if slow && len(p.targets) > 0 {
+		err = errors.Join(err, command(nil, "make", append([]string{"--keep-going"}, p.targets...)...))
+	} else if left := slices.Concat(p.left, p.targets); len(left) > 0 {
+		fmt.Println(`Left to "make check SLOW=1" or "make test-all":`, strings.Join(left, " "))
 	}
 	fmt.Println(`Only "make test" has the race detector, and only "make lint" checks other platforms.`)
 	return err
@@ -71,11 +92,7 @@ func runWith(command, paths []string) error {
 	if len(paths) == 0 {
 		return nil
 	}
-	args := slices.Clone(command[1:])
-	for _, p := range paths {
-		args = append(args, "./"+p)
-	}
-	out, err := exec.Command(command[0], args...).CombinedOutput()
+	out, err := exec.Command(command[0], slices.Concat(command[1:], relative(paths))...).CombinedOutput()
 	fmt.Printf("%s", out)
 	if err != nil {
 		return fmt.Errorf("%s: %w", strings.Join(command, " "), err)

@@ -21,6 +21,13 @@ var moreReads = map[string][]string{
 	"test/docs":      {"README.md", "docs/*.md", "docs/*.svg", "docs/session.txt", "samples"},
 }
 
+// targetInputs lists, for the targets of make in suites, the files and folders that concern them besides their own package.
+var targetInputs = map[string][]string{
+	"test-kubernetes": {"cmd", "embed", "pkg", "go.mod", "samples/hello", "test/cluster", "test/keda", "test/netpolicy"},
+	"test-release":    {"cmd", "embed", "pkg", "go.mod", "install", "Makefile"},
+	"test-site":       {"docs", "README.md"},
+}
+
 // plan says what to check. The lists are sorted.
 type plan struct {
 	// full are the packages whose own files have changed, or files that their tests read.
@@ -32,6 +39,8 @@ type plan struct {
 	// lint includes the packages in left, so that they are known to compile.
 	lint    []string
 	scripts []string
+	// targets are the targets of make for the affected tests that have a build tag.
+	targets []string
 }
 
 func (t *tree) plan(changed []string) plan {
@@ -72,7 +81,21 @@ func (t *tree) plan(changed []string) plan {
 			p.short = append(p.short, dir)
 		}
 	}
+	p.targets = affectedTargets(changed)
 	return p
+}
+
+func affectedTargets(changed []string) (targets []string) {
+	for _, s := range suites {
+		affects := func(file string) bool {
+			return matches(s.dir, file) || !isTest(file) && !isTestdata(file) && matchesAny(targetInputs[s.target], file)
+		}
+		if s.target != "" && slices.ContainsFunc(changed, affects) {
+			targets = append(targets, s.target)
+		}
+	}
+	slices.Sort(targets)
+	return targets
 }
 
 // owner returns the folder of the package to which a file belongs, or "." if there is none.

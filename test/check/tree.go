@@ -19,6 +19,7 @@ import (
 
 // tree describes the repository. All paths are relative to its root.
 type tree struct {
+	module   string
 	packages map[string]*goPackage // by folder
 	exists   map[string]bool       // the files
 }
@@ -32,6 +33,8 @@ type goPackage struct {
 	reads []string
 	// tested and linted say whether "go test" finds a test file, and whether the linters find any file.
 	tested, linted bool
+	// hasTests is also true if all tests have a build tag.
+	hasTests bool
 }
 
 // readTree parses the Go files among the files. Unlike "go list", it sees the paths in tests, and does not
@@ -55,7 +58,7 @@ func readTree(root fs.FS, files []string) (*tree, error) {
 			otherModules = append(otherModules, path.Dir(file))
 		}
 	}
-	t := &tree{packages: make(map[string]*goPackage), exists: make(map[string]bool)}
+	t := &tree{module: module, packages: make(map[string]*goPackage), exists: make(map[string]bool)}
 	for _, file := range files {
 		if _, err := fs.Stat(root, file); errors.Is(err, fs.ErrNotExist) {
 			continue // git lists a deleted file until the deletion is staged
@@ -84,6 +87,7 @@ func readTree(root fs.FS, files []string) (*tree, error) {
 			return nil, err
 		}
 		p.tested, p.linted = p.tested || tested && isTest(file), p.linted || linted
+		p.hasTests = p.hasTests || isTest(file)
 	}
 	return t, nil
 }

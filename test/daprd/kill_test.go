@@ -26,6 +26,7 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // killedEvents is not 100000 by default, because that takes minutes on a small machine.
@@ -102,6 +103,7 @@ type killedBroker func(t *testing.T, home string) (resource string, restart func
 // Every event arrives although the apps, the sidecars and the broker are killed three times each.
 // With orderedBy and one instance, the events with the same key arrive in order.
 func TestKilledPrograms(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	brokers := map[string]killedBroker{"redis": killedRedis, "default": killedDefault}
 	if *allBrokers {

@@ -12,12 +12,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 func TestAnOrderOfCheckoutIsOneTrace(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	t.Parallel()
 	const path = "testdata/checkout-trace.md"
 	p := newPage(t, path)
@@ -27,9 +27,7 @@ func TestAnOrderOfCheckoutIsOneTrace(t *testing.T) {
 }
 
 func TestTheTestsOfCheckout(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	t.Parallel()
 	p := newPage(t, filepath.Join(root, "samples", "checkout", "README.md"))
 	p.folder = filepath.Join(p.home, "dapr", "samples", "checkout")

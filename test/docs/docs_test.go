@@ -27,6 +27,7 @@ import (
 
 	"github.com/hyperdapr/dapr/test/programs"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 const root = "../.."
@@ -202,9 +203,7 @@ func (p *page) addSDKs(t *testing.T) {
 }
 
 func TestPages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	count := 0
 	for name, blocks := range pagesWithBlocks(t) {
 		if !slices.ContainsFunc(blocks, block.isSession) {
@@ -234,9 +233,7 @@ func TestPages(t *testing.T) {
 
 // TestPicture runs the commands in the picture of README.md, each app in its own terminal.
 func TestPicture(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	t.Parallel()
 	path := filepath.Join(root, "docs", "session.txt")
 	text, err := os.ReadFile(path)

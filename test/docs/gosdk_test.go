@@ -2,13 +2,15 @@
 
 package docs
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hyperdapr/dapr/test/tier"
+)
 
 // TestGoSDKWithActorsAndJobs types a session that is too long for a page.
 func TestGoSDKWithActorsAndJobs(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	t.Parallel()
 	const path = "testdata/gosdk-actors.md"
 	p := newPage(t, path)
@@ -17,9 +19,7 @@ func TestGoSDKWithActorsAndJobs(t *testing.T) {
 }
 
 func TestGoSDKWithWorkflows(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	t.Parallel()
 	const path = "testdata/gosdk-workflows.md"
 	p := newPage(t, path)

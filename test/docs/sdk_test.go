@@ -2,13 +2,15 @@
 
 package docs
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hyperdapr/dapr/test/tier"
+)
 
 // TestBuildingBlocksWithSDKs calls each building block from JavaScript, Go and Python. The pages show mostly curl.
 func TestBuildingBlocksWithSDKs(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	t.Parallel()
 	const path = "testdata/sdk-blocks.md"
 	p := newPage(t, path)

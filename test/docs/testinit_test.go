@@ -2,13 +2,15 @@
 
 package docs
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hyperdapr/dapr/test/tier"
+)
 
 // TestFailedTestsOfEachRunner checks what the files of "dapr test init" show after a failure.
 func TestFailedTestsOfEachRunner(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	t.Parallel()
 	const path = "testdata/test-init.md"
 	p := newPage(t, path)

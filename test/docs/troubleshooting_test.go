@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // mistakes is the session that provokes the messages of docs/troubleshooting.md.
@@ -18,9 +20,7 @@ const mistakes = "testdata/troubleshooting.md"
 
 // TestMistakesAndMigration types the sessions behind two pages that only describe their results.
 func TestMistakesAndMigration(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "runs examples")
 	t.Parallel()
 	for _, path := range []string{mistakes, "testdata/migration.md"} {
 		t.Run(filepath.Base(path), func(t *testing.T) {

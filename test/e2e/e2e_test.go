@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/test/programs"
 	"github.com/hyperdapr/dapr/test/signals"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // bin is the folder of the programs under test. It has launchers in place of those that dapr installs, and lacks daprd-all.
@@ -54,6 +55,12 @@ func TestStories(t *testing.T) {
 		Setup: func(env *testscript.Env) error {
 			env.Vars = append(env.Vars, races, lessGC)
 			return emptyHome(env)
+		},
+		Condition: func(name string) (bool, error) {
+			if name != "secondtier" {
+				return false, fmt.Errorf("unknown condition %q", name)
+			}
+			return !tier.SecondSkipped(), nil
 		},
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,

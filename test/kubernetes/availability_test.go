@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/eventually"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // TestHighAvailability runs on three nodes. Under traffic, it upgrades from the previous release, kills and
@@ -29,13 +30,21 @@ func TestHighAvailability(t *testing.T) {
 		{name: "the traffic starts", do: tr.start},
 		{name: "the control plane is upgraded", do: tr.step(upgradeControlPlane, calls)},
 		{name: "the sidecars are upgraded, under workflows", do: underWorkflows(tr.upgradeSidecars)},
-		{name: "a node is drained, under workflows", do: tr.step(underWorkflows(tr.drain), everything...)},
-		{name: "a process of each is killed", do: tr.step(crash, calls)},
-		{name: "the root certificate is replaced, and a pod without its sidecar", do: tr.step(replacedRoot, calls)},
-		{name: "a node vanishes", do: tr.step(tr.vanish)},
+		{name: "a node is drained, under workflows", do: secondTier(tr.step(underWorkflows(tr.drain), everything...))},
+		{name: "a process of each is killed", do: secondTier(tr.step(crash, calls))},
+		{name: "the root certificate is replaced, and a pod without its sidecar", do: secondTier(tr.step(replacedRoot, calls))},
+		{name: "a node vanishes", do: secondTier(tr.step(tr.vanish))},
 		{name: "the control plane is removed", do: tr.uninstall},
-		{name: "the apps and the worker leave", do: oneNode},
+		{name: "the apps and the workers leave", do: oneNode},
 	})
+}
+
+// secondTier leaves a step to "make test-all", so that .ci/run has only the upgrade.
+func secondTier(do func(*testing.T, cluster)) func(*testing.T, cluster) {
+	return func(t *testing.T, c cluster) {
+		tier.Second(t, "injects a fault into a cluster")
+		do(t, c)
+	}
 }
 
 func threeNodes(t *testing.T, c cluster) {
@@ -90,9 +99,11 @@ func (tr *traffic) uninstall(t *testing.T, c cluster) {
 func oneNode(t *testing.T, c cluster) {
 	c.kubectl(t, "delete", "deployment/counters", "deployment/shop")
 	c.kubectl(t, "delete", "-f", "testdata/traffic.yaml", "-f", sample("redis"))
-	worker := c.kubectl(t, "get", "nodes", "-l", "kubernetes.io/hostname!="+firstNode, "-o", "jsonpath={.items[*].metadata.name}")
-	c.workers(t, "remove", worker)
-	c.forget(t, worker)
+	workers := strings.Fields(c.kubectl(t, "get", "nodes", "-l", "kubernetes.io/hostname!="+firstNode, "-o", "jsonpath={.items[*].metadata.name}"))
+	c.workers(t, "remove", workers...)
+	for _, worker := range workers {
+		c.forget(t, worker)
+	}
 	c.endProbe(t)
 	c.kubectl(t, "wait", "--for=delete", "pods", "--all", "--timeout=60s")
 	c.removeImages(t, "/dapr:"+previousVersion)

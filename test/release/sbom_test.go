@@ -74,7 +74,7 @@ func sbomCommand(t *testing.T) func(t *testing.T, program, document string) {
 	require.Len(t, config.SBOMs, 1)
 	tool, err := filepath.Abs(filepath.Join(root, ".cache", "bin", "cyclonedx-gomod"))
 	require.NoError(t, err)
-	require.FileExists(t, tool, `run ".ci/deps test"`)
+	require.FileExists(t, tool, `run ".ci/deps sbom"`)
 	return func(t *testing.T, program, document string) {
 		t.Helper()
 		replace := strings.NewReplacer("$artifact", program, "$document", document, "{{ .Version }}", "1.2.3")

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 const agentResources = `apiVersion: dapr.io/v1alpha1
@@ -70,6 +71,7 @@ func mockModel(t *testing.T, toolRequests *atomic.Int32) http.HandlerFunc {
 }
 
 func TestDurableAgentGoesOnAfterAKill(t *testing.T) {
+	tier.Second(t, "needs Dapr Agents")
 	t.Parallel()
 	var toolRequests, toolCalls atomic.Int32
 	type order struct {

@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/programs"
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 var checkPrograms = sync.OnceValues(func() (string, error) {
@@ -98,6 +99,7 @@ func (s *shop) check(code int, args ...string) (report, status string) {
 }
 
 func TestCheckFindsChangedSteps(t *testing.T) {
+	tier.Second(t, "needs the SDKs of three languages")
 	t.Parallel()
 	node, err := exec.LookPath("node")
 	require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // world is placement, the scheduler, Redis and the components of testdata/components.yaml, which all its apps share.
@@ -85,6 +86,9 @@ func installed(t *testing.T, path string) string {
 // python returns the command that runs a script of the folder python with the packages of requirements-NAME.txt.
 func python(t *testing.T, name, script string, args ...string) []string {
 	t.Helper()
+	if name != "1.19" {
+		tier.Second(t, "needs the packages of requirements-"+name+".txt")
+	}
 	script, err := filepath.Abs(filepath.Join("python", script))
 	require.NoError(t, err)
 	// The go command repeats a cached test unless a file that the test has opened has changed.

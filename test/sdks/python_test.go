@@ -22,10 +22,10 @@ func TestPython(t *testing.T) {
 		for _, protocol := range []string{"http", "grpc"} {
 			t.Run(version+"/"+protocol, func(t *testing.T) {
 				t.Parallel()
+				command := python(t, version, "main.py", slices.Concat([]string{"--failfast"}, always, only[protocol], only[version])...)
 				w := newWorld(t)
 				given := rig.Given{Resources: string(resources)}
 				shop, bank := w.newApp("shop", protocol, given), w.newApp("bank", "", given)
-				command := python(t, version, "main.py", slices.Concat([]string{"--failfast"}, always, only[protocol], only[version])...)
 				checks := shop.spawn(t, command, fmt.Sprint("BANK_HTTP_PORT=", bank.HTTPPort), fmt.Sprint("BANK_GRPC_PORT=", bank.GRPCPort))
 				<-checks.Exited // each check has a deadline of its own
 				require.Zero(t, checks.Wait(), "exit code")

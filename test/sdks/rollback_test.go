@@ -14,11 +14,13 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 const stallOnMismatch = "apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: config}\nspec: {workflow: {onCodeMismatch: stall}}\n"
 
 func TestARollbackHealsEveryInstance(t *testing.T) {
+	tier.Second(t, "needs the SDKs of three languages")
 	t.Parallel()
 	bin, err := checkPrograms()
 	require.NoError(t, err)

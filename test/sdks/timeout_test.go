@@ -10,10 +10,12 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // With one slot, the retry can run only if the timeout has freed that.
 func TestAWorkflowRetriesAndCatchesATimeout(t *testing.T) {
+	tier.Second(t, "needs the SDKs of three languages")
 	t.Parallel()
 	node, err := exec.LookPath("node")
 	require.NoError(t, err)

@@ -13,10 +13,13 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // Redis starts a Redis server and returns its address, host:port.
@@ -159,10 +162,17 @@ func inProject(tb testing.TB, path string) string {
 	return filepath.Join(root, path)
 }
 
+// firstTier are the programs that "make test" installs.
+var firstTier = []string{"redis-server", "initdb", "postgres", "pg_isready"}
+
 // find returns the path of a program in PATH or in one of the folders. It fails the test
-// if the program is missing, because nobody would notice a skipped test.
+// if the program is missing, because nobody would notice a skipped test. A program that
+// is not in firstTier moves the test to the second tier, even if it is installed.
 func find(tb testing.TB, program string, folders ...string) string {
 	tb.Helper()
+	if !slices.Contains(firstTier, program) {
+		tier.Second(tb, "needs "+program)
+	}
 	if path, err := exec.LookPath(program); err == nil {
 		return path
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/test/programs"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 var (
@@ -43,9 +44,7 @@ const (
 // TestChaos runs workflows on two replicas. In each round, it kills and pauses a worker, a sidecar, placement, the
 // scheduler and the store, in a random order. Every workflow must end with the right result and a whole history.
 func TestChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	t.Logf("-chaos-seed %d", *chaosSeed)
 	c := newChaosCluster(t)

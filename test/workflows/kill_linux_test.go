@@ -24,12 +24,14 @@ import (
 
 	"github.com/hyperdapr/dapr/test/flows"
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // TestKillBetweenEveryTwoWrites runs a workflow twice for each of its writes to the store and the scheduler. One run
 // is held before that write, and the other after it, without the answer. Then the sidecar is killed, which for each
 // run is a kill at its own point. A new sidecar must finish all of them unasked.
 func TestKillBetweenEveryTwoWrites(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	// The fan-out needs several transactions.
 	const operations = 8

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/shellenv"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 func TestShellsGetTheValuesUnchanged(t *testing.T) {
@@ -28,6 +29,9 @@ func TestShellsGetTheValuesUnchanged(t *testing.T) {
 		{shellenv.PowerShell, []string{cmp.Or(pwsh, "../../../../../.cache/bin/pwsh"), "-NoProfile", "-Command", `cat $env:SCRIPT | Invoke-Expression; ` + show}},
 	} {
 		t.Run(filepath.Base(c.command[0]), func(t *testing.T) {
+			if c.command[0] != "sh" {
+				tier.Second(t, "needs another shell")
+			}
 			if _, err := exec.LookPath(c.command[0]); err != nil {
 				t.Skip("run make deps")
 			}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"slices"
+	"strings"
+)
+
+// A suite is a package with tests, or with "/..." all packages below a folder. "make test" runs the first tier, and
+// "make test-all" runs everything.
+type suite struct {
+	dir string
+	// second puts the whole suite into the second tier. A single test goes there with package tier.
+	second bool
+	// left says what "make test" leaves out of the suite.
+	left string
+	// needs are the groups of .ci/deps, besides "test", without which the tests of the second tier fail.
+	needs string
+	// target is the target of make that runs the tests with a build tag.
+	target string
+	race   raceRule
+}
+
+// raceRule says whether the tests of a package have the race detector.
+type raceRule int
+
+const (
+	unlessCostly raceRule = iota // see costlyLibraries
+	always
+	never
+)
+
+// suites are in the order in which they start. The slowest are first. The suites of the drivers are last, because they
+// miss their deadlines beside the many daemons of the others.
+var suites = []suite{
+	{dir: "test/daprd", needs: "servers", left: "other databases and brokers, and the long kill tests"},
+	{dir: "test/e2e", needs: "sdks", left: "the story that needs Node.js"},
+	{dir: "test/workflows", left: "the long kill tests"},
+	{dir: "test/actors", left: "the long kill tests"},
+	{dir: "test/sdks", needs: "sdks", left: "all SDKs but Python's 1.19"},
+	{dir: "test/released"},
+	{dir: "test/install", second: true, needs: "installers", target: "test-release", left: "the install scripts"},
+	{dir: "test/clock"},
+	{dir: "test/brokers/raced", second: true, needs: "servers", left: "MQTT and RabbitMQ"},
+	// The drivers for PostgreSQL and MySQL import a part of the SDK of AWS.
+	{dir: "test/stores/raced", second: true, needs: "servers", race: always, left: "etcd and MySQL, and the rows of actors and workflows in each store"},
+	// These two start programs without the detector.
+	{dir: "test/dashboard", second: true, needs: "browser", race: never, left: "the dashboard in a browser"},
+	{dir: "test/faults", second: true, needs: "faults", race: never, left: "network partitions"},
+	{dir: "test/docs", needs: "pages", left: "the examples in the manual"},
+	{dir: "test/alerts", second: true, needs: "alerts", left: "the alert rules"},
+	{dir: "test/kubernetes", second: true, target: "test-kubernetes", left: "everything in a cluster"},
+	{dir: "test/site", second: true, target: "test-site", left: "the website"},
+	{dir: "test/placement"},
+	{dir: "test/portable"},
+	{dir: "test/standin"},
+
+	{dir: "cmd/..."},
+	{dir: "docs/..."},
+	{dir: "embed/..."},
+	{dir: "pkg/..."},
+	{dir: "pkg/cli/internal/system/shellenv", needs: "installers", left: "zsh and PowerShell"},
+	{dir: "pkg/runtime/pubsub/mqtt", needs: "servers", left: "Mosquitto"},
+	{dir: "pkg/system/socket", race: never}, // with the detector, the package does nothing
+
+	{dir: "test/bench"},
+	{dir: "test/flows"},
+	{dir: "test/programs"},
+	{dir: "test/servers", needs: "servers", left: "MariaDB"},
+	{dir: "test/tier"},
+	// These tools run none of the product's goroutines.
+	{dir: "embed/pack", race: never},
+	{dir: "embed/packlicenses", race: never},
+	{dir: "test/check", race: never},
+	{dir: "test/counters", race: never},
+	{dir: "test/house", race: never},
+	{dir: "test/platforms", race: never},
+	{dir: "test/released/goapi", race: never},
+	{dir: "test/release", second: true, needs: "sbom", race: never, left: "the bill of materials of a release"},
+
+	{dir: "test/components", second: true, needs: "servers", left: "the components of clouds and other products"},
+	{dir: "test/stores", needs: "servers", left: "other databases, and the emulators of clouds"},
+	{dir: "test/brokers", needs: "servers", left: "Kafka"},
+}
+
+// suiteOf returns the position in suites of the one that has the package in dir, or -1 if the package is in neither tier.
+func suiteOf(dir string) int {
+	if own := slices.IndexFunc(suites, func(s suite) bool { return s.dir == dir }); own >= 0 {
+		return own
+	}
+	return slices.IndexFunc(suites, func(s suite) bool {
+		folder, all := strings.CutSuffix(s.dir, "/...")
+		return all && matches(folder, dir)
+	})
+}
+
+// needsOf returns the groups of .ci/deps that all tests of the packages need, sorted. Every package must have a suite.
+func needsOf(dirs []string) []string {
+	groups := []string{"test"}
+	for _, dir := range dirs {
+		groups = append(groups, strings.Fields(suites[suiteOf(dir)].needs)...)
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}

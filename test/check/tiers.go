@@ -1,0 +1,146 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/hyperdapr/dapr/test/tier"
+)
+
+// The programs that tests start. They are linked before the tests run, and test/programs looks for them in .cache/programs.
+var (
+	plainPrograms = []string{
+		"./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane", "./test/e2e/testapp", "./test/sdks/orders", "./test/flows/worker",
+	}
+	racedPrograms = []string{"./cmd/daprd", "./cmd/controlplane"}
+)
+
+// lessGC makes the compiler and the linker faster: they collect their garbage only near a limit.
+const lessGC = "-toolexec=env GOGC=off GOMEMLIMIT=3GiB"
+
+// checkTiers returns an error for each package with tests that is in neither tier.
+func (t *tree) checkTiers() error {
+	var all []error
+	for _, dir := range slices.Sorted(maps.Keys(t.packages)) {
+		if t.packages[dir].hasTests && suiteOf(dir) < 0 {
+			all = append(all, fmt.Errorf("the tests of %s are in neither tier: add the package to test/check/suites.go", dir))
+		}
+	}
+	return errors.Join(all...)
+}
+
+// testsOf returns the packages of the first tier, or of both, that have tests without a build tag, in the order of suites.
+func (t *tree) testsOf(firstOnly bool) []string {
+	var dirs []string
+	for dir, p := range t.packages {
+		if p.tested && (!firstOnly || !suites[suiteOf(dir)].second) {
+			dirs = append(dirs, dir)
+		}
+	}
+	slices.SortFunc(dirs, func(a, b string) int { return cmp.Or(cmp.Compare(suiteOf(a), suiteOf(b)), cmp.Compare(a, b)) })
+	return dirs
+}
+
+// runTiers installs what the tests of the first tier need, or those of both, and compiles and runs them.
+func runTiers(t *tree, firstOnly, compileOnly bool) error {
+	dirs := t.testsOf(firstOnly)
+	env, needs := []string{"PREBUILT_PROGRAMS=" + strings.Join(plainPrograms, " ")}, needsOf(dirs)
+	if firstOnly {
+		env, needs = append(env, tier.FirstOnly), needsOf(nil)
+	}
+	if err := command(nil, ".ci/deps", needs...); err != nil {
+		return err
+	}
+	raced, plain, err := splitByRace(".", t.module, dirs)
+	if err != nil {
+		return err
+	}
+	raceEnv, raceFlags := raceSettings()
+	withRace := variant{kind: "race", env: append(raceEnv, env...), flags: raceFlags, programs: racedPrograms, tests: raced}
+	withoutRace := variant{kind: "plain", env: env, flags: []string{"-ldflags=-s -w"}, programs: plainPrograms, tests: plain}
+
+	// Everything is compiled first, so that no test shares the cores with a compiler.
+	fmt.Printf("compiling the tests of %d packages with the race detector, and of %d without it\n", len(raced), len(plain))
+	for _, v := range []variant{withoutRace, withRace} {
+		if err := v.compile(); err != nil {
+			return err
+		}
+	}
+	if compileOnly {
+		return nil
+	}
+	err = errors.Join(withRace.test(), withoutRace.test())
+	if firstOnly {
+		err = errors.Join(err, printLeft(os.Stdout))
+	}
+	return err
+}
+
+// variant is a set of programs and tests that have the same settings.
+type variant struct {
+	// kind is the folder of the programs in .cache/programs.
+	kind            string
+	env, flags      []string
+	programs, tests []string
+}
+
+func (v variant) compile() error {
+	// With -export, "go list" compiles and does not link. The empty template prints nothing.
+	if err := v.goCommand("list", relative(v.tests), "-export", "-test", "-f={{/**/}}"); err != nil {
+		return err
+	}
+	return v.goCommand("build", v.programs, "-o", ".cache/programs/"+v.kind+"/")
+}
+
+func (v variant) test() error {
+	// Many tests wait for timers and servers, so one more package runs at once than there are cores. "make lint" runs vet.
+	return v.goCommand("test", relative(v.tests), "-vet=off", "-timeout=25m", "-p", strconv.Itoa(runtime.NumCPU()+1))
+}
+
+func (v variant) goCommand(verb string, packages []string, flags ...string) error {
+	if err := command(v.env, "go", slices.Concat([]string{verb, lessGC, "-buildvcs=false"}, v.flags, flags, packages)...); err != nil {
+		return fmt.Errorf("go %s (%s): %w", verb, v.kind, errors.Unwrap(err))
+	}
+	return nil
+}
+
+// command runs a program with further variables. Its output appears at once.
+func command(env []string, program string, args ...string) error {
+	cmd := exec.Command(program, args...)
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = append(os.Environ(), env...), os.Stdin, os.Stdout, os.Stderr
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%s %s: %w", program, strings.Join(args, " "), err)
+	}
+	return nil
+}
+
+// printLeft lists what the first tier leaves to the second.
+func printLeft(out io.Writer) error {
+	fmt.Fprintln(out, `Left to "make test-all":`)
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, s := range slices.SortedFunc(slices.Values(suites), func(a, b suite) int { return cmp.Compare(a.dir, b.dir) }) {
+		if s.left != "" {
+			fmt.Fprintf(table, "  %s\t%s\n", s.dir, s.left)
+		}
+	}
+	return table.Flush()
+}
+
+// relative returns the folders as the go command takes them.
+func relative(dirs []string) []string {
+	var paths []string
+	for _, dir := range dirs {
+		paths = append(paths, "./"+dir)
+	}
+	return paths
+}
