@@ -15,8 +15,14 @@ defaults:
     shell: bash
 
 jobs:
+  test:
+    uses: ./.github/workflows/linux.yml
+    permissions:
+      contents: read
+
   # Uploads the files to a draft. This job runs the build tools, so it may not ask for the identity with which "publish" signs.
   build:
+    needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     environment: release
@@ -47,7 +53,6 @@ jobs:
       - name: Make room for the builds of six platforms
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup
       - run: .ci/deps release vulncheck
-      - run: make test-quick
       - name: Build, test and upload the files
         env:
           GITHUB_TOKEN: ${{ github.token }}

@@ -18,34 +18,9 @@ defaults:
 
 jobs:
   linux:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 180
-    # .ci/run expects root on a bare Debian. The tests make namespaces and a cluster, whose containers
-    # need a /tmp that is not an overlay.
-    container:
-      image: golang:1.26-bookworm
-      options: --privileged --init
-      volumes:
-        - /tmp
-        - /usr/local/lib/android:/unused/android
-        - /usr/share/dotnet:/unused/dotnet
-        - /usr/local/.ghcup:/unused/haskell
-    steps:
-      - name: Make room on the runner's disk for the caches, the servers and two clusters
-        run: find /unused -mindepth 2 -delete
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-          fetch-depth: 0 # tests clone the repository
-      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with:
-          node-version: "20"
-          package-manager-cache: false
-      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-        with:
-          init-shell: none
-      - run: git config --system --add safe.directory '*' # the checkout belongs to another user
-      - run: .ci/run
+    uses: ./.github/workflows/linux.yml
+    with:
+      command: .ci/run
 
   # The suites in test/ need Linux, or servers that .ci/deps installs only on Debian.
   others:

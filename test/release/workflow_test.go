@@ -14,7 +14,7 @@ import (
 
 type job struct {
 	Needs       any // a name, or a list of names
-	If          string
+	If, Uses    string
 	RunsOn      string `json:"runs-on"`
 	Permissions map[string]string
 	Steps       []struct {
@@ -70,11 +70,13 @@ func (w workflow) before(name string) (all []string) {
 
 const makesPublic = "--draft=false"
 
-func TestOnlyTheBuildBlocksARelease(t *testing.T) {
+func TestOnlyTheTestsAndTheBuildBlockARelease(t *testing.T) {
 	w := releaseWorkflow(t)
 	build, _ := w.find(t, "make release-files DRAFT=1")
 	publish, _ := w.find(t, makesPublic)
-	assert.Equal(t, []string{build}, w.before(publish))
+	assert.Equal(t, []string{build, "test"}, w.before(publish))
+	assert.Equal(t, []string{"test"}, w.before(build), "the build pushes the image")
+	assert.Contains(t, read(t, filepath.Join(root, w.Jobs["test"].Uses)), "inputs.command || 'make test-all'")
 	assert.True(t, strings.HasPrefix(w.Jobs[build].RunsOn, "ubuntu-"))
 	assert.NotContains(t, w.Jobs[build].Permissions, "id-token", "the build tools could sign as the workflow")
 }

@@ -1,0 +1,64 @@
+# Runs "make test-all" every night and before a release. For each change, the workflow "test" runs .ci/run here.
+name: linux
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+  workflow_call:
+    inputs:
+      command:
+        type: string
+        required: false
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  linux:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    # .ci/run expects root on a bare Debian. The tests make namespaces and a cluster, whose containers
+    # need a /tmp that is not an overlay.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+      volumes:
+        - /tmp
+        - /usr/local/lib/android:/unused/android
+        - /usr/share/dotnet:/unused/dotnet
+        - /usr/local/.ghcup:/unused/haskell
+    env:
+      COMMAND: ${{ inputs.command || 'make test-all' }}
+    steps:
+      - name: Make room on the runner's disk for the caches, the servers and two clusters
+        run: find /unused -mindepth 2 -delete
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # tests clone the repository
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: "20"
+          package-manager-cache: false
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+      - run: git config --system --add safe.directory '*' # the checkout belongs to another user
+      # The dependencies take most of the time to compile, so the key ignores the project's own code.
+      - name: Name the cache
+        id: cache
+        run: echo "key=$(go env GOVERSION)-$( (echo "$COMMAND" && cat go.sum Makefile .golangci.yml .ci/deps) | sha256sum | cut -c -16)" >>"$GITHUB_OUTPUT"
+      - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/dapr-tools/lint/cache
+          key: linux-${{ steps.cache.outputs.key }}
+          restore-keys: linux-
+      - run: sh -c "$COMMAND"
