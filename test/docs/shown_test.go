@@ -152,6 +152,16 @@ func TestArchitectureListsAllPackages(t *testing.T) {
 			assert.Regexp(t, "[`/]"+p.Name()+"[`/]", string(text), "docs/architecture.md lacks pkg/%s", filepath.Join(folder, p.Name()))
 		}
 	}
+	tables := strings.Split(string(text), "\n\n| packages |")
+	require.Len(t, tables, 5)
+	for i, folder := range []string{"cli", "runtime", "controlplane", ""} {
+		groups, err := os.ReadDir(filepath.Join(root, "pkg", folder, "internal"))
+		require.NoError(t, err)
+		for _, group := range groups {
+			assert.Contains(t, tables[i+1], "`internal/"+group.Name()+"`",
+				"move pkg/%s into the group of its feature, or give it a row in docs/architecture.md", filepath.Join(folder, "internal", group.Name()))
+		}
+	}
 }
 
 var (
