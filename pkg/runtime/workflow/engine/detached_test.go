@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"context"
-	"fmt"
 	"testing"
 	"time"
 
@@ -66,13 +65,13 @@ func TestADetachedWorkflowIsOnItsOwn(t *testing.T) {
 
 func TestADetachedWorkflowStartsOnceDespiteAnyFault(t *testing.T) {
 	for name, ending := range map[string]protos.OrchestrationStatus{"spawn": whenCompleted, "again": protos.OrchestrationStatus_ORCHESTRATION_STATUS_CONTINUED_AS_NEW} {
-		for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
-			for at, reached := 1, true; reached; at++ {
+		t.Run(name, func(t *testing.T) {
+			atEveryWrite(t, 4, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 				withEachSDK(t, spawning, func(t *testing.T, env *environment) {
 					env.spawns(ending, &protos.CreateDetachedWorkflowAction{InstanceId: "d", Name: "job"}, nil)
 					later := &protos.CreateInstanceRequest{Name: name, InstanceId: "a", Input: text("true"), ScheduledStartTimestamp: inAMinute()}
 					require.NoError(t, env.engine().Create(t.Context(), later))
-					env.faultAt(env.nextWrite()+at-1, f, &reached)
+					arm(env)
 					executions := make(map[string]bool)
 					for range 200 {
 						time.Sleep(500 * time.Millisecond)
@@ -80,13 +79,12 @@ func TestADetachedWorkflowStartsOnceDespiteAnyFault(t *testing.T) {
 							executions[d.GetExecutionId().GetValue()] = true
 						}
 					}
-					about := fmt.Sprintf("%s: fault %d at write %d", name, f, at)
-					require.Equal(t, `"spawned"`, env.output("a"), about)
-					require.Equal(t, "7", env.output("d"), about)
-					require.Len(t, executions, 1, about)
+					require.Equal(t, `"spawned"`, env.output("a"))
+					require.Equal(t, "7", env.output("d"))
+					require.Len(t, executions, 1)
 				})
-			}
-		}
+			})
+		})
 	}
 }
 

@@ -253,17 +253,38 @@ func (env *environment) inject(faults func(write int) fault) {
 	env.faults = faults
 }
 
-// faultAt gives one write a fault. reached says whether there was such a write.
-func (env *environment) faultAt(at int, f fault, reached *bool) {
-	env.mu.Lock()
-	defer env.mu.Unlock()
-	*reached = false
-	env.faults = func(write int) fault {
+// faultAt gives a fault to the n-th write from now, counted from 1. hit becomes true when that write happens.
+func (env *environment) faultAt(n int, f fault) (hit *atomic.Bool) {
+	at := env.nextWrite() + n - 1
+	hit = new(atomic.Bool)
+	env.inject(func(write int) fault {
 		if write != at {
 			return none
 		}
-		*reached = true
+		hit.Store(true)
 		return f
+	})
+	return hit
+}
+
+// atEveryWrite runs a test with each fault at the first write, then at the second, and so on, until no write gets the
+// fault. The test calls arm for each of its environments, at the point from which the writes count. It fails if an
+// environment has fewer than minWrites writes. Concurrent changes can share a write, so minWrites needs a margin.
+func atEveryWrite(t *testing.T, minWrites int, faults []fault, test func(t *testing.T, arm func(*environment))) {
+	t.Helper()
+	require.Positive(t, minWrites)
+	for _, f := range faults {
+		for n, more := 1, true; more; n++ {
+			var hits []*atomic.Bool
+			t.Run(fmt.Sprintf("fault %d at write %d", f, n), func(t *testing.T) {
+				test(t, func(env *environment) { hits = append(hits, env.faultAt(n, f)) })
+				require.NotEmpty(t, hits, "the test has not called arm")
+				for _, hit := range hits {
+					require.True(t, hit.Load() || n > minWrites, "there was no write %d, but the test must make at least %d", n, minWrites)
+				}
+			})
+			more = n < minWrites || slices.ContainsFunc(hits, (*atomic.Bool).Load)
+		}
 	}
 }
 

@@ -170,25 +170,23 @@ var lives = map[string]task.Workflow{
 }
 
 func TestLifecycleEventsSurviveAFaultAtEveryWrite(t *testing.T) {
-	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore} {
-		for _, c := range []struct{ noIndex, down bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
-			for at, reached := 1, true; reached; at++ {
-				t.Run(fmt.Sprint(f, c, "at", at), func(t *testing.T) {
-					withEvents(t, resource.LifecycleEvents{IncludePayloads: true}, func(t *testing.T, env *environment) {
-						env.noIndex.Store(c.noIndex)
-						env.broker.down.Store(c.down)
-						env.faultAt(at, f, &reached)
-						insist(t, func() error { return env.create("continuing", "a") })
-						time.Sleep(20 * time.Second)
-						env.broker.down.Store(false)
-						got := distinct(t, env.events(5*time.Minute))
-						env.inject(nil)
-						assert.ElementsMatch(t, []string{"a started", "a completed"}, namesOf(got))
-						env.assertAtRest("a")
-					})
+	for _, c := range []struct{ noIndex, down bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			atEveryWrite(t, 6, []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
+				withEvents(t, resource.LifecycleEvents{IncludePayloads: true}, func(t *testing.T, env *environment) {
+					env.noIndex.Store(c.noIndex)
+					env.broker.down.Store(c.down)
+					arm(env)
+					insist(t, func() error { return env.create("continuing", "a") })
+					time.Sleep(20 * time.Second)
+					env.broker.down.Store(false)
+					got := distinct(t, env.events(5*time.Minute))
+					env.inject(nil)
+					assert.ElementsMatch(t, []string{"a started", "a completed"}, namesOf(got))
+					env.assertAtRest("a")
 				})
-			}
-		}
+			})
+		})
 	}
 }
 

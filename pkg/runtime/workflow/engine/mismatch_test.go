@@ -101,21 +101,19 @@ func TestARollbackHealsAMismatch(t *testing.T) {
 }
 
 func TestARollbackHealsAfterAFaultAtEveryWrite(t *testing.T) {
-	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
-		for at, reached := 0, true; reached; at++ {
-			withSDK(t, goSDK, following("a sleep b sleep c"), func(t *testing.T, env *environment) {
-				env.stalls.Store(true)
-				require.NoError(t, env.create("w", "i"))
-				time.Sleep(time.Second)
-				env.faultAt(env.nextWrite()+at, f, &reached)
-				env.deploy(following("b sleep a sleep c"))
-				require.Equal(t, "STALLED", env.status("i", 10*time.Minute))
-				env.deploy(following("a sleep b sleep c"))
-				require.Equal(t, "COMPLETED", env.status("i", 10*time.Minute))
-				require.Equal(t, `"a,,b,,c"`, env.output("i"))
-			})
-		}
-	}
+	atEveryWrite(t, 8, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+		withSDK(t, goSDK, following("a sleep b sleep c"), func(t *testing.T, env *environment) {
+			env.stalls.Store(true)
+			require.NoError(t, env.create("w", "i"))
+			time.Sleep(time.Second)
+			arm(env)
+			env.deploy(following("b sleep a sleep c"))
+			require.Equal(t, "STALLED", env.status("i", 10*time.Minute))
+			env.deploy(following("a sleep b sleep c"))
+			require.Equal(t, "COMPLETED", env.status("i", 10*time.Minute))
+			require.Equal(t, `"a,,b,,c"`, env.output("i"))
+		})
+	})
 }
 
 func TestTheSettingKeepsTheEventsOfAnInstanceThatLacksItsVersion(t *testing.T) {

@@ -39,18 +39,16 @@ var adding = map[string]task.Workflow{"await": await, "add": func(c *task.Workfl
 }}
 
 func TestRepeatedDeliveriesSurviveAFaultAtEveryWrite(t *testing.T) {
-	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
-		for at, reached := 1, true; reached; at++ {
-			withSDK(t, goSDK, adding, func(t *testing.T, env *environment) {
-				env.faultAt(at, f, &reached)
-				for _, n := range []int{1, 1, 10, 1, 100, 10, 0, 100} {
-					insist(t, func() error { return env.startOnce("add", "a") })
-					insist(t, func() error { return env.raiseOnce("a", n) })
-				}
-				assert.Equal(t, "111", env.output("a"), "fault %d at write %d", f, at)
-			})
-		}
-	}
+	atEveryWrite(t, 3, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+		withSDK(t, goSDK, adding, func(t *testing.T, env *environment) {
+			arm(env)
+			for _, n := range []int{1, 1, 10, 1, 100, 10, 0, 100} {
+				insist(t, func() error { return env.startOnce("add", "a") })
+				insist(t, func() error { return env.raiseOnce("a", n) })
+			}
+			assert.Equal(t, "111", env.output("a"))
+		})
+	})
 }
 
 func TestARepetitionWaitsForTheCommitOfItsOriginal(t *testing.T) {

@@ -103,22 +103,15 @@ func runEverything(t *testing.T, env *environment, instances int) {
 }
 
 func TestAnInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
-	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore} {
-		for at, reached := 1, true; reached; at++ {
-			t.Run(fmt.Sprint(f, "at", at), func(t *testing.T) {
-				reached = false
-				for _, noIndex := range []bool{false, true} {
-					withSDK(t, goSDK, everything, func(t *testing.T, env *environment) {
-						env.noIndex.Store(noIndex)
-						var reachedHere bool
-						env.faultAt(at, f, &reachedHere)
-						runEverything(t, env, 1)
-						reached = reached || reachedHere
-					})
-				}
+	atEveryWrite(t, 14, []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
+		for _, noIndex := range []bool{false, true} {
+			withSDK(t, goSDK, everything, func(t *testing.T, env *environment) {
+				env.noIndex.Store(noIndex)
+				arm(env)
+				runEverything(t, env, 1)
 			})
 		}
-	}
+	})
 }
 
 // A caller that waits keeps the instance in the memory of the next owner, while the former one goes on writing.
@@ -132,17 +125,17 @@ func TestAWaitOutlastsAPausedOwner(t *testing.T) {
 			return sum(c.CallChildWorkflow("slow"))
 		},
 	}
-	for at, reached := 1, true; reached; at++ {
+	atEveryWrite(t, 10, []fault{pausedBefore}, func(t *testing.T, arm func(*environment)) {
 		withEachSDK(t, workflows, func(t *testing.T, env *environment) {
 			require.NoError(t, env.create("parent", "p"))
-			env.faultAt(env.nextWrite()+at-1, pausedBefore, &reached)
+			arm(env)
 			var raising sync.WaitGroup
 			defer raising.Wait()
 			raising.Go(func() { insist(t, func() error { return env.raise("p", "go", 1) }) })
 			time.Sleep(30 * time.Second)
-			assert.Equal(t, "1000", env.output("p"), "paused at write %d", at)
+			assert.Equal(t, "1000", env.output("p"))
 		})
-	}
+	})
 }
 
 // The next owner deletes the recovery reminder of the former one, which then reads the record again and commits.
@@ -170,6 +163,7 @@ func TestAPausedOwnerThatWakesAndDiesLeavesAReminder(t *testing.T) {
 			}
 			insist(t, func() error { return env.raise("a", "go", 1) })
 			assert.Equal(t, "COMPLETED", env.status("a", time.Hour), "killed at write %d after the pause", fatal)
+			assert.GreaterOrEqual(t, env.count(&awake), fatal, "the writes after the pause")
 		})
 	}
 }
@@ -249,22 +243,24 @@ func TestAnEventThatIsRepeatedBeforeItsCommitArrivesOnce(t *testing.T) {
 
 func TestAParentHearsThatItsChildWasPurgedByForce(t *testing.T) {
 	for _, noWorker := range []bool{false, true} {
-		for at, reached := 1, true; reached; at++ {
-			withEachSDK(t, simple, func(t *testing.T, env *environment) {
-				require.NoError(t, env.create("parent", "p"))
-				time.Sleep(time.Minute)
-				env.noWorker.Store(noWorker)
-				env.faultAt(env.nextWrite()+at-1, killedAfter, &reached)
-				_, _ = env.engine().Purge(t.Context(), "kid", engine.PurgeOptions{Force: true}) // its sidecar may be killed
-				time.Sleep(time.Minute)
-				env.noWorker.Store(false)
-				time.Sleep(time.Minute)
-				assert.Contains(t, env.get("p").GetOutput().GetValue(), "the child workflow kid was purged by force", "killed at write %d", at)
-				_, err := env.engine().Get(t.Context(), "kid")
-				assert.Equal(t, codes.NotFound, status.Code(err))
-				assert.Empty(t, env.reminders())
+		t.Run(fmt.Sprint("noWorker=", noWorker), func(t *testing.T) {
+			atEveryWrite(t, 3, []fault{killedAfter}, func(t *testing.T, arm func(*environment)) {
+				withEachSDK(t, simple, func(t *testing.T, env *environment) {
+					require.NoError(t, env.create("parent", "p"))
+					time.Sleep(time.Minute)
+					env.noWorker.Store(noWorker)
+					arm(env)
+					_, _ = env.engine().Purge(t.Context(), "kid", engine.PurgeOptions{Force: true}) // its sidecar may be killed
+					time.Sleep(time.Minute)
+					env.noWorker.Store(false)
+					time.Sleep(time.Minute)
+					assert.Contains(t, env.get("p").GetOutput().GetValue(), "the child workflow kid was purged by force")
+					_, err := env.engine().Get(t.Context(), "kid")
+					assert.Equal(t, codes.NotFound, status.Code(err))
+					assert.Empty(t, env.reminders())
+				})
 			})
-		}
+		})
 	}
 }
 
@@ -278,19 +274,19 @@ func TestAParentGetsItsResultBeforeRetentionPurgesTheChild(t *testing.T) {
 		},
 		"child": everything["child"],
 	}
-	for at, reached := 1, true; reached; at++ {
+	atEveryWrite(t, 10, []fault{killedAfter}, func(t *testing.T, arm func(*environment)) {
 		withEachSDK(t, workflows, func(t *testing.T, env *environment) {
 			env.retention = func(s protos.OrchestrationStatus) (time.Duration, bool) {
 				return 0, s == protos.OrchestrationStatus_ORCHESTRATION_STATUS_COMPLETED
 			}
-			env.faultAt(at, killedAfter, &reached)
+			arm(env)
 			insist(t, func() error { return env.create("parent", "p") })
-			require.Equal(t, "FAILED", env.status("p", time.Hour), "killed at write %d", at)
+			require.Equal(t, "FAILED", env.status("p", time.Hour))
 			_, err := env.engine().Get(t.Context(), "p:0000")
-			require.Equal(t, codes.NotFound, status.Code(err), "killed at write %d", at)
+			require.Equal(t, codes.NotFound, status.Code(err))
 			require.Empty(t, env.reminders())
 		})
-	}
+	})
 }
 
 func TestAFailedWriteRepeatsNoWorkOfAnInstanceThatHasEnded(t *testing.T) {
@@ -305,18 +301,20 @@ func TestAFailedWriteRepeatsNoWorkOfAnInstanceThatHasEnded(t *testing.T) {
 			return err
 		},
 	} {
-		for at, reached := 1, true; reached; at++ {
-			withEachSDK(t, workflows, func(t *testing.T, env *environment) {
-				require.NoError(t, env.create("hasty", "a"))
-				time.Sleep(time.Hour)
-				env.faultAt(env.nextWrite()+at-1, refused, &reached)
-				require.NoError(t, replace(env))
-				time.Sleep(time.Hour)
-				env.mu.Lock()
-				defer env.mu.Unlock()
-				assert.Equal(t, map[string]int{"7": 1}, env.ran, "%s, refused at write %d", name, at)
+		t.Run(name, func(t *testing.T) {
+			atEveryWrite(t, 2, []fault{refused}, func(t *testing.T, arm func(*environment)) {
+				withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+					require.NoError(t, env.create("hasty", "a"))
+					time.Sleep(time.Hour)
+					arm(env)
+					require.NoError(t, replace(env))
+					time.Sleep(time.Hour)
+					env.mu.Lock()
+					defer env.mu.Unlock()
+					assert.Equal(t, map[string]int{"7": 1}, env.ran)
+				})
 			})
-		}
+		})
 	}
 }
 

@@ -39,18 +39,16 @@ func TestAResultThatTheStoreRefusesFailsOnlyItsStep(t *testing.T) {
 		n, err := sum(before, after)
 		return fmt.Sprint(n, " ", large.Await(nil)), err
 	}}
-	for _, f := range []fault{refused, answerLost, killedAfter} {
-		for at, reached := 1, true; reached; at++ {
-			withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
-				env.maxRow.Store(maxRow)
-				env.faultAt(at, f, &reached)
-				insist(t, func() error { return env.create("w", "a") })
-				require.Equal(t, "COMPLETED", env.status("a", time.Hour), "fault %d at write %d", f, at)
-				assert.Regexp(t, `^"3 .*the result cannot be stored: .*`+overLimit, env.output("a"))
-				assert.Empty(t, env.reminders())
-			})
-		}
-	}
+	atEveryWrite(t, 6, []fault{refused, answerLost, killedAfter}, func(t *testing.T, arm func(*environment)) {
+		withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
+			env.maxRow.Store(maxRow)
+			arm(env)
+			insist(t, func() error { return env.create("w", "a") })
+			require.Equal(t, "COMPLETED", env.status("a", time.Hour))
+			assert.Regexp(t, `^"3 .*the result cannot be stored: .*`+overLimit, env.output("a"))
+			assert.Empty(t, env.reminders())
+		})
+	})
 }
 
 func TestTheResultOfAChildThatTheStoreRefusesFailsTheCall(t *testing.T) {

@@ -122,20 +122,18 @@ func TestASuspensionHoldsBackEventsTimersAndResults(t *testing.T) {
 }
 
 func TestASuspendedInstanceSurvivesAFaultAtEveryWrite(t *testing.T) {
-	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
-		for at, reached := 1, true; reached; at++ {
-			withSDK(t, dotnetSDK, suspendable, func(t *testing.T, env *environment) {
-				require.NoError(t, env.create("w", "a"))
-				env.faultAt(env.nextWrite()+at-1, f, &reached)
-				insist(t, func() error { return env.suspend("a") })
-				insist(t, func() error { return env.raise("a", "go", 100) })
-				require.Equal(t, "SUSPENDED", env.status("a", time.Hour), "fault %d at write %d", f, at)
-				insist(t, func() error { return env.resume("a") })
-				require.Equal(t, "COMPLETED", env.status("a", time.Hour), "fault %d at write %d", f, at)
-				require.Equal(t, "1111", env.output("a"))
-			})
-		}
-	}
+	atEveryWrite(t, 12, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+		withSDK(t, dotnetSDK, suspendable, func(t *testing.T, env *environment) {
+			require.NoError(t, env.create("w", "a"))
+			arm(env)
+			insist(t, func() error { return env.suspend("a") })
+			insist(t, func() error { return env.raise("a", "go", 100) })
+			require.Equal(t, "SUSPENDED", env.status("a", time.Hour))
+			insist(t, func() error { return env.resume("a") })
+			require.Equal(t, "COMPLETED", env.status("a", time.Hour))
+			require.Equal(t, "1111", env.output("a"))
+		})
+	})
 }
 
 func TestASuspensionNeedsNoAnswerOfAWorker(t *testing.T) {

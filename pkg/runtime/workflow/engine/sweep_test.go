@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -252,22 +251,19 @@ func TestRetentionNeedsOneReminder(t *testing.T) {
 }
 
 func TestRetentionSurvivesAFaultAtEveryWrite(t *testing.T) {
-	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore} {
-		for at, reached := 1, true; reached; at++ {
-			withSDK(t, goSDK, map[string]task.Workflow{"w": func(*task.WorkflowContext) (any, error) { return 1, nil }}, func(t *testing.T, env *environment) {
-				env.retention = keepFor(10 * time.Second)
-				env.faultAt(at, f, &reached)
-				for _, id := range []string{"a", "b"} {
-					insist(t, func() error { return env.create("w", id) })
-					time.Sleep(time.Second)
-				}
-				time.Sleep(10 * time.Minute)
-				where := fmt.Sprint("fault ", f, " at write ", at)
-				require.False(t, env.exists("a") || env.exists("b"), where)
-				require.Empty(t, env.jobNames(), where)
-			})
-		}
-	}
+	atEveryWrite(t, 7, []fault{refused, answerLost, killedBefore, killedAfter, pausedBefore}, func(t *testing.T, arm func(*environment)) {
+		withSDK(t, goSDK, map[string]task.Workflow{"w": func(*task.WorkflowContext) (any, error) { return 1, nil }}, func(t *testing.T, env *environment) {
+			env.retention = keepFor(10 * time.Second)
+			arm(env)
+			for _, id := range []string{"a", "b"} {
+				insist(t, func() error { return env.create("w", id) })
+				time.Sleep(time.Second)
+			}
+			time.Sleep(10 * time.Minute)
+			require.False(t, env.exists("a") || env.exists("b"))
+			require.Empty(t, env.jobNames())
+		})
+	})
 }
 
 func TestRecoverReplacesTheRetentionReminderOfAnEarlierRelease(t *testing.T) {

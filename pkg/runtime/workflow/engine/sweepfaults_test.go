@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"fmt"
 	"strconv"
 	"testing"
 	"time"
@@ -24,19 +23,17 @@ func (env *environment) expiryOf(id string) int64 {
 }
 
 func TestASweepSurvivesAFaultAtEveryWrite(t *testing.T) {
-	for _, f := range []fault{refused, answerLost, killedBefore, killedAfter} {
-		for at, reached := 0, true; reached; at++ {
-			withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
-				env.hold(2)
-				env.faultAt(env.nextWrite()+at, f, &reached)
-				env.restart()
-				time.Sleep(15 * time.Second)
-				for _, id := range []string{"0", "1"} {
-					require.Len(t, env.current.Load().runner.Unfinished(id), 1, fmt.Sprint("fault ", f, " at write ", at))
-				}
-			})
-		}
-	}
+	atEveryWrite(t, 3, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
+		withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
+			env.hold(2)
+			arm(env)
+			env.restart()
+			time.Sleep(15 * time.Second)
+			for _, id := range []string{"0", "1"} {
+				require.Len(t, env.current.Load().runner.Unfinished(id), 1)
+			}
+		})
+	})
 }
 
 func TestASweepFollowsAnInstanceThatMovesOn(t *testing.T) {
@@ -99,8 +96,9 @@ func TestRetentionFinishesAnInterruptedPurge(t *testing.T) {
 				env.retention = keepFor(time.Minute)
 				require.NoError(t, env.create("long", "a"))
 				time.Sleep(time.Minute)
-				env.faultAt(env.nextWrite(), killedAfter, new(bool))
+				killed := env.faultAt(1, killedAfter)
 				time.Sleep(time.Second)
+				require.True(t, killed.Load())
 				require.False(t, env.exists("a"))
 				require.NotZero(t, env.countRows())
 				switch then {
