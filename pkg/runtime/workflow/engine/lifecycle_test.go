@@ -193,7 +193,7 @@ func TestLifecycleEventsSurviveAFaultAtEveryWrite(t *testing.T) {
 func TestNoEventWithoutItsCommit(t *testing.T) {
 	withEvents(t, resource.LifecycleEvents{}, func(t *testing.T, env *environment) {
 		env.maxRow.Store(1)
-		require.Error(t, env.create("quick", "a"))
+		require.ErrorContains(t, env.create("quick", "a"), "a value must have at most 1 bytes")
 		assert.Empty(t, env.events(time.Minute))
 	})
 }

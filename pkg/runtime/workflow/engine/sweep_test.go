@@ -12,7 +12,10 @@ import (
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -190,7 +193,7 @@ func TestACommitAfterTheSweepIsFoundByTheSecond(t *testing.T) {
 			paused.dead.Store(true) // this is its last write
 			return killedAfter
 		})
-		require.Error(t, env.raise("a", "go", 1))
+		require.ErrorIs(t, env.raise("a", "go", 1), host.ErrMoved)
 		assert.Zero(t, env.runs("7"))
 		time.Sleep(2 * time.Minute)
 		assert.Equal(t, 1, env.runs("7"))
@@ -219,9 +222,15 @@ func keepFor(d time.Duration) func(protos.OrchestrationStatus) (time.Duration, b
 	return func(protos.OrchestrationStatus) (time.Duration, bool) { return d, true }
 }
 
+// exists ends the test on any error other than "not found", which would say nothing about the instance.
 func (env *environment) exists(id string) bool {
+	env.t.Helper()
 	_, err := env.engine().Get(env.t.Context(), id)
-	return err == nil
+	if status.Code(err) == codes.NotFound {
+		return false
+	}
+	require.NoError(env.t, err)
+	return true
 }
 
 func TestRetentionNeedsOneReminder(t *testing.T) {
