@@ -85,6 +85,17 @@ func (s *stalling) deliver() {
 	}
 }
 
+// stallAtEveryWrite calls round with 0, 1, 2 and more writes that may get through, until the round reports that its host
+// has not stalled. It fails unless at least minWrites rounds have stalled.
+func stallAtEveryWrite(t *testing.T, minWrites int, round func(writes int) (stalled bool)) {
+	t.Helper()
+	writes := 0
+	for round(writes) {
+		writes++
+	}
+	require.GreaterOrEqual(t, writes, minWrites, "too few writes have stalled")
+}
+
 func keysOf(t *testing.T, b *state.Block, actorType, id string) (keys []string) {
 	t.Helper()
 	for r, more := (state.KeysRequest{Limit: 1000}), true; more; more = r.Token != "" {
@@ -102,7 +113,7 @@ func testInterruptedTransaction(t *testing.T, b *state.Block) {
 	t.Helper()
 	ctx := t.Context()
 	for _, then := range []string{"cut", "resume", "release"} {
-		for writes, interrupted := 0, true; interrupted; writes++ {
+		stallAtEveryWrite(t, 6, func(writes int) bool {
 			id := fmt.Sprint(then, writes, "\xff")
 			for _, o := range append(both(1), state.Operation{Type: "upsert", SaveRequest: state.SaveRequest{Key: "gone", Value: []byte("1")}}) {
 				require.NoError(t, b.TransactActorKeys(ctx, "counter", id, []state.Operation{o})) // as Dapr has left it
@@ -114,7 +125,7 @@ func testInterruptedTransaction(t *testing.T, b *state.Block) {
 			if err != nil {
 				want = []int{1, 1, 1}
 			}
-			interrupted = len(host.late) > 0
+			interrupted := len(host.late) > 0
 			requireValues := func(get func(key string) (state.Item, error)) {
 				t.Helper()
 				for i, key := range []string{"left", "right", "gone"} {
@@ -135,14 +146,14 @@ func testInterruptedTransaction(t *testing.T, b *state.Block) {
 				require.Equal(t, want[0], stored(t, b, id), "a deactivation finishes the transaction")
 				active = fenced.New(b).Activate("counter", id, placed)
 			default:
-				for left, stalled := 0, true; stalled; left++ {
+				stallAtEveryWrite(t, 2, func(left int) bool {
 					next := &stalling{Block: b, left: left}
 					successor := fenced.New(next).Activate("counter", id, placed)
 					_, _ = successor.Get(ctx, "left")
-					stalled = len(next.late) > 0
 					hosts, activations = append(hosts, next), append(activations, successor)
 					requireValues(func(key string) (state.Item, error) { return fenced.New(b).Get(ctx, "counter", id, key) })
-				}
+					return len(next.late) > 0
+				})
 				active = fenced.New(b).Activate("counter", id, placed)
 			}
 			requireValues(func(key string) (state.Item, error) { return active.Get(ctx, key) })
@@ -156,7 +167,8 @@ func testInterruptedTransaction(t *testing.T, b *state.Block) {
 				require.NoError(t, activations[i].Release(ctx))
 			}
 			require.Equal(t, 3, stored(t, b, id), "a late write of %s has passed the fence", id)
-		}
+			return interrupted
+		})
 	}
 }
 
@@ -203,12 +215,15 @@ func testInterruptedMove(t *testing.T, b *state.Block) {
 		require.Equal(t, "packing", in.CustomStatus.GetValue())
 		return in
 	}
-	for writes, interrupted := 0, true; interrupted; writes++ {
+	stallAtEveryWrite(t, 8, func(writes int) bool {
 		id, length := fmt.Sprint("moved", writes), len(events)
 		writeAsDapr(t, b, workflowType, id, false, events...)
 		host := &stalling{Block: b, left: writes, maxOperations: 3}
-		interrupted = record.New(host, workflowType, record.Options{}).Commit(ctx, load(id, length), change) != nil
-		if !interrupted {
+		err := record.New(host, workflowType, record.Options{}).Commit(ctx, load(id, length), change)
+		interrupted := err != nil
+		if interrupted {
+			require.ErrorIs(t, err, errNoAnswer)
+		} else {
 			length++
 		}
 		in := load(id, length)
@@ -222,5 +237,6 @@ func testInterruptedMove(t *testing.T, b *state.Block) {
 		}
 		require.NoError(t, records.Purge(ctx, in))
 		require.Empty(t, keysOf(t, b, workflowType, id))
-	}
+		return interrupted
+	})
 }
