@@ -1,11 +1,15 @@
 package all
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"io/fs"
 	"os"
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,6 +23,7 @@ import (
 
 // TestEverySettingHasAnEffectOrAWarning covers the drivers whose code is ours. A test claims the
 // settings whose effect it shows with a line of its comment: "Settings of TYPE and TYPE: NAME, NAME."
+// The code in its file must have each name as a string of its own.
 func TestEverySettingHasAnEffectOrAWarning(t *testing.T) {
 	tested := testedSettings(t)
 	documented := documented(t, libraryFolder(t))
@@ -78,19 +83,22 @@ func testedSettings(t *testing.T) map[string][]string {
 			return fs.SkipDir
 		}
 		isTest := strings.HasSuffix(file, "_test.go") || strings.HasSuffix(path.Dir(file), "test")
-		if !isTest || entry.IsDir() {
+		if !isTest || entry.IsDir() || path.Ext(file) != ".go" {
 			return nil
 		}
 		text, err := fs.ReadFile(root, file)
 		if err != nil {
 			return err
 		}
-		code := strings.ToLower(claim.ReplaceAllString(string(text), ""))
-		for _, match := range claim.FindAllStringSubmatch(string(text), -1) {
+		claims := claim.FindAllStringSubmatch(string(text), -1)
+		if len(claims) == 0 {
+			return nil
+		}
+		inputs := inputStrings(t, file, string(text))
+		for _, match := range claims {
 			settings := words(match[2])
 			for _, setting := range settings {
-				isSet := strings.Contains(code, strings.ToLower(setting)) // assert.Contains would print the file
-				assert.True(t, isSet, "%s claims to test %s, but does not set it", file, setting)
+				assert.True(t, inputs[strings.ToLower(setting)], "%s claims to test %s, but does not set it", file, setting)
 			}
 			for _, name := range words(match[1]) {
 				if strings.HasPrefix(name, "nameresolution.") { // part of a Configuration, and so not in the catalog
@@ -108,6 +116,57 @@ func testedSettings(t *testing.T) map[string][]string {
 	require.NoError(t, fs.WalkDir(root, "pkg", read))
 	require.NoError(t, fs.WalkDir(root, "test", read))
 	return tested
+}
+
+// inputStrings returns the string literals of a Go file that can name a setting. They are in lower case, because drivers
+// ignore the case. Imports, the names of subtests, and the expected values and messages of assertions set nothing.
+func inputStrings(t *testing.T, name, source string) map[string]bool {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution)
+	require.NoError(t, err)
+	inputs, ignored := make(map[string]bool), make(map[ast.Expr]bool)
+	for node := range ast.Preorder(file) {
+		switch node := node.(type) {
+		case *ast.ImportSpec:
+			ignored[node.Path] = true
+		case *ast.CallExpr:
+			for _, argument := range node.Args {
+				ignored[argument] = reports(node)
+			}
+		case *ast.BasicLit:
+			if node.Kind == token.STRING && !ignored[node] {
+				text, err := strconv.Unquote(node.Value)
+				require.NoError(t, err)
+				inputs[strings.ToLower(text)] = true
+			}
+		}
+	}
+	return inputs
+}
+
+// reports says whether a call goes to testify or to the test itself.
+func reports(call *ast.CallExpr) bool {
+	function, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	owner, ok := function.X.(*ast.Ident)
+	return ok && slices.Contains([]string{"assert", "require", "t"}, owner.Name)
+}
+
+func TestOnlyAnInputCountsAsASetting(t *testing.T) {
+	for code, want := range map[string]bool{
+		`var _ = map[string]string{"cert": pem}`:                    true,
+		`func f() { require.NoError(t, open(with(s, "CERT", x))) }`: true,
+		`// The certificate is in "cert".`:                          false,
+		`var cert, certificate string`:                              false,
+		`var _ = []string{"certificate", "the cert is wrong"}`:      false,
+		`import "cert"`: false,
+		`func f() { require.ErrorContains(t, err, "cert") }`: false,
+		`func f() { t.Run("cert", g) }`:                      false,
+	} {
+		assert.Equal(t, want, inputStrings(t, "x_test.go", "package x\n"+code)["cert"], code)
+	}
 }
 
 // typesNamed returns all "type/version" that a claim means. Its name can have a version, and a * for any text.
