@@ -29,12 +29,12 @@ func (b *Block) load() (queued, running int) {
 }
 
 // AwaitHost holds a call while the app of its actor wakes. The block for workflows does that itself for its types.
-func (p askingPlacement) AwaitHost(ctx context.Context, hold *workload.Hold, actor Ref) (woken bool, err error) {
-	if reserved.Is(actor.Type) {
+func (p askingPlacement) AwaitHost(ctx context.Context, hold *workload.Hold, actorType string) (woken bool, err error) {
+	if reserved.Is(actorType) {
 		return false, nil
 	}
-	return p.block.o.Work.Await(ctx, hold, wakeup.Target{ActorType: actor.Type}, func(ctx context.Context) bool {
-		hosts, _ := p.Hosts(ctx, actor.Type) // without tables there are none
+	return p.block.o.Work.Await(ctx, hold, wakeup.Target{ActorType: actorType}, func(ctx context.Context) bool {
+		hosts, _ := p.Hosts(ctx, actorType) // without tables there are none
 		return len(hosts) > 0
 	})
 }

@@ -124,6 +124,8 @@ type handler struct {
 	callbacks callbacks
 }
 
+var _ host.Handler = handler{}
+
 // Turn implements host.Handler.
 func (h handler) Turn(ctx context.Context, c *host.Call) (resp *app.Response, err error) {
 	h.beginTurn()

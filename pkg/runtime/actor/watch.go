@@ -9,6 +9,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -111,6 +112,13 @@ type askingPlacement struct {
 	*placementclient.Client
 	block *Block
 }
+
+var (
+	_ host.Placement      = askingPlacement{}
+	_ placementext.Mover  = askingPlacement{}
+	_ placementext.Lister = askingPlacement{}
+	_ placementext.Waker  = askingPlacement{}
+)
 
 // Lookup implements host.Placement.
 func (p askingPlacement) Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error) {

@@ -119,6 +119,11 @@ type replicaCalls struct {
 	matcher *matching.Matcher
 }
 
+var (
+	_ host.Handler  = replicaCalls{}
+	_ host.Resident = replicaCalls{}
+)
+
 // Turn implements host.Handler.
 func (r replicaCalls) Turn(ctx context.Context, c *host.Call) (*app.Response, error) {
 	if c.Reminder == nil && c.Request.Path == matching.Method {

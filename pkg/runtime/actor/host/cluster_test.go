@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
@@ -80,6 +81,8 @@ type sidecar struct {
 	mu     sync.Mutex
 	events []string
 }
+
+var _ placementext.Mover = (*sidecar)(nil)
 
 // add returns a host of the type "cart", which other hosts cannot reach.
 func (c *cluster) add(s host.Settings, o host.Options) *sidecar {

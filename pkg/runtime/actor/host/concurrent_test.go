@@ -22,6 +22,8 @@ type resident struct {
 	released []string
 }
 
+var _ host.Resident = (*resident)(nil)
+
 func (r *resident) Turn(ctx context.Context, _ *host.Call) (*app.Response, error) {
 	r.running.Add(1)
 	<-r.finish

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
@@ -42,11 +43,6 @@ const (
 	handoverBeat = time.Second
 )
 
-// mover is a Placement that knows where actors move.
-type mover interface {
-	Move(actorType, id string) (self, next placementclient.Host)
-}
-
 // handover has the deactivations for which no round waits. Host.mu guards it.
 type handover struct {
 	left       map[*ending]struct{}
@@ -70,7 +66,7 @@ func (s *successor) asks() bool { return s != nil && time.Now().Before(s.until) 
 // handOver returns when the deactivations have ended or their next hosts ask for them, or when ctx ends. It returns
 // those for which neither is true.
 func (h *Host) handOver(ctx context.Context, endings []*ending) []*ending {
-	placement, ok := h.o.Placement.(mover)
+	placement, ok := h.o.Placement.(placementext.Mover)
 	var endRush func()
 	for ok && ctx.Err() == nil {
 		if endings = unfinished(ctx, endings, handoverAfter); len(endings) == 0 {

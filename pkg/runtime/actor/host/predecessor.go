@@ -62,6 +62,8 @@ func (h *Host) awaitPredecessors(ctx context.Context, m *mailbox) {
 // handoverCalls is the Handler of handoverType.
 type handoverCalls struct{ host *Host }
 
+var _ Handler = handoverCalls{}
+
 // Turn implements Handler. Only replicas of the app may call: they can take its actors in any case.
 func (r handoverCalls) Turn(ctx context.Context, c *Call) (*app.Response, error) {
 	h := r.host

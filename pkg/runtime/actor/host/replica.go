@@ -5,14 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 )
-
-// lister is a Placement that knows all hosts of a type.
-type lister interface {
-	Hosts(ctx context.Context, actorType string) ([]placementclient.Host, error)
-}
 
 // CallAt calls a method of a type with Settings.Unplaced on another sidecar. It makes one attempt, which lasts while
 // that sidecar hosts the type. Its errors are those of Call.
@@ -21,14 +17,14 @@ func (h *Host) CallAt(ctx context.Context, to placementclient.Host, c Call) (*ap
 	header[callerHeader], header[callerNamespaceHeader] = h.caller, h.callerNamespace
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if l, ok := h.o.Placement.(lister); ok {
+	if l, ok := h.o.Placement.(placementext.Lister); ok {
 		defer time.AfterFunc(watchEvery, func() { watchHost(ctx, l, c.Type, to, false, cancel) }).Stop()
 	}
 	return h.send(ctx, to, &c)
 }
 
 // watchHost is watch for CallAt. Thousands of such calls can last for hours, so it keeps no goroutine.
-func watchHost(ctx context.Context, l lister, actorType string, asked placementclient.Host, wasGone bool, cancel context.CancelCauseFunc) {
+func watchHost(ctx context.Context, l placementext.Lister, actorType string, asked placementclient.Host, wasGone bool, cancel context.CancelCauseFunc) {
 	hosts, err := l.Hosts(ctx, actorType)
 	gone := err == nil && !slices.Contains(hosts, asked)
 	if gone && wasGone {

@@ -11,6 +11,7 @@ import (
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -117,19 +118,13 @@ func (r *route) deliver(ctx context.Context) (*app.Response, error) {
 	}
 }
 
-// waker is a Placement that can wake the app of an actor type.
-type waker interface {
-	// AwaitHost is workload.Tracker.Await for an actor whose type has no host.
-	AwaitHost(ctx context.Context, hold *workload.Hold, a Actor) (woken bool, err error)
-}
-
 // wake holds the call of a method that has found no host, if that wakes an app. A firing waits in the scheduler instead.
 func (r *route) wake(ctx context.Context, err error) (woken bool, _ error) {
-	w, canWake := r.host.o.Placement.(waker)
+	w, canWake := r.host.o.Placement.(placementext.Waker)
 	if !canWake || r.call.Reminder != nil || !errors.Is(err, placementclient.ErrNoHost) {
 		return false, nil
 	}
-	return w.AwaitHost(ctx, &r.hold, r.call.Actor)
+	return w.AwaitHost(ctx, &r.hold, r.call.Type)
 }
 
 // next reports whether a built-in retry follows an error, and when.
