@@ -13,7 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/sidecars"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/instances"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -77,7 +77,7 @@ func typesOf(answers []sidecarapi.Actors) []string {
 }
 
 // IsInternal reports whether an actor type belongs to the sidecar, which runs workflows with it.
-func IsInternal(actorType string) bool { return reserved.Is(actorType) }
+func IsInternal(actorType string) bool { return reservedactor.Is(actorType) }
 
 func (s Sidecars) notHosted(actorType string, types []string) error {
 	if !IsInternal(actorType) {

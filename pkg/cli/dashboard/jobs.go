@@ -9,8 +9,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/apps/appcontrol"
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/attention"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -41,7 +41,7 @@ type job struct {
 func newJob(j schedules.Job) job {
 	key, _ := schedules.ParseName(j.Namespace, j.Name) // else the row has only the name
 	row := job{Job: j, Short: cmp.Or(key.Name, j.Name), App: key.AppID}
-	app, _, _ := reserved.Split(key.Namespace, key.ActorType)
+	app, _, _ := reservedactor.Split(key.Namespace, key.ActorType)
 	switch parts := strings.SplitN(j.Name, "/", 3); parts[0] {
 	case schedules.App:
 		row.Icon, row.Owner, row.Link = "app", key.AppID, link("app", "id", key.AppID)

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -36,7 +36,7 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 		if appID, ok := delayedevent.AppOf(r.Key); ok {
 			events[schedulerapi.Key{Namespace: r.Key.Namespace, AppID: appID, ActorType: r.Key.ActorType, ActorID: r.Key.ActorID}]++
 		}
-		if strings.HasPrefix(r.Key.ActorType, reserved.NamespacePrefix(r.Key.Namespace)) {
+		if reservedactor.InNamespace(r.Key.Namespace, r.Key.ActorType) {
 			continue
 		}
 		if workflow, _ := jobstart.Of(r.Job); workflow != nil {

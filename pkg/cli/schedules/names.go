@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -16,8 +16,8 @@ const (
 	All      = "all"
 	App      = "app"
 	Actor    = "actor"
-	Workflow = reserved.Workflow
-	Activity = reserved.Activity
+	Workflow = reservedactor.Workflow
+	Activity = reservedactor.Activity
 	// Event is a delayed event.
 	Event = "event"
 )
@@ -30,10 +30,10 @@ func Name(k schedulerapi.Key) string {
 	if k.ActorType == "" {
 		return App + "/" + k.AppID + "/" + k.Name
 	}
-	switch app, kind, _ := reserved.Split(k.Namespace, k.ActorType); {
+	switch app, kind, _ := reservedactor.Split(k.Namespace, k.ActorType); {
 	case kind == Workflow:
 		return Workflow + "/" + app + "/" + k.ActorID + "/" + k.Name
-	case kind == reserved.Delayed:
+	case kind == reservedactor.Delayed:
 		return Event + "/" + app + "/" + k.ActorID + "/" + k.Name
 	case kind == Activity && k.Name == activityReminder:
 		return Activity + "/" + app + "/" + k.ActorID
@@ -55,11 +55,11 @@ func ParseName(namespace, name string) (schedulerapi.Key, error) {
 	case kind == Actor && last >= 3:
 		key.ActorType, key.ActorID, key.Name = parts[1], strings.Join(parts[2:last], "/"), parts[last]
 	case kind == Workflow && last >= 3:
-		key.ActorType, key.ActorID, key.Name = reserved.ActorType(namespace, parts[1], Workflow), strings.Join(parts[2:last], "/"), parts[last]
+		key.ActorType, key.ActorID, key.Name = reservedactor.Type(namespace, parts[1], Workflow), strings.Join(parts[2:last], "/"), parts[last]
 	case kind == Event && last == 4:
 		key.ActorType, key.ActorID, key.Name = delayedevent.ActorType(namespace, parts[1]), parts[2]+"/"+parts[3], parts[4]
 	case kind == Activity && last >= 2:
-		key.ActorType, key.ActorID, key.Name = reserved.ActorType(namespace, parts[1], Activity), strings.Join(parts[2:], "/"), activityReminder
+		key.ActorType, key.ActorID, key.Name = reservedactor.Type(namespace, parts[1], Activity), strings.Join(parts[2:], "/"), activityReminder
 	default:
 		return key, fmt.Errorf("%q is not the name of a job: write app/APP/JOB, actor/TYPE/ID/REMINDER, workflow/APP/INSTANCE/REMINDER, activity/APP/ID or event/APP/PUBSUB/TOPIC/KEY", name)
 	}
@@ -92,8 +92,8 @@ func Prefixes(namespace, filter string) ([]string, error) {
 	case kind == Workflow && len(rest) == 0:
 		return []string{delayedevent.ReservedPrefix(namespace)}, nil
 	case kind == Workflow && len(rest) <= 2:
-		workflows := prefix(schedulerapi.Reminder, append([]string{reserved.ActorType(namespace, rest[0], Workflow)}, rest[1:]...)...)
-		activities := prefix(schedulerapi.Reminder, reserved.ActorType(namespace, rest[0], Activity))
+		workflows := prefix(schedulerapi.Reminder, append([]string{reservedactor.Type(namespace, rest[0], Workflow)}, rest[1:]...)...)
+		activities := prefix(schedulerapi.Reminder, reservedactor.Type(namespace, rest[0], Activity))
 		if len(rest) == 2 {
 			activities += schedulerapi.Escape(rest[1]) + "::"
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
 )
@@ -53,7 +53,7 @@ func (j *testJobs) Drain(ctx context.Context) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if keys = append(keys, r.Key); slices.Contains(j.names, r.Key.Name) && !reserved.Is(r.Key.ActorType) {
+		if keys = append(keys, r.Key); slices.Contains(j.names, r.Key.Name) && !reservedactor.Is(r.Key.ActorType) {
 			j.aside[r.Key] = r
 		}
 	}

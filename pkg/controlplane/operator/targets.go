@@ -6,10 +6,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
-// guardTargets appends the rule reserved.TargetsGuard to a Subscription that has a rule with a target. It returns
+// guardTargets appends the rule reservedactor.TargetsGuard to a Subscription that has a rule with a target. It returns
 // other documents unchanged.
 func guardTargets(document []byte) []byte {
 	var object map[string]any
@@ -24,7 +24,7 @@ func guardTargets(document []byte) []byte {
 	if !hasTarget {
 		return document
 	}
-	rules = append(rules, map[string]any{"match": reserved.TargetsGuard, "path": "/"})
+	rules = append(rules, map[string]any{"match": reservedactor.TargetsGuard, "path": "/"})
 	_ = unstructured.SetNestedSlice(object, rules, "spec", "routes", "rules") // it has just been read from there
 	guarded, _ := json.Marshal(object)                                        // it has only what JSON had
 	return guarded

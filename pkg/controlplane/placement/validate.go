@@ -1,13 +1,11 @@
 package placement
 
 import (
-	"strings"
-
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -24,12 +22,11 @@ func validate(h *placementv1.Host, caller *security.ID) error {
 	case caller != nil && caller.Namespace != h.GetNamespace():
 		return status.Errorf(codes.PermissionDenied, "the certificate is for namespace %q, but the report is for namespace %q", caller.Namespace, h.GetNamespace())
 	}
-	own := reserved.AppPrefix(h.GetNamespace(), h.GetId())
 	for _, actorType := range h.GetEntities() {
 		switch {
 		case actorType == "":
 			return status.Errorf(codes.InvalidArgument, "the report of app %q has an actor type with an empty name", h.GetId())
-		case reserved.Is(actorType+".") && !strings.HasPrefix(actorType+".", own):
+		case reservedactor.IsForeign(h.GetNamespace(), h.GetId(), actorType+"."): // with the dot, a type without a kind counts too
 			return status.Errorf(codes.PermissionDenied, "entity %s is not allowed for app ID %s in namespace %s", actorType, h.GetId(), h.GetNamespace())
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"container/heap"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -68,7 +68,7 @@ func (e *entry) ofWorkflow() bool {
 }
 
 func isOfWorkflows(actorType string) bool {
-	return reserved.Is(actorType) && !reserved.IsKind(actorType, reserved.Delayed)
+	return reservedactor.Is(actorType) && !reservedactor.IsKind(actorType, reservedactor.Delayed)
 }
 
 // A queue is a heap of entries, with the one that is due first on top.

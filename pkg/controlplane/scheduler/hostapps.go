@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -54,7 +54,7 @@ func (e *engine) appOf(r *route, parts schedulerapi.Key, cause string) appKey {
 	id := cause
 	if parts.ActorType == "" {
 		id = parts.AppID
-	} else if owner, _, ok := reserved.Split(parts.Namespace, parts.ActorType); ok {
+	} else if owner, _, ok := reservedactor.Split(parts.Namespace, parts.ActorType); ok {
 		id = owner
 	} else if host, ok := e.hostApps.ids[parts.Namespace][r.key]; ok {
 		id = host
@@ -64,7 +64,7 @@ func (e *engine) appOf(r *route, parts schedulerapi.Key, cause string) appKey {
 
 // noteHost gives an actor type to the app of its newest stream. The caller holds the lock.
 func (e *engine) noteHost(r *route) {
-	if r.actorType == "" || reserved.Is(r.actorType) || len(r.members) == 0 {
+	if r.actorType == "" || reservedactor.Is(r.actorType) || len(r.members) == 0 {
 		return
 	}
 	a := r.members[len(r.members)-1].stream.app

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/testapi"
@@ -37,7 +37,7 @@ func (s *Scheduler) Probe(ctx context.Context, p testapi.Probe, status *testapi.
 			continue
 		}
 		if key, ok := job.ofInstance(); ok {
-			if strings.HasPrefix(key.Name, reserved.RecoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
+			if strings.HasPrefix(key.Name, reservedactor.RecoveryPrefix) { // it repeats every few seconds, so a jump does not stop for it
 				status.Add(testapi.Waiting, fmt.Sprintf("the workflow instance %s has unfinished work", key.ActorID))
 				continue
 			}
@@ -93,24 +93,24 @@ func (e *engine) forecast(job *entry, p testapi.Probe, status *testapi.Status, p
 
 // ofInstance reports whether the job is a timer, the start or the recovery reminder of a workflow instance.
 func (e *entry) ofInstance() (schedulerapi.Key, bool) {
-	if !strings.Contains(e.key, reserved.Prefix) { // much quicker than parsing
+	if !strings.Contains(e.key, reservedactor.Prefix) { // much quicker than parsing
 		return schedulerapi.Key{}, false
 	}
 	key, _ := schedulerapi.ParseKey(e.key) // it was checked before the job was added
-	return key, reserved.IsKind(key.ActorType, reserved.Workflow)
+	return key, reservedactor.IsKind(key.ActorType, reservedactor.Workflow)
 }
 
 // recoversSidecar reports whether the job is a recovery reminder for all workflow instances of a sidecar.
 func (e *entry) recoversSidecar() bool {
-	if !strings.Contains(e.key, reserved.RecoveryPrefix) { // much quicker than parsing
+	if !strings.Contains(e.key, reservedactor.RecoveryPrefix) { // much quicker than parsing
 		return false
 	}
 	key, _ := schedulerapi.ParseKey(e.key) // it was checked before the job was added
-	return isSweeper(key) && strings.HasPrefix(key.Name, reserved.RecoveryPrefix)
+	return isSweeper(key) && strings.HasPrefix(key.Name, reservedactor.RecoveryPrefix)
 }
 
 func isSweeper(key schedulerapi.Key) bool {
-	return reserved.IsKind(key.ActorType, reserved.Sweeper)
+	return reservedactor.IsKind(key.ActorType, reservedactor.Sweeper)
 }
 
 func (e *entry) describe() string {
@@ -122,7 +122,7 @@ func (e *entry) describe() string {
 		return fmt.Sprintf("the delayed event %s of app %s for the topic %s of %s", key.Name, e.definition().appID, topic, pubsub)
 	case isSweeper(key):
 		return "the recovery or retention of workflows"
-	case reserved.Is(key.ActorType):
+	case reservedactor.Is(key.ActorType):
 		return "a timer of the workflow instance " + key.ActorID
 	default:
 		return fmt.Sprintf("the reminder %s of the actor %s/%s", key.Name, key.ActorType, key.ActorID)

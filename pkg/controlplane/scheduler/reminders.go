@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -17,15 +17,10 @@ import (
 // changed, calls can arrive before the stream that names the actor types.
 const hostWait = 5 * time.Second
 
-// mayHost is false for the actor types of another app's workflows.
-func mayHost(namespace, appID, actorType string) bool {
-	return !reserved.Is(actorType) || strings.HasPrefix(actorType, reserved.AppPrefix(namespace, appID))
-}
-
 // isDaprsResult reports whether a key is that of the reminder with which a sidecar of Dapr returns the result of an
 // activity, also to another app. Our sidecars take no result from a reminder.
 func isDaprsResult(key schedulerapi.Key) bool {
-	return strings.HasSuffix(key.ActorType, "."+reserved.Workflow) && strings.HasPrefix(key.Name, "activity-result")
+	return reservedactor.IsKind(key.ActorType, reservedactor.Workflow) && strings.HasPrefix(key.Name, "activity-result")
 }
 
 // guardOne applies Options.GuardReminders to a call about one key.
@@ -53,7 +48,7 @@ func (s *Scheduler) guard(ctx context.Context, e *engine, key schedulerapi.Key, 
 		return nil
 	}
 	// The firing of such a reminder can end a timer, or purge an instance.
-	if !mayHost(key.Namespace, key.AppID, key.ActorType) && !isDaprsResult(key) {
+	if reservedactor.IsForeign(key.Namespace, key.AppID, key.ActorType) && !isDaprsResult(key) {
 		return status.Errorf(codes.PermissionDenied, "the actor type %q belongs to the workflows of another app than %q", key.ActorType, key.AppID)
 	}
 	hosts, joined := e.hosts(key)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -98,7 +98,7 @@ func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobReq
 		return nil, err
 	}
 	// Sidecars delete the reminders of workflows in the background, one or more for each instance.
-	w := &write{key: key.String(), unhurried: reserved.Is(key.ActorType) && !delayedevent.Is(key)}
+	w := &write{key: key.String(), unhurried: reservedactor.Is(key.ActorType) && !delayedevent.Is(key)}
 	if err := e.commit(ctx, w); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/demand"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -145,7 +146,7 @@ func routesOf(initial *schedulerv1.WatchJobsRequestInitial) (map[string]map[stri
 		return routes, nil
 	}
 	for _, actorType := range initial.GetActorTypes() {
-		if !mayHost(namespace, appID, actorType) {
+		if reservedactor.IsForeign(namespace, appID, actorType) {
 			return nil, status.Errorf(codes.PermissionDenied, "the actor type %q belongs to the workflows of another app than %q", actorType, appID)
 		}
 		if actorType != "" {

@@ -3,7 +3,7 @@ package actor
 import (
 	"context"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 )
@@ -30,7 +30,7 @@ func (b *Block) load() (queued, running int) {
 
 // AwaitHost holds a call while the app of its actor wakes. The block for workflows does that itself for its types.
 func (p askingPlacement) AwaitHost(ctx context.Context, hold *workload.Hold, actorType string) (woken bool, err error) {
-	if reserved.Is(actorType) {
+	if reservedactor.Is(actorType) {
 		return false, nil
 	}
 	return p.block.o.Work.Await(ctx, hold, wakeup.Target{ActorType: actorType}, func(ctx context.Context) bool {

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/fenced"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
@@ -39,7 +39,7 @@ func errInternal(code, what string, err error) *apierror.Error {
 
 func errReserved(actorType string) error {
 	return apierror.New("ERR_ACTOR_TYPE_RESERVED", http.StatusForbidden, codes.PermissionDenied,
-		"actor type %.100q is reserved for the Dapr workflow runtime: use a type that does not begin with %q", actorType, reserved.Prefix)
+		"actor type %.100q is reserved for the Dapr workflow runtime: use a type that does not begin with %q", actorType, reservedactor.Prefix)
 }
 
 func (b *Block) errDisabled() *apierror.Error {

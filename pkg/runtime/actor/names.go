@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 )
 
@@ -15,7 +15,7 @@ const maxNameLength = 1024
 
 // checkActor returns an error if the API must not reach an actor.
 func checkActor(actor Ref) error {
-	if reserved.Is(actor.Type) {
+	if reservedactor.Is(actor.Type) {
 		return errReserved(actor.Type)
 	}
 	if err := host.CheckActor(actor); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -163,7 +163,7 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 	actor := Ref{Type: target.GetType(), ID: target.GetId()}
 	name := firing.GetName()
 	// It could end a timer early, or purge an instance. Dapr's scheduler, and an older one of ours, accept it.
-	if by := firing.GetMetadata().GetAppId(); reserved.Is(actor.Type) && by != "" && by != b.o.AppID {
+	if by := firing.GetMetadata().GetAppId(); reservedactor.Is(actor.Type) && by != "" && by != b.o.AppID {
 		b.log.Warn("a reminder that another app has added to a workflow is ignored", "actor", actor.String(), "name", name, "app", by)
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -71,7 +71,7 @@ func spanAttributes(actor Ref) []attribute.KeyValue {
 
 // fire passes a reminder or a timer to its actor on any sidecar, in a trace of its own.
 func (b *Block) fire(ctx context.Context, c host.Call) error {
-	if reserved.Is(c.Type) {
+	if reservedactor.Is(c.Type) {
 		_, err := b.host.Call(ctx, c)
 		return err
 	}
@@ -108,7 +108,7 @@ func methodOf(c *host.Call) (string, error) {
 // authorize applies the app's access rules to the calls of other apps. Its replicas pass calls to each other, so
 // the rules do not concern them.
 func (b *Block) authorize(ctx context.Context, c *host.Call) error {
-	if c.Caller.AppID == b.o.AppID || reserved.Is(c.Type) {
+	if c.Caller.AppID == b.o.AppID || reservedactor.Is(c.Type) {
 		return nil
 	}
 	method, err := methodOf(c)

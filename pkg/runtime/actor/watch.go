@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -66,7 +66,7 @@ func (b *Block) watch(ctx context.Context, config []byte) {
 // onlyIdle reports whether the app has actors, and no call that would show a restart. A server with TLS would log
 // each connection that does not begin a handshake.
 func (b *Block) onlyIdle() bool {
-	counts := slices.DeleteFunc(b.host.Counts(), func(c host.Count) bool { return reserved.Is(c.Type) })
+	counts := slices.DeleteFunc(b.host.Counts(), func(c host.Count) bool { return reservedactor.Is(c.Type) })
 	return b.o.App.Protocol() != app.HTTPS && slices.ContainsFunc(counts, func(c host.Count) bool { return c.Active > 0 }) &&
 		!slices.ContainsFunc(counts, func(c host.Count) bool { return c.Pending > 0 })
 }
@@ -123,7 +123,7 @@ var (
 // Lookup implements host.Placement.
 func (p askingPlacement) Lookup(ctx context.Context, actorType, id string) (placementclient.Host, error) {
 	at, err := p.Client.Lookup(ctx, actorType, id)
-	if errors.Is(err, placementclient.ErrNoHost) && !reserved.Is(actorType) {
+	if errors.Is(err, placementclient.ErrNoHost) && !reservedactor.Is(actorType) {
 		p.block.askAgain()
 	}
 	return at, err

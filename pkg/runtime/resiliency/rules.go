@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/svid"
@@ -123,7 +123,7 @@ func (r *Rules) For(t Target) *Policies {
 		return nil
 	}
 	d := r.current.Load()
-	if d == nil || t.kind == actorKind && reserved.Is(t.name) { // workflows have their own retries
+	if d == nil || t.kind == actorKind && reservedactor.Is(t.name) { // workflows have their own retries
 		return nil
 	}
 	names, named := d.names(t)

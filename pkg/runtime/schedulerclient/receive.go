@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/internal/demand"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -76,7 +76,7 @@ func (c *Client) HandleWorkflowJobs(h Handler) {
 
 // startsLocked returns the receiver for the jobs that start workflows, or nil if the client takes none with these types.
 func (c *Client) startsLocked(types []string) *receiver {
-	if !slices.ContainsFunc(types, func(t string) bool { return reserved.IsKind(t, reserved.Workflow) }) {
+	if !slices.ContainsFunc(types, func(t string) bool { return reservedactor.IsKind(t, reservedactor.Workflow) }) {
 		return nil
 	}
 	return c.starts

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
 var errNoScope = errors.New("the state store for actors has not answered yet")
@@ -28,7 +28,7 @@ func (s scope) add(actorType string) string {
 		return actorType
 	}
 	end := len(actorType)
-	if reserved.Is(actorType) {
+	if reservedactor.Is(actorType) {
 		end = strings.LastIndex(actorType, ".")
 	}
 	return actorType[:end] + string(s) + actorType[end:]

@@ -9,12 +9,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
 // The id of a store is a key of an actor that does not exist. The version of its format is part of the key.
 const (
-	identityType, identityActor, identityKey = reserved.Prefix + "store", "store", "id-v1"
+	identityType, identityActor, identityKey = reservedactor.StoreType, "store", "id-v1"
 	identityLength                           = 8
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/matching"
@@ -29,7 +29,7 @@ type builtinRole struct {
 }
 
 func (b *Block) workerType() string {
-	return reserved.ActorType(b.o.Namespace, b.o.AppID, reserved.Worker)
+	return reservedactor.Type(b.o.Namespace, b.o.AppID, reservedactor.Worker)
 }
 
 // followRole keeps the builtinRole up to date.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -46,7 +46,7 @@ func (w countedWorkers) RunWorkflow(ctx context.Context, req *protos.WorkflowReq
 
 // otherAppOf returns the app that has one of the types of workflows, or "" if that is this one.
 func (b *Block) otherAppOf(actorType string) string {
-	appID, _, _ := reserved.Split(b.o.Namespace, actorType)
+	appID, _, _ := reservedactor.Split(b.o.Namespace, actorType)
 	if appID == b.o.AppID {
 		return ""
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -79,7 +79,7 @@ func (b *Block) host(ctx context.Context) {
 }
 
 func (b *Block) sweeperType() string {
-	return reserved.ActorType(b.o.Namespace, b.o.AppID, reserved.Sweeper)
+	return reservedactor.Type(b.o.Namespace, b.o.AppID, reservedactor.Sweeper)
 }
 
 // allSweep implements engine.Options.AllSweep. A sidecar reports its types together, so counting the hosts is enough.

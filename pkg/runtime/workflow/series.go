@@ -8,7 +8,7 @@ import (
 
 	contrib "github.com/dapr/components-contrib/state"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 )
@@ -17,7 +17,6 @@ import (
 // instance starts, on the condition of its ETag, so of two replicas only one goes on.
 
 const (
-	seriesKind    = "series"
 	seriesKey     = "latest"
 	seriesVersion = 1
 )
@@ -37,7 +36,7 @@ func (b *Block) joinSeries(ctx context.Context, s eventtarget.Start) error {
 	if err != nil {
 		return err
 	}
-	actorType := reserved.ActorType(b.o.Namespace, b.o.AppID, seriesKind)
+	actorType := reservedactor.Type(b.o.Namespace, b.o.AppID, reservedactor.Series)
 	row, err := b.o.Store.GetActorKey(ctx, actorType, s.Series, seriesKey)
 	if err != nil {
 		return err

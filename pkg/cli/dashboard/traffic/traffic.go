@@ -18,7 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/system/panics"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -307,7 +307,7 @@ func (a App) Edges(now time.Time) map[Edge]Rate {
 			edges[Edge{Node{KindTopic, sub.Topic, sub.Pubsub}, app}] = Rate{}
 		}
 		for _, hosted := range s.Metadata.Actors.Hosted {
-			if !reserved.Is(hosted.Type) {
+			if !reservedactor.Is(hosted.Type) {
 				edges[Edge{app, Node{Kind: KindActor, Name: hosted.Type}}] = Rate{}
 			}
 		}

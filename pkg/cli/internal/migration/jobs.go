@@ -21,8 +21,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -93,8 +93,8 @@ func parseJobs(export []byte) (jobs schedules.Backup, withWorkflows []string, er
 		return jobs, nil, err
 	}
 	jobs.Records = slices.DeleteFunc(jobs.Records, func(r schedulerapi.Record) bool {
-		app, kind, ofEngine := reserved.Split(r.Key.Namespace, r.Key.ActorType)
-		if ofEngine && kind != reserved.Retentioner {
+		app, kind, ofEngine := reservedactor.Split(r.Key.Namespace, r.Key.ActorType)
+		if ofEngine && kind != reservedactor.Retentioner {
 			withWorkflows = append(withWorkflows, r.Key.Namespace+"/"+app)
 		}
 		return ofEngine

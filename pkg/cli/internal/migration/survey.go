@@ -17,7 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/inject"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -257,7 +257,7 @@ func (m *Migration) ask(ctx context.Context, app *App, pod sidecarPod) error {
 	metadata, err := sidecars.Ask(ctx, sidecar, func(c sidecarapi.Client) (sidecarapi.Metadata, error) { return c.Metadata(ctx) })
 	app.Workflows = app.Workflows || metadata.Workflows.ConnectedWorkers > 0
 	for _, hosted := range metadata.Actors.Hosted {
-		app.Actors = app.Actors || !reserved.Is(hosted.Type)
+		app.Actors = app.Actors || !reservedactor.Is(hosted.Type)
 	}
 	return err
 }

@@ -6,13 +6,13 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 // ReservedPrefix returns what the keys of the delayed events and of the workflows of a namespace begin with.
 func ReservedPrefix(namespace string) string {
-	return schedulerapi.Prefix(schedulerapi.Reminder, namespace) + schedulerapi.Escape(reserved.NamespacePrefix(namespace))
+	return schedulerapi.Prefix(schedulerapi.Reminder, namespace) + schedulerapi.Escape(reservedactor.NamespacePrefix(namespace))
 }
 
 // ReservedTypes returns one key for each actor type that has reminders with ReservedPrefix. It makes one call for each.

@@ -16,7 +16,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -67,13 +67,13 @@ func Decode(data *anypb.Any) (*Event, error) {
 
 // ActorType returns the type of the reminders that are the delayed events of an app.
 func ActorType(namespace, appID string) string {
-	return reserved.ActorType(namespace, appID, reserved.Delayed)
+	return reservedactor.Type(namespace, appID, reservedactor.Delayed)
 }
 
 // AppOf returns the app that has published the event with a key. ok is false for other jobs and reminders.
 func AppOf(key schedulerapi.Key) (appID string, ok bool) {
-	appID, kind, _ := reserved.Split(key.Namespace, key.ActorType)
-	return appID, kind == reserved.Delayed
+	appID, kind, _ := reservedactor.Split(key.Namespace, key.ActorType)
+	return appID, kind == reservedactor.Delayed
 }
 
 // Is reports whether a key is that of a delayed event.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/cel-go/cel"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/celexpr"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -97,8 +97,8 @@ func (c *compiler) match(text string) {
 func (c *compiler) actor(actorType, method string) {
 	c.name("type", actorType, `/\?#`)
 	c.name("method", method, `/\?#`) // with a slash, an event could pass for a reminder
-	if reserved.Is(actorType) {
-		c.fail("type", "types that begin with %q are reserved for the sidecar: use startWorkflow or raiseEvent to reach a workflow", reserved.Prefix)
+	if reservedactor.Is(actorType) {
+		c.fail("type", "types that begin with %q are reserved for the sidecar: use startWorkflow or raiseEvent to reach a workflow", reservedactor.Prefix)
 	}
 	if strings.Contains(actorType, "||") {
 		c.fail("type", `%.100q contains "||", which no actor type has`, actorType)

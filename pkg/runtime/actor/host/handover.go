@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/internal/placementext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -22,7 +22,7 @@ import (
 
 // handoverType is the actor type in the messages of a handover. No sidecar hosts it, so one that does not know these
 // messages refuses them. Its actors are then deactivated within the round.
-const handoverType = reserved.Prefix + "handover"
+const handoverType = reservedactor.HandoverType
 
 // The methods of handoverType.
 const (

@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
 // maxName limits the type and the id of an actor, in bytes.
@@ -18,7 +18,7 @@ func CheckActor(a Actor) error {
 	if err := checkName("type", a.Type, false); err != nil {
 		return err
 	}
-	return checkName("id", a.ID, !reserved.Is(a.Type))
+	return checkName("id", a.ID, !reservedactor.Is(a.Type))
 }
 
 func checkName(what, name string, mayHaveSeparator bool) error {

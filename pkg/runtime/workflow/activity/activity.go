@@ -22,7 +22,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"k8s.io/utils/clock"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
@@ -34,7 +34,7 @@ import (
 
 // Type returns the actor type of an app's activities.
 func Type(namespace, appID string) string {
-	return reserved.ActorType(namespace, appID, reserved.Activity)
+	return reservedactor.Type(namespace, appID, reservedactor.Activity)
 }
 
 // Settings are those with which a Runner must be registered as the handler of Type.

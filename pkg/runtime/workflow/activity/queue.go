@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
@@ -120,7 +120,7 @@ func (r *Runner) sendOldest(q *queue, to *slot) bool {
 		return false
 	}
 	s := oldest.Value.(*start)
-	if !r.o.Placement.Owns(reserved.ActorType(r.o.Namespace, r.o.AppID, reserved.Workflow), s.group.id) {
+	if !r.o.Placement.Owns(reservedactor.Type(r.o.Namespace, r.o.AppID, reservedactor.Workflow), s.group.id) {
 		// After a pause of this sidecar, the next owner may have run the task already. Moved will follow.
 		q.starts.MoveToBack(oldest)
 		return false

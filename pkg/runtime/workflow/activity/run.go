@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
@@ -153,7 +153,7 @@ func (r *Runner) deliver(ctx context.Context, k key, finished *run) {
 		}
 		_ = pauses.Wait(ctx) // the loop checks ctx
 	}
-	if ctx.Err() != nil || failures == 0 && r.o.Placement.Owns(reserved.ActorType(r.o.Namespace, k.appID, reserved.Workflow), k.instanceID) {
+	if ctx.Err() != nil || failures == 0 && r.o.Placement.Owns(reservedactor.Type(r.o.Namespace, k.appID, reservedactor.Workflow), k.instanceID) {
 		r.leave(k, finished)
 		return
 	}

@@ -11,7 +11,7 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -106,7 +106,7 @@ func (e *Engine) protect(ctx context.Context, id string, replaceStale bool) erro
 	} else if !old.stale || !replaceStale {
 		return nil
 	}
-	name := randomName(reserved.RecoveryPrefix)
+	name := randomName(reservedactor.RecoveryPrefix)
 	if err := e.repeatReminder(ctx, e.workflowType, id, name, recoverEvery); err != nil {
 		return err
 	}

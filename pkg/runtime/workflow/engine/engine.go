@@ -23,7 +23,7 @@ import (
 	"golang.org/x/time/rate"
 	"k8s.io/utils/clock"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -124,7 +124,7 @@ type Options struct {
 	// Retention returns how long an instance is kept after it has ended with a status. If it is nil or returns false,
 	// the instance stays until it is purged.
 	Retention func(protos.OrchestrationStatus) (time.Duration, bool)
-	// AllSweep reports whether each sidecar that owns instances of the app also hosts the type reserved.Sweeper, as those
+	// AllSweep reports whether each sidecar that owns instances of the app also hosts the type reservedactor.Sweeper, as those
 	// of earlier releases do not. Only then does one reminder protect all work of this sidecar. Set it if the engine is
 	// registered for that type. If it is nil, or Records has no index, each instance has its own reminders.
 	AllSweep func(context.Context) bool
@@ -187,7 +187,7 @@ func New(o Options) *Engine {
 	}
 	e := &Engine{
 		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
-		stalled: make(map[string]stalledInstance), sweeperType: reserved.ActorType(o.Namespace, o.AppID, reserved.Sweeper),
+		stalled: make(map[string]stalledInstance), sweeperType: reservedactor.Type(o.Namespace, o.AppID, reservedactor.Sweeper),
 		claims: claims{byID: make(map[string]claim)},
 	}
 	e.warnUnverified.Interval = warnEvery

@@ -10,15 +10,15 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 )
 
-// These begin the names of the recovery reminders of the type reserved.Sweeper.
+// These begin the names of the recovery reminders of the type reservedactor.Sweeper.
 const (
-	leasePrefix = reserved.RecoveryPrefix + "sidecar-"
-	againPrefix = reserved.RecoveryPrefix + "again-"
+	leasePrefix = reservedactor.RecoveryPrefix + "sidecar-"
+	againPrefix = reservedactor.RecoveryPrefix + "again-"
 )
 
 const (
@@ -139,7 +139,7 @@ func (c *claims) noteLeaseFiring(name string) (current, retired bool) {
 	return c.lease.name == name, c.retired == name
 }
 
-// handleSweeperFiring handles a recovery reminder of the type reserved.Sweeper. After an error, it fires again.
+// handleSweeperFiring handles a recovery reminder of the type reservedactor.Sweeper. After an error, it fires again.
 func (e *Engine) handleSweeperFiring(ctx context.Context, actor, name string) error {
 	current, retired := e.claims.noteLeaseFiring(name)
 	if retired {
@@ -178,7 +178,7 @@ func (e *Engine) sweepWorking(ctx context.Context) error {
 func (e *Engine) sweepInstance(ctx context.Context, id string) error {
 	if e.opts.AllSweep == nil || !e.opts.AllSweep(ctx) {
 		// The owner may be an older sidecar. Only a recovery reminder makes it send the messages of an instance that has ended.
-		return e.createReminder(ctx, e.workflowType, id, randomName(reserved.RecoveryPrefix), dueAt(e.opts.Clock.Now()))
+		return e.createReminder(ctx, e.workflowType, id, randomName(reservedactor.RecoveryPrefix), dueAt(e.opts.Clock.Now()))
 	}
 	err := e.call(ctx, address{id: id, expectation: expectation{sweep: true}}, methodRecover, nil, nil)
 	if permanent.FromInstance(err) {

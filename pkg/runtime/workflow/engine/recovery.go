@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -14,7 +14,9 @@ import (
 // recovery is an instance's access to its claim, which the engine keeps.
 type recovery struct{ *scope }
 
-func isRecoveryReminder(name string) bool { return strings.HasPrefix(name, reserved.RecoveryPrefix) }
+func isRecoveryReminder(name string) bool {
+	return strings.HasPrefix(name, reservedactor.RecoveryPrefix)
+}
 
 func (r *recovery) armed() bool { return r.engine.claims.get(r.id).armed }
 

@@ -27,7 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/steps"
 )
 
-// These are the names of reminders, or their prefixes, beside reserved.RecoveryPrefix. A sidecar may have lost an
+// These are the names of reminders, or their prefixes, beside reservedactor.RecoveryPrefix. A sidecar may have lost an
 // instance by the time its call reaches the scheduler. So no name is used for two purposes, and a late call cannot
 // replace or delete a reminder that the next owner needs.
 const (

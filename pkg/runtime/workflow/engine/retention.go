@@ -23,7 +23,7 @@ import (
 // Without an index, each ended instance has its own reminder retentionName.
 
 const (
-	// expiryActor is the actor of the type reserved.Sweeper that has those reminders. Their names are expiryPrefix and
+	// expiryActor is the actor of the type reservedactor.Sweeper that has those reminders. Their names are expiryPrefix and
 	// the due time in Unix nanoseconds, so that two for the same time are one.
 	expiryActor  = "retention"
 	expiryPrefix = "expire-"

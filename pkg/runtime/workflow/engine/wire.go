@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
@@ -52,12 +52,12 @@ var ErrNoWorker = errors.New("no workflow worker is connected")
 
 // WorkflowType returns the actor type whose ids are the instances of an app.
 func WorkflowType(namespace, appID string) string {
-	return reserved.ActorType(namespace, appID, reserved.Workflow)
+	return reservedactor.Type(namespace, appID, reservedactor.Workflow)
 }
 
 // RetentionType returns the actor type whose reminders purge the instances of an app.
 func RetentionType(namespace, appID string) string {
-	return reserved.ActorType(namespace, appID, reserved.Retentioner)
+	return reservedactor.Type(namespace, appID, reservedactor.Retentioner)
 }
 
 // address names an instance, and says what the caller expects of it.

@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
 	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -178,7 +178,7 @@ func (j jobs) findOne(ctx context.Context, key schedulerapi.Key) (record, error)
 // Failures of other sidecars do not matter for such a prefix.
 func (j jobs) find(ctx context.Context, prefix string) (*search, error) {
 	s := &search{prefix: prefix, records: make(map[string]record)}
-	if strings.HasPrefix(prefix, schedulerapi.Prefix(schedulerapi.Reminder, j.namespace)+reserved.Prefix) {
+	if strings.HasPrefix(prefix, schedulerapi.Prefix(schedulerapi.Reminder, j.namespace)+reservedactor.Prefix) {
 		return s, ErrWorkflows
 	}
 	list := j.listReminders

@@ -13,12 +13,12 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
 // The parts of the names of the workflows.
-const prefix, listSuffix, callInfix = reserved.Prefix + "mcp.", ".ListTools", ".CallTool."
+const prefix, listSuffix, callInfix = reservedactor.MCPPrefix, ".ListTools", ".CallTool."
 
 // failureType is the type of all failures of the workflows and their activities.
 const failureType = "MCPError"

@@ -14,7 +14,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
 const (
@@ -76,7 +76,7 @@ func UpdateOf(key string, metadata map[string]string) *Update {
 // Split returns the parts of the key of an instance's metadata. ok is false for other keys.
 func Split(key string) (prefix, id string, ok bool) {
 	parts := strings.SplitAfterN(key, "||", 3)
-	if len(parts) < 3 || !reserved.Is(parts[1]) {
+	if len(parts) < 3 || !reservedactor.Is(parts[1]) {
 		return "", "", false
 	}
 	id, ok = strings.CutSuffix(parts[2], Suffix)

@@ -3,6 +3,7 @@ package sqlindex
 import (
 	"fmt"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
@@ -40,7 +41,7 @@ func (s *Schema) isMetadata(key string) string { return key + " " + s.like }
 
 // keyPattern returns the pattern for the keys of instances' metadata, with a wildcard for any text.
 func keyPattern(wildcard string) string {
-	return fmt.Sprintf("'%[1]s||dapr.internal.%[1]s.workflow||%[1]s%[2]s'", wildcard, instanceindex.Suffix)
+	return fmt.Sprintf("'%[1]s||%[2]s||%[1]s%[3]s'", wildcard, reservedactor.Pattern(wildcard, reservedactor.Workflow), instanceindex.Suffix)
 }
 
 // mark returns the statement that marks the entry of a key.

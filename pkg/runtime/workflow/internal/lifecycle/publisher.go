@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hyperdapr/dapr/pkg/internal/reserved"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
@@ -63,7 +63,7 @@ func (p *Publisher) Wants(eventType, workflow string) bool {
 
 func wants(s resource.LifecycleEvents, eventType, workflow string) bool {
 	hasType := len(s.Types) == 0 || slices.ContainsFunc(s.Types, func(t string) bool { return strings.EqualFold(t, eventType) })
-	hasWorkflow := len(s.Workflows) == 0 && !reserved.Is(workflow) || slices.Contains(s.Workflows, workflow)
+	hasWorkflow := len(s.Workflows) == 0 && !reservedactor.Is(workflow) || slices.Contains(s.Workflows, workflow)
 	return s.Topic != "" && hasType && hasWorkflow
 }
 
