@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/hyperdapr/dapr/pkg/internal/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
 )
 
 const (

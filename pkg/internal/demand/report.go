@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
 	"github.com/hyperdapr/dapr/pkg/internal/grpcjson"
-	"github.com/hyperdapr/dapr/pkg/internal/unknownfield"
 )
 
 const reportService = "dapr.scheduler.demand.v1.Reports"

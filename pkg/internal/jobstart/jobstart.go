@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
 )
 
 // The values of Workflow.Overlap.

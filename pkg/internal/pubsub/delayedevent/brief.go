@@ -5,7 +5,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/hyperdapr/dapr/pkg/internal/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
 )
 
 // numberField is our own field of the messages ListJobsRequest and NamedJob. It makes a list brief: of each actor, the

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/hyperdapr/dapr/pkg/internal/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
