@@ -3,55 +3,24 @@ package schedulerapi
 import (
 	"context"
 
-	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
-// permitsService counts what runs on all replicas of an app. A permit is one call of its method Hold: the scheduler
-// answers when fewer than the limit hold the key, and counts the caller until the call ends. So the permits of a sidecar
-// that dies end with its connection.
-//
-// The request is a WatchJobsRequestInitial with one concurrency limit, whose name is the key.
-const permitsService = "dapr.scheduler.permits.v1.Permits"
-
-// Permit is a share of a limit.
-type Permit struct {
-	Namespace, AppID, Key string
-	// Limit is 0 for a permit that an earlier leader has granted, which is counted at once.
-	Limit int32
-}
+// Permit is a share of a limit on what runs on all replicas of an app.
+type Permit = schedulerext.Permit
 
 // HoldFunc serves a permit. It calls granted once, and returns when ctx ends or it can count no more.
-type HoldFunc func(ctx context.Context, p Permit, granted func() error) error
+type HoldFunc = schedulerext.HoldFunc
 
 // RegisterPermits adds the service for permits to a server.
 func RegisterPermits(server grpc.ServiceRegistrar, hold HoldFunc) {
-	handler := func(_ any, call grpc.ServerStream) error {
-		var req schedulerv1.WatchJobsRequestInitial
-		if err := call.RecvMsg(&req); err != nil {
-			return err
-		}
-		p := Permit{Namespace: req.GetNamespace(), AppID: req.GetAppId()}
-		for _, limit := range req.GetConcurrencyLimits() {
-			p.Key, p.Limit = limit.GetName(), limit.GetMaxConcurrent()
-		}
-		return hold(call.Context(), p, func() error { return call.SendMsg(&emptypb.Empty{}) })
-	}
-	server.RegisterService(&grpc.ServiceDesc{
-		ServiceName: permitsService, Streams: []grpc.StreamDesc{{StreamName: "Hold", Handler: handler, ServerStreams: true}},
-	}, nil)
+	schedulerext.RegisterPermits(server, hold)
 }
 
 // Hold waits for a permit, which lasts until ctx ends. lost waits until that happens or the scheduler stops counting
 // it. Dapr's scheduler answers with the code Unimplemented.
 func Hold(ctx context.Context, conn grpc.ClientConnInterface, p Permit) (lost func(), err error) {
-	call, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/"+permitsService+"/Hold")
-	if err != nil {
-		return nil, err
-	}
-	_ = call.SendMsg(&schedulerv1.WatchJobsRequestInitial{ // RecvMsg has the error
-		Namespace: p.Namespace, AppId: p.AppID, ConcurrencyLimits: []*schedulerv1.ConcurrencyLimit{{Name: &p.Key, MaxConcurrent: p.Limit}},
-	})
-	return func() { _ = call.RecvMsg(&emptypb.Empty{}) }, call.RecvMsg(&emptypb.Empty{})
+	return schedulerext.HoldPermit(ctx, conn, p)
 }

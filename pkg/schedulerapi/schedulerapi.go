@@ -8,9 +8,8 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 const (
@@ -42,22 +41,11 @@ const (
 // LargeAnswers is the option that a client needs for large jobs and long lists.
 func LargeAnswers() grpc.CallOption { return grpc.MaxCallRecvMsgSize(math.MaxInt32) }
 
-// collapseField is our own field of the message Job, a bool. Protobuf carries unknown fields along, so it is
-// stored, listed and exported with the job. Dapr's scheduler ignores it.
-const collapseField = 10001
-
-// SetCollapse makes a job fire once for all the firings that it has missed.
-func SetCollapse(job *schedulerv1.Job) {
-	if !Collapses(job) {
-		m := job.ProtoReflect()
-		m.SetUnknown(protowire.AppendVarint(protowire.AppendTag(m.GetUnknown(), collapseField, protowire.VarintType), 1))
-	}
-}
+// SetCollapse makes a job fire once for all the firings that it has missed. Dapr's scheduler ignores that.
+func SetCollapse(job *schedulerv1.Job) { schedulerext.SetCollapse(job) }
 
 // Collapses reports whether SetCollapse was called for a job, also one from GetJob or ListJobs.
-func Collapses(job *schedulerv1.Job) bool {
-	return unknownfield.Find(job, collapseField, protowire.VarintType) != nil
-}
+func Collapses(job *schedulerv1.Job) bool { return schedulerext.Collapses(job) }
 
 // LeaderOnlyHeader in a call of WatchHosts asks for the leader alone, which spares calls and firings the way through
 // a follower. Without it, the answer has all replicas. Dapr's scheduler has no leader, and ignores it.
@@ -69,5 +57,5 @@ const LeaderOnlyHeader = "dapr-scheduler-leader-only"
 const (
 	TakesBackHeader = "dapr-scheduler-takes-back"
 
-	GivenBack schedulerv1.WatchJobsRequestResultStatus = 10001
+	GivenBack = schedulerext.GivenBack
 )

@@ -15,15 +15,17 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 type listedDemand struct {
-	demand.Server
-	apps []demand.App
+	schedulerext.DemandServer
+	apps []schedulerext.AppDemand
 }
 
-func (l listedDemand) List(context.Context, string) ([]demand.App, error) { return l.apps, nil }
+func (l listedDemand) List(context.Context, string) ([]schedulerext.AppDemand, error) {
+	return l.apps, nil
+}
 
 func TestSleepingAppsAreFaultsOnlyIfTheirWorkWaits(t *testing.T) {
 	template := func(id string) corev1.PodTemplateSpec {
@@ -37,7 +39,7 @@ func TestSleepingAppsAreFaultsOnlyIfTheirWorkWaits(t *testing.T) {
 		&appsv1.StatefulSet{ObjectMeta: meta("shop", "books"), Spec: appsv1.StatefulSetSpec{Replicas: new(int32), Template: template("books")}},
 	)
 	server := grpc.NewServer()
-	demand.RegisterAdmin(server, listedDemand{apps: []demand.App{
+	schedulerext.RegisterDemand(server, listedDemand{apps: []schedulerext.AppDemand{
 		{Namespace: "shop", AppID: "mail", NextDue: today.Add(3 * time.Hour)},
 		{Namespace: "shop", AppID: "books", Waiting: 2, Since: today.Add(-5 * time.Minute)},
 	}})

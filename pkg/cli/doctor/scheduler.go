@@ -10,7 +10,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/cli/installer"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 

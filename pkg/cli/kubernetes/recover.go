@@ -11,7 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
 
@@ -45,7 +46,7 @@ func (c *Client) promote(ctx context.Context, pod *corev1.Pod) error {
 		return err
 	}
 	defer stop()
-	switch answer := status.Convert(recovery.Promote(ctx, conn)); answer.Code() {
+	switch answer := status.Convert(schedulerext.Promote(ctx, conn)); answer.Code() {
 	case codes.OK:
 		return nil
 	case codes.Unimplemented:

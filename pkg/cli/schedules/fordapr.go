@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -39,7 +39,7 @@ func (s Scheduler) ExportForDapr(ctx context.Context, w io.Writer) (int, error) 
 		if reservedactor.InNamespace(r.Key.Namespace, r.Key.ActorType) {
 			continue
 		}
-		if workflow, _ := jobstart.Of(r.Job); workflow != nil {
+		if workflow, _ := schedulerext.WorkflowOf(r.Job); workflow != nil {
 			s.warn(fmt.Sprintf("Left out: the job %q in namespace %q starts the workflow %q, which Dapr's jobs cannot; start it from a job's handler",
 				Name(r.Key), r.Key.Namespace, workflow.Name))
 			continue

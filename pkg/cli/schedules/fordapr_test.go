@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -36,7 +36,7 @@ func TestExportForDaprKeepsWhatDaprHasWritten(t *testing.T) {
 		Key: schedulerapi.Key{Namespace: "default", ActorType: "dapr.internal.default.shop.workflow", ActorID: "a", Name: "timer-1"}, Job: &schedulerv1.Job{},
 	}
 	report := schedulerapi.Record{Key: schedulerapi.Key{Namespace: "default", AppID: "shop", Name: "nightly"}, Job: &schedulerv1.Job{}}
-	jobstart.Set(report.Job, jobstart.Workflow{Name: "report", Overlap: jobstart.Skip}.Encode())
+	schedulerext.SetWorkflow(report.Job, schedulerext.StartWorkflow{Name: "report", Overlap: schedulerext.OverlapSkip}.Encode())
 	later := timer
 	later.Key.ActorType, later.Key.ActorID = "dapr.internal.default.shop.delayed", "bus/carts"
 	var file bytes.Buffer

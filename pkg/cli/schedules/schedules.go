@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -109,7 +109,7 @@ type Job struct {
 	Next     *time.Time `json:"next"`
 	Attempts uint32     `json:"attempts"`
 	// StartWorkflow is left out for a job that calls its app.
-	StartWorkflow *jobstart.Workflow `json:"startWorkflow,omitempty"`
+	StartWorkflow *schedulerext.StartWorkflow `json:"startWorkflow,omitempty"`
 }
 
 func jobOf(r schedulerapi.Record) Job {
@@ -119,7 +119,7 @@ func jobOf(r schedulerapi.Record) Job {
 		}
 		return &t
 	}
-	workflow, _ := jobstart.Of(r.Job) // the scheduler has checked it
+	workflow, _ := schedulerext.WorkflowOf(r.Job) // the scheduler has checked it
 	return Job{
 		Namespace: r.Key.Namespace, Name: Name(r.Key), Begin: r.Begin, Expiration: optional(r.Expiration),
 		Schedule: r.Job.Schedule, DueTime: r.Job.DueTime, TTL: r.Job.Ttl, Repeats: r.Job.Repeats,

@@ -14,9 +14,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
@@ -40,8 +40,8 @@ func (l *local) openScheduler(ctx context.Context, server *grpc.Server) (stop fu
 	schedulerapi.RegisterAdmin(server, s.Admin())
 	schedulerapi.RegisterPermits(server, s.Hold)
 	recovery.Register(server, store, nil)
-	demand.Register(server, s.Demand())
-	demand.RegisterAdmin(server, s.Demand())
+	schedulerext.RegisterReports(server, s.Demand())
+	schedulerext.RegisterDemand(server, s.Demand())
 
 	ctx, cancel := context.WithCancel(ctx)
 	loading, failed := context.WithCancelCause(ctx)

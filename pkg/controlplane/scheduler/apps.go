@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 const (
@@ -41,13 +41,13 @@ type app struct {
 }
 
 type report struct {
-	demand.Report
+	schedulerext.Report
 	expires time.Time
 }
 
 // demand costs as much as the app has routes and sidecars, however many jobs it has.
-func (a *app) demand() demand.App {
-	d := demand.App{Namespace: a.namespace, AppID: a.id, Held: a.held, Since: a.heldSince}
+func (a *app) demand() schedulerext.AppDemand {
+	d := schedulerext.AppDemand{Namespace: a.namespace, AppID: a.id, Held: a.held, Since: a.heldSince}
 	for r := range a.routes {
 		d.Waiting += r.waiting()
 		d.Since = earlier(d.Since, r.oldest())
@@ -108,7 +108,7 @@ func (e *engine) assign(r *route, a *app) {
 }
 
 // setReport replaces the last report of a sidecar. Each of its holds must have a count.
-func (e *engine) setReport(r demand.Report, now time.Time) error {
+func (e *engine) setReport(r schedulerext.Report, now time.Time) error {
 	a := e.app(appKey{r.Namespace, r.AppID})
 	defer e.tidyApp(a)
 	old := a.reports[r.Sidecar]
@@ -133,7 +133,7 @@ func (e *engine) setReport(r demand.Report, now time.Time) error {
 		target.held += h.Count
 		target.notify()
 	}
-	a.reports[r.Sidecar] = &report{r, now.Add(demand.Lifetime)}
+	a.reports[r.Sidecar] = &report{r, now.Add(schedulerext.ReportLifetime)}
 	a.holding = holding
 	a.notify()
 	if old != nil {
@@ -190,7 +190,7 @@ func (e *engine) sweep() time.Time {
 // extend lets the report of a sidecar, if it has one, count as if it had just arrived.
 func (a *app) extend(sidecar string, now time.Time) {
 	if r := a.reports[sidecar]; r != nil {
-		r.expires = now.Add(demand.Lifetime)
+		r.expires = now.Add(schedulerext.ReportLifetime)
 	}
 }
 

@@ -7,11 +7,11 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
-	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// briefList answers a request with delayedevent.Brief for the reminders with a prefix. It decodes only those that it returns.
+// briefList answers a request with schedulerext.Brief for the reminders with a prefix. It decodes only those that it returns.
 func (e *engine) briefList(prefix string, limit int) *schedulerv1.ListJobsResponse {
 	answer := &schedulerv1.ListJobsResponse{}
 	var actor string // what the keys of the current actor begin with
@@ -32,7 +32,7 @@ func (e *engine) briefList(prefix string, limit int) *schedulerv1.ListJobsRespon
 			}
 			r.Job.Data = nil
 			named := &schedulerv1.NamedJob{Name: r.Key.Name, Metadata: metadataOf(r), Job: r.Job}
-			delayedevent.SetOmitted(named, omitted)
+			schedulerext.SetOmitted(named, omitted)
 			answer.Jobs, omitted = append(answer.Jobs, named), 0
 		}
 		first, omitted = first[:0], 0

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -89,7 +89,7 @@ func definitionOf(r schedulerapi.Record) (definition, error) {
 		appID: r.Key.AppID, concurrencyKey: r.ConcurrencyKey, schedule: job.GetSchedule(), collapse: schedulerapi.Collapses(job),
 		retries: schedulerapi.DefaultRetries, retryInterval: schedulerapi.DefaultRetryInterval.Microseconds(),
 	}
-	switch workflow, err := jobstart.Of(job); {
+	switch workflow, err := schedulerext.WorkflowOf(job); {
 	case err != nil:
 		return definition{}, err
 	case workflow != nil && r.Key.ActorType != "":
@@ -134,7 +134,7 @@ func (e *entry) record() (schedulerapi.Record, error) {
 	if d.collapse {
 		schedulerapi.SetCollapse(job)
 	}
-	jobstart.Set(job, d.workflow)
+	schedulerext.SetWorkflow(job, d.workflow)
 	if job.GetFailurePolicy().GetPolicy() == nil {
 		job.FailurePolicy = &commonv1.JobFailurePolicy{Policy: &commonv1.JobFailurePolicy_Constant{Constant: &commonv1.JobFailurePolicyConstant{
 			Interval: durationpb.New(schedulerapi.DefaultRetryInterval), MaxRetries: new(uint32(schedulerapi.DefaultRetries)),

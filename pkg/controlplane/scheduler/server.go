@@ -8,9 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
@@ -68,7 +67,7 @@ func (s *Scheduler) GetJob(ctx context.Context, req *schedulerv1.GetJobRequest) 
 		return nil, err
 	}
 	answer := &schedulerv1.GetJobResponse{Job: r.Job}
-	jobstamp.Set(answer, stamp)
+	schedulerext.SetStamp(answer, stamp)
 	return answer, nil
 }
 
@@ -81,11 +80,11 @@ func (e *engine) record(key schedulerapi.Key) (r schedulerapi.Record, stamp uint
 		return r, 0, status.Errorf(codes.NotFound, "job not found: %s", key.Name)
 	}
 	r, err = job.record()
-	return r, jobstamp.New(job.encoded), err
+	return r, schedulerext.NewStamp(job.encoded), err
 }
 
 // DeleteJob succeeds also if the job does not exist. A firing that a sidecar has already is not called back:
-// see package jobstamp.
+// see schedulerext.StampOf.
 func (s *Scheduler) DeleteJob(ctx context.Context, req *schedulerv1.DeleteJobRequest) (*schedulerv1.DeleteJobResponse, error) {
 	e, key, err := s.admit(ctx, req.GetName(), req.GetMetadata())
 	if err != nil {
@@ -118,7 +117,7 @@ func (s *Scheduler) ListJobs(ctx context.Context, req *schedulerv1.ListJobsReque
 	if err := s.guardAll(ctx, e, key, prefixOf(key)); err != nil {
 		return nil, err
 	}
-	if limit := delayedevent.Brief(req); limit > 0 && key.ActorType != "" {
+	if limit := schedulerext.Brief(req); limit > 0 && key.ActorType != "" {
 		return e.briefList(prefixOf(key), min(limit, schedulerapi.MaxPageJobs)), nil
 	}
 	answer, size := &schedulerv1.ListJobsResponse{}, 0
@@ -203,7 +202,7 @@ func (s *Scheduler) admit(ctx context.Context, name string, metadata *schedulerv
 		return nil, key, err
 	}
 	_, isJob := metadata.GetTarget().GetType().(*schedulerv1.JobTargetMetadata_Job)
-	if !isJob && key.ActorType == "" && !jobstart.Has(metadata.GetTarget()) {
+	if !isJob && key.ActorType == "" && !schedulerext.HasWorkflow(metadata.GetTarget()) {
 		return nil, key, status.Error(codes.InvalidArgument, "the target in the metadata must be a job, or an actor with a type")
 	}
 	e, err := s.serving(ctx)

@@ -15,7 +15,7 @@ const (
 	// New jobs stop when 1/jobReserve of that space is left.
 	jobReserve = 10
 	// The reminders of workflows stop when 1/workflowReserve is left, so that the instances of a full namespace can
-	// end. New instances stop at the quota, by demand.Answer.Full.
+	// end. New instances stop at the quota, by schedulerext.ReportAnswer.Full.
 	workflowReserve = 200
 	// Only those reminders may use the last 1/endReserve of all space, however many namespaces are full.
 	endReserve = 50
@@ -117,7 +117,7 @@ func (s *space) reserve(w *write, growth int64) error {
 	return nil
 }
 
-// full returns demand.Answer.Full. Unlike the other methods, it takes the name as it is.
+// full returns schedulerext.ReportAnswer.Full. Unlike the other methods, it takes the name as it is.
 func (s *space) full(namespace string) string {
 	namespace = schedulerapi.Escape(namespace)
 	if s.used(namespace)+smallJob > s.quota(namespace) {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -35,7 +35,7 @@ func (w *world) fill(key func(namespace, name string) schedulerapi.Key, namespac
 }
 
 func (w *world) whyFull(namespace string) string {
-	return w.report(demand.Report{Namespace: namespace, AppID: "shop", Sidecar: "one"}).Full
+	return w.report(schedulerext.Report{Namespace: namespace, AppID: "shop", Sidecar: "one"}).Full
 }
 
 func TestAFullNamespaceLeavesRoomForOthersAndForItsWorkflows(t *testing.T) {

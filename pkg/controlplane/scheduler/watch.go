@@ -11,10 +11,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -78,7 +76,7 @@ func (s *Scheduler) receive(e *engine, call schedulerv1.Scheduler_WatchJobsServe
 	if err != nil {
 		return err
 	}
-	stream := e.join(appKey{initial.GetNamespace(), initial.GetAppId()}, demand.SidecarOf(initial), routes)
+	stream := e.join(appKey{initial.GetNamespace(), initial.GetAppId()}, schedulerext.SidecarOf(initial), routes)
 	defer e.leave(stream)
 	go func() { ended <- e.send(stream, call) }()
 	for {
@@ -115,10 +113,10 @@ func (e *engine) send(s *stream, call schedulerv1.Scheduler_WatchJobsServer) err
 			continue
 		}
 		firing := &schedulerv1.WatchJobsResponse{Id: id, Name: r.Key.Name, Data: r.Job.GetData(), Metadata: metadataOf(r)}
-		jobstamp.Set(firing, jobstamp.New(job.encoded))
+		schedulerext.SetStamp(firing, schedulerext.NewStamp(job.encoded))
 		if workflow := job.definition().workflow; workflow != "" {
-			jobstart.Set(firing, workflow)
-			jobstart.SetPlanned(firing, job.planned.time())
+			schedulerext.SetWorkflow(firing, workflow)
+			schedulerext.SetPlanned(firing, job.planned.time())
 		}
 		if err := call.Send(firing); err != nil {
 			return err
@@ -139,7 +137,7 @@ func routesOf(initial *schedulerv1.WatchJobsRequestInitial) (map[string]map[stri
 	if accepts(schedulerv1.JobTargetType_JOB_TARGET_TYPE_JOB) {
 		routes[schedulerapi.Prefix(schedulerapi.Job, namespace, appID)] = nil
 	}
-	if slices.Contains(initial.GetAcceptJobTypes(), jobstart.JobType) {
+	if slices.Contains(initial.GetAcceptJobTypes(), schedulerext.WorkflowJobs) {
 		routes[schedulerapi.Prefix(schedulerapi.Job, namespace, appID)+workflowRoute] = nil
 	}
 	if !accepts(schedulerv1.JobTargetType_JOB_TARGET_TYPE_ACTOR_REMINDER) {

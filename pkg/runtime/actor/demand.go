@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 )
 
@@ -33,7 +33,7 @@ func (p askingPlacement) AwaitHost(ctx context.Context, hold *workload.Hold, act
 	if reservedactor.Is(actorType) {
 		return false, nil
 	}
-	return p.block.o.Work.Await(ctx, hold, wakeup.Target{ActorType: actorType}, func(ctx context.Context) bool {
+	return p.block.o.Work.Await(ctx, hold, schedulerext.WakeTarget{ActorType: actorType}, func(ctx context.Context) bool {
 		hosts, _ := p.Hosts(ctx, actorType) // without tables there are none
 		return len(hosts) > 0
 	})

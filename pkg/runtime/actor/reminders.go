@@ -17,8 +17,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -168,7 +168,7 @@ func (b *Block) fireReminder(ctx context.Context, firing *schedulerv1.WatchJobsR
 		return nil
 	}
 	reminder := &internalsv1.Reminder{ActorType: actor.Type, ActorId: actor.ID, Name: name, Data: firing.GetData()}
-	jobstamp.Set(reminder, jobstamp.Of(firing))
+	schedulerext.SetStamp(reminder, schedulerext.StampOf(firing))
 	err := b.fire(ctx, host.Call{Actor: actor, Reminder: reminder})
 	if errors.Is(err, host.ErrFull) {
 		b.log.Warn("a firing of a reminder waits for room", "actor", actor.String(), "name", name, "error", err)
@@ -193,7 +193,7 @@ const checkTimeout = 2 * time.Second
 // withdrawn reports whether a reminder was deleted or replaced while its firing was on its way or in the mailbox.
 // Any sidecar and the command line can have done that, so only the scheduler knows. In doubt, the firing is delivered.
 func (b *Block) withdrawn(ctx context.Context, r *internalsv1.Reminder) bool {
-	stamp := jobstamp.Of(r)
+	stamp := schedulerext.StampOf(r)
 	if stamp == 0 || b.o.Scheduler == nil {
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer"
 )
@@ -23,7 +23,7 @@ func (b *Block) reachOrWake(ctx context.Context, c callee, hold *workload.Hold, 
 		if err == nil || arrived || !again(err) {
 			return err
 		}
-		target := wakeup.Target{App: wakeup.App{Namespace: c.namespace, AppID: c.appID}}
+		target := schedulerext.WakeTarget{App: schedulerext.App{Namespace: c.namespace, AppID: c.appID}}
 		woken, asleep := b.o.Work.Await(ctx, hold, target, func(ctx context.Context) bool { return b.hasReplica(ctx, c) })
 		if asleep != nil {
 			return asleep

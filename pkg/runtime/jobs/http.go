@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/joboptions"
 )
@@ -115,20 +115,20 @@ func (b *Block) deleteByPrefix(w http.ResponseWriter, r *http.Request) error {
 
 // jobJSON is the JSON form of the message Job, with our additions.
 type jobJSON struct {
-	Name           string             `json:"name"`
-	Schedule       *string            `json:"schedule,omitempty"`
-	Repeats        *uint32            `json:"repeats,omitempty"`
-	DueTime        *string            `json:"dueTime,omitempty"`
-	TTL            *string            `json:"ttl,omitempty"`
-	Data           any                `json:"data,omitempty"`
-	FailurePolicy  json.RawMessage    `json:"failurePolicy,omitempty"`
-	CollapseMissed bool               `json:"collapseMissed,omitempty"`
-	StartWorkflow  *jobstart.Workflow `json:"startWorkflow,omitempty"`
+	Name           string                      `json:"name"`
+	Schedule       *string                     `json:"schedule,omitempty"`
+	Repeats        *uint32                     `json:"repeats,omitempty"`
+	DueTime        *string                     `json:"dueTime,omitempty"`
+	TTL            *string                     `json:"ttl,omitempty"`
+	Data           any                         `json:"data,omitempty"`
+	FailurePolicy  json.RawMessage             `json:"failurePolicy,omitempty"`
+	CollapseMissed bool                        `json:"collapseMissed,omitempty"`
+	StartWorkflow  *schedulerext.StartWorkflow `json:"startWorkflow,omitempty"`
 }
 
 func toJSON(job Job) jobJSON {
 	out := jobJSON{Name: job.GetName(), Schedule: job.Schedule, Repeats: job.Repeats, DueTime: job.DueTime, TTL: job.Ttl, CollapseMissed: job.CollapseMissed}
-	out.StartWorkflow, _ = jobstart.Of(job.Job) // the scheduler has checked it
+	out.StartWorkflow, _ = schedulerext.WorkflowOf(job.Job) // the scheduler has checked it
 	if data := job.GetData(); data != nil {
 		out.Data = map[string]any{"@type": data.GetTypeUrl(), "value": data.GetValue()} // for types that only the app knows
 		if exact := exactJSON(data); exact != nil {

@@ -12,7 +12,7 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"golang.org/x/time/rate"
 
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
@@ -196,8 +196,8 @@ func fromStored(name string, stored *schedulerv1.Job) Job {
 		Name: name, Schedule: stored.Schedule, Repeats: stored.Repeats, DueTime: stored.DueTime, Ttl: stored.Ttl,
 		Data: stored.GetData(), FailurePolicy: stored.GetFailurePolicy(),
 	}}
-	if workflow, _ := jobstart.Of(stored); workflow != nil {
-		jobstart.Set(job.Job, workflow.Encode())
+	if workflow, _ := schedulerext.WorkflowOf(stored); workflow != nil {
+		schedulerext.SetWorkflow(job.Job, workflow.Encode())
 	}
 	return job
 }

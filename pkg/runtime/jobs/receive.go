@@ -24,7 +24,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/join/sessiondelivery"
@@ -135,7 +135,7 @@ func (b *Block) confirm(ctx context.Context, firing *schedulerv1.WatchJobsRespon
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	job := &schedulerv1.GetJobRequest{Name: firing.GetName(), Metadata: b.o.Scheduler.JobMetadata()}
-	if stamp := jobstamp.Of(firing); stamp != 0 && b.o.Scheduler.Outdated(ctx, job, stamp) {
+	if stamp := schedulerext.StampOf(firing); stamp != 0 && b.o.Scheduler.Outdated(ctx, job, stamp) {
 		return errWithdrawn
 	}
 	return nil

@@ -17,8 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
@@ -35,13 +34,13 @@ const (
 )
 
 // scheduleWorkflow stores a job that starts a workflow.
-func (b *Block) scheduleWorkflow(ctx context.Context, req *schedulerv1.ScheduleJobRequest, w jobstart.Workflow) error {
+func (b *Block) scheduleWorkflow(ctx context.Context, req *schedulerv1.ScheduleJobRequest, w schedulerext.StartWorkflow) error {
 	switch {
 	case w.Overlap != "":
 	case isBlank(req.GetJob().GetSchedule()):
-		w.Overlap = jobstart.Start
+		w.Overlap = schedulerext.OverlapStart
 	default:
-		w.Overlap = jobstart.Skip
+		w.Overlap = schedulerext.OverlapSkip
 	}
 	if err := w.Validate(); err != nil {
 		return errMalformed("%w", err)
@@ -52,8 +51,8 @@ func (b *Block) scheduleWorkflow(ctx context.Context, req *schedulerv1.ScheduleJ
 	if err := b.o.Workflows.Check(); err != nil {
 		return b.errCannotStart(err.Error())
 	}
-	jobstart.Set(req.GetJob(), w.Encode())
-	req.Metadata.Target = jobstart.Target()
+	schedulerext.SetWorkflow(req.GetJob(), w.Encode())
+	req.Metadata.Target = schedulerext.WorkflowTarget()
 	err := b.o.Scheduler.Schedule(ctx, req)
 	if status.Code(err) == codes.InvalidArgument {
 		// Only a scheduler that does not know the target also refuses this request.
@@ -107,15 +106,15 @@ func (b *Block) startWorkflow(ctx context.Context, firing *schedulerv1.WatchJobs
 
 // startOf returns the start that a firing asks for. Its id is the job's name with the planned time of the firing.
 func startOf(firing *schedulerv1.WatchJobsResponse) (eventtarget.Start, error) {
-	w, err := jobstart.Of(firing)
+	w, err := schedulerext.WorkflowOf(firing)
 	if w == nil || err != nil {
 		// A sidecar of a later release may know the format.
 		return eventtarget.Start{}, fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, cmp.Or(err, errors.ErrUnsupported))
 	}
 	prefix := idPrefix(firing.GetName())
-	start := eventtarget.Start{Workflow: w.Name, InstanceID: prefix + "-" + jobstart.Planned(firing).Format("20060102T150405.999999Z")}
-	if w.Overlap == jobstart.Skip {
-		start.Series, start.Sender = prefix, jobstamp.Of(firing)
+	start := eventtarget.Start{Workflow: w.Name, InstanceID: prefix + "-" + schedulerext.Planned(firing).Format("20060102T150405.999999Z")}
+	if w.Overlap == schedulerext.OverlapSkip {
+		start.Series, start.Sender = prefix, schedulerext.StampOf(firing)
 	}
 	_, start.Input, err = workflowIn(firing.GetData())
 	return start, err

@@ -10,7 +10,7 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
@@ -116,7 +116,7 @@ func (b *Block) awaitDue(ctx context.Context, due time.Time) (waited bool, err e
 func (b *Block) withdrawn(ctx context.Context, firing *schedulerv1.WatchJobsResponse) bool {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	return b.o.Scheduler.Outdated(ctx, &schedulerv1.GetJobRequest{Name: firing.GetName(), Metadata: firing.GetMetadata()}, jobstamp.Of(firing))
+	return b.o.Scheduler.Outdated(ctx, &schedulerv1.GetJobRequest{Name: firing.GetName(), Metadata: firing.GetMetadata()}, schedulerext.StampOf(firing))
 }
 
 // publishDue checks the topic's name and scopes only if the publish has not.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstamp"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -58,7 +58,7 @@ func (c *Client) Get(ctx context.Context, req *schedulerv1.GetJobRequest) (job *
 	return job, err
 }
 
-// Outdated reports whether a job or reminder was deleted or replaced after it had a stamp of package jobstamp. If the
+// Outdated reports whether a job or reminder was deleted or replaced after it had a stamp of schedulerext.StampOf. If the
 // scheduler does not say so before ctx ends, it is false. Callers hold up an actor, so it does not wait at all
 // without a connection, or while an earlier caller's answer is overdue.
 func (c *Client) Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, stamp uint64) bool {
@@ -72,7 +72,7 @@ func (c *Client) Outdated(ctx context.Context, req *schedulerv1.GetJobRequest, s
 		var current uint64
 		err := c.call(context.WithoutCancel(ctx), func(ctx context.Context, s schedulerv1.SchedulerClient) error {
 			res, err := s.GetJob(ctx, req, schedulerapi.LargeAnswers())
-			current = jobstamp.Of(res)
+			current = schedulerext.StampOf(res)
 			return err
 		})
 		replaced := current != 0 && current != stamp

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 // restoreAttempts is how often AfterLoss tries for each connection to the scheduler.
@@ -53,8 +53,8 @@ func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.
 	if err != nil {
 		return err
 	}
-	app := recovery.App{Namespace: c.o.Namespace, AppID: c.o.AppID, Scope: string(s)}
-	state, err := recovery.Check(ctx, h.conn, app)
+	app := schedulerext.ScopedApp{Namespace: c.o.Namespace, AppID: c.o.AppID, Scope: string(s)}
+	state, err := schedulerext.CheckRecovery(ctx, h.conn, app)
 	if code := status.Code(err); code == codes.Unimplemented || code == codes.InvalidArgument {
 		return nil
 	}
@@ -75,5 +75,5 @@ func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.
 	if err := last.restore(ctx); err != nil {
 		return err
 	}
-	return recovery.Done(ctx, h.conn, app, state.Created)
+	return schedulerext.FinishRecovery(ctx, h.conn, app, state.Created)
 }

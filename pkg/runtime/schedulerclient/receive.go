@@ -11,9 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -124,7 +123,7 @@ func (c *Client) admit(firing *schedulerv1.WatchJobsResponse) *receiver {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.jobs
-	if jobstart.Has(firing) {
+	if schedulerext.HasWorkflow(firing) {
 		r = c.startsLocked(c.types)
 	}
 	if actor := firing.GetMetadata().GetTarget().GetActor(); actor.GetType() == c.delayedType() {
@@ -193,7 +192,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 
 	initial := &schedulerv1.WatchJobsRequestInitial{Namespace: c.o.Namespace, AppId: c.o.AppID}
 	if c.o.Sidecar != "" {
-		demand.Introduce(initial, c.o.Sidecar)
+		schedulerext.SetSidecar(initial, c.o.Sidecar)
 	}
 	for _, actorType := range o.types {
 		initial.ActorTypes = append(initial.ActorTypes, o.scope.add(actorType))
@@ -208,7 +207,7 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerv1.JobTargetType_JOB_TARGET_TYPE_ACTOR_REMINDER)
 	}
 	if o.starts {
-		initial.AcceptJobTypes = append(initial.AcceptJobTypes, jobstart.JobType)
+		initial.AcceptJobTypes = append(initial.AcceptJobTypes, schedulerext.WorkflowJobs)
 	}
 	call, err := h.api.WatchJobs(ctx, schedulerapi.LargeAnswers())
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
 	"github.com/hyperdapr/dapr/pkg/runtime/schedulerclient"
@@ -132,7 +132,7 @@ func (s *Sidecar) newTracker(name string) *workload.Tracker {
 		return nil
 	}
 	return workload.New(workload.Options{
-		App: wakeup.App{Namespace: s.o.Namespace, AppID: s.o.AppID}, Sidecar: name, Scheduler: s.scheduler,
+		App: schedulerext.App{Namespace: s.o.Namespace, AppID: s.o.AppID}, Sidecar: name, Scheduler: s.scheduler,
 		WakeOnCall: s.o.WakeOnCall, Holder: s.sessions.IsHolder(), WakeTimeout: s.o.WakeTimeout, Log: telemetry.Scope(s.base, "dapr.runtime.scheduler"),
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/scaling/workload"
@@ -110,7 +110,7 @@ func (b *Block) inOtherApp(ctx context.Context, appID string, operation func(con
 		woken := false
 		if b.hasNoHost(ctx, actorType) {
 			var err error
-			target := wakeup.Target{App: wakeup.App{AppID: appID}, Workflows: true}
+			target := schedulerext.WakeTarget{App: schedulerext.App{AppID: appID}, Workflows: true}
 			woken, err = b.o.Work.Await(ctx, &hold, target, func(ctx context.Context) bool { return !b.hasNoHost(ctx, actorType) })
 			if err != nil {
 				return err

@@ -20,9 +20,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/portforward"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )

@@ -20,7 +20,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedule"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -111,7 +111,7 @@ func (o *options) run(ctx context.Context, p *service.Process) error {
 		if err != nil {
 			return nil, fmt.Errorf("--scheduler-address %s: %w", address, err)
 		}
-		return remote{schedulerapi.NewAdminClient(conn), conn, recovery.App{Namespace: namespace, AppID: id.AppID}}, nil
+		return remote{schedulerapi.NewAdminClient(conn), conn, schedulerext.ScopedApp{Namespace: namespace, AppID: id.AppID}}, nil
 	}
 	r := &runner{folder: folder(o.folder), times: times, keep: o.keep, connect: connect, log: p.Log, metrics: newMetrics(p.Metrics)}
 	if err := r.prepare(); err != nil {
@@ -137,11 +137,11 @@ func (o *options) run(ctx context.Context, p *service.Process) error {
 type remote struct {
 	schedulerapi.Admin
 	conn *grpc.ClientConn
-	self recovery.App
+	self schedulerext.ScopedApp
 }
 
 func (r remote) Created(ctx context.Context) (time.Time, error) {
-	state, err := recovery.Check(ctx, r.conn, r.self)
+	state, err := schedulerext.CheckRecovery(ctx, r.conn, r.self)
 	return state.Created, err
 }
 

@@ -12,9 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/jobexport"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/security"
 )
 
@@ -77,11 +76,11 @@ func (r *router) isBackup(ctx context.Context) bool {
 // guardAdmin keeps apps from the admin calls, which the public port has only for replicas that forward them. The
 // backup may list jobs, and nothing else.
 func (r *router) guardAdmin(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	method, isAdmin := strings.CutPrefix(info.FullMethod, "/"+schedulerapi.AdminService+"/")
-	if !isAdmin && !strings.HasPrefix(info.FullMethod, "/"+demand.Service+"/") {
+	service := schedulerext.ServiceOf(info.FullMethod)
+	if service != schedulerext.AdminService && service != schedulerext.DemandService {
 		return handler(ctx, req)
 	}
-	permitted := r.fromReplica(ctx) || method == "List" && r.isBackup(ctx)
+	permitted := r.fromReplica(ctx) || info.FullMethod == schedulerext.AdminList.FullName() && r.isBackup(ctx)
 	if !permitted {
 		return nil, status.Error(codes.PermissionDenied, "the jobs of all apps are only on the scheduler's --admin-port, on its loopback")
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 )
 
 // importingVariable has the value that recovery.ImportingKey had when the container started. So only a scheduler that

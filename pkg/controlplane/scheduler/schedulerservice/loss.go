@@ -14,14 +14,14 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 )
 
 type configMap struct {
 	Data map[string]string `json:"data"`
 }
 
-// promote serves recovery.Promote.
+// promote serves schedulerext.Promote.
 func (r *replica) promote(ctx context.Context) error {
 	if !r.options.embed {
 		return status.Error(codes.FailedPrecondition, "it keeps the jobs in your own etcd")

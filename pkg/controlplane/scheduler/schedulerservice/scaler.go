@@ -7,8 +7,8 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/scaling/externalscaler"
 )
 
@@ -23,14 +23,14 @@ func (r *replica) serveScaler(ctx context.Context, l net.Listener) error {
 }
 
 // askLeader is an externalscaler.Source.
-func (r *replica) askLeader(ctx context.Context, q demand.Query) (demand.State, error) {
+func (r *replica) askLeader(ctx context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
 	route, err := r.router.find(ctx)
 	if err != nil {
-		return demand.State{}, err
+		return schedulerext.DemandState{}, err
 	}
 	if route.isLocal() {
 		return r.engine.Demand().Get(ctx, q)
 	}
-	state, err := demand.Get(onBehalf(ctx, route.leader), route.conn, q)
+	state, err := schedulerext.GetDemand(onBehalf(ctx, route.leader), route.conn, q)
 	return state, route.explain(err)
 }

@@ -13,7 +13,6 @@ import (
 	"io"
 	"net"
 	"strconv"
-	"strings"
 	"sync"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
@@ -27,9 +26,9 @@ import (
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdmember"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/internal/scaling/wakeup"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
 	"github.com/hyperdapr/dapr/pkg/system/freeport"
@@ -170,19 +169,19 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	schedulerapi.RegisterPermits(public, r.engine.Hold)
 	recovery.Register(public, r.store, r.router.authorize)
 	wakeup.Register(public, r.store, r.router.authorize, r.engine.Watched)
-	demand.Register(public, r.engine.Demand())
-	demand.RegisterAdmin(public, r.engine.Demand())
+	schedulerext.RegisterReports(public, r.engine.Demand())
+	schedulerext.RegisterDemand(public, r.engine.Demand())
 
 	toLeader := func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-		if strings.HasPrefix(info.FullMethod, "/"+recovery.ReplicaService+"/") {
+		if schedulerext.ServiceOf(info.FullMethod) == schedulerext.ReplicaService {
 			return handler(ctx, req)
 		}
 		return r.router.unary(ctx, req, info, handler)
 	}
 	admin = grpc.NewServer(append(scheduler.ServerOptions(), grpc.UnaryInterceptor(toLeader))...)
-	recovery.RegisterReplica(admin, r.promote)
+	schedulerext.RegisterReplica(admin, r.promote)
 	schedulerapi.RegisterAdmin(admin, r.engine.Admin())
-	demand.RegisterAdmin(admin, r.engine.Demand())
+	schedulerext.RegisterDemand(admin, r.engine.Demand())
 	return public, admin
 }
 

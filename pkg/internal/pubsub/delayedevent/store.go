@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 )
@@ -151,7 +152,7 @@ type listed struct {
 }
 
 // count includes the reminders that were omitted in favor of this one.
-func (l listed) count() int64 { return 1 + int64(number(l.NamedJob)) }
+func (l listed) count() int64 { return 1 + int64(schedulerext.Omitted(l.NamedJob)) }
 
 func count(jobs []listed) (n int64) {
 	for _, job := range jobs {
@@ -163,7 +164,7 @@ func count(jobs []listed) (n int64) {
 // list returns at least the first limit reminders of an actor, or of each for "", sorted by their time.
 func (s Store) list(ctx context.Context, id string, limit int) ([]listed, error) {
 	req := &schedulerv1.ListJobsRequest{Metadata: s.actor(id)}
-	setNumber(req, limit)
+	schedulerext.SetBrief(req, limit)
 	named, err := s.Scheduler.List(ctx, req)
 	jobs := make([]listed, len(named))
 	for i, job := range named {

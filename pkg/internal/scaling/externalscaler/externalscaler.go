@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 const service = "externalscaler.ExternalScaler"
@@ -31,8 +31,8 @@ const (
 	retryAfter = 250 * time.Millisecond
 )
 
-// A Source answers as demand.Get does. A server calls it concurrently.
-type Source func(ctx context.Context, q demand.Query) (demand.State, error)
+// A Source answers as schedulerext.GetDemand does. A server calls it concurrently.
+type Source func(ctx context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error)
 
 type scaler struct {
 	source  Source
@@ -103,12 +103,12 @@ func (s *scaler) isActive(ctx context.Context, ref *ScaledObjectRef) (*IsActiveR
 	return &IsActiveResponse{Result: state.Active}, err
 }
 
-func (s *scaler) ask(ctx context.Context, ref *ScaledObjectRef) (demand.State, error) {
+func (s *scaler) ask(ctx context.Context, ref *ScaledObjectRef) (schedulerext.DemandState, error) {
 	t, err := triggerOf(ref)
 	if err != nil {
-		return demand.State{}, err
+		return schedulerext.DemandState{}, err
 	}
-	return s.source(ctx, t.Query)
+	return s.source(ctx, t.DemandQuery)
 }
 
 // streamIsActive is silent while the demand is unknown, and ends without an error. Each error of a stream would double
@@ -135,7 +135,7 @@ func (s *scaler) streamIsActive(_ any, call grpc.ServerStream) error {
 		case <-ctx.Done():
 		}
 	}()
-	for q := t.Query; ctx.Err() == nil; {
+	for q := t.DemandQuery; ctx.Err() == nil; {
 		state, err := s.source(ctx, q)
 		if err != nil {
 			backoff.Sleep(ctx, retryAfter)

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/scaling/externalscaler"
 )
 
@@ -36,11 +36,13 @@ func trigger(appID, key, value string) *externalscaler.ScaledObjectRef {
 }
 
 func TestPolling(t *testing.T) {
-	states := map[demand.Query]demand.State{
+	states := map[schedulerext.DemandQuery]schedulerext.DemandState{
 		{Namespace: "sales", AppID: "busy", WakeBefore: 30 * time.Second}: {Work: 25, Active: true},
 		{Namespace: "sales", AppID: "due", WakeBefore: time.Hour}:         {Active: true},
 	}
-	client := serve(t, func(_ context.Context, q demand.Query) (demand.State, error) { return states[q], nil }, nil)
+	client := serve(t, func(_ context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
+		return states[q], nil
+	}, nil)
 	for _, tt := range []struct {
 		ref          *externalscaler.ScaledObjectRef
 		work, target int64
@@ -75,14 +77,14 @@ func TestPolling(t *testing.T) {
 func TestAStreamOutlastsALeaderAndEndsWithoutAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, stopped := time.Now(), make(chan struct{})
-		client := serve(t, func(_ context.Context, q demand.Query) (demand.State, error) {
+		client := serve(t, func(_ context.Context, q schedulerext.DemandQuery) (schedulerext.DemandState, error) {
 			if time.Since(began) < 5*time.Second {
-				return demand.State{}, status.Error(codes.Unavailable, "no leader")
+				return schedulerext.DemandState{}, status.Error(codes.Unavailable, "no leader")
 			}
 			if q.UntilActive {
 				time.Sleep(time.Until(began.Add(time.Minute)))
 			}
-			return demand.State{Active: time.Since(began) >= time.Minute}, nil
+			return schedulerext.DemandState{Active: time.Since(began) >= time.Minute}, nil
 		}, stopped)
 		_, err := client.IsActive(t.Context(), trigger("shop", "", ""))
 		require.Equal(t, codes.Unavailable, status.Code(err), "an unknown demand is not idle")

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/appid"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 
 // A trigger is what a ScaledObject asks for.
 type trigger struct {
-	demand.Query
+	schedulerext.DemandQuery
 	targetWork int64
 }
 
@@ -32,11 +32,11 @@ func triggerOf(ref *ScaledObjectRef) (trigger, error) {
 	}
 	metadata := ref.GetScalerMetadata()
 	id := metadata["appID"]
-	if !demand.IsName(ref.GetNamespace()) {
-		return refuse("the namespace of the ScaledObject must have 1 to %d bytes", demand.MaxName)
+	if !schedulerext.IsName(ref.GetNamespace()) {
+		return refuse("the namespace of the ScaledObject must have 1 to %d bytes", schedulerext.MaxName)
 	}
-	if !demand.IsName(id) {
-		return refuse("the trigger's metadata needs appID, with 1 to %d bytes: set it to the pod's dapr.io/app-id", demand.MaxName)
+	if !schedulerext.IsName(id) {
+		return refuse("the trigger's metadata needs appID, with 1 to %d bytes: set it to the pod's dapr.io/app-id", schedulerext.MaxName)
 	}
 	if err := appid.Check(id); err != nil {
 		return refuse("the trigger's appID %q %v", id, err)
@@ -49,5 +49,5 @@ func triggerOf(ref *ScaledObjectRef) (trigger, error) {
 	if err != nil || wakeBefore < 0 || wakeBefore > maxWakeBefore {
 		return refuse("the trigger's wakeBefore is %.40q: use a duration from 0s to 24h, such as %s", metadata["wakeBefore"], defaultWakeBefore)
 	}
-	return trigger{demand.Query{Namespace: ref.GetNamespace(), AppID: id, WakeBefore: wakeBefore}, targetWork}, nil
+	return trigger{schedulerext.DemandQuery{Namespace: ref.GetNamespace(), AppID: id, WakeBefore: wakeBefore}, targetWork}, nil
 }

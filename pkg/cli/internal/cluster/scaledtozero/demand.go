@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
 
@@ -50,14 +50,14 @@ func AddDemand(ctx context.Context, apps []App, namespace string, connect Schedu
 		return err
 	}
 	defer stop()
-	listed, err := demand.List(ctx, conn, namespace)
+	listed, err := schedulerext.ListDemand(ctx, conn, namespace)
 	if status.Code(err) == codes.Unimplemented {
 		return errors.New(`the scheduler is too old to report it: run "dapr upgrade -k"`)
 	}
 	if err != nil {
 		return fmt.Errorf("ask the scheduler: %s", status.Convert(err).Message())
 	}
-	known := make(map[name]demand.App, len(listed))
+	known := make(map[name]schedulerext.AppDemand, len(listed))
 	for _, d := range listed {
 		known[name{d.Namespace, d.AppID}] = d
 	}

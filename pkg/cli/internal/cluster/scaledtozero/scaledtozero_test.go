@@ -12,24 +12,24 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/hyperdapr/dapr/pkg/cli/internal/cluster/scaledtozero"
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 var now = time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 
 type listed struct {
-	demand.Server
-	apps []demand.App
+	schedulerext.DemandServer
+	apps []schedulerext.AppDemand
 }
 
-func (l listed) List(context.Context, string) ([]demand.App, error) { return l.apps, nil }
+func (l listed) List(context.Context, string) ([]schedulerext.AppDemand, error) { return l.apps, nil }
 
 // schedulerOf returns a scheduler that lists the apps. Without any, it is one of an earlier release.
-func schedulerOf(t *testing.T, apps ...demand.App) scaledtozero.Scheduler {
+func schedulerOf(t *testing.T, apps ...schedulerext.AppDemand) scaledtozero.Scheduler {
 	t.Helper()
 	server := grpc.NewServer()
 	if len(apps) > 0 {
-		demand.RegisterAdmin(server, listed{apps: apps})
+		schedulerext.RegisterDemand(server, listed{apps: apps})
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -46,7 +46,7 @@ func TestAddDemand(t *testing.T) {
 	require.ErrorContains(t, scaledtozero.AddDemand(t.Context(), apps, "", schedulerOf(t)), "too old")
 	assert.Nil(t, apps[0].Demand)
 
-	mail := demand.App{Namespace: "shop", AppID: "mail", Waiting: 2, Held: 3, Since: now, NextDue: now.Add(time.Hour), Watched: true}
+	mail := schedulerext.AppDemand{Namespace: "shop", AppID: "mail", Waiting: 2, Held: 3, Since: now, NextDue: now.Add(time.Hour), Watched: true}
 	require.NoError(t, scaledtozero.AddDemand(t.Context(), apps, "", schedulerOf(t, mail)))
 	assert.Equal(t, &scaledtozero.Demand{Due: 2, Held: 3, Since: now, NextDue: now.Add(time.Hour), Watched: true}, apps[0].Demand)
 	assert.Equal(t, &scaledtozero.Demand{}, apps[1].Demand)

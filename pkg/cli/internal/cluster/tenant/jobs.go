@@ -21,8 +21,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/optionalfield"
-	"github.com/hyperdapr/dapr/pkg/internal/jobstart"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -225,7 +225,7 @@ func (j jobs) listJobs(ctx context.Context, c sidecarapi.Client, app string, s *
 			Job: &schedulerv1.Job{Schedule: job.Schedule, DueTime: job.DueTime, Ttl: job.TTL, Repeats: job.Repeats},
 		}
 		if job.StartWorkflow != nil {
-			jobstart.Set(records[i].Job, job.StartWorkflow.Encode())
+			schedulerext.SetWorkflow(records[i].Job, job.StartWorkflow.Encode())
 		}
 	}
 	s.add(app, records)

@@ -11,8 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
-	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 const (
@@ -41,14 +40,14 @@ func (e *AsleepError) Error() string { return e.s.Message() }
 // GRPCStatus returns a status after which no sidecar repeats a call by itself.
 func (e *AsleepError) GRPCStatus() *status.Status { return e.s }
 
-func asleep(code codes.Code, app wakeup.App, format string, args ...any) error {
+func asleep(code codes.Code, app schedulerext.App, format string, args ...any) error {
 	return &AsleepError{status.Newf(code, "the app %s in the namespace %s is asleep, and %s", app.AppID, app.Namespace, fmt.Sprintf(format, args...))}
 }
 
 // Hold is the state of one call in Await. All attempts of the call share it, so that they share the time limit. Use the
 // zero value.
 type Hold struct {
-	app   wakeup.App
+	app   schedulerext.App
 	until time.Time
 }
 
@@ -60,7 +59,7 @@ func (h *Hold) Waited() bool { return !h.until.IsZero() }
 // returns false at once. An empty namespace is the sidecar's own. Any error is an *AsleepError.
 //
 // The calls of one target share their probes, so ready must depend only on the target.
-func (t *Tracker) Await(ctx context.Context, h *Hold, target wakeup.Target, ready func(context.Context) bool) (woken bool, err error) {
+func (t *Tracker) Await(ctx context.Context, h *Hold, target schedulerext.WakeTarget, ready func(context.Context) bool) (woken bool, err error) {
 	if t == nil || t.o.WakeTimeout <= 0 {
 		return false, nil
 	}
@@ -74,7 +73,7 @@ func (t *Tracker) Await(ctx context.Context, h *Hold, target wakeup.Target, read
 		if appID == "" {
 			return false, nil
 		}
-		*h = Hold{app: wakeup.App{Namespace: target.Namespace, AppID: appID}, until: time.Now().Add(t.o.WakeTimeout)}
+		*h = Hold{app: schedulerext.App{Namespace: target.Namespace, AppID: appID}, until: time.Now().Add(t.o.WakeTimeout)}
 	}
 	if !t.enter(h.app) {
 		return false, asleep(codes.ResourceExhausted, h.app, "this sidecar holds as many calls as it can, %d for at most %d apps: call again later", maxHeld, maxApps)
@@ -102,14 +101,14 @@ func (t *Tracker) Await(ctx context.Context, h *Hold, target wakeup.Target, read
 	}
 }
 
-// finding is an answer of wakeup.Find.
+// finding is an answer of schedulerext.FindWakeup.
 type finding struct {
 	appID string
 	at    time.Time
 }
 
 // find returns the app that a call of the target wakes. It returns "" if there is none, or the scheduler does not say.
-func (t *Tracker) find(ctx context.Context, key string, target wakeup.Target) string {
+func (t *Tracker) find(ctx context.Context, key string, target schedulerext.WakeTarget) string {
 	if known, ok := t.found.Get(target); ok && time.Since(known.(finding).at) < foundFor {
 		return known.(finding).appID
 	}
@@ -120,7 +119,7 @@ func (t *Tracker) find(ctx context.Context, key string, target wakeup.Target) st
 	appID, _, _ := t.shared.Do("find "+key, func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
 		defer cancel()
-		appID, _ := wakeup.Find(ctx, conn, t.o.App, target)
+		appID, _ := schedulerext.FindWakeup(ctx, conn, t.o.App, target)
 		t.found.Add(target, finding{appID, time.Now()})
 		return appID, nil
 	})
@@ -128,7 +127,7 @@ func (t *Tracker) find(ctx context.Context, key string, target wakeup.Target) st
 }
 
 // enter counts a held call, unless there are too many.
-func (t *Tracker) enter(app wakeup.App) bool {
+func (t *Tracker) enter(app schedulerext.App) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.allHeld >= maxHeld || !t.admit(app) {
@@ -139,7 +138,7 @@ func (t *Tracker) enter(app wakeup.App) bool {
 	return true
 }
 
-func (t *Tracker) leave(app wakeup.App) {
+func (t *Tracker) leave(app schedulerext.App) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.allHeld--
@@ -149,7 +148,7 @@ func (t *Tracker) leave(app wakeup.App) {
 }
 
 // admit reports whether there is room for a hold of an app. The first one is reported at once. The caller holds mu.
-func (t *Tracker) admit(app wakeup.App) bool {
+func (t *Tracker) admit(app schedulerext.App) bool {
 	if t.held[app] > 0 || time.Now().Before(t.missed[app]) {
 		return true
 	}
@@ -164,10 +163,10 @@ func (t *Tracker) admit(app wakeup.App) bool {
 // Missed says that a step of a workflow has found no replica of another app in this namespace. Its sender repeats the
 // step, and calls Missed each time. All such steps of one app count as one hold.
 func (t *Tracker) Missed(appID string) {
-	if t == nil || !demand.IsName(appID) { // the scheduler would refuse the whole report
+	if t == nil || !schedulerext.IsName(appID) { // the scheduler would refuse the whole report
 		return
 	}
-	app := wakeup.App{Namespace: t.o.App.Namespace, AppID: appID}
+	app := schedulerext.App{Namespace: t.o.App.Namespace, AppID: appID}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.admit(app) {
@@ -178,15 +177,15 @@ func (t *Tracker) Missed(appID string) {
 // forgetMissed removes what has expired. The caller holds mu.
 func (t *Tracker) forgetMissed() {
 	now := time.Now()
-	maps.DeleteFunc(t.missed, func(_ wakeup.App, until time.Time) bool { return !now.Before(until) })
+	maps.DeleteFunc(t.missed, func(_ schedulerext.App, until time.Time) bool { return !now.Before(until) })
 }
 
 // holds returns what waits for other apps, sorted.
-func (t *Tracker) holds() []demand.Hold {
-	steps := make(map[wakeup.App]int)
+func (t *Tracker) holds() []schedulerext.HeldWork {
+	steps := make(map[schedulerext.App]int)
 	for _, backlog := range t.backlogs {
 		for appID, n := range backlog() {
-			steps[wakeup.App{Namespace: t.o.App.Namespace, AppID: appID}] += n
+			steps[schedulerext.App{Namespace: t.o.App.Namespace, AppID: appID}] += n
 		}
 	}
 	t.mu.Lock()
@@ -198,15 +197,15 @@ func (t *Tracker) holds() []demand.Hold {
 		delete(steps, app)
 	}
 	for app, n := range steps {
-		if demand.IsName(app.AppID) && (counts[app] > 0 || len(counts) < maxApps) {
+		if schedulerext.IsName(app.AppID) && (counts[app] > 0 || len(counts) < maxApps) {
 			counts[app] += n
 		}
 	}
-	var all []demand.Hold
+	var all []schedulerext.HeldWork
 	for app, n := range counts {
-		all = append(all, demand.Hold{Namespace: app.Namespace, AppID: app.AppID, Count: n})
+		all = append(all, schedulerext.HeldWork{Namespace: app.Namespace, AppID: app.AppID, Count: n})
 	}
-	slices.SortFunc(all, func(a, b demand.Hold) int {
+	slices.SortFunc(all, func(a, b schedulerext.HeldWork) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.AppID, b.AppID))
 	})
 	return all

@@ -9,8 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
-	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 const (
@@ -59,7 +58,7 @@ func (t *Tracker) startOver() {
 	t.mu.Unlock()
 }
 
-func busy(r demand.Report) bool { return r.Queued+r.Running > 0 }
+func busy(r schedulerext.Report) bool { return r.Queued+r.Running > 0 }
 
 // report sends a sample if the scheduler needs it, or if always is set. It returns whether another sample must follow.
 // Without a scheduler that takes reports, none must, because a new connection starts Run again.
@@ -71,7 +70,7 @@ func (t *Tracker) report(ctx context.Context, always bool) (again bool) {
 	}
 	r := t.sample()
 	changed := r.Queued != t.last.Queued || r.Running != t.last.Running || !slices.Equal(r.Holds, t.last.Holds)
-	expiresSoon := busy(r) && time.Since(t.lastAt) >= demand.Lifetime/3
+	expiresSoon := busy(r) && time.Since(t.lastAt) >= schedulerext.ReportLifetime/3
 	if always || changed || expiresSoon || t.unsure {
 		t.send(ctx, conn, r)
 	}
@@ -79,7 +78,7 @@ func (t *Tracker) report(ctx context.Context, always bool) (again bool) {
 }
 
 // sample returns the current work.
-func (t *Tracker) sample() demand.Report {
+func (t *Tracker) sample() schedulerext.Report {
 	if t.touched.Swap(false) {
 		t.activeAt = time.Now()
 	}
@@ -98,15 +97,15 @@ func (t *Tracker) sample() demand.Report {
 	return r
 }
 
-func (t *Tracker) empty() demand.Report {
-	return demand.Report{Namespace: t.o.App.Namespace, AppID: t.o.App.AppID, Sidecar: t.o.Sidecar}
+func (t *Tracker) empty() schedulerext.Report {
+	return schedulerext.Report{Namespace: t.o.App.Namespace, AppID: t.o.App.AppID, Sidecar: t.o.Sidecar}
 }
 
 // send sends a report.
-func (t *Tracker) send(ctx context.Context, conn grpc.ClientConnInterface, r demand.Report) {
+func (t *Tracker) send(ctx context.Context, conn grpc.ClientConnInterface, r schedulerext.Report) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := demand.Send(ctx, conn, r)
+	answer, err := schedulerext.SendReport(ctx, conn, r)
 	t.setQuota(answer.Full)
 	t.unsure = err != nil
 	switch {
@@ -159,7 +158,7 @@ func (t *Tracker) announce(ctx context.Context) (again bool) {
 		return false
 	}
 	t.mu.Lock()
-	a := wakeup.Announcement{App: t.o.App, OnCall: t.o.WakeOnCall, ActorTypes: t.actorTypes}
+	a := schedulerext.Announcement{App: t.o.App, OnCall: t.o.WakeOnCall, ActorTypes: t.actorTypes}
 	known := t.announced
 	t.announced = true
 	t.mu.Unlock()
@@ -168,7 +167,7 @@ func (t *Tracker) announce(ctx context.Context) (again bool) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	err := wakeup.Announce(ctx, conn, a)
+	err := schedulerext.Announce(ctx, conn, a)
 	switch {
 	case err == nil:
 	case temporary(err) && status.Code(err) != codes.ResourceExhausted:

@@ -13,8 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"k8s.io/utils/lru"
 
-	"github.com/hyperdapr/dapr/pkg/internal/demand"
-	"github.com/hyperdapr/dapr/pkg/internal/wakeup"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 // Scheduler is the connection to the scheduler. *schedulerclient.Client implements it. The Tracker calls it from many
@@ -29,7 +28,7 @@ type Scheduler interface {
 // Options configure a Tracker. All fields are required.
 type Options struct {
 	// App is that of this sidecar.
-	App wakeup.App
+	App schedulerext.App
 	// Sidecar tells the replicas of the app apart. It is the name that the streams of Scheduler have.
 	Sidecar   string
 	Scheduler Scheduler
@@ -58,17 +57,17 @@ type Tracker struct {
 
 	// shared lets concurrent calls ask the scheduler, or probe an app, only once.
 	shared singleflight.Group
-	// found has the last answers of wakeup.Find, by target.
+	// found has the last answers of schedulerext.FindWakeup, by target.
 	found *lru.Cache
 	// quota is the last answer to a report. It is never nil.
 	quota atomic.Pointer[quota]
 
 	mu sync.Mutex
 	// held counts the calls that wait for each app, and allHeld is their sum.
-	held    map[wakeup.App]int
+	held    map[schedulerext.App]int
 	allHeld int
 	// missed has the apps for which workflow steps wait, with the time until which that is reported.
-	missed map[wakeup.App]time.Time
+	missed map[schedulerext.App]time.Time
 	// actorTypes are all that the app has had, sorted. announced says that the scheduler knows them.
 	actorTypes []string
 	announced  bool
@@ -76,7 +75,7 @@ type Tracker struct {
 	// The other fields belong to Run.
 
 	// last is the last report that the scheduler has answered, at lastAt. unsure says that it may have another one.
-	last   demand.Report
+	last   schedulerext.Report
 	lastAt time.Time
 	unsure bool
 	// activeAt is when a sample has last found touched set.
@@ -90,7 +89,7 @@ func New(o Options) *Tracker {
 	o.App.Namespace = cmp.Or(o.App.Namespace, "default")
 	t := &Tracker{
 		o: o, began: make(chan struct{}, 1), urgent: make(chan struct{}, 1), asked: make(chan struct{}, 1),
-		found: lru.New(maxApps), held: make(map[wakeup.App]int), missed: make(map[wakeup.App]time.Time),
+		found: lru.New(maxApps), held: make(map[schedulerext.App]int), missed: make(map[schedulerext.App]time.Time),
 	}
 	t.quota.Store(&quota{replaced: make(chan struct{})})
 	return t

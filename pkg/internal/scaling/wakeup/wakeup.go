@@ -15,12 +15,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/grpcjson"
-	"github.com/hyperdapr/dapr/pkg/internal/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
-
-const service = "dapr.scheduler.wakeup.v1.Wakeup"
 
 const (
 	// noteName ends the key of a namespace's note. It has the version of the format.
@@ -29,55 +27,12 @@ const (
 	maxNote = 256 << 10
 )
 
-// App names an app.
-type App struct {
-	Namespace string `json:"namespace"`
-	AppID     string `json:"appID"`
-}
-
-// Announcement is what a sidecar says about its own app.
-type Announcement struct {
-	App
-	// OnCall says that invocations and actor calls wake the app.
-	OnCall bool `json:"onCall"`
-	// ActorTypes replace those that the app has announced before, unless there are none: a sidecar that has just
-	// started does not know them yet.
-	ActorTypes []string `json:"actorTypes,omitempty"`
-}
-
-// Target is what a call is for. It has either an AppID or an ActorType.
-type Target struct {
-	App
-	ActorType string `json:"actorType,omitempty"`
-	// Workflows says that the call is for the app's workflows, which wake it without Announcement.OnCall.
-	Workflows bool `json:"workflows,omitempty"`
-}
-
-type question struct {
-	Caller App    `json:"caller"`
-	Target Target `json:"target"`
-}
-
-// Announce stores an announcement. The schedulers of Dapr and of earlier releases answer Unimplemented.
-func Announce(ctx context.Context, conn grpc.ClientConnInterface, a Announcement) error {
-	_, err := grpcjson.Call[struct{}](ctx, conn, service, "Announce", a)
-	return err
-}
-
-// Find returns the id of the app that a call of the target wakes, or "" if it wakes none.
-func Find(ctx context.Context, conn grpc.ClientConnInterface, caller App, t Target) (string, error) {
-	return grpcjson.Call[string](ctx, conn, service, "Find", question{caller, t})
-}
-
-// Register offers Announce and Find on a server. authorize says whether the caller may act as an app. watched says
+// Register offers schedulerext.WakeupService. authorize says whether the caller may act as an app. watched says
 // whether an autoscaler follows an app's demand, and must not block. No other app wakes, so the calls of a deleted app
 // fail at once, although its note stays.
 func Register(server grpc.ServiceRegistrar, notes recovery.Notes, authorize func(ctx context.Context, namespace, appID string) error, watched func(namespace, appID string) bool) {
 	h := &handlers{notes: notes, authorize: authorize, watched: watched}
-	server.RegisterService(&grpc.ServiceDesc{
-		ServiceName: service,
-		Methods:     []grpc.MethodDesc{grpcjson.Method(service, "Announce", h.announce), grpcjson.Method(service, "Find", h.find)},
-	}, nil)
+	schedulerext.Register(server, schedulerext.Unary(schedulerext.WakeupAnnounce, h.announce), schedulerext.Unary(schedulerext.WakeupFind, h.find))
 }
 
 type handlers struct {
@@ -111,7 +66,7 @@ func read(ctx context.Context, notes recovery.Notes, namespace string) (note, er
 }
 
 // admit returns an error unless the caller may act as the app.
-func (h *handlers) admit(ctx context.Context, app App) error {
+func (h *handlers) admit(ctx context.Context, app schedulerext.App) error {
 	if err := (schedulerapi.Key{Namespace: app.Namespace, AppID: app.AppID, Name: noteName}).Validate(); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -121,7 +76,7 @@ func (h *handlers) admit(ctx context.Context, app App) error {
 	return nil
 }
 
-func (h *handlers) announce(ctx context.Context, a Announcement) (none struct{}, _ error) {
+func (h *handlers) announce(ctx context.Context, a schedulerext.Announcement) (none struct{}, _ error) {
 	if err := h.admit(ctx, a.App); err != nil {
 		return none, err
 	}
@@ -145,7 +100,7 @@ func (h *handlers) announce(ctx context.Context, a Announcement) (none struct{},
 }
 
 // write stores the note of an app's namespace. If it is too large, the other apps that no autoscaler follows make room.
-func (h *handlers) write(ctx context.Context, app App, apps note) error {
+func (h *handlers) write(ctx context.Context, app schedulerext.App, apps note) error {
 	text, _ := json.Marshal(apps) // strings never fail
 	if len(text) > maxNote {
 		maps.DeleteFunc(apps, func(id string, _ []string) bool { return id != app.AppID && !h.watched(app.Namespace, id) })
@@ -161,7 +116,7 @@ func (h *handlers) write(ctx context.Context, app App, apps note) error {
 	return nil
 }
 
-func (h *handlers) find(ctx context.Context, q question) (string, error) {
+func (h *handlers) find(ctx context.Context, q schedulerext.WakeQuery) (string, error) {
 	if err := h.admit(ctx, q.Caller); err != nil {
 		return "", err
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
 type notes map[string]string
@@ -26,12 +28,15 @@ func (n notes) SetNote(_ context.Context, key, value string) error {
 func TestAnAppHasOneNoteOfLimitedSize(t *testing.T) {
 	stored, created := notes{}, time.Now()
 	h := handlers{notes: stored}
+	app := func(scope string) schedulerext.ScopedApp {
+		return schedulerext.ScopedApp{Namespace: "shop", AppID: "cart", Scope: scope}
+	}
 	report := func(scope string) error {
-		_, err := h.done(t.Context(), done{App{"shop", "cart", scope}, created})
+		_, err := h.done(t.Context(), schedulerext.Recovered{ScopedApp: app(scope), Created: created})
 		return err
 	}
 	recovered := func(scope string) bool {
-		state, err := h.check(t.Context(), App{"shop", "cart", scope})
+		state, err := h.check(t.Context(), app(scope))
 		require.NoError(t, err)
 		return state.Recovered
 	}

@@ -1,4 +1,4 @@
-package demand
+package schedulerext
 
 import (
 	"context"
@@ -8,17 +8,12 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/hyperdapr/dapr/pkg/internal/encoding/unknownfield"
-	"github.com/hyperdapr/dapr/pkg/internal/grpcjson"
 )
 
-const reportService = "dapr.scheduler.demand.v1.Reports"
-
 const (
-	// Lifetime is how long a report counts, unless its sidecar has a stream: see Introduce. A sidecar with work
+	// ReportLifetime is how long a report counts, unless its sidecar has a stream: see SetSidecar. A sidecar with work
 	// repeats its report several times within it, because a new leader has none.
-	Lifetime = 9 * time.Second
+	ReportLifetime = 9 * time.Second
 	// MaxHolds is the most holds in a report.
 	MaxHolds = 1000
 	// MaxName is the most bytes of a namespace, an app id or Report.Sidecar.
@@ -27,9 +22,6 @@ const (
 	maxCount = 100_000_000
 )
 
-// sidecarField is our own field of the message WatchJobsRequestInitial, a string. Other schedulers ignore it.
-const sidecarField = 10001
-
 // A Report is the work of one sidecar. It replaces the last one with the same Sidecar.
 type Report struct {
 	Namespace string `json:"namespace"`
@@ -37,20 +29,20 @@ type Report struct {
 	// Sidecar tells the sidecars of an app apart.
 	Sidecar string `json:"sidecar"`
 	// Queued waits for a free slot or a worker, and Running has one.
-	Queued  int    `json:"queued,omitempty"`
-	Running int    `json:"running,omitempty"`
-	Holds   []Hold `json:"holds,omitempty"`
+	Queued  int        `json:"queued,omitempty"`
+	Running int        `json:"running,omitempty"`
+	Holds   []HeldWork `json:"holds,omitempty"`
 }
 
-// A Hold counts the calls, activities and children that a sidecar keeps until another app has a replica.
-type Hold struct {
+// HeldWork counts the calls, activities and children that a sidecar keeps until another app has a replica.
+type HeldWork struct {
 	Namespace string `json:"namespace"`
 	AppID     string `json:"appID"`
 	Count     int    `json:"count"`
 }
 
-// Answer is the scheduler's answer to a Report, also to one without work.
-type Answer struct {
+// ReportAnswer is the scheduler's answer to a Report, also to one without work.
+type ReportAnswer struct {
 	// Full says why the namespace may start no new workflow instance, and what to do. It is empty if it may.
 	Full string `json:"full,omitempty"`
 }
@@ -78,29 +70,25 @@ func IsName(text string) bool { return text != "" && len(text) <= MaxName }
 
 func isCount(n int) bool { return n >= 0 && n <= maxCount }
 
-// Register offers Send on a server.
-func Register(server grpc.ServiceRegistrar, s Server) {
-	server.RegisterService(&grpc.ServiceDesc{
-		ServiceName: reportService,
-		Methods:     []grpc.MethodDesc{grpcjson.Method(reportService, "Send", s.Report)},
-	}, nil)
+// RegisterReports offers ReportsService on a server.
+func RegisterReports(server grpc.ServiceRegistrar, s DemandServer) {
+	Register(server, Unary(ReportsSend, s.Report))
 }
 
-// Send reports a sidecar's work. The schedulers of Dapr and of earlier releases answer Unimplemented.
-func Send(ctx context.Context, conn grpc.ClientConnInterface, r Report) (Answer, error) {
-	return grpcjson.Call[Answer](ctx, conn, reportService, "Send", r)
+// SendReport reports a sidecar's work.
+func SendReport(ctx context.Context, conn grpc.ClientConnInterface, r Report) (ReportAnswer, error) {
+	return Call[ReportAnswer](ctx, conn, ReportsSend, r)
 }
 
-// Introduce puts Report.Sidecar into the first message of a stream of WatchJobs. While that stream is open, the
-// sidecar's last report counts however old it is. A stream without the name makes its app App.Unreported.
-func Introduce(initial *schedulerv1.WatchJobsRequestInitial, sidecar string) {
-	m := initial.ProtoReflect()
-	m.SetUnknown(protowire.AppendString(protowire.AppendTag(m.GetUnknown(), sidecarField, protowire.BytesType), sidecar))
+// SetSidecar puts Report.Sidecar into the first message of a stream of WatchJobs. While that stream is open, the
+// sidecar's last report counts however old it is. A stream without the name makes its app AppDemand.Unreported.
+func SetSidecar(initial *schedulerv1.WatchJobsRequestInitial, sidecar string) {
+	sidecarField.add(initial, protowire.AppendString(nil, sidecar))
 }
 
-// SidecarOf returns the name that Introduce has put into a message, or "".
+// SidecarOf returns the name that SetSidecar has put into a message, or "".
 func SidecarOf(initial *schedulerv1.WatchJobsRequestInitial) string {
-	name, _ := protowire.ConsumeString(unknownfield.Find(initial, sidecarField, protowire.BytesType)) // empty without one
+	name, _ := protowire.ConsumeString(sidecarField.find(initial))
 	if !IsName(name) {
 		return ""
 	}

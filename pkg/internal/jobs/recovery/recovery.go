@@ -14,11 +14,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/internal/grpcjson"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
-
-const service = "dapr.scheduler.recovery.v1.Recovery"
 
 const (
 	// maxScopes is how many scopes of an app are remembered, and maxScope the most bytes of one.
@@ -44,45 +42,10 @@ type Notes interface {
 	SetNote(ctx context.Context, key, value string) error
 }
 
-// App names the workflows of an app in one state store.
-type App struct {
-	Namespace string `json:"namespace"`
-	AppID     string `json:"appID"`
-	// Scope is empty unless the app id is used with several stores.
-	Scope string `json:"scope,omitempty"`
-}
-
-// State is the answer of Check.
-type State struct {
-	// Created is the value of CreatedNote, or zero.
-	Created time.Time `json:"created,omitzero"`
-	// Recovered says that the app has called Done for this data.
-	Recovered bool `json:"recovered"`
-}
-
-type done struct {
-	App
-	Created time.Time `json:"created,omitzero"`
-}
-
-// Register offers Check and Done on a server. authorize says whether the caller may act as an app; it may be nil.
+// Register offers schedulerext.RecoveryService. authorize says whether the caller may act as an app; it may be nil.
 func Register(server grpc.ServiceRegistrar, notes Notes, authorize func(ctx context.Context, namespace, appID string) error) {
 	s := handlers{notes, authorize}
-	server.RegisterService(&grpc.ServiceDesc{
-		ServiceName: service,
-		Methods:     []grpc.MethodDesc{grpcjson.Method(service, "Check", s.check), grpcjson.Method(service, "Done", s.done)},
-	}, nil)
-}
-
-// Check asks whether an app must recover. The schedulers of Dapr and of earlier releases answer Unimplemented.
-func Check(ctx context.Context, conn grpc.ClientConnInterface, app App) (State, error) {
-	return grpcjson.Call[State](ctx, conn, service, "Check", app)
-}
-
-// Done reports that an app has recovered. created is that of Check, so the report does not count for newer data.
-func Done(ctx context.Context, conn grpc.ClientConnInterface, app App, created time.Time) error {
-	_, err := grpcjson.Call[struct{}](ctx, conn, service, "Done", done{app, created})
-	return err
+	schedulerext.Register(server, schedulerext.Unary(schedulerext.RecoveryCheck, s.check), schedulerext.Unary(schedulerext.RecoveryDone, s.done))
 }
 
 type handlers struct {
@@ -100,7 +63,7 @@ type appNote struct {
 }
 
 // read returns the note about an app and its key, if the caller may act as the app.
-func (h handlers) read(ctx context.Context, app App) (note appNote, _ string, _ error) {
+func (h handlers) read(ctx context.Context, app schedulerext.ScopedApp) (note appNote, _ string, _ error) {
 	key := schedulerapi.Key{Namespace: app.Namespace, AppID: app.AppID, Name: "recovered-v1"}
 	if err := key.Validate(); err != nil {
 		return note, "", status.Error(codes.InvalidArgument, err.Error())
@@ -121,22 +84,22 @@ func (h handlers) read(ctx context.Context, app App) (note appNote, _ string, _ 
 	return note, key.String(), nil
 }
 
-func (h handlers) check(ctx context.Context, app App) (State, error) {
+func (h handlers) check(ctx context.Context, app schedulerext.ScopedApp) (schedulerext.RecoveryState, error) {
 	note, _, err := h.read(ctx, app)
 	if err != nil {
-		return State{}, err
+		return schedulerext.RecoveryState{}, err
 	}
 	created, err := h.notes.Note(ctx, CreatedNote)
 	if err != nil {
-		return State{}, status.Error(codes.Unavailable, err.Error())
+		return schedulerext.RecoveryState{}, status.Error(codes.Unavailable, err.Error())
 	}
 	at, _ := time.Parse(time.RFC3339Nano, created) // zero without the note
-	return State{Created: at, Recovered: note.Created.Equal(at) && slices.Contains(note.Scopes, app.Scope)}, nil
+	return schedulerext.RecoveryState{Created: at, Recovered: note.Created.Equal(at) && slices.Contains(note.Scopes, app.Scope)}, nil
 }
 
 // done may forget a scope: the oldest one, or one that is reported at the same moment. That scope recovers once more.
-func (h handlers) done(ctx context.Context, req done) (struct{}, error) {
-	note, key, err := h.read(ctx, req.App)
+func (h handlers) done(ctx context.Context, req schedulerext.Recovered) (struct{}, error) {
+	note, key, err := h.read(ctx, req.ScopedApp)
 	if err != nil {
 		return struct{}{}, err
 	}

@@ -1,0 +1,13 @@
+package recovery
+
+// In Kubernetes, a ConfigMap outlives the volumes, and so shows that the data is newer than the installation.
+const (
+	// ConfigMap is its name, in the namespace of the control plane.
+	ConfigMap = "dapr-scheduler-data"
+	// CreatedKey has the CreatedNote that the leader saw last.
+	CreatedKey = "created"
+	// LostKey has the time at which that changed, until the operator removes it.
+	LostKey = "lost"
+	// ImportingKey is set while "dapr migrate" carries Dapr's jobs over.
+	ImportingKey = "importing"
+)
