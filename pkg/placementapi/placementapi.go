@@ -25,6 +25,8 @@ import (
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 )
 
 // The operations of orders. Lock, Update and Unlock are Dapr's.
@@ -45,9 +47,6 @@ const (
 // Heartbeat is the operation of a message that asks for a longer lease. Its version means
 // something only to the sidecar.
 const Heartbeat placementv1.HostOperation = 100
-
-// key names Hello and Terms in metadata. An incompatible extension needs another key.
-const key = "dapr-placement-leases-v1"
 
 // Hello is what a sidecar says about its past when it opens a stream.
 type Hello struct {
@@ -72,13 +71,13 @@ type Terms struct {
 // Metadata returns the metadata that carries v.
 func Metadata[T Hello | Terms](v T) metadata.MD {
 	text, _ := json.Marshal(v) // these types cannot fail
-	return metadata.Pairs(key, string(text))
+	return capability.Leases.Offer(string(text))
 }
 
 // Read returns the value in md, or nil if there is no readable one.
 func Read[T Hello | Terms](md metadata.MD) *T {
 	var v T
-	if values := md.Get(key); len(values) != 1 || json.Unmarshal([]byte(values[0]), &v) != nil {
+	if text, ok := capability.Leases.Value(md); !ok || json.Unmarshal([]byte(text), &v) != nil {
 		return nil
 	}
 	return &v

@@ -12,10 +12,9 @@ import (
 
 	operatorv1 "github.com/dapr/dapr/pkg/proto/operator/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 )
 
 // Operator reads the resources of a sidecar from the operator of a cluster. The
@@ -49,8 +48,8 @@ func (o *Operator) Load(ctx context.Context) (Loaded, error) {
 	errs := []error{configErr}
 	loaded := Loaded{Configuration: config}
 	add := func(kind string, documents [][]byte, err error) {
-		if status.Code(err) == codes.Unimplemented && kind != KindComponent {
-			return // an older operator
+		if capability.ResourceKinds.Missing(err) && kind != KindComponent {
+			return
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("ask the operator for resources of kind %s: %w", kind, err))
@@ -182,8 +181,8 @@ func follow[E any](ctx context.Context, changed func(*E), open func() (grpc.Serv
 				changed(event)
 			}
 		}
-		if status.Code(err) == codes.Unimplemented {
-			return // an older operator without updates for this kind
+		if capability.ResourceKinds.Missing(err) {
+			return
 		}
 		if !backoff.Sleep(ctx, backoff.Jitter(reconnectPause)) { // so that not all sidecars connect at once
 			return

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 )
 
 // Subscription delivers the messages of a topic to an app.
@@ -124,7 +124,7 @@ func misdirects(path string, value *yaml.Node, set map[string]bool) bool {
 
 // removeGuard removes the rule with which the operator keeps a Subscription with targets from older sidecars.
 func (s *Subscription) removeGuard() {
-	s.Spec.Routes.Rules = slices.DeleteFunc(s.Spec.Routes.Rules, func(r Rule) bool { return r.Match == reservedactor.TargetsGuard })
+	s.Spec.Routes.Rules = slices.DeleteFunc(s.Spec.Routes.Rules, func(r Rule) bool { return r.Match == capability.SubscriptionTargets.Match })
 }
 
 // subscriptionV1 is a Subscription of v1alpha1, which has only one route.

@@ -9,6 +9,7 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
@@ -49,13 +50,13 @@ func Collapses(job *schedulerv1.Job) bool { return schedulerext.Collapses(job) }
 
 // LeaderOnlyHeader in a call of WatchHosts asks for the leader alone, which spares calls and firings the way through
 // a follower. Without it, the answer has all replicas. Dapr's scheduler has no leader, and ignores it.
-const LeaderOnlyHeader = "dapr-scheduler-leader-only"
+const LeaderOnlyHeader = capability.LeaderOnlyKey
 
 // A scheduler whose answer to WatchJobs has the header TakesBackHeader knows the result GivenBack. It passes that firing to
 // another stream without counting a failure, and puts no more firings on this one. Dapr's scheduler takes a firing back
 // only when its stream ends.
 const (
-	TakesBackHeader = "dapr-scheduler-takes-back"
+	TakesBackHeader = capability.TakesBackKey
 
 	GivenBack = schedulerext.GivenBack
 )

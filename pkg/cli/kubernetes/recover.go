@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/printable"
 )
@@ -46,13 +46,13 @@ func (c *Client) promote(ctx context.Context, pod *corev1.Pod) error {
 		return err
 	}
 	defer stop()
-	switch answer := status.Convert(schedulerext.Promote(ctx, conn)); answer.Code() {
-	case codes.OK:
+	switch err := schedulerext.Promote(ctx, conn); {
+	case err == nil:
 		return nil
-	case codes.Unimplemented:
+	case capability.Recovery.Missing(err):
 		return errors.New(`its release cannot do this; follow "The embedded etcd" in docs/control-plane.md`)
 	default:
-		return errors.New(answer.Message())
+		return errors.New(status.Convert(err).Message())
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -76,6 +77,9 @@ func (c limited) Invoke(ctx context.Context, method string, request, answer any,
 
 // explain turns the error of a call into one for users.
 func explain(err error) error {
+	if capability.JobAdmin.Missing(err) {
+		return errors.New("this scheduler does not have the calls that the command needs; upgrade it")
+	}
 	switch s := status.Convert(err); s.Code() {
 	case codes.OK:
 		return nil
@@ -83,8 +87,6 @@ func explain(err error) error {
 		return context.Canceled
 	case codes.Unavailable, codes.DeadlineExceeded:
 		return fmt.Errorf(`the scheduler does not answer (%s); see "dapr status"`, s.Message())
-	case codes.Unimplemented:
-		return errors.New("this scheduler does not have the calls that the command needs; upgrade it")
 	default:
 		return errors.New(s.Message())
 	}

@@ -6,11 +6,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 )
 
-// guardTargets appends the rule reservedactor.TargetsGuard to a Subscription that has a rule with a target. It returns
-// other documents unchanged.
+// guardTargets appends the rule of capability.SubscriptionTargets to a Subscription that has a rule with a target. It
+// returns other documents unchanged.
 func guardTargets(document []byte) []byte {
 	var object map[string]any
 	if err := json.Unmarshal(document, &object); err != nil {
@@ -24,7 +24,7 @@ func guardTargets(document []byte) []byte {
 	if !hasTarget {
 		return document
 	}
-	rules = append(rules, map[string]any{"match": reservedactor.TargetsGuard, "path": "/"})
+	rules = append(rules, map[string]any{"match": capability.SubscriptionTargets.Match, "path": "/"})
 	_ = unstructured.SetNestedSlice(object, rules, "spec", "routes", "rules") // it has just been read from there
 	guarded, _ := json.Marshal(object)                                        // it has only what JSON had
 	return guarded

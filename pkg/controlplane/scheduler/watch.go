@@ -8,9 +8,9 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -45,7 +45,7 @@ func (s *Scheduler) WatchJobs(call schedulerv1.Scheduler_WatchJobsServer) error 
 	if err != nil {
 		return err
 	}
-	_ = grpc.SetHeader(call.Context(), metadata.Pairs(schedulerapi.TakesBackHeader, "true")) // the stream works without it
+	_ = grpc.SetHeader(call.Context(), capability.TakesBack.Offer("true")) // the stream works without it
 	// Recv and Send can block on a stuck peer until this function returns, so they have goroutines of their own.
 	ended := make(chan error, 2)
 	go func() { ended <- s.receive(e, call, ended) }()

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 	"github.com/hyperdapr/dapr/pkg/runtime/tracing"
 )
@@ -56,7 +56,7 @@ func (c *Client) CallActor(ctx context.Context, t Target, actor Actor, req *app.
 	var header metadata.MD
 	out := &unary{encoded: pooled(wire.ActorRequest(0, actor, req))}
 	err = callOnce(withTrace(ctx, req.Header), conn, internalsv1.ServiceInvocation_CallActor_FullMethodName, out, &in, grpc.Header(&header))
-	if c.direct && len(header[direct.ActorsHeader]) > 0 {
+	if c.direct && capability.DirectActors.Offered(header) {
 		conn.direct.EnableActors()
 	}
 	if err != nil {
@@ -89,7 +89,7 @@ func callOnce(ctx context.Context, conn *conn, method string, out, in any, optio
 	return err
 }
 
-var acceptsDirectActors = metadata.Pairs(direct.ActorsHeader, "1")
+var acceptsDirectActors = capability.DirectActors.Offer("1")
 
 func callActor(srv any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) { //nolint:revive // grpc.MethodHandler
 	var in unary

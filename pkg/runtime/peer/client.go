@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
@@ -139,7 +140,7 @@ func (c *Client) Invoke(ctx context.Context, t Target, req *app.Request) (*app.R
 	}
 	ctx, sent := app.TrackSending(ctx)
 	resp, err := c.stream(ctx, conn, req)
-	if status.Code(err) == codes.Unimplemented && req.Replayable() {
+	if capability.StreamedInvocation.Missing(err) && req.Replayable() {
 		resp, err = c.unary(ctx, conn, req)
 	}
 	if err != nil || resp.Body == nil {
@@ -190,7 +191,7 @@ func (c *Client) stream(ctx context.Context, conn *conn, req *app.Request) (*app
 		cancel()
 		return nil, err
 	}
-	if md, _ := stream.Header(); c.direct && len(md[direct.Header]) > 0 { // Header does not wait after the first message
+	if md, _ := stream.Header(); c.direct && capability.DirectCalls.Offered(md) { // Header does not wait after the first message
 		conn.direct.Enable()
 	}
 	if isComplete(req.Verb, resp) {

@@ -9,11 +9,10 @@ import (
 	internalsv1 "github.com/dapr/dapr/pkg/proto/internals/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
-	"github.com/hyperdapr/dapr/pkg/runtime/peer/direct"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 )
 
@@ -60,7 +59,7 @@ type server struct {
 	direct  bool
 }
 
-var acceptsDirect = metadata.Pairs(direct.Header, "1")
+var acceptsDirect = capability.DirectCalls.Offer("1")
 
 func callLocalStream(srv any, stream grpc.ServerStream) error {
 	if srv.(*server).direct {

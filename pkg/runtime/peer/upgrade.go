@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/peer/wire"
 )
@@ -91,7 +92,7 @@ func upgrade(ctx context.Context, conn *conn, req *app.Request) (*app.Response, 
 	stream, in, resp, err := handshake(open, conn, req)
 	if err != nil {
 		cancel()
-		if code := status.Code(err); code == codes.Unimplemented || code == codes.Unknown { // Dapr answers Unknown
+		if capability.Upgrades.Missing(err) {
 			if !req.Offers("websocket") {
 				return nil, errNoUpgrades
 			}

@@ -10,13 +10,11 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 )
 
 const (
@@ -62,7 +60,7 @@ func (c *Client) followHosts(ctx context.Context) {
 			answered = true
 			c.setHosts(ctx, &running, hosts)
 		})
-		if status.Code(err) == codes.Unimplemented {
+		if capability.HostWatch.Missing(err) {
 			c.setHosts(ctx, &running, c.o.Addresses)
 			<-ctx.Done()
 		}
@@ -97,7 +95,7 @@ func (c *Client) watchHosts(ctx context.Context, address string, set func([]stri
 		return err
 	}
 	defer conn.Close()
-	ctx = metadata.AppendToOutgoingContext(ctx, schedulerapi.LeaderOnlyHeader, "true")
+	ctx = metadata.AppendToOutgoingContext(ctx, capability.LeaderOnly.Key, "true")
 	stream, err := schedulerv1.NewSchedulerClient(conn).WatchHosts(ctx, &schedulerv1.WatchHostsRequest{})
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
@@ -55,7 +56,7 @@ func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.
 	}
 	app := schedulerext.ScopedApp{Namespace: c.o.Namespace, AppID: c.o.AppID, Scope: string(s)}
 	state, err := schedulerext.CheckRecovery(ctx, h.conn, app)
-	if code := status.Code(err); code == codes.Unimplemented || code == codes.InvalidArgument {
+	if capability.Recovery.Missing(err) || status.Code(err) == codes.InvalidArgument {
 		return nil
 	}
 	before := state.Created

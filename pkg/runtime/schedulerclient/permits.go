@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -44,11 +45,10 @@ func (c *Client) hold(ctx context.Context, p schedulerapi.Permit) (lost func(), 
 	for ctx.Err() == nil {
 		if h, err := c.pick(); err == nil {
 			lost, err = schedulerapi.Hold(ctx, h.conn, p)
-			switch status.Code(err) {
-			case codes.Unavailable, codes.Canceled:
-			case codes.Unimplemented:
+			switch code := status.Code(err); {
+			case capability.Permits.Missing(err):
 				return nil, errors.ErrUnsupported
-			default:
+			case code != codes.Unavailable && code != codes.Canceled:
 				return lost, err
 			}
 		}

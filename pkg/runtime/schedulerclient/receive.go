@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -275,7 +276,7 @@ func (s *stream) answer(id uint64, err error) {
 func (s *stream) giveBack(id uint64) {
 	s.refuse()
 	// The header has come before the firing, so this does not block. Sending after CloseSend would abort the stream.
-	if header, _ := s.call.Header(); !s.closed && len(header.Get(schedulerapi.TakesBackHeader)) > 0 {
+	if header, _ := s.call.Header(); !s.closed && capability.TakesBack.Offered(header) {
 		s.send(&schedulerv1.WatchJobsRequestResult{Id: id, Status: schedulerapi.GivenBack})
 	}
 }

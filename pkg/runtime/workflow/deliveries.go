@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/eventtarget"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/observe"
@@ -100,7 +101,7 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 	case code == codes.ResourceExhausted, code == codes.FailedPrecondition:
 		// Only this instance has the problem, so it must not hold up the events of others for ever.
 		return errors.New(status.Convert(cause).Message())
-	case code == codes.Unimplemented:
+	case capability.DeliveryKeys.Missing(cause):
 		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", eventtarget.ErrUnavailable)
 	}
 	return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -79,7 +79,7 @@ func (b *Block) host(ctx context.Context) {
 }
 
 func (b *Block) sweeperType() string {
-	return reservedactor.Type(b.o.Namespace, b.o.AppID, reservedactor.Sweeper)
+	return capability.Sweeping.ActorType(b.o.Namespace, b.o.AppID)
 }
 
 // allSweep implements engine.Options.AllSweep. A sidecar reports its types together, so counting the hosts is enough.

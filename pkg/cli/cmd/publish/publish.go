@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/sidecarapi"
 	"github.com/hyperdapr/dapr/pkg/cli/workflows"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/joinapi"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 )
@@ -156,7 +157,7 @@ func checkSidecar(cmd *cobra.Command, client sidecarapi.Client, event sidecarapi
 		return nil
 	}
 	l, err := client.DelayedTopics(cmd.Context(), event.Topic)
-	if err == nil && !l.CanDelay { // the Configuration may deny this route, and still allow publishing
+	if err == nil && !capability.DelayedEvents.Offered(l) { // the Configuration may deny this route, and still allow publishing
 		return errors.New("the app's sidecar is of a release without delayed events, and would publish at once: restart the app with this release")
 	}
 	return nil

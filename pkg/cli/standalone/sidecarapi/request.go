@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/internal/observability/introspection"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -124,13 +125,12 @@ var ErrNoRoute = errors.New("the sidecar does not have this route")
 
 // explain replaces a refusal whose fix is known.
 func (r request) explain(refusal *refusalError) error {
-	noRoute := refusal.status == http.StatusNotFound || refusal.status == http.StatusNotImplemented || refusal.status == http.StatusMethodNotAllowed
-	// These blocks answer with the same statuses about an instance, a topic or a broker.
+	// These blocks answer with the statuses of a missing route about an instance, a topic or a broker.
 	fromBlock := refusal.code == workflowapi.CodeNotFound || strings.HasPrefix(refusal.code, "ERR_PUBSUB_")
 	switch {
 	case refusal.status == http.StatusUnauthorized:
 		return errors.New("the sidecar wants its API token: set DAPR_API_TOKEN")
-	case r.group == "" || !noRoute || fromBlock:
+	case r.group == "" || !capability.OperatorRoutes.Missing(refusal.status) || fromBlock:
 		return refusal
 	}
 	return fmt.Errorf("%w: it is of an older version, or its API lists deny it (group %s)", ErrNoRoute, r.group)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
-	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 )
 
 // replicas are the schedulers that take part in the election for some time.
@@ -46,13 +46,14 @@ type server struct {
 // replica that has named no leader yet. The first keeps a sidecar that reaches only the leader from asking in a tight loop.
 const leaderStay, firstAnswerTimeout = time.Second, 3 * time.Second
 
-// WatchHosts names all replicas or, with schedulerapi.LeaderOnlyHeader, the leader, and then each change. It names
+// WatchHosts names all replicas or, with capability.LeaderOnly, the leader, and then each change. It names
 // none while there is no leader.
 //
 // A leader that is cut off or paused cannot name its successor. So it sends the sidecars that follow the leader on
 // to another replica, by ending the call. They keep using the hosts that they know meanwhile.
 func (s server) WatchHosts(_ *schedulerv1.WatchHostsRequest, call schedulerv1.Scheduler_WatchHostsServer) error {
-	leaderOnly := len(metadata.ValueFromIncomingContext(call.Context(), schedulerapi.LeaderOnlyHeader)) > 0
+	md, _ := metadata.FromIncomingContext(call.Context())
+	leaderOnly := capability.LeaderOnly.Offered(md)
 	var timeout <-chan time.Time
 	var sent []string
 	for {

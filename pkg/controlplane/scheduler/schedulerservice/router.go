@@ -13,13 +13,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/etcdstore"
 	"github.com/hyperdapr/dapr/pkg/controlplane/service"
 	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 	"github.com/hyperdapr/dapr/pkg/security"
@@ -201,8 +201,8 @@ func (r *router) stream(server any, call grpc.ServerStream, info *grpc.StreamSer
 			_ = leader.CloseSend()
 		}
 	}()
-	if header, _ := leader.Header(); len(header.Get(schedulerapi.TakesBackHeader)) > 0 { // RecvMsg has the error
-		_ = call.SetHeader(metadata.Pairs(schedulerapi.TakesBackHeader, "true")) // the stream works without it
+	if header, _ := leader.Header(); capability.TakesBack.Offered(header) { // RecvMsg has the error
+		_ = call.SetHeader(capability.TakesBack.Offer("true")) // the stream works without it
 	}
 	if err := pipe(leader.RecvMsg, call.SendMsg); !errors.Is(err, io.EOF) {
 		return route.explain(err)

@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/yamux"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 )
 
 // Session is the client's end of a session with one sidecar. It is safe for concurrent use.
@@ -94,12 +96,12 @@ func upgrade(conn net.Conn, in *bufio.Reader, token string) error {
 	if err != nil {
 		return err
 	}
-	switch resp.StatusCode {
-	case http.StatusSwitchingProtocols:
+	switch {
+	case resp.StatusCode == http.StatusSwitchingProtocols:
 		return nil
-	case http.StatusUnauthorized:
+	case resp.StatusCode == http.StatusUnauthorized:
 		return Errorf(CodeToken, "the sidecar refuses the API token")
-	case http.StatusNotFound, http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented:
+	case capability.Sessions.Missing(resp.StatusCode):
 		return Errorf(CodeNoRoute, "the sidecar does not accept sessions: it is too old, or its namespace had not opted in when its pod started")
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10)) // the status says enough

@@ -17,6 +17,8 @@ import (
 
 	placementv1 "github.com/dapr/dapr/pkg/proto/placement/v1"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 )
 
 const (
@@ -35,9 +37,6 @@ const (
 	// Found is that of a sidecar's message with a Finding.
 	Found placementv1.HostOperation = 101
 )
-
-// key names the offer in metadata. An incompatible addition needs another key.
-const key = "dapr-placement-reach-v1"
 
 // Parts is a set of the things that a host of actors must reach.
 type Parts uint8
@@ -64,15 +63,15 @@ func (p Parts) String() string {
 
 // Offer returns the metadata that offers the addition. A sidecar passes the parts for which it is set aside, so that a
 // new leader does not give it actors. Placement passes none.
-func Offer(aside Parts) metadata.MD { return metadata.Pairs(key, strconv.Itoa(int(aside))) }
+func Offer(aside Parts) metadata.MD { return capability.Reachability.Offer(strconv.Itoa(int(aside))) }
 
 // Offered returns the argument of Offer, and whether md has a readable offer.
 func Offered(md metadata.MD) (aside Parts, ok bool) {
-	values := md.Get(key)
-	if len(values) != 1 {
+	text, ok := capability.Reachability.Value(md)
+	if !ok {
 		return 0, false
 	}
-	n, err := strconv.ParseUint(values[0], 10, 8)
+	n, err := strconv.ParseUint(text, 10, 8)
 	if err != nil {
 		return 0, false
 	}

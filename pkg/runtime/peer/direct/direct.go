@@ -7,11 +7,13 @@
 // at a time and waits for the response. Requests with a streamed body use gRPC.
 package direct
 
+import "github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
+
 // Header is the gRPC header with which a sidecar says that it accepts direct connections.
-const Header = "dapr-direct"
+const Header = capability.DirectCallsKey
 
 // ActorsHeader is the gRPC header with which a sidecar says that it also accepts calls of actors on them.
-const ActorsHeader = "dapr-direct-actors"
+const ActorsHeader = capability.DirectActorsKey
 
 // preface has the version of the protocol. HTTP/2, and so gRPC, begins with other bytes.
 const preface = "DAPR/1\r\n"

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/quantity"
 )
@@ -51,7 +51,7 @@ func AddDemand(ctx context.Context, apps []App, namespace string, connect Schedu
 	}
 	defer stop()
 	listed, err := schedulerext.ListDemand(ctx, conn, namespace)
-	if status.Code(err) == codes.Unimplemented {
+	if capability.Demand.Missing(err) {
 		return errors.New(`the scheduler is too old to report it: run "dapr upgrade -k"`)
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/capability"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
@@ -113,7 +114,7 @@ func (t *Tracker) send(ctx context.Context, conn grpc.ClientConnInterface, r sch
 		t.last, t.lastAt = r, time.Now()
 	case !temporary(err):
 		t.refused = true
-		if status.Code(err) != codes.Unimplemented {
+		if !capability.Demand.Missing(err) {
 			t.o.Log.Warn("an autoscaler does not see this sidecar's work, because the scheduler has refused its report: " + status.Convert(err).Message())
 		}
 	}
@@ -175,7 +176,7 @@ func (t *Tracker) announce(ctx context.Context) (again bool) {
 		t.announced = false
 		t.mu.Unlock()
 		return true
-	case a.OnCall && status.Code(err) == codes.Unimplemented:
+	case a.OnCall && capability.Wakeup.Missing(err):
 		t.o.Log.Warn("calls do not wake this app, because its scheduler has no scaler: --wake-on-call needs the control plane of this release in a cluster")
 	case a.OnCall:
 		t.o.Log.Warn("calls may not wake this app: " + status.Convert(err).Message())
