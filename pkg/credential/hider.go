@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
 )
 
 // minLength is the size of the shortest value that is hidden, in bytes. Shorter ones are in every text.
@@ -32,9 +34,11 @@ func NewHider(settings, fromStore map[string]string) *Hider {
 	return &Hider{sync.OnceValue(func() *secrets {
 		var whole, passwords []string
 		for name, value := range settings {
-			if sensitive(name, value) {
+			_, stored := fromStore[name]
+			switch kind := kindOf(name, value); {
+			case kind == secretname.Single, kind == secretname.Ambiguous:
 				passwords = append(passwords, value)
-			} else if _, secret := fromStore[name]; secret {
+			case kind == secretname.Compound, stored:
 				whole = append(whole, value) // it may be a connection string, whose host must stay readable
 			}
 			whole = append(whole, within(value)...)
@@ -53,20 +57,21 @@ func NewHider(settings, fromStore map[string]string) *Hider {
 	})}
 }
 
-// sensitive reports whether a setting is a credential as a whole.
-func sensitive(name, value string) bool {
-	name = strings.ReplaceAll(strings.ToLower(name), "_", "")
+// kindOf is secretname.KindOf with the exceptions for the settings of components.
+func kindOf(name, value string) secretname.Kind {
+	lower := strings.ReplaceAll(strings.ToLower(name), "_", "")
 	endsWith := func(endings ...string) bool {
-		return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
+		return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(lower, ending) })
 	}
 	switch {
 	case strings.Contains(value, "PRIVATE KEY"):
-		return true
+		return secretname.Single
 	case value == "true", value == "false", endsWith("partitionkey", "orderingkey", "routingkey", "sentinelkey", "publickey"),
-		endsWith("clientkey"): // without a private key in it, it is the path of a file
-		return false
+		endsWith("clientkey"),        // without a private key in it, it is the path of a file
+		endsWith("connectionstring"): // it may have no credential, and within finds those that it has
+		return secretname.None
 	}
-	return endsWith("password", "passwd", "pwd", "passphrase", "secret", "token", "key", "jwt", "azurecertificate")
+	return secretname.KindOf(name)
 }
 
 // within returns the credentials in a connection string or a list of URLs.

@@ -27,6 +27,8 @@ func TestHiderText(t *testing.T) {
 		{"url", "amqp://shop:p%40ss@mq", "shop at mq: p@ss or p%40ss", "shop at mq: *** or ***"},
 		{"natsURL", "nats://a:one1@x,nats://a:two2@y", "one1 two2", "*** ***"},
 		{"connectionString", "host=db1 password='a b,c'", "db1 refuses a b,c", "db1 refuses ***"},
+		{"connectionString", "ApiKey=abc;Password=one two", "abc or one two", "*** or ***"},
+		{"Authorization", "Custom abcdef", "Custom refuses Custom abcdef", "Custom refuses ***"},
 		{"stored", "root:hunter2@tcp(db)/x", "wrong: hunter2", "wrong: ***"},
 		{"password", "postgres", "state.postgresql refuses postgres", "state.postgresql refuses ***"},
 		{"password", "1234", "port 51234 refuses 1234", "port 51234 refuses ***"},

@@ -5,13 +5,18 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
 )
 
 // forms find a secret by what surrounds it. It is their group. A text that was cut ends with an ellipsis.
 var forms = sync.OnceValue(func() []*regexp.Regexp {
 	const (
-		name   = `(?i)(?:pass(?:word|wd|phrase)|pwd|secret|token|signature|\bsig|(?:api|access|account|private|master|secret|encryption)[_-]?key)`
-		quoted = `\\"(?:[^\\]|\\[^"])*(?:\\"|…$)|"(?:[^"\\]|\\.)*(?:"|…$)|'(?:[^'\\]|\\.)*(?:'|…$)`
+		name   = `(?i)` + secretname.InText
+		equals = `(?: ?= ?|\\?": ?)`
+		quoted = `\\"(?:[^\\]|\\[^"])*(?:\\"|…$)|"(?:[^"\\]|\\.)*(?:"|…$)|'(?:` + secretname.InText + `='[^']*'|[^'\\]|\\.)*(?:'|…$)`
+		// A value goes on after what announces the next secret, which no later form would find without that.
+		announced = `(?:Bearer|Basic) |` + secretname.InText + equals + `(?:` + quoted + `)?`
 	)
 	return []*regexp.Regexp{
 		regexp.MustCompile(`://[^\s/:"]*:((?:[^\s"\d]|\d+[^\s"\d/])[^\s"]*|\d+)(?:@|…$)`), // digits and a slash are a port
@@ -19,9 +24,10 @@ var forms = sync.OnceValue(func() []*regexp.Regexp {
 		regexp.MustCompile(`\b(?:nats|tls)://([^\s/:"@]+)@`),
 		regexp.MustCompile(`\w:([^\s"]+)@(?:tcp|unix)\(`),     // MySQL
 		regexp.MustCompile(`invalid port \\?":([^"\\]*)\\?"`), // what net/url says of a password with a slash
-		regexp.MustCompile(name + `(?: ?= ?|\\?": ?)(` + quoted + `|\{[^}]*\}|[^\s;&"\\]+)`),
-		regexp.MustCompile(name + `:([^\s:]\S*)`), // a struct or a map of Go
+		regexp.MustCompile(name + equals + `(` + quoted + `|\{[^}]*\}|(?:` + announced + `|[^\s;&"\\])+)`),
+		regexp.MustCompile(name + `:((?:\[?(?:Bearer|Basic) )?[^\s:]\S*)`), // a struct or a map of Go
 		regexp.MustCompile(`\b(?:Bearer|Basic) ([\w.~+/=-]{16,})`),
+		regexp.MustCompile(`(?i)` + secretname.CompoundInText + equals + `(` + quoted + `)`), // only quotes show its end
 	}
 })
 

@@ -23,12 +23,18 @@ func TestMask(t *testing.T) {
 		`{"clientSecret": "a\"b","msg":"{\"password\":\"c d\"} no"}`: `{"clientSecret": ***,"msg":"{\"password\":***} no"}`,
 		`{Host:db Password:abc DB:0}`:                                `{Host:db Password:*** DB:0}`,
 		`Authorization: Bearer abcdefghijklmnop.q`:                   `Authorization: Bearer ***`,
+		`jwt=Bearer abcdefghijklmnop.q db_pass=a`:                    `jwt=*** db_pass=***`,
+		`signing_key=a,password="b c" user=x`:                        `signing_key=*** user=x`,
+		`jwt=a,header=Bearer abcdefghijklmnop.q`:                     `jwt=***`,
+		`jwt='host=db password='a b''`:                               `jwt=***`,
+		`jwt= password="a b"`:                                        `jwt= ***`,
+		`{"cookie": "a=b; c=d"}`:                                     `{"cookie": ***}`,
 	} {
 		assert.Equal(t, want, credential.Mask(text))
 	}
 	for _, text := range []string{
 		`Get "http://localhost:3500/users/a@example.com": EOF`, `read the secret: not found`, `secretStore=vault key=cart`,
-		`password authentication failed for user "shop"`, `invalid token: expired`,
+		`password authentication failed for user "shop"`, `invalid token: expired`, `max_tokens=100`,
 	} {
 		assert.Equal(t, text, credential.Mask(text))
 	}

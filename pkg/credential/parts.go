@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
 )
 
 const (
@@ -115,7 +117,7 @@ type syntax struct{ nextURL, inURL, portAndPath, inDSN, inPairs *regexp.Regexp }
 
 var connectionStrings = sync.OnceValue(func() syntax {
 	const (
-		name     = `(?i)(?:pass(?:word|wd|phrase)|pwd|secret|token|(?:access|account)key)\s*=\s*`
+		name     = `(?i)` + secretname.InText + `\s*=\s*`
 		nextPair = `;\s*\w[\w ]*=|[&,\s]\s*\w+\s*=|;?\s*$`
 	)
 	return syntax{
@@ -123,7 +125,7 @@ var connectionStrings = sync.OnceValue(func() syntax {
 		inURL:       regexp.MustCompile(`(?s)://[^/:\[]*:(.+)@`),
 		portAndPath: regexp.MustCompile(`^(?i:https?)://[^/:]*:\d+[/?]|://[^/:]*:\d+/[^@]*\?`),
 		inDSN:       regexp.MustCompile(`^[^\s:/=]*:(.+)@(?:\w+\(|[\w.:-]*/)`),
-		inPairs:     regexp.MustCompile(name + `(?:'((?:[^'\\]|\\.|'')*)'|"((?:[^"]|"")*)"|\{((?:[^}]|\}\})*)\}|(.*?))(?:` + nextPair + `)`),
+		inPairs:     regexp.MustCompile(name + `(?:'((?:[^'\\]|\\.|'')*)'|"((?:[^"]|"")*)"|\{((?:[^}]|\}\})*)\}|(.*?))(` + nextPair + `)`),
 	}
 })
 
@@ -131,8 +133,14 @@ var connectionStrings = sync.OnceValue(func() syntax {
 // they lack the quotes or escapes that the driver demands.
 func passwordsIn(value string) (found []string) {
 	s := connectionStrings()
-	for _, match := range s.inPairs.FindAllStringSubmatch(value, -1) {
-		found = append(found, strings.Join(match[1:], "")) // only one of the groups is set
+	for rest := value; ; {
+		at := s.inPairs.FindStringSubmatchIndex(rest)
+		if at == nil {
+			break
+		}
+		group := 2 + slices.IndexFunc(at[2:], func(i int) bool { return i >= 0 }) // only one form of the value is set
+		found = append(found, rest[at[group]:at[group+1]])
+		rest = rest[at[len(at)-2]:] // the name of the next pair may be that of a password too
 	}
 	if !strings.Contains(value, "://") {
 		if match := s.inDSN.FindStringSubmatch(value); match != nil {

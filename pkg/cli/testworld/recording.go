@@ -94,9 +94,8 @@ func (r *resources) record(app *runner.RunOptions, one resource.Resource, folder
 // variables, in .env files, which many apps load themselves, and in local secret stores.
 func (r *resources) hideSecretsOf(app *runner.RunOptions, folder *recording.Folder) {
 	for _, entry := range slices.Concat(app.Env, app.Isolation.Env) {
-		if name, value, _ := strings.Cut(entry, "="); name != "DESKTOP_SESSION" && name != "GDMSESSION" { // those name a desktop
-			folder.Hide(name, value, false)
-		}
+		name, value, _ := strings.Cut(entry, "=")
+		folder.Hide(name, value, false)
 	}
 	for _, dir := range []string{app.Dir, "."} {
 		redact.EachVariable(dir, func(name, value string) { folder.Hide(name, value, false) })

@@ -39,8 +39,8 @@ type Folder struct {
 type entry struct {
 	file
 	path string
-	// lines are those of the request.
-	lines []string
+	// lines are those of the normal request, and literal those of the canonical one.
+	lines, literal []string
 }
 
 // Open reads a folder. To record, it creates the folder if that is missing. The error names every damaged file.
@@ -91,7 +91,7 @@ func (f *Folder) read(path string) (size int, _ error) {
 	}
 	content, err := parse(text)
 	if err == nil {
-		f.entries[content.Name] = append(f.entries[content.Name], &entry{content, path, linesOf(normal(content.Request))})
+		f.entries[content.Name] = append(f.entries[content.Name], &entry{content, path, linesOf(normal(content.Request)), linesOf(canonical(content.Request))})
 	}
 	return len(text), err
 }
@@ -109,14 +109,24 @@ func (f *Folder) Hide(name, value string, always bool) {
 	}
 }
 
-// find returns the file for a request, or nil. Of several, the one that leaves the least to wildcards applies.
-func (f *Folder) find(name string, lines []string) (best *entry) {
+// find returns the file for a request with its normal lines, or nil. A file that matches as it is written comes first: the
+// release that wrote it may have known fewer names of credentials, and so have told requests apart by their values.
+func (f *Folder) find(name string, q mockapi.Question, lines []string) *entry {
+	if e := bestMatch(f.entries[name], linesOf(canonical(q)), func(e *entry) []string { return e.literal }); e != nil {
+		return e
+	}
+	return bestMatch(f.entries[name], lines, func(e *entry) []string { return e.lines })
+}
+
+// bestMatch returns the entry whose pattern matches the lines, or nil. Of several, the one that leaves the least to
+// wildcards applies.
+func bestMatch(entries []*entry, lines []string, pattern func(*entry) []string) (best *entry) {
 	most := -1
-	for _, e := range f.entries[name] {
-		if !slices.EqualFunc(e.lines, lines, matchesLine) {
+	for _, e := range entries {
+		if !slices.EqualFunc(pattern(e), lines, matchesLine) {
 			continue
 		}
-		if n := len(strings.ReplaceAll(strings.Join(e.lines, ""), wildcard, "")); n > most {
+		if n := len(strings.ReplaceAll(strings.Join(pattern(e), ""), wildcard, "")); n > most {
 			best, most = e, n
 		}
 	}
@@ -172,7 +182,7 @@ func (s *Session) Record(name string, x mockapi.Exchange) error {
 // that was not recorded shows its difference from the nearest one, in lines that are safe to print.
 func (s *Session) Replay(name string, q mockapi.Question) (mockapi.Response, error) {
 	f, lines := s.folder, linesOf(normal(q))
-	e := f.find(name, lines)
+	e := f.find(name, q, lines)
 	if e == nil {
 		return mockapi.Response{}, f.notRecorded(name, q, lines)
 	}

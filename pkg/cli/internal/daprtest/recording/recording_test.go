@@ -126,6 +126,35 @@ func TestEditedFileOfVersionOne(t *testing.T) {
 	require.ErrorContains(t, err, "a.yaml:\n- temperature: 0.5\n+ temperature: 1")
 }
 
+// Earlier releases saved the values of names such as signing_key, and told requests apart by them.
+func TestFilesWithValuesThatAreHiddenNow(t *testing.T) {
+	const form = "version: 1\nname: api\nrequest: {verb: GET, query: 'api_key={{any}}&signing_key=%[1]s'}\nresponses: [{status: 200, body: %[1]s}]"
+	path := withFile(t, fmt.Sprintf(form, "first"))
+	require.NoError(t, os.WriteFile(filepath.Join(path, "api", "b.yaml"), fmt.Appendf(nil, form, "second"), 0o600))
+	s := open(t, path, false).Session("")
+	var all []mockapi.Exchange
+	for _, value := range []string{"second", "first"} {
+		q := mockapi.Question{Verb: "GET", Query: "signing_key=" + value + "&api_key=other"}
+		got, err := s.Replay("api", q)
+		require.NoError(t, err)
+		assert.Equal(t, value, got.Body)
+		all = append(all, mockapi.Exchange{Question: q, Response: got})
+	}
+	assert.Contains(t, record(t, path, true, all...), "0 new, 0 changed and 2 unchanged")
+}
+
+func TestWorkingDirectoryIsNoPassword(t *testing.T) {
+	path := t.TempDir()
+	f := open(t, path, true)
+	f.Hide("PWD", "/home/ann/shop", false)
+	f.Hide("DB_PWD", "SECRET-variable", false)
+	require.NoError(t, f.Session("").Record("api", get("a", 200, `{"pwd":"/home/ann/shop","a":"SECRET-variable","b":"Server=db;PWD=SECRET"}`)))
+	_, err := f.Save(true)
+	require.NoError(t, err)
+	assert.Contains(t, contents(t, path), "/home/ann/shop")
+	assert.NotContains(t, contents(t, path), "SECRET")
+}
+
 func TestDamagedFiles(t *testing.T) {
 	const head = "version: 1\nname: api\nrequest: {verb: GET}\n"
 	for text, want := range map[string]string{

@@ -20,8 +20,15 @@ const (
 	maxCompared, maxShown, maxWidth = 1000, 20, 160
 )
 
-// normal returns a copy of a request without what differs between runs, and without the credentials that have a name.
+// normal is canonical without the credentials and generated ids that have a name.
 func normal(q mockapi.Question) mockapi.Question {
+	q = canonical(q)
+	eachText(&q, func(_ string, text *string) { *text = hideNamed(*text, field.differsBetweenRuns) })
+	return q
+}
+
+// canonical returns a copy of a request without the headers, orders, boundaries and ids of tool calls that differ between runs.
+func canonical(q mockapi.Question) mockapi.Question {
 	if _, params, err := mime.ParseMediaType(q.Header.Get("Content-Type")); err == nil && params["boundary"] != "" {
 		q.Body = strings.ReplaceAll(q.Body, "--"+params["boundary"], "--boundary")
 	}
@@ -55,7 +62,6 @@ func normal(q mockapi.Question) mockapi.Question {
 		renumber(&m.ToolCallID)
 	}
 	slices.SortStableFunc(q.Tools, func(a, b mockapi.Tool) int { return strings.Compare(a.Name, b.Name) })
-	eachText(&q, func(_ string, text *string) { *text = hideNamed(*text, field.differsBetweenRuns) })
 	return q
 }
 

@@ -69,7 +69,7 @@ func (f *Folder) collect() map[*entry]map[string][]response {
 			q := normal(c.Question)
 			eachText(&q, func(_ string, text *string) { *text = hider.Replace(*text) })
 			lines := linesOf(normal(q))
-			e := f.find(c.name, lines)
+			e := f.find(c.name, c.Question, lines)
 			if e == nil {
 				path := filepath.Join(f.path, pathOf(c.name, q, lines))
 				if added[path] == nil {

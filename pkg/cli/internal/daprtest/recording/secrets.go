@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/url"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/internal/monitoring/redact"
 	"github.com/hyperdapr/dapr/pkg/internal/daprtest/mockapi"
 	"github.com/hyperdapr/dapr/pkg/internal/encoding/canonicaljson"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
 )
 
 // wildcard takes the place of a credential. In a recorded request, it matches any text within a line.
@@ -29,8 +31,8 @@ const (
 )
 
 type patterns struct {
-	// setting, field, ambiguous, cursor and id match the result of plain.
-	setting, field, ambiguous, cursor, id *regexp.Regexp
+	// ambiguous, cursor and id match the result of secretname.Plain.
+	ambiguous, cursor, id *regexp.Regexp
 	// word and fileName match values that are usually data.
 	word, fileName *regexp.Regexp
 	// query and named have a name and a value as their groups.
@@ -43,10 +45,7 @@ type patterns struct {
 }
 
 var compiled = sync.OnceValue(func() patterns {
-	const always = `password|passwd|passphrase|secret|token|jwt|credentials?|authorization|cookie`
 	return patterns{
-		setting:   regexp.MustCompile(`(` + always + `|key|auth|signature|^sig|session|sessionid)$`),
-		field:     regexp.MustCompile(`(` + always + `|(api|access|account|private|secret|subscription)key)$`),
 		ambiguous: regexp.MustCompile(`^(|from|to|in|out|input|output|base|quote|buy|sell|stop|eos|bos|pad)token$`),
 		cursor:    regexp.MustCompile(`(page|pagination|next|prev|previous|continuation|resumption|cursor|sync)token$|(idempotency|partition|public|routing)key$`),
 		id:        regexp.MustCompile(`((request|trace|span|correlation)id|traceparent|idempotencykey|nonce)$`),
@@ -69,21 +68,19 @@ var compiled = sync.OnceValue(func() patterns {
 	}
 })
 
-// plain returns a name in lower case, without its separators.
-func plain(name string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsDigit(r) {
-			return unicode.ToLower(r)
-		}
-		return -1
-	}, name)
+// kindOf is secretname.KindOf with the exceptions for what a replay needs: cursors, and the working directory.
+func kindOf(name, value string) secretname.Kind {
+	plainName := secretname.Plain(name)
+	isPath := strings.HasPrefix(value, "/") || filepath.IsAbs(value)
+	isDirectory := isPath && (plainName == "pwd" || plainName == "oldpwd")
+	if isDirectory || compiled().cursor.MatchString(plainName) {
+		return secretname.None
+	}
+	return secretname.KindOf(name)
 }
 
-// isCredentialName reports whether a setting, a header or a variable has a credential.
-func isCredentialName(name string) bool {
-	name = plain(name)
-	return compiled().setting.MatchString(name) && !compiled().cursor.MatchString(name)
-}
+// hasCredential reports whether a setting, a header or a variable has a credential.
+func hasCredential(name, value string) bool { return kindOf(name, value) != secretname.None }
 
 // field is a named value in a body or a query.
 type field struct {
@@ -91,20 +88,21 @@ type field struct {
 	inQuery     bool
 }
 
-// isCredential is stricter than isCredentialName: a short "session" is usually data, and so is any "key" outside a query.
+// isCredential is stricter than hasCredential: a short "session" is usually data, and so is any "key" outside a query.
 // A "token" that is a word is a currency or a part of a text.
 func (f field) isCredential() bool {
-	name := plain(f.name)
+	name := secretname.Plain(f.name)
 	if compiled().ambiguous.MatchString(name) && compiled().word.MatchString(f.value) {
 		return false
 	}
 	looksRandom := len(f.value) >= minGenerated && !compiled().fileName.MatchString(f.value) && (f.inQuery || !strings.HasSuffix(name, "key"))
-	return isCredentialName(name) && (looksRandom || compiled().field.MatchString(name))
+	kind := kindOf(f.name, f.value)
+	return kind != secretname.None && (looksRandom || kind != secretname.Ambiguous)
 }
 
 // differsBetweenRuns reports whether a field of a request is a credential or a generated id.
 func (f field) differsBetweenRuns() bool {
-	return f.isCredential() || len(f.value) >= minGenerated && compiled().id.MatchString(plain(f.name))
+	return f.isCredential() || len(f.value) >= minGenerated && compiled().id.MatchString(secretname.Plain(f.name))
 }
 
 // hideNamed replaces the values of the fields that hides selects, and what has the form of a credential. Those have the
@@ -142,10 +140,10 @@ func (s secrets) add(value string) {
 		return
 	}
 	s[value] = true
-	if scheme, token, found := strings.Cut(value, " "); found && slices.Contains([]string{"bearer", "basic", "token", "apikey"}, plain(scheme)) {
+	if scheme, token, found := strings.Cut(value, " "); found && slices.Contains([]string{"bearer", "basic", "token", "apikey"}, secretname.Plain(scheme)) {
 		s.add(token)
 		decoded, _ := base64.StdEncoding.DecodeString(token) // only that of Basic is
-		if _, password, found := strings.Cut(string(decoded), ":"); found && plain(scheme) == "basic" {
+		if _, password, found := strings.Cut(string(decoded), ":"); found && secretname.Plain(scheme) == "basic" {
 			s.add(password)
 		}
 	}
@@ -153,15 +151,15 @@ func (s secrets) add(value string) {
 
 // addSetting adds the credentials in a setting, a header or a variable.
 func (s secrets) addSetting(name, value string) {
-	if strings.HasSuffix(plain(name), "cookie") {
+	if strings.HasSuffix(secretname.Plain(name), "cookie") {
 		for _, pair := range strings.FieldsFunc(value, func(r rune) bool { return r == ';' || r == ',' }) {
 			key, content, _ := strings.Cut(pair, "=")
-			isAttribute := slices.Contains([]string{"path", "domain", "expires", "maxage", "samesite", "priority"}, plain(key))
+			isAttribute := slices.Contains([]string{"path", "domain", "expires", "maxage", "samesite", "priority"}, secretname.Plain(key))
 			if !isAttribute && !compiled().word.MatchString(content) {
 				s.add(strings.Trim(content, `"`))
 			}
 		}
-	} else if isCredentialName(name) {
+	} else if hasCredential(name, value) {
 		s.add(value)
 	}
 	s.addNamed(value)
@@ -233,7 +231,7 @@ func cleanResponse(r mockapi.Response, known *strings.Replacer) mockapi.Response
 	headers := r.Headers
 	r.Headers = nil
 	for name, value := range headers {
-		if isCredentialName(name) || compiled().volatile.MatchString(name) {
+		if hasCredential(name, value) || compiled().volatile.MatchString(name) {
 			continue
 		}
 		if r.Headers == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/envfile"
 	"github.com/hyperdapr/dapr/pkg/cli/runfile"
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/secretsfile"
 	"github.com/hyperdapr/dapr/pkg/textfile"
@@ -83,11 +84,13 @@ func (k *known) secret(value string) {
 }
 
 func (k *known) variable(name, value string) {
-	isName := secretName().MatchString(name) || strings.HasSuffix(name, "_KEY")
-	if isName && !filepath.IsAbs(value) {
+	isName := secretname.Mentions(name) || secretname.KindOf(name) != secretname.None
+	isSecret := isName && !filepath.IsAbs(value)
+	if isSecret {
 		k.public = append(k.public, name)
 		k.secret(value)
-	} else if u, err := url.Parse(value); err == nil {
+	}
+	if u, err := url.Parse(value); err == nil && (!isSecret || u.User != nil) {
 		password, _ := u.User.Password() // "" if there is none
 		k.public = append(k.public, u.Scheme)
 		k.secret(password)

@@ -15,6 +15,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
+	"github.com/hyperdapr/dapr/pkg/internal/security/secretname"
 )
 
 const (
@@ -33,17 +34,16 @@ const Keys = `(?:\b|\\n)(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*|(?:sk-|[sr]k_(?:live|te
 type Redactor struct{ known values }
 
 var (
-	secretName = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)pass(?:word|wd|[_.-]?phrase)|[_.-](?:pwd|pass)$|secret(?:$|[^a]|a[^r])|token|credential|jwt|authorization|cookie|` +
-			`(?:api|access|account|private|master|encryption|signing|seed|ssh)[_. -]?key|connection[_.-]?string`)
+	// privateKey comes before credential.Mask, which would take the start of its header for the value of a name.
+	privateKey = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+?)(?:-----END|$)`)
 	})
 	// forms adds to credential.Mask what apps print, and keys that show their kind. The secret is the group.
 	forms = sync.OnceValue(func() []*regexp.Regexp {
 		return []*regexp.Regexp{
-			regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+?)(?:-----END|$)`),
-			regexp.MustCompile(`^\s*([A-Za-z0-9+/]*[G-Zg-z+/][A-Za-z0-9+/]{55,}={0,2})\s*$`), // a line of such a key in a log
+			regexp.MustCompile(`^\s*([A-Za-z0-9+/]*[G-Zg-z+/][A-Za-z0-9+/]{55,}={0,2})\s*$`), // a line of a private key in a log
 			regexp.MustCompile(Keys),
-			regexp.MustCompile(`(?i)(?:password|passwd|passphrase|api[_ -]?key|[_-]secret|[_-]token|(?:secret|token)')'?: +('[^']*'|"[^"]*"|\S+)`),
+			regexp.MustCompile(`(?i)` + secretname.InProse + `'?: +('[^']*'|"[^"]*"|\S+)`),
 			regexp.MustCompile(`(?i)(?:authorization|cookie)\\?["']?: ?\[?(\\?"[^"]*"|'[^']*'|(?:token|api-?key|bearer|basic) \S+)`),
 			regexp.MustCompile(`(?i)cookie: +((?:[^\s;]+; *)*\S+)`),
 		}
@@ -58,20 +58,25 @@ func (r Redactor) Text(text string) string {
 // plain is Text for what is not JSON.
 func (r Redactor) plain(text string) string {
 	mayBeCut := len(text) >= minCut
-	text = credential.Mask(r.known.hide(text))
+	text = credential.Mask(hideGroup(privateKey(), r.known.hide(text)))
 	for _, form := range forms() {
-		var b strings.Builder
-		end := 0
-		for _, at := range form.FindAllStringSubmatchIndex(text, -1) {
-			b.WriteString(text[end:at[2]] + hidden)
-			end = at[3]
-		}
-		text = b.String() + text[end:]
+		text = hideGroup(form, text)
 	}
 	if mayBeCut {
 		return withoutStumps(text)
 	}
 	return text
+}
+
+// hideGroup replaces the group of each match.
+func hideGroup(form *regexp.Regexp, text string) string {
+	var b strings.Builder
+	end := 0
+	for _, at := range form.FindAllStringSubmatchIndex(text, -1) {
+		b.WriteString(text[end:at[2]] + hidden)
+		end = at[3]
+	}
+	return b.String() + text[end:]
 }
 
 // withoutStumps drops the word before each ellipsis. Where a log or a span has cut a secret in two, nothing recognizes its start.
@@ -130,7 +135,7 @@ func (c copier) all(name string, value []byte) string {
 
 // value copies the next value, and returns it if it is a string.
 func (c copier) value(name string) string {
-	if secretName().MatchString(name) {
+	if secretname.Mentions(name) {
 		var raw json.RawMessage
 		_ = c.in.Decode(&raw) // the input is valid
 		_, err := strconv.ParseUint(strings.Trim(string(raw), `"`), 10, 32)

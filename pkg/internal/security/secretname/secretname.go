@@ -1,0 +1,94 @@
+// Package secretname has the one list of names that indicate a secret, for errors, logs, the dashboard, "dapr mcp" and
+// recordings. Each of those keeps its own exceptions, such as cursors in a recording.
+package secretname
+
+import (
+	"regexp"
+	"strings"
+	"sync"
+	"unicode"
+)
+
+// The list, as regular expressions that need the flag i.
+const (
+	passwords = `pass[_.-]?(?:word|wd|phrase)`
+	// keyKinds come before "key".
+	keyKinds = `(?:api|access|account|private|master|secret|encryption|signing|seed|ssh|subscription)`
+	// nouns also occur in sentences, such as "invalid token: expired".
+	nouns = `secret|token|jwt`
+	words = passwords + `|` + keyKinds + `[_. -]?key|` + nouns + `|azure[_.-]?certificate`
+	// abbreviations count only at the end of a name.
+	abbreviations = `pwd|[_.-]pass`
+	compounds     = `credentials?|authorization|cookie|connection[_.-]?string`
+	signatures    = `signature|\bsig`
+	ambiguous     = `key|auth|session|sessionid|` + signatures
+)
+
+// These regular expressions find the end of a name within a text. They have no groups, and need the flag i.
+const (
+	// InText is for a name before "=", or in JSON. Its value is one credential.
+	InText = `(?:` + words + `|` + abbreviations + `|` + signatures + `)`
+	// CompoundInText is for a name of the kind Compound. Its value can have spaces and separators.
+	CompoundInText = `(?:` + compounds + `)`
+	// InProse is for a name before a colon and a space. It leaves out what can be a part of a sentence.
+	InProse = `(?:` + passwords + `|api key|` + keyKinds + `[_.-]?key|[_-](?:` + nouns + `)|(?:` + nouns + `)')`
+)
+
+// A Kind says what a name tells about its value.
+type Kind int
+
+const (
+	// None is a name that indicates no secret.
+	None Kind = iota
+	// Ambiguous is a name such as "key" or "session". It has a credential in a setting, a header or a variable, but
+	// often not in an app's data.
+	Ambiguous
+	// Compound is a name such as "cookie" or "connectionString", whose value has credentials among other parts.
+	Compound
+	// Single is a name such as "password" or "apiKey", whose value is one credential.
+	Single
+)
+
+type patterns struct{ single, compound, ambiguous, anywhere *regexp.Regexp }
+
+var compiled = sync.OnceValue(func() patterns {
+	ending := func(names string) *regexp.Regexp { return regexp.MustCompile(`(?i)(?:` + names + `)$`) }
+	return patterns{
+		single:    ending(words + `|` + abbreviations),
+		compound:  ending(compounds),
+		ambiguous: ending(ambiguous),
+		anywhere:  regexp.MustCompile(`(?i)` + words + `|` + compounds + `|(?:` + abbreviations + `)$`),
+	}
+})
+
+// KindOf judges a name by its end, with and without its separators. So "max_tokens" and "tokenURL" are None.
+func KindOf(name string) Kind {
+	plain := Plain(name)
+	switch p := compiled(); {
+	case p.single.MatchString(name), p.single.MatchString(plain):
+		return Single
+	case p.compound.MatchString(plain):
+		return Compound
+	case name == "DESKTOP_SESSION", name == "GDMSESSION": // these variables name a desktop
+		return None
+	case p.ambiguous.MatchString(plain):
+		return Ambiguous
+	}
+	return None
+}
+
+// Mentions reports whether a Single or Compound name is anywhere in a name, such as in "passwordHash". It suits output
+// that only people and models read, where hiding too much breaks nothing.
+func Mentions(name string) bool {
+	return compiled().anywhere.MatchString(strings.ReplaceAll(strings.ToLower(name), "secretar", " ")) // a secretary is none
+}
+
+// Plain returns a name in lower case, without its separators.
+func Plain(name string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsDigit(r) {
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, name)
+}
