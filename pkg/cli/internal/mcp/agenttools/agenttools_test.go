@@ -120,7 +120,7 @@ func TestSecretsAreHidden(t *testing.T) {
 		`[{"name": "clientSecret", "value": "S3CRET"}]`, `"{\"authorization\": \"S3CRET\"}"`, "open redis://me:S3CRET@db", "password: S3CRET", "{'token': 'S3CRET'}",
 		"-----BEGIN RSA PRIVATE KEY-----\nS3CRET", strings.Repeat("MIIS3CRE", 7) + "S3CRET==", "with sk-proj-S3CRET0123456789", "eyJhbGciOiJIUzI1.eyJS3CRET00.abc",
 		strings.Repeat("x", shortField-8) + " S3CRET-stored", "\xffS3CRET",
-		strings.Repeat("x ", 100) + "S3CRET-sto…[truncated]", "Authorization: Token S3CRET", "Cookie: a=b; sid=S3CRET", `got {"authorization":"S3CRET"}`,
+		strings.Repeat("x ", 100) + "S3CRET-sto…[truncated]", "Authorization: Token S3CRET", "Cookie: a=b; sid=S3CRET", "cookie: db_pass:a=b; c=S3CRET", `got {"authorization":"S3CRET"}`,
 	} {
 		assert.NotRegexp(t, "S3CRE|1234567890|UzNDUkVU", show(value), value)
 	}

@@ -34,9 +34,13 @@ const Keys = `(?:\b|\\n)(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*|(?:sk-|[sr]k_(?:live|te
 type Redactor struct{ known values }
 
 var (
-	// privateKey comes before credential.Mask, which would take the start of its header for the value of a name.
-	privateKey = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+?)(?:-----END|$)`)
+	// longForms are secrets of several words. They come before credential.Mask, which would hide one word as the value of a
+	// name, and so leave the others unrecognized.
+	longForms = sync.OnceValue(func() []*regexp.Regexp {
+		return []*regexp.Regexp{
+			regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+?)(?:-----END|$)`),
+			regexp.MustCompile(`(?i)cookie: +((?:[^\s;]+; *)+[^\s;]+)`),
+		}
 	})
 	// forms adds to credential.Mask what apps print, and keys that show their kind. The secret is the group.
 	forms = sync.OnceValue(func() []*regexp.Regexp {
@@ -58,25 +62,25 @@ func (r Redactor) Text(text string) string {
 // plain is Text for what is not JSON.
 func (r Redactor) plain(text string) string {
 	mayBeCut := len(text) >= minCut
-	text = credential.Mask(hideGroup(privateKey(), r.known.hide(text)))
-	for _, form := range forms() {
-		text = hideGroup(form, text)
-	}
+	text = hideGroups(forms(), credential.Mask(hideGroups(longForms(), r.known.hide(text))))
 	if mayBeCut {
 		return withoutStumps(text)
 	}
 	return text
 }
 
-// hideGroup replaces the group of each match.
-func hideGroup(form *regexp.Regexp, text string) string {
-	var b strings.Builder
-	end := 0
-	for _, at := range form.FindAllStringSubmatchIndex(text, -1) {
-		b.WriteString(text[end:at[2]] + hidden)
-		end = at[3]
+// hideGroups replaces the group of each match, for one pattern after the other.
+func hideGroups(patterns []*regexp.Regexp, text string) string {
+	for _, pattern := range patterns {
+		var b strings.Builder
+		end := 0
+		for _, at := range pattern.FindAllStringSubmatchIndex(text, -1) {
+			b.WriteString(text[end:at[2]] + hidden)
+			end = at[3]
+		}
+		text = b.String() + text[end:]
 	}
-	return b.String() + text[end:]
+	return text
 }
 
 // withoutStumps drops the word before each ellipsis. Where a log or a span has cut a secret in two, nothing recognizes its start.
