@@ -49,7 +49,7 @@ var notRun = map[string]map[string]string{
 	},
 	"docs/contributing.md": {
 		"make            # lists the targets":                       "make would run this very test",
-		"go test ./test/daprd -run Killed -events 100000 -rate 500": "make test runs these tests with less load",
+		"go test ./test/daprd -run Killed -events 100000 -rate 500": "make test-all runs these tests with less load",
 	},
 	"docs/install.md":   {"*": "test/install runs the commands"},
 	"docs/releasing.md": {"*": "test/release checks the result of the commands"},
