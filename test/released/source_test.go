@@ -66,7 +66,7 @@ func fields(m *machine) (all []string) {
 		if path.Dir(folder) == "pkg/cli/standalone" { // the first release has them in one package
 			folder = path.Dir(folder)
 		}
-		if path.Base(folder) == "jobexport" { // the releases have the export's format in the CLI
+		if strings.Contains(folder, "/internal/") && definesExport(file) { // the first releases have the export's format in the CLI
 			folder = "pkg/cli/schedules"
 		}
 		for _, i := range file.Imports {
@@ -101,6 +101,17 @@ func fields(m *machine) (all []string) {
 		}
 	}
 	return all
+}
+
+// definesExport reports whether a file defines the format of "dapr scheduler export". Its package may move, but the
+// format's name is in each stored export.
+func definesExport(file *ast.File) bool {
+	for node := range ast.Preorder(file) {
+		if literal, ok := node.(*ast.BasicLit); ok && literal.Value == `"dapr-scheduler-export"` {
+			return true
+		}
+	}
+	return false
 }
 
 // chartValues lists the values of the Helm chart and of the charts in it.
