@@ -42,10 +42,15 @@ const (
 	firstRelease = "0c7786f"
 	// secondRelease has no saved histories, stalls by onCodeMismatch, notes of the scheduler, store ids or mocks.
 	secondRelease = "718692ba"
+	// thirdRelease has no index of instances, delayed events, jobs that start workflows, actors on Redis Cluster or recordings.
+	thirdRelease = "3742e113"
 )
 
 // afterSecondRelease reports whether the programs under test are newer than secondRelease.
 func afterSecondRelease() bool { return *record != firstRelease && *record != secondRelease }
+
+// afterThirdRelease reports whether the programs under test are newer than thirdRelease.
+func afterThirdRelease() bool { return afterSecondRelease() && *record != thirdRelease }
 
 var programFolder = sync.OnceValues(func() (string, error) {
 	if *given != "" {
