@@ -41,6 +41,10 @@ func TestEverythingIsStillServed(t *testing.T) {
 	if afterSecondRelease() {
 		lists["test-output"] = testOutput
 	}
+	if afterThirdRelease() {
+		lists["change-output"], lists["mcp-tools"] = changeOutput, mcpTools
+		lists["variables"], lists["error-codes"], lists["settings"] = flagVariables, errorCodes, componentSettings
+	}
 	for name, list := range lists {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -136,6 +140,7 @@ const paths = `/v1.0/healthz /v1.0/healthz/outbound /v1.0/metadata /v1.0/metadat
 	/v1.0-alpha1/workflows/dapr/NAME/start /v1.0-alpha1/workflows/dapr/ID /v1.0-alpha1/workflows/dapr/ID/raiseEvent/NAME /v1.0-alpha1/workflows/dapr/ID/pause
 	/v1.0-alpha1/workflows/dapr/ID/resume /v1.0-alpha1/workflows/dapr/ID/terminate /v1.0-alpha1/workflows/dapr/ID/purge
 	/v1.0/actors/TYPE/ID/reminders /v1.0/actors/TYPE/ID/timers /v1.0/actors/TYPE/ID/state/KEY/REST
+	/v1.0-alpha1/topics/PUBSUB/delayed /v1.0-alpha1/topics/PUBSUB/cancel /v1.0-alpha1/workflow-settings
 	/v1.0-alpha1/pause /v1.0/shutdown`
 
 // bare starts a sidecar without components, whose log names the operation of each request.

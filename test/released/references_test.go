@@ -1,0 +1,76 @@
+//go:build linux
+
+package released
+
+import (
+	"regexp"
+	"strings"
+)
+
+// eachLine calls visit with each line of a generated page in docs, and the heading of its section.
+func (m *machine) eachLine(page string, visit func(section, line string)) {
+	section := ""
+	for line := range strings.Lines(m.sourceFile("docs/" + page + ".md")) {
+		if heading, ok := strings.CutPrefix(line, "## "); ok {
+			section = strings.TrimSpace(heading)
+		}
+		visit(section, line)
+	}
+}
+
+// namesIn returns the names in backticks in a column of a table's row, counted from 1. Other lines have none.
+func namesIn(line string, column int) (names []string) {
+	cells := strings.Split(line, "|")
+	if !strings.HasPrefix(line, "| `") || column >= len(cells) {
+		return nil
+	}
+	for _, match := range quoted.FindAllStringSubmatch(cells[column], -1) {
+		names = append(names, match[1])
+	}
+	return names
+}
+
+// flagVariables lists the environment variables that set the flags of each command.
+func flagVariables(m *machine) (all []string) {
+	m.eachLine("cli", func(command, line string) {
+		for _, variable := range namesIn(line, 3) {
+			if strings.HasPrefix(line, "| `--") {
+				all = append(all, command+" "+namesIn(line, 1)[0]+": "+variable)
+			}
+		}
+	})
+	return all
+}
+
+// errorCodes lists the codes in the errors of the sidecar's APIs.
+func errorCodes(m *machine) (all []string) {
+	m.eachLine("errors", func(_, line string) { all = append(all, namesIn(line, 1)...) })
+	return all
+}
+
+var linkText = regexp.MustCompile(`\[([^]]+)\]\(#`)
+
+// componentSettings lists the names in spec.metadata, by the type of component or the group of types that shares them.
+func componentSettings(m *machine) (all []string) {
+	names, groups := make(map[string][]string), make(map[string][]string)
+	m.eachLine("settings", func(section, line string) {
+		names[section] = append(names[section], namesIn(line, 1)...)
+		if strings.HasPrefix(line, "Shared settings: ") {
+			for _, link := range linkText.FindAllStringSubmatch(line, -1) {
+				groups[section] = append(groups[section], link[1])
+			}
+		}
+	})
+	for section := range names {
+		sources := []string{section}
+		if *record == "" { // a setting may move from a type to one of its groups
+			sources = append(sources, groups[section]...)
+		}
+		for _, from := range sources {
+			for _, name := range names[from] {
+				all = append(all, section+": "+name)
+			}
+		}
+	}
+	return all
+}
