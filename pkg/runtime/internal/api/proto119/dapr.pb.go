@@ -5,7 +5,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: dapr/added/dapr.proto
+// source: dapr/proto119/dapr.proto
 
 package proto119
 
@@ -861,7 +861,7 @@ var File_dapr_proto119_dapr_proto protoreflect.FileDescriptor
 
 const file_dapr_proto119_dapr_proto_rawDesc = "" +
 	"\n" +
-	"\x15dapr/added/dapr.proto\x12\x10dapr.added.v1_19\x1a\x19google/protobuf/any.proto\"d\n" +
+	"\x18dapr/proto119/dapr.proto\x12\x10dapr.added.v1_19\x1a\x19google/protobuf/any.proto\"d\n" +
 	"\x14GetActorTimerRequest\x12\x1d\n" +
 	"\n" +
 	"actor_type\x18\x01 \x01(\tR\tactorType\x12\x19\n" +

@@ -5,7 +5,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: dapr/added/durabletask.proto
+// source: dapr/proto119/durabletask.proto
 
 package proto119
 
@@ -829,7 +829,7 @@ var File_dapr_proto119_durabletask_proto protoreflect.FileDescriptor
 
 const file_dapr_proto119_durabletask_proto_rawDesc = "" +
 	"\n" +
-	"\x1cdapr/added/durabletask.proto\x12\x10dapr.added.v1_19\x1a\x13orchestration.proto\"\x86\x01\n" +
+	"\x1fdapr/proto119/durabletask.proto\x12\x10dapr.added.v1_19\x1a\x13orchestration.proto\"\x86\x01\n" +
 	"\x15CreateInstanceRequest\x128\n" +
 	"\x17enforceUniqueInstanceId\x18\n" +
 	" \x01(\bR\x17enforceUniqueInstanceId\x12(\n" +
