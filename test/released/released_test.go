@@ -56,7 +56,7 @@ var programFolder = sync.OnceValues(func() (string, error) {
 	if *given != "" {
 		return *given, nil
 	}
-	return programs.BuildWithLaunchers("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/controlplane")
+	return programs.BuildWithLaunchers("../..", "./cmd/dapr", "./cmd/daprd", "./cmd/daprd-all", "./cmd/controlplane")
 })
 
 // machine is the home folder of a user, and the ports that the files in it name.
