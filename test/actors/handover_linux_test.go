@@ -21,14 +21,13 @@ import (
 	"github.com/hyperdapr/dapr/test/flows"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // TestCutOffReplicasHandOver cuts one of four replicas off from the store, one from the scheduler, and one from the
 // calls of its peers. All still reach placement.
 func TestCutOffReplicasHandOver(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "waits for a silent peer")
 	t.Parallel()
 	c := &partedCluster{Cluster: rig.NewCluster(t, 1), redis: servers.Redis(t)}
 	const nothing, store, scheduler, peers = "nothing", "its state store", "the scheduler", "other replicas"

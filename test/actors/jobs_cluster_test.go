@@ -13,9 +13,11 @@ import (
 	"github.com/hyperdapr/dapr/test/authority"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 func TestJobsFollowTheLeaderWithMTLS(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	folder := t.TempDir()
 	sentry, wait, err := authority.Start(t.Context(), folder, "{enabled: true}")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // promote makes the call of "dapr scheduler recover".
@@ -22,6 +23,7 @@ func (r *replica) promote() error {
 }
 
 func TestSchedulersRecoverFromTheLastVolume(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	cluster := kubeapitest.Start(t)
 	cluster.Add("/api/v1/namespaces/default/configmaps", corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "dapr-scheduler-data", Namespace: "default"}})

@@ -41,6 +41,7 @@ import (
 	"github.com/hyperdapr/dapr/test/keda"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {
@@ -71,6 +72,7 @@ func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {
 }
 
 func TestSchedulersOutliveTheirLeader(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	all := newReplicas(t, 3, "http")
 	startReplicas(t, all...)
@@ -141,6 +143,7 @@ func (r *replica) resumeWithQuestionsAbout(key schedulerapi.Key) {
 }
 
 func TestSchedulersJoinAndAreReplaced(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	all := newReplicas(t, 3, "http")
 	first, alone := all[0], "--etcd-initial-cluster="+all[0].peer
@@ -179,6 +182,7 @@ func TestSchedulersJoinAndAreReplaced(t *testing.T) {
 }
 
 func TestSchedulerWithATinyQuota(t *testing.T) {
+	tier.Second(t, "is a long load test")
 	t.Parallel()
 	s := newReplicas(t, 1, "http", "--etcd-space-quota=2Mi")[0]
 	startReplicas(t, s)

@@ -19,13 +19,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/serviceaccount/serviceaccounttest"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // The clients share one test, so that they wait at the same time.
 func TestCallsOfAVanishedServerFail(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "waits for a silent peer")
 	t.Parallel()
 	vanish := func(w http.ResponseWriter, _ *http.Request) { servers.Vanish(t, w) }
 	web := httptest.NewServer(http.HandlerFunc(vanish))

@@ -32,10 +32,10 @@ const (
 // suites are in the order in which they start. The slowest are first. The suites of the drivers are last, because they
 // miss their deadlines beside the many daemons of the others.
 var suites = []suite{
-	{dir: "test/daprd", needs: "servers", left: "other databases and brokers, and the long kill tests"},
+	{dir: "test/daprd", needs: "servers", left: "other databases and brokers, and the long kill and load tests"},
 	{dir: "test/e2e", needs: "sdks", left: "the story that needs Node.js"},
 	{dir: "test/workflows", left: "the long kill tests"},
-	{dir: "test/actors", left: "the long kill tests"},
+	{dir: "test/actors", left: "the long kill and load tests"},
 	{dir: "test/sdks", needs: "sdks", left: "all SDKs but Python's 1.19"},
 	{dir: "test/released"},
 	{dir: "test/install", second: true, needs: "installers", target: "test-release", left: "the install scripts"},
@@ -78,8 +78,8 @@ var suites = []suite{
 	{dir: "test/release", second: true, needs: "sbom", race: never, left: "the bill of materials of a release"},
 
 	{dir: "test/components", second: true, needs: "servers", left: "the components of clouds and other products"},
-	{dir: "test/stores", needs: "servers", left: "other databases, and the emulators of clouds"},
-	{dir: "test/brokers", needs: "servers", left: "Kafka"},
+	{dir: "test/stores", needs: "servers", left: "other databases, the emulators of clouds, and servers that go silent"},
+	{dir: "test/brokers", needs: "servers", left: "Kafka, and the calls of a vanished server"},
 }
 
 // suiteOf returns the position in suites of the one that has the package in dir, or -1 if the package is in neither tier.

@@ -17,6 +17,7 @@ import (
 	"github.com/hyperdapr/dapr/test/authority"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // newAuthority starts a certificate authority and returns the flags and the environment for
@@ -90,6 +91,7 @@ spec:
 }
 
 func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
+	tier.Second(t, "is a long load test")
 	t.Parallel()
 	const lifetime = 8 * time.Second
 	args, env := newAuthority(t, "{workloadCertTTL: "+lifetime.String()+", allowedClockSkew: 1m}")

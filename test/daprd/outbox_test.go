@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // Each saved value is published once, in the form that Dapr's clients expect.
@@ -144,6 +145,7 @@ func newFuse(t *testing.T, server string) *fuse {
 
 // Whenever the sidecar is killed, there are both the state and the event, or neither.
 func TestOutboxAfterKill(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	const steps = 24
 	value := func(n int) string { return fmt.Sprintf(`"%d"`, n) }

@@ -22,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // write writes a file into the folder of resources.
@@ -144,6 +145,7 @@ func (s *sidecar) counters() map[string]float64 {
 
 // A new Configuration must not disturb any call.
 func TestFiftyReloadsUnderLoad(t *testing.T) {
+	tier.Second(t, "is a long load test")
 	t.Parallel()
 	home := t.TempDir()
 	app := httpApp(t, func(w http.ResponseWriter, r *http.Request) {

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // callRate is not 500 by default, because other tests run at the same time.
@@ -99,6 +100,7 @@ func (s *sidecar) usage(profiles string) usage {
 // the other sidecars use no more afterwards than before. The test measures time and memory, so the
 // sidecars have no race detector.
 func TestCallsWhileProgramsAreKilled(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	var checks []func()
 	for name, c := range map[string]struct {

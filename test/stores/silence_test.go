@@ -28,6 +28,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // behindCable returns a cable to the server in a setting, and the component that uses it.
@@ -49,7 +50,7 @@ func goSilent(t *testing.T, s component.Spec, setting string) (finish func()) {
 // the defaults of Go and of the system, they would notice after minutes.
 func goSilentOn(t *testing.T, cable *servers.Cable, s component.Spec) (finish func()) {
 	t.Helper()
-	if testing.Short() {
+	if tier.SecondSkipped() {
 		return func() {}
 	}
 	idle, busy := requestOf(t, s), requestOf(t, s)
@@ -140,9 +141,7 @@ func requestOf(t *testing.T, s component.Spec) func(context.Context) error {
 
 // TestSilence has the drivers whose servers are cheap to start. The others call goSilent in their own tests.
 func TestSilence(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+	tier.Second(t, "waits for a silent peer")
 	t.Parallel()
 	redisServer, postgres := servers.Redis(t), servers.Postgres(t)
 	db, err := pgxpool.New(t.Context(), postgres)

@@ -18,6 +18,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/test/eventually"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // longerThanSilence is how long the tests keep a legitimate wait going. A silent connection ends after 8 seconds.
@@ -126,7 +127,7 @@ func pgPooler(t *testing.T, address string) string {
 // is held for longer than a silence. The test calls finish after its other work.
 func (m mySQLServer) vanish(t *testing.T) (finish func()) {
 	t.Helper()
-	if testing.Short() {
+	if tier.SecondSkipped() {
 		return func() {}
 	}
 	// wait returns when a transaction has written the key a and waits for z. release lets it go on.

@@ -15,9 +15,11 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/topicapi"
 	"github.com/hyperdapr/dapr/test/rig"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 func TestLifecycleEventsOutlastTheBrokerAndTheSidecar(t *testing.T) {
+	tier.Second(t, "is a long kill test")
 	t.Parallel()
 	var received sync.Map
 	port := rig.ServeApp(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
