@@ -159,17 +159,18 @@ test-archives: ## run the archives in RELEASE_DIR (dist) for Linux arm64 with qe
 		RELEASE_DIR=$(abspath $(or $(RELEASE_DIR),dist)) $(SETTINGS) test/portable/with.sh $$target $(EMULATED_TEST) || exit; \
 	done
 
+# golangci-lint is last because it uses every core, which matters when it is the last step of .ci/run that still runs.
 lint: lint-samples ## run golangci-lint, shellcheck, actionlint, ESLint, tsc, ruff and ty, and check the code for other platforms
-	$(SETTINGS) $(LINT) run ./...
 	git ls-files -z -- .ci '*.sh' | xargs -0 shellcheck
 	PATH="$$PATH:$(CURDIR)/.cache/bin" actionlint
 	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js pkg/cli/dashboard/assets test/dashboard
 	test/dashboard/node_modules/.bin/tsc --checkJs --project test/dashboard
 	$(RUFF) check test/sdks/python
 	$(RUFF) format --diff test/sdks/python
-	$(RUN) ./test/platforms $(subst _,/,$(filter-out linux_amd64,$(PLATFORMS)))
+	GOGC=400 GOMEMLIMIT=4GiB $(RUN) ./test/platforms $(subst _,/,$(filter-out linux_amd64,$(PLATFORMS)))
 	cd test/cluster/knode && $(SETTINGS) go vet ./...
 	cd test/cluster/testapp && $(SETTINGS) go vet ./...
+	$(SETTINGS) $(LINT) run ./...
 
 # The checkout sample has the files of "dapr test init". test/docs compiles the one for Java with all warnings.
 SETUPS       := samples/checkout/tests
