@@ -224,7 +224,7 @@ site: ## build the website from docs/, into site/
 	HUGO_PARAMS_REPOSITORY=https://$(MODULE) $(HUGO) --source docs/site --destination ../../site --cleanDestinationDir --noBuildLock --panicOnWarning --quiet
 
 test-site: site ## test the website in a browser
-	$(TEST) -tags site ./test/site
+	$(SETTINGS) $(TEST) -tags site,$(TAG) ./test/site
 
 clean: ## remove all built files, but not the tools
 	rm -rf bin dist site .cache/demo .cache/programs embed/payload/*_*

@@ -156,7 +156,7 @@ func TestBrowser(t *testing.T) {
 			"a page", "/state.html", "1400,900",
 			[]string{
 				"<title>State · Dapr in one file</title>", `<details class="menu" open="">`,
-				`aria-current="page">State</a>`, `<button class="copy">Copy</button>`, `href="#keep-two-writers-from-overwriting-each-other"`,
+				`aria-current="page">State</a>`, `<button class="copy">Copy</button>`, `href="#concurrency-and-etags"`,
 			}, nil,
 		},
 		{"the menu of a phone is closed", "/state.html", "500,900", []string{`<details class="menu">`}, nil},
