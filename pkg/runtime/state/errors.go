@@ -191,8 +191,11 @@ func errQuery(store string, err error) *apierror.Error {
 		"state store %s query failed: %w", store, err))
 }
 
+// ErrCannotList is wrapped by the error of a list in a store whose driver has none.
+var ErrCannotList = errors.New("cannot list its keys")
+
 func errNoKeys(store string) *apierror.Error {
-	return apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Internal, "state store %s cannot list its keys", store)
+	return apierror.New(codeNotSupported, http.StatusInternalServerError, codes.Internal, "state store %s %w", store, ErrCannotList)
 }
 
 func errKeys(store string, err error) *apierror.Error {

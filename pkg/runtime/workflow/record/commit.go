@@ -204,6 +204,7 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 		m.expires = 0
 	}
 	m.working = c.Working
+	m.alarm = c.Alarm
 	m.unpublished = c.Unpublished
 	if !c.Expires.IsZero() {
 		m.expires = max(nanoseconds(c.Expires), 1)

@@ -11,16 +11,179 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
 
-// Working and Expiring read minDuePage entries first, because most callers need few, and then up to maxDuePage at a time.
-const minDuePage, maxDuePage = 4, 128
+// An Agenda reads minDuePage entries first, because most callers need few, and then up to maxDuePage at a time.
+const minDuePage, maxDuePage = 4, 512
 
-// Working calls visit for each instance whose last commit had Change.Working. visit may block, and change instances.
-// With an index, the cost is that of the visited instances. Without one, it scans all. While the index is being built,
-// it visits the instances that are in it, finishes the build, and begins again.
+// DueList names one of the lists of instances that will need something.
+type DueList uint8
+
+const (
+	// ListWorking has the instances whose last commit had Change.Working.
+	ListWorking DueList = iota
+	// ListAlarms has those with an alarm, the earliest first.
+	ListAlarms
+	// ListExpiring has those with a time of expiry, the earliest first.
+	ListExpiring
+	dueLists
+)
+
+// order returns the place of an instance in the list, and whether it belongs there.
+func (l DueList) order(m *metadata) (order int64, member bool) {
+	switch l {
+	case ListWorking:
+		return 0, m.working
+	case ListAlarms:
+		return m.due(), m.due() < 0
+	}
+	return m.due(), m.due() > 0
+}
+
+// due is Entry.Expires. An instance has an alarm only before its end, and an expiry only after it, so both share that
+// number. Alarms have the negative ones.
+func (m *metadata) due() int64 {
+	if m.alarm.IsZero() {
+		return m.expires
+	}
+	return math.MinInt64 + max(nanoseconds(m.alarm.Due), 0)
+}
+
+func (l DueList) indexRange() instanceindex.Range {
+	switch l {
+	case ListWorking:
+		return instanceindex.Range{List: instanceindex.Working, From: instanceindex.Position{Order: math.MinInt64}, To: math.MaxInt64}
+	case ListAlarms:
+		return instanceindex.Range{List: instanceindex.Expiring, From: instanceindex.Position{Order: math.MinInt64}, To: -1}
+	}
+	return instanceindex.Range{List: instanceindex.Expiring, From: instanceindex.Position{Order: 1}, To: math.MaxInt64}
+}
+
+// Agenda reads the lists of instances that will need something. It is not safe for concurrent use.
+//
+// With an index, it reads the IDs from there, and the metadata only of the instances that are wanted. Without one, its
+// first Walk scans the metadata of all instances, and later ones use that result.
+type Agenda struct {
+	store *Store
+	// scanned is nil before the scan.
+	scanned *[dueLists][]scannedInstance
+	// Reads counts the instances whose metadata it has read.
+	Reads int
+}
+
+type scannedInstance struct {
+	at      instanceindex.Position
+	summary Summary
+}
+
+// Agenda returns a new Agenda. It does no I/O.
+func (s *Store) Agenda() *Agenda { return &Agenda{store: s} }
+
+// Walk calls visit for the members of a list in their order, until that returns false. It leaves out only those for
+// which wanted is false. visit may block, and change instances. While the index is being built, Walk visits the
+// instances that are in it, finishes the build, and begins again.
+func (a *Agenda) Walk(ctx context.Context, list DueList, wanted func(id string) bool, visit func(Summary) bool) error {
+	s := a.store
+	index, err := s.index(ctx)
+	if err != nil {
+		return err
+	}
+	if index == nil {
+		return a.walkScan(ctx, list, wanted, visit)
+	}
+	if done, _ := s.catchUp(ctx, index, listSteps); !done { // catchUpWholly reports the error
+		// A build can take minutes, and must not hold up the instances that are known.
+		if err := a.walkIndex(ctx, index, list, wanted, visit); err != nil {
+			return err
+		}
+		if err := s.catchUpWholly(ctx, index); err != nil {
+			return err
+		}
+	}
+	return a.walkIndex(ctx, index, list, wanted, visit)
+}
+
+// walkIndex visits the entries of a list that the metadata confirms, and repairs the others.
+func (a *Agenda) walkIndex(ctx context.Context, index instanceindex.Index, list DueList, wanted func(string) bool, visit func(Summary) bool) error {
+	s := a.store
+	r := list.indexRange()
+	for size := minDuePage; ; size = min(2*size, maxDuePage) {
+		hits, err := index.Read(ctx, r, size)
+		if err != nil {
+			return err
+		}
+		more := len(hits) == size
+		if more {
+			r.From = hits[size-1].Next()
+		}
+		hits = slices.DeleteFunc(hits, func(hit instanceindex.Hit) bool { return !wanted(hit.ID) })
+		a.Reads += len(hits)
+		confirmed := make([]*Summary, len(hits))
+		err = each(ctx, len(hits), func(ctx context.Context, i int) error {
+			item, err := s.backend.GetActorKey(ctx, s.actorType, hits[i].ID, metadataKey)
+			m, damage := decodeMetadata(item.Data)
+			if at, member := list.order(&m); damage == nil && member && at == hits[i].Order {
+				confirmed[i] = new(m.summary(hits[i].ID))
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		s.correct(ctx, index, hits, func(i int) bool { return confirmed[i] == nil })
+		for _, summary := range confirmed {
+			if summary != nil && !visit(*summary) {
+				return nil
+			}
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
+func (a *Agenda) walkScan(ctx context.Context, list DueList, wanted func(string) bool, visit func(Summary) bool) error {
+	if a.scanned == nil {
+		if err := a.scan(ctx); err != nil {
+			return err
+		}
+	}
+	for _, member := range a.scanned[list] {
+		if wanted(member.at.ID) && !visit(member.summary) {
+			break
+		}
+	}
+	return nil
+}
+
+func (a *Agenda) scan(ctx context.Context) error {
+	var lists [dueLists][]scannedInstance
+	err := a.store.backend.ScanActors(ctx, a.store.actorType, metadataKey, func(id string, row []byte) {
+		a.Reads++
+		m, damage := decodeMetadata(row)
+		for list := range dueLists {
+			if at, member := list.order(&m); damage == nil && member {
+				id := strings.Clone(id)
+				lists[list] = append(lists[list], scannedInstance{instanceindex.Position{Order: at, ID: id}, m.summary(id)})
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for i, members := range lists {
+		slices.SortFunc(members, func(a, b scannedInstance) int { return a.at.Compare(b.at) })
+		// A scan may name an instance twice.
+		lists[i] = slices.CompactFunc(members, func(a, b scannedInstance) bool { return a.at == b.at })
+	}
+	a.scanned = &lists
+	return nil
+}
+
+func anyInstance(string) bool { return true }
+
+// Working calls visit for each instance of ListWorking, as Agenda.Walk does.
 func (s *Store) Working(ctx context.Context, visit func(id string)) error {
-	order := func(m *metadata) (int64, bool) { return 0, m.working }
-	err := s.walk(ctx, instanceindex.Working, order, func(p instanceindex.Position) bool {
-		visit(p.ID)
+	err := s.Agenda().Walk(ctx, ListWorking, anyInstance, func(in Summary) bool {
+		visit(in.ID)
 		return true
 	})
 	if err != nil {
@@ -29,89 +192,11 @@ func (s *Store) Working(ctx context.Context, visit func(id string)) error {
 	return nil
 }
 
-// Expiring calls visit for each instance with a time of expiry, the earliest first, until that returns false. visit may
-// block, and purge instances. The cost is that of Working, and it may begin again in the same way.
+// Expiring calls visit for each instance of ListExpiring, as Agenda.Walk does.
 func (s *Store) Expiring(ctx context.Context, visit func(id string, expires time.Time) bool) error {
-	order := func(m *metadata) (int64, bool) { return m.expires, m.expires != 0 }
-	err := s.walk(ctx, instanceindex.Expiring, order, func(p instanceindex.Position) bool { return visit(p.ID, toTime(p.Order)) })
+	err := s.Agenda().Walk(ctx, ListExpiring, anyInstance, func(in Summary) bool { return visit(in.ID, in.Expires) })
 	if err != nil {
 		return fmt.Errorf("find the workflow instances that expire: %w", err)
-	}
-	return nil
-}
-
-// orderIn returns the order of an instance in a list, and whether it belongs there.
-type orderIn func(*metadata) (order int64, member bool)
-
-// walk visits the members of a list. It leaves none out, because its caller may never ask again.
-func (s *Store) walk(ctx context.Context, list instanceindex.List, order orderIn, visit func(instanceindex.Position) bool) error {
-	index, err := s.index(ctx)
-	if err != nil {
-		return err
-	}
-	if index == nil {
-		return s.walkByScan(ctx, order, visit)
-	}
-	if done, _ := s.catchUp(ctx, index, listSteps); !done { // catchUpWholly reports the error
-		// A build can take minutes, and must not hold up the instances that are known.
-		if err := s.walkIndex(ctx, index, list, order, visit); err != nil {
-			return err
-		}
-		if err := s.catchUpWholly(ctx, index); err != nil {
-			return err
-		}
-	}
-	return s.walkIndex(ctx, index, list, order, visit)
-}
-
-// walkIndex visits the entries of a list that the metadata confirms, and repairs the others.
-func (s *Store) walkIndex(ctx context.Context, index instanceindex.Index, list instanceindex.List, order orderIn, visit func(instanceindex.Position) bool) error {
-	r := instanceindex.Range{List: list, From: instanceindex.Position{Order: math.MinInt64}, To: math.MaxInt64}
-	for size := minDuePage; ; size = min(2*size, maxDuePage) {
-		hits, err := index.Read(ctx, r, size)
-		if err != nil {
-			return err
-		}
-		confirmed := make([]bool, len(hits))
-		err = each(ctx, len(hits), func(ctx context.Context, i int) error {
-			item, err := s.backend.GetActorKey(ctx, s.actorType, hits[i].ID, metadataKey)
-			m, damage := decodeMetadata(item.Data)
-			at, member := order(&m)
-			confirmed[i] = damage == nil && member && at == hits[i].Order
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		s.correct(ctx, index, hits, func(i int) bool { return !confirmed[i] })
-		for i, hit := range hits {
-			if confirmed[i] && !visit(hit.Position) {
-				return nil
-			}
-		}
-		if len(hits) < size {
-			return nil
-		}
-		r.From = hits[len(hits)-1].Next()
-	}
-}
-
-func (s *Store) walkByScan(ctx context.Context, order orderIn, visit func(instanceindex.Position) bool) error {
-	var members []instanceindex.Position
-	err := s.backend.ScanActors(ctx, s.actorType, metadataKey, func(id string, row []byte) {
-		m, damage := decodeMetadata(row)
-		if at, member := order(&m); damage == nil && member {
-			members = append(members, instanceindex.Position{Order: at, ID: strings.Clone(id)})
-		}
-	})
-	if err != nil {
-		return err
-	}
-	slices.SortFunc(members, instanceindex.Position.Compare)
-	for _, p := range slices.Compact(members) {
-		if !visit(p) {
-			break
-		}
 	}
 	return nil
 }

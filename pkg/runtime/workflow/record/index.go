@@ -54,7 +54,7 @@ func (m *metadata) entry() instanceindex.Entry {
 
 // listedEntry is entry for an instance that lists show. A damaged one may seem to have no events.
 func (m *metadata) listedEntry() instanceindex.Entry {
-	return instanceindex.Entry{Name: instanceindex.Hash(m.name), Status: int32(m.status), Order: orderOf(m.created), Working: m.working, Expires: m.expires}
+	return instanceindex.Entry{Name: instanceindex.Hash(m.name), Status: int32(m.status), Order: orderOf(m.created), Working: m.working, Expires: m.due()}
 }
 
 // nanoseconds is t.UnixNano for any year.

@@ -65,6 +65,7 @@ type metadata struct {
 	// working and expires are those of Change. expires is Unix time in nanoseconds, or 0.
 	working bool
 	expires int64
+	alarm   Alarm
 
 	unpublished Unpublished
 }
@@ -98,7 +99,11 @@ const (
 
 	unpublishedStartField = expiresField + 1
 	unpublishedLastField  = unpublishedStartField + 1
-	ownFields             = unpublishedLastField + 1
+
+	alarmIDField      = unpublishedLastField + 1
+	alarmSecondsField = alarmIDField + 1
+	alarmNanosField   = alarmSecondsField + 1
+	ownFields         = alarmNanosField + 1
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -118,7 +123,7 @@ func (m *metadata) isCompact() bool {
 func (m *metadata) summary(id string) Summary {
 	return Summary{
 		ID: id, Name: m.name, Status: m.status, Created: toTime(m.created), Updated: toTime(m.updated), FromDapr: m.fromDapr,
-		Working: m.working, Expires: toTime(m.expires),
+		Working: m.working, Expires: toTime(m.expires), Alarm: m.alarm,
 	}
 }
 
@@ -138,6 +143,11 @@ func (m *metadata) encode(write uint64) []byte {
 		firstField: uint64(m.first), lastField: uint64(m.last), begunByDaprField: protowire.EncodeBool(m.begunByDapr),
 		workingField: protowire.EncodeBool(m.working), expiresField: uint64(m.expires),
 		unpublishedStartField: protowire.EncodeBool(m.unpublished.Start), unpublishedLastField: uint64(m.unpublished.Last),
+	}
+	if !m.alarm.IsZero() {
+		own[alarmIDField] = m.alarm.ID
+		own[alarmSecondsField] = uint64(m.alarm.Due.Unix())
+		own[alarmNanosField] = uint64(m.alarm.Due.Nanosecond())
 	}
 	dapr[generationField] = m.generation
 	for t, s := range m.spans {
@@ -219,6 +229,9 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 		created: int64(own[createdField]), updated: int64(own[updatedField]), first: int(own[firstField]), last: int(own[lastField]),
 		working: own[workingField] != 0, expires: int64(own[expiresField]),
 		unpublished: Unpublished{Start: own[unpublishedStartField] != 0, Last: int(own[unpublishedLastField])},
+	}
+	if id := own[alarmIDField]; id != 0 {
+		m.alarm = Alarm{ID: id, Due: time.Unix(int64(own[alarmSecondsField]), int64(own[alarmNanosField])).UTC()}
 	}
 	for t := range tables {
 		length, start, extent := dapr[lengthField[t]], own[startField+t], own[extentField+t]

@@ -144,6 +144,16 @@ type Unpublished struct {
 	Last int
 }
 
+// Alarm names the one reminder that wakes an instance for its earliest timer, or for its start time. The zero value is none.
+type Alarm struct {
+	// ID is not 0, and differs from that of every other alarm of the instance.
+	ID  uint64
+	Due time.Time
+}
+
+// IsZero reports whether there is no alarm.
+func (a Alarm) IsZero() bool { return a.ID == 0 }
+
 // Summary describes the instance.
 func (in *Instance) Summary() Summary { return in.meta.summary(in.ID) }
 
@@ -155,9 +165,10 @@ type Summary struct {
 	Created, Updated time.Time
 	// FromDapr says that Dapr has made the last write. Its timers and activities were jobs of Dapr's scheduler.
 	FromDapr bool
-	// Working and Expires are those of Change. A write of Dapr or of an older sidecar clears both.
+	// Working, Expires and Alarm are those of Change. A write of Dapr or of an older sidecar may clear them.
 	Working bool
 	Expires time.Time
+	Alarm   Alarm
 
 	// Get fills the following fields, and so does List with Query.Details.
 
@@ -198,8 +209,9 @@ type Change struct {
 	Propagated *protos.PropagatedHistory
 	// Working says that the instance has work that a dead owner would leave undone. Each commit says it anew.
 	Working bool
-	// Unpublished is also said anew by each commit.
+	// Unpublished and Alarm are also said anew by each commit. An instance with a time of expiry has no alarm.
 	Unpublished Unpublished
+	Alarm       Alarm
 	// Expires replaces the time at which retention purges the instance, if it is not zero. Reset first clears that time.
 	Expires time.Time
 }
