@@ -76,14 +76,18 @@ func (b *Block) host(ctx context.Context) {
 		types = append(types, actor.InternalType{Name: b.workerType(), Settings: instances, Handler: b.engine})
 	}
 	b.o.Actors.HostInternal(ctx, types...)
+	select {
+	case b.hosted <- struct{}{}:
+	default:
+	}
 }
 
 func (b *Block) sweeperType() string {
 	return capability.Sweeping.ActorType(b.o.Namespace, b.o.AppID)
 }
 
-// allSweep implements engine.Options.AllSweep. A sidecar reports its types together, so counting the hosts is enough.
-func (b *Block) allSweep(ctx context.Context) bool {
+// allHostSweeper implements engine.Options.AllSweep. A sidecar reports its types together, so counting the hosts is enough.
+func (b *Block) allHostSweeper(ctx context.Context) bool {
 	owners, err := b.o.Actors.Placement().Hosts(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID))
 	if err != nil {
 		return false

@@ -29,15 +29,30 @@ const (
 
 var _ block.Worker = (*Block)(nil)
 
-// Work implements block.Worker. It follows the MCP servers, and recovers the instances after the scheduler has lost
-// its data.
+// Work implements block.Worker. It follows the MCP servers, starts the engine's reconciliation, and recovers all
+// instances after the scheduler has lost its data.
 func (b *Block) Work(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
 	following.Go(func() { b.followRole(ctx) })
 	following.Go(func() { b.records.KeepIndex(ctx, b.log) })
 	if b.o.Scheduler != nil && b.o.Hooks == nil {
+		following.Go(func() { b.reconcileWhenHosting(ctx) })
 		b.o.Scheduler.AfterLoss(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), b.restore)
+	}
+}
+
+// reconcileWhenHosting has the engine compare its instances with the store whenever the sidecar has begun to own some.
+func (b *Block) reconcileWhenHosting(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-b.hosted:
+		}
+		if placement := b.o.Actors.Placement(); placement != nil && placement.WaitReady(ctx) == nil {
+			b.engine.Reconcile()
+		}
 	}
 }
 

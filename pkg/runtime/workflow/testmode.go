@@ -1,14 +1,12 @@
 package workflow
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/timeouts"
 )
 
@@ -17,7 +15,7 @@ var _ testhooks.Drainer = (*Block)(nil)
 // Drain implements testhooks.Drainer. It forgets all instances. They do not count as found, because they go on only
 // after a reminder or a call.
 func (b *Block) Drain(ctx context.Context) (int, error) {
-	b.engine.Release(ctx, engine.WorkflowType(cmp.Or(b.o.Namespace, "default"), b.o.AppID), func(string) bool { return true })
+	b.engine.Forget(ctx)
 	b.activities.CancelAll()
 	return 0, ctx.Err()
 }

@@ -114,6 +114,8 @@ type Block struct {
 	hosting               sync.Mutex // orders the changes of the hosted types, and guards what they depend on
 	hasWorker, cannotSign bool
 	builtin               builtinRole
+	// hosted has room for one notice that the sidecar has begun to own instances.
+	hosted chan struct{}
 }
 
 var (
@@ -136,7 +138,7 @@ func New(o Options) *Block {
 		Namespace: o.Namespace, MaxPayload: o.MaxBodySize, Metrics: o.Metrics, Tracer: o.Tracer, Log: log, Symptoms: o.Symptoms,
 	})
 	o.Namespace = cmp.Or(o.Namespace, "default")
-	b := &Block{o: o, log: log, observer: observer}
+	b := &Block{o: o, log: log, observer: observer, hosted: make(chan struct{}, 1)}
 	b.spelling = nearmiss.New(log, nearmiss.Names{Of: "the start of a workflow", Exact: []string{startTimeOption}})
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.config.Store(resource.NewConfiguration())
@@ -168,7 +170,7 @@ func New(o Options) *Block {
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP, b.unmatched}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
 		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(), Lifecycle: b.publisher,
-		Retention: b.retention, AllSweep: b.allSweep, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
+		Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)
 	o.Symptoms.AddSource(b.stuckInstances)

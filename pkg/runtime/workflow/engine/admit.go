@@ -188,7 +188,6 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 	}
 	// A start that replaces a record, or brings a propagated history, is committed without waiting for its turn.
 	r.status = pending
-	d.startDue = false
 	d.index.deliveries.carry(start, nil)
 	return in.committer.commit(change{
 		Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received},

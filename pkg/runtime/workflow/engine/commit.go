@@ -3,10 +3,8 @@ package engine
 import (
 	"context"
 	"maps"
-	"slices"
 	"time"
 
-	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
 	"google.golang.org/protobuf/proto"
 
@@ -31,6 +29,8 @@ type committer struct {
 	commits int
 	// unconfirmed is set from a failed write until the record is loaded again.
 	unconfirmed *unconfirmedWrite
+	// proposedAlarm is the alarm that was created for the last commit, which may have failed.
+	proposedAlarm record.Alarm
 	// retryDelays grow with each failure since the last commit.
 	retryDelays backoff.Doubling
 }
@@ -41,8 +41,9 @@ type unconfirmedWrite struct {
 	// that write has used. The new history may lack these events, so they cannot be recognized when they run again.
 	execution string
 	taken     []*request
-	// ended is the ExecutionCompleted from before the write, or nil.
+	// ended is the ExecutionCompleted from before the write, or nil, and alarm the alarm from before it.
 	ended *event
+	alarm record.Alarm
 }
 
 // began reports whether it was this write that began an execution. w may be nil.
@@ -57,79 +58,6 @@ func (w *unconfirmedWrite) mayHaveAddedWork(ended *event) bool {
 		return false
 	}
 	return w.ended == nil || !proto.Equal(w.ended, ended)
-}
-
-// change is a step from one record to the next.
-type change struct {
-	record.Change
-	// taken is how many of the waiting events the change has used. The others go on waiting.
-	taken int
-	// saveRest writes those others to the inbox.
-	saveRest bool
-}
-
-// transaction is a change with all that follows from it for the waiting events.
-type transaction struct {
-	record.Change
-	// acknowledged are the requests whose events it stores or makes obsolete.
-	acknowledged []*request
-	// unsaved are the requests that go on waiting for a commit.
-	unsaved []*request
-	// late are the events that it drops by ending the instance.
-	late []lateEvent
-	// started is the ExecutionStarted of the new record.
-	started *event
-	// needsTurn says that it leaves events in the inbox of an instance that is not suspended.
-	needsTurn bool
-	// sweptAt is the time of the reminder that sees to its expiry, or zero.
-	sweptAt time.Time
-}
-
-// plan returns the transaction for a change.
-func plan(d *mutableState, c change) transaction {
-	fromInbox := min(c.taken, len(d.rec.Inbox))
-	fromUnsaved := c.taken - fromInbox
-	tx := transaction{Change: c.Change, acknowledged: d.unsaved[:fromUnsaved], unsaved: d.unsaved[fromUnsaved:], started: d.start}
-	tx.DropInbox = fromInbox
-	keptInbox := d.rec.Inbox[fromInbox:]
-
-	ends := workflowhistory.ProgressOf(c.History).Ended != nil
-	if ends {
-		tx.late = lateEvents(d, c)
-	}
-	executionOver := c.Reset || ends
-	if executionOver {
-		// The inbox is written anew, without the events that only the old execution could use.
-		tx.DropInbox = len(d.rec.Inbox)
-		tx.Inbox = append(tx.Inbox, surviving(keptInbox, ends)...)
-		keptInbox = nil
-	}
-	if c.saveRest || executionOver {
-		for _, r := range tx.unsaved {
-			if !executionOver || survives(r.event, ends) {
-				tx.Inbox = append(tx.Inbox, r.event)
-			}
-		}
-		tx.acknowledged = d.unsaved
-		tx.unsaved = nil
-	}
-
-	before := d.index.Progress
-	if c.Reset {
-		before = workflowhistory.Progress{}
-		tx.started = firstStart(tx.History, tx.Inbox)
-	}
-	hasInbox := len(keptInbox)+len(tx.Inbox) > 0
-	tx.needsTurn = hasInbox && before.After(tx.History, keptInbox, tx.Inbox).Suspension == nil
-	return tx
-}
-
-// survives reports whether a waiting event outlasts its execution. No event outlasts the end of the instance. After
-// continue-as-new, only the results are obsolete.
-func survives(e *event, ends bool) bool { return !ends && !isResult(e) }
-
-func surviving(events []*event, ends bool) []*event {
-	return slices.DeleteFunc(slices.Clone(events), func(e *event) bool { return !survives(e, ends) })
 }
 
 // commit is the only function that writes a record. It first creates the reminders that the new record depends on.
@@ -148,41 +76,52 @@ func (c *committer) commit(next change) error {
 	tx.Unpublished = c.unpublishedAfter(&tx)
 	reusesID := tx.Reset && d.index.Ended != nil
 	if !d.rec.Exists() || reusesID {
-		began := time.Now()
-		defer c.recovery.checkFirstCommit(began)
+		defer c.recovery.checkFirstCommit(time.Now())
 	}
-	// The time runs from before the check of the lease, so that a sidecar that is paused after it does not write late.
+	oldAlarm := d.alarm()
+	if err := c.write(&tx); err != nil {
+		return err
+	}
+	c.deleteReplacedAlarm(&tx, oldAlarm)
+	c.afterCommit(&tx)
+	return nil
+}
+
+// write creates the reminders of a transaction, and then writes it. If the write fails, they fire and are ignored.
+func (c *committer) write(tx *transaction) error {
+	// The time runs from before the check of the recovery reminder, so that a sidecar that is paused after it does not write late.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), commitTimeout)
 	defer cancel()
-	if err := c.ensureReminders(&tx); err != nil {
+	if err := c.protectWork(tx); err != nil {
+		return err
+	}
+	if err := c.planExpiry(tx); err != nil {
+		return err
+	}
+	if err := c.createAlarm(tx); err != nil {
 		return err
 	}
 	if err := c.ctx.Err(); err != nil {
 		return err
 	}
-	defer c.engine.checkSweptAt(tx.sweptAt)
-	oldHistory := d.rec.History
-	if err := c.engine.opts.Records.Commit(ctx, d.rec, tx.Change); err != nil {
-		if tx.Reset && !permanent.FromStore(err) {
-			c.unconfirmed = &unconfirmedWrite{execution: executionOf(tx.started), taken: tx.acknowledged}
-		}
-		return err
+	err := c.engine.opts.Records.Commit(ctx, c.data.rec, tx.Change)
+	if err != nil && tx.Reset && !permanent.FromStore(err) {
+		c.unconfirmed = &unconfirmedWrite{execution: executionOf(tx.started), taken: tx.acknowledged}
 	}
-	c.afterCommit(&tx, oldHistory)
-	return nil
+	c.engine.checkExpiryReminder(tx.expiryReminder)
+	return err
 }
 
 // afterCommit brings the state in memory up to date with a transaction, sends its work, and answers its requests.
-func (c *committer) afterCommit(tx *transaction, oldHistory []*event) {
+func (c *committer) afterCommit(tx *transaction) {
 	d := c.data
 	c.commits++
 	c.retryDelays.Reset()
 	c.recovery.noteCommit()
 	if tx.Reset {
-		c.engine.deleteTimers(c.id, d.index.Started, oldHistory, d.index.steps.Open())
 		d.clearHistory()
 	}
-	cancelledTimers := d.index.extend(tx.History)
+	d.index.extend(tx.History)
 	d.setUnsaved(tx.unsaved)
 	for _, r := range tx.acknowledged {
 		r.status = d.status()
@@ -197,8 +136,7 @@ func (c *committer) afterCommit(tx *transaction, oldHistory []*event) {
 	for _, l := range tx.late {
 		c.dropAfterEnd(tx.started, l.request, l.event)
 	}
-	firstNew := len(d.rec.History) - len(tx.History)
-	c.dispatch(firstNew, cancelledTimers)
+	c.dispatch(len(d.rec.History) - len(tx.History))
 	for _, r := range tx.acknowledged {
 		r.answered <- nil
 	}
@@ -207,52 +145,27 @@ func (c *committer) afterCommit(tx *transaction, oldHistory []*event) {
 // flush writes the unsaved events to the inbox.
 func (c *committer) flush() error { return c.commit(change{saveRest: true}) }
 
-// ensureReminders creates the reminders for the new events of a transaction, and for an inbox that needs a turn. If
-// the write then fails, they fire and are ignored. It also sets what the transaction tells the store's index.
-func (c *committer) ensureReminders(tx *transaction) error {
-	var reminders []reminder
-	var expires time.Time
-	needsRecovery := tx.Unpublished != record.Unpublished{}
-	for _, e := range tx.History {
-		switch t := e.GetEventType().(type) {
-		case *protos.HistoryEvent_TimerCreated:
-			reminders = appendTimer(reminders, tx.started, e)
-		case *protos.HistoryEvent_TaskScheduled, *protos.HistoryEvent_ChildWorkflowInstanceCreated, *protos.HistoryEvent_EventSent:
-			needsRecovery = true
-		case *protos.HistoryEvent_ExecutionTerminated:
-			needsRecovery = needsRecovery || t.ExecutionTerminated.GetRecurse()
-		case *protos.HistoryEvent_ExecutionCompleted:
-			// An instance that has ended awaits no timer.
-			reminders = nil
-			expires = c.engine.expiryOf(e, c.data.index.deliveries.leastRetention(tx.History))
-			needsRecovery = needsRecovery || parentOf(tx.started) != nil
-		}
+// protectWork marks a transaction that leaves unfinished work as working, and makes sure that a recovery reminder protects it.
+func (c *committer) protectWork(tx *transaction) error {
+	needsTurnNow := tx.needsTurn && !c.data.startsLater(tx.started, c.engine.opts.Clock)
+	tx.Working = needsTurnNow || tx.addsWork() || c.outboxOutlasts(tx)
+	if !tx.Working {
+		return nil
 	}
-	switch {
-	case tx.needsTurn && c.data.startsLater(tx.started, c.engine.opts.Clock):
-		reminders = append(reminders, startReminder(tx.started))
-	case tx.needsTurn:
-		needsRecovery = true
+	return c.recovery.armForCommit(c.data.working())
+}
+
+// planExpiry gives a transaction that ends the instance its time of expiry, and makes sure that a reminder fires by then.
+func (c *committer) planExpiry(tx *transaction) (err error) {
+	end := tx.end()
+	if end == nil {
+		return nil
 	}
-	hasWork := needsRecovery || c.outboxOutlasts(tx)
-	if needsRecovery || hasWork && !c.recovery.hasReminder() {
-		if err := c.recovery.armForCommit(c.data.working()); err != nil {
-			return err
-		}
-		tx.Working = !c.recovery.hasReminder()
+	tx.Expires = c.engine.expiryOf(end, c.data.index.deliveries.leastRetention(tx.History))
+	if !tx.Expires.IsZero() {
+		tx.expiryReminder, err = c.engine.ensureExpiry(c.ctx, c.id, tx.started, tx.Expires)
 	}
-	switch {
-	case expires.IsZero():
-	case c.engine.usesIndex():
-		var err error
-		if tx.sweptAt, err = c.engine.ensureExpiry(c.ctx, expires); err != nil {
-			return err
-		}
-		tx.Expires = expires
-	default:
-		reminders = append(reminders, retentionReminder(expires))
-	}
-	return c.engine.createReminders(c.ctx, c.id, tx.started, reminders)
+	return err
 }
 
 // outboxOutlasts reports whether something that has been sent still has no answer after a transaction.
@@ -270,9 +183,8 @@ func (c *committer) outboxOutlasts(tx *transaction) bool {
 	return len(open) > 0
 }
 
-// dispatch sends what the committed events ask for, beginning at the index from of the history. It also deletes the
-// reminders of obsoleteTimers, which are indexes into the history too.
-func (c *committer) dispatch(from int, obsoleteTimers []int) {
+// dispatch sends what the committed events ask for, beginning at the index from of the history.
+func (c *committer) dispatch(from int) {
 	if c.ctx.Err() != nil {
 		// The instance has moved during the write.
 		c.recovery.handOver()
@@ -294,13 +206,11 @@ func (c *committer) dispatch(from int, obsoleteTimers []int) {
 		}
 		if end := e.GetExecutionCompleted(); end != nil {
 			observer.Ended(d.start, end.GetWorkflowStatus(), end.GetFailureDetails(), e.GetTimestamp().AsTime())
-			obsoleteTimers = append(obsoleteTimers, d.index.steps.Open()...)
 			c.outbox.caughtUp = true
 			c.outbox.sendEnd()
 		}
 	}
 	c.outbox.sendLifecycle()
-	c.engine.deleteTimers(c.id, d.start, history, obsoleteTimers)
 }
 
 // purge deletes the instance, and gives up all its work. The caller has aborted the turn.
@@ -332,6 +242,7 @@ func (c *committer) markUnconfirmed() {
 		c.unconfirmed = new(unconfirmedWrite)
 	}
 	c.unconfirmed.ended = c.data.index.Ended
+	c.unconfirmed.alarm = c.data.alarm()
 }
 
 // takeUnconfirmed returns the write whose outcome is unknown, or nil, and forgets it.

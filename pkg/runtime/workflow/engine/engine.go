@@ -2,8 +2,8 @@
 // then sends what the turn has asked for.
 //
 // Placement gives each instance to one sidecar, and the exported methods call that one. There, an instance with work
-// has one goroutine, which takes whatever has arrived into the next turn. The store is the source of truth: after a crash,
-// a reminder makes the next owner send again what the history shows as unfinished.
+// has one goroutine, which takes whatever has arrived into the next turn. The store is the source of truth: after a crash
+// or a restore, the reconciler makes the owner send again what the history shows as unfinished.
 //
 // docs/workflow-engine.md has the states, the course of a turn and the invariants. In the code, begin at instance.
 package engine
@@ -19,7 +19,6 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/dapr/durabletask-go/api/protos"
-	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 	"k8s.io/utils/clock"
 
@@ -157,9 +156,8 @@ type Engine struct {
 	lastTimestamp                            atomic.Int64
 	warnUnverified, warnPurged, warnExpired  rate.Sometimes
 
-	claims  claims
-	leasing singleflight.Group
-	expiry  expiryState
+	reconciler *reconciler
+	expiry     expiryState
 
 	ctx        context.Context //nolint:containedctx // of all instances; ends with Close
 	cancel     context.CancelFunc
@@ -188,8 +186,8 @@ func New(o Options) *Engine {
 	e := &Engine{
 		opts: o, workflowType: WorkflowType(o.Namespace, o.AppID), retentionType: RetentionType(o.Namespace, o.AppID), instances: make(map[string]*instance),
 		stalled: make(map[string]stalledInstance), sweeperType: reservedactor.Type(o.Namespace, o.AppID, reservedactor.Sweeper),
-		claims: claims{byID: make(map[string]claim)},
 	}
+	e.reconciler = newReconciler(e)
 	e.warnUnverified.Interval = warnEvery
 	e.warnPurged.Interval = warnEvery
 	e.warnExpired.Interval = warnEvery
@@ -205,13 +203,22 @@ func (e *Engine) Close() {
 	e.mu.Unlock()
 	e.Release(context.Background(), e.workflowType, func(string) bool { return true })
 	e.goroutines.Wait()
+	e.reconciler.close()
 }
 
 // Release implements host.Resident. It waits for running commits, so that the next owner reads them.
 func (e *Engine) Release(ctx context.Context, actorType string, gone func(id string) bool) {
-	if actorType != e.workflowType {
-		return
+	if actorType == e.workflowType {
+		e.release(ctx, gone, true)
 	}
+}
+
+// Forget gives up all instances, and asks no sidecar to take them over. It is for a test that resets the store and the scheduler.
+func (e *Engine) Forget(ctx context.Context) {
+	e.release(ctx, func(string) bool { return true }, false)
+}
+
+func (e *Engine) release(ctx context.Context, gone func(id string) bool, handOver bool) {
 	var leaving []*instance
 	e.mu.Lock()
 	maps.DeleteFunc(e.stalled, func(id string, _ stalledInstance) bool { return gone(id) })
@@ -222,9 +229,7 @@ func (e *Engine) Release(ctx context.Context, actorType string, gone func(id str
 			e.remove(in)
 		}
 	}
-	if unused := e.releaseClaims(gone); unused.name != "" {
-		e.goroutines.Go(func() { e.deleteLease(ctx, unused) })
-	}
+	e.reconciler.release(gone, handOver)
 	e.mu.Unlock()
 	// A test that resets its state releases all instances, and deletes all reminders.
 	e.expiry.remember(time.Time{})
@@ -235,6 +240,7 @@ func (e *Engine) Release(ctx context.Context, actorType string, gone func(id str
 		}
 	}
 	e.opts.Activities.Moved(gone)
+	e.reconciler.afterRelease()
 }
 
 // Count implements host.Resident.
@@ -255,7 +261,7 @@ func (e *Engine) submit(ctx context.Context, id string, r *request) error {
 	in := e.instances[id]
 	if in == nil {
 		// Ownership is checked under the lock. So either Release finds the new instance, or Owns is false already.
-		if e.ctx.Err() != nil || !e.opts.Actors.Owns(host.Actor{Type: e.workflowType, ID: id}) {
+		if e.ctx.Err() != nil || !e.owns(id) {
 			e.mu.Unlock()
 			return host.ErrMoved
 		}

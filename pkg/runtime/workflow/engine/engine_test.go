@@ -103,7 +103,7 @@ func TestEventsKeepTheirOrderThroughManyGenerations(t *testing.T) {
 			require.NoError(t, env.raise("a", "n", i/2))
 			want = append(want, strconv.Itoa(i/2))
 		}
-		assert.Equal(t, []string{"a start"}, env.reminders())
+		assert.Equal(t, []string{"a timer"}, env.reminders())
 		assert.Equal(t, "PENDING", env.status("a", 59*time.Minute))
 		assert.Equal(t, "COMPLETED", env.status("a", 2*time.Minute))
 		assert.Equal(t, "["+strings.Join(want, ",")+"]", env.output("a"))

@@ -84,8 +84,10 @@ type environment struct {
 	// maxRow is the store's limit for a value in bytes, or 0. lagging hides the rows of histories from reads.
 	maxRow  atomic.Int64
 	lagging atomic.Bool
+	// storeFull makes the store refuse all writes.
+	storeFull atomic.Bool
 
-	// noIndex is for the store, and oldReplica says that the app has a sidecar that cannot sweep.
+	// noIndex is for the store, and oldReplica says that the app has a sidecar that knows only the reminders of single instances.
 	noIndex, oldReplica atomic.Bool
 
 	broker broker
@@ -370,6 +372,9 @@ func (s *sidecar) GetActorKeys(_ context.Context, _, id string, keys []string) (
 func (s *sidecar) TransactActorKeys(_ context.Context, _, id string, operations []state.Operation) error {
 	env := s.env
 	return s.write(func() error {
+		if env.storeFull.Load() {
+			return errInjected
+		}
 		for _, o := range operations {
 			if limit := int(env.maxRow.Load()); limit > 0 && len(o.Value) > limit {
 				return keyrule.Errorf("a value must have at most %d bytes", limit)
@@ -468,7 +473,7 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 	case s.replaced.Load():
 		return s.env.current.Load().Call(ctx, c)
 	case s.env.oldReplica.Load() && c.Request != nil && c.Request.Header.Get("Dapr-Workflow-Sweep") != "":
-		// An older sidecar sends nothing for an instance that has ended, so no sweep may rely on this call.
+		// An older sidecar sends nothing for an instance that has ended, so no pass may rely on this call.
 		return new(app.Response), nil
 	}
 	c.Caller.AppID = "shop"
@@ -583,7 +588,7 @@ func (env *environment) jobNames() []string {
 	return names
 }
 
-// reminders is jobNames for single instances. The mark as working counts as a recovery reminder. A sidecar's lease,
+// reminders is jobNames for single instances. The mark as working counts as a recovery reminder. A sidecar's own,
 // which outlasts the work, does not.
 func (env *environment) reminders() []string {
 	names := slices.DeleteFunc(env.jobNames(), func(name string) bool { return name == "recover-sidecar" })

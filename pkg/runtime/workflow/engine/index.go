@@ -2,7 +2,9 @@ package engine
 
 import (
 	"cmp"
+	"hash/fnv"
 	"slices"
+	"strconv"
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
@@ -17,7 +19,9 @@ type event = protos.HistoryEvent
 // costs the same however long the history is.
 type historyIndex struct {
 	workflowhistory.Progress
-	steps   workflowhistory.Steps
+	steps workflowhistory.Steps
+	// timers has the events of the open timers, by their ids.
+	timers  map[int32]*event
 	version string
 	patches []string
 	// signals has the events that came from callers, so that a repeated call can be recognized.
@@ -52,20 +56,23 @@ func signalOf(e *event) (s signal, ok bool) {
 	return s, true
 }
 
+func fingerprint(text string) string {
+	h := fnv.New64a()
+	h.Write([]byte(text))
+	return strconv.FormatUint(h.Sum64(), 36)
+}
+
 func newHistoryIndex(history []*event) *historyIndex {
-	x := &historyIndex{signals: make(map[signal]bool)}
+	x := &historyIndex{signals: make(map[signal]bool), timers: make(map[int32]*event)}
 	x.extend(history)
 	return x
 }
 
-// extend follows more events. It returns the indexes in the history of the timers that they have cancelled.
-func (x *historyIndex) extend(events []*event) (cancelled []int) {
+// extend follows more events.
+func (x *historyIndex) extend(events []*event) {
 	for _, e := range events {
 		x.Add(e)
-		timer, cancels := x.steps.Add(e)
-		if cancels {
-			cancelled = append(cancelled, timer.At)
-		}
+		x.addStep(e)
 		if s, ok := signalOf(e); ok {
 			x.signals[s] = true
 		}
@@ -78,7 +85,18 @@ func (x *historyIndex) extend(events []*event) (cancelled []int) {
 		x.bytes += size
 		x.raised.add(e, size)
 	}
-	return cancelled
+}
+
+func (x *historyIndex) addStep(e *event) {
+	if cancelled, ok := x.steps.Add(e); ok {
+		delete(x.timers, cancelled.ID)
+	}
+	if _, id, ok := dedup.Of(e); ok {
+		delete(x.timers, id)
+	}
+	if isTimerCreated(e) && x.steps.Awaits(dedup.KindTimer, e.GetEventId()) {
+		x.timers[e.GetEventId()] = e
+	}
 }
 
 // newEvents returns those of the waiting events that belong in the history: each result once, and only for an open step.

@@ -13,11 +13,6 @@ import (
 )
 
 const (
-	// An instance without work stays in memory for idleTimeout, unless maxIdle instances are idle already. So does one
-	// whose activities are all queued.
-	idleTimeout = 2 * time.Second
-	maxIdle     = 1000
-
 	// The backoff after a failure of the store, the scheduler or a worker grows from minRetryDelay to maxRetryDelay.
 	minRetryDelay = 20 * time.Millisecond
 	maxRetryDelay = 5 * time.Second
@@ -87,8 +82,8 @@ func (in *instance) run() {
 		if t == nil {
 			return
 		}
-		claimed := in.turns.send(t)
-		if !claimed {
+		continues := in.turns.send(t)
+		if !continues {
 			return
 		}
 	}
@@ -135,70 +130,11 @@ func (in *instance) redirectAll() {
 // sendInBackground sends a turn from a new goroutine, because the instance's own has more requests to run.
 func (in *instance) sendInBackground(t *turn) {
 	in.engine.goroutines.Go(func() {
-		claimed := in.turns.send(t)
-		if claimed {
+		continues := in.turns.send(t)
+		if continues {
 			in.run()
 		}
 	})
-}
-
-// sleep ends the work of the goroutine. It sets the wake timer for the next thing to do, or removes an instance that
-// has none. The caller holds Engine.mu.
-func (in *instance) sleep() {
-	in.mailbox.setState(mailboxAsleep)
-	if in.data.loaded() {
-		in.stall = stallLabelsOf(in.data)
-	}
-	state := in.state()
-	now := time.Now()
-	var wakeTime time.Time
-	switch {
-	case in.needsLoad():
-		wakeTime = in.reloadAt
-	case len(in.data.unsaved) > 0:
-		wakeTime = in.data.saveBy
-	case state == stateReady:
-		wakeTime = in.turns.notBefore
-	case in.awaitsOnlyActivities(state) && !in.outbox.onlyQueued():
-		// The activities run, or have yet to be declined. The looks get rarer, so that long activities cost little.
-		wakeTime = now.Add(idleTimeout + max(now.Sub(in.idleDeadline(now)), 0))
-	case len(in.backlog) > 0 || in.outbox.busy() && !in.awaitsOnlyActivities(state):
-		// The instance stays in memory until an event or an answer wakes it.
-	case state == stateStalled && in.recovery.armed():
-		in.engine.evictStalled(in)
-	case state.needsTurn():
-		// The instance stays in memory, because it has events for a worker.
-	case in.mayStayIdle(now):
-		wakeTime = in.idleDeadline(now)
-		in.mailbox.setState(mailboxIdle)
-	default:
-		in.engine.remove(in)
-	}
-	in.mailbox.wakeAt(wakeTime)
-}
-
-// awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. Its claim
-// stays, and outbox.recall finds the activities in the history. That cannot tell which ones an ended instance awaits.
-func (in *instance) awaitsOnlyActivities(state instanceState) bool {
-	waits := state == stateWaiting || state == stateSuspended
-	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.backlog) == 0
-	return waits && onlyActivities && in.recovery.armed()
-}
-
-// idleDeadline returns idleUntil, which it sets if the instance has only now begun to wait.
-func (in *instance) idleDeadline(now time.Time) time.Time {
-	if in.idleUntil.IsZero() {
-		in.idleUntil = now.Add(idleTimeout)
-	}
-	return in.idleUntil
-}
-
-// mayStayIdle reports whether an instance without work stays in memory, which saves its next request a read of the
-// store. The caller holds Engine.mu.
-func (in *instance) mayStayIdle(now time.Time) bool {
-	hasRecord := in.data.loaded() && in.data.rec.Exists()
-	expired := !in.idleUntil.IsZero() && !now.Before(in.idleUntil)
-	return hasRecord && !expired && in.engine.idle < maxIdle
 }
 
 // process does all that can be done without waiting for others.

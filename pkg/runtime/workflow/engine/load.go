@@ -116,11 +116,14 @@ func (in *instance) repair(damage error, write *unconfirmedWrite) error {
 			return in.turns.fail(historyLost(damage))
 		}
 		if d.rec.Summary().FromDapr {
-			return in.takeOver(true)
+			return in.takeOver(repairAll)
 		}
 	}
 	if in.isOrphan() {
-		return in.takeOver(false)
+		return in.takeOver(repairWork)
+	}
+	if in.committer.hasUnexpectedAlarm(write) {
+		return in.takeOver(repairAll)
 	}
 	if write.mayHaveAddedWork(d.index.Ended) {
 		return in.resend()

@@ -132,9 +132,9 @@ func (m *mailbox) post(callback func()) {
 	m.wake()
 }
 
-// postAndClaim adds a callback like post, but starts no goroutine. If it returns true, the instance had none, and the
+// postAndContinue adds a callback like post, but starts no goroutine. If it returns true, the instance had none, and the
 // caller must continue as that goroutine. It takes the lock itself.
-func (m *mailbox) postAndClaim(callback func()) bool {
+func (m *mailbox) postAndContinue(callback func()) bool {
 	m.engine.mu.Lock()
 	defer m.engine.mu.Unlock()
 	m.callbacks = append(m.callbacks, callback)

@@ -22,8 +22,8 @@ type mutableState struct {
 	verifyErr error
 	// unsaved are the requests whose events are not in the store. Their callers have no answer yet.
 	unsaved []*request
-	// startDue says that the reminder of the start time has fired. It outlasts unload.
-	startDue bool
+	// firedAlarm is the last alarm that has fired here. It outlasts unload.
+	firedAlarm record.Alarm
 
 	// The remaining fields follow from the history and the waiting events.
 
@@ -52,13 +52,10 @@ func (d *mutableState) load(rec *record.Instance, verifyErr error) {
 }
 
 // unload forgets the record and the unsaved events.
-func (d *mutableState) unload() { *d = mutableState{startDue: d.startDue} }
+func (d *mutableState) unload() { *d = mutableState{firedAlarm: d.firedAlarm} }
 
 // clearHistory resets the index after a write that has emptied the record's history. The caller then calls setUnsaved.
-func (d *mutableState) clearHistory() {
-	d.index = newHistoryIndex(nil)
-	d.startDue = false
-}
+func (d *mutableState) clearHistory() { d.index = newHistoryIndex(nil) }
 
 // enqueue makes the event of a request wait for a turn.
 func (d *mutableState) enqueue(r *request) {
@@ -135,8 +132,15 @@ func (d *mutableState) status() protos.OrchestrationStatus { return d.index.Stat
 // startsLater reports whether an execution waits for its start time.
 func (d *mutableState) startsLater(started *event, c clock.PassiveClock) bool {
 	at := started.GetExecutionStarted().GetScheduledStartTimestamp()
-	return at != nil && !d.startDue && started != d.index.Started && at.AsTime().After(c.Now())
+	return at != nil && started != d.index.Started && !d.hasCome(at.AsTime(), c)
 }
+
+// hasCome reports whether a time has come, by this sidecar's clock or by the scheduler's, which may be ahead.
+func (d *mutableState) hasCome(t time.Time, c clock.PassiveClock) bool {
+	return !t.After(c.Now()) || !t.After(d.firedAlarm.Due)
+}
+
+func (d *mutableState) alarm() record.Alarm { return d.rec.Summary().Alarm }
 
 // failedAsTampered reports whether the instance has failed because its history was changed.
 func (d *mutableState) failedAsTampered() bool {

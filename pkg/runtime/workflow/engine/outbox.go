@@ -164,12 +164,12 @@ func (o *outbox) onlyQueued() bool {
 	})
 }
 
-// recall runs after each load. If the instance has left the memory with a claim, the first one notes its open
-// activities as sent. It starts none: the review of claims finds those that were lost meanwhile.
-func (o *outbox) recall(claimed bool) {
+// recall runs after each load. If the instance has left the memory while it was armed, the first one notes its open
+// activities as sent. It starts none: the reconciler finds those that were lost meanwhile.
+func (o *outbox) recall(armed bool) {
 	first := !o.recalled
 	o.recalled = true
-	if !first || !claimed || o.data.index.Ended != nil {
+	if !first || !armed || o.data.index.Ended != nil {
 		return
 	}
 	for _, key := range o.openActivities() {
@@ -242,7 +242,7 @@ func (o *outbox) sendUnfinished() {
 }
 
 // send starts the step that the event at an index of the history has begun. recovered says that the step may have been
-// started before. Timers are not sent, because their reminders are created before the commit.
+// started before. Timers are not sent, because the alarm is created before the commit.
 func (o *outbox) send(index int, recovered bool) {
 	history := o.data.rec.History[:index+1]
 	step := history[index]

@@ -29,7 +29,7 @@ func TestAnInstanceWithQueuedActivitiesLeavesTheMemory(t *testing.T) {
 				assert.Zero(t, env.engine().Count(workflowType))
 
 				meanwhile(env)
-				time.Sleep(3 * time.Minute) // A takeover sweeps twice.
+				time.Sleep(3 * time.Minute) // A takeover has two passes.
 				reads := env.reads.Load()
 				time.Sleep(5 * time.Minute)
 				assert.Zero(t, env.engine().Count(workflowType))

@@ -190,7 +190,7 @@ func TestAnEventIsRecordedOnceIfTheAnswerOfTheStoreIsLost(t *testing.T) {
 	withEachSDK(t, simple, func(t *testing.T, env *environment) {
 		start := timestamppb.New(time.Now().Add(time.Hour))
 		require.NoError(t, env.engine().Create(t.Context(), &protos.CreateInstanceRequest{Name: "await", InstanceId: "a", ScheduledStartTimestamp: start}))
-		at, reached := env.nextWrite()+1, false // the reminder of the start comes first
+		at, reached := env.nextWrite(), false
 		env.faults = func(write int) fault {
 			if write == at || write < 0 && env.writes == at && !reached { // so is that of the read which checks the write
 				reached = write < 0

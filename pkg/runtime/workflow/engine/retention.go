@@ -14,6 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -25,8 +27,9 @@ import (
 const (
 	// expiryActor is the actor of the type reservedactor.Sweeper that has those reminders. Their names are expiryPrefix and
 	// the due time in Unix nanoseconds, so that two for the same time are one.
-	expiryActor  = "retention"
-	expiryPrefix = "expire-"
+	expiryActor   = "retention"
+	expiryPrefix  = "expire-"
+	retentionName = "retention"
 	// lastExpiryYear keeps that number in range. An instance that would expire later is kept for ever.
 	lastExpiryYear = 2250
 	// noExecution is the id of no execution, so a purge that expects it spares an instance that has begun meanwhile.
@@ -34,12 +37,12 @@ const (
 
 	// minRetention gives the client of a short workflow time to ask for its output before it is purged.
 	minRetention = time.Second
-	// expireEvery is the least time between two sweeps, and expireRetry the time after one in which a purge has failed.
+	// expireEvery is the least time between two firings, and expireRetry the time after one in which a purge has failed.
 	expireEvery = time.Second
 	expireRetry = 5 * time.Second
 	// expiryTrust is how long a sidecar assumes that a reminder still exists.
 	expiryTrust = time.Minute
-	// maxExpiring limits the concurrent purges of a sweep.
+	// maxExpiring limits the concurrent purges of a firing.
 	maxExpiring = 16
 )
 
@@ -48,8 +51,8 @@ type expiryState struct {
 	mu sync.Mutex
 	// due is the time of one of them, which existed at the time seen.
 	due, seen time.Time
-	// sweeping keeps a long sweep from overlapping with the next.
-	sweeping sync.Mutex
+	// purging keeps the purges of one firing from overlapping with those of the next.
+	purging sync.Mutex
 }
 
 func (x *expiryState) known() time.Time {
@@ -82,11 +85,26 @@ func (e *Engine) expiryOf(ended *event, least time.Duration) time.Time {
 	return expires
 }
 
-// ensureExpiry makes sure that an expiry reminder fires after the commit that follows, and not later than expires. It
-// returns the time of that reminder.
-func (e *Engine) ensureExpiry(ctx context.Context, expires time.Time) (time.Time, error) {
+// ensureExpiry makes sure that a reminder purges an execution that the next commit ends, not later than expires. It
+// returns the time of that reminder if other instances share it, and otherwise zero.
+func (e *Engine) ensureExpiry(ctx context.Context, id string, started *event, expires time.Time) (time.Time, error) {
+	if !e.usesIndex() {
+		return time.Time{}, e.scheduleRetention(ctx, id, started, expires)
+	}
 	now := e.opts.Clock.Now()
-	earliest := now.Add(min(expires.Sub(now)/2, commitTimeout))
+	afterCommit := now.Add(min(expires.Sub(now)/2, commitTimeout))
+	return e.ensureExpiryBetween(ctx, afterCommit, expires)
+}
+
+// scheduleRetention creates the reminder that purges one execution.
+func (e *Engine) scheduleRetention(ctx context.Context, id string, started *event, expires time.Time) error {
+	job := dueAt(expires)
+	job.Data, _ = anypb.New(wrapperspb.String(executionOf(started))) // The id came from a valid message, so it can be encoded.
+	return e.createReminder(ctx, e.retentionType, id, retentionName, job)
+}
+
+// ensureExpiryBetween returns the time of an expiry reminder after earliest and not after expires, which it creates if necessary.
+func (e *Engine) ensureExpiryBetween(ctx context.Context, earliest, expires time.Time) (time.Time, error) {
 	fits := func(due time.Time) bool { return due.After(earliest) && !due.After(expires) }
 	if due := e.expiry.known(); fits(due) {
 		return due, nil
@@ -101,7 +119,7 @@ func (e *Engine) ensureExpiry(ctx context.Context, expires time.Time) (time.Time
 			return due, nil
 		}
 	}
-	due := sweepTime(expires, now)
+	due := expiryReminderTime(expires, e.opts.Clock.Now())
 	if err := e.scheduleExpiry(ctx, due); err != nil {
 		return time.Time{}, err
 	}
@@ -109,9 +127,9 @@ func (e *Engine) ensureExpiry(ctx context.Context, expires time.Time) (time.Time
 	return due, nil
 }
 
-// sweepTime returns when to sweep for an instance that expires at some time. A long retention is rounded down, so that
+// expiryReminderTime returns the time of the reminder for an instance that expires at some time. A long retention is rounded down, so that
 // instances which end together, also at different sidecars, create the same reminder.
-func sweepTime(expires, now time.Time) time.Time {
+func expiryReminderTime(expires, now time.Time) time.Time {
 	if expires.Sub(now) > 2*commitTimeout {
 		return expires.Truncate(expireEvery)
 	}
@@ -124,17 +142,17 @@ func (e *Engine) scheduleExpiry(ctx context.Context, due time.Time) error {
 
 // scheduleExpirySoon creates a reminder that finds what is committed already.
 func (e *Engine) scheduleExpirySoon(ctx context.Context) error {
-	return e.scheduleExpiry(ctx, nextSweepAfter(e.opts.Clock.Now()))
+	return e.scheduleExpiry(ctx, nextFiringAfter(e.opts.Clock.Now()))
 }
 
-// checkSweptAt runs after a commit, whatever its outcome. The reminder for its expiry may have fired before it.
-func (e *Engine) checkSweptAt(sweptAt time.Time) {
-	if !sweptAt.IsZero() && !e.opts.Clock.Now().Before(sweptAt) {
-		_ = e.scheduleExpirySoon(e.ctx) // The next sweep for another instance finds this one too.
+// checkExpiryReminder runs after a commit, whatever its outcome. The reminder for its expiry may have fired before it.
+func (e *Engine) checkExpiryReminder(due time.Time) {
+	if !due.IsZero() && !e.opts.Clock.Now().Before(due) {
+		_ = e.scheduleExpirySoon(e.ctx) // The next firing for another instance finds this one too.
 	}
 }
 
-func nextSweepAfter(t time.Time) time.Time { return t.Truncate(expireEvery).Add(expireEvery) }
+func nextFiringAfter(t time.Time) time.Time { return t.Truncate(expireEvery).Add(expireEvery) }
 
 func parseExpiry(name string) (due time.Time, ok bool) {
 	number, ok := strings.CutPrefix(name, expiryPrefix)
@@ -145,10 +163,10 @@ func parseExpiry(name string) (due time.Time, ok bool) {
 	return time.Unix(0, nanoseconds), true
 }
 
-// sweepExpired handles the firing of an expiry reminder. After an error, that fires again.
-func (e *Engine) sweepExpired(ctx context.Context, due time.Time) error {
-	e.expiry.sweeping.Lock()
-	defer e.expiry.sweeping.Unlock()
+// purgeAllExpired handles the firing of an expiry reminder. After an error, that fires again.
+func (e *Engine) purgeAllExpired(ctx context.Context, due time.Time) error {
+	e.expiry.purging.Lock()
+	defer e.expiry.purging.Unlock()
 	now := e.opts.Clock.Now()
 	if now.Before(due) {
 		// The scheduler's clock is ahead. The next reminder must not get the name of this one.
@@ -173,7 +191,7 @@ func (e *Engine) sweepExpired(ctx context.Context, due time.Time) error {
 		e.warnExpired.Do(func() {
 			e.opts.Log.Warn("a workflow instance cannot be purged after its retention, and is tried again", "error", purgeErr)
 		})
-		if retry := nextSweepAfter(now.Add(expireRetry)); next.IsZero() || retry.Before(next) {
+		if retry := nextFiringAfter(now.Add(expireRetry)); next.IsZero() || retry.Before(next) {
 			next = retry
 		}
 	}
@@ -181,7 +199,7 @@ func (e *Engine) sweepExpired(ctx context.Context, due time.Time) error {
 		return nil
 	}
 	// A test that advances the clock expects each instance to be gone at its exact time.
-	if soonest := nextSweepAfter(now); next.Before(soonest) && !e.opts.ClockJumps {
+	if soonest := nextFiringAfter(now); next.Before(soonest) && !e.opts.ClockJumps {
 		next = soonest
 	}
 	return e.scheduleExpiry(ctx, next)
@@ -220,14 +238,14 @@ func (in *instance) applyRetention() error {
 	if expires.IsZero() {
 		return nil
 	}
-	if !e.usesIndex() {
-		return e.createReminders(in.ctx, in.id, d.start, []reminder{retentionReminder(expires)})
-	}
 	changes := !expires.Equal(d.rec.Summary().Expires)
 	if changes {
 		if err := in.committer.commit(change{Change: record.Change{Expires: expires}}); err != nil {
 			return err
 		}
+	}
+	if !e.usesIndex() {
+		return e.scheduleRetention(in.ctx, in.id, d.start, expires)
 	}
 	if err := e.scheduleExpirySoon(in.ctx); err != nil || !changes {
 		return err

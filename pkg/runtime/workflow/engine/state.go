@@ -16,7 +16,7 @@ const (
 	stateUnloaded instanceState = iota
 	// stateAbsent has no execution. A start leads to stateScheduled or stateReady, and a rerun to stateWaiting.
 	stateAbsent
-	// stateScheduled waits for its start time, whose reminder leads to stateReady.
+	// stateScheduled waits for its start time, whose alarm leads to stateReady.
 	stateScheduled
 	// stateReady has events for a worker. It leads to stateInTurn, after a backoff if the last turn has failed.
 	stateReady
@@ -105,5 +105,5 @@ func (in *instance) needsLoad() bool {
 	return in.committer.unconfirmed != nil || len(in.backlog) > 0
 }
 
-// needsRecovery reports whether the instance has work that would be lost with the sidecar, and so needs a claim.
+// needsRecovery reports whether the instance has work that would be lost with the sidecar, and so must be tracked.
 func (in *instance) needsRecovery() bool { return in.outbox.busy() || in.state().needsTurn() }

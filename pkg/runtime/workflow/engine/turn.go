@@ -120,7 +120,7 @@ func (r *turnRunner) takeUnsent() *turn {
 // meanwhile, so that requests can run. If send returns true, the caller must continue as that goroutine.
 func (r *turnRunner) send(t *turn) bool {
 	answer, err := r.engine.opts.Workers.RunWorkflow(t.ctx, t.request)
-	return r.mailbox.postAndClaim(func() {
+	return r.mailbox.postAndContinue(func() {
 		t.state = turnAnswered
 		t.answer = answer
 		t.err = err

@@ -44,8 +44,8 @@ const (
 // forceHeader makes a stalled instance take a termination.
 const forceHeader = "Dapr-Workflow-Force"
 
-// sweepHeader makes methodRecover leave alone an instance whose owner does its work. An older sidecar ignores it.
-const sweepHeader = "Dapr-Workflow-Sweep"
+// onlyWorkHeader makes methodRecover leave alone an instance whose owner does its work. An older sidecar ignores it.
+const onlyWorkHeader = "Dapr-Workflow-Sweep"
 
 // ErrNoWorker means that no replica of an app has a connected worker, so that its instances have no owner.
 var ErrNoWorker = errors.New("no workflow worker is connected")
@@ -73,8 +73,8 @@ type expectation struct {
 	execution, parent string
 	// force says that the instance may be stalled.
 	force bool
-	// sweep says that the instance was marked as working.
-	sweep bool
+	// onlyWork says that the instance needs repairWork at most.
+	onlyWork bool
 	// caller is the app that expects it. Only the owner sets it.
 	caller string
 }
@@ -87,7 +87,7 @@ func (x expectation) matches(started *event) bool {
 }
 
 func expectationOf(h http.Header) expectation {
-	return expectation{execution: h.Get(executionHeader), parent: h.Get(parentHeader), force: h.Get(forceHeader) != "", sweep: h.Get(sweepHeader) != ""}
+	return expectation{execution: h.Get(executionHeader), parent: h.Get(parentHeader), force: h.Get(forceHeader) != "", onlyWork: h.Get(onlyWorkHeader) != ""}
 }
 
 // call calls the owner of an instance. in and out may be nil. A refusal of the owner comes back as a gRPC status.
@@ -115,8 +115,8 @@ func (e *Engine) call(ctx context.Context, to address, method string, in, out pr
 	if to.force {
 		req.Header[forceHeader] = []string{"true"}
 	}
-	if to.sweep {
-		req.Header[sweepHeader] = []string{"true"}
+	if to.onlyWork {
+		req.Header[onlyWorkHeader] = []string{"true"}
 	}
 	resp, err := e.opts.Actors.Call(ctx, host.Call{Actor: actor, Request: req})
 	switch {
@@ -221,10 +221,7 @@ func (e *Engine) serve(ctx context.Context, c *host.Call) (proto.Message, error)
 			return e.serveWait(ctx, c.ID, condition.GetValue())
 		})
 	case methodRecover:
-		if expected.sweep {
-			return nil, e.serveSweep(ctx, c.ID)
-		}
-		return nil, e.serveRecover(ctx, c.ID)
+		return nil, e.serveRecover(ctx, c.ID, expected.onlyWork)
 	case methodTroubles:
 		return e.serveTroubles(c.ID)
 	}

@@ -22,7 +22,7 @@ func (env *environment) expiryOf(id string) int64 {
 	return env.entries[id].Expires
 }
 
-func TestASweepSurvivesAFaultAtEveryWrite(t *testing.T) {
+func TestAPassSurvivesAFaultAtEveryWrite(t *testing.T) {
 	atEveryWrite(t, 3, []fault{refused, answerLost, killedBefore, killedAfter}, func(t *testing.T, arm func(*environment)) {
 		withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
 			env.hold(2)
@@ -36,13 +36,13 @@ func TestASweepSurvivesAFaultAtEveryWrite(t *testing.T) {
 	})
 }
 
-func TestASweepFollowsAnInstanceThatMovesOn(t *testing.T) {
+func TestAPassFollowsAnInstanceThatMovesOn(t *testing.T) {
 	withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
 		env.hold(1)
 		env.restart()
-		second, lease := env.current.Load(), env.nextWrite()
+		second, reminder := env.current.Load(), env.nextWrite()
 		env.inject(func(write int) fault {
-			if write == lease {
+			if write == reminder {
 				env.start()
 				second.replaced.Store(true)
 				second.Release(t.Context(), workflowType, func(string) bool { return true })
@@ -50,13 +50,13 @@ func TestASweepFollowsAnInstanceThatMovesOn(t *testing.T) {
 			return none
 		})
 		time.Sleep(3 * time.Second)
-		second.Close() // It deletes its lease, which protects nothing.
+		second.Close() // Its reminder stays, because it still owes a repair.
 		time.Sleep(3 * time.Second)
 		assert.Equal(t, 2, env.runs("7"))
 	})
 }
 
-func TestSweepsFindAllWhileTheIndexIsBuiltAgain(t *testing.T) {
+func TestPassesFindAllWhileTheIndexIsBuiltAgain(t *testing.T) {
 	const n = 8
 	t.Run("recovery", func(t *testing.T) {
 		withSDK(t, goSDK, held, func(t *testing.T, env *environment) {

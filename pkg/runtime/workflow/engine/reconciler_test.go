@@ -54,7 +54,7 @@ func (x storeIndex) Read(_ context.Context, r instanceindex.Range, limit int) (h
 		if r.List == instanceindex.Expiring {
 			at.Order, listed = entry.Expires, entry.Expires != 0
 		}
-		if listed && at.Compare(r.From) >= 0 {
+		if listed && at.Compare(r.From) >= 0 && at.Order <= r.To {
 			hits = append(hits, instanceindex.Hit{Position: at})
 		}
 	}
@@ -150,26 +150,26 @@ func TestWaitingForActivitiesCostsNothingAndRecoveryTakesThreeSeconds(t *testing
 		time.Sleep(3 * time.Second)
 		assert.Equal(t, 2*n, env.runs("7"))
 		time.Sleep(10 * time.Minute)
-		assert.Equal(t, 2*n, env.runs("7"), "the second sweep repeats nothing")
+		assert.Equal(t, 2*n, env.runs("7"), "the second pass repeats nothing")
 		assert.Equal(t, []string{"recover-sidecar"}, env.jobNames())
 	})
 }
 
-func TestAMoveSweepsOnlyWhatHasMoved(t *testing.T) {
+func TestAMoveRepairsOnlyWhatHasMoved(t *testing.T) {
 	withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
 		env.hold(3)
 		before := env.count(&env.transactions)
 		env.engine().Release(t.Context(), workflowType, func(id string) bool { return id == "1" })
 		time.Sleep(3 * time.Second)
 		assert.Equal(t, before+1, env.count(&env.transactions), "the fence of the next owner")
-		assert.Equal(t, []string{"recover-again", "recover-sidecar"}, env.jobNames())
+		assert.Equal(t, []string{"recover-sidecar"}, env.jobNames(), "a move causes no pass")
 		env.restart()
 		time.Sleep(3 * time.Second)
 		assert.Equal(t, 6, env.runs("7"))
 	})
 }
 
-func TestALostLeaseComesBack(t *testing.T) {
+func TestALostRecoveryReminderComesBack(t *testing.T) {
 	withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
 		env.hold(1)
 		env.mu.Lock()
@@ -180,8 +180,8 @@ func TestALostLeaseComesBack(t *testing.T) {
 	})
 }
 
-// Nothing shows the instance to the sweep for the paused sidecar, and its caller does not try again.
-func TestACommitAfterTheSweepIsFoundByTheSecond(t *testing.T) {
+// Nothing shows the instance to the pass for the paused sidecar, and its caller does not try again.
+func TestACommitAfterThePassIsFoundByTheSecond(t *testing.T) {
 	withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
 		require.NoError(t, env.create("held", "a"))
 		paused, commit := env.current.Load(), env.nextWrite()+1
@@ -213,7 +213,7 @@ func TestInstancesHaveTheirOwnRemindersWhileAnOldReplicaRuns(t *testing.T) {
 		env.oldReplica.Store(true)
 		env.restart()
 		time.Sleep(10 * time.Minute)
-		assert.Equal(t, []string{"0 recover", "1 recover"}, env.jobNames())
+		assert.Equal(t, []string{"0 recover", "1 recover", "recover-sidecar"}, env.jobNames())
 		assert.Equal(t, 6, env.runs("7"))
 	})
 }

@@ -1,0 +1,127 @@
+package engine_test
+
+import (
+	"context"
+	"maps"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dapr/durabletask-go/task"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
+)
+
+func (s *sidecar) ScanActors(_ context.Context, _, _ string, visit func(id string, value []byte)) error {
+	s.env.mu.Lock()
+	defer s.env.mu.Unlock()
+	for key, item := range s.env.rows {
+		if id, ok := strings.CutSuffix(key, instanceindex.Suffix); ok {
+			visit(id, item.Data)
+		}
+	}
+	return nil
+}
+
+// backUp returns a function that puts the store back as it is now.
+func (env *environment) backUp() (restore func()) {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	rows, entries := maps.Clone(env.rows), maps.Clone(env.entries)
+	return func() {
+		env.mu.Lock()
+		defer env.mu.Unlock()
+		env.rows, env.entries = rows, entries
+	}
+}
+
+func withBothStores(t *testing.T, workflows map[string]task.Workflow, test func(t *testing.T, env *environment)) {
+	t.Helper()
+	for name, noIndex := range map[string]bool{"with an index": false, "without an index": true} {
+		t.Run(name, func(t *testing.T) {
+			withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
+				env.noIndex.Store(noIndex)
+				test(t, env)
+			})
+		})
+	}
+}
+
+func TestInstancesGoOnAfterARestoreOfTheStore(t *testing.T) {
+	workflows := map[string]task.Workflow{
+		"chain": chain,
+		"sleep": func(c *task.WorkflowContext) (any, error) { return sum(c.CreateTimer(time.Minute)) },
+		"deadline": func(c *task.WorkflowContext) (any, error) {
+			return c.WaitForSingleEvent("go", 2*time.Hour).Await(nil) != nil, nil
+		},
+	}
+	for name, restarts := range map[string]bool{"at the start": true, "while the sidecar runs": false} {
+		t.Run(name, func(t *testing.T) {
+			withBothStores(t, workflows, func(t *testing.T, env *environment) {
+				env.engine().Reconcile()
+				env.retention = keepFor(20 * time.Minute)
+				require.NoError(t, env.create("chain", "ended"))
+				env.output("ended")
+				require.NoError(t, env.create("sleep", "overdue"))
+				require.NoError(t, env.create("deadline", "cancelled"))
+				require.NoError(t, env.create("chain", "working"))
+				restore := env.backUp()
+				require.NoError(t, env.raise("cancelled", "go", 1))
+				time.Sleep(time.Hour)
+				require.Zero(t, env.countRows())
+				require.Empty(t, env.jobNames())
+
+				restore()
+				bound := 10 * time.Minute
+				if restarts {
+					env.restart()
+					env.engine().Reconcile()
+					bound = 2 * time.Second
+				}
+				assert.Equal(t, "COMPLETED", env.status("working", bound))
+				assert.Equal(t, "COMPLETED", env.status("overdue", 0))
+				assert.False(t, env.exists("ended"))
+				assert.Equal(t, "true", env.output("cancelled"), "its time has run out")
+				assert.Contains(t, env.log.String(), "the scheduler lacks the reminders of some workflow instances")
+				time.Sleep(time.Hour)
+				assert.Zero(t, env.countRows())
+				assert.Empty(t, env.jobNames())
+			})
+		})
+	}
+}
+
+func TestAnAuditOfIntactInstancesWritesNothingAndReadsFew(t *testing.T) {
+	withSDK(t, goSDK, timers, func(t *testing.T, env *environment) {
+		const n = 300
+		for i := range n {
+			require.NoError(t, env.create("sleep", strconv.Itoa(i)))
+			require.NoError(t, env.raise(strconv.Itoa(i), "go", 1))
+		}
+		time.Sleep(time.Minute)
+		writes, reads := env.count(&env.writes), env.reads.Load()
+		env.engine().Reconcile()
+		time.Sleep(time.Minute)
+		assert.Equal(t, writes, env.count(&env.writes))
+		assert.Less(t, env.reads.Load()-reads, int64(n/4))
+		assert.Empty(t, env.log.String())
+	})
+}
+
+func TestAnAuditThatFailsIsRepeatedAndLogged(t *testing.T) {
+	withSDK(t, goSDK, simple, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("chain", "a"))
+		restore := env.backUp()
+		time.Sleep(time.Minute)
+		restore()
+		env.inject(func(int) fault { return refused })
+		env.engine().Reconcile()
+		time.Sleep(time.Minute)
+		assert.Equal(t, 1, strings.Count(env.log.String(), "cannot be compared with the state store"))
+		env.inject(nil)
+		assert.Equal(t, "COMPLETED", env.status("a", time.Minute))
+	})
+}

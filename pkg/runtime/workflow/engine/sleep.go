@@ -1,0 +1,83 @@
+package engine
+
+import "time"
+
+const (
+	// An instance without work stays in memory for idleTimeout, unless maxIdle instances are idle already. So does one
+	// whose activities are all queued.
+	idleTimeout = 2 * time.Second
+	maxIdle     = 1000
+)
+
+// sleep ends the work of the instance's goroutine. An instance that has something to do or to wait for stays in memory,
+// and any other leaves it, at once or after idleTimeout. The caller holds Engine.mu.
+func (in *instance) sleep() {
+	in.mailbox.setState(mailboxAsleep)
+	if in.data.loaded() {
+		in.stall = stallLabelsOf(in.data)
+	}
+	now := time.Now()
+	state := in.state()
+	wakeTime, hasDeadline := in.nextDeadline(state, now)
+	switch {
+	case hasDeadline || in.awaitsAnswer(state):
+	case state == stateStalled && in.recovery.armed():
+		in.engine.evictStalled(in)
+	case state.needsTurn():
+		// It has events for a worker.
+	case in.mayStayIdle(now):
+		wakeTime = in.idleDeadline(now)
+		in.mailbox.setState(mailboxIdle)
+	default:
+		in.engine.remove(in)
+	}
+	in.mailbox.wakeAt(wakeTime)
+}
+
+// nextDeadline returns when the instance must act even if nothing arrives.
+func (in *instance) nextDeadline(state instanceState, now time.Time) (at time.Time, ok bool) {
+	switch {
+	case in.needsLoad():
+		return in.reloadAt, true
+	case len(in.data.unsaved) > 0:
+		return in.data.saveBy, true
+	case state == stateReady:
+		return in.turns.notBefore, true
+	case in.awaitsOnlyActivities(state) && !in.outbox.onlyQueued():
+		// The activities run, or have yet to be declined and queued. The polling interval doubles, so that long
+		// activities cost little.
+		overdue := max(now.Sub(in.idleDeadline(now)), 0)
+		return now.Add(idleTimeout + overdue), true
+	}
+	return time.Time{}, false
+}
+
+// awaitsAnswer reports whether a caller or something that the instance has sent needs it in memory.
+func (in *instance) awaitsAnswer(state instanceState) bool {
+	hasCallers := len(in.backlog) > 0
+	return hasCallers || in.outbox.busy() && !in.awaitsOnlyActivities(state)
+}
+
+// awaitsOnlyActivities reports whether the instance can leave the memory while its activities are queued. It stays
+// tracked, and outbox.recall finds the activities in the history. That cannot tell which ones an ended instance awaits.
+func (in *instance) awaitsOnlyActivities(state instanceState) bool {
+	waits := state == stateWaiting || state == stateSuspended
+	onlyActivities := len(in.outbox.activities) > 0 && len(in.outbox.messages)+len(in.backlog) == 0
+	return waits && onlyActivities && in.recovery.armed()
+}
+
+// idleDeadline returns idleUntil, which it sets if the instance has only now begun to wait.
+func (in *instance) idleDeadline(now time.Time) time.Time {
+	if in.idleUntil.IsZero() {
+		in.idleUntil = now.Add(idleTimeout)
+	}
+	return in.idleUntil
+}
+
+// mayStayIdle reports whether an instance without work stays in memory, which saves its next request a read of the
+// store. The caller holds Engine.mu.
+func (in *instance) mayStayIdle(now time.Time) bool {
+	hasRecord := in.data.loaded() && in.data.rec.Exists()
+	expired := !in.idleUntil.IsZero() && !now.Before(in.idleUntil)
+	return hasRecord && !expired && in.engine.idle < maxIdle
+}

@@ -1,0 +1,207 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+)
+
+// An instance has one reminder for all its timers and for its start time: its alarm. The record names it, and the commit
+// that changes the earliest due time replaces it. A firing does not say which timer is meant. It makes the instance
+// fire all that are due.
+
+const (
+	// alarmPrefix begins the name of an alarm. An older sidecar does not know such a name, and so creates a reminder for
+	// each open timer when the alarm fires.
+	alarmPrefix = timerPrefix + "next-"
+	// timerPrefix and startPrefix begin the names of the reminders that older sidecars create for one timer, and for a start time.
+	timerPrefix = "timer-"
+	startPrefix = "start-"
+)
+
+func alarmName(a record.Alarm) string { return alarmPrefix + strconv.FormatUint(a.ID, 36) }
+
+func isTimerReminder(name string) bool {
+	return strings.HasPrefix(name, timerPrefix) || strings.HasPrefix(name, startPrefix)
+}
+
+func fireAt(timer *event) time.Time { return timer.GetTimerCreated().GetFireAt().AsTime() }
+
+func startTime(started *event) time.Time {
+	return started.GetExecutionStarted().GetScheduledStartTimestamp().AsTime()
+}
+
+func isTimerCreated(e *event) bool { return e.GetTimerCreated() != nil }
+
+func firesTimer(r *request) bool { return r.event.GetTimerFired() != nil }
+
+// timersAfter returns the timers that have yet to fire once more events follow a history, in the order of their due
+// times. open has the open timers of that history by their ids.
+func timersAfter(open map[int32]*event, more []*event) []*event {
+	if len(open) == 0 && !slices.ContainsFunc(more, isTimerCreated) {
+		return nil
+	}
+	byID := func(a, b *event) int { return cmp.Compare(a.GetEventId(), b.GetEventId()) }
+	events := append(slices.SortedFunc(maps.Values(open), byID), more...)
+	var steps workflowhistory.Steps
+	for _, e := range events {
+		steps.Add(e)
+	}
+	var timers []*event
+	for _, i := range steps.Open() {
+		if e := events[i]; isTimerCreated(e) && !workflowhistory.Endless(e) {
+			timers = append(timers, e)
+		}
+	}
+	slices.SortStableFunc(timers, func(a, b *event) int { return fireAt(a).Compare(fireAt(b)) })
+	return timers
+}
+
+// alarmAfter returns the alarm that the record needs after a transaction. It keeps the current one if that is still
+// to fire at the right time.
+func (c *committer) alarmAfter(tx *transaction) record.Alarm {
+	d := c.data
+	open := d.index.timers
+	if tx.Reset {
+		open = nil
+	}
+	var due time.Time
+	switch timers := timersAfter(open, slices.Concat(tx.History, tx.keptInbox, tx.Inbox)); {
+	case tx.ended:
+		return record.Alarm{}
+	case tx.needsTurn && d.startsLater(tx.started, c.engine.opts.Clock):
+		due = startTime(tx.started)
+	case len(timers) > 0:
+		due = fireAt(timers[0])
+	default:
+		return record.Alarm{}
+	}
+	if current := d.alarm(); !current.IsZero() && current.Due.Equal(due) && !tx.firesTimers() {
+		return current
+	}
+	return record.Alarm{ID: rand.Uint64() | 1, Due: due}
+}
+
+// createAlarm gives a transaction its alarm, and creates the reminder if that is a new one.
+func (c *committer) createAlarm(tx *transaction) error {
+	c.deleteUncommittedAlarm()
+	tx.Alarm = c.alarmAfter(tx)
+	if tx.Alarm.IsZero() || tx.Alarm.ID == c.data.alarm().ID {
+		return nil
+	}
+	c.proposedAlarm = tx.Alarm
+	return c.engine.scheduleAlarm(c.ctx, c.id, tx.Alarm)
+}
+
+// deleteUncommittedAlarm deletes the alarm of a commit that has failed, so that attempts leave nothing behind. The
+// record must have been loaded since that failure.
+func (c *committer) deleteUncommittedAlarm() {
+	if proposed := c.proposedAlarm; !proposed.IsZero() && proposed.ID != c.data.alarm().ID {
+		c.engine.deleteReminder(c.id, alarmName(proposed))
+	}
+	c.proposedAlarm = record.Alarm{}
+}
+
+// hasUnexpectedAlarm reports whether the record that was loaded after a failed write has the alarm of neither that write
+// nor the record before it. An earlier attempt may have reached the store after its alarm was deleted. w may be nil.
+func (c *committer) hasUnexpectedAlarm(w *unconfirmedWrite) bool {
+	alarm := c.data.alarm()
+	return w != nil && !alarm.IsZero() && alarm.ID != w.alarm.ID && alarm.ID != c.proposedAlarm.ID
+}
+
+// deleteReplacedAlarm runs after a commit. The scheduler itself deletes an alarm whose firing is answered.
+func (c *committer) deleteReplacedAlarm(tx *transaction, old record.Alarm) {
+	if !old.IsZero() && old.ID != tx.Alarm.ID && old.ID != c.data.firedAlarm.ID {
+		c.engine.deleteReminder(c.id, alarmName(old))
+	}
+}
+
+// scheduleAlarm creates the reminder of an alarm, unless that is zero.
+func (e *Engine) scheduleAlarm(ctx context.Context, id string, a record.Alarm) error {
+	if a.IsZero() {
+		return nil
+	}
+	return e.createReminder(ctx, e.workflowType, id, alarmName(a), dueAt(a.Due))
+}
+
+// admitTimerReminder handles the firing of an alarm, or of an older sidecar's reminder for a timer or a start time.
+func (in *instance) admitTimerReminder(r *request, name string) error {
+	d := in.data
+	if !d.rec.Exists() || d.index.Ended != nil {
+		return nil
+	}
+	if alarm := d.alarm(); name == alarmName(alarm) {
+		d.firedAlarm = alarm
+	}
+	if d.index.Started == nil && !d.startsLater(d.start, in.engine.opts.Clock) {
+		return in.resend()
+	}
+	timers := timersAfter(d.index.timers, d.waiting())
+	if notDue := slices.IndexFunc(timers, func(t *event) bool { return !d.hasCome(fireAt(t), in.engine.opts.Clock) }); notDue >= 0 {
+		timers = timers[:notDue]
+	}
+	switch {
+	case len(timers) > 0:
+		return in.fire(r, timers)
+	case slices.ContainsFunc(d.unsaved, firesTimer):
+		// The firing is a repetition, and must not be answered before the commit of the original.
+		return errParked
+	}
+	// The reminder may be that of a former owner whose commit is on its way, and this empty write fences that. It also
+	// gives an alarm to a record that an older sidecar has written.
+	return in.committer.commit(change{})
+}
+
+// fire queues the events of some timers. The request gets the last one, and so is answered when all are committed.
+func (in *instance) fire(r *request, timers []*event) (queued error) {
+	now := in.engine.opts.Clock.Now()
+	for i, timer := range timers {
+		carrier := r
+		if i < len(timers)-1 {
+			// After a failed commit, r runs again and fires all timers anew.
+			carrier = &request{do: func(*instance) error { return nil }, answered: make(chan error, 1)}
+		}
+		fired := eventAt(now)
+		fired.EventType = &protos.HistoryEvent_TimerFired{
+			TimerFired: &protos.TimerFiredEvent{TimerId: timer.GetEventId(), FireAt: timer.GetTimerCreated().GetFireAt()},
+		}
+		queued = in.queue(carrier, fired, resultSaveDelay)
+	}
+	return queued
+}
+
+// Unscheduled returns the ids of the events of an instance's open timers that no reminder is going to fire, and that
+// of its ExecutionStarted if the same holds for the start time. With an error, it returns all that need a reminder.
+func (e *Engine) Unscheduled(ctx context.Context, id string, history, inbox []*protos.HistoryEvent) (ids []int32, err error) {
+	for _, timer := range timersAfter(nil, slices.Concat(history, inbox)) {
+		ids = append(ids, timer.GetEventId())
+	}
+	started := firstStart(history, inbox)
+	waitsForStartTime := started.GetExecutionStarted().GetScheduledStartTimestamp() != nil && slices.Contains(inbox, started)
+	if waitsForStartTime && workflowhistory.ProgressOf(inbox).Suspension == nil {
+		// Once the start time has come, the mark as working replaces the alarm.
+		if stored, err := e.opts.Records.Get(ctx, id); err != nil || !stored.Working {
+			ids = append(ids, -1)
+		}
+	}
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	// Any reminder for a timer leads to a commit, which sets the alarm.
+	names, err := e.reminderNames(ctx, e.workflowType, id)
+	if slices.ContainsFunc(names, isTimerReminder) || waitsForStartTime && slices.ContainsFunc(names, isRecoveryReminder) {
+		return nil, nil
+	}
+	slices.Sort(ids)
+	return ids, err
+}

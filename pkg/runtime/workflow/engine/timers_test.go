@@ -1,0 +1,111 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"github.com/dapr/durabletask-go/task"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// timers has workflows that wait for timers. Those of "many" are due in another order than that of their creation.
+var timers = map[string]task.Workflow{
+	"many": func(c *task.WorkflowContext) (any, error) {
+		var all []task.Task
+		for i := range 150 { // more than fit in a transaction
+			all = append(all, c.CreateTimer(time.Duration(1+i*37%50)*time.Minute))
+		}
+		return sum(all...)
+	},
+	"sleep": func(c *task.WorkflowContext) (any, error) {
+		_, _ = await(c)
+		return sum(c.CreateTimer(time.Hour))
+	},
+}
+
+func (env *environment) requireTimersInOrder(id string, want int) {
+	env.t.Helper()
+	var due []time.Time
+	for _, e := range env.history(id) {
+		if fired := e.GetTimerFired(); fired != nil {
+			due = append(due, fired.GetFireAt().AsTime())
+			require.False(env.t, e.GetTimestamp().AsTime().Before(fired.GetFireAt().AsTime()), "a timer has fired early")
+		}
+	}
+	require.Len(env.t, due, want)
+	require.IsNonDecreasing(env.t, due)
+}
+
+func TestManyTimersCostOneReminder(t *testing.T) {
+	withEachSDK(t, timers, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("many", "a"))
+		time.Sleep(30 * time.Second)
+		for range 50 {
+			assert.Equal(t, []string{"a timer"}, env.reminders())
+			time.Sleep(time.Minute)
+		}
+		assert.Equal(t, "COMPLETED", env.status("a", 0))
+		env.requireTimersInOrder("a", 150)
+		assert.Empty(t, env.jobNames())
+	})
+}
+
+func TestOverdueTimersFireInTheOrderOfTheirDueTimes(t *testing.T) {
+	withSDK(t, goSDK, timers, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("many", "a"))
+		env.noWorker.Store(true)
+		time.Sleep(time.Hour)
+		turns := env.turns.Load()
+		env.noWorker.Store(false)
+		assert.Equal(t, "COMPLETED", env.status("a", 2*time.Second))
+		assert.Equal(t, turns+1, env.turns.Load())
+		env.requireTimersInOrder("a", 150)
+	})
+}
+
+func TestFailedCommitsLeaveNoReminders(t *testing.T) {
+	withSDK(t, goSDK, timers, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("sleep", "a"))
+		env.storeFull.Store(true)
+		for range 10 {
+			require.Error(t, env.raise("a", "go", 1))
+			time.Sleep(10 * time.Second)
+			assert.Empty(t, env.reminders())
+		}
+		require.Greater(t, env.count(&env.creation), 10, "the attempts have created alarms")
+		env.storeFull.Store(false)
+		require.NoError(t, env.raise("a", "go", 1))
+		assert.Equal(t, []string{"a timer"}, env.reminders())
+		assert.Equal(t, "COMPLETED", env.status("a", time.Hour+time.Second))
+	})
+}
+
+// An older sidecar has a reminder for each timer, and its write removes the alarm from the record.
+func TestTheTimersOfAnOlderSidecarFire(t *testing.T) {
+	for _, early := range []time.Duration{0, 10 * time.Second} { // The scheduler's clock may be ahead.
+		withSDK(t, goSDK, timers, func(t *testing.T, env *environment) {
+			require.NoError(t, env.create("many", "a"))
+			env.restart()
+			s := env.current.Load()
+			records := record.New(s, workflowType, record.Options{})
+			rec, err := records.Load(t.Context(), "a")
+			require.NoError(t, err)
+			due := rec.Summary().Alarm.Due.Add(-early).Format(time.RFC3339Nano)
+			require.NoError(t, records.Commit(t.Context(), rec, record.Change{}))
+			env.mu.Lock()
+			env.dropJobs(func(k schedulerapi.Key) bool { return strings.HasPrefix(k.Name, "timer-") })
+			env.mu.Unlock()
+			require.NoError(t, scheduler{s}.Schedule(t.Context(), &schedulerv1.ScheduleJobRequest{
+				Name: "timer-0-1ybfl2z", Metadata: scheduler{s}.ReminderMetadata(workflowType, "a"), Job: &schedulerv1.Job{DueTime: &due},
+			}))
+			assert.Equal(t, "COMPLETED", env.status("a", 51*time.Minute))
+			env.requireTimersInOrder("a", 150)
+		})
+	}
+}

@@ -1,0 +1,112 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+)
+
+// This file derives what a commit writes and needs. It does no I/O.
+
+// change is a step from one record to the next.
+type change struct {
+	record.Change
+	// taken is how many of the waiting events the change has used. The others go on waiting.
+	taken int
+	// saveRest writes those others to the inbox.
+	saveRest bool
+}
+
+// transaction is a change with all that follows from it for the waiting events.
+type transaction struct {
+	record.Change
+	// acknowledged are the requests whose events it stores or makes obsolete.
+	acknowledged []*request
+	// unsaved are the requests that go on waiting for a commit.
+	unsaved []*request
+	// late are the events that it drops by ending the instance.
+	late []lateEvent
+	// started is the ExecutionStarted of the new record.
+	started *event
+	// needsTurn says that it leaves events in the inbox of an instance that is not suspended.
+	needsTurn bool
+	// keptInbox are the events of the old inbox that stay there, before those of Inbox.
+	keptInbox []*event
+	// ended says that the instance has ended, with this transaction or before it.
+	ended bool
+	// expiryReminder is the time of the app's reminder that sees to its expiry, or zero.
+	expiryReminder time.Time
+}
+
+// plan returns the transaction for a change.
+func plan(d *mutableState, c change) transaction {
+	fromInbox := min(c.taken, len(d.rec.Inbox))
+	fromUnsaved := c.taken - fromInbox
+	tx := transaction{Change: c.Change, acknowledged: d.unsaved[:fromUnsaved], unsaved: d.unsaved[fromUnsaved:], started: d.start}
+	tx.DropInbox = fromInbox
+	tx.keptInbox = d.rec.Inbox[fromInbox:]
+
+	ends := tx.end() != nil
+	if ends {
+		tx.late = lateEvents(d, c)
+	}
+	executionOver := c.Reset || ends
+	if executionOver {
+		// The inbox is written anew, without the events that only the old execution could use.
+		tx.DropInbox = len(d.rec.Inbox)
+		tx.Inbox = append(tx.Inbox, surviving(tx.keptInbox, ends)...)
+		tx.keptInbox = nil
+	}
+	if c.saveRest || executionOver {
+		for _, r := range tx.unsaved {
+			if !executionOver || survives(r.event, ends) {
+				tx.Inbox = append(tx.Inbox, r.event)
+			}
+		}
+		tx.acknowledged = d.unsaved
+		tx.unsaved = nil
+	}
+
+	before := d.index.Progress
+	if c.Reset {
+		before = workflowhistory.Progress{}
+		tx.started = firstStart(tx.History, tx.Inbox)
+	}
+	tx.ended = ends || before.Ended != nil
+	hasInbox := len(tx.keptInbox)+len(tx.Inbox) > 0
+	tx.needsTurn = hasInbox && before.After(tx.History, tx.keptInbox, tx.Inbox).Suspension == nil
+	return tx
+}
+
+// survives reports whether a waiting event outlasts its execution. No event outlasts the end of the instance. After
+// continue-as-new, only the results are obsolete.
+func survives(e *event, ends bool) bool { return !ends && !isResult(e) }
+
+func surviving(events []*event, ends bool) []*event {
+	return slices.DeleteFunc(slices.Clone(events), func(e *event) bool { return !survives(e, ends) })
+}
+
+// firesTimers reports whether the transaction stores the firing of a timer.
+func (tx *transaction) firesTimers() bool { return slices.ContainsFunc(tx.acknowledged, firesTimer) }
+
+// end returns the ExecutionCompleted that the transaction adds, or nil.
+func (tx *transaction) end() *event { return workflowhistory.ProgressOf(tx.History).Ended }
+
+// addsWork reports whether the transaction asks for something that would be lost with the sidecar.
+func (tx *transaction) addsWork() bool {
+	return tx.Unpublished != record.Unpublished{} || slices.ContainsFunc(tx.History, func(e *event) bool {
+		switch t := e.GetEventType().(type) {
+		case *protos.HistoryEvent_TaskScheduled, *protos.HistoryEvent_ChildWorkflowInstanceCreated, *protos.HistoryEvent_EventSent:
+			return true
+		case *protos.HistoryEvent_ExecutionTerminated:
+			return t.ExecutionTerminated.GetRecurse()
+		case *protos.HistoryEvent_ExecutionCompleted:
+			return parentOf(tx.started) != nil
+		}
+		return false
+	})
+}
