@@ -120,7 +120,9 @@ func (a *app) workAndSleep() (release func()) {
 func (s scaled) fillNamespace(t *testing.T, other *app) {
 	t.Helper()
 	a := s.start(t, "mailer", rig.Given{Env: []string{"NAMESPACE=marketing"}})
+	var scheduledRuns atomic.Int32
 	a.work(code{workflows: map[string]task.Workflow{
+		"often": func(*task.WorkflowContext) (any, error) { return scheduledRuns.Add(1), nil },
 		"child": func(ctx *task.WorkflowContext) (any, error) {
 			return "done", ctx.CreateTimer(time.Millisecond).Await(nil)
 		},
@@ -137,6 +139,7 @@ func (s scaled) fillNamespace(t *testing.T, other *app) {
 		return a.Call(http.MethodPost, fmt.Sprint("/v1.0-alpha1/jobs/", n), `{"dueTime": "24h", "data": "`+strings.Repeat("x", 300)+`"}`)
 	}
 	start := func() rig.Answer { return a.Call(http.MethodPost, "/v1.0/workflows/dapr/empty/start", "") }
+	a.Call(http.MethodPost, "/v1.0/jobs/often", `{"schedule": "@every 100ms", "data": {"dapr.io/startWorkflow": {"name": "often"}}}`).Is(t, http.StatusNoContent, "")
 	// The reminders of workflows come and go, so the namespace is filled until a start is refused too.
 	jobs := 0
 	var refusedJob, refusedStart rig.Answer
@@ -160,6 +163,9 @@ func (s scaled) fillNamespace(t *testing.T, other *app) {
 
 	require.NoError(t, a.client.RaiseEvent(a.ctx(), running, "go"))
 	require.Equal(t, `COMPLETED "done"`, a.result(running))
+	before := scheduledRuns.Load()
+	a.Await("a stored job starts its workflows", func() bool { return scheduledRuns.Load() > before+2 })
+	a.Call(http.MethodDelete, "/v1.0/jobs/often", "").Is(t, http.StatusNoContent, "")
 
 	for i := range jobs {
 		a.Call(http.MethodDelete, fmt.Sprint("/v1.0-alpha1/jobs/", i), "").Is(t, http.StatusNoContent, "")

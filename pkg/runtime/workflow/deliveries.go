@@ -35,9 +35,6 @@ func (d deliveries) Start(ctx context.Context, s eventtarget.Start) error {
 		return err
 	}
 	req := &protos.CreateInstanceRequest{InstanceId: s.InstanceID, Name: s.Workflow, Input: input}
-	if err := b.checkQuota(ctx); err != nil {
-		return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
-	}
 	if s.Series != "" {
 		if err := d.deliver(ctx, "", func(ctx context.Context) error { return b.joinSeries(ctx, s) }); err != nil {
 			return err

@@ -22,8 +22,8 @@ import (
 // tablesWait limits how long hasNoHost waits for placement. The call that follows waits longer.
 const tablesWait = time.Second
 
-// checkQuota refuses a client's new instance while the namespace is full. Children do not pass here, so that running
-// workflows can end.
+// checkQuota refuses a client's new instance while the namespace is full. Children and the starts of jobs and
+// subscriptions do not pass here: they were accepted before, and may be what makes room.
 func (b *Block) checkQuota(ctx context.Context) error {
 	if why := b.o.Work.Full(ctx); why != "" {
 		return apierror.New(starting.code, http.StatusTooManyRequests, codes.ResourceExhausted, "no new workflow instance can start: %s", why)
