@@ -64,7 +64,7 @@ type engine struct {
 	hostApps hostApps
 
 	writes     []*write
-	writesSize int
+	writesSize usage
 	unstored   map[string]struct{} // keys whose progress or end the store lacks
 	storing    int                 // such keys in the running batch
 }
@@ -84,7 +84,7 @@ func (s signal) send() {
 func newEngine(store Store, o Options, m *metrics) *engine {
 	e := &engine{
 		store: store, clock: o.Clock, log: o.Log, metrics: m, notes: o.Notes, hasScaler: o.HasScaler,
-		space:  space{maxTotal: o.MaxMemory, maxNamespace: o.MaxNamespaceMemory, namespaces: map[string]*int64{}},
+		space:  space{maxTotal: o.MaxMemory, maxNamespace: o.MaxNamespaceMemory},
 		loaded: make(chan struct{}), stopped: make(chan struct{}), joined: make(chan struct{}),
 		hasEarlierJob: newSignal(), hasWrites: newSignal(), hasProgress: newSignal(), hasNewHost: newSignal(),
 		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),
@@ -286,7 +286,7 @@ func (e *engine) insert(job *entry) {
 	if old, replaced := e.jobs.ReplaceOrInsert(job); replaced {
 		e.forget(old)
 	}
-	e.space.add(job.namespace(), int64(job.size()))
+	e.space.count(job, int64(job.size()))
 }
 
 func (e *engine) remove(key string) {
@@ -298,7 +298,7 @@ func (e *engine) remove(key string) {
 
 func (e *engine) forget(job *entry) {
 	job.gone = true
-	e.space.add(job.namespace(), -int64(job.size()))
+	e.space.count(job, -int64(job.size()))
 	q := job.in
 	if q == nil {
 		return

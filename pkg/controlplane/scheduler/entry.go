@@ -53,8 +53,10 @@ func (e *entry) routeKey() string {
 }
 
 // namespace returns the name as it is in the key.
-func (e *entry) namespace() string {
-	_, rest, _ := strings.Cut(e.key, schedulerapi.Separator)
+func (e *entry) namespace() string { return namespaceOf(e.key) }
+
+func namespaceOf(key string) string {
+	_, rest, _ := strings.Cut(key, schedulerapi.Separator)
 	name, _, _ := strings.Cut(rest, schedulerapi.Separator)
 	return name
 }

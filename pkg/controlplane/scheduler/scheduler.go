@@ -54,7 +54,8 @@ type Options struct {
 	// MaxMemory is the limit for all jobs together, in bytes. The default is 2 GiB.
 	MaxMemory int64
 	// MaxNamespaceMemory is a quota for each namespace, in bytes. With or without it, a namespace takes no new jobs
-	// at about 90 % of what the others leave. The reminders of workflows and imported jobs may exceed both.
+	// at about 90 % of what the others leave. The reminders of workflows have a limited reserve beyond that, and
+	// imported jobs have no quota.
 	MaxNamespaceMemory int64
 	// Notes keep which app hosts an actor type for the next Run, unless they are nil.
 	Notes Notes

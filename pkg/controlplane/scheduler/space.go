@@ -7,18 +7,17 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
-// A namespace never gets all the space that the others leave, so they can still grow when it is full.
+// A quota refuses new work. The reminders of workflows are for work that was accepted, so beyond the quota they have a
+// reserve. That is limited too, or else one namespace could take the space of all others.
 const (
-	// New jobs stop when 1/jobReserve of that space is left.
-	jobReserve = 10
-	// The reminders of workflows stop when 1/workflowReserve is left, so that the instances of a full namespace can
-	// end. New instances stop at the quota, by schedulerext.ReportAnswer.Full.
-	workflowReserve = 200
-	// Only those reminders may use the last 1/endReserve of all space, however many namespaces are full.
+	// Quotas leave the last 1/endReserve of all space to the reserves, however many namespaces are full.
 	endReserve = 50
+	// leastReserve lets workflows run under a tiny MaxNamespaceMemory.
+	leastReserve = 16 << 10
 	// smallJob is the size of a job that a namespace must have room for, or it counts as full.
 	smallJob = 1 << 10
 )
@@ -30,8 +29,9 @@ type space struct {
 	// storageEnd is about the total at which the store is full, or 0 if that is unknown or has happened.
 	storageEnd int64
 
-	total      int64
-	namespaces map[string]*int64 // by the escaped name
+	// usage has all jobs, and workflows the reminders of workflows among them.
+	usage
+	workflows usage
 }
 
 // SetRoom says how many more bytes the store takes, so that one namespace does not use them all. It does nothing
@@ -49,25 +49,12 @@ func (s *Scheduler) SetRoom(room int64) {
 	}
 }
 
-// add counts bytes for a namespace, or frees them if they are negative.
-func (s *space) add(namespace string, bytes int64) {
-	used := s.namespaces[namespace]
-	if used == nil {
-		used = new(int64)
-		s.namespaces[strings.Clone(namespace)] = used // the name shares its memory with a job's data
+// count adds bytes of a job, or frees them if they are negative.
+func (s *space) count(job *entry, bytes int64) {
+	s.add(job.namespace(), bytes)
+	if job.ofWorkflow() {
+		s.workflows.add(job.namespace(), bytes)
 	}
-	*used += bytes
-	s.total += bytes
-	if *used == 0 {
-		delete(s.namespaces, namespace)
-	}
-}
-
-func (s *space) used(namespace string) int64 {
-	if used := s.namespaces[namespace]; used != nil {
-		return *used
-	}
-	return 0
 }
 
 func (s *space) storageIsShort() bool { return s.storageEnd > 0 && s.storageEnd < s.maxTotal }
@@ -80,41 +67,76 @@ func (s *space) end() int64 {
 	return s.maxTotal
 }
 
-// share returns what the other namespaces leave below end, less 1/reserve of it.
-func (s *space) share(namespace string, end, reserve int64) int64 {
-	left := max(end-s.total+s.used(namespace), 0)
-	return left - left/reserve
-}
-
 // quota returns the size at which a namespace takes no new jobs.
 func (s *space) quota(namespace string) int64 {
-	share := s.share(namespace, s.end()-s.end()/endReserve, jobReserve)
+	share := s.share(namespace, s.end()-s.end()/endReserve)
 	if s.maxNamespace > 0 {
 		return min(share, s.maxNamespace)
 	}
 	return share
 }
 
-// reserve counts the growth that a write causes, or returns an error with a status.
-func (s *space) reserve(w *write, growth int64) error {
+// reserve returns how many bytes the workflows of a namespace have beyond its quota, and how many they may have: half
+// of the space that is there, and no more than a fixed quota.
+func (s *space) reserve(namespace string) (taken, size int64) {
+	taken = min(s.workflows.used(namespace), max(s.used(namespace)-s.quota(namespace), 0))
+	size = (max(s.end()-s.total, 0) + taken) / 2
+	if s.maxNamespace > 0 {
+		size = min(size, max(s.maxNamespace, leastReserve))
+	}
+	return taken, size
+}
+
+// admitGrowth counts the growth that a write causes, or returns an error with a status.
+func (e *engine) admitGrowth(w *write, growth int64) error {
 	if growth <= 0 {
 		return nil
 	}
-	namespace := w.job.namespace()
-	limit := s.quota(namespace)
-	if w.job.ofWorkflow() {
-		limit = s.share(namespace, s.end(), workflowReserve)
-	}
+	s, namespace := &e.space, w.job.namespace()
+	excess := min(growth, s.used(namespace)+growth-s.quota(namespace))
 	switch {
-	case !w.imported && s.used(namespace)+growth > limit:
+	case excess <= 0 || w.imported:
+	case !w.job.ofWorkflow():
 		return status.Error(codes.ResourceExhausted, s.explain(namespace))
-	case s.total+growth > s.maxTotal:
+	case !e.fitsReserve(w.job, excess):
+		return status.Error(codes.ResourceExhausted, "workflows have used up their reserve, and "+s.explain(namespace))
+	}
+	if s.total+growth > s.maxTotal {
 		return status.Errorf(codes.ResourceExhausted,
 			"the jobs and reminders of all apps have reached the scheduler's limit of %d bytes; delete some, or raise --max-jobs-memory", s.maxTotal)
 	}
 	w.reserved = growth
-	s.add(namespace, growth)
+	s.count(w.job, growth)
 	return nil
+}
+
+// fitsReserve keeps additional timers out of the last quarter of the reserve. An instance needs other reminders to go
+// on and to end, so without that room, no timer that fires could free its space.
+func (e *engine) fitsReserve(job *entry, excess int64) bool {
+	taken, size := e.space.reserve(job.namespace())
+	if taken+excess <= size-size/4 {
+		return true
+	}
+	return taken+excess <= size && !e.isAdditionalTimer(job)
+}
+
+// isAdditionalTimer reports whether a new reminder lets an instance wait, and is not the successor of its only such
+// reminder. A sidecar creates the successor before it deletes that one.
+func (e *engine) isAdditionalTimer(job *entry) bool {
+	key, _ := schedulerapi.ParseKey(job.key) // entryOf has checked it
+	if !reservedactor.IsWait(key.Name) {
+		return false
+	}
+	actor := strings.TrimSuffix(job.key, key.Name)
+	waits := 0
+	e.jobs.AscendGreaterOrEqual(&entry{key: actor}, func(other *entry) bool {
+		name, ofActor := strings.CutPrefix(other.key, actor)
+		if ofActor && reservedactor.IsWait(name) {
+			waits++
+		}
+		return ofActor && waits < 2
+	})
+	return waits != 1
 }
 
 // full returns schedulerext.ReportAnswer.Full. Unlike the other methods, it takes the name as it is.

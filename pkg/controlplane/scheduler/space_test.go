@@ -3,8 +3,10 @@ package scheduler_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
@@ -62,7 +64,91 @@ func TestAFullNamespaceLeavesRoomForOthersAndForItsWorkflows(t *testing.T) {
 func TestTheTimersOfOneNamespaceLeaveRoomForThoseOfOthers(t *testing.T) {
 	w := start(t, newStore(), scheduler.Options{MaxMemory: 1 << 20})
 	assertStatus(t, w.fill(timer, "marketing"), codes.ResourceExhausted, `"marketing"`)
+	require.Empty(t, w.whyFull("sales"))
 	w.schedule(timer("sales", "a"), in("1h"))
+	w.schedule(jobIn("sales", "a"), withData(30_000))
+}
+
+// waiting is a timer of an instance in the namespace marketing.
+func waiting(instance int, name string) schedulerapi.Key {
+	key := timer("marketing", "timer-"+name)
+	key.ActorID = fmt.Sprint(instance)
+	return key
+}
+
+func TestWorkflowsGoOnWhenTimersHaveFilledTheirReserve(t *testing.T) {
+	for name, tt := range map[string]struct {
+		quota    int64
+		least    float64
+		most     float64
+		timerFor func(n int) schedulerapi.Key
+	}{
+		"many instances":        {32 << 10, 55 << 10, 56 << 10, func(n int) schedulerapi.Key { return waiting(n, "a") }},
+		"one instance":          {32 << 10, 55 << 10, 56 << 10, func(n int) schedulerapi.Key { return waiting(min(n, 1), fmt.Sprint("a", n)) }},
+		"without a fixed quota": {0, 0.92 * (256 << 10), 0.93 * (256 << 10), func(n int) schedulerapi.Key { return waiting(n, "a") }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			registry := prometheus.NewRegistry()
+			w := start(t, newStore(), scheduler.Options{MaxMemory: 256 << 10, MaxNamespaceMemory: tt.quota, Metrics: registry})
+			var err error
+			for n := 0; err == nil; n++ {
+				err = w.trySchedule(tt.timerFor(n), in("1h"), true)
+			}
+			assertStatus(t, err, codes.ResourceExhausted, `workflows have used up their reserve, and the namespace "marketing"`)
+			used := gather(t, registry)["namespace_memory_bytes marketing"]
+			require.Greater(t, used, tt.least)
+			require.LessOrEqual(t, used, tt.most)
+
+			last := tt.timerFor(0)
+			for n := range 100 {
+				next := waiting(0, fmt.Sprint("successor-", n))
+				w.schedule(next, in("2h"))
+				require.Error(t, w.trySchedule(waiting(0, "a-third-one-beside-both"), in("3h"), true))
+				require.NoError(t, w.delete(last))
+				last = next
+			}
+			for kind, name := range map[string]string{"sweeper": "recover-sidecar-1", "workflow": "recover-1", "retentioner": "retention"} {
+				key := timer("marketing", name)
+				key.ActorType = "dapr.internal.marketing.shop." + kind
+				w.schedule(key, in("1h"))
+			}
+			require.Error(t, w.trySchedule(waiting(9999, "of-a-new-instance"), in("1h"), true))
+
+			require.Error(t, w.fill(timer, "marketing"), "the other reminders have a limit too")
+			require.Empty(t, w.whyFull("sales"))
+			w.schedule(jobIn("sales", "first"), withData(5000))
+		})
+	}
+}
+
+func TestTheWritesOfOneNamespaceDoNotFillTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, slow := newStore(), make(chan struct{})
+		w := start(t, store, scheduler.Options{})
+		w.schedule(jobIn("marketing", "old"), in("1h"))
+		store.intercept(func([]scheduler.Change) error { <-slow; return nil })
+		results := make(chan error, 1000)
+		send := func(change func() error) (refused bool) {
+			go func() { results <- change() }()
+			synctest.Wait()
+			if len(results) == 0 {
+				return false
+			}
+			assertStatus(t, <-results, codes.ResourceExhausted, "too many changes wait")
+			return true
+		}
+		for size := 8 << 20; size > 0; size /= 8 {
+			job := withData(size)
+			for !send(func() error { return w.trySchedule(jobIn("marketing", "flood"), job, false) }) {
+				continue
+			}
+		}
+		assert.False(t, send(func() error { return w.trySchedule(jobIn("sales", "a"), withData(1<<20), false) }))
+		assert.False(t, send(func() error { return w.delete(jobIn("marketing", "old")) }))
+		close(slow)
+		synctest.Wait()
+		require.Equal(t, []string{jobIn("marketing", "flood").String(), jobIn("sales", "a").String()}, w.keys())
+	})
 }
 
 func TestAFixedQuota(t *testing.T) {

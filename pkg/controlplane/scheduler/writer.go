@@ -64,11 +64,14 @@ func (e *engine) commit(ctx context.Context, writes ...*write) error {
 		size += w.size()
 	}
 	e.mu.Lock()
-	if e.writesSize+size > maxWaitingWrites {
+	if !e.mayWait(writes[0], int64(size)) {
 		e.mu.Unlock()
 		return status.Error(codes.ResourceExhausted, "too many changes wait for the scheduler's storage; try again later")
 	}
-	e.writes, e.writesSize = append(e.writes, writes...), e.writesSize+size
+	e.writes = append(e.writes, writes...)
+	for _, w := range writes {
+		e.writesSize.add(namespaceOf(w.key), int64(w.size()))
+	}
 	e.mu.Unlock()
 	if writes[0].unhurried {
 		e.hasProgress.send()
@@ -83,6 +86,16 @@ func (e *engine) commit(ctx context.Context, writes ...*write) error {
 	case <-ctx.Done():
 		return status.FromContextError(ctx.Err()).Err()
 	}
+}
+
+// mayWait reports whether the queue has room for a request of some bytes, which begins with w. The new jobs of one
+// namespace never fill it, so other namespaces and deletions get in.
+func (e *engine) mayWait(w *write, size int64) bool {
+	if w.job == nil || w.imported {
+		return e.writesSize.total+size <= maxWaitingWrites
+	}
+	namespace := namespaceOf(w.key)
+	return e.writesSize.used(namespace)+size <= e.writesSize.share(namespace, maxWaitingWrites)
 }
 
 // deleteKeys returns how many of the jobs existed.
@@ -236,7 +249,7 @@ func (e *engine) takeWrites(b *batch) {
 	defer func() {
 		for _, w := range b.writes {
 			if w.reserved > 0 {
-				e.space.add(w.job.namespace(), -w.reserved)
+				e.space.count(w.job, -w.reserved)
 			}
 		}
 	}()
@@ -247,7 +260,8 @@ func (e *engine) takeWrites(b *batch) {
 		if taken && (earlier == nil || !w.overwrite) || !b.fits(w.size()) {
 			return
 		}
-		e.writes[0], e.writes, e.writesSize = nil, e.writes[1:], e.writesSize-w.size()
+		e.writes[0], e.writes = nil, e.writes[1:]
+		e.writesSize.add(namespaceOf(w.key), -int64(w.size()))
 
 		old := e.find(w.key)
 		_, unstored := e.unstored[w.key]
@@ -259,7 +273,7 @@ func (e *engine) takeWrites(b *batch) {
 		case w.job != nil && old != nil && !w.overwrite:
 			w.finish(errExists)
 		default:
-			if err := e.space.reserve(w, growth); err != nil {
+			if err := e.admitGrowth(w, growth); err != nil {
 				w.finish(err)
 				continue
 			}

@@ -28,6 +28,11 @@ const (
 // RecoveryPrefix begins the name of the reminder that a Sweeper or a Workflow has while it has unfinished work.
 const RecoveryPrefix = "recover-"
 
+// IsWait reports whether the reminder of a Workflow with this name is for a timer or for the start time.
+func IsWait(name string) bool {
+	return strings.HasPrefix(name, "timer-") || strings.HasPrefix(name, "start-")
+}
+
 // Is reports whether a name begins with Prefix.
 func Is(name string) bool { return strings.HasPrefix(name, Prefix) }
 
