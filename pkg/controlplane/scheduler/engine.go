@@ -334,7 +334,7 @@ func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
 	due := instant(now.UnixMicro() + d.retryInterval)
 	retry := !succeeded && (d.retries == forever || int64(job.attempts) < d.retries) && !d.expired(due)
 	if !retry {
-		s, err := e.schedule(d.schedule)
+		next, more, err := e.nextFiring(job, d, sent)
 		if err != nil {
 			e.log.Error("A job is paused until the scheduler starts again", "job", job.key, "error", err)
 			return
@@ -342,12 +342,6 @@ func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
 		if !succeeded {
 			e.log.Debug("A firing has failed and has no retry left", "job", job.key, "attempts", p.attempts)
 		}
-		missedUntil := job.planned.time()
-		if d.collapse {
-			missedUntil = sent
-		}
-		plan := schedule.Plan{Expiry: d.expiry.time(), Repeats: d.repeats, Schedule: s}
-		next, more := plan.NextAfter(job.planned.time(), missedUntil, job.count+1)
 		if !more {
 			e.finish(job)
 			return
@@ -358,6 +352,21 @@ func (e *engine) advance(job *entry, succeeded bool, sent, now time.Time) {
 	job.progress, job.due = p, due
 	e.markUnstored(job.key)
 	e.enqueue(job, now)
+}
+
+// nextFiring returns the time of the firing after the current one, which was sent at the given time.
+func (e *engine) nextFiring(job *entry, d definition, sent time.Time) (next time.Time, more bool, _ error) {
+	s, err := e.schedule(d.schedule)
+	if err != nil {
+		return next, false, err
+	}
+	missedUntil := job.planned.time()
+	if d.collapse {
+		missedUntil = sent
+	}
+	plan := schedule.Plan{Expiry: d.expiry.time(), Repeats: d.repeats, Schedule: s}
+	next, more = plan.NextAfter(job.planned.time(), missedUntil, job.count+1)
+	return next, more, nil
 }
 
 func (e *engine) finish(job *entry) {

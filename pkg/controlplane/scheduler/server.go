@@ -17,6 +17,7 @@ import (
 var _ schedulerv1.SchedulerServer = (*Scheduler)(nil)
 
 // ScheduleJob returns when the store has the job. A job that exists is AlreadyExists, unless the request overwrites.
+// Overwriting a recurring job with an equal one changes nothing.
 func (s *Scheduler) ScheduleJob(ctx context.Context, req *schedulerv1.ScheduleJobRequest) (*schedulerv1.ScheduleJobResponse, error) {
 	e, key, err := s.admit(ctx, req.GetName(), req.GetMetadata())
 	if err != nil {
@@ -44,6 +45,9 @@ func (e *engine) create(ctx context.Context, key schedulerapi.Key, req *schedule
 		return status.Error(codes.InvalidArgument, "ttl: only a job with a schedule can expire; leave it out")
 	}
 	w := &write{key: job.key, job: job, overwrite: req.GetOverwrite()}
+	if w.overwrite && key.ActorType == "" {
+		w.repeats = e.repeatedBy(job)
+	}
 	if err := e.commit(ctx, w); err != nil {
 		return err
 	}

@@ -27,6 +27,8 @@ type write struct {
 	key       string
 	job       *entry // nil deletes
 	overwrite bool
+	// repeats is the definition of a stored job that this write leaves as it is, or empty.
+	repeats string
 	// unhurried lets the write wait as progress does, so that it can share the sync of another.
 	unhurried bool
 	// imported frees the write from the quota of its namespace, because a backup must fit again.
@@ -257,7 +259,8 @@ func (e *engine) takeWrites(b *batch) {
 		w := e.writes[0]
 		// Two changes of one key share a batch only if the store takes or refuses both alike.
 		earlier, taken := b.jobs[w.key]
-		if taken && (earlier == nil || !w.overwrite) || !b.fits(w.size()) {
+		replaces := w.overwrite && w.repeats == ""
+		if taken && (earlier == nil || !replaces) || !b.fits(w.size()) {
 			return
 		}
 		e.writes[0], e.writes = nil, e.writes[1:]
@@ -272,6 +275,8 @@ func (e *engine) takeWrites(b *batch) {
 			w.finish(nil)
 		case w.job != nil && old != nil && !w.overwrite:
 			w.finish(errExists)
+		case old != nil && old.encoded == w.repeats && e.firesAgain(old):
+			w.finish(nil)
 		default:
 			if err := e.admitGrowth(w, growth); err != nil {
 				w.finish(err)
