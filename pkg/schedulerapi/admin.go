@@ -143,7 +143,7 @@ func All(ctx context.Context, admin Admin, req ListRequest) iter.Seq2[Record, er
 // the counts of the requests before.
 func ImportAll(ctx context.Context, admin Admin, req ImportRequest) (ImportResult, error) {
 	var total ImportResult
-	for rest := req.Records; len(rest) > 0; {
+	for rest := req.Records; ; { // an empty import also tells the scheduler of a restore
 		n := 0
 		for size := 0; n < min(len(rest), MaxPageJobs) && size < MaxPageSize; n++ {
 			size += proto.Size(rest[n].Job) + MaxKeyLength
@@ -155,7 +155,8 @@ func ImportAll(ctx context.Context, admin Admin, req ImportRequest) (ImportResul
 		total.Imported += result.Imported
 		total.Existing += result.Existing
 		total.Finished += result.Finished
-		rest = rest[n:]
+		if rest = rest[n:]; len(rest) == 0 {
+			return total, nil
+		}
 	}
-	return total, nil
 }

@@ -278,7 +278,7 @@ func TestSchedulersWithMTLS(t *testing.T) {
 	address, roots := sentry.Args[2], filepath.Join(folder, "credentials", "ca.crt")
 	all := newReplicas(t, 3, "https", "--tls-enabled", "--sentry-address", address, "--trust-anchors-file", roots)
 	for _, r := range all {
-		r.args = append(r.args, "--scaler-port", servers.FreePort(t))
+		r.args = append(r.args, "--scaler-port", servers.FreePort(t), "--scaler-wake-after-restore", "0")
 	}
 	startReplicas(t, all...)
 

@@ -60,7 +60,7 @@ func (b *bench) tenantRows(ctx context.Context, n int) ([][]string, error) {
 		return nil, err
 	}
 	p, err := b.scheduler(ctx, ports, "--etcd-data-dir", filepath.Join(b.home, fmt.Sprint("etcd-", n)),
-		"--scaler-port", ports[3], "--max-namespace-jobs-memory", strconv.Itoa(n*quotaPerJob))
+		"--scaler-port", ports[3], "--scaler-wake-after-restore", "0", "--max-namespace-jobs-memory", strconv.Itoa(n*quotaPerJob))
 	if err != nil {
 		return nil, err
 	}

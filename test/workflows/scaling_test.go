@@ -27,6 +27,7 @@ import (
 	"github.com/hyperdapr/dapr/test/keda"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/servers"
+	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // scaled is a machine whose sidecars use the scheduler of a cluster. The test is the autoscaler.
@@ -36,7 +37,7 @@ type scaled struct {
 	scaler    *grpc.ClientConn
 }
 
-func newScaled(t *testing.T) scaled {
+func newScaled(t *testing.T, wakeAfterRestore string) scaled {
 	t.Helper()
 	port, scalerPort := servers.FreePort(t), servers.FreePort(t)
 	s := scaled{machine: rig.NewMachine(t), scheduler: "127.0.0.1:" + port}
@@ -44,7 +45,7 @@ func newScaled(t *testing.T) scaled {
 		"scheduler", "--id", "one", "--port", port, "--listen-address", "127.0.0.1", "--override-broadcast-host-port", s.scheduler,
 		"--scaler-port", scalerPort, "--admin-port", "0", "--enable-metrics=false", "--healthz-port", servers.FreePort(t), "--healthz-listen-address", "127.0.0.1",
 		"--etcd-initial-cluster", "one=http://127.0.0.1:" + servers.FreePort(t), "--etcd-client-port", "0", "--etcd-data-dir", t.TempDir(),
-		"--max-namespace-jobs-memory", "16Ki",
+		"--max-namespace-jobs-memory", "16Ki", "--scaler-wake-after-restore", wakeAfterRestore,
 	}, nil)
 	process.WaitLog("This scheduler is the leader")
 	var err error
@@ -88,7 +89,7 @@ func (a *app) post(path string) func() string {
 // A new leader calls no app idle for some seconds, so the parts that need that answer come last.
 func TestScalerAndQuotas(t *testing.T) {
 	t.Parallel()
-	s := newScaled(t)
+	s := newScaled(t, "0")
 	web, slow := s.start(t, "web", rig.Given{}), s.start(t, "slow", rig.Given{})
 	release := slow.workAndSleep()
 	t.Run("a full namespace refuses only what is new", func(t *testing.T) { s.fillNamespace(t, web) })
@@ -101,6 +102,16 @@ func TestScalerAndQuotas(t *testing.T) {
 	release()
 	t.Run("calls wake the apps that opt in", func(t *testing.T) { s.wakeByCalls(t, web) })
 	s.await(t, "slow", false)
+}
+
+func TestNewDataWakesAnAppUntilItHasRecovered(t *testing.T) {
+	tier.Second(t, "a new leader calls no app idle for 9 seconds")
+	t.Parallel()
+	s := newScaled(t, "1h")
+	s.await(t, "shop", true)
+	s.start(t, "shop", rig.Given{}).work(napper())
+	s.await(t, "shop", false)
+	s.await(t, "asleep", true)
 }
 
 // workAndSleep starts a workflow whose activity runs until release is called, and which then sleeps for a week.

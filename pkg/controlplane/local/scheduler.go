@@ -35,11 +35,11 @@ func (l *local) openScheduler(ctx context.Context, server *grpc.Server) (stop fu
 	if l.test != nil {
 		store.SkipSync()
 	}
-	s := scheduler.New(&markingStore{Store: store, folder: folder}, scheduler.Options{Clock: l.test.Clock(), Log: log})
+	s := scheduler.New(&markingStore{Store: store, folder: folder}, scheduler.Options{Clock: l.test.Clock(), Log: log, Notes: store})
 	schedulerv1.RegisterSchedulerServer(server, s)
 	schedulerapi.RegisterAdmin(server, s.Admin())
 	schedulerapi.RegisterPermits(server, s.Hold)
-	recovery.Register(server, store, nil)
+	recovery.Register(server, store, nil, s)
 	schedulerext.RegisterReports(server, s.Demand())
 	schedulerext.RegisterDemand(server, s.Demand())
 

@@ -22,7 +22,7 @@ func (s *Scheduler) DeleteNamespace(ctx context.Context, namespace string) error
 	if err != nil {
 		return err
 	}
-	if err := e.forgetHosts(ctx, namespace); err != nil {
+	if err := e.forgetNotes(ctx, namespace); err != nil {
 		return err
 	}
 	_, err = s.Admin().Delete(ctx, schedulerapi.DeleteRequest{Prefixes: []string{
@@ -146,5 +146,8 @@ func (a admin) Import(ctx context.Context, req schedulerapi.ImportRequest) (sche
 			err = w.err
 		}
 	}
-	return result, err
+	if err != nil {
+		return result, err
+	}
+	return result, e.markRestored(ctx)
 }

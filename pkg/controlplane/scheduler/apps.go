@@ -36,6 +36,8 @@ type app struct {
 	held      int // by other apps for this one
 	heldSince time.Time
 
+	wake wakeState
+
 	waiters int           // calls that wait until the app is active
 	changed chan struct{} // for those; nil until one needs it
 }

@@ -114,8 +114,9 @@ func (s demands) Get(ctx context.Context, q schedulerext.DemandQuery) (scheduler
 	defer e.addWaiter(appKey{q.Namespace, q.AppID})()
 	for {
 		d, now, changed := e.look(appKey{q.Namespace, q.AppID})
+		wakes := e.mustWake(ctx, appKey{q.Namespace, q.AppID})
 		switch {
-		case d.Active(now.Add(q.WakeBefore)):
+		case wakes || d.Active(now.Add(q.WakeBefore)):
 			return schedulerext.DemandState{Work: d.Work(), Active: true}, nil
 		case !q.UntilActive && now.Sub(e.loadedAt) < schedulerext.ReportLifetime:
 			return schedulerext.DemandState{}, errNoReportsYet

@@ -214,10 +214,12 @@ type memoryNotes struct {
 	values map[string]string
 }
 
-func (m *memoryNotes) Notes(context.Context, string) (map[string]string, error) {
+func (m *memoryNotes) Notes(_ context.Context, prefix string) (map[string]string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return maps.Clone(m.values), nil
+	found := maps.Clone(m.values)
+	maps.DeleteFunc(found, func(key, _ string) bool { return !strings.HasPrefix(key, prefix) })
+	return found, nil
 }
 
 func (m *memoryNotes) SetNote(_ context.Context, key, value string) error {

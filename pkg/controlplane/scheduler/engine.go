@@ -62,6 +62,7 @@ type engine struct {
 	asked    map[appKey]time.Time // when an autoscaler has last asked about an app
 	swept    time.Time
 	hostApps hostApps
+	restored restored
 
 	writes     []*write
 	writesSize usage
@@ -90,6 +91,7 @@ func newEngine(store Store, o Options, m *metrics) *engine {
 		jobs:   btree.New(32, func(a, b *entry) bool { return a.key < b.key }),
 		routes: map[string]*route{}, schedules: map[string]schedule.Schedule{}, unstored: map[string]struct{}{},
 		apps: map[appKey]*app{}, asked: map[appKey]time.Time{},
+		restored: restored{wakeFor: o.WakeAfterRestore},
 		hostApps: hostApps{ids: map[string]map[string]string{}, unstored: map[string]string{}},
 	}
 	e.stop = sync.OnceFunc(func() { close(e.stopped) })
@@ -112,15 +114,20 @@ func (e *engine) run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer e.stop()
-	if err := e.load(ctx); err != nil {
+	alive, err := e.loadRestored(ctx)
+	if err == nil {
+		err = e.load(ctx)
+	}
+	if err != nil {
 		return unlessEnded(ctx, fmt.Errorf("load the jobs: %w", err))
 	}
 	e.loadedAt = e.clock.Now()
 	close(e.loaded)
 	wg.Go(e.keepTime)
-	hostsCtx, stopHosts := context.WithCancel(ctx)
-	defer stopHosts()
-	wg.Go(func() { e.keepStoringHosts(hostsCtx) })
+	notesCtx, stopNotes := context.WithCancel(ctx)
+	defer stopNotes()
+	wg.Go(func() { e.keepStoringHosts(notesCtx) })
+	wg.Go(func() { e.keepAlive(notesCtx, alive) })
 
 	// Firing ends at once with ctx, but the store gets a moment more.
 	storeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -122,7 +122,7 @@ func (e *engine) storeHosts(ctx context.Context) error {
 	return nil
 }
 
-func (e *engine) forgetHosts(ctx context.Context, namespace string) error {
+func (e *engine) forgetNotes(ctx context.Context, namespace string) error {
 	e.mu.Lock()
 	for key := range e.hostApps.ids[namespace] {
 		delete(e.hostApps.unstored, key)
@@ -131,6 +131,9 @@ func (e *engine) forgetHosts(ctx context.Context, namespace string) error {
 	e.mu.Unlock()
 	if e.notes == nil {
 		return nil
+	}
+	if err := e.notes.DeleteNotes(ctx, wokenNotes+schedulerapi.Prefix(schedulerapi.Job, namespace)); err != nil {
+		return err
 	}
 	return e.notes.DeleteNotes(ctx, hostNotes+schedulerapi.Prefix(schedulerapi.Reminder, namespace))
 }

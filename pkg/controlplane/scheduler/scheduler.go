@@ -57,10 +57,14 @@ type Options struct {
 	// at about 90 % of what the others leave. The reminders of workflows have a limited reserve beyond that, and
 	// imported jobs have no quota.
 	MaxNamespaceMemory int64
-	// Notes keep which app hosts an actor type for the next Run, unless they are nil.
+	// Notes keep which app hosts an actor type, and when the data was restored, unless they are nil.
 	Notes Notes
 	// HasScaler says that autoscalers can ask for the demand of apps.
 	HasScaler bool
+	// WakeAfterRestore, unless it is 0, makes each app active after the data was created or restored, until a sidecar
+	// has restored the timers of its workflows, or has been connected for this long without working on that. It needs
+	// Notes, and should be above a minute, which is how often sidecars look for a restore.
+	WakeAfterRestore time.Duration
 	// WakesOnCall says whether the calls that another namespace holds for an app are its demand. Without this
 	// function, they never are.
 	WakesOnCall func(ctx context.Context, namespace, appID string) (bool, error)

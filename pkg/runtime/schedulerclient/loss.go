@@ -12,8 +12,13 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 )
 
-// restoreAttempts is how often AfterLoss tries for each connection to the scheduler.
-const restoreAttempts = 8
+const (
+	// checkEvery is how often AfterLoss asks a scheduler to which it stays connected. So it learns of an import, and the
+	// scheduler learns that the app must stay awake.
+	checkEvery = time.Minute
+	// warnAfter is the number of failures in a row at which AfterLoss warns.
+	warnAfter = 8
+)
 
 // loss is the last loss of data that AfterLoss has seen.
 type loss struct {
@@ -23,24 +28,31 @@ type loss struct {
 
 // AfterLoss calls begin once when the scheduler may lack the reminders of an actor type from before some time, and then
 // its result until one sidecar of the app has succeeded with that. It looks whenever the client begins to receive the
-// type from a scheduler, and returns when ctx ends. Call it once.
+// type from a scheduler, and then every minute. It returns when ctx ends. Call it once.
 func (c *Client) AfterLoss(ctx context.Context, actorType string, begin func(before time.Time) (restore func(context.Context) error)) {
 	var last loss
-	for {
+	var again <-chan time.Time
+	pauses := backoff.Doubling{First: 500 * time.Millisecond, Longest: 30 * time.Second, Jitter: true}
+	for failures := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.opened:
+			pauses.Reset()
+		case <-again:
 		}
-		pauses := backoff.Doubling{First: 500 * time.Millisecond, Longest: 30 * time.Second, Jitter: true}
-		for attempt := 1; c.receives(actorType); attempt++ {
-			err := c.restoreIfLost(ctx, &last, begin)
-			if err != nil && attempt == restoreAttempts {
-				c.o.Log.Warn(`workflows may lack their timers, if the scheduler has lost data: run "dapr workflow recover --all"`, "error", err)
-			}
-			if err == nil || attempt == restoreAttempts || pauses.Wait(ctx) != nil {
-				break
-			}
+		if !c.receives(actorType) {
+			continue
+		}
+		err := c.restoreIfLost(ctx, &last, begin)
+		if err == nil {
+			failures, again = 0, time.After(checkEvery)
+			pauses.Reset()
+			continue
+		}
+		failures, again = failures+1, time.After(pauses.Next())
+		if failures == warnAfter {
+			c.o.Log.Warn("workflows may lack their timers, if the scheduler has lost data; the sidecar keeps trying to restore them", "error", err)
 		}
 	}
 }
@@ -73,6 +85,13 @@ func (c *Client) restoreIfLost(ctx context.Context, last *loss, begin func(time.
 	if last.restore == nil || !last.created.Equal(state.Created) {
 		*last = loss{state.Created, begin(before)}
 	}
+	restoring, done := context.WithCancel(ctx)
+	defer done()
+	go func() {
+		for backoff.Sleep(restoring, checkEvery) {
+			_, _ = schedulerext.CheckRecovery(restoring, h.conn, app) // the question itself keeps the app awake
+		}
+	}()
 	if err := last.restore(ctx); err != nil {
 		return err
 	}

@@ -142,7 +142,7 @@ type remote struct {
 
 func (r remote) Created(ctx context.Context) (time.Time, error) {
 	state, err := schedulerext.CheckRecovery(ctx, r.conn, r.self)
-	return state.Created, err
+	return cmp.Or(state.Founded, state.Created), err
 }
 
 func (r remote) Close() error { return r.conn.Close() }

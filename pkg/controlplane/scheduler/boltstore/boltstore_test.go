@@ -128,3 +128,16 @@ func scheduleUntilKilled(t *testing.T, folder string) {
 	}
 	t.Fatal(s.Run(t.Context()))
 }
+
+func TestNotesByPrefix(t *testing.T) {
+	store, err := boltstore.Open(filepath.Join(t.TempDir(), "jobs"))
+	require.NoError(t, err)
+	defer store.Close()
+	for _, key := range []string{"a/1", "a/2", "b/1"} {
+		require.NoError(t, store.SetNote(t.Context(), key, "text"))
+	}
+	require.NoError(t, store.DeleteNotes(t.Context(), "a/1"))
+	notes, err := store.Notes(t.Context(), "a/")
+	require.NoError(t, err)
+	require.Equal(t, map[string]string{"a/2": "text"}, notes)
+}

@@ -1,10 +1,12 @@
 package boltstore
 
 import (
+	"bytes"
 	"context"
 
 	"go.etcd.io/bbolt"
 
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
 	"github.com/hyperdapr/dapr/pkg/system/boltfile"
 )
@@ -12,7 +14,10 @@ import (
 // notesBucket is missing in the files of earlier releases.
 const notesBucket = "notes-v1"
 
-var _ recovery.Notes = (*Store)(nil)
+var (
+	_ recovery.Notes  = (*Store)(nil)
+	_ scheduler.Notes = (*Store)(nil)
+)
 
 // Note returns a text that SetNote has stored, or "".
 func (s *Store) Note(_ context.Context, key string) (value string, err error) {
@@ -25,6 +30,42 @@ func (s *Store) Note(_ context.Context, key string) (value string, err error) {
 		})
 	})
 	return value, s.explain(err)
+}
+
+// Notes returns the texts whose keys have a prefix, by key.
+func (s *Store) Notes(_ context.Context, prefix string) (notes map[string]string, err error) {
+	err = boltfile.Guard(func() error {
+		return s.db.View(func(tx *bbolt.Tx) error {
+			notes = notesWith(tx, prefix)
+			return nil
+		})
+	})
+	return notes, s.explain(err)
+}
+
+// DeleteNotes deletes the notes whose keys have a prefix.
+func (s *Store) DeleteNotes(_ context.Context, prefix string) error {
+	return s.explain(boltfile.Guard(func() error {
+		return s.db.Update(func(tx *bbolt.Tx) error {
+			for key := range notesWith(tx, prefix) {
+				if err := tx.Bucket([]byte(notesBucket)).Delete([]byte(key)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}))
+}
+
+func notesWith(tx *bbolt.Tx, prefix string) map[string]string {
+	notes := map[string]string{}
+	if b := tx.Bucket([]byte(notesBucket)); b != nil {
+		cursor := b.Cursor()
+		for key, value := cursor.Seek([]byte(prefix)); key != nil && bytes.HasPrefix(key, []byte(prefix)); key, value = cursor.Next() {
+			notes[string(key)] = string(value)
+		}
+	}
+	return notes
 }
 
 // SetNote stores a short text beside the jobs.

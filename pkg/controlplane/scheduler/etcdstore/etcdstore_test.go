@@ -307,6 +307,9 @@ func TestOnlyTheFirstForcedStartInARowMarksTheDataAsNew(t *testing.T) {
 		require.NoError(t, c.MarkForced(t.Context(), m.Client, forced))
 		after, err := c.Note(t.Context(), recovery.CreatedNote)
 		require.NoError(t, err)
+		restored, err := c.Note(t.Context(), recovery.RestoredNote)
+		require.NoError(t, err)
+		require.Equal(t, after, restored)
 		return before != after
 	}
 	assert.Equal(t, []bool{false, false, true, false}, []bool{marks(true), marks(false), marks(true), marks(true)})

@@ -112,5 +112,8 @@ func (s *Store) MarkNew(ctx context.Context, client *clientv3.Client) error {
 }
 
 func (s *Store) createdNow() clientv3.Op {
-	return clientv3.OpPut(s.prefix+noteKeys+recovery.CreatedNote, recovery.Now())
+	now := recovery.Now()
+	return clientv3.OpTxn(nil, []clientv3.Op{
+		clientv3.OpPut(s.prefix+noteKeys+recovery.CreatedNote, now), clientv3.OpPut(s.prefix+noteKeys+recovery.RestoredNote, now),
+	}, nil)
 }

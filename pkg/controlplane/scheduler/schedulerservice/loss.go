@@ -66,7 +66,11 @@ func (r *replica) compareData(ctx context.Context) error {
 		return err
 	}
 	change := configMap{Data: map[string]string{recovery.CreatedKey: created}}
-	if known.Data[recovery.CreatedKey] != "" {
+	if known.Data[recovery.CreatedKey] == "" {
+		if err := r.engine.MarkFresh(ctx, created); err != nil {
+			return err
+		}
+	} else {
 		change.Data[recovery.LostKey] = time.Now().UTC().Format(time.RFC3339)
 		r.Log.Error(fmt.Sprintf("The scheduler's data is new although the installation is not, so jobs and reminders from before %s may be missing. "+
 			"Sidecars recover their workflows. Restore the rest with \"dapr scheduler import -k --keep-existing\"", change.Data[recovery.LostKey]))

@@ -30,6 +30,8 @@ const (
 	externalPrefix = recovery.ExternalPrefix
 
 	minQuota = 1 << 20
+	// minWake leaves a margin above the minute after which a sidecar says again that it recovers.
+	minWake = 2 * time.Minute
 )
 
 // options are the values of the flags.
@@ -41,6 +43,7 @@ type options struct {
 	port, adminPort               *int
 	broadcast                     string
 	scalerPort                    *int
+	wakeAfterRestore              time.Duration
 	maxMemory, maxNamespaceMemory size
 
 	mode            string
@@ -87,6 +90,8 @@ func defineFlags(fs *pflag.FlagSet) *options {
 	fs.Var(&o.maxMemory, "max-jobs-memory", "limit for all jobs and reminders together")
 	fs.Var(&o.maxNamespaceMemory, "max-namespace-jobs-memory", "quota for the jobs and reminders of each namespace (default, and at most: about 90 % of what the other namespaces leave)")
 	o.scalerPort = service.Port(fs, "scaler-port", 0, "port on which anyone can read the demand of apps, as KEDA's external scaler, such as 50008 (default: off)")
+	fs.DurationVar(&o.wakeAfterRestore, "scaler-wake-after-restore", 5*time.Minute,
+		"after the data was lost or restored, the scaler wakes each app once, and keeps it awake for this long until a workflow worker connects; 0 wakes none")
 	fs.StringVar(&o.mode, "mode", "standalone", "standalone or kubernetes")
 	fs.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	fs.BoolVar(&o.watchNamespaces, "watch-namespaces", true, "with --mode kubernetes, delete the jobs of a namespace that is deleted")
@@ -137,6 +142,12 @@ func (o *options) validate(env service.LookupEnv) error {
 	}
 	if o.tls && o.kubernetes() && env.Get("NAMESPACE") == "" {
 		return service.Usagef("environment variable NAMESPACE is missing: set it to the control plane's namespace, such as dapr-system")
+	}
+	if o.wakeAfterRestore != 0 && o.wakeAfterRestore < minWake {
+		return service.Usagef("--scaler-wake-after-restore %s: use at least %s, or 0", o.wakeAfterRestore, minWake)
+	}
+	if *o.scalerPort == 0 {
+		o.wakeAfterRestore = 0
 	}
 	if err := etcdmember.ValidateName(o.id); err != nil {
 		return service.Usagef("--id %q: %v", o.id, err)

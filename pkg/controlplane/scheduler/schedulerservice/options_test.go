@@ -61,6 +61,7 @@ func TestBadFlags(t *testing.T) {
 		"--etcd-compaction-retention=-5m":     "use a duration of at least 1s",
 		"--etcd-backend-batch-limit=-1":       "must not be negative",
 		"--etcd-max-txn-ops=100":              "use at least 128",
+		"--scaler-wake-after-restore=30s":     "use at least 2m0s, or 0",
 		"--etcd-metrics=all":                  "use basic or extensive",
 
 		"--id=a --etcd-initial-cluster=a=http://h:1,b=http://h:2 --tls-enabled":            "use https with --tls-enabled",

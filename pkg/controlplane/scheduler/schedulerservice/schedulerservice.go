@@ -105,6 +105,7 @@ func run(ctx context.Context, p *service.Process, o *options) error {
 	r.engine = scheduler.New(r.store, scheduler.Options{
 		Log: p.Log, Metrics: p.Metrics, Authorize: r.router.authorize, GuardReminders: o.tls,
 		MaxMemory: o.maxMemory.bytes, MaxNamespaceMemory: o.maxNamespaceMemory.bytes, Notes: r.store, HasScaler: scalerListener != nil,
+		WakeAfterRestore: o.wakeAfterRestore,
 		WakesOnCall: func(ctx context.Context, namespace, appID string) (bool, error) {
 			return wakeup.OnCall(ctx, r.store, namespace, appID)
 		},
@@ -167,7 +168,7 @@ func (r *replica) servers() (public, admin *grpc.Server) {
 	schedulerv1.RegisterSchedulerServer(public, server{r.engine, r.router})
 	schedulerapi.RegisterAdmin(public, r.engine.Admin())
 	schedulerapi.RegisterPermits(public, r.engine.Hold)
-	recovery.Register(public, r.store, r.router.authorize)
+	recovery.Register(public, r.store, r.router.authorize, r.engine)
 	wakeup.Register(public, r.store, r.router.authorize, r.engine.Watched)
 	schedulerext.RegisterReports(public, r.engine.Demand())
 	schedulerext.RegisterDemand(public, r.engine.Demand())

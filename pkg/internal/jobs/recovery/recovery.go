@@ -1,6 +1,6 @@
 // Package recovery is how sidecars and operators recover after the scheduler has lost data.
 //
-// The scheduler's store notes when its data was created. The timers of a workflow that began earlier are not in it,
+// The scheduler's store notes when its data was created or restored. The timers of a workflow that began earlier are not in it,
 // so one sidecar of each app creates them again from the histories, and the store notes that too.
 package recovery
 
@@ -31,7 +31,11 @@ const ExternalPrefix = "hyperdapr/"
 // releases without notes does not have it.
 const CreatedNote = "created"
 
-// Now returns a value for CreatedNote.
+// RestoredNote is the note with the time at which the data was last created or restored in any way. It is missing in
+// the first data of an installation, and in that of de52dc09 and before.
+const RestoredNote = "restored"
+
+// Now returns a value for CreatedNote or RestoredNote.
 func Now() string { return time.Now().UTC().Format(time.RFC3339Nano) }
 
 // Notes are short texts that a scheduler's store keeps beside the jobs. The handlers of Register call both methods
@@ -42,15 +46,24 @@ type Notes interface {
 	SetNote(ctx context.Context, key, value string) error
 }
 
+// An Observer learns how far the apps are. The handlers of Register call it concurrently.
+type Observer interface {
+	// Recovering says that a sidecar of the app has yet to recover. It must not block.
+	Recovering(namespace, appID string)
+	// Recovered says that the app has recovered from all losses until a time. It may block until the context ends.
+	Recovered(ctx context.Context, namespace, appID string, until time.Time)
+}
+
 // Register offers schedulerext.RecoveryService. authorize says whether the caller may act as an app; it may be nil.
-func Register(server grpc.ServiceRegistrar, notes Notes, authorize func(ctx context.Context, namespace, appID string) error) {
-	s := handlers{notes, authorize}
+func Register(server grpc.ServiceRegistrar, notes Notes, authorize func(ctx context.Context, namespace, appID string) error, o Observer) {
+	s := handlers{notes, authorize, o}
 	schedulerext.Register(server, schedulerext.Unary(schedulerext.RecoveryCheck, s.check), schedulerext.Unary(schedulerext.RecoveryDone, s.done))
 }
 
 type handlers struct {
 	notes     Notes
 	authorize func(ctx context.Context, namespace, appID string) error
+	observer  Observer
 }
 
 // NotesOf returns how the keys of the notes about a namespace's apps begin.
@@ -89,12 +102,24 @@ func (h handlers) check(ctx context.Context, app schedulerext.ScopedApp) (schedu
 	if err != nil {
 		return schedulerext.RecoveryState{}, err
 	}
-	created, err := h.notes.Note(ctx, CreatedNote)
-	if err != nil {
-		return schedulerext.RecoveryState{}, status.Error(codes.Unavailable, err.Error())
+	var state schedulerext.RecoveryState
+	for key, at := range map[string]*time.Time{CreatedNote: &state.Founded, RestoredNote: &state.Created} {
+		text, err := h.notes.Note(ctx, key)
+		if err != nil {
+			return schedulerext.RecoveryState{}, status.Error(codes.Unavailable, err.Error())
+		}
+		*at, _ = time.Parse(time.RFC3339Nano, text) // zero without the note
 	}
-	at, _ := time.Parse(time.RFC3339Nano, created) // zero without the note
-	return schedulerext.RecoveryState{Created: at, Recovered: note.Created.Equal(at) && slices.Contains(note.Scopes, app.Scope)}, nil
+	if state.Founded.After(state.Created) {
+		state.Created = state.Founded
+	}
+	state.Recovered = note.Created.Equal(state.Created) && slices.Contains(note.Scopes, app.Scope)
+	if state.Recovered {
+		h.observer.Recovered(ctx, app.Namespace, app.AppID, state.Created) // the last leader may not have stored that
+	} else {
+		h.observer.Recovering(app.Namespace, app.AppID)
+	}
+	return state, nil
 }
 
 // done may forget a scope: the oldest one, or one that is reported at the same moment. That scope recovers once more.
@@ -116,5 +141,6 @@ func (h handlers) done(ctx context.Context, req schedulerext.Recovered) (struct{
 	if err := h.notes.SetNote(ctx, key, string(text)); err != nil {
 		return struct{}{}, status.Error(codes.Unavailable, err.Error())
 	}
+	h.observer.Recovered(ctx, req.Namespace, req.AppID, req.Created)
 	return struct{}{}, nil
 }

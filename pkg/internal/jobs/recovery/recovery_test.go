@@ -25,9 +25,22 @@ func (n notes) SetNote(_ context.Context, key, value string) error {
 	return nil
 }
 
+type nobody struct{}
+
+func (nobody) Recovering(string, string) {}
+
+func (nobody) Recovered(context.Context, string, string, time.Time) {}
+
+func TestARestoreIsALossForSidecarsButNotForBackups(t *testing.T) {
+	h := handlers{notes: notes{CreatedNote: "2030-01-01T00:00:00Z", RestoredNote: "2030-01-02T00:00:00Z"}, observer: nobody{}}
+	state, err := h.check(t.Context(), schedulerext.ScopedApp{Namespace: "shop", AppID: "cart"})
+	require.NoError(t, err)
+	require.Equal(t, []int{1, 2}, []int{state.Founded.Day(), state.Created.Day()})
+}
+
 func TestAnAppHasOneNoteOfLimitedSize(t *testing.T) {
 	stored, created := notes{}, time.Now()
-	h := handlers{notes: stored}
+	h := handlers{notes: stored, observer: nobody{}}
 	app := func(scope string) schedulerext.ScopedApp {
 		return schedulerext.ScopedApp{Namespace: "shop", AppID: "cart", Scope: scope}
 	}

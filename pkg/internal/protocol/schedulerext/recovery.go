@@ -17,8 +17,10 @@ type ScopedApp struct {
 
 // RecoveryState is the answer of CheckRecovery.
 type RecoveryState struct {
-	// Created is when the scheduler's data was created, or zero if it does not know that.
+	// Created is when the scheduler's data was created or last restored, or zero if it does not know that.
 	Created time.Time `json:"created,omitzero"`
+	// Founded is Created without imports and snapshots. A scheduler of de52dc09 or before, which notes neither, leaves it out.
+	Founded time.Time `json:"founded,omitzero"`
 	// Recovered says that the app has called FinishRecovery for this data.
 	Recovered bool `json:"recovered"`
 }

@@ -22,7 +22,7 @@ func TestMethodsNeverChange(t *testing.T) {
 	schedulerext.RegisterReports(server, demand)
 	schedulerext.RegisterReplica(server, nil)
 	wakeup.Register(server, nil, nil, nil)
-	recovery.Register(server, nil, nil)
+	recovery.Register(server, nil, nil, nil)
 
 	streams := make(map[string]bool)
 	for service, info := range server.GetServiceInfo() {

@@ -1,0 +1,206 @@
+package scheduler
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// New or restored data may lack the timers of workflows, which only a sidecar can create again. So each app is active
+// once after recovery.RestoredNote has changed.
+
+const (
+	// wokenNotes, and the prefix of an app's jobs, are the key of the note with the last recovery.RestoredNote for which
+	// the app has run.
+	wokenNotes = "woken-v1/"
+	// aliveNote has a time at which a leader ran, and is written every aliveEvery. Data in which it is older than
+	// longestOutage counts as restored, because a snapshot looks like an outage.
+	aliveNote     = "alive"
+	aliveEvery    = time.Minute
+	longestOutage = 5 * time.Minute
+	// longestWake ends the demand of an app whose sidecars open no stream, as older ones may.
+	longestWake = 24 * time.Hour
+)
+
+// restored says which apps must still run. The engine's lock guards at and woken.
+type restored struct {
+	// wakeFor is Options.WakeAfterRestore.
+	wakeFor time.Duration
+	// marking is held from the write of the note until at has its value.
+	marking sync.Mutex
+	at      string          // recovery.RestoredNote, or empty
+	woken   map[string]bool // by the prefix of the app's jobs
+}
+
+// wakeState says since when an app has had no sidecar, or one that does not recover. It is zero until an autoscaler asks.
+type wakeState struct {
+	hasSidecar bool
+	since      time.Time
+}
+
+func (k appKey) prefix() string { return schedulerapi.Prefix(schedulerapi.Job, k.namespace, k.id) }
+
+var _ recovery.Observer = (*Scheduler)(nil)
+
+// Recovering notes that a sidecar still restores the timers of an app, which therefore stays active.
+func (s *Scheduler) Recovering(namespace, appID string) {
+	e := s.current()
+	if e == nil {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if a := e.apps[appKey{namespace, appID}]; a != nil {
+		a.wake = wakeState{}
+	}
+}
+
+// Recovered ends the demand that Options.WakeAfterRestore describes, unless the data was restored after a time.
+func (s *Scheduler) Recovered(ctx context.Context, namespace, appID string, until time.Time) {
+	if e, err := s.serving(ctx); err == nil {
+		e.setWoken(ctx, appKey{namespace, appID}, until)
+	}
+}
+
+// MarkFresh says that the data which was created at a time is an installation's first, so that it wakes no app. It does
+// nothing if the data has been restored since.
+func (s *Scheduler) MarkFresh(ctx context.Context, created string) error {
+	e, err := s.serving(ctx)
+	if err != nil {
+		return err
+	}
+	e.restored.marking.Lock()
+	defer e.restored.marking.Unlock()
+	if e.notes == nil || e.restored.at != created {
+		return nil
+	}
+	if err := e.notes.DeleteNotes(ctx, recovery.RestoredNote); err != nil {
+		return err
+	}
+	e.setRestored("")
+	return nil
+}
+
+// markRestored lets the sidecars of all apps recover.
+func (e *engine) markRestored(ctx context.Context) error {
+	if e.notes == nil {
+		return nil
+	}
+	e.restored.marking.Lock()
+	defer e.restored.marking.Unlock()
+	now := recovery.Now()
+	if err := e.notes.SetNote(ctx, recovery.RestoredNote, now); err != nil {
+		return status.Errorf(codes.Unavailable, "note that the jobs were restored: %v", err)
+	}
+	e.setRestored(now)
+	return nil
+}
+
+func (e *engine) setRestored(at string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.restored.at, e.restored.woken = at, map[string]bool{}
+	for _, a := range e.apps {
+		a.wake = wakeState{}
+		a.notify()
+	}
+}
+
+// loadRestored returns the value of aliveNote, or zero.
+func (e *engine) loadRestored(ctx context.Context) (alive time.Time, _ error) {
+	if e.notes == nil {
+		return alive, nil
+	}
+	var notes [3]map[string]string
+	for i, prefix := range [...]string{recovery.RestoredNote, aliveNote, wokenNotes} {
+		var err error
+		if notes[i], err = e.notes.Notes(ctx, prefix); err != nil {
+			return alive, err
+		}
+	}
+	e.setRestored(notes[0][recovery.RestoredNote])
+	alive, _ = time.Parse(time.RFC3339Nano, notes[1][aliveNote]) // zero without the note
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for key, at := range notes[2] {
+		if at == e.restored.at {
+			e.restored.woken[strings.TrimPrefix(key, wokenNotes)] = true
+		}
+	}
+	return alive, nil
+}
+
+// keepAlive writes aliveNote until ctx ends. last is its value from before this Run, or zero.
+func (e *engine) keepAlive(ctx context.Context, last time.Time) {
+	if e.notes == nil || e.restored.wakeFor == 0 {
+		return
+	}
+	if !last.IsZero() && time.Since(last) > longestOutage {
+		e.log.Warn("The data may be a snapshot, so each app is woken once to restore the timers of its workflows", "last_used", last)
+		for e.markRestored(ctx) != nil && backoff.Sleep(ctx, fullDelay) {
+			continue
+		}
+	}
+	for ctx.Err() == nil {
+		_ = e.notes.SetNote(ctx, aliveNote, recovery.Now()) // without it, the next leader at worst wakes the apps
+		backoff.Sleep(ctx, aliveEvery)
+	}
+}
+
+// mustWake reports whether an app that has a waiter is active because of restored data.
+func (e *engine) mustWake(ctx context.Context, key appKey) bool {
+	e.mu.Lock()
+	a, now := e.apps[key], e.clock.Now()
+	if !e.owesWake(key) {
+		e.mu.Unlock()
+		return false
+	}
+	hasSidecar := len(a.streams) > 0
+	if a.wake.since.IsZero() || a.wake.hasSidecar != hasSidecar {
+		a.wake = wakeState{hasSidecar, now}
+	}
+	waited, at := now.Sub(a.wake.since), e.restored.time()
+	e.mu.Unlock()
+
+	if !hasSidecar {
+		return waited < longestWake
+	}
+	if waited < e.restored.wakeFor {
+		return true
+	}
+	// The app has no workflows, or its sidecars cannot recover them.
+	e.setWoken(ctx, key, at)
+	return false
+}
+
+// owesWake needs the lock.
+func (e *engine) owesWake(key appKey) bool {
+	return e.restored.wakeFor > 0 && e.restored.at != "" && !e.restored.woken[key.prefix()]
+}
+
+func (r *restored) time() time.Time {
+	at, _ := time.Parse(time.RFC3339Nano, r.at) // zero without the note
+	return at
+}
+
+// setWoken notes that an app has run for the data that was restored until a time.
+func (e *engine) setWoken(ctx context.Context, key appKey, until time.Time) {
+	e.mu.Lock()
+	at := e.restored.at
+	changes := e.owesWake(key) && !e.restored.time().After(until)
+	if changes {
+		e.restored.woken[key.prefix()] = true
+	}
+	e.mu.Unlock()
+	if changes {
+		_ = e.notes.SetNote(ctx, wokenNotes+key.prefix(), at) // without it, the next leader wakes the app once more
+	}
+}
