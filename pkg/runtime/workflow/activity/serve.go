@@ -106,15 +106,23 @@ func keyOf(c *host.Call) (key, error) {
 		// It would not send the activity again after a failure, and nothing here is stored.
 		return key{}, host.Permanent(errors.New("a workflow on a sidecar of Dapr cannot call the activities of this sidecar: move the calling app to this runtime too"))
 	}
-	if parts := strings.Split(c.ID, "::"); len(parts) >= 3 && c.Caller.AppID != "" {
-		n := len(parts) - 2
-		task, taskErr := strconv.ParseInt(parts[n], 10, 32)
-		generation, generationErr := strconv.ParseUint(parts[n+1], 10, 64)
-		if taskErr == nil && generationErr == nil {
-			return key{c.Caller.AppID, strings.Join(parts[:n], "::"), execution, generation, int32(task)}, nil
-		}
+	rest, generationText := cutLast(c.ID)
+	instanceID, taskText := cutLast(rest)
+	task, taskErr := strconv.ParseInt(taskText, 10, 32)
+	generation, generationErr := strconv.ParseUint(generationText, 10, 64)
+	if taskErr == nil && generationErr == nil && c.Caller.AppID != "" {
+		return key{c.Caller.AppID, instanceID, execution, generation, int32(task)}, nil
 	}
 	return key{}, fmt.Errorf("%w: an activity needs the caller's app ID, and an ID of the form INSTANCE::TASK::GENERATION", host.ErrInvalid)
+}
+
+// cutLast cuts an actor's id at its last separator, because the id of an instance may end with a colon. after is empty
+// if there is none.
+func cutLast(id string) (before, after string) {
+	if i := strings.LastIndex(id, "::"); i >= 0 {
+		return id[:i], id[i+len("::"):]
+	}
+	return id, ""
 }
 
 // ticketOf returns the reservation that a call of findMethod or freeMethod names.
