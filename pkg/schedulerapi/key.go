@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
 // A Kind is the first part of a key.
@@ -70,7 +72,11 @@ func (k Key) Validate() error {
 		return errors.New("the actor id is empty")
 	}
 	key := k.String()
-	if n := max(utf8.RuneCountInString(key), len(k.AppID)); n > MaxKeyLength {
+	n := utf8.RuneCountInString(key)
+	if k.isOfInstance() { // each instance that could start must be able to have timers
+		n -= utf8.RuneCountInString(Escape(k.ActorID))
+	}
+	if n = max(n, len(k.AppID)); n > MaxKeyLength {
 		return fmt.Errorf("the name has %d characters with its namespace and its app or actor, and the limit is %d; use a shorter name or id", n, MaxKeyLength)
 	}
 	if err := ValidateName(k.Name); err != nil {
@@ -80,6 +86,12 @@ func (k Key) Validate() error {
 		return fmt.Errorf("the key %q has a control character or is not UTF-8", key)
 	}
 	return nil
+}
+
+// isOfInstance reports whether the actor id is that of a workflow instance, which has a limit of its own.
+func (k Key) isOfInstance() bool {
+	hasInstances := reservedactor.IsKind(k.ActorType, reservedactor.Workflow) || reservedactor.IsKind(k.ActorType, reservedactor.Retentioner)
+	return hasInstances && len(k.ActorID) <= reservedactor.MaxInstanceID
 }
 
 // ValidateName checks the name of a job or reminder, which becomes part of a URL's path.

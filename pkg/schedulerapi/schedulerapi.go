@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// MaxKeyLength is the limit for a job's key, that is its name with its prefix, in characters.
+	// MaxKeyLength is the limit for a job's key, that is its name with its prefix, in characters. The id of a workflow
+	// instance does not count.
 	MaxKeyLength = 512
 	// MaxJobSize is the limit for an encoded job with its data, in bytes.
 	MaxJobSize = 16 << 20

@@ -39,6 +39,16 @@ func TestValidate(t *testing.T) {
 	}
 }
 
+func TestTheIDOfAnInstanceHasALimitOfItsOwn(t *testing.T) {
+	for _, kind := range []string{"workflow", "retentioner"} {
+		key := schedulerapi.Key{Namespace: "n", ActorType: "dapr.internal.n.a." + kind, ActorID: strings.Repeat("x|", 1024), Name: "x"}
+		require.NoError(t, key.Validate())
+		key.ActorID += "x"
+		require.ErrorContains(t, key.Validate(), "use a shorter name or id")
+	}
+	require.Error(t, schedulerapi.Key{Namespace: "n", ActorType: "Cart", ActorID: strings.Repeat("x", 512), Name: "x"}.Validate())
+}
+
 func FuzzKey(f *testing.F) {
 	f.Add("default", "Cart", "a|", "|b")
 	f.Add(`\7c`, "a||b", `\5c7c`, "||")

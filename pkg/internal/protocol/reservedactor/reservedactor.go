@@ -25,6 +25,13 @@ const (
 	MCPPrefix    = Prefix + "mcp."     // begins the built-in workflows and activities of MCP servers
 )
 
+const (
+	// MaxInstanceID limits the id of a workflow instance, in bytes.
+	MaxInstanceID = 2048
+	// MaxID limits the id of any reserved actor, in bytes. That of an activity adds two numbers to its instance's.
+	MaxID = MaxInstanceID + 64
+)
+
 // RecoveryPrefix begins the name of the reminder that a Sweeper or a Workflow has while it has unfinished work.
 const RecoveryPrefix = "recover-"
 

@@ -9,25 +9,28 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
-// maxName limits the type and the id of an actor, in bytes.
+// maxName limits the type and the id of an app's actor, in bytes.
 const maxName = 1024
 
 // CheckActor returns an error that wraps ErrInvalid if the type or the id cannot be part of a path and of the keys
 // of the actor's state. Only the id of an app's actor may contain "||": package fenced keeps the keys of these apart.
 func CheckActor(a Actor) error {
-	if err := checkName("type", a.Type, false); err != nil {
+	if err := checkName("type", a.Type, maxName, false); err != nil {
 		return err
 	}
-	return checkName("id", a.ID, !reservedactor.Is(a.Type))
+	if reservedactor.Is(a.Type) {
+		return checkName("id", a.ID, reservedactor.MaxID, false)
+	}
+	return checkName("id", a.ID, maxName, true)
 }
 
-func checkName(what, name string, mayHaveSeparator bool) error {
+func checkName(what, name string, limit int, mayHaveSeparator bool) error {
 	var problem string
 	switch bad := strings.IndexFunc(name, forbidden); {
 	case name == "":
 		problem = "is empty"
-	case len(name) > maxName:
-		problem = fmt.Sprintf("has %d bytes: use at most %d", len(name), maxName)
+	case len(name) > limit:
+		problem = fmt.Sprintf("has %d bytes: use at most %d", len(name), limit)
 	case name == "." || name == "..":
 		problem = "cannot be part of a path: choose another one"
 	case bad >= 0:

@@ -144,6 +144,9 @@ func (e *Engine) RaiseOnce(ctx context.Context, req *protos.RaiseEventRequest, k
 // the id is that of another workflow's instance, and Unimplemented if the owner is a sidecar of an earlier release.
 func (e *Engine) DeliverStart(ctx context.Context, req *protos.CreateInstanceRequest, key string) (Effect, error) {
 	id := req.GetInstanceId()
+	if err := checkIDLength(id, maxNewID); err != nil {
+		return "", err
+	}
 	start := startEvent(e.opts.Clock.Now(), &protos.ExecutionStartedEvent{
 		Name: req.GetName(), Input: req.GetInput(), WorkflowInstance: newExecution(id), ParentTraceContext: req.GetParentTraceContext(),
 	})

@@ -17,6 +17,9 @@ import (
 // Like the other operations that take a request, it is about the app that the request's router names.
 func (e *Engine) Create(ctx context.Context, req *protos.CreateInstanceRequest) error {
 	id := req.GetInstanceId()
+	if err := checkIDLength(id, maxNewID); err != nil {
+		return err
+	}
 	to, err := e.addressOf(req, id)
 	if err != nil {
 		return err

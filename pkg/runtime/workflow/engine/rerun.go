@@ -20,6 +20,9 @@ func (e *Engine) Rerun(ctx context.Context, req *protos.RerunWorkflowFromEventRe
 	if err != nil {
 		return "", err
 	}
+	if err := checkIDLength(id, maxNewID); err != nil {
+		return "", err
+	}
 	to, err := e.addressOf(req, id)
 	if err != nil {
 		return "", err

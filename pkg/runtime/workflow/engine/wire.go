@@ -98,6 +98,9 @@ func (e *Engine) call(ctx context.Context, to address, method string, in, out pr
 	} else {
 		actor.Type = WorkflowType(e.opts.Namespace, to.appID)
 	}
+	if err := checkIDLength(to.id, reservedactor.MaxInstanceID); err != nil {
+		return err
+	}
 	if err := host.CheckActor(actor); err != nil {
 		return status.Errorf(codes.InvalidArgument, "the workflow instance %.100q of the app %.100q cannot exist: %v", to.id, to.appID, err)
 	}
