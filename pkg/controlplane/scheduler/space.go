@@ -76,11 +76,11 @@ func (s *space) quota(namespace string) int64 {
 	return share
 }
 
-// reserve returns how many bytes the workflows of a namespace have beyond its quota, and how many they may have: half
-// of the space that is there, and no more than a fixed quota.
+// reserve returns how many bytes the workflows of a namespace have beyond its quota, and how many they may have: two
+// thirds of the space that is there, and no more than a fixed quota.
 func (s *space) reserve(namespace string) (taken, size int64) {
 	taken = min(s.workflows.used(namespace), max(s.used(namespace)-s.quota(namespace), 0))
-	size = (max(s.end()-s.total, 0) + taken) / 2
+	size = (max(s.end()-s.total, 0) + taken) * 2 / 3
 	if s.maxNamespace > 0 {
 		size = min(size, max(s.maxNamespace, leastReserve))
 	}
@@ -110,33 +110,38 @@ func (e *engine) admitGrowth(w *write, growth int64) error {
 	return nil
 }
 
-// fitsReserve keeps additional timers out of the last quarter of the reserve. An instance needs other reminders to go
-// on and to end, so without that room, no timer that fires could free its space.
+// fitsReserve keeps the last quarter of the reserve for the reminders with which instances go on and end. Without
+// that room, no reminder that fires could free its space.
 func (e *engine) fitsReserve(job *entry, excess int64) bool {
 	taken, size := e.space.reserve(job.namespace())
 	if taken+excess <= size-size/4 {
 		return true
 	}
-	return taken+excess <= size && !e.isAdditionalTimer(job)
+	return taken+excess <= size && !e.isAdditional(job)
 }
 
-// isAdditionalTimer reports whether a new reminder lets an instance wait, and is not the successor of its only such
-// reminder. A sidecar creates the successor before it deletes that one.
-func (e *engine) isAdditionalTimer(job *entry) bool {
+// isAdditional reports whether a new reminder is the first of its instance, or its third timer. The second may be the
+// successor of the first, which a sidecar deletes afterwards.
+func (e *engine) isAdditional(job *entry) bool {
 	key, _ := schedulerapi.ParseKey(job.key) // entryOf has checked it
-	if !reservedactor.IsWait(key.Name) {
+	if !reservedactor.IsKind(key.ActorType, reservedactor.Workflow) {
 		return false
 	}
 	actor := strings.TrimSuffix(job.key, key.Name)
-	waits := 0
+	reminders, timers := 0, 0
 	e.jobs.AscendGreaterOrEqual(&entry{key: actor}, func(other *entry) bool {
 		name, ofActor := strings.CutPrefix(other.key, actor)
-		if ofActor && reservedactor.IsWait(name) {
-			waits++
+		if !ofActor {
+			return false
 		}
-		return ofActor && waits < 2
+		reminders++
+		if strings.HasPrefix(name, reservedactor.TimerPrefix) {
+			timers++
+		}
+		return timers < 2
 	})
-	return waits != 1
+	isThirdTimer := timers == 2 && strings.HasPrefix(key.Name, reservedactor.TimerPrefix)
+	return reminders == 0 || isThirdTimer
 }
 
 // full returns schedulerext.ReportAnswer.Full. Unlike the other methods, it takes the name as it is.

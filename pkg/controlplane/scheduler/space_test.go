@@ -66,7 +66,7 @@ func TestTheTimersOfOneNamespaceLeaveRoomForThoseOfOthers(t *testing.T) {
 	assertStatus(t, w.fill(timer, "marketing"), codes.ResourceExhausted, `"marketing"`)
 	require.Empty(t, w.whyFull("sales"))
 	w.schedule(timer("sales", "a"), in("1h"))
-	w.schedule(jobIn("sales", "a"), withData(30_000))
+	w.schedule(jobIn("sales", "a"), withData(15_000))
 }
 
 // waiting is a timer of an instance in the namespace marketing.
@@ -85,7 +85,7 @@ func TestWorkflowsGoOnWhenTimersHaveFilledTheirReserve(t *testing.T) {
 	}{
 		"many instances":        {32 << 10, 55 << 10, 56 << 10, func(n int) schedulerapi.Key { return waiting(n, "a") }},
 		"one instance":          {32 << 10, 55 << 10, 56 << 10, func(n int) schedulerapi.Key { return waiting(min(n, 1), fmt.Sprint("a", n)) }},
-		"without a fixed quota": {0, 0.92 * (256 << 10), 0.93 * (256 << 10), func(n int) schedulerapi.Key { return waiting(n, "a") }},
+		"without a fixed quota": {0, 0.935 * (256 << 10), 0.945 * (256 << 10), func(n int) schedulerapi.Key { return waiting(n, "a") }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			registry := prometheus.NewRegistry()
@@ -108,15 +108,19 @@ func TestWorkflowsGoOnWhenTimersHaveFilledTheirReserve(t *testing.T) {
 				last = next
 			}
 			for kind, name := range map[string]string{"sweeper": "recover-sidecar-1", "workflow": "recover-1", "retentioner": "retention"} {
-				key := timer("marketing", name)
-				key.ActorType = "dapr.internal.marketing.shop." + kind
+				key := waiting(0, "")
+				key.ActorType, key.Name = "dapr.internal.marketing.shop."+kind, name
 				w.schedule(key, in("1h"))
 			}
-			require.Error(t, w.trySchedule(waiting(9999, "of-a-new-instance"), in("1h"), true))
+			for _, name := range []string{"timer-1", "start-1", "recover-1"} {
+				first := waiting(9999, "")
+				first.Name = name
+				require.Error(t, w.trySchedule(first, in("1h"), true), "the first reminder of an instance")
+			}
 
 			require.Error(t, w.fill(timer, "marketing"), "the other reminders have a limit too")
 			require.Empty(t, w.whyFull("sales"))
-			w.schedule(jobIn("sales", "first"), withData(5000))
+			w.schedule(jobIn("sales", "first"), withData(3000))
 		})
 	}
 }

@@ -35,10 +35,8 @@ const (
 // RecoveryPrefix begins the name of the reminder that a Sweeper or a Workflow has while it has unfinished work.
 const RecoveryPrefix = "recover-"
 
-// IsWait reports whether the reminder of a Workflow with this name is for a timer or for the start time.
-func IsWait(name string) bool {
-	return strings.HasPrefix(name, "timer-") || strings.HasPrefix(name, "start-")
-}
+// TimerPrefix begins the name of a Workflow's reminder for a timer.
+const TimerPrefix = "timer-"
 
 // Is reports whether a name begins with Prefix.
 func Is(name string) bool { return strings.HasPrefix(name, Prefix) }
