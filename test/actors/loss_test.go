@@ -3,23 +3,38 @@
 package actors
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi"
 	"github.com/hyperdapr/dapr/pkg/controlplane/kubeapi/kubeapitest"
+	"github.com/hyperdapr/dapr/test/keda"
+	"github.com/hyperdapr/dapr/test/servers"
 	"github.com/hyperdapr/dapr/test/tier"
 )
 
 // promote makes the call of "dapr scheduler recover".
 func (r *replica) promote() error {
 	return r.adminConn.Invoke(r.T.Context(), "/dapr.scheduler.recovery.v1.Replica/Promote", wrapperspb.Bytes([]byte("{}")), new(wrapperspb.BytesValue))
+}
+
+// wakes reports whether the scaler calls an app active.
+func (r *replica) wakes(appID string) (active bool) {
+	r.T.Helper()
+	trigger := keda.NewTrigger(r.dial(r.logged("for KEDA is listening on"), insecure.NewCredentials()), appID, nil)
+	require.NoError(r.T, r.persist(func(ctx context.Context) (err error) {
+		active, err = trigger.IsActive(ctx)
+		return err
+	}))
+	return active
 }
 
 func TestSchedulersRecoverFromTheLastVolume(t *testing.T) {
@@ -33,10 +48,14 @@ func TestSchedulersRecoverFromTheLastVolume(t *testing.T) {
 		return found.Data[key] != ""
 	}
 	all := newReplicas(t, 3, "http", "--mode=kubernetes", "--kubeconfig", kubeconfigOf(t, cluster))
+	for _, r := range all {
+		r.args = append(r.args, "--scaler-port", servers.FreePort(t))
+	}
 	startReplicas(t, all...)
 	survivor := all[2]
 	require.NoError(t, survivor.schedule(shopJob("a"), "1h", 0))
 	survivor.Await("the installation knows the data", func() bool { return noted("created") })
+	require.False(t, survivor.wakes("asleep"), "the installation is new")
 	require.ErrorContains(t, survivor.promote(), "needs no recovery")
 
 	// In a majority of two, it stores each change. It stores that a change is committed only with the next one, and
@@ -67,6 +86,7 @@ func TestSchedulersRecoverFromTheLastVolume(t *testing.T) {
 	}
 	survivor.WaitLog("data is new although the installation is not")
 	survivor.Await("the installation knows of the loss", func() bool { return noted("lost") })
+	require.True(t, survivor.wakes("asleep"))
 
 	// The new cluster outlives its founder, and a restart.
 	survivor.Stop()
