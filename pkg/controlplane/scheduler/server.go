@@ -17,7 +17,7 @@ import (
 var _ schedulerv1.SchedulerServer = (*Scheduler)(nil)
 
 // ScheduleJob returns when the store has the job. A job that exists is AlreadyExists, unless the request overwrites.
-// Overwriting a recurring job with an equal one changes nothing.
+// Overwriting a recurring job with an equal one keeps its progress.
 func (s *Scheduler) ScheduleJob(ctx context.Context, req *schedulerv1.ScheduleJobRequest) (*schedulerv1.ScheduleJobResponse, error) {
 	e, key, err := s.admit(ctx, req.GetName(), req.GetMetadata())
 	if err != nil {

@@ -37,13 +37,12 @@ func TestAnUnchangedJobKeepsItsScheduleAndAMissedFiring(t *testing.T) {
 		"interval":          hourly,
 		"cron":              func() *pb.Job { return &pb.Job{Schedule: new("0 0 * * * *")} },
 		"relative due time": func() *pb.Job { return &pb.Job{Schedule: new("@every 1h"), DueTime: new("1h")} },
-		"ttl and repeats":   func() *pb.Job { return &pb.Job{Schedule: new("@every 1h"), Ttl: new("5h"), Repeats: new(uint32(3))} },
+		"repeats":           func() *pb.Job { return &pb.Job{Schedule: new("@every 1h"), Repeats: new(uint32(3))} },
 		"JSON":              func() *pb.Job { return withObject(t, "a") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := start(t, newStore(), scheduler.Options{})
 			w.schedule(job("a"), definition())
-			registered := w.records()[0]
 			w.clock.Step(90 * time.Minute)
 			require.NoError(t, w.stop())
 			w.run()
@@ -56,9 +55,28 @@ func TestAnUnchangedJobKeepsItsScheduleAndAMissedFiring(t *testing.T) {
 			s.answer(missed, true)
 			w.schedule(job("a"), definition())
 			now := w.records()[0]
-			require.Equal(t, []any{uint32(1), epoch.Add(2 * time.Hour), registered.Expiration}, []any{now.Count, now.Next, now.Expiration})
+			require.Equal(t, []any{uint32(1), epoch.Add(2 * time.Hour)}, []any{now.Count, now.Next})
 		})
 	}
+}
+
+func TestRegisteringAJobAgainRenewsItsTTL(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{})
+	expiring := &pb.Job{Schedule: new("@every 1h"), Ttl: new("5h")}
+	w.schedule(job("a"), expiring)
+	w.clock.Step(90 * time.Minute)
+	w.schedule(job("a"), expiring)
+	require.NoError(t, w.stop())
+	w.run()
+	require.WithinDuration(t, epoch.Add(90*time.Minute+5*time.Hour), w.records()[0].Expiration, time.Millisecond)
+	require.Equal(t, epoch.Add(time.Hour), w.records()[0].Next)
+
+	s := w.connect(shop())
+	missed := s.next()
+	w.clock.Step(time.Minute)
+	w.schedule(job("a"), expiring)
+	s.answer(missed, true)
+	require.Equal(t, epoch.Add(151*time.Minute), w.records()[0].Next)
 }
 
 func TestOtherRegistrationsRestart(t *testing.T) {

@@ -27,7 +27,7 @@ type write struct {
 	key       string
 	job       *entry // nil deletes
 	overwrite bool
-	// repeats is the definition of a stored job that this write leaves as it is, or empty.
+	// repeats is the definition of a stored job whose progress this write keeps, or empty.
 	repeats string
 	// unhurried lets the write wait as progress does, so that it can share the sync of another.
 	unhurried bool
@@ -270,14 +270,20 @@ func (e *engine) takeWrites(b *batch) {
 		_, unstored := e.unstored[w.key]
 		growth := int64(w.job.size() - old.size())
 		w.existed = old != nil || e.unreadable[w.key]
+		continues := old != nil && old.encoded == w.repeats && e.firesAgain(old)
 		switch {
 		case w.job == nil && !w.existed && !unstored:
 			w.finish(nil)
 		case w.job != nil && old != nil && !w.overwrite:
 			w.finish(errExists)
-		case old != nil && old.encoded == w.repeats && e.firesAgain(old):
+		case continues && old.definition().expiry == w.job.definition().expiry:
 			w.finish(nil)
 		default:
+			// Apps register a job with a relative ttl again in order to keep it, so only its expiry changes. A job
+			// that is firing starts over, or else a handler that registers it would get the same firing for ever.
+			if continues && old.in != nil {
+				w.job.progress, w.job.due = old.progress, old.due
+			}
 			if err := e.admitGrowth(w, growth); err != nil {
 				w.finish(err)
 				continue
