@@ -12,6 +12,7 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
@@ -23,16 +24,15 @@ import (
 const (
 	// alarmPrefix begins the name of an alarm. An older sidecar does not know such a name, and so creates a reminder for
 	// each open timer when the alarm fires.
-	alarmPrefix = timerPrefix + "next-"
-	// timerPrefix and startPrefix begin the names of the reminders that older sidecars create for one timer, and for a start time.
-	timerPrefix = "timer-"
+	alarmPrefix = reservedactor.TimerPrefix + "next-"
+	// startPrefix begins the name of the reminder that an older sidecar creates for a start time.
 	startPrefix = "start-"
 )
 
 func alarmName(a record.Alarm) string { return alarmPrefix + strconv.FormatUint(a.ID, 36) }
 
 func isTimerReminder(name string) bool {
-	return strings.HasPrefix(name, timerPrefix) || strings.HasPrefix(name, startPrefix)
+	return strings.HasPrefix(name, reservedactor.TimerPrefix) || strings.HasPrefix(name, startPrefix)
 }
 
 func fireAt(timer *event) time.Time { return timer.GetTimerCreated().GetFireAt().AsTime() }
