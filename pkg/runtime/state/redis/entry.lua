@@ -1,5 +1,5 @@
 -- Deletes the entries or the lists if the other key is lost, as by eviction. Otherwise the next entry would hide the
--- loss, and members without an entry would stay for ever. A sweep builds both again.
+-- loss, and members without an entry would stay for ever. A rebuild restores both.
 local function dropHalf(entries, lists)
   if redis.pcall("EXISTS", entries, lists) == 1 then
     redis.pcall("DEL", entries, lists)

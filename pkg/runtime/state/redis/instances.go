@@ -20,7 +20,8 @@ type instances struct {
 	store  *Store
 	prefix string
 	// These are keys. ids is the set of index.go. entries has the heads of each id, and marks the version of its mark.
-	ids, entries, lists, marks, sweep string
+	// rebuild has the progress of a rebuild, under the name that released sidecars use.
+	ids, entries, lists, marks, rebuild string
 }
 
 func (s *Store) instancesOf(prefix string) instances {
@@ -50,7 +51,7 @@ func (x instances) checkRights(ctx context.Context) error {
 		pipe.ZAddXX(ctx, x.lists, redis.Z{Member: ""}), pipe.ZRem(ctx, x.lists, ""), pipe.Exists(ctx, x.lists),
 		pipe.ZLexCount(ctx, x.lists, "(", "("), pipe.ZRangeByLex(ctx, x.lists, &redis.ZRangeBy{Min: "(", Max: "("}),
 		pipe.HDel(ctx, x.marks, ""), pipe.HLen(ctx, x.entries), pipe.HScan(ctx, x.marks, 0, "", 1),
-		pipe.SCard(ctx, x.ids), pipe.SScan(ctx, x.ids, 0, "", 1), pipe.StrLen(ctx, x.sweep), pipe.Scan(ctx, 0, x.sweep, 1),
+		pipe.SCard(ctx, x.ids), pipe.SScan(ctx, x.ids, 0, "", 1), pipe.StrLen(ctx, x.rebuild), pipe.Scan(ctx, 0, x.rebuild, 1),
 	}
 	redisclient.Exec(ctx, pipe)
 	for _, try := range tries {

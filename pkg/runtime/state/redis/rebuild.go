@@ -11,36 +11,36 @@ import (
 )
 
 // Redis has no triggers. But every release keeps the set of ids, so an older sidecar has created or purged instances if
-// the set and the entries differ in size. A sweep then marks all instances, a few at a time. Its key has the phase and
+// the set and the entries differ in size. A rebuild then marks all instances, a few at a time. Its key has the phase and
 // the cursor, so that sidecars share the work and a restart loses none.
 
-// The phases of a sweep.
+// The phases of a rebuild.
 const (
 	findKeys    = "keys"    // adds the instances in the database to the set; only if the set is not whole
 	findEntries = "entries" // adds those that have an entry, because they may be gone
 	markIDs     = "ids"     // marks the members of the set
 )
 
-// sweepSteps limits the commands that look through keys in one call of Stale.
-const sweepSteps = 8
+// rebuildSteps limits the commands that look through keys in one call of Stale.
+const rebuildSteps = 8
 
-// beginScript begins a sweep if one is needed. It returns the sweep or "", the number of marks, and 1 if the sizes
+// beginScript begins a rebuild if one is needed. It returns the rebuild or "", the number of marks, and 1 if the sizes
 // differ.
-var beginScript = entryScript + `local ids, entries, lists, marks, sweep = unpack(KEYS)
+var beginScript = entryScript + `local ids, entries, lists, marks, rebuild = unpack(KEYS)
 dropHalf(entries, lists)
-local at, marked = redis.call("GET", sweep) or "", redis.call("HLEN", marks)
+local at, marked = redis.call("GET", rebuild) or "", redis.call("HLEN", marks)
 local whole = redis.call("SISMEMBER", ids, "")
 local differs = redis.call("SCARD", ids) - whole ~= redis.call("HLEN", entries)
 if whole == 0 and string.sub(at, 1, 4) ~= "` + findKeys + `" then
   at = "` + findKeys + ` 0"
-  redis.call("SET", sweep, at)
+  redis.call("SET", rebuild, at)
 elseif differs and at == "" and marked == 0 then
   at = "` + findEntries + ` 0"
-  redis.call("SET", sweep, at)
+  redis.call("SET", rebuild, at)
 end
 return {at, marked, differs and 1 or 0}`
 
-// advanceScript replaces the sweep ARGV[1] with ARGV[2], unless another sidecar was faster. "" ends it.
+// advanceScript replaces the rebuild ARGV[1] with ARGV[2], unless another sidecar was faster. "" ends it.
 const advanceScript = `if redis.call("GET", KEYS[1]) ~= ARGV[1] then return 0 end
 if ARGV[2] == "" then redis.call("DEL", KEYS[1]) else redis.call("SET", KEYS[1], ARGV[2]) end
 return 0`
@@ -59,27 +59,27 @@ return 0`
 
 // Stale implements instanceindex.Index.
 func (x instances) Stale(ctx context.Context) (marks []instanceindex.Mark, more bool, err error) {
-	state, err := x.store.client.Eval(ctx, beginScript, []string{x.ids, x.entries, x.lists, x.marks, x.sweep}).Slice()
+	state, err := x.store.client.Eval(ctx, beginScript, []string{x.ids, x.entries, x.lists, x.marks, x.rebuild}).Slice()
 	if err != nil {
 		return nil, false, fmt.Errorf("redis: %w", err)
 	}
 	at, _ := state[0].(string)
 	marked, _ := state[1].(int64)
-	sweepFollows := at == "" && state[2] == int64(1)
-	for step := 0; at != "" && marked == 0 && step < sweepSteps; step++ {
+	rebuildFollows := at == "" && state[2] == int64(1)
+	for step := 0; at != "" && marked == 0 && step < rebuildSteps; step++ {
 		if at, marked, err = x.advance(ctx, at); err != nil {
 			return nil, false, fmt.Errorf("redis: %w", err)
 		}
 	}
-	if marked > 0 || at == "" && state[0] != "" { // another sidecar may have marked some in this sweep
+	if marked > 0 || at == "" && state[0] != "" { // another sidecar may have marked some in this rebuild
 		if marks, more, err = x.readMarks(ctx); err != nil {
 			return nil, false, fmt.Errorf("redis: %w", err)
 		}
 	}
-	return marks, more || at != "" || sweepFollows, nil
+	return marks, more || at != "" || rebuildFollows, nil
 }
 
-// advance does one step of a sweep. It returns where the sweep is then, or "" at its end.
+// advance does one step of a rebuild. It returns where the rebuild is then, or "" at its end.
 func (x instances) advance(ctx context.Context, at string) (next string, marked int64, err error) {
 	client := x.store.client
 	phase, digits, _ := strings.Cut(at, " ")
@@ -116,7 +116,7 @@ func (x instances) advance(ctx context.Context, at string) (next string, marked 
 	if cursor != 0 {
 		next = phase + " " + strconv.FormatUint(cursor, 10)
 	}
-	return next, marked, client.Eval(ctx, advanceScript, []string{x.sweep}, at, next).Err()
+	return next, marked, client.Eval(ctx, advanceScript, []string{x.rebuild}, at, next).Err()
 }
 
 func (x instances) readMarks(ctx context.Context) (marks []instanceindex.Mark, more bool, err error) {
