@@ -69,6 +69,8 @@ type Instance struct {
 	Created      time.Time `json:"created"`
 	Updated      time.Time `json:"lastUpdate"`
 	CustomStatus string    `json:"customStatus,omitempty"`
+	// FirstCreated is Created of the first execution. Only a list has it, for an instance that has continued as new.
+	FirstCreated time.Time `json:"firstCreated,omitzero"`
 	// Failure is the message of a failed instance, or why the instance cannot be read.
 	Failure string `json:"failureMessage,omitempty"`
 	// Stall says why a stalled instance cannot go on.
@@ -80,7 +82,7 @@ type Instance struct {
 	Output *string `json:"output,omitempty"`
 }
 
-// Page is a part of the instances that match a Query, the newest first.
+// Page is a part of the instances that match a Query, the newest first by FirstCreated or else Created.
 type Page struct {
 	AppID     string     `json:"appID"`
 	Namespace string     `json:"namespace"`

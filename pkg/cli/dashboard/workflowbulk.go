@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,7 @@ type bulkButton struct {
 func (r *request) bulkButtons(app string, q workflowapi.Query, page workflowapi.Page) (buttons []bulkButton) {
 	before := ""
 	if q.Token == "" && len(page.Instances) > 0 && !page.Instances[0].Created.IsZero() {
-		before = page.Instances[0].Created.Add(time.Nanosecond).UTC().Format(time.RFC3339Nano)
+		before = firstCreated(page.Instances[0]).Add(time.Nanosecond).UTC().Format(time.RFC3339Nano)
 	}
 	for _, a := range bulkActions() {
 		narrow, err := workflows.Change{Action: a.Action}.Narrow(q)
@@ -57,6 +58,8 @@ func (r *request) bulkButtons(app string, q workflowapi.Query, page workflowapi.
 	return buttons
 }
 
+func firstCreated(i workflowapi.Instance) time.Time { return cmp.Or(i.FirstCreated, i.Created) }
+
 func (a bulkAction) plan(r *request) (plan, error) {
 	confirmed, err := strconv.Atoi(r.Get("count"))
 	if err != nil || confirmed < 1 {
@@ -70,21 +73,25 @@ func (a bulkAction) plan(r *request) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	if before := r.Get("before"); before != "" {
-		if q.CreatedBefore, err = time.Parse(time.RFC3339Nano, before); err != nil {
-			return plan{}, fmt.Errorf("%q is not a timestamp: use the buttons of the list", before)
+	// The query's CreatedBefore would also leave out the instances that have continued as new since the page has loaded.
+	var before time.Time
+	if text := r.Get("before"); text != "" {
+		if before, err = time.Parse(time.RFC3339Nano, text); err != nil {
+			return plan{}, fmt.Errorf("%q is not a timestamp: use the buttons of the list", text)
 		}
 	}
+	isNew := func(i workflowapi.Instance) bool { return !before.IsZero() && !firstCreated(i).Before(before) }
 	return plan{
 		Title: fmt.Sprintf("%s %s of %s", a.Verb, quantity.Count(confirmed, "instance"), r.Get("app")), Warning: a.Warning,
 		Command: r.Command(arguments("workflow "+a.Action, nil, "--app-id", r.Get("app"), "--filter-name", q.Name,
-			"--filter-status", strings.Join(q.Statuses, ","), "--filter-max-age", r.Get("age"), "--filter-min-age", r.Get("before"))...),
+			"--filter-status", strings.Join(q.Statuses, ","), "--filter-max-age", r.Get("age"))...),
 		run: func(ctx context.Context) (outcome, error) {
 			return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (outcome, error) {
 				instances, err := app.Select(ctx, change, q)
 				if err != nil {
 					return outcome{}, err
 				}
+				instances = slices.DeleteFunc(instances, isNew)
 				if len(instances) > confirmed {
 					return outcome{}, fmt.Errorf("nothing was changed, because %d instances match by now, not %d: check the list and try again", len(instances), confirmed)
 				}

@@ -82,6 +82,28 @@ func TestBulkAction(t *testing.T) {
 	assert.ElementsMatch(t, []string{"a/purge", "b/purge"}, sidecar.changed)
 }
 
+func TestBulkActionReachesContinuedInstances(t *testing.T) {
+	s, sidecar := newTestServer(t, Options{}), new(olderSidecar)
+	register(t, s, 1, sidecar.serve)
+	continueAsNew := func(n int, at int64) {
+		sidecar.mu.Lock()
+		defer sidecar.mu.Unlock()
+		i := &sidecar.instances[n]
+		i.FirstCreated = firstCreated(*i)
+		i.Created = time.Unix(at, 0)
+	}
+	sidecar.add("a", "RUNNING", 10)
+	sidecar.add("b", "RUNNING", 11)
+	continueAsNew(1, 40)
+	page := html.UnescapeString(call(s, "/workflows?app=app-00&_wait=1", nil).Body.String())
+	action := "/" + regexp.MustCompile(`workflows-terminate[^"]+`).FindString(page)
+
+	sidecar.add("later", "RUNNING", 30)
+	continueAsNew(0, 50)
+	call(s, action, url.Values{"_confirmed": {""}})
+	assert.ElementsMatch(t, []string{"a/terminate", "b/terminate"}, sidecar.changed)
+}
+
 func TestAFanOutIsOneRow(t *testing.T) {
 	at := func(second int) time.Time { return time.Unix(int64(second), 0) }
 	var steps []*workflows.Step

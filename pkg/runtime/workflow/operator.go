@@ -84,7 +84,7 @@ func listed(s record.Summary) workflowapi.Instance {
 		failure = s.Damage.Error()
 	}
 	return workflowapi.Instance{
-		ID: s.ID, Name: s.Name, Status: statusName(s.Status), Created: s.Created, Updated: s.Updated,
+		ID: s.ID, Name: s.Name, Status: statusName(s.Status), Created: s.Created, FirstCreated: s.FirstCreated, Updated: s.Updated,
 		CustomStatus: shorten(s.CustomStatus.GetValue()), Failure: shorten(failure), Stall: shorten(s.Stall.GetExecutionStalled().GetDescription()),
 		Parent: s.Start.GetExecutionStarted().GetParentInstance().GetWorkflowInstance().GetInstanceId(),
 	}

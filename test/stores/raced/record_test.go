@@ -58,6 +58,7 @@ func TestWorkflowRecords(t *testing.T) {
 			if indexed && name != "stand-in" && name != "PostgreSQL v2" { // these have the code of others
 				t.Run("cost of a page", func(t *testing.T) { testCostOfAPage(t, b) })
 			}
+			t.Run("changes between pages", func(t *testing.T) { testChangesBetweenPages(t, b) })
 			t.Run("copied instance", func(t *testing.T) { testCopiedInstance(t, b) })
 			t.Run("racing owners", func(t *testing.T) { testRacingOwners(t, b) })
 			seeds, counts := uint64(1), map[string]int{}

@@ -216,6 +216,13 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 		p.add(length+i, e)
 	}
 	p.summarize(&m, waiting)
+	if c.Reset {
+		m.firstCreated = 0
+		// Only an ended instance can be replaced by a new one with its ID. Any other continues as new.
+		if in.Exists() && in.progress.Ended == nil {
+			m.firstCreated = in.meta.listTime()
+		}
+	}
 	return m, p
 }
 

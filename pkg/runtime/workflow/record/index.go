@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -54,7 +55,7 @@ func (m *metadata) entry() instanceindex.Entry {
 
 // listedEntry is entry for an instance that lists show. A damaged one may seem to have no events.
 func (m *metadata) listedEntry() instanceindex.Entry {
-	return instanceindex.Entry{Name: instanceindex.Hash(m.name), Status: int32(m.status), Order: orderOf(m.created), Working: m.working, Expires: m.due()}
+	return instanceindex.Entry{Name: instanceindex.Hash(m.name), Status: int32(m.status), Order: orderOf(m.listTime()), Working: m.working, Expires: m.due()}
 }
 
 // nanoseconds is t.UnixNano for any year.
@@ -119,10 +120,10 @@ func (s *Store) listFromIndex(ctx context.Context, index instanceindex.Index, q 
 	}
 	s.correct(ctx, index, hits, func(i int) bool {
 		found := &page.Instances[i]
-		moved := !found.Created.Equal(toTime(orderOf(hits[i].Order)))
+		moved := !cmp.Or(found.FirstCreated, found.Created).Equal(toTime(orderOf(hits[i].Order)))
 		return found.ID == "" || int32(found.Status) != hits[i].Status || moved
 	})
-	page.Instances = slices.DeleteFunc(page.Instances, func(s Summary) bool { return s.ID == "" })
+	page.Instances = slices.DeleteFunc(page.Instances, q.omits)
 
 	counts, err := index.Count(ctx, all)
 	for status, n := range counts {

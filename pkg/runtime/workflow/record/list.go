@@ -32,7 +32,8 @@ type Query struct {
 	Statuses []protos.OrchestrationStatus
 	// Name is the workflow's name. Empty means all.
 	Name string
-	// CreatedAfter and CreatedBefore limit Summary.Created, and exclude the time itself. A zero time is no limit.
+	// CreatedAfter and CreatedBefore limit both Summary.Created and Summary.FirstCreated, and exclude the time itself.
+	// A zero time is no limit.
 	CreatedAfter, CreatedBefore time.Time
 	// Details fills all fields of the summaries, at the cost of a read for each.
 	Details bool
@@ -44,10 +45,12 @@ type Query struct {
 	Token string
 }
 
-// Page has instances, newest first.
+// Page has instances, newest first. Continuing as new does not move an instance, so the pages of a list have each
+// instance exactly once that matches from the first page to the last. A page may be short and still have a Token.
 type Page struct {
 	Instances []Summary
-	// Total is how many instances matched the filters, on all pages, when the store was read for this page.
+	// Total is how many instances matched the filters, on all pages, when the store was read for this page. It includes
+	// those that have continued as new since CreatedBefore.
 	Total int
 	// Counts divides Total by status. The caller must not change it.
 	Counts map[protos.OrchestrationStatus]int
@@ -108,7 +111,7 @@ func (s *Store) listByScan(ctx context.Context, q Query, after *position, limit 
 		q.Token = page.Token
 		s.cursors.keep(&q, c)
 	}
-	page.Instances = slices.DeleteFunc(page.Instances, func(s Summary) bool { return s.ID == "" }) // changed in the meantime
+	page.Instances = slices.DeleteFunc(page.Instances, q.omits)
 	return page, nil
 }
 
@@ -257,8 +260,17 @@ func (s *Store) scan(ctx context.Context, visit func(id string, m *metadata)) er
 	return nil
 }
 
+// omits reports whether a page leaves out what describe has returned.
+func (q *Query) omits(s Summary) bool {
+	changedMeanwhile := s.ID == ""
+	// A filter for old instances must not select one that is making progress, because it may be used to terminate them.
+	continuedSince := !q.CreatedBefore.IsZero() && !s.Created.Before(q.CreatedBefore)
+	return changedMeanwhile || continuedSince
+}
+
+// matches applies the filters to what the index has of an instance.
 func (q *Query) matches(m *metadata) bool {
-	created := time.Unix(0, m.created)
+	created := time.Unix(0, m.listTime())
 	return (len(q.Statuses) == 0 || slices.Contains(q.Statuses, m.status)) &&
 		(q.Name == "" || q.Name == m.name) &&
 		(q.CreatedAfter.IsZero() || created.After(q.CreatedAfter)) &&

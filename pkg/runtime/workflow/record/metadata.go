@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,6 +61,8 @@ type metadata struct {
 	name             string
 	status           protos.OrchestrationStatus
 	created, updated int64 // Unix time in nanoseconds
+	// firstCreated is created of the first execution if the instance has continued as new, and otherwise 0.
+	firstCreated int64
 	// first and last are the positions of ExecutionStarted and ExecutionCompleted in the history, from 1, or 0.
 	first, last int
 	// working and expires are those of Change. expires is Unix time in nanoseconds, or 0.
@@ -103,7 +106,8 @@ const (
 	alarmIDField      = unpublishedLastField + 1
 	alarmSecondsField = alarmIDField + 1
 	alarmNanosField   = alarmSecondsField + 1
-	ownFields         = alarmNanosField + 1
+	firstCreatedField = alarmNanosField + 1
+	ownFields         = firstCreatedField + 1
 )
 
 var errNewer = errors.New("a newer sidecar has written it: upgrade this one")
@@ -120,10 +124,14 @@ func (m *metadata) isCompact() bool {
 	return true
 }
 
+// listTime sorts the instance in lists. It does not change while the instance exists, so that no instance moves to a
+// page that has been read already.
+func (m *metadata) listTime() int64 { return cmp.Or(m.firstCreated, m.created) }
+
 func (m *metadata) summary(id string) Summary {
 	return Summary{
 		ID: id, Name: m.name, Status: m.status, Created: toTime(m.created), Updated: toTime(m.updated), FromDapr: m.fromDapr,
-		Working: m.working, Expires: toTime(m.expires), Alarm: m.alarm,
+		Working: m.working, Expires: toTime(m.expires), Alarm: m.alarm, FirstCreated: toTime(m.firstCreated),
 	}
 }
 
@@ -149,6 +157,7 @@ func (m *metadata) encode(write uint64) []byte {
 		own[alarmSecondsField] = uint64(m.alarm.Due.Unix())
 		own[alarmNanosField] = uint64(m.alarm.Due.Nanosecond())
 	}
+	own[firstCreatedField] = uint64(m.firstCreated)
 	dapr[generationField] = m.generation
 	for t, s := range m.spans {
 		dapr[lengthField[t]], own[startField+t] = uint64(s.length), uint64(s.start)
@@ -233,6 +242,7 @@ func decodeMetadata(row []byte) (m metadata, err error) {
 	if id := own[alarmIDField]; id != 0 {
 		m.alarm = Alarm{ID: id, Due: time.Unix(int64(own[alarmSecondsField]), int64(own[alarmNanosField])).UTC()}
 	}
+	m.firstCreated = int64(own[firstCreatedField])
 	for t := range tables {
 		length, start, extent := dapr[lengthField[t]], own[startField+t], own[extentField+t]
 		if length > MaxRows || start > MaxRows || max(extent, own[untaggedField+t]) > 2*MaxRows {

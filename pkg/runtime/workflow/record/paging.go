@@ -17,7 +17,7 @@ import (
 
 // position is the place of an instance in a list.
 type position struct {
-	created int64
+	created int64 // metadata.listTime
 	id      string
 }
 
@@ -67,11 +67,11 @@ func (s *selection) offer(id string, m *metadata) {
 	}
 	s.seen[hash] = struct{}{}
 	s.counts[m.status]++
-	at := position{m.created, id}
+	at := position{m.listTime(), id}
 	if s.after != nil && at.compare(*s.after) <= 0 || s.last != nil && at.compare(*s.last) > 0 {
 		return
 	}
-	if s.best = append(s.best, position{m.created, strings.Clone(id)}); len(s.best) > 2*s.limit {
+	if s.best = append(s.best, position{at.created, strings.Clone(id)}); len(s.best) > 2*s.limit {
 		s.trim()
 	}
 }

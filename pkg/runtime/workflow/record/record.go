@@ -163,6 +163,9 @@ type Summary struct {
 	Status   protos.OrchestrationStatus
 	// Created is the time of the event ExecutionStarted. Updated is that of the history's last event, or Created.
 	Created, Updated time.Time
+	// FirstCreated is Created of the first execution if the instance has continued as new, and otherwise zero. A write of
+	// Dapr or of an older sidecar clears it.
+	FirstCreated time.Time
 	// FromDapr says that Dapr has made the last write. Its timers and activities were jobs of Dapr's scheduler.
 	FromDapr bool
 	// Working, Expires and Alarm are those of Change. A write of Dapr or of an older sidecar may clear them.
