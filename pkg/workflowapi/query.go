@@ -31,7 +31,7 @@ type Query struct {
 	Limit int
 	// Token is that of the last Page of the same query.
 	Token string
-	// Reindex first looks through the whole store for instances that another program has written. Redis needs that.
+	// Reindex first compares all instances with the store's index, and repairs that.
 	Reindex bool
 }
 

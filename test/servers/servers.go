@@ -37,8 +37,7 @@ func Redis(tb testing.TB) string {
 // empty database.
 func Postgres(tb testing.TB) string {
 	tb.Helper()
-	const debian = "/usr/lib/postgresql/*/bin"
-	initdb, server, ready := find(tb, "initdb", debian), find(tb, "postgres", debian), find(tb, "pg_isready", debian)
+	initdb, server, ready := PostgresProgram(tb, "initdb"), PostgresProgram(tb, "postgres"), PostgresProgram(tb, "pg_isready")
 	address := start(tb, "postgres", func(dir, port string) *exec.Cmd {
 		data := filepath.Join(dir, "data")
 		run(tb, "postgres", dir, initdb, "--pgdata", data, "--username", "postgres", "--auth", "trust", "--encoding", "UTF8", "--no-sync")
@@ -50,6 +49,14 @@ func Postgres(tb testing.TB) string {
 	})
 	return "postgres://postgres@" + address + "/postgres?sslmode=disable"
 }
+
+// PostgresProgram returns the path of a program that comes with PostgreSQL, such as pg_dump.
+func PostgresProgram(tb testing.TB, name string) string {
+	tb.Helper()
+	return find(tb, name, debianPostgres)
+}
+
+const debianPostgres = "/usr/lib/postgresql/*/bin"
 
 // MySQL starts a MariaDB server, which is compatible with MySQL. It returns the data
 // source name for the Go driver, without a database.

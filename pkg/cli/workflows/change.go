@@ -67,7 +67,7 @@ func (c Change) Narrow(q workflowapi.Query) (workflowapi.Query, error) {
 
 // Select returns all instances for ApplyAll that match a query from Narrow, the oldest first.
 func (a *App) Select(ctx context.Context, c Change, q workflowapi.Query) ([]workflowapi.Instance, error) {
-	q.Reindex = c.Action == workflowapi.Recover // Dapr does not keep the index of the list
+	q.Reindex = c.Action == workflowapi.Recover // neither Dapr nor a restore keeps the index of the list
 	found, _, err := a.List(ctx, q)
 	if c.Action == workflowapi.Rerun { // a child runs again only with its parent
 		found = slices.DeleteFunc(found, func(i workflowapi.Instance) bool { return i.Parent != "" })

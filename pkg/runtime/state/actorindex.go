@@ -33,7 +33,11 @@ func (b *Block) InstanceIndex(ctx context.Context, actorType string) (instancein
 	if index == nil {
 		return nil, nil
 	}
-	return guardedIndex{index, open.Component}, nil
+	guarded := guardedIndex{index, open.Component}
+	if verifier, ok := index.(instanceindex.Verifier); ok {
+		return guardedVerifier{guarded, verifier}, nil
+	}
+	return guarded, nil
 }
 
 // guardedIndex applies the policies of a store to the calls of its index. They fail if a reload has closed the store.
@@ -77,5 +81,44 @@ func (g guardedIndex) Mark(ctx context.Context, ids []string) error {
 
 func (g guardedIndex) Repair(ctx context.Context, repairs []instanceindex.Repair) error {
 	_, err := callIndex(ctx, g.store, func(ctx context.Context) (any, error) { return nil, g.index.Repair(ctx, repairs) })
+	return err
+}
+
+// guardedVerifier is guardedIndex for an index that can be verified.
+type guardedVerifier struct {
+	guardedIndex
+	verifier instanceindex.Verifier
+}
+
+func (g guardedVerifier) Scan(ctx context.Context, cursor uint64) ([]string, uint64, error) {
+	type step struct {
+		ids  []string
+		next uint64
+	}
+	result, err := callIndex(ctx, g.store, func(ctx context.Context) (s step, err error) {
+		s.ids, s.next, err = g.verifier.Scan(ctx, cursor)
+		return s, err
+	})
+	return result.ids, result.next, err
+}
+
+func (g guardedVerifier) Differing(ctx context.Context, expected map[string]*instanceindex.Entry) ([]string, error) {
+	return callIndex(ctx, g.store, func(ctx context.Context) ([]string, error) { return g.verifier.Differing(ctx, expected) })
+}
+
+func (g guardedVerifier) Epoch(ctx context.Context) (int64, bool, error) {
+	type epoch struct {
+		number   int64
+		verified bool
+	}
+	result, err := callIndex(ctx, g.store, func(ctx context.Context) (e epoch, err error) {
+		e.number, e.verified, err = g.verifier.Epoch(ctx)
+		return e, err
+	})
+	return result.number, result.verified, err
+}
+
+func (g guardedVerifier) SetVerified(ctx context.Context, epoch int64) error {
+	_, err := callIndex(ctx, g.store, func(ctx context.Context) (any, error) { return nil, g.verifier.SetVerified(ctx, epoch) })
 	return err
 }

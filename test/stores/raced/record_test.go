@@ -58,6 +58,10 @@ func TestWorkflowRecords(t *testing.T) {
 			if indexed && name != "stand-in" && name != "PostgreSQL v2" { // these have the code of others
 				t.Run("cost of a page", func(t *testing.T) { testCostOfAPage(t, b) })
 			}
+			if indexed {
+				t.Run("restored rows", func(t *testing.T) { testRestoredRows(t, b) })
+				t.Run("signed expiry", func(t *testing.T) { testSignedExpiry(t, b) })
+			}
 			t.Run("changes between pages", func(t *testing.T) { testChangesBetweenPages(t, b) })
 			t.Run("copied instance", func(t *testing.T) { testCopiedInstance(t, b) })
 			t.Run("racing owners", func(t *testing.T) { testRacingOwners(t, b) })

@@ -56,10 +56,11 @@ func TestWorkflowIndexOnRedis(t *testing.T) {
 			s.create("c")
 			require.NoError(t, s.records.Purge(ctx, purged))
 			require.ElementsMatch(t, []string{"", "a", "c"}, s.client.SMembers(ctx, workflowIndex).Val())
+			require.Equal(t, []string{"a", "c"}, s.list(record.Query{}))
 
 			writeAsDapr(t, s.block, workflowType, "d", false, started("order", 1))
 			writeAsDapr(t, s.block, workflowType, "e", false, started("order", 1))
-			require.Equal(t, []string{"a", "c"}, s.list(record.Query{}), "a list reads only the index")
+			require.Equal(t, []string{"a", "c"}, s.list(record.Query{}), "between two checks, a list reads only the index")
 			in, err := s.records.Load(ctx, "d")
 			require.NoError(t, err)
 			require.NoError(t, s.records.Commit(ctx, in, record.Change{}))

@@ -88,9 +88,9 @@ func (x instances) advance(ctx context.Context, at string) (next string, marked 
 	var members []any
 	switch phase {
 	case findKeys:
-		found, cursor, err = client.Scan(ctx, cursor, globEscaper.Replace(x.prefix)+"?*"+instanceindex.Suffix, scanStep).Result()
-		for _, key := range found {
-			members = append(members, key[len(x.prefix):len(key)-len(instanceindex.Suffix)])
+		found, cursor, err = x.scanIDs(ctx, cursor, scanStep)
+		for _, id := range found {
+			members = append(members, id)
 		}
 		if cursor == 0 {
 			members, next = append(members, whole), findEntries+" 0"

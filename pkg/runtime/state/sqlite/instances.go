@@ -37,6 +37,9 @@ func (s *Store) createIndex(ctx context.Context) error {
 			return err
 		})
 	}
+	if err == nil {
+		err = s.dropStrayTriggers(ctx, schema)
+	}
 	if err == nil && s.statements[saveEntry] == nil { // otherwise commits are reading both
 		s.instances.schema = schema
 		s.statements[saveEntry], err = s.db.PrepareContext(ctx, schema.SaveSQL) //nolint:sqlclosecheck // it ends with the database
@@ -45,6 +48,23 @@ func (s *Store) createIndex(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", instanceindex.ErrRefused, err)
 	}
 	return err
+}
+
+// dropStrayTriggers drops the triggers that a renamed table has taken along. They would fail each write of an instance
+// once the index of the old name is dropped.
+func (s *Store) dropStrayTriggers(ctx context.Context, schema *sqlindex.Schema) error {
+	var (
+		name  string
+		drops []sqlindex.Statement
+	)
+	db := indexDatabase{s}
+	err := db.Query(ctx, sqlindex.Statement{SQL: schema.Strays}, []any{&name}, func() {
+		drops = append(drops, sqlindex.Statement{SQL: `DROP TRIGGER IF EXISTS "` + strings.ReplaceAll(name, `"`, `""`) + `"`})
+	})
+	if err != nil || len(drops) == 0 {
+		return err
+	}
+	return db.Transact(ctx, drops...)
 }
 
 // lacksTable reads the text of the error, because it has no code of its own.

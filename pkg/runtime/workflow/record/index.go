@@ -24,10 +24,15 @@ var _ indexBackend = (*state.Block)(nil)
 
 // index returns nil if the store has none.
 func (s *Store) index(ctx context.Context) (instanceindex.Index, error) {
-	if b, ok := s.backend.(indexBackend); ok {
-		return b.InstanceIndex(ctx, s.actorType)
+	b, ok := s.backend.(indexBackend)
+	if !ok {
+		return nil, nil
 	}
-	return nil, nil
+	index, err := b.InstanceIndex(ctx, s.actorType)
+	if verifier, ok := index.(instanceindex.Verifier); ok {
+		return verifiedIndex{verifier, s}, err
+	}
+	return index, err
 }
 
 // Indexed reports whether the store has an index, so that Working and Expiring are cheap. The first call for a store
@@ -89,6 +94,22 @@ func (q *Query) indexRange() (r instanceindex.Range, ok bool) {
 	return r, len(r.Statuses) > 0 && r.From.Order <= r.To
 }
 
+// allEntries returns the range that has each entry.
+func allEntries() instanceindex.Range {
+	r, _ := new(Query).indexRange()
+	r.Statuses = append(r.Statuses, unlisted)
+	return r
+}
+
+// unfinishedEntries returns the range of the instances that have not ended.
+func unfinishedEntries() instanceindex.Range {
+	r, _ := (&Query{Statuses: []protos.OrchestrationStatus{
+		protos.OrchestrationStatus_ORCHESTRATION_STATUS_PENDING, protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING,
+		protos.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED, protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED,
+	}}).indexRange()
+	return r
+}
+
 // listFromIndex is List with an index that is up to date.
 func (s *Store) listFromIndex(ctx context.Context, index instanceindex.Index, q *Query, after *position, limit int) (Page, error) {
 	page := Page{Instances: []Summary{}, Counts: make(map[protos.OrchestrationStatus]int)}
@@ -147,20 +168,20 @@ func (s *Store) correct(ctx context.Context, index instanceindex.Index, hits []i
 	}
 }
 
-// readEntry returns the entry that an instance should have, or nil if its metadata has no row. foreign says that the
-// last writer has not kept the index.
-func (s *Store) readEntry(ctx context.Context, id string) (_ *instanceindex.Entry, foreign bool, err error) {
+// readEntry returns the entry that an instance should have, and the row of its metadata. The entry is nil if there is
+// no such row.
+func (s *Store) readEntry(ctx context.Context, id string) (_ *instanceindex.Entry, row []byte, err error) {
 	item, err := s.backend.GetActorKey(ctx, s.actorType, id, metadataKey)
 	if err != nil || !found(item) {
-		return nil, false, err
+		return nil, nil, err
 	}
 	m, err := s.listedFrom(ctx, id, item.Data)
 	switch {
 	case errors.Is(err, ErrNotFound):
 		rest, _ := decodeMetadata(item.Data) // a damaged row has no expiry
-		return &instanceindex.Entry{Status: unlisted, Expires: rest.expires}, !signed(item.Data), nil
+		return &instanceindex.Entry{Status: unlisted, Expires: rest.expires}, item.Data, nil
 	case err != nil:
-		return nil, false, err
+		return nil, nil, err
 	}
-	return new(m.listedEntry()), !signed(item.Data), nil
+	return new(m.listedEntry()), item.Data, nil
 }

@@ -37,7 +37,7 @@ type Query struct {
 	CreatedAfter, CreatedBefore time.Time
 	// Details fills all fields of the summaries, at the cost of a read for each.
 	Details bool
-	// Reindex looks for instances that the store's index lacks, because another program has written them.
+	// Reindex first compares all instances with the store's index, and repairs that.
 	Reindex bool
 	// Limit is the size of the page. Below 1 means DefaultLimit.
 	Limit int
@@ -71,12 +71,12 @@ func (s *Store) List(ctx context.Context, q Query) (page Page, err error) {
 		after = &last
 	}
 	if q.Reindex {
-		if err := s.backend.ReindexActors(ctx, s.actorType, metadataKey); err != nil {
+		if err := s.reindex(ctx); err != nil {
 			return Page{}, fmt.Errorf("list workflow instances: %w", err)
 		}
 	}
 	limit := pageSize(q.Limit, DefaultLimit)
-	if index := s.currentIndex(ctx, q.Reindex); index != nil {
+	if index := s.currentIndex(ctx); index != nil {
 		page, err = s.listFromIndex(ctx, index, &q, after, limit)
 	} else {
 		page, err = s.listByScan(ctx, q, after, limit)

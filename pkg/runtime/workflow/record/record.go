@@ -85,7 +85,7 @@ type Store struct {
 
 // New returns a Store. actorType is "dapr.internal.NAMESPACE.APP.workflow".
 func New(b Backend, actorType string, o Options) *Store {
-	return &Store{backend: b, actorType: actorType, keepRaw: o.KeepRaw, cursors: cursors{maxAhead: maxAhead}, upkeep: upkeep{wanted: make(chan struct{}, 1)}}
+	return &Store{backend: b, actorType: actorType, keepRaw: o.KeepRaw, cursors: cursors{maxAhead: maxAhead}, upkeep: newUpkeep()}
 }
 
 // Instance is what the store has of an instance. Commit and Purge keep it up to date. Others must not change it,

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dapr/durabletask-go/api/protos"
-
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
 )
@@ -20,7 +18,7 @@ const (
 	upkeepEvery = 256
 	// upkeepPause is the least time between two runs, and upkeepRetry that after an error.
 	upkeepPause, upkeepRetry = time.Second, 10 * time.Second
-	// sampleSize is how many unfinished instances a list compares with an index that can miss writes.
+	// sampleSize is how many instances of one kind a sample compares with their entries.
 	sampleSize = 32
 	// recheckAfter is how long a rolling update is expected to go on after a write of an older sidecar.
 	recheckAfter = 5 * time.Minute
@@ -31,8 +29,15 @@ type upkeep struct {
 	wanted  chan struct{} // has room for one request to KeepIndex
 	written atomic.Uint64 // entries
 	foreign atomic.Bool   // a repair has met an instance whose writer has not kept the index
+	wrong   atomic.Int64  // the entries that a verification has marked, until KeepIndex has logged them
 	// sampled is where the next sample begins, or nil for the start of the list.
 	sampled atomic.Pointer[instanceindex.Position]
+
+	verification verification
+}
+
+func newUpkeep() upkeep {
+	return upkeep{wanted: make(chan struct{}, 1), verification: verification{turn: make(chan struct{}, 1)}}
 }
 
 func (u *upkeep) request() {
@@ -47,6 +52,12 @@ func (u *upkeep) noteWrite() {
 	if u.written.Add(1)%upkeepEvery == 1 {
 		u.request()
 	}
+}
+
+// noteWrong requests the upkeep for entries that disagreed with their rows.
+func (u *upkeep) noteWrong(entries int) {
+	u.wrong.Add(int64(entries))
+	u.request()
 }
 
 // KeepIndex brings the instances that other programs have written into the index, until ctx ends. It works only after
@@ -75,6 +86,9 @@ func (s *Store) KeepIndex(ctx context.Context, log *slog.Logger) {
 			s.upkeep.request()
 		}
 		failing = err != nil
+		if n := s.upkeep.wrong.Swap(0); n > 0 {
+			log.Warn("the index of workflow instances disagreed with the state store, as it does after a restore, and is repaired from the stored instances", "instances", n)
+		}
 		if s.upkeep.foreign.Swap(false) && s.missesWrites() {
 			recheck = time.After(recheckAfter)
 		}
@@ -88,20 +102,37 @@ func (s *Store) missesWrites() bool {
 	return store.Index != nil
 }
 
-// currentIndex returns the index if it can be brought up to date quickly, or with reindex at all. Otherwise it returns nil.
-func (s *Store) currentIndex(ctx context.Context, reindex bool) instanceindex.Index {
+// reindex compares all instances with their entries, and repairs those that differ.
+func (s *Store) reindex(ctx context.Context) error {
+	if err := s.backend.ReindexActors(ctx, s.actorType, metadataKey); err != nil {
+		return err
+	}
 	index, _ := s.index(ctx)
 	if index == nil {
 		return nil
 	}
-	if !reindex && s.missesWrites() && s.sample(ctx, index) != nil {
+	if verified, ok := index.(verifiedIndex); ok {
+		if err := verified.verifyAll(ctx); err != nil {
+			return err
+		}
+	}
+	// If this fails or the caller gives up, lists scan, and KeepIndex goes on and reports the error.
+	if s.catchUpWholly(ctx, index) != nil {
+		s.upkeep.request()
+	}
+	return nil
+}
+
+// currentIndex returns the index if it can be brought up to date quickly. Otherwise it returns nil.
+func (s *Store) currentIndex(ctx context.Context) instanceindex.Index {
+	index, _ := s.index(ctx)
+	if index == nil {
 		return nil
 	}
-	steps := listSteps
-	if reindex {
-		steps = math.MaxInt
+	if s.missesWrites() && s.sample(ctx, index) != nil {
+		return nil
 	}
-	done, _ := s.catchUp(ctx, index, steps) // KeepIndex reports the error
+	done, _ := s.catchUp(ctx, index, listSteps) // KeepIndex reports the error
 	if !done || s.upkeep.foreign.Load() {
 		s.upkeep.request()
 	}
@@ -133,7 +164,8 @@ func (s *Store) catchUp(ctx context.Context, index instanceindex.Index, steps in
 func (s *Store) repair(ctx context.Context, index instanceindex.Index, marks []instanceindex.Mark) error {
 	repairs := make([]instanceindex.Repair, len(marks))
 	err := each(ctx, len(marks), func(ctx context.Context, i int) error {
-		entry, foreign, err := s.readEntry(ctx, marks[i].ID)
+		entry, row, err := s.readEntry(ctx, marks[i].ID)
+		foreign := entry != nil && !signed(row)
 		repairs[i] = instanceindex.Repair{Mark: marks[i], Entry: entry}
 		if foreign {
 			s.upkeep.foreign.Store(true)
@@ -149,10 +181,7 @@ func (s *Store) repair(ctx context.Context, index instanceindex.Index, marks []i
 // sample compares the next few unfinished instances with their entries. If another program has changed one, it may
 // have changed any, so all are checked again.
 func (s *Store) sample(ctx context.Context, index instanceindex.Index) error {
-	r, _ := (&Query{Statuses: []protos.OrchestrationStatus{
-		protos.OrchestrationStatus_ORCHESTRATION_STATUS_PENDING, protos.OrchestrationStatus_ORCHESTRATION_STATUS_RUNNING,
-		protos.OrchestrationStatus_ORCHESTRATION_STATUS_SUSPENDED, protos.OrchestrationStatus_ORCHESTRATION_STATUS_STALLED,
-	}}).indexRange()
+	r := unfinishedEntries()
 	if from := s.upkeep.sampled.Swap(nil); from != nil {
 		r.From = *from
 	}
@@ -166,7 +195,8 @@ func (s *Store) sample(ctx context.Context, index instanceindex.Index) error {
 	}
 	var missed atomic.Bool
 	err = each(ctx, len(hits), func(ctx context.Context, i int) error {
-		entry, foreign, err := s.readEntry(ctx, hits[i].ID)
+		entry, row, err := s.readEntry(ctx, hits[i].ID)
+		foreign := entry != nil && !signed(row)
 		if foreign && (entry.Status != hits[i].Status || entry.Order != hits[i].Order) {
 			missed.Store(true)
 		}

@@ -61,10 +61,24 @@ func (s *store) createIndex(ctx context.Context) (err error) {
 	if !allowed {
 		return fmt.Errorf("%w: grant its user SELECT, INSERT, UPDATE and DELETE on %s", instanceindex.ErrRefused, strings.Join(schema.Tables(), ", "))
 	}
+	if err := s.updateIndex(ctx, schema); err != nil { // the index works without that
+		s.log.Warnf("The functions and triggers of the index of workflow instances are outdated. Start a sidecar as the owner of the table %s to update them: %v", s.table, err)
+	}
 	if s.instances.schema == nil { // otherwise commits are reading it
 		s.instances.schema = schema
 	}
 	return nil
+}
+
+func (s *store) updateIndex(ctx context.Context, schema *sqlindex.Schema) error {
+	var outdated bool
+	if err := s.pool.QueryRow(ctx, schema.Outdated).Scan(&outdated); err != nil {
+		return err
+	}
+	if !outdated {
+		return nil
+	}
+	return indexDatabase{s}.Transact(ctx, sqlindex.Statement{SQL: schema.Update})
 }
 
 // noteLoss returns err. If that is about a missing table, the next use of the index creates it again.

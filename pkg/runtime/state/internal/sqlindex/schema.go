@@ -17,13 +17,22 @@ type Schema struct {
 	Exists string
 	// Create replaces the index with an empty one. The driver must run it in a transaction, and only one at a time.
 	Create []string
+	// Outdated is a query for one boolean: whether an index that exists needs Update. That statement keeps the entries.
+	// It replaces the functions of an older release, takes back the rights that a restore has given to everybody, and drops
+	// the triggers that the table has from an earlier name. Only PostgreSQL has both.
+	Outdated, Update string
+	// Strays is a query for the names of the triggers that the table has from an earlier name. Only SQLite has it.
+	Strays string
 	// SaveSQL is the SQL of Save.
 	SaveSQL string
 
 	state, entries, changes, counts, build string // the tables, in quotes
 	random                                 string // the SQL for the version of a mark
 	like                                   string // the SQL after a key that tests whether it is an instance's metadata
+	rowID                                  string // the column that numbers the rows of the state as they are inserted
+	epoch                                  string // the SQL for the epoch, or "" if the database has none
 	fold                                   []Statement
+	recount                                []Statement // replaces the counts with those of the entries
 }
 
 // newSchema names the tables. table returns the name of the index's table with an ending.
