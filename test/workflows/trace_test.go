@@ -25,6 +25,7 @@ type zipkinSpan struct {
 	Tags                        map[string]string
 	TraceID, ID, ParentID, Name string
 	LocalEndpoint               struct{ ServiceName string }
+	Annotations                 []struct{ Value string }
 }
 
 // spanSink is a collector with Zipkin's API.
@@ -133,6 +134,52 @@ func TestAWorkflowIsOneTraceAcrossRestartsChildrenAndApps(t *testing.T) {
 	sink.mu.Lock()
 	defer sink.mu.Unlock()
 	assert.ElementsMatch(t, want, sink.below(trace, caller, ""))
+}
+
+func TestEachExecutionHasATraceThatLinksToThePreviousOne(t *testing.T) {
+	t.Parallel()
+	const trace, caller = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
+	sink := new(spanSink)
+	shop := startApp(rig.NewMachine(t), "shop", rig.Given{Config: configuration(fmt.Sprintf(
+		`{tracing: {samplingRate: "1", zipkin: {endpointAddress: "http://127.0.0.1:%d/api/v2/spans"}}}`, rig.ServeApp(t, sink)))})
+	shop.work(code{
+		workflows: map[string]task.Workflow{"monitor": func(ctx *task.WorkflowContext) (any, error) {
+			var round int
+			err := errors.Join(ctx.GetInput(&round), ctx.CallActivity("poll").Await(nil))
+			if round < 3 {
+				ctx.ContinueAsNew(round + 1)
+			}
+			return nil, err
+		}},
+		activities: map[string]task.Activity{"poll": func(task.ActivityContext) (any, error) { return "polled", nil }},
+	})
+	shop.Call(http.MethodPost, "/v1.0/workflows/dapr/monitor/start?instanceID=1", "1", "traceparent: 00-"+trace+"-"+caller+"-01").Is(t, http.StatusAccepted, `{"instanceID":"1"}`)
+	require.Equal(t, "COMPLETED", shop.result("1"))
+
+	find := func(match func(zipkinSpan) bool) (found zipkinSpan) {
+		eventually.True(t, func() bool {
+			sink.mu.Lock()
+			defer sink.mu.Unlock()
+			i := slices.IndexFunc(sink.spans, match)
+			if i >= 0 {
+				found = sink.spans[i]
+			}
+			return i >= 0
+		}, "there is the span")
+		return found
+	}
+	traces := []string{trace}
+	for range 2 {
+		previous := find(func(s zipkinSpan) bool {
+			return s.TraceID == traces[len(traces)-1] && s.Name == "orchestration||monitor"
+		})
+		root := find(func(s zipkinSpan) bool {
+			return len(s.Annotations) == 1 && s.Annotations[0].Value == "link "+previous.TraceID+"-"+previous.ID
+		})
+		require.NotContains(t, traces, root.TraceID)
+		traces = append(traces, root.TraceID)
+		sink.await(t, root.TraceID, "", " > shop create_orchestration||monitor > shop orchestration||monitor > shop activity||poll")
+	}
 }
 
 func TestAnErrorWithoutAMessageShowsItsType(t *testing.T) {

@@ -42,6 +42,30 @@ func (t *Tracer) Resample(caller Link) Link {
 	return newLink(parent.WithTraceFlags(parent.TraceFlags().WithSampled(true)))
 }
 
+// Restart begins a new trace for work that follows a long span, and returns the parent for that work. Its first span
+// links to the long one, and the sampling rate decides anew. While tracing is off, only the IDs change.
+func (t *Tracer) Restart(ctx context.Context, previous Long, name string, attributes ...attribute.KeyValue) Link {
+	from := t.Within(previous).context()
+	var p *provider
+	if t != nil {
+		p = t.current.Load()
+	}
+	switch {
+	case p == nil && from.IsValid():
+		return Link{Parent: newParent(newTraceID(), newSpanID(), from.TraceFlags())}
+	case p == nil:
+		return Link{}
+	}
+	options := []trace.SpanStartOption{trace.WithNewRoot(), trace.WithSpanKind(trace.SpanKindClient)}
+	if from.IsValid() {
+		options = append(options, trace.WithLinks(trace.Link{SpanContext: from}))
+	}
+	_, span := p.tracer.Start(ctx, shorten(name), options...)
+	setAttributes(span, attributes)
+	span.End()
+	return newLink(span.SpanContext())
+}
+
 // Within returns the trace context for the children of a long span. If there is no span, that is its caller's.
 func (t *Tracer) Within(l Long) Link {
 	if !t.On() {

@@ -212,7 +212,7 @@ func (input turnInput) restart(end *protos.CompleteWorkflowAction) []*event {
 	old := input.started.GetExecutionStarted()
 	start := startEvent(input.now, &protos.ExecutionStartedEvent{
 		Name: old.GetName(), Version: cmp.Or(end.GetNewVersion(), old.GetVersion()), Input: end.GetResult(), Tags: old.GetTags(),
-		WorkflowInstance: newExecution(input.id), ParentInstance: old.GetParentInstance(), ParentTraceContext: old.GetParentTraceContext(),
+		WorkflowInstance: newExecution(input.id), ParentInstance: old.GetParentInstance(),
 	})
 	start.Router = &protos.TaskRouter{SourceAppID: input.appID}
 	events := []*event{start}

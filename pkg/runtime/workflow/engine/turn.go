@@ -201,6 +201,7 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	if err := r.engine.opts.Signer.KeepFirstInput(t.started.GetExecutionStarted(), start.GetExecutionStarted()); err != nil {
 		return err
 	}
+	start.GetExecutionStarted().ParentTraceContext = r.engine.opts.Observer.Continuing(r.ctx, t.started)
 	t.past.deliveries.carry(start, t.request.GetNewEvents())
 	t.continued = append(t.continued, t.started)
 	t.started = start

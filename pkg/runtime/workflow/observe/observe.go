@@ -1,7 +1,7 @@
 // Package observe makes the metrics, the spans and the log line of workflows, with Dapr's names.
 //
-// A workflow is one trace. The span that creates it is stored in its first event. The workflow's own span follows
-// from that event, and is recorded when the workflow ends. Its activities and children are below it.
+// An execution is one trace. The span that creates it is stored in its first event. The execution's own span follows
+// from that event, and is recorded at its end. Its activities and children are below it.
 package observe
 
 import (
@@ -81,6 +81,21 @@ func (o *Observer) Creating(ctx context.Context, req *protos.CreateInstanceReque
 		attributes("orchestration", req.GetName(), req.GetInstanceId())...)
 	req.ParentTraceContext = contextOf(link)
 	return func(err error) { tracing.End(span, err) }
+}
+
+// Continuing returns the parent for the execution that follows one after continue-as-new, or nil. It is in a new trace,
+// because the one trace of an endless workflow would be too large for any viewer.
+func (o *Observer) Continuing(ctx context.Context, started *protos.HistoryEvent) *protos.TraceContext {
+	if o == nil {
+		return nil
+	}
+	e := started.GetExecutionStarted()
+	link := o.o.Tracer.Restart(ctx, spanOf(started), "create_orchestration||"+e.GetName(),
+		attributes("orchestration", e.GetName(), e.GetWorkflowInstance().GetInstanceId())...)
+	if link.Parent == "" {
+		return nil
+	}
+	return contextOf(link)
 }
 
 // TraceContext returns the parent for the activities and children of an execution, or nil.

@@ -50,6 +50,19 @@ func TestTheTraceOfTheGoSDKGoesOnWhileTracingIsOff(t *testing.T) {
 	assert.Equal(t, "00-"+trace+"-"+span+"-01", req.GetParentTraceContext().GetTraceParent())
 }
 
+func TestAnAppThatTracesByItselfGetsANewTraceAfterContinueAsNew(t *testing.T) {
+	const trace = "4bf92f3577b34da6a3ce929d0e0e4736"
+	continuing := func(parent *protos.TraceContext) *protos.TraceContext {
+		return observe.New(observe.Options{}).Continuing(t.Context(), &protos.HistoryEvent{
+			EventType: &protos.HistoryEvent_ExecutionStarted{ExecutionStarted: &protos.ExecutionStartedEvent{ParentTraceContext: parent}},
+		})
+	}
+	assert.Nil(t, continuing(nil))
+	next := continuing(&protos.TraceContext{TraceParent: "00-" + trace + "-00f067aa0ba902b7-01"}).GetTraceParent()
+	assert.Regexp(t, `^00-[0-9a-f]{32}-[0-9a-f]{16}-01$`, next)
+	assert.NotContains(t, next, trace)
+}
+
 // A .NET app without OpenTelemetry marks every call as not sampled.
 func TestTheSamplingRateDecidesAboutAStartThatIsNotSampled(t *testing.T) {
 	const low, high = "4bf92f3577b34da603ce929d0e0e4736", "4bf92f3577b34da6f3ce929d0e0e4736" // the second half decides
