@@ -45,7 +45,9 @@ func (e *Engine) serveAddEvent(ctx context.Context, id string, expected expectat
 	switch {
 	case endsStep && kind != dedup.KindTimer:
 		r.do = func(in *instance) error { return in.admitResult(r, expected.execution, added) }
-	case isSignal || added.GetExecutionTerminated() != nil:
+	case added.GetExecutionTerminated() != nil:
+		r.do = terminationOf(r, expected, added)
+	case isSignal:
 		r.do = func(in *instance) error { return in.admitSignal(r, expected, added) }
 	default:
 		return refuse(codes.InvalidArgument, "an event of the type %T cannot be added to a workflow", added.GetEventType())

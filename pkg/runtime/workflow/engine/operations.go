@@ -107,7 +107,8 @@ func nilIfEmpty(s *wrapperspb.StringValue) *wrapperspb.StringValue {
 	return s
 }
 
-// Terminate returns once an instance has ended. Its children follow in the background.
+// Terminate returns once an instance has ended. Its descendants follow in the background. If it has ended
+// before, Terminate returns once they have the termination.
 func (e *Engine) Terminate(ctx context.Context, req *protos.TerminateRequest) error {
 	return e.terminate(ctx, req, false)
 }

@@ -7,8 +7,6 @@ import (
 
 	"github.com/dapr/durabletask-go/api/protos"
 	"github.com/dapr/durabletask-go/backend/runtimestate/dedup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
@@ -27,7 +25,7 @@ const (
 	workRunActivity
 	workCreateChild
 	workRaiseEvent
-	workTerminateChild
+	workTerminateChild // The key has the address of the child in place of an execution's id.
 	workReportToParent
 	workPublish // The key of a lifecycle event has its id in place of an execution's.
 )
@@ -47,6 +45,8 @@ func reportKey(started *event) workKey { return workKey{executionOf(started), -1
 type message struct {
 	cancel context.CancelFunc
 	done   chan struct{}
+	// child is the instance that it creates, if any.
+	child address
 }
 
 // activityQueues is what Activities may implement in addition, as *activity.Runner does. Its methods follow the same rules.
@@ -282,13 +282,15 @@ func (o *outbox) sendChild(step *event, history []*event) {
 	// The message's goroutine must not read o.data.
 	started := o.data.start
 	received := o.data.rec.Propagated
-	o.sendMessage(o.keyOf(step, workCreateChild), nil, func(ctx context.Context) error {
+	key := o.keyOf(step, workCreateChild)
+	o.sendMessage(key, nil, func(ctx context.Context) error {
 		propagated, err := o.historyToPropagate(step, history, received)
 		if err != nil {
 			return err
 		}
 		return o.engine.startChild(ctx, o.id, started, step, propagated)
 	})
+	o.messages[key].child = childOf(o.id, step)
 }
 
 func (o *outbox) sendEvent(step *event) {
@@ -332,27 +334,12 @@ func (o *outbox) sendEnd() {
 	if !termination.GetRecurse() {
 		return
 	}
-	for _, i := range o.data.index.steps.Open() {
-		step := o.data.rec.History[i]
-		if step.GetChildWorkflowInstanceCreated() != nil {
-			o.terminateChild(step, termination)
+	o.terminateChildren(termination)
+	for key := range o.messages {
+		if key.kind == workCreateChild {
+			o.cancel(key)
 		}
 	}
-}
-
-func (o *outbox) terminateChild(step *event, termination *protos.ExecutionTerminatedEvent) {
-	// The termination waits for a creation that is under way, which could otherwise arrive after it.
-	creation := o.cancel(o.keyOf(step, workCreateChild))
-	stop := eventAt(o.engine.uniqueTimestamp())
-	stop.Router = step.GetRouter()
-	stop.EventType = &protos.HistoryEvent_ExecutionTerminated{ExecutionTerminated: termination}
-	o.sendMessage(o.keyOf(step, workTerminateChild), creation, func(ctx context.Context) error {
-		err := o.engine.call(ctx, childOf(o.id, step), methodAddEvent, stop, nil)
-		if status.Code(err) == codes.NotFound {
-			return nil
-		}
-		return err
-	})
 }
 
 // reportToParent sends the result of an instance that has ended to its parent, if it has one.

@@ -143,9 +143,10 @@ func (in *instance) awaitOutbox() error {
 	return errParked
 }
 
-// mayHaveMessages reports whether an instance has a parent, or an open step that calls another instance.
+// mayHaveMessages reports whether an instance has a parent, an open step that calls another instance, or children to terminate.
 func mayHaveMessages(d *mutableState) bool {
-	if parentOf(d.start) != nil {
+	terminatesChildren := d.index.Terminated.GetRecurse() && len(childrenOf("", d)) > 0
+	if parentOf(d.start) != nil || terminatesChildren {
 		return true
 	}
 	return slices.ContainsFunc(d.index.steps.Open(), func(i int) bool {

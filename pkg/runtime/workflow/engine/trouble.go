@@ -23,7 +23,7 @@ const (
 // Trouble is something that an instance tries again and again.
 type Trouble struct {
 	// EventID is that of the step, such as a child. It is nil for the instance's own turns and writes, for its
-	// result on the way to its parent, and for a lifecycle event.
+	// result on the way to its parent, for the termination of a child, and for a lifecycle event.
 	EventID *int32 `json:"eventId,omitempty"`
 	// Error is that of the last attempt, and Since the time of the first.
 	Error string    `json:"error"`
@@ -52,7 +52,7 @@ func (l *troubleLog) add(key workKey, err error) {
 	t := l.byKey[key]
 	if t == nil {
 		t = &trouble{Trouble: Trouble{Since: l.engine.opts.Clock.Now()}}
-		if key.kind != workOwn && key.kind != workReportToParent && key.kind != workPublish {
+		if key.kind == workCreateChild || key.kind == workRaiseEvent {
 			t.EventID = &key.id
 		}
 		if l.byKey == nil {

@@ -203,6 +203,7 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 	}
 	start.GetExecutionStarted().ParentTraceContext = r.engine.opts.Observer.Continuing(r.ctx, t.started)
 	t.past.deliveries.carry(start, t.request.GetNewEvents())
+	carryChildren(start, t)
 	t.continued = append(t.continued, t.started)
 	t.started = start
 	t.past = newHistoryIndex(nil)
