@@ -8,7 +8,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -74,7 +74,7 @@ func (b *Block) askOwner(ctx context.Context, facts *explain.Facts, ended bool) 
 		ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 		defer cancel()
 		noWorker := func() bool {
-			_, err := b.o.Actors.Placement().Lookup(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), facts.ID)
+			_, err := b.o.Actors.Placement().Lookup(ctx, activity.Type(b.o.Namespace, b.o.AppID), facts.ID)
 			facts.NoWorker = errors.Is(err, placementclient.ErrNoHost)
 			return facts.NoWorker
 		}

@@ -48,15 +48,17 @@ func (b *Block) followSigner(ctx context.Context) {
 	if b.cannotSign = err != nil; b.cannotSign {
 		b.log.Warn("workflows are refused, because " + err.Error())
 	}
-	if b.hasWorker || b.builtin.standsIn {
+	if b.hasWorker || b.builtin.standsIn || b.standIn.active.Load() {
 		b.host(ctx)
 	}
 }
 
-// host makes the sidecar own instances and run activities while it has a worker, or stands in for one. The caller
-// holds b.hosting.
+// host makes the sidecar own instances and run activities while it has a worker or is the worker of the built-in
+// workflows, and only own instances while it stands in. The caller holds b.hosting.
 func (b *Block) host(ctx context.Context) {
-	if !b.hasWorker && !b.builtin.standsIn || b.cannotSign || b.leaving.Load() {
+	works := b.hasWorker || b.builtin.standsIn
+	owns := works || b.standIn.active.Load()
+	if !owns || b.cannotSign || b.leaving.Load() {
 		ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 		defer cancel()
 		b.o.Actors.HostInternal(ctx)
@@ -70,12 +72,17 @@ func (b *Block) host(ctx context.Context) {
 		{Name: engine.WorkflowType(ns, appID), Settings: instances, Handler: b.engine},
 		{Name: engine.RetentionType(ns, appID), Settings: instances, Handler: b.engine},
 		{Name: b.sweeperType(), Settings: instances, Handler: b.engine},
-		{Name: activity.Type(ns, appID), Settings: activity.Settings(), Handler: replicaCalls{b.activities, b.matcher}},
+	}
+	if works {
+		types = append(types, actor.InternalType{Name: activity.Type(ns, appID), Settings: activity.Settings(), Handler: replicaCalls{b.activities, b.matcher}})
 	}
 	if b.hasWorker && b.builtin.present {
 		types = append(types, actor.InternalType{Name: b.workerType(), Settings: instances, Handler: b.engine})
 	}
 	b.o.Actors.HostInternal(ctx, types...)
+	if !works {
+		return
+	}
 	select {
 	case b.hosted <- struct{}{}:
 	default:
@@ -113,6 +120,7 @@ func (b *Block) Leave(ctx context.Context, drain time.Duration) {
 
 // Stop ends the work in the background. Call it after Leave, and before the state store is closed.
 func (b *Block) Stop() {
+	b.standIn.following.Wait()
 	b.activities.Close()
 	b.engine.Close()
 }

@@ -120,6 +120,9 @@ func (b *Block) create(ctx context.Context, req *protos.CreateInstanceRequest) e
 		return err
 	}
 	return b.do(ctx, observe.Create, n, func(ctx context.Context) error {
+		if err := b.checkWorker(ctx, n); err != nil {
+			return err
+		}
 		end := b.observer.Creating(ctx, req)
 		err := b.engine.Create(ctx, req)
 		end(err)
@@ -151,7 +154,7 @@ func (b *Block) raise(ctx context.Context, req *protos.RaiseEventRequest) error 
 }
 
 func (b *Block) suspend(ctx context.Context, req *protos.SuspendRequest) error {
-	return b.about(ctx, req, observe.AddEvent, services, func(ctx context.Context) error { return b.engine.Suspend(ctx, req) })
+	return b.control(ctx, req, observe.AddEvent, func(ctx context.Context) error { return b.engine.Suspend(ctx, req) })
 }
 
 func (b *Block) resume(ctx context.Context, req *protos.ResumeRequest) error {
@@ -160,11 +163,11 @@ func (b *Block) resume(ctx context.Context, req *protos.ResumeRequest) error {
 
 // terminateByForce also ends a stalled instance, which Dapr's APIs refuse to do.
 func (b *Block) terminateByForce(ctx context.Context, req *protos.TerminateRequest) error {
-	return b.about(ctx, req, observe.AddEvent, services, func(ctx context.Context) error { return b.engine.TerminateByForce(ctx, req) })
+	return b.control(ctx, req, observe.AddEvent, func(ctx context.Context) error { return b.engine.TerminateByForce(ctx, req) })
 }
 
 func (b *Block) terminate(ctx context.Context, req *protos.TerminateRequest) error {
-	return b.about(ctx, req, observe.AddEvent, services, func(ctx context.Context) error { return b.engine.Terminate(ctx, req) })
+	return b.control(ctx, req, observe.AddEvent, func(ctx context.Context) error { return b.engine.Terminate(ctx, req) })
 }
 
 // purge returns how many instances it has deleted.

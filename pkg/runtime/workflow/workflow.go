@@ -114,6 +114,7 @@ type Block struct {
 	hosting               sync.Mutex // orders the changes of the hosted types, and guards what they depend on
 	hasWorker, cannotSign bool
 	builtin               builtinRole
+	standIn               standIn
 	// hosted has room for one notice that the sidecar has begun to own instances.
 	hosted chan struct{}
 }

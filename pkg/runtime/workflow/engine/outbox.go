@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dapr/durabletask-go/api/protos"
@@ -73,6 +74,8 @@ type outbox struct {
 	messages   map[workKey]*message
 	activities map[workKey]struct{}
 	slots      chan struct{} // limits the calls of messages
+	// sending counts the goroutines of messages. Any goroutine may read it.
+	sending atomic.Int32
 	// caughtUp says that all that the loaded history asks for has been sent from here.
 	caughtUp bool
 	// recalled is set by the first load.
@@ -81,6 +84,18 @@ type outbox struct {
 
 // busy reports whether something has been sent and has no answer.
 func (o *outbox) busy() bool { return len(o.messages)+len(o.activities) > 0 }
+
+// Sending reports whether an instance of this sidecar has a call of another instance or a lifecycle event on its way.
+func (e *Engine) Sending() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, in := range e.instances {
+		if in.outbox.sending.Load() > 0 {
+			return true
+		}
+	}
+	return false
+}
 
 // sendMessage makes a call in the background, unless one with the same key runs already. after may be nil, or a message
 // that must end first.
@@ -94,7 +109,9 @@ func (o *outbox) sendMessage(key workKey, after *message, call func(ctx context.
 	ctx, cancel := context.WithCancel(o.ctx)
 	m := &message{cancel: cancel, done: make(chan struct{})}
 	o.messages[key] = m
+	o.sending.Add(1)
 	o.engine.goroutines.Go(func() {
+		defer o.sending.Add(-1)
 		defer cancel()
 		if after != nil {
 			<-after.done
