@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
@@ -12,6 +14,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/explain"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 )
 
@@ -49,6 +52,9 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	if facts.Damage == nil {
 		b.askOwner(ctx, &facts, summary.End != nil)
 	}
+	if summary.End == nil {
+		b.addCrashes(&facts)
+	}
 	if facts.Damage == nil && summary.End == nil && b.o.Scheduler != nil {
 		b.askScheduler(ctx, &facts)
 	}
@@ -56,6 +62,27 @@ func (b *Block) serveExplanation(w http.ResponseWriter, r *http.Request) error {
 	e.Waits, e.More = explain.Waits(facts)
 	e.Unconsumed = unmatched.Explain(facts.History)
 	return httpapi.WriteJSON(w, http.StatusOK, e)
+}
+
+// addCrashes adds the tasks that crash the workers of this sidecar. While those are away, no owner can name them.
+func (b *Block) addCrashes(facts *explain.Facts) {
+	for _, c := range b.pool.Crashes() {
+		if c.InstanceID != facts.ID {
+			continue
+		}
+		t := explain.Trouble{Error: c.Why, Since: c.Since, Remedy: workers.CrashRemedy}
+		if !c.Turn {
+			t.EventID = &c.TaskID
+		}
+		// The owner's error for a task that is held back begins with the same words, and has the time of the next attempt.
+		known := slices.IndexFunc(facts.Troubles, func(other explain.Trouble) bool { return strings.Contains(other.Error, c.Why) })
+		if known < 0 {
+			facts.Troubles = append(facts.Troubles, t)
+			continue
+		}
+		t.Error = facts.Troubles[known].Error
+		facts.Troubles[known] = t
+	}
 }
 
 // askScheduler adds the timers that will not fire.

@@ -3,6 +3,7 @@ package workflow
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dapr/durabletask-go/api/protos"
 
@@ -10,10 +11,14 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/workflow/workflowhistory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/observability/symptoms"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/unmatched"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
 )
 
 // recordActivity notes a worker's answer to an activity, or why there is none.
 func (b *Block) recordActivity(req *protos.ActivityRequest, res *protos.ActivityResponse, err error) {
+	if errors.Is(err, workers.ErrWorkerGone) { // Each deployment causes that. See crashingTasks.
+		return
+	}
 	failure := res.GetFailureDetails()
 	if err == nil {
 		b.unmatched.Activities.Add(req.GetName(), failure == nil)
@@ -69,4 +74,20 @@ func (b *Block) stuckInstances(context.Context) []symptom.Symptom {
 		return nil
 	}
 	return []symptom.Symptom{s}
+}
+
+// crashingTasks returns one symptom for each activity and workflow that crashes workers, with its oldest instance.
+func (b *Block) crashingTasks(context.Context) (found []symptom.Symptom) {
+	for _, c := range b.pool.Crashes() {
+		subject := symptom.Subject{Kind: symptom.Crash, Name: c.Name, Reason: "activity"}
+		if c.Turn {
+			subject.Reason = "workflow"
+		}
+		if !slices.ContainsFunc(found, func(s symptom.Symptom) bool { return s.Subject == subject }) {
+			found = append(found, symptom.Symptom{
+				Subject: subject, Error: c.Why + ": " + workers.CrashRemedy, Count: c.Count, Since: c.Since, Last: c.Last, Instance: c.InstanceID,
+			})
+		}
+	}
+	return found
 }

@@ -48,6 +48,8 @@ const (
 	NotReceiving Kind = "not-receiving"
 	// Stuck stands for the workflow instances that cannot go on, and has no Name.
 	Stuck Kind = "stuck"
+	// Crash is an activity or a workflow whose code probably crashes the app's workers. Its Reason is "activity" or "workflow".
+	Crash Kind = "crash"
 	// Unconsumed is an event of workflows that no step has taken.
 	Unconsumed Kind = "unconsumed"
 	// Setting has no effect. Its Name describes it.

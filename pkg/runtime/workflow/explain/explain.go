@@ -100,8 +100,8 @@ func Waits(f Facts) (waits []workflowapi.Wait, more int) {
 		}
 		if t, ok := troubles[e.GetEventId()]; ok {
 			w.What += fmt.Sprintf(", held up since %s: %s", t.Since.UTC().Format(time.RFC3339), t.Error)
-			w.Remedy = triesAgain
-			if e.GetTimerCreated() == nil {
+			w.Remedy = cmp.Or(t.Remedy, triesAgain)
+			if t.Remedy == "" && e.GetTimerCreated() == nil {
 				w.Remedy += ", and check that " + app(w.AppID) + " has a worker with " + w.Name
 			}
 			waits = append(waits, w)

@@ -26,7 +26,8 @@ type address struct {
 // item is a turn, or a run of an activity.
 type item struct {
 	address
-	taskID  int32 // differs from address.task if that was taken
+	taskID  int32  // differs from address.task if that was taken
+	name    string // of the workflow or the activity
 	since   time.Time
 	size    int // in bytes, once it is posted
 	token   string
@@ -48,13 +49,13 @@ type item struct {
 }
 
 // newItem returns a new item, which is pending until it is assigned or dropped.
-func (p *Pool) newItem(a address) (*item, error) {
+func (p *Pool) newItem(a address, name string) (*item, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.workers) == 0 {
 		return nil, ErrNoWorker
 	}
-	it := &item{address: a, taskID: a.task, since: p.o.Clock.Now(), token: p.newToken(), done: make(chan struct{}), release: func() {}}
+	it := &item{address: a, taskID: a.task, name: name, since: p.o.Clock.Now(), token: p.newToken(), done: make(chan struct{}), release: func() {}}
 	p.pending[it] = struct{}{}
 	return it, nil
 }
@@ -68,8 +69,12 @@ func (p *Pool) drop(it *item, err error) error {
 	return err
 }
 
-// assign gives an item, whose address is free, to a worker. The caller holds mu.
-func (p *Pool) assign(it *item, w *worker) {
+// assign gives an item, whose address is free, to a worker, unless it is a suspect that must wait. The caller holds mu.
+func (p *Pool) assign(it *item, w *worker) error {
+	if err := p.suspects.admit(it.asTask(), p.o.Clock.Now(), p.connected); err != nil {
+		p.wakeOne() // the room is for another item
+		return err
+	}
 	delete(p.pending, it)
 	it.worker, it.since = w, p.o.Clock.Now()
 	p.sent[it.address], w.items[it] = it, struct{}{}
@@ -78,6 +83,7 @@ func (p *Pool) assign(it *item, w *worker) {
 			w.lastSeen = it.since
 		}
 	}
+	return nil
 }
 
 // post sends an assigned item, or fails it. It encodes without the lock, because a history can be long.
@@ -137,6 +143,9 @@ func (p *Pool) freeAddress(it *item) {
 
 // resolve ends an assigned item. The caller holds mu.
 func (p *Pool) resolve(it *item, answer proto.Message, err error) {
+	if !it.finished() { // or else a later attempt may be running
+		p.suspects.forget(it.asTask())
+	}
 	delete(it.worker.items, it)
 	if it.turn {
 		it.worker.turns--

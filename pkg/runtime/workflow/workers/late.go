@@ -69,13 +69,13 @@ func (it *item) delay() Delay {
 }
 
 // warnOf names an item in the log, unless the timer is stopped before.
-func (p *Pool) warnOf(it *item, name string, after time.Duration) clock.Timer {
+func (p *Pool) warnOf(it *item, after time.Duration) clock.Timer {
 	return p.o.Clock.AfterFunc(after, func() {
 		p.mu.Lock()
 		d := it.delay()
 		p.mu.Unlock()
 		if p.warnings.Allow() {
-			p.o.Log.Warn(d.Why+"; "+d.Remedy, "instance", it.instance, "name", name, "since", d.Since)
+			p.o.Log.Warn(d.Why+"; "+d.Remedy, "instance", it.instance, "name", it.name, "since", d.Since)
 		}
 	})
 }

@@ -28,6 +28,7 @@ func (p *Pool) awaitActivity(ctx context.Context, it *item) {
 	// The worker still has the item, and it keeps its address: its result must not pass for that of a later one.
 	it.finish(nil, err)
 	it.overdue = true
+	p.suspects.forget(it.asTask())
 	if p.overdue = append(p.overdue, it); len(p.overdue) > maxOverdue {
 		p.resolve(p.overdue[0], nil, nil)
 		p.overdue[0] = nil

@@ -57,11 +57,11 @@ func (p *Pool) RunWorkflowOn(ctx context.Context, req *protos.WorkflowRequest, w
 	if size > p.MaxPayload() {
 		return nil, 0, &TooLargeError{What: "the history of the workflow", Size: size, Limit: p.MaxPayload()}
 	}
-	it, err := p.newItem(address{instance: id, turn: true})
+	it, err := p.newItem(address{instance: id, turn: true}, started.GetName())
 	if err != nil {
 		return nil, 0, err
 	}
-	defer p.warnOf(it, started.GetName(), warnAfter).Stop()
+	defer p.warnOf(it, warnAfter).Stop()
 	if past := req.GetPastEvents(); len(past) > 0 {
 		p.awaitGracePeriod(ctx, past[len(past)-1].GetTimestamp().AsTime())
 	}
@@ -111,8 +111,7 @@ func (p *Pool) assignTurn(ctx context.Context, it *item, preferred *worker, want
 		earlier := p.sent[it.address]
 		switch {
 		case earlier == nil:
-			p.assign(it, w)
-			return nil
+			return p.assign(it, w)
 		case earlier.worker.returnsTokens:
 			p.resolve(earlier, nil, ErrWorkerGone)
 		default:
@@ -132,7 +131,7 @@ func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*p
 	if size := proto.Size(req); size > p.MaxPayload() {
 		return nil, &TooLargeError{What: fmt.Sprintf("the activity %q", req.GetName()), Size: size, Limit: p.MaxPayload()}
 	}
-	it, err := p.newItem(address{instance: req.GetWorkflowInstance().GetInstanceId(), task: req.GetTaskId()})
+	it, err := p.newItem(address{instance: req.GetWorkflowInstance().GetInstanceId(), task: req.GetTaskId()}, req.GetName())
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +146,7 @@ func (p *Pool) RunActivity(ctx context.Context, req *protos.ActivityRequest) (*p
 		req.TaskId = it.task
 	}
 	p.post(it, &protos.WorkItem{Request: &protos.WorkItem_ActivityRequest{ActivityRequest: req}})
-	defer p.warnOf(it, req.GetName(), warnOfActivityAfter).Stop()
+	defer p.warnOf(it, warnOfActivityAfter).Stop()
 	p.awaitActivity(ctx, it)
 	if it.err != nil {
 		return nil, it.err
@@ -170,8 +169,7 @@ func (p *Pool) assignActivity(ctx context.Context, it *item) error {
 	for p.sent[it.address] != nil {
 		it.task += aliasStep
 	}
-	p.assign(it, w)
-	return nil
+	return p.assign(it, w)
 }
 
 // startOf returns the event that has begun the execution, or nil.

@@ -47,7 +47,8 @@ const (
 )
 
 var (
-	// ErrNoWorker means that no worker is connected to this sidecar. The item was not sent.
+	// ErrNoWorker means that no worker is connected to this sidecar. The item was not sent. The error for a task that is
+	// held back because it keeps losing its worker wraps it too.
 	ErrNoWorker = errors.New("no worker is connected to the sidecar")
 	// ErrWorkerGone means that the worker has disconnected without an answer. It may have run the item.
 	ErrWorkerGone = errors.New("the worker has disconnected before it answered")
@@ -98,6 +99,7 @@ type Pool struct {
 	pending   map[*item]struct{} // not sent yet
 	waiters   []waiter           // of the items that wait, because all workers are full
 	overdue   []*item            // the last activities that have timed out, the oldest first
+	suspects  suspects
 	// unchanged ends when a worker connects or disconnects.
 	unchanged    context.Context //nolint:containedctx // only a signal
 	endUnchanged context.CancelFunc
@@ -148,6 +150,7 @@ func New(o Options) *Pool {
 	p := &Pool{
 		o: o, tokenPrefix: rand.Text()[:10], kept: lru.New(maxKept), closed: make(chan struct{}),
 		sent: make(map[address]*item), pending: make(map[*item]struct{}), warnings: rate.NewLimiter(1, maxWarnings),
+		suspects: suspects{lost: make(map[task]*losses), running: make(map[task]struct{})},
 	}
 	p.unchanged, p.endUnchanged = context.WithCancel(context.Background())
 	p.close = sync.OnceFunc(func() { close(p.closed) })
@@ -218,7 +221,7 @@ func (p *Pool) Serve(req *protos.GetWorkItemsRequest, stream Stream) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer func() {
 		cancel()
-		p.o.Log.Info("work item stream closed", "unanswered", p.remove(w))
+		p.logLoss(p.remove(w))
 		p.announce(ctx)
 	}()
 	p.o.Log.Info("work item stream established by user-agent: "+agent, "keepsHistory", w.keepsHistory)
@@ -251,17 +254,21 @@ func (p *Pool) add(w *worker) error {
 	return nil
 }
 
-// remove fails the items of a worker, and returns their number.
-func (p *Pool) remove(w *worker) int {
+// remove fails the items of a worker, and returns their tasks, and the suspects among them.
+func (p *Pool) remove(w *worker) (unanswered, suspected []task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.workers = slices.DeleteFunc(p.workers, func(other *worker) bool { return other == w })
 	p.noteChange()
 	p.noteBreak(w)
-	unanswered := len(w.items)
 	for it := range w.items {
 		if it.overdue { // the process may live on, and send the result
 			continue
+		}
+		if it.abandoned {
+			p.suspects.forget(it.asTask())
+		} else {
+			unanswered = append(unanswered, it.asTask())
 		}
 		it.finish(nil, ErrWorkerGone)
 		if !it.turn || w.returnsTokens {
@@ -277,7 +284,7 @@ func (p *Pool) remove(w *worker) int {
 	}
 	w.items, w.unsent, w.mayWait = nil, nil, nil
 	p.wakeAll()
-	return unanswered
+	return unanswered, p.suspects.noteLoss(unanswered, p.o.Clock.Now())
 }
 
 func (p *Pool) announce(ctx context.Context) {

@@ -69,6 +69,13 @@ func TestReplicasShareAnItemWithTheLastError(t *testing.T) {
 	assert.Equal(t, "dapr logs --app-id shop -k --namespace north", items[0].Command(cluster))
 }
 
+func TestATaskThatCrashesWorkersLeadsToItsInstance(t *testing.T) {
+	crash := symptom.Symptom{Subject: symptom.Subject{Kind: symptom.Crash, Name: "merge", Reason: "activity"}, Instance: "r1"}
+	item := ofSymptom("shop", crash)
+	assert.Equal(t, "The activity merge keeps crashing the workers of shop", item.Title)
+	assert.Contains(t, item.Command(cluster), "dapr workflow explain r1")
+}
+
 func TestAScopeIsMisspelledOnlyIfNoAppHasTheName(t *testing.T) {
 	app := shop(&symptom.Report{Symptoms: []symptom.Symptom{{Subject: symptom.Subject{Kind: symptom.Scope, Name: "shops"}}}})
 	assert.Len(t, System{Rows: []App{app}}.symptoms(), 1)

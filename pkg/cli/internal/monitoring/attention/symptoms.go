@@ -116,6 +116,8 @@ func ofSymptom(app string, s symptom.Symptom) Item {
 		item.Tone, item.Title, item.Text, item.NoSuchApp = "warn", "A resource is scoped to "+s.Name+", which does not run", s.Error, true
 	case symptom.Stuck:
 		item.Icon, item.Title, item.Text = "workflows", app+" has "+quantity.Count(s.Count, "workflow")+" that cannot go on", lastError(s)
+	case symptom.Crash:
+		item.Icon, item.Title, item.Text = "workflows", "The "+s.Reason+" "+s.Name+" keeps crashing the workers of "+app, lastError(s)
 	case symptom.Unconsumed:
 		item.Tone, item.Icon, item.Text = "warn", "workflows", lastError(s)
 		item.Title = "The event " + s.Name + " is unconsumed in " + quantity.Count(s.Count, "workflow") + " of " + app

@@ -1,0 +1,172 @@
+package workers_test
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/workers"
+	"github.com/hyperdapr/dapr/test/lockedbuffer"
+)
+
+// crashingApp is a worker that a turn or the activity "poison" crashes after a second. Its other activities take a
+// minute. It restarts after restartTime.
+type crashingApp struct {
+	pool *workers.Pool
+	log  lockedbuffer.Buffer
+
+	mu sync.Mutex
+	// uptimes has the time from each start to the crash.
+	uptimes []time.Duration
+}
+
+const restartTime = 10 * time.Minute
+
+func startCrashingApp(t *testing.T) *crashingApp {
+	t.Helper()
+	a := new(crashingApp)
+	a.pool = workers.New(workers.Options{Log: slog.New(slog.NewTextHandler(&a.log, nil))})
+	go func() {
+		for a.run(t.Context()); backoff.Sleep(t.Context(), restartTime); {
+			a.run(t.Context())
+		}
+	}()
+	return a
+}
+
+func (a *crashingApp) run(ctx context.Context) {
+	ctx, crash := context.WithCancel(ctx)
+	defer crash()
+	began := time.Now()
+	w := &worker{context: func() context.Context { return ctx }, items: make(chan *protos.WorkItem, 1000)}
+	go a.pool.Serve(new(protos.GetWorkItemsRequest), w)
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case item := <-w.items:
+			go func() {
+				if req := item.GetActivityRequest(); req == nil || req.GetName() == "poison" {
+					backoff.Sleep(ctx, time.Second)
+					crash()
+				} else if backoff.Sleep(ctx, time.Minute) {
+					_ = a.pool.CompleteActivity(result(req.GetTaskId(), "done"))
+				}
+			}()
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.uptimes = append(a.uptimes, time.Since(began))
+}
+
+// repeat makes an attempt each second, and closes the channel after one without an error.
+func repeat(ctx context.Context, attempt func() error) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		for backoff.Sleep(ctx, time.Second) {
+			if attempt() == nil {
+				close(done)
+				return
+			}
+		}
+	}()
+	return done
+}
+
+func (a *crashingApp) repeatActivity(ctx context.Context, name string, id int32) <-chan struct{} {
+	return repeat(ctx, func() error {
+		_, err := a.pool.RunActivity(ctx, &protos.ActivityRequest{Name: name, TaskId: id, WorkflowInstance: &protos.WorkflowInstance{InstanceId: "i"}})
+		return err
+	})
+}
+
+func TestATaskThatCrashesItsWorkerIsSingledOutAndPaused(t *testing.T) {
+	for _, name := range []string{"poison", "flow"} {
+		synctest.Test(t, func(t *testing.T) {
+			a := startCrashingApp(t)
+			ctx, terminate := context.WithCancel(t.Context())
+			defer terminate()
+			if name == "poison" {
+				a.repeatActivity(ctx, name, 0)
+			} else {
+				repeat(ctx, func() error {
+					_, err := a.pool.RunWorkflow(ctx, &protos.WorkflowRequest{InstanceId: "i", NewEvents: history("e", 1)})
+					return err
+				})
+			}
+			var others []<-chan struct{}
+			for id := range int32(64) {
+				others = append(others, a.repeatActivity(t.Context(), "innocent", id+1))
+			}
+			for _, done := range others {
+				<-done
+			}
+			a.mu.Lock()
+			assert.LessOrEqual(t, len(a.uptimes), 3+6, "each crash halves the suspects")
+			a.mu.Unlock()
+
+			time.Sleep(15 * restartTime)
+			a.mu.Lock()
+			assert.Less(t, a.uptimes[2], 5*time.Second, "three attempts have no pause")
+			assert.Greater(t, a.uptimes[len(a.uptimes)-1], 150*time.Second, "the time without a worker is no part of the pause")
+			a.mu.Unlock()
+			for a.pool.Count() == 0 {
+				time.Sleep(time.Second)
+			}
+			time.Sleep(2 * time.Second)
+			crashes := a.pool.Crashes()
+			require.Len(t, crashes, 1)
+			assert.Equal(t, name, crashes[0].Name)
+			assert.Regexp(t, "level=WARN .* "+name+` \(instance i\)`, a.log.String())
+
+			terminate()
+			time.Sleep(restartTime)
+			assert.Empty(t, a.pool.Crashes())
+		})
+	}
+}
+
+func TestARollingUpdateMakesNoSuspectAndAnAnswerClearsOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log lockedbuffer.Buffer
+		p := workers.New(workers.Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
+		lose := func() {
+			w := connect(t, p, "", "")
+			lost := activity(t.Context(), p, "merge", 0)
+			w.disconnect()
+			require.ErrorIs(t, (<-lost).err, workers.ErrWorkerGone)
+		}
+		for range 2 {
+			lose()
+			lose()
+			assert.Empty(t, p.Crashes())
+			assert.NotContains(t, log.String(), "WARN")
+			w := connect(t, p, "", "")
+			done := activity(t.Context(), p, "merge", 0)
+			require.NoError(t, p.CompleteActivity(result(0, "done")))
+			require.Equal(t, outcome{text: "done"}, <-done)
+			w.disconnect()
+		}
+		assert.Equal(t, 4, strings.Count(log.String(), `tasks="the activity merge (instance i)"`))
+
+		for range 3 {
+			lose()
+		}
+		connect(t, p, "", "")
+		require.ErrorContains(t, (<-activity(t.Context(), p, "merge", 0)).err, "its next attempt is at")
+		assert.Len(t, p.Crashes(), 1)
+		time.Sleep(2 * time.Second)
+		activity(t.Context(), p, "merge", 0)
+		require.NoError(t, p.CompleteActivity(result(0, "done")))
+		assert.Empty(t, p.Crashes())
+	})
+}
