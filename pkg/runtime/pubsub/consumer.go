@@ -69,6 +69,8 @@ type consumer struct {
 	noIDLog    rate.Sometimes
 
 	progress progress
+	// reception is nil until the consumer runs.
+	reception atomic.Pointer[receiving.Status]
 }
 
 func (b *Block) newConsumer(br *broker, s *subscription, send sender) *consumer {
@@ -100,6 +102,7 @@ func (c *consumer) run(ctx context.Context, tried func(error)) {
 	})
 	status, removeStatus := c.block.statuses.Add(c.broker.name, c.topic, c.broker.secrets)
 	defer removeStatus()
+	c.reception.Store(status)
 	for ctx.Err() == nil {
 		c.consume(ctx, status, tried)
 	}

@@ -100,21 +100,26 @@ func (b *Block) idleSubscriptions(context.Context) (found []symptom.Symptom) {
 		if s.unscoped || s.internal {
 			continue
 		}
-		b.ignored.mu.Lock()
-		hasBroker := b.ignored.brokers[s.PubsubName]
-		reason := b.whyIgnored(s, s, hasBroker)
-		b.ignored.mu.Unlock()
-		if reason == "" && hasBroker {
-			if open, err := b.brokers.Get(s.PubsubName); err == nil {
-				reason = b.refusal(open.Component, s)
-				open.Release()
-			}
-		}
-		if reason != "" {
+		if reason := b.whyIdle(s); reason != "" {
 			found = append(found, symptoms.Setting("the subscription to "+s.Topic+" through "+s.PubsubName, "%s", reason))
 		}
 	}
 	return found
+}
+
+// whyIdle says which setting keeps a subscription from getting events, or returns "".
+func (b *Block) whyIdle(s *subscription) string {
+	b.ignored.mu.Lock()
+	hasBroker := b.ignored.brokers[s.PubsubName]
+	reason := b.whyIgnored(s, s, hasBroker)
+	b.ignored.mu.Unlock()
+	if reason == "" && hasBroker {
+		if open, err := b.brokers.Get(s.PubsubName); err == nil {
+			reason = b.refusal(open.Component, s)
+			open.Release()
+		}
+	}
+	return reason
 }
 
 // Targets returns the actor types that the rules of subscriptions call, and the workflows that they start. Each has

@@ -74,6 +74,8 @@ type Client struct {
 	reached atomic.Pointer[time.Time]
 	// open counts the open streams of firings.
 	open atomic.Int32
+	// startsUptime follows those that take the jobs that start workflows.
+	startsUptime uptime
 	// overdue counts the questions of Outdated that are still open after their deadline.
 	overdue atomic.Int32
 	// warned is set while the log has the current outage.

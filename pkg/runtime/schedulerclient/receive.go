@@ -216,6 +216,10 @@ func (s *stream) run(ctx context.Context, h *host, o offer) {
 	}
 	c.open.Add(1)
 	defer c.open.Add(-1)
+	if o.starts {
+		end := c.startsUptime.begin()
+		defer end()
+	}
 	_ = call.Send(&schedulerv1.WatchJobsRequest{WatchJobRequestType: &schedulerv1.WatchJobsRequest_Initial{Initial: initial}}) // Recv has the error
 	s.update(func() { s.call, s.cancel = call, cancel })
 	if len(o.types) > 0 {

@@ -2,6 +2,7 @@ package sidecar
 
 import (
 	"context"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
@@ -40,6 +41,11 @@ func (b lifecycleBroker) Publish(ctx context.Context, name, topic, partitionKey 
 // PublishEventually implements the Broker of workflow.Options.
 func (b lifecycleBroker) PublishEventually(ctx context.Context, name, topic, key, partitionKey string, cloudEvent []byte) error {
 	return b.events.PublishEventually(ctx, name, topic, key, lifecycleEvent(partitionKey, cloudEvent))
+}
+
+// WorkflowEventsSince tells the workflows since when their subscriptions have been receiving.
+func (b lifecycleBroker) WorkflowEventsSince() (since time.Time, ok bool) {
+	return b.events.WorkflowEventsSince()
 }
 
 func lifecycleEvent(partitionKey string, cloudEvent []byte) pubsub.Event {

@@ -126,5 +126,6 @@ func (d deliveries) deliver(ctx context.Context, metric string, operation func(c
 	case capability.DeliveryKeys.Missing(cause):
 		return fmt.Errorf("%w: the instance belongs to a sidecar of an earlier release: upgrade all replicas of the app", eventtarget.ErrUnavailable)
 	}
+	d.block.outages.noteFailure()
 	return fmt.Errorf("%w: %w", eventtarget.ErrUnavailable, err)
 }

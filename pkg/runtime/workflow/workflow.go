@@ -104,6 +104,7 @@ type Block struct {
 	activities *activity.Runner
 	engine     *engine.Engine
 	unmatched  *unmatched.Watcher
+	outages    outages
 
 	// serving ends in Leave, and with it the calls that may wait for a worker.
 	serving context.Context //nolint:containedctx // of no single call
@@ -170,7 +171,7 @@ func New(o Options) *Block {
 	}
 	b.engine = engine.New(engine.Options{
 		AppID: o.AppID, Namespace: o.Namespace, Records: b.records, Workers: countedWorkers{turnWorkers{b.pool, b.matcher, o.MCP, b.unmatched}, o.Work}, Activities: b.activities, Scheduler: o.Scheduler,
-		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(), Lifecycle: b.publisher,
+		Actors: wakingActors{o.Actors.Host(), b}, Placement: o.Actors.Placement(), Lifecycle: b.publisher, AwaitRedeliveries: b.awaitRedeliveries,
 		Retention: b.retention, AllSweep: b.allHostSweeper, Access: o.Access, Signer: o.Signer, Observer: observer, Clock: o.Clock, ClockJumps: o.Hooks != nil, Log: b.log,
 	})
 	o.Symptoms.AddSettings(b.misspelledSettings)

@@ -127,6 +127,9 @@ type Options struct {
 	// of earlier releases do not. Only then does one reminder protect all work of this sidecar. Set it if the engine is
 	// registered for that type. If it is nil, or Records has no index, each instance has its own reminders.
 	AllSweep func(context.Context) bool
+	// AwaitRedeliveries returns for how much longer brokers and the scheduler may repeat deliveries because of an outage,
+	// or 0. It is called before retention purges an instance with delivery keys, and must not block. It may be nil.
+	AwaitRedeliveries func() time.Duration
 	// Access decides what other apps may do, and Signer signs and verifies. Both may be nil. With a Signer that can be on,
 	// Records must keep the raw history.
 	Access *access.Policies

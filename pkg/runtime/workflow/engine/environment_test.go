@@ -78,6 +78,8 @@ type environment struct {
 	asked     func(*protos.WorkflowRequest)
 	faults    func(write int) fault
 	retention func(protos.OrchestrationStatus) (time.Duration, bool)
+	// redeliveries is the time until which deliveries may be repeated after an outage, in Unix nanoseconds.
+	redeliveries atomic.Int64
 	// answer may change the answer of the worker, or delay it.
 	answer func(context.Context, *protos.WorkflowResponse) error
 
@@ -184,6 +186,7 @@ func (env *environment) start() {
 		AppID: "shop", Records: record.New(s, workflowType, record.Options{}), Workers: s, Activities: s.runner, Actors: s, Placement: placement{s}, Scheduler: scheduler{s},
 		Log:    slog.New(slog.NewTextHandler(&env.log, nil)),
 		Access: env.policies, Lifecycle: s.publisher(), AllSweep: func(context.Context) bool { return !env.oldReplica.Load() },
+		AwaitRedeliveries: env.awaitRedeliveries,
 		Retention: func(status protos.OrchestrationStatus) (time.Duration, bool) {
 			if env.retention == nil {
 				return 0, false

@@ -115,6 +115,36 @@ func (d *deliveries) leastRetention(more []*event) time.Duration {
 	return minRetention
 }
 
+// redeliveryWait returns how much longer an instance must be kept for the deliveries that an outage has held up, or 0.
+func (in *instance) redeliveryWait() time.Duration {
+	await := in.engine.opts.AwaitRedeliveries
+	if await == nil || len(in.data.index.deliveries.ordered) == 0 {
+		return 0
+	}
+	return await()
+}
+
+// leastRetention returns how long after its end an instance that has ended is kept in any case.
+func (in *instance) leastRetention() time.Duration {
+	d := in.data
+	least := d.index.deliveries.leastRetention(nil)
+	if wait := in.redeliveryWait(); wait > 0 {
+		least = max(least, in.engine.opts.Clock.Since(d.index.Ended.GetTimestamp().AsTime())+wait)
+	}
+	return least
+}
+
+// checkExpired returns nil if retention may purge an instance now. Otherwise it gives the instance a later expiry.
+func (in *instance) checkExpired() error {
+	if in.redeliveryWait() == 0 {
+		return nil
+	}
+	if err := in.applyRetention(); err != nil {
+		return err
+	}
+	return refuse(codes.FailedPrecondition, "the workflow instance %s is kept, because its deliveries may be repeated", in.id)
+}
+
 // Effect says what a delivery has done.
 type Effect string
 

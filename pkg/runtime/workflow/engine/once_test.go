@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 )
 
 func (env *environment) startOnce(name, id string) error {
@@ -128,5 +130,35 @@ func TestAShortRetentionKeepsWhatADeliveryHasReached(t *testing.T) {
 		for _, id := range []string{"started", "raised"} {
 			assert.Equal(t, codes.NotFound, status.Code(env.raiseOnce(id, 1)))
 		}
+	})
+}
+
+func (env *environment) awaitRedeliveries() time.Duration {
+	return max(time.Until(time.Unix(0, env.redeliveries.Load())), 0)
+}
+
+func TestRetentionWaitsForTheDeliveriesThatAnOutageHasHeldUp(t *testing.T) {
+	withEachSDK(t, adding, func(t *testing.T, env *environment) {
+		env.retention = func(protos.OrchestrationStatus) (time.Duration, bool) { return time.Minute, true }
+		env.redeliveries.Store(time.Now().Add(time.Hour).UnixNano())
+		require.NoError(t, env.create("await", "plain"))
+		for _, id := range []string{"started", "purged"} {
+			require.NoError(t, env.startOnce("await", id))
+		}
+		for _, id := range []string{"plain", "started", "purged"} {
+			require.NoError(t, env.raise(id, "go", 1))
+		}
+		time.Sleep(30 * time.Minute)
+		env.restart()
+		assert.Equal(t, codes.NotFound, status.Code(env.raise("plain", "go", 1)), "no delivery has reached it")
+		_, err := env.engine().Purge(t.Context(), "purged", engine.PurgeOptions{})
+		require.NoError(t, err, "an operator need not wait")
+
+		time.Sleep(29 * time.Minute)
+		require.NoError(t, env.startOnce("await", "started"))
+		assert.Equal(t, "COMPLETED", env.status("started", 0))
+		time.Sleep(2 * time.Minute)
+		assert.Equal(t, codes.NotFound, status.Code(env.raise("started", "go", 1)))
+		assert.Empty(t, env.reminders())
 	})
 }

@@ -80,6 +80,12 @@ func (in *instance) admitPurge(r *request, expected expectation, force bool) err
 	if err := in.checkPurge(expected, force); err != nil {
 		return err
 	}
+	// Of the purges without force, only that of retention names an execution.
+	if expected.execution != "" && !force {
+		if err := in.checkExpired(); err != nil {
+			return err
+		}
+	}
 	unreported := d.index.Ended == nil || in.outbox.messages[reportKey(d.start)] != nil
 	// A parent that purges its child is being purged itself, and needs no notice.
 	byParent := expected.parent != ""

@@ -234,7 +234,7 @@ func (e *Engine) purgeExpired(ctx context.Context, id, execution string) error {
 // applyRetention gives an instance that has ended the expiry of the current policy, if there is one.
 func (in *instance) applyRetention() error {
 	e, d := in.engine, in.data
-	expires := e.expiryOf(d.index.Ended, d.index.deliveries.leastRetention(nil))
+	expires := e.expiryOf(d.index.Ended, in.leastRetention())
 	if expires.IsZero() {
 		return nil
 	}

@@ -59,6 +59,8 @@ type Status struct {
 	mu sync.Mutex
 	// failures has the last failure of each part. The whole is the part "".
 	failures map[string]failure
+	// resumed is when it last tried to subscribe, or the end of a later failure that is forgotten.
+	resumed time.Time
 }
 
 type failure struct {
@@ -69,6 +71,23 @@ type failure struct {
 
 func (f failure) endedBefore(t time.Time) bool { return !f.until.IsZero() && !f.until.After(t) }
 
+// Since returns since when events can arrive without an interruption, or the zero time if they cannot.
+func (s *Status) Since() time.Time {
+	now := time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	since := s.resumed
+	for _, f := range s.failures {
+		if !f.endedBefore(now) {
+			return time.Time{}
+		}
+		if f.until.After(since) {
+			since = f.until
+		}
+	}
+	return since
+}
+
 // Set records the error that keeps all events away, or with nil that they can arrive.
 func (s *Status) Set(err error) { s.set("", err, time.Time{}) }
 
@@ -77,7 +96,13 @@ func (s *Status) set(part string, err error, until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f, known := s.failures[part]
+	if part == "" {
+		s.resumed = now
+	}
 	if known && f.endedBefore(now.Add(-relapse)) {
+		if f.until.After(s.resumed) {
+			s.resumed = f.until
+		}
 		delete(s.failures, part)
 		known = false
 	}
@@ -124,6 +149,7 @@ type attemptKey struct{}
 func (s *Status) Begin(parent context.Context) (ctx context.Context, end context.CancelCauseFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.resumed = time.Time{}
 	for part := range s.failures {
 		if part != "" {
 			delete(s.failures, part)
