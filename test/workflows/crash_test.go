@@ -8,9 +8,7 @@ import (
 	"github.com/dapr/durabletask-go/api"
 	"github.com/dapr/durabletask-go/task"
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
-	"github.com/hyperdapr/dapr/pkg/internal/observability/symptom"
 	"github.com/hyperdapr/dapr/pkg/workflowapi"
 	"github.com/hyperdapr/dapr/test/rig"
 	"github.com/hyperdapr/dapr/test/tier"
@@ -44,10 +42,9 @@ func TestAnActivityThatCrashesItsWorkerIsNamedAndGoesOnAfterAFix(t *testing.T) {
 
 	const why = "the activity merge (instance r) was running each of the 3 times that its worker disconnected"
 	assert.Contains(t, fmt.Sprint(getJSON[workflowapi.Explanation](a, workflowapi.InstancePath("r", workflowapi.ExplainPart)).Waits), why)
-	found := getJSON[symptom.Report](a, symptom.Path).Symptoms
-	require.Len(t, found, 1)
-	assert.Equal(t, symptom.Subject{Kind: symptom.Crash, Name: "merge", Reason: "activity"}, found[0].Subject)
-	assert.Equal(t, "r", found[0].Instance)
+	type symptom struct{ Kind, Name, Reason, Instance string }
+	report := getJSON[struct{ Symptoms []symptom }](a, "/v1.0-alpha1/symptoms")
+	assert.Equal(t, []symptom{{"crash", "merge", "activity", "r"}}, report.Symptoms)
 
 	deploy(func(task.ActivityContext) (any, error) { return "merged", nil })
 	assert.Equal(t, "COMPLETED", a.result("r"))
