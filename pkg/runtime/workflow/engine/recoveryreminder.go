@@ -253,7 +253,7 @@ func (r *sidecarReminder) delete(old actorReminder) {
 func (r *sidecarReminder) distrustIfMoved() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.ownsActor(r.current.actor) {
+	if r.current.name != "" && !r.ownsActor(r.current.actor) {
 		r.confirmed = time.Time{}
 	}
 }
