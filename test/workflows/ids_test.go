@@ -54,7 +54,10 @@ func TestAnAcceptedIDWorksForTheWholeLifeOfItsInstance(t *testing.T) {
 	}
 	for name, store := range map[string]func(*testing.T) string{
 		"SQLite": func(*testing.T) string { return "" },
-		"Redis":  func(t *testing.T) string { return rig.ActorStore("redis", "redisHost", servers.Redis(t)) },
+		"Redis": func(t *testing.T) string {
+			t.Helper()
+			return rig.ActorStore("redis", "redisHost", servers.Redis(t))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

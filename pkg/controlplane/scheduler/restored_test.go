@@ -48,6 +48,7 @@ func (w *world) activeFor(each func(elapsed time.Duration)) time.Duration {
 
 func TestNewDataWakesEachAppUntilItHasRecovered(t *testing.T) {
 	withNewData(t, func(t *testing.T, w *world, created time.Time) {
+		t.Helper()
 		w.Recovered(t.Context(), "default", "shop", created.Add(-time.Hour))
 		require.True(t, w.state("shop").Active, "it has recovered from an earlier loss")
 		w.Recovered(t.Context(), "default", "shop", created)
@@ -61,6 +62,7 @@ func TestNewDataWakesEachAppUntilItHasRecovered(t *testing.T) {
 
 func TestAnAppThatNeverRecoversSleepsAgain(t *testing.T) {
 	withNewData(t, func(t *testing.T, w *world, _ time.Time) {
+		t.Helper()
 		took := w.activeFor(func(elapsed time.Duration) {
 			switch {
 			case elapsed == time.Hour:
@@ -74,6 +76,7 @@ func TestAnAppThatNeverRecoversSleepsAgain(t *testing.T) {
 		require.Zero(t, w.state("shop"))
 	})
 	withNewData(t, func(t *testing.T, w *world, _ time.Time) {
+		t.Helper()
 		require.Equal(t, 24*time.Hour, w.activeFor(func(time.Duration) {}), "no sidecar opens a stream")
 	})
 }
@@ -94,6 +97,7 @@ func TestEachKindOfRestoreWakesTheAppsAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withNewData(t, func(t *testing.T, w *world, created time.Time) {
+				t.Helper()
 				w.Recovered(t.Context(), "default", "shop", created)
 				restore(w)
 				require.NoError(t, w.MarkFresh(t.Context(), created.UTC().Format(time.RFC3339Nano)))
@@ -108,6 +112,7 @@ func TestEachKindOfRestoreWakesTheAppsAgain(t *testing.T) {
 
 func TestDataThatWasNeverLostWakesNoApp(t *testing.T) {
 	withNewData(t, func(t *testing.T, w *world, created time.Time) {
+		t.Helper()
 		require.NoError(t, w.MarkFresh(t.Context(), created.UTC().Format(time.RFC3339Nano)))
 		require.Zero(t, w.state("shop"))
 		w.restartAfter(0)
@@ -115,6 +120,7 @@ func TestDataThatWasNeverLostWakesNoApp(t *testing.T) {
 	})
 	earlierRelease := &memoryNotes{values: map[string]string{recovery.CreatedNote: recovery.Now()}}
 	settled(t, scheduler.Options{Notes: earlierRelease, WakeAfterRestore: wakeFor}, func(t *testing.T, w *world) {
+		t.Helper()
 		require.Zero(t, w.state("shop"))
 	})
 }

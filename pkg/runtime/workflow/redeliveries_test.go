@@ -24,9 +24,9 @@ func TestRedeliveriesAreAwaitedForAMinuteAfterEachOutage(t *testing.T) {
 		o.noteFailure()
 		assert.Equal(t, time.Minute, wait(true, started), "the store was away")
 
-		for _, minutes := range []time.Duration{1, 1, 2, 4, 8, 16, 32, 60, 60} {
+		for _, minutes := range []int{1, 1, 2, 4, 8, 16, 32, 60, 60} {
 			rest := wait(false)
-			assert.Equal(t, minutes*time.Minute, rest)
+			assert.Equal(t, time.Duration(minutes)*time.Minute, rest)
 			time.Sleep(rest)
 		}
 		assert.Zero(t, wait(true, started))

@@ -150,14 +150,12 @@ func (o *outbox) callWithRetries(ctx context.Context, key workKey, call func(ctx
 	}
 }
 
-// cancel gives up the message with a key and returns it, or nil if there is none.
-func (o *outbox) cancel(key workKey) *message {
-	m := o.messages[key]
-	if m != nil {
+// cancel gives up the message with a key, if there is one.
+func (o *outbox) cancel(key workKey) {
+	if m := o.messages[key]; m != nil {
 		m.cancel()
 		delete(o.messages, key)
 	}
-	return m
 }
 
 // forgetActivity stops waiting for an activity whose result is committed or obsolete.
