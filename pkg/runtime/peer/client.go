@@ -39,6 +39,8 @@ type ClientOptions struct {
 	DisableDirect bool
 	// LookupHost returns the IP addresses of a host name. Nil means the resolver of the system.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// Dial opens the connections of gRPC. Nil means TCP. Direct connections do not use it, so set DisableDirect too.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 const (
@@ -87,6 +89,9 @@ func NewClient(o ClientOptions) *Client {
 		)
 		if t.Secret != "" {
 			options = append(options, grpc.WithPerRPCCredentials(secret(t.Secret)))
+		}
+		if o.Dial != nil {
+			options = append(options, grpc.WithContextDialer(o.Dial))
 		}
 		shared, err := grpc.NewClient(t.Address, options...)
 		return &conn{ClientConn: shared, replicas: set, direct: direct.NewClientOf(set, t.Address, t.Secret, creds, o.MaxBodySize+wire.HeaderRoom)}, err

@@ -20,7 +20,7 @@ func (s *Sidecar) newActors(states *state.Block, rules *resiliency.Rules) *actor
 		AskOnlyWithStore: len(s.o.PlacementAddresses) == 0, // the user has not asked for the local placement
 		WaitApp:          s.ready.WaitAppAlive, SetReady: func(reason string) { s.ready.Set(health.TargetActors, reason) }, CheckAccess: s.invoke.CheckAccess,
 		DialPlacement: s.placementDialer(), WhyNoPlacement: s.o.whyNoPlacement(), Round: s.o.DisseminateTimeout,
-		Peers:     peer.ClientOptions{Credentials: s.identity.peers(), MaxBodySize: s.o.messageLimit(), DisableDirect: s.o.DisableDirect},
+		Peers:     peer.ClientOptions{Credentials: s.identity.peers(), MaxBodySize: s.o.messageLimit(), DisableDirect: s.o.DisableDirect, Dial: s.o.dialer()},
 		Scheduler: s.scheduler, Work: s.work, WhyNoScheduler: s.o.whyNoScheduler(), Store: states, Clock: s.test.Clock(), Hooks: testhooks.Of(s.test), Kept: s.kept,
 		MaxBodySize: s.o.messageLimit(), Grace: s.o.GracefulShutdown, Rules: rules, Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Symptoms: s.symptoms,
 	}

@@ -29,6 +29,7 @@ func (s *Sidecar) newApp() (*app.Channel, error) {
 	s.ready.Set(health.TargetApp, fmt.Sprintf("not listening on port %d yet", o.AppPort))
 	options := s.appOptions()
 	options.Work = s.work
+	options.Dial = o.appDialer()
 	if o.AppHealthCheck {
 		options.Health = &app.HealthOptions{
 			Path: o.AppHealthPath, Interval: o.AppHealthInterval, Timeout: o.AppHealthTimeout, Threshold: o.AppHealthThreshold,

@@ -29,6 +29,7 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 			err = errors.Join(err, l.close())
 		}
 	}()
+	listen := o.listenWith(inherited)
 	if o.UnixDomainSocket != "" {
 		if err := l.bindSockets(o); err != nil {
 			return l, err
@@ -39,7 +40,7 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 			hosts = []string{""}
 		}
 		for _, host := range hosts {
-			h, err := inherited.Listen("http", host, o.HTTPPort, "--dapr-http-port")
+			h, err := listen("http", host, o.HTTPPort, "--dapr-http-port")
 			if errors.Is(err, syscall.EADDRNOTAVAIL) && len(hosts) > 1 {
 				continue // such as ::1 on a machine without IPv6
 			}
@@ -47,7 +48,7 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 				return l, err
 			}
 			l.http = append(l.http, h)
-			if h, err = inherited.Listen("grpc", host, o.GRPCPort, "--dapr-grpc-port"); err != nil {
+			if h, err = listen("grpc", host, o.GRPCPort, "--dapr-grpc-port"); err != nil {
 				return l, err
 			}
 			l.grpc = append(l.grpc, h)
@@ -56,20 +57,20 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 	if len(l.http) == 0 {
 		return l, fmt.Errorf("--dapr-listen-addresses %q: this machine has none of these addresses", o.ListenAddresses)
 	}
-	if l.internal, err = inherited.Listen("internal", o.InternalAddress, o.InternalPort, "--dapr-internal-grpc-port"); err != nil {
+	if l.internal, err = listen("internal", o.InternalAddress, o.InternalPort, "--dapr-internal-grpc-port"); err != nil {
 		return l, err
 	}
 	if o.PublicPort != 0 {
-		if l.public, err = inherited.Listen("public", o.PublicAddress, o.PublicPort, "--dapr-public-port"); err != nil {
+		if l.public, err = listen("public", o.PublicAddress, o.PublicPort, "--dapr-public-port"); err != nil {
 			return l, err
 		}
 	}
 	if o.EnableMetrics {
-		l.metrics, err = inherited.Listen("metrics", o.MetricsAddress, o.MetricsPort, "--metrics-port")
+		l.metrics, err = listen("metrics", o.MetricsAddress, o.MetricsPort, "--metrics-port")
 		if errors.Is(err, freeport.ErrInUse) && !o.metricsPortGiven {
 			// The user did not choose the port, so a second sidecar on this
 			// machine takes a free one.
-			l.metrics, err = inherited.Listen("metrics", o.MetricsAddress, 0, "--metrics-port")
+			l.metrics, err = listen("metrics", o.MetricsAddress, 0, "--metrics-port")
 		}
 		if err != nil {
 			return l, err
@@ -81,7 +82,7 @@ func bind(o *Options, inherited *freeport.Inherited) (l *listeners, err error) {
 		}
 	}
 	if o.EnableProfiling {
-		if l.profile, err = inherited.Listen("profile", "127.0.0.1", o.ProfilePort, "--profile-port"); err != nil {
+		if l.profile, err = listen("profile", "127.0.0.1", o.ProfilePort, "--profile-port"); err != nil {
 			return l, err
 		}
 	}

@@ -132,6 +132,9 @@ type Options struct {
 	// both, by environment variables.
 	LocalService, LocalStarter string
 
+	// Network has no flag. It is nil except in a simulation.
+	Network Network
+
 	LogLevel  slog.Level
 	LogAsJSON bool
 	LogFile   string // empty for the standard output

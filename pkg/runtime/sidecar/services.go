@@ -41,7 +41,7 @@ func (s *Sidecar) dialService(service, address string) (*grpc.ClientConn, error)
 		credentials = s.identity.provider.ClientCredentials(security.Exactly(s.controlPlane(service)))
 	}
 	// Each attempt resolves the name. gRPC's own resolver would keep the address of a deleted pod for 30 s.
-	return grpc.NewClient("passthrough:///"+address,
+	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(deadpeer.Credentials(credentials)),
 		grpc.WithStaticStreamWindowSize(schedulerapi.StreamWindow), grpc.WithStaticConnWindowSize(schedulerapi.ConnWindow),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: deadpeer.ClientPingAfter, Timeout: deadpeer.PingTimeout}),
@@ -49,7 +49,11 @@ func (s *Sidecar) dialService(service, address string) (*grpc.ClientConn, error)
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 2 * time.Second},
 			MinConnectTimeout: serviceTimeout,
 		}),
-	)
+	}
+	if dial := s.o.dialer(); dial != nil {
+		options = append(options, grpc.WithContextDialer(dial))
+	}
+	return grpc.NewClient("passthrough:///"+address, options...)
 }
 
 // dialLocal returns a connection to a part of the local service, such as localservice.Scheduler.

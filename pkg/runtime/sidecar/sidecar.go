@@ -210,7 +210,7 @@ func (s *Sidecar) build(more []block.Block) (err error) {
 // register adds the sidecar to the registry of this machine. If that fails, the
 // sidecar works, but other apps on this machine cannot find it.
 func (s *Sidecar) register() {
-	if s.o.Mode != ModeStandalone {
+	if s.o.Mode != ModeStandalone || s.o.Network != nil {
 		return
 	}
 	folder := s.registry()
@@ -241,7 +241,7 @@ func (s *Sidecar) register() {
 // registry returns the folder in which the sidecars of this user register, or "".
 func (s *Sidecar) registry() string {
 	dir := instances.RuntimeDir(s.lookupEnv)
-	if dir == "" {
+	if dir == "" || s.o.Network != nil {
 		return ""
 	}
 	return instances.Folder(dir)
