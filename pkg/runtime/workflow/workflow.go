@@ -11,7 +11,6 @@ import (
 	"context"
 	"log/slog"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 	"k8s.io/utils/clock"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
@@ -112,7 +112,7 @@ type Block struct {
 	// leaving is set when the workers get no more activities.
 	leaving atomic.Bool
 
-	hosting               sync.Mutex // orders the changes of the hosted types, and guards what they depend on
+	hosting               longlock.Mutex // orders the changes of the hosted types, and guards what they depend on
 	hasWorker, cannotSign bool
 	builtin               builtinRole
 	standIn               standIn

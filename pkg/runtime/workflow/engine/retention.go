@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -52,7 +53,7 @@ type expiryState struct {
 	// due is the time of one of them, which existed at the time seen.
 	due, seen time.Time
 	// purging keeps the purges of one firing from overlapping with those of the next.
-	purging sync.Mutex
+	purging longlock.Mutex
 }
 
 func (x *expiryState) known() time.Time {

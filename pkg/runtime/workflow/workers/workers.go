@@ -28,6 +28,7 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/lru"
 
+	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
 	"github.com/hyperdapr/dapr/pkg/semaphores"
@@ -84,7 +85,7 @@ type Pool struct {
 	changes     atomic.Uint64
 	warnings    *rate.Limiter
 
-	announcing sync.Mutex
+	announcing longlock.Mutex
 	announced  bool
 
 	closed chan struct{}
