@@ -8,14 +8,11 @@ import (
 	"sync"
 	"time"
 
-	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"google.golang.org/grpc"
 
 	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler"
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/boltstore"
-	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
-	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/delayedevent"
 	"github.com/hyperdapr/dapr/pkg/localservice"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
@@ -36,12 +33,7 @@ func (l *local) openScheduler(ctx context.Context, server *grpc.Server) (stop fu
 		store.SkipSync()
 	}
 	s := scheduler.New(&markingStore{Store: store, folder: folder}, scheduler.Options{Clock: l.test.Clock(), Log: log, Notes: store})
-	schedulerv1.RegisterSchedulerServer(server, s)
-	schedulerapi.RegisterAdmin(server, s.Admin())
-	schedulerapi.RegisterPermits(server, s.Hold)
-	recovery.Register(server, store, nil, s)
-	schedulerext.RegisterReports(server, s.Demand())
-	schedulerext.RegisterDemand(server, s.Demand())
+	s.Register(server, store)
 
 	ctx, cancel := context.WithCancel(ctx)
 	loading, failed := context.WithCancelCause(ctx)

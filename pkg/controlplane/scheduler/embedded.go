@@ -1,0 +1,31 @@
+package scheduler
+
+import (
+	"context"
+	"time"
+
+	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
+	"google.golang.org/grpc"
+
+	"github.com/hyperdapr/dapr/pkg/internal/jobs/recovery"
+	"github.com/hyperdapr/dapr/pkg/internal/protocol/schedulerext"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
+)
+
+// Register adds the services of a single replica to a gRPC server of the caller. They include those for
+// administrators, so only trusted callers may reach that server.
+func (s *Scheduler) Register(server grpc.ServiceRegistrar, notes recovery.Notes) {
+	schedulerv1.RegisterSchedulerServer(server, s)
+	schedulerapi.RegisterAdmin(server, s.Admin())
+	schedulerapi.RegisterPermits(server, s.Hold)
+	recovery.Register(server, notes, nil, s)
+	schedulerext.RegisterReports(server, s.Demand())
+	schedulerext.RegisterDemand(server, s.Demand())
+}
+
+// Active answers an autoscaler in the same process: it reports whether an app needs a replica now or within
+// wakeBefore. After an error, the autoscaler should leave the app as it is.
+func (s *Scheduler) Active(ctx context.Context, namespace, appID string, wakeBefore time.Duration) (bool, error) {
+	state, err := s.Demand().Get(ctx, schedulerext.DemandQuery{Namespace: namespace, AppID: appID, WakeBefore: wakeBefore})
+	return state.Active, err
+}
