@@ -1,0 +1,228 @@
+package simulation
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
+)
+
+// keeper is a part of the system that stores what was acknowledged.
+type keeper int
+
+const (
+	nobody keeper = iota
+	theStore
+	theScheduler
+	theBroker
+)
+
+// fault is a row of the table in docs/simulation.md. Any fault may delay work, make a request fail with an unknown outcome,
+// and repeat what is promised at least once. Only the fields here excuse more.
+type fault struct {
+	name string
+	// inject returns when the fault has ended.
+	inject func(*outage)
+	// forgets loses what it has stored since its backup, and may again deliver or fire what it has finished since then.
+	forgets keeper
+	// strandsAlarms says that the scheduler may keep reminders for finished work until they are due.
+	strandsAlarms bool
+}
+
+var faults = []fault{
+	{name: "a pod is killed", inject: killPod},
+	{name: "a node is lost", inject: loseNode},
+	{name: "placement is killed", inject: func(o *outage) { o.until(o.world.placement.kill()) }},
+	{name: "the scheduler is killed", inject: func(o *outage) { o.until(o.world.scheduler.kill()) }},
+	{name: "a process is paused", inject: func(o *outage) { o.until(o.process().pause()) }},
+	{name: "a process is isolated", inject: func(o *outage) { o.until(o.world.net.cut(o.process(), nil)) }},
+	{name: "a link is cut", inject: cutLink},
+	{name: "an app is rolled out", inject: func(o *outage) { o.app().rollOut(o.between(0, 3*time.Second)) }},
+	{name: "an app has no replicas", inject: func(o *outage) { o.until(o.app().hold(o.wayToStop())) }},
+	{name: "no app has replicas for hours", inject: stopForHours},
+	{name: "the store refuses writes", inject: func(o *outage) { o.raise(&o.world.storeServer.refusesWrites) }},
+	{name: "the store is down", inject: func(o *outage) { o.raise(&o.world.storeServer.down) }},
+	{name: "the store hangs", inject: func(o *outage) { o.until(o.world.storeServer.pause()) }},
+	{name: "the store lags", inject: func(o *outage) { o.raise(&o.world.storeServer.lags) }},
+	{name: "the store's responses are lost", inject: func(o *outage) { o.raise(&o.world.storeServer.losesAnswers) }},
+	{name: "the store is restored", inject: restoreStore, forgets: theStore, strandsAlarms: true},
+	{name: "the broker is down", inject: func(o *outage) { o.raise(&o.world.brokerServer.down) }},
+	{name: "the broker hangs", inject: func(o *outage) { o.until(o.world.brokerServer.pause()) }},
+	{name: "the broker lags", inject: func(o *outage) { o.raise(&o.world.brokerServer.lags) }},
+	{name: "the broker is restored", inject: func(o *outage) { o.until(o.world.broker.backup()) }, forgets: theBroker},
+	{name: "the scheduler loses its data", inject: wipeScheduler, forgets: theScheduler},
+	{name: "the scheduler is restored", inject: restoreScheduler, forgets: theScheduler, strandsAlarms: true},
+}
+
+// outage is one occurrence of a fault.
+type outage struct {
+	fault
+	*dice
+	world *world
+	// writer is the pod whose write has set the outage off, or nil.
+	writer *pod
+	// backup is the time of the state to which a keeper returns. The world's lock guards these three.
+	backup, began, ended time.Time
+}
+
+// run waits for the outage's time, and returns when it has ended.
+func (o *outage) run() {
+	w := o.world
+	time.Sleep(o.between(time.Second, busyTime+10*time.Second))
+	if o.chance(50) { // the moment between a write and its response is short, but many faults hide there
+		select {
+		case from := <-w.storeServer.writers:
+			if i := slices.IndexFunc(w.pods(), func(p *pod) bool { return p.host == from }); i >= 0 {
+				o.writer = w.pods()[i]
+			}
+		case <-time.After(10 * time.Second):
+		}
+	}
+	w.note("FAULT", "begins: %s", o.name)
+	o.set(&o.backup, time.Now())
+	o.set(&o.began, time.Now())
+	o.inject(o)
+	o.set(&o.ended, time.Now())
+	w.note("FAULT", "ends: %s", o.name)
+}
+
+func (o *outage) set(field *time.Time, t time.Time) {
+	o.world.mu.Lock()
+	defer o.world.mu.Unlock()
+	*field = t
+}
+
+// until waits for the end of the outage, and then calls end.
+func (o *outage) until(end func()) {
+	time.Sleep(o.between(100*time.Millisecond, pick(o.dice, 3*time.Second, 15*time.Second, 45*time.Second)))
+	end()
+}
+
+func (o *outage) raise(counter *atomic.Int32) {
+	counter.Add(1)
+	o.until(func() { counter.Add(-1) })
+}
+
+// pod returns nil if all apps sleep.
+func (o *outage) pod() *pod {
+	if pods := o.world.pods(); o.writer == nil && len(pods) > 0 {
+		return pick(o.dice, pods...)
+	}
+	return o.writer
+}
+
+func (o *outage) app() *app {
+	if p := o.pod(); p != nil {
+		return p.app
+	}
+	return pick(o.dice, o.world.apps...)
+}
+
+// process returns a pod, placement or the scheduler.
+func (o *outage) process() *host {
+	chosen := pick(o.dice, o.world.placement, o.world.scheduler).current()
+	if p := o.pod(); p != nil && o.chance(65) {
+		chosen = p.host
+	}
+	o.world.note("FAULT", "hits %s", chosen.name)
+	return chosen
+}
+
+func (o *outage) wayToStop() func(*pod) { return pick(o.dice, (*pod).kill, (*pod).terminate) }
+
+func killPod(o *outage) {
+	if p := o.pod(); p != nil {
+		p.kill()
+		time.Sleep(o.between(0, 5*time.Second))
+		p.app.replace(p)
+	}
+}
+
+// loseNode kills a pod, and nobody learns of it.
+func loseNode(o *outage) {
+	if p := o.pod(); p != nil {
+		o.world.net.cut(p.host, nil)
+		p.kill()
+		o.until(func() { p.app.replace(p) })
+	}
+}
+
+func cutLink(o *outage) {
+	w, p := o.world, o.pod()
+	if p == nil {
+		return
+	}
+	others := []*host{w.placement.current(), w.scheduler.current(), w.storeServer.host, w.brokerServer.host}
+	for _, other := range w.pods() {
+		if other != p && other.app.namespace == p.app.namespace {
+			others = append(others, other.host)
+		}
+	}
+	other := pick(o.dice, others...)
+	w.note("FAULT", "hits %s and %s", p.name, other.name)
+	o.until(w.net.cut(p.host, other))
+}
+
+// stopForHours stops all apps, because hours of one sidecar's heartbeats would cost seconds of CPU time.
+func stopForHours(o *outage) {
+	stop := o.wayToStop()
+	for _, a := range o.world.apps {
+		defer a.hold(stop)()
+	}
+	time.Sleep(o.between(20*time.Minute, 3*time.Hour))
+}
+
+// restoreStore returns the store to a backup, either while the apps run or while they are stopped.
+func restoreStore(o *outage) {
+	w := o.world
+	restore := w.store.Backup()
+	o.until(func() {
+		if o.chance(50) {
+			stop := o.wayToStop()
+			for _, a := range w.apps {
+				defer a.hold(stop)()
+			}
+			time.Sleep(10 * time.Second)
+		}
+		restore()
+	})
+}
+
+func wipeScheduler(o *outage) {
+	restart := o.world.scheduler.kill()
+	o.set(&o.backup, o.world.began)
+	o.until(func() {
+		o.world.schedulerData.Store(storetest.NewMemory())
+		restart()
+	})
+}
+
+func restoreScheduler(o *outage) {
+	w := o.world
+	backup := w.schedulerData.Load().Clone()
+	o.until(func() {
+		restart := w.scheduler.kill()
+		time.Sleep(o.between(0, 5*time.Second))
+		w.schedulerData.Store(backup)
+		restart()
+	})
+}
+
+// anyOutage reports whether an outage that has begun matches. One that still lasts counts as ending now.
+func (w *world) anyOutage(matches func(o outage) bool) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.outages, func(o *outage) bool {
+		seen := *o
+		if seen.ended.IsZero() {
+			seen.ended = time.Now()
+		}
+		return !seen.began.IsZero() && matches(seen)
+	})
+}
+
+// mayHaveForgotten reports whether a keeper may have lost what it stored between two times.
+func (w *world) mayHaveForgotten(k keeper, from, to time.Time) bool {
+	return w.anyOutage(func(o outage) bool { return o.forgets == k && !o.backup.After(to) && !o.ended.Before(from) })
+}

@@ -1,0 +1,253 @@
+package simulation
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dapr/durabletask-go/api/protos"
+
+	"github.com/hyperdapr/dapr/pkg/workflowapi"
+)
+
+// The rules of the five invariants. The stories check those that concern their own requests.
+var (
+	// 1. What was acknowledged was handled, or is a dead letter. What was refused has had no effect.
+	notHandled     = rule{1, "an acknowledged job, reminder or event was not handled"}
+	notStarted     = rule{1, "an acknowledged workflow has not started"}
+	notTerminated  = rule{1, "a termination has not reached an instance"}
+	notPublished   = rule{1, "a lifecycle event is missing"}
+	refusedButDone = rule{1, "a refused request has taken effect"}
+	requestsFail   = rule{1, "requests still fail after the faults"}
+	sidecarFailed  = rule{1, "a sidecar has ended by itself"}
+
+	// 2. What is promised once has happened once. Timers fire in order, and never early.
+	startedTwice   = rule{2, "an instance has started twice"}
+	recordedTwice  = rule{2, "a history has a result or an event twice"}
+	publishedTwice = rule{2, "a lifecycle event has two IDs"}
+	firedEarly     = rule{2, "a timer, job, reminder or delayed event has fired early"}
+	firedUnordered = rule{2, "timers have not fired in the order of their due times"}
+
+	// 3. Every workflow ends with the result of the model, within a bound.
+	notEnded    = rule{3, "a workflow has not ended"}
+	wrongResult = rule{3, "a workflow has ended with a wrong result"}
+
+	// 4. Nothing is kept for finished work, and lists agree with the rows.
+	jobsLeft      = rule{4, "the scheduler keeps a job for finished work"}
+	jobsPileUp    = rule{4, "the scheduler has more than a few jobs for one instance"}
+	rowsLeft      = rule{4, "the store keeps rows that should be gone"}
+	neverSleeps   = rule{4, "an app has demand without end"}
+	goroutineLeft = rule{4, "a goroutine has outlived its process"}
+	listMisses    = rule{4, "a paged list misses or repeats an instance"}
+	listDisagrees = rule{4, "a list disagrees with the rows"}
+
+	// 5. No app or namespace is stopped by another one's load.
+	crowdedOut = rule{5, "a namespace within its share was refused"}
+	heldUp     = rule{5, "an app's work was held up without a fault"}
+)
+
+// maxJobsOfInstance allows an instance one reminder for its timers, one for its recovery, and one that is being replaced.
+const maxJobsOfInstance = 3
+
+// checkHistory runs after each commit of an instance.
+func checkHistory(h *history, in *instance) {
+	open := map[int32]time.Time{} // the due times of the timers
+	seen := map[any]bool{}
+	for _, e := range in.events("history") {
+		if key := onceOnly(e); key != nil {
+			if seen[key] {
+				h.violate(recordedTwice, "%s: %v", in, e)
+			}
+			seen[key] = true
+		}
+		if created := e.GetTimerCreated(); created != nil {
+			open[e.GetEventId()] = created.GetFireAt().AsTime()
+		}
+		if e.GetTimerFired() == nil {
+			continue
+		}
+		id := e.GetTimerFired().GetTimerId()
+		due := open[id]
+		delete(open, id)
+		if due.After(time.Now()) {
+			h.violate(firedEarly, "%s: timer %d is due at %s", in, id, h.clock(due))
+		}
+		for other, otherDue := range open {
+			if otherDue.Before(due) {
+				h.violate(firedUnordered, "%s: timer %d of %s has fired before timer %d of %s", in, id, h.clock(due), other, h.clock(otherDue))
+			}
+		}
+	}
+}
+
+// onceOnly returns the step that an event ends, or the payload of a raised event. It is nil for other events.
+func onceOnly(e *protos.HistoryEvent) any {
+	switch {
+	case e.GetTimerFired() != nil:
+		return e.GetTimerFired().GetTimerId()
+	case e.GetTaskCompleted() != nil:
+		return e.GetTaskCompleted().GetTaskScheduledId()
+	case e.GetTaskFailed() != nil:
+		return e.GetTaskFailed().GetTaskScheduledId()
+	case e.GetChildWorkflowInstanceCompleted() != nil:
+		return e.GetChildWorkflowInstanceCompleted().GetTaskScheduledId()
+	case e.GetChildWorkflowInstanceFailed() != nil:
+		return e.GetChildWorkflowInstanceFailed().GetTaskScheduledId()
+	case e.GetEventRaised() != nil:
+		return e.GetEventRaised().GetInput().GetValue()
+	}
+	return nil
+}
+
+// checkRefusal runs after each request. A namespace is sure of half of its own quota, and of a small part of the total.
+func (s *story) checkRefusal(o outcome, size int) {
+	w := s.world
+	if o.status != http.StatusTooManyRequests {
+		return
+	}
+	w.mu.Lock()
+	used := w.largest[s.app.namespace]
+	w.mu.Unlock()
+	if share := w.settings.namespaceQuota/2 + w.settings.totalQuota/20; !w.settings.hasQuota() || used+int64(size) < share {
+		w.violate(crowdedOut, "%s has used at most %d bytes: %s", s.app.namespace, used, o.body)
+	}
+}
+
+// outstanding returns the work that has yet to be done, with or without what takes hours.
+func (w *world) outstanding(withHours bool) (all []violation) {
+	add := func(r rule, appName, detail string) {
+		if w.loaded != nil && appName != w.loaded.name() && len(w.outages) == 0 {
+			r = heldUp
+		}
+		all = append(all, violation{r, detail})
+	}
+	w.mu.Lock()
+	expectations := slices.Clone(w.expectations)
+	w.mu.Unlock()
+	for _, e := range expectations {
+		if missing := e.unmet(); missing != "" {
+			add(e.rule, e.app.name(), missing)
+		}
+	}
+	published := w.lifecycleEvents()
+	for _, in := range w.ledger.all() {
+		if in.end == nil && (withHours || !w.treeOf(in).program.takesHours()) {
+			add(notEnded, in.app, in.String())
+		}
+		if missing := w.missingLifecycleEvent(in, published); missing != "" {
+			add(notPublished, in.app, missing)
+		}
+	}
+	return all
+}
+
+// lifecycleEvents returns the IDs of the published events, by instance and status.
+func (w *world) lifecycleEvents() map[string][]string {
+	ids := map[string][]string{}
+	for _, a := range w.apps {
+		for _, m := range w.broker.messages(a.topic(lifecycleTopic)) {
+			var event struct{ ID, Subject, Type string }
+			_ = json.Unmarshal(m.Data, &event)
+			key := event.Subject + " " + strings.TrimPrefix(event.Type, "com.dapr.workflow.")
+			if !slices.Contains(ids[key], event.ID) {
+				ids[key] = append(ids[key], event.ID)
+			}
+		}
+	}
+	return ids
+}
+
+func (w *world) missingLifecycleEvent(in *instance, published map[string][]string) string {
+	if !w.settings.has(lifecycle) || in.end == nil {
+		return ""
+	}
+	for _, key := range []string{in.id + " started", in.id + " " + strings.ToLower(in.status())} {
+		if len(published[key]) > in.starts && !w.mayHaveForgotten(theStore, w.began, time.Now()) {
+			w.violate(publishedTwice, "%s: %s", key, published[key])
+		}
+		// The scheduler keeps the events that the broker has not taken.
+		if len(published[key]) == 0 && !w.mayHaveForgotten(theScheduler, in.started, time.Now()) {
+			return key
+		}
+	}
+	return ""
+}
+
+// checkResults compares the instances that have ended with the model.
+func (w *world) checkResults() {
+	for _, in := range w.ledger.all() {
+		t := w.treeOf(in)
+		// A purge ends the guarantee, and then a keeper that has forgotten its progress starts the instance again.
+		forgot := w.mayHaveForgotten(theScheduler, w.began, time.Now()) || w.mayHaveForgotten(theBroker, w.began, time.Now())
+		if mayRepeat := forgot && !in.deleted.IsZero(); in.starts > 1 && !mayRepeat {
+			w.violate(startedTwice, "%s", in)
+		}
+		if in.end == nil || t.terminated && in.status() == "TERMINATED" {
+			continue
+		}
+		p := t.program
+		if in.id != in.root() { // its parent's result depends on it, and shows a wrong input
+			p = program{}
+			_ = json.Unmarshal([]byte(in.input), &p)
+		}
+		if got, want := in.end.GetResult().GetValue(), toJSON(p.result()); got != want {
+			w.violate(wrongResult, "%s is %s with %s %v, not with %s", in, in.status(), got, in.end.GetFailureDetails(), want)
+		}
+	}
+}
+
+// checkJobCounts may run at any time after the faults.
+func (w *world) checkJobCounts() {
+	names := map[string][]string{}
+	for _, job := range w.jobs() {
+		id := job.Key.ActorID
+		names[id] = append(names[id], job.Key.Name)
+	}
+	for _, in := range w.ledger.all() {
+		if len(names[in.id]) > maxJobsOfInstance {
+			w.violate(jobsPileUp, "%s has %d: %.300s", in, len(names[in.id]), strings.Join(names[in.id], " "))
+		}
+	}
+}
+
+// checkLeftovers runs when all work has long been finished.
+func (w *world) checkLeftovers() {
+	stranded := w.anyOutage(func(o outage) bool { return o.strandsAlarms })
+	for _, job := range w.jobs() {
+		if excused := stranded && job.Next.After(time.Now()); !excused && !w.distantJobs[job.Key.Name] {
+			w.violate(jobsLeft, "%s, due at %s", job.Key, job.Next)
+		}
+	}
+	for _, in := range w.ledger.all() {
+		mayStay := in.exists() && !w.settings.has(retention)
+		if len(in.rows) > 0 && !mayStay || len(in.events("inbox")) > 0 {
+			w.violate(rowsLeft, "%s has %s", in, slices.Sorted(maps.Keys(in.rows)))
+		}
+	}
+}
+
+// checkList compares the list of an app with the rows, when nothing changes any more.
+func (w *world) checkList(a *app) {
+	instances := w.ledger.find(func(in *instance) bool { return in.app == a.name() })
+	if len(instances) == 0 {
+		return
+	}
+	stored := map[string]string{}
+	for _, in := range instances {
+		if in.exists() {
+			stored[in.id] = in.status()
+		}
+	}
+	s := &story{dice: w.noise, world: w, app: a, id: "check"}
+	all, total, complete := s.readList(workflowapi.Query{Limit: 10}, 0)
+	listed := map[string]string{}
+	for _, in := range all {
+		listed[in.ID] = in.Status
+	}
+	if !complete || !maps.Equal(listed, stored) || total != len(stored) || len(all) != len(stored) {
+		w.violate(listDisagrees, "%s lists %v with the total %d, and the rows have %v", a.name(), listed, total, stored)
+	}
+}

@@ -1,0 +1,91 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+)
+
+var (
+	errDown       = errors.New("the server is down")
+	errReadOnly   = errors.New("the server refuses writes")
+	errAnswerLost = errors.New("the connection was reset")
+)
+
+// server is the machine of the state store or the broker. The counters are those of the faults that are in effect.
+type server struct {
+	*host
+	dice    *dice
+	latency time.Duration
+
+	down, refusesWrites, losesAnswers, lags atomic.Int32
+	// writers gets the sender of a write before that has its answer, if somebody waits for it.
+	writers chan *host
+}
+
+// call runs an operation for a client, with the faults of the server and of the network between them.
+func (s *server) call(ctx context.Context, from *host, writes bool, operation func() error) error {
+	if err := s.travel(ctx, from); err != nil {
+		return err
+	}
+	execute := func() error {
+		switch {
+		case s.down.Load() > 0:
+			return errDown
+		case writes && s.refusesWrites.Load() > 0:
+			return errReadOnly
+		}
+		return operation()
+	}
+	if err := s.awaitTurn(ctx); err != nil {
+		if writes { // the request stays in the buffer of a server that hangs
+			go func() {
+				s.whilePaused()
+				_ = execute()
+			}()
+		}
+		return err
+	}
+	result := execute()
+	if writes && result == nil {
+		select {
+		case s.writers <- from:
+		default:
+		}
+		if s.losesAnswers.Load() > 0 && s.dice.chance(50) {
+			result = errAnswerLost
+		}
+	}
+	if err := s.travel(ctx, from); err != nil {
+		return err
+	}
+	return result
+}
+
+// travel takes the time of a request or a response.
+func (s *server) travel(ctx context.Context, from *host) error {
+	longest := s.latency
+	if s.lags.Load() > 0 {
+		longest = 2 * time.Second
+	}
+	time.Sleep(s.dice.between(100*time.Microsecond, longest))
+	return from.reach(ctx, s.host)
+}
+
+// awaitTurn waits while the server hangs.
+func (s *server) awaitTurn(ctx context.Context) error {
+	for {
+		s.net.mu.Lock()
+		hangs, changed := s.isPaused(), s.net.changed
+		s.net.mu.Unlock()
+		if !hangs {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,176 @@
+package simulation
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// feature is a part of the workload. A history has only a few, so that each gets a large share of it ("swarm testing").
+type feature string
+
+const (
+	timers         feature = "timers"
+	longTimers     feature = "timers of an hour"
+	fanOuts        feature = "fan-outs"
+	activities     feature = "activities"
+	retries        feature = "retries"
+	timeouts       feature = "timeouts"
+	raisedEvents   feature = "raised events"
+	children       feature = "children"
+	unawaited      feature = "unawaited children"
+	continueAsNew  feature = "continue-as-new"
+	otherApps      feature = "other apps"
+	limits         feature = "concurrency limits"
+	startTimes     feature = "start times"
+	termination    feature = "termination"
+	suspension     feature = "suspension"
+	purges         feature = "purges"
+	retention      feature = "retention"
+	lifecycle      feature = "lifecycle events"
+	lists          feature = "paged lists"
+	jobs           feature = "jobs"
+	reminders      feature = "reminders"
+	scheduledFlows feature = "scheduled workflows"
+	events         feature = "events"
+	delayedEvents  feature = "delayed events"
+	targets        feature = "subscription targets"
+)
+
+var allFeatures = []feature{
+	timers, longTimers, fanOuts, activities, retries, timeouts, raisedEvents, children, unawaited, continueAsNew, otherApps, limits, startTimes,
+	termination, suspension, purges, retention, lifecycle, lists, jobs, reminders, scheduledFlows, events, delayedEvents, targets,
+}
+
+// activityTimeout applies with the feature timeouts.
+const activityTimeout = 10 * time.Second
+
+// settings are what a seed chooses for a whole history.
+type settings struct {
+	features map[feature]bool
+	indexed  bool
+	// latency is the longest time that a request to the store or the broker travels without a fault.
+	latency time.Duration
+	// workflow is that section of the Configuration.
+	workflow map[string]any
+	// The quotas of the scheduler are in bytes, or 0.
+	namespaceQuota, totalQuota int64
+}
+
+func drawSettings(d *dice) settings {
+	s := settings{
+		features: map[feature]bool{}, workflow: map[string]any{},
+		indexed: d.chance(65), latency: pick(d, time.Millisecond, 10*time.Millisecond, 100*time.Millisecond),
+	}
+	share := pick(d, 20, 35, 50)
+	for _, f := range allFeatures {
+		s.features[f] = d.chance(share)
+	}
+	if s.has(limits) {
+		s.workflow[pick(d, "maxConcurrentActivityInvocations", "globalMaxConcurrentActivityInvocations")] = d.number(1, 2)
+		s.workflow[pick(d, "maxConcurrentWorkflowInvocations", "globalMaxConcurrentWorkflowInvocations")] = d.number(1, 2)
+		s.workflow["activityDispatchMode"] = pick(d, "pull", "pull", "hashed")
+	}
+	if s.has(timeouts) {
+		s.workflow["activityTimeout"] = activityTimeout.String()
+	}
+	if s.has(retention) {
+		s.workflow["stateRetentionPolicy"] = map[string]string{"anyTerminal": pick(d, "1s", "20s", "5m")}
+	}
+	switch d.number(1, 10) {
+	case 1:
+		s.namespaceQuota = pick[int64](d, 4<<10, 8<<10)
+	case 2:
+		s.totalQuota = pick[int64](d, 24<<10, 48<<10)
+	}
+	return s
+}
+
+func (s settings) has(f feature) bool { return s.features[f] }
+
+func (s settings) hasQuota() bool { return s.namespaceQuota+s.totalQuota > 0 }
+
+func (s settings) String() string {
+	chosen := slices.DeleteFunc(slices.Clone(allFeatures), func(f feature) bool { return !s.has(f) })
+	return fmt.Sprintf("%q, index %t, latency %s, workflow %v, quota of a namespace %d, of all %d", chosen, s.indexed, s.latency, s.workflow, s.namespaceQuota, s.totalQuota)
+}
+
+// routes returns the route of each kind of topic to which an app subscribes.
+func (s settings) routes() map[string]string {
+	routes := map[string]string{}
+	if s.has(events) || s.has(delayedEvents) {
+		routes[appTopic] = `{default: /event}`
+	}
+	if s.has(targets) {
+		routes[startTopic] = `{rules: [{startWorkflow: {name: run, id: event.data.id, input: event.data.input}}]}`
+	}
+	if s.has(targets) && s.has(raisedEvents) {
+		routes[raiseTopic] = `{rules: [{raiseEvent: {name: signal, id: event.data.id, input: event.data.input}}]}`
+	}
+	if s.has(targets) && s.has(reminders) {
+		routes[actorTopic] = `{rules: [{invokeActor: {type: Actor-APP, method: handle, id: event.data.id}}]}`
+	}
+	return routes
+}
+
+// The kinds of an app's topics.
+const (
+	appTopic       = "app"
+	startTopic     = "start"
+	raiseTopic     = "raise"
+	actorTopic     = "actor"
+	deadTopic      = "dead"
+	lifecycleTopic = "lifecycle"
+)
+
+// writeResources writes the Configuration and the resources of an app into its directory, and declares its queues.
+func (a *app) writeResources() error {
+	s := a.world.settings
+	workflow := maps.Clone(s.workflow)
+	if s.has(lifecycle) {
+		workflow["lifecycleEvents"] = map[string]string{"pubsubname": "broker", "topic": a.topic(lifecycleTopic)}
+	}
+	// A watcher of files would keep virtual time from advancing.
+	configuration := document("v1alpha1", "Configuration", "settings",
+		`{features: [{name: HotReload, enabled: false}], metrics: {enabled: false}, nameResolution: {component: none}, workflow: %s}`, toJSON(workflow))
+
+	storeType := "state.model"
+	if s.indexed {
+		storeType = "state.indexed-model"
+	}
+	const component = `{type: %s, version: v1, metadata: [{name: backends, value: "{podName}"}, {name: %s, value: %q}]}`
+	resources := document("v1alpha1", "Component", "store", component, storeType, "actorStateStore", "true") +
+		document("v1alpha1", "Component", "broker", component, "pubsub.model", "consumerID", a.name())
+	for kind, route := range s.routes() {
+		route = strings.ReplaceAll(route, "APP", a.id)
+		resources += document("v2alpha1", "Subscription", kind, `{pubsubname: broker, topic: %s, deadLetterTopic: %s, routes: %s}`, a.topic(kind), a.topic(deadTopic), route) +
+			"scopes: [" + a.id + "]\n"
+		a.world.broker.declare(a.topic(kind), a.name())
+	}
+	return errors.Join(
+		os.MkdirAll(a.resourcesPath(), 0o700),
+		os.WriteFile(a.configurationPath(), []byte(configuration), 0o600),
+		os.WriteFile(filepath.Join(a.resourcesPath(), "all.yaml"), []byte(resources), 0o600))
+}
+
+func (a *app) resourcesPath() string { return filepath.Join(a.world.directory, a.name()) }
+
+func (a *app) configurationPath() string { return a.resourcesPath() + ".yaml" }
+
+func document(version, kind, name, spec string, args ...any) string {
+	return fmt.Sprintf("---\napiVersion: dapr.io/%s\nkind: %s\nmetadata: {name: %s}\nspec: %s\n", version, kind, name, fmt.Sprintf(spec, args...))
+}
+
+func toJSON(value any) string {
+	text, err := json.Marshal(value)
+	if err != nil {
+		panic(err)
+	}
+	return string(text)
+}

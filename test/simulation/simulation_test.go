@@ -1,0 +1,128 @@
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first history")
+	histories = flag.Int("histories", 0, "the number of histories; without it, -duration limits the run")
+	duration  = flag.Duration("duration", 0, "begin no history after this time; without it and -histories, a minute")
+	replay    = flag.Uint64("replay", 0, "run only this seed, -histories times or once, and print its history")
+	keep      = flag.String("keep", "", "write each failed history into this directory, in place of printing the first of each kind")
+	logLevel  = slog.LevelWarn
+)
+
+func init() {
+	flag.TextVar(&logLevel, "log-level", logLevel, "the lowest level of the logs that a history has")
+}
+
+// stallLimit is the real time after which a history counts as stuck.
+const stallLimit = 30 * time.Second
+
+func TestSimulation(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is small, and most of it is garbage
+	r := &run{t: t, began: time.Now(), limit: *histories, duration: *duration, seeds: map[rule][]uint64{}}
+	switch {
+	case *replay != 0:
+		r.limit = max(r.limit, 1)
+	case r.limit == 0 && r.duration == 0:
+		r.duration = time.Minute
+	}
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		directory := t.TempDir()
+		workers.Go(func() {
+			for seed, ok := r.next(); ok; seed, ok = r.next() {
+				r.report(seed, runHistory(t, seed, directory))
+			}
+		})
+	}
+	workers.Wait()
+	for _, violated := range slices.SortedFunc(maps.Keys(r.seeds), func(a, b rule) int { return strings.Compare(a.String(), b.String()) }) {
+		seeds := r.seeds[violated]
+		t.Errorf("%s: %d histories, such as %v", violated, len(seeds), seeds[:min(len(seeds), 10)])
+	}
+	t.Logf("%d histories in %s, of which %d have failed", r.begun, time.Since(r.began).Round(time.Second), r.failed)
+}
+
+// run hands out the seeds, and collects the results.
+type run struct {
+	t        *testing.T
+	began    time.Time
+	limit    int
+	duration time.Duration
+
+	mu            sync.Mutex
+	begun, failed int
+	seeds         map[rule][]uint64
+}
+
+func (r *run) next() (seed uint64, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.limit > 0 && r.begun == r.limit || r.duration > 0 && time.Since(r.began) > r.duration {
+		return 0, false
+	}
+	r.begun++
+	if *replay != 0 {
+		return *replay, true
+	}
+	return *firstSeed + uint64(r.begun) - 1, true
+}
+
+func (r *run) report(seed uint64, h *history) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(h.violations) == 0 {
+		if *replay != 0 && r.limit == 1 {
+			r.t.Log("\n" + h.String())
+		}
+		return
+	}
+	r.failed++
+	text, isNew := fmt.Sprintf("seed %d has failed; run it again with -replay %[1]d\n", seed), false
+	for _, v := range h.violations {
+		text += fmt.Sprintf("%s: %s\n", v.rule, v.detail)
+		isNew = isNew || r.seeds[v.rule] == nil
+		r.seeds[v.rule] = append(r.seeds[v.rule], seed)
+	}
+	if *keep != "" {
+		if err := os.WriteFile(filepath.Join(*keep, fmt.Sprint(seed, ".txt")), []byte(text+h.String()+"\n"), 0o600); err != nil {
+			r.t.Error(err)
+		}
+	} else if isNew {
+		r.t.Error(text + h.String())
+	}
+}
+
+// runHistory runs one seed in a bubble of its own.
+func runHistory(t *testing.T, seed uint64, directory string) (h *history) {
+	t.Helper()
+	h = new(history)
+	watchdog := time.AfterFunc(stallLimit, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("seed %d makes no progress. Virtual time stands still while a goroutine spins, or waits for a mutex\n%s", seed, h))
+	})
+	defer watchdog.Stop()
+	synctest.Test(t, func(t *testing.T) {
+		h.began = time.Now()
+		if err := simulate(h, seed, directory); err != nil {
+			t.Error(err)
+		}
+	})
+	return h
+}

@@ -1,0 +1,148 @@
+package simulation
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// busyTime is the time in which the stories of a history begin.
+const busyTime = 20 * time.Second
+
+// story is one client's use of one feature. It makes requests, and says what it expects from those that succeed.
+type story struct {
+	*dice
+	world *world
+	app   *app
+	id    string
+	// inBurst says that the story is one of many alike, whose data has some padding.
+	inBurst bool
+}
+
+// drawWorkload starts a few stories. With a quota or limits, one app may also get a burst of one kind.
+func (w *world) drawWorkload(d *dice) {
+	kinds := []func(*story){(*story).workflowByAPI, (*story).workflowByAPI}
+	add := func(kind func(*story), allowed bool) {
+		if allowed {
+			kinds = append(kinds, kind)
+		}
+	}
+	has := w.settings.has
+	add((*story).workflowByEvent, has(targets))
+	add((*story).workflowByJob, has(scheduledFlows))
+	add((*story).job, has(jobs) || w.settings.hasQuota())
+	add((*story).reminder, has(reminders))
+	add((*story).event, has(events) || has(delayedEvents))
+
+	// Most stories are of one app, so that they meet.
+	main := pick(d, w.apps...)
+	number := 0
+	begin := func(kind func(*story), a *app, after time.Duration, inBurst bool) {
+		number++
+		s := &story{dice: d.split(), world: w, app: a, id: fmt.Sprint("s", number), inBurst: inBurst}
+		w.clients.Go(func() {
+			time.Sleep(after)
+			kind(s)
+		})
+	}
+	for range d.number(3, 9) {
+		begin(pick(d, kinds...), pick(d, main, pick(d, w.apps...)), d.between(0, busyTime), false)
+	}
+	if has(lists) {
+		begin((*story).list, main, d.between(0, busyTime), false)
+	}
+	if w.settings.hasQuota() || has(limits) && d.chance(20) {
+		w.loaded = main
+		kind, at := pick(d, kinds...), d.between(0, busyTime/2)
+		for i := range d.number(8, 24) {
+			begin(kind, main, at+time.Duration(i)*100*time.Millisecond, true)
+		}
+	}
+}
+
+func (s *story) has(f feature) bool { return s.world.settings.has(f) }
+
+func (s *story) padding() string {
+	if !s.inBurst {
+		return ""
+	}
+	return strings.Repeat("x", int(s.world.settings.totalQuota+s.world.settings.namespaceQuota)/20)
+}
+
+// outcome is what a client knows of its request.
+type outcome struct {
+	// status is 0 without a response.
+	status         int
+	body           string
+	sent, answered time.Time
+}
+
+func (o outcome) acknowledged() bool { return o.status/100 == 2 }
+
+// refused means that the request has had no effect. After any other error, it may have.
+func (o outcome) refused() bool { return o.status/100 == 4 }
+
+func (s *story) post(path string, body any) outcome {
+	return s.request(http.MethodPost, path, toJSON(body))
+}
+
+func (s *story) request(method, path, body string) outcome {
+	p := s.app.readyPod(s.dice)
+	o := outcome{sent: time.Now(), answered: time.Now()}
+	if p == nil {
+		s.world.note(s.id, "finds no ready pod of %s", s.app.name())
+		return o
+	}
+	s.world.note(s.id, "to %s: %s %s %s", p.name, method, path, strings.NewReplacer(`\`, "", "xxxxxxxxxx", "").Replace(body))
+	o.status, o.body = p.send(method, path, body)
+	o.answered = time.Now()
+	s.world.note(s.id, "gets %d %.400s", o.status, strings.TrimSpace(o.body))
+	s.checkRefusal(o, len(body))
+	return o
+}
+
+// kept reports whether a request was acknowledged, and no fault may have lost it. The first keeper has stored it before
+// the response. The others get it at some later time.
+func (s *story) kept(o outcome, first keeper, later ...keeper) bool {
+	lost := s.world.mayHaveForgotten(first, o.sent, o.answered)
+	for _, k := range later {
+		lost = lost || s.world.mayHaveForgotten(k, o.sent, time.Now())
+	}
+	return o.acknowledged() && !lost
+}
+
+// insist repeats a request that a workflow needs, as its sender would: after an error, and after the faults if one may
+// have lost it. It ends when the instance is missing or has ended.
+func (s *story) insist(send func() outcome, isKept func(outcome) bool) {
+	last := send()
+	for range 2 {
+		if !last.acknowledged() && !last.refused() {
+			time.Sleep(s.between(time.Second, 5*time.Second))
+			last = send()
+		}
+	}
+	<-s.world.healed
+	for range 20 {
+		if in := s.world.ledger.get(s.id); isKept(last) || in != nil && in.end != nil || in == nil && last.refused() && last.sent.After(s.world.healedAt) {
+			return
+		}
+		time.Sleep(5 * time.Second)
+		last = send()
+	}
+	s.world.violate(requestsFail, "%s: %d %s", s.id, last.status, last.body)
+}
+
+// expectation is something that must come true after the faults have ended.
+type expectation struct {
+	rule
+	app *app
+	// unmet returns what is missing, or "".
+	unmet func() string
+}
+
+func (s *story) expect(r rule, unmet func() string) {
+	s.world.mu.Lock()
+	defer s.world.mu.Unlock()
+	s.world.expectations = append(s.world.expectations, expectation{r, s.app, unmet})
+}
