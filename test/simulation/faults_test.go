@@ -33,6 +33,7 @@ type fault struct {
 var faults = []fault{
 	{name: "a pod is killed", inject: killPod},
 	{name: "a node is lost", inject: loseNode},
+	{name: "an app crashes, but not its sidecar", inject: crashApp},
 	{name: "placement is killed", inject: func(o *outage) { o.until(o.world.placement.kill()) }},
 	{name: "the scheduler is killed", inject: func(o *outage) { o.until(o.world.scheduler.kill()) }},
 	{name: "a process is paused", inject: func(o *outage) { o.until(o.process().pause()) }},
@@ -48,6 +49,7 @@ var faults = []fault{
 	{name: "the store's responses are lost", inject: func(o *outage) { o.raise(&o.world.storeServer.losesAnswers) }},
 	{name: "the store is restored", inject: restoreStore, forgets: theStore, strandsAlarms: true},
 	{name: "the broker is down", inject: func(o *outage) { o.raise(&o.world.brokerServer.down) }},
+	{name: "the broker refuses writes", inject: func(o *outage) { o.raise(&o.world.brokerServer.refusesWrites) }},
 	{name: "the broker hangs", inject: func(o *outage) { o.until(o.world.brokerServer.pause()) }},
 	{name: "the broker lags", inject: func(o *outage) { o.raise(&o.world.brokerServer.lags) }},
 	{name: "the broker is restored", inject: func(o *outage) { o.until(o.world.broker.backup()) }, forgets: theBroker},
@@ -145,6 +147,14 @@ func loseNode(o *outage) {
 		o.world.net.cut(p.host, nil)
 		p.kill()
 		o.until(func() { p.app.replace(p) })
+	}
+}
+
+func crashApp(o *outage) {
+	if p := o.pod(); p != nil {
+		o.world.note("FAULT", "hits %s", p.name)
+		p.stopApp()
+		o.until(p.startApp)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,8 +35,12 @@ type pod struct {
 	client *http.Client
 	ready  atomic.Bool
 
-	stopSidecar, stopApp context.CancelFunc
-	sidecarEnded         chan struct{}
+	stopSidecar  context.CancelFunc
+	sidecarEnded chan struct{}
+
+	mu sync.Mutex
+	// endApp is nil while the app does not run.
+	endApp context.CancelFunc
 }
 
 func (a *app) startPod() *pod {
@@ -48,9 +53,8 @@ func (a *app) startPod() *pod {
 	}}
 	w.note(p.name, "starts at %s", ip)
 	sidecarCtx, stopSidecar := context.WithCancel(context.Background())
-	appCtx, stopApp := context.WithCancel(context.Background())
-	p.stopSidecar, p.stopApp = stopSidecar, stopApp
-	w.processes.Go(func() { p.runApp(appCtx) })
+	p.stopSidecar = stopSidecar
+	p.startApp()
 	w.processes.Go(func() {
 		defer close(p.sidecarEnded)
 		if err := p.runSidecar(sidecarCtx); err != nil && sidecarCtx.Err() == nil {
@@ -82,7 +86,7 @@ func (p *pod) runSidecar(ctx context.Context) error {
 	o, err := sidecar.ParseOptions([]string{
 		"--app-id", a.id, "--config", a.configurationPath(), "--resources-path", a.resourcesPath(),
 		"--placement-host-address", w.placement.address(), "--scheduler-host-address", w.scheduler.address(),
-		"--enable-metrics=false", "--disable-direct-connections", "--disable-init-endpoints", "subscribe",
+		"--scheduler-job-streams", fmt.Sprint(w.settings.streams), "--enable-metrics=false", "--disable-direct-connections", "--disable-init-endpoints", "subscribe",
 	}, env)
 	if err != nil {
 		return err
@@ -94,6 +98,25 @@ func (p *pod) runSidecar(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(s.Run(ctx, nil), s.Close())
+}
+
+func (p *pod) startApp() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.endApp == nil && !p.isDead() {
+		ctx, cancel := context.WithCancel(context.Background())
+		p.endApp = cancel
+		p.app.world.processes.Go(func() { p.runApp(ctx) })
+	}
+}
+
+func (p *pod) stopApp() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.endApp != nil {
+		p.endApp()
+		p.endApp = nil
+	}
 }
 
 // runApp serves the handlers and runs the worker until the context ends.

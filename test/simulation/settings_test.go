@@ -57,6 +57,8 @@ type settings struct {
 	indexed  bool
 	// latency is the longest time that a request to the store or the broker travels without a fault.
 	latency time.Duration
+	// streams is the number of each sidecar's streams from the scheduler.
+	streams int
 	// workflow is that section of the Configuration.
 	workflow map[string]any
 	// The quotas of the scheduler are in bytes, or 0.
@@ -66,7 +68,7 @@ type settings struct {
 func drawSettings(d *dice) settings {
 	s := settings{
 		features: map[feature]bool{}, workflow: map[string]any{},
-		indexed: d.chance(65), latency: pick(d, time.Millisecond, 10*time.Millisecond, 100*time.Millisecond),
+		indexed: d.chance(65), streams: pick(d, 1, 1, 1, 3), latency: pick(d, time.Millisecond, 10*time.Millisecond, 100*time.Millisecond),
 	}
 	share := pick(d, 20, 35, 50)
 	for _, f := range allFeatures {

@@ -118,6 +118,11 @@ func runHistory(t *testing.T, seed uint64, directory string) (h *history) {
 		panic(fmt.Sprintf("seed %d makes no progress. Virtual time stands still while a goroutine spins, or waits for a mutex\n%s", seed, h))
 	})
 	defer watchdog.Stop()
+	defer func() {
+		if deadlock := recover(); deadlock != nil { // only synctest panics in this goroutine
+			h.violate(goroutineLeft, "%v\n%s", deadlock, blockedGoroutines())
+		}
+	}()
 	synctest.Test(t, func(t *testing.T) {
 		h.began = time.Now()
 		if err := simulate(h, seed, directory); err != nil {
@@ -125,4 +130,11 @@ func runHistory(t *testing.T, seed uint64, directory string) (h *history) {
 		}
 	})
 	return h
+}
+
+// blockedGoroutines returns the stacks of those that have waited in a bubble, also in that of another history.
+func blockedGoroutines() string {
+	buffer := make([]byte, 8<<20)
+	stacks := strings.Split(string(buffer[:runtime.Stack(buffer, true)]), "\n\n")
+	return strings.Join(slices.DeleteFunc(stacks, func(stack string) bool { return !strings.Contains(stack, "(durable)") }), "\n\n")
 }

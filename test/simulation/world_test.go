@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -145,8 +146,11 @@ func (w *world) drawFaults(d *dice) {
 	if w.settings.hasQuota() {
 		number--
 	}
-	for range number {
-		w.outages = append(w.outages, &outage{fault: pick(d, faults...), dice: d.split(), world: w})
+	usesBroker := len(w.settings.routes()) > 0 || w.settings.has(lifecycle)
+	for len(w.outages) < number {
+		if f := pick(d, faults...); usesBroker || !strings.HasPrefix(f.name, "the broker") {
+			w.outages = append(w.outages, &outage{fault: f, dice: d.split(), world: w})
+		}
 	}
 }
 
