@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/credential"
@@ -71,12 +72,16 @@ func NewSet[T io.Closer](k Kind[T]) *Set[T] {
 	return &Set[T]{kind: k, open: make(map[string]*Instance[T]), notOpen: make(map[string]error), opening: make(map[string]chan struct{}), changed: make(chan struct{})}
 }
 
+// closing is larger than any number of calls.
+const closing = 1 << 62
+
 // Instance is an open component. Callers of Set.Get must release it after use.
 type Instance[T io.Closer] struct {
 	Component T
 
-	inUse   sync.RWMutex // every call that uses the component holds a read lock
-	closed  bool
+	// users counts the calls that use the component, plus closing from the moment at which it takes no more.
+	users   atomic.Int64
+	unused  chan struct{}     // gets a value when only closing is left
 	secrets *credential.Hider // for the error of Close; may be nil
 	svids   *svid.Source      // those with which the component was opened; may be nil
 	leaving context.Context   //nolint:containedctx // cancelled when the component is about to be closed
@@ -96,14 +101,21 @@ func (o *Instance[T]) WhileOpen(parent context.Context) (ctx context.Context, ca
 }
 
 // Release ends the use of the component.
-func (o *Instance[T]) Release() { o.inUse.RUnlock() }
+func (o *Instance[T]) Release() {
+	if o.users.Add(-1) == closing {
+		select {
+		case o.unused <- struct{}{}:
+		default: // use has turned another caller away before
+		}
+	}
+}
 
 func (o *Instance[T]) use() bool {
-	o.inUse.RLock()
-	if o.closed {
-		o.inUse.RUnlock()
+	open := o.users.Add(1) < closing
+	if !open {
+		o.Release()
 	}
-	return !o.closed
+	return open
 }
 
 // MissingError is returned for a component that does not exist or is not open.
@@ -266,7 +278,7 @@ func (s *Set[T]) replace(ctx context.Context, name string, component T, secrets 
 	leaving, leave := context.WithCancel(context.Background())
 	s.mu.Lock()
 	old := s.open[name]
-	s.open[name] = &Instance[T]{Component: component, secrets: secrets, svids: svid.From(ctx), leaving: leaving, leave: leave}
+	s.open[name] = &Instance[T]{Component: component, unused: make(chan struct{}, 1), secrets: secrets, svids: svid.From(ctx), leaving: leaving, leave: leave}
 	delete(s.notOpen, name)
 	close(s.changed)
 	s.changed = make(chan struct{})
@@ -305,9 +317,9 @@ func (o *Instance[T]) close(ctx context.Context) error {
 	o.leave()
 	done := make(chan error, 1)
 	go func() {
-		o.inUse.Lock()
-		o.closed = true
-		o.inUse.Unlock()
+		if o.users.Add(closing) != closing {
+			<-o.unused
+		}
 		done <- o.secrets.Err(o.Component.Close())
 	}()
 	select {
