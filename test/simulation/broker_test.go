@@ -25,6 +25,8 @@ type broker struct {
 	// published has all messages by topic, also those that a restore has taken from the queues.
 	published map[string][]*message
 	changed   chan struct{} // closed and replaced when a message may have become available
+	// losesAck, if set, says whether the first acknowledgement of a message is lost.
+	losesAck func() bool
 }
 
 type message struct {
@@ -37,6 +39,7 @@ type message struct {
 type queued struct {
 	*message
 	failures  int
+	ackLost   bool
 	available time.Time
 	holder    *subscription
 }
@@ -220,6 +223,10 @@ func (d *brokerDriver) delivery(s *subscription, q *queued, failures int, settle
 		NewMessage: new(q.NewMessage), ID: q.id, Failures: failures,
 		Acknowledge: func() error {
 			return settle(func() {
+				if !q.ackLost && d.broker.losesAck != nil && d.broker.losesAck() {
+					q.ackLost = true
+					return
+				}
 				groups := d.broker.queues[s.topic]
 				groups[s.group] = slices.DeleteFunc(groups[s.group], func(other *queued) bool { return other == q })
 			})

@@ -102,16 +102,17 @@ func onceOnly(e *protos.HistoryEvent) any {
 	return nil
 }
 
-// checkRefusal runs after each request. A namespace is sure of half of its own quota, and of a small part of the total.
+// checkRefusal runs after each request.
 func (s *story) checkRefusal(o outcome, size int) {
 	w := s.world
 	if o.status != http.StatusTooManyRequests {
 		return
 	}
+	time.Sleep(time.Second) // the scheduler also counts the jobs that it has yet to store
 	w.mu.Lock()
 	used := w.largest[s.app.namespace]
 	w.mu.Unlock()
-	if share := w.settings.namespaceQuota/2 + w.settings.totalQuota/20; !w.settings.hasQuota() || used+int64(size) < share {
+	if !w.settings.hasQuota() || used+int64(size) < w.settings.fairShare() {
 		w.violate(crowdedOut, "%s has used at most %d bytes: %s", s.app.namespace, used, o.body)
 	}
 }

@@ -115,13 +115,12 @@ func (s *story) expectHandled(o outcome, delay time.Duration, firings int, isOwe
 func (s *story) checkFirstAttempt(o outcome, due, handled time.Time) {
 	w := s.world
 	const patience = 2 * time.Minute
-	disturbed := w.anyOutage(func(o outage) bool { return o.began.Before(handled) && o.ended.After(due.Add(-patience)) })
 	switch {
 	case o.status == http.StatusTooManyRequests:
 		w.violate(refusedButDone, "%s", s.id)
 	case handled.Before(due):
 		w.violate(firedEarly, "%s was due at %s, and handled at %s", s.id, w.clock(due), w.clock(handled))
-	case handled.Sub(due) > patience && !disturbed && s.app != w.loaded:
+	case handled.Sub(due) > patience && !w.wasDisturbed(due, handled) && s.app != w.loaded:
 		w.violate(heldUp, "%s was due at %s, and handled at %s", s.id, w.clock(due), w.clock(handled))
 	}
 }

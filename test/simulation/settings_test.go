@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -57,6 +58,8 @@ type settings struct {
 	indexed  bool
 	// latency is the longest time that a request to the store or the broker travels without a fault.
 	latency time.Duration
+	// lostAcks is the percentage of events that the broker delivers again although they were acknowledged.
+	lostAcks int
 	// streams is the number of each sidecar's streams from the scheduler.
 	streams int
 	// workflow is that section of the Configuration.
@@ -68,11 +71,14 @@ type settings struct {
 func drawSettings(d *dice) settings {
 	s := settings{
 		features: map[feature]bool{}, workflow: map[string]any{},
-		indexed: d.chance(65), streams: pick(d, 1, 1, 1, 3), latency: pick(d, time.Millisecond, 10*time.Millisecond, 100*time.Millisecond),
+		indexed: d.chance(65), lostAcks: pick(d, 0, 70), streams: pick(d, 1, 1, 1, 3), latency: pick(d, time.Millisecond, 10*time.Millisecond, 100*time.Millisecond),
 	}
 	share := pick(d, 20, 35, 50)
 	for _, f := range allFeatures {
 		s.features[f] = d.chance(share)
+	}
+	if s.has(termination) && d.chance(50) { // it has little to reach without descendants
+		s.features[children], s.features[unawaited], s.features[longTimers] = true, true, true
 	}
 	if s.has(limits) {
 		s.workflow[pick(d, "maxConcurrentActivityInvocations", "globalMaxConcurrentActivityInvocations")] = d.number(1, 2)
@@ -89,18 +95,26 @@ func drawSettings(d *dice) settings {
 	case 1:
 		s.namespaceQuota = pick[int64](d, 4<<10, 8<<10)
 	case 2:
-		s.totalQuota = pick[int64](d, 24<<10, 48<<10)
+		s.totalQuota = pick[int64](d, 16<<10, 32<<10)
+		s.namespaceQuota = pick(d, 0, s.totalQuota/4)
 	}
 	return s
 }
 
 func (s settings) has(f feature) bool { return s.features[f] }
 
-func (s settings) hasQuota() bool { return s.namespaceQuota+s.totalQuota > 0 }
+func (s settings) hasQuota() bool { return s.quota() > 0 }
+
+// quota returns the one that a namespace meets first, or 0.
+func (s settings) quota() int64 { return cmp.Or(s.namespaceQuota, s.totalQuota) }
+
+// fairShare is the room of which a namespace is sure, whatever the others store.
+func (s settings) fairShare() int64 { return cmp.Or(s.namespaceQuota/2, s.totalQuota/20) }
 
 func (s settings) String() string {
 	chosen := slices.DeleteFunc(slices.Clone(allFeatures), func(f feature) bool { return !s.has(f) })
-	return fmt.Sprintf("%q, index %t, latency %s, workflow %v, quota of a namespace %d, of all %d", chosen, s.indexed, s.latency, s.workflow, s.namespaceQuota, s.totalQuota)
+	return fmt.Sprintf("%q, index %t, lost acknowledgements %d %%, latency %s, workflow %v, quota of a namespace %d, of all %d",
+		chosen, s.indexed, s.lostAcks, s.latency, s.workflow, s.namespaceQuota, s.totalQuota)
 }
 
 // routes returns the route of each kind of topic to which an app subscribes.

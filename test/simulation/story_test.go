@@ -20,7 +20,8 @@ type story struct {
 	inBurst bool
 }
 
-// drawWorkload starts a few stories. With a quota or limits, one app may also get a burst of one kind.
+// drawWorkload starts a few stories. With a quota or limits, one app may also get a burst of one kind,
+// or one wide workflow.
 func (w *world) drawWorkload(d *dice) {
 	kinds := []func(*story){(*story).workflowByAPI, (*story).workflowByAPI}
 	add := func(kind func(*story), allowed bool) {
@@ -55,6 +56,10 @@ func (w *world) drawWorkload(d *dice) {
 	if w.settings.hasQuota() || has(limits) && d.chance(20) {
 		w.loaded = main
 		kind, at := pick(d, kinds...), d.between(0, busyTime/2)
+		if d.chance(25) {
+			begin((*story).wideWorkflow, main, at, false)
+			return
+		}
 		for i := range d.number(8, 24) {
 			begin(kind, main, at+time.Duration(i)*100*time.Millisecond, true)
 		}
@@ -67,7 +72,7 @@ func (s *story) padding() string {
 	if !s.inBurst {
 		return ""
 	}
-	return strings.Repeat("x", int(s.world.settings.totalQuota+s.world.settings.namespaceQuota)/20)
+	return strings.Repeat("x", int(s.world.settings.quota())/20)
 }
 
 // outcome is what a client knows of its request.

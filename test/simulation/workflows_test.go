@@ -57,8 +57,24 @@ func (s *story) instances() []*instance {
 	return s.world.ledger.find(func(in *instance) bool { return storyOf(in) == s.id })
 }
 
-func (s *story) workflowByAPI() {
-	p := s.drawProgram(true)
+func (s *story) workflowByAPI() { s.start(s.drawProgram(true)) }
+
+// wideWorkflow is a fan-out of many timers, or of many children with a timer each.
+func (s *story) wideWorkflow() {
+	all, inChildren := step{Op: opAll}, s.chance(30)
+	for n := range s.number(50, 100) {
+		next := step{Op: opSleep, Number: n, Time: s.drawDelay() + busyTime/2}
+		if inChildren {
+			next = step{Op: opChild, Number: n, App: s.app.id, Steps: []step{next}}
+		}
+		all.Steps = append(all.Steps, next)
+	}
+	p := program{Steps: []step{all}}
+	s.changeTree(func(t *tree) { t.program = p })
+	s.start(p)
+}
+
+func (s *story) start(p program) {
 	start := workflowapi.StartRequest{Name: "run", ID: s.id, Input: new(toJSON(p))}
 	if s.has(startTimes) && s.chance(50) {
 		start.StartTime = time.Now().Add(s.drawDelay())
@@ -154,6 +170,9 @@ func (s *story) suspend() {
 	s.insist(func() outcome { return s.act(workflowapi.Resume, workflowapi.ActionRequest{}) }, s.keptByStore)
 }
 
+// terminationTime is how long a descendant may go on without a fault. Its app may have to wake first.
+const terminationTime = pollInterval + 5*time.Second
+
 // terminate expects that the instance ends soon, and that its descendants do if it was still running.
 func (s *story) terminate() {
 	w := s.world
@@ -169,8 +188,11 @@ func (s *story) terminate() {
 		case root.status() != "TERMINATED":
 			return ""
 		}
-		running := slices.DeleteFunc(s.instances(), func(in *instance) bool { return in.end != nil })
-		return unless(len(running) == 0, "%s is terminated, but not %s", root, running)
+		missed := slices.DeleteFunc(s.instances(), func(in *instance) bool {
+			inTime := in.ended.Sub(root.ended) < terminationTime || w.wasDisturbed(root.ended, in.ended)
+			return in.end != nil && (in.status() == "TERMINATED" || inTime)
+		})
+		return unless(len(missed) == 0, "%s is terminated, but not %s", root, missed)
 	})
 }
 

@@ -92,6 +92,7 @@ func newWorld(h *history, d *dice, directory string) (*world, error) {
 	}
 	w.note("settings", "%s", w.settings)
 	w.store.Watcher = w.ledger
+	w.broker.losesAck = func() bool { return w.noise.chance(w.settings.lostAcks) }
 	w.schedulerData.Store(storetest.NewMemory())
 	newServer := func(name, ip string) *server {
 		return &server{host: w.net.add(name, netip.MustParseAddr(ip)), dice: w.noise, latency: w.settings.latency, writers: make(chan *host)}
