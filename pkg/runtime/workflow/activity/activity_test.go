@@ -41,6 +41,8 @@ type cluster struct {
 	silent, older string
 	// denying refuses all calls.
 	denying string
+	// stopping is still in the tables, but has no worker.
+	stopping string
 
 	slots    semaphores.Set
 	calls    atomic.Int64
@@ -103,8 +105,11 @@ func (c *cluster) isHashed(string) bool {
 
 func (r replica) reserve(ctx context.Context, name string) (func(), error) {
 	r.mu.Lock()
-	limit := r.limit
+	limit, stopping := r.limit, r.stopping == r.name
 	r.mu.Unlock()
+	if stopping {
+		return nil, workers.ErrNoWorker
+	}
 	return r.slots.Acquire(ctx, r.name+"/"+name, limit)
 }
 

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hyperdapr/dapr/pkg/backoff"
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 	"github.com/hyperdapr/dapr/pkg/runtime/app"
 	"github.com/hyperdapr/dapr/pkg/runtime/placementclient"
@@ -24,6 +25,8 @@ const (
 	firstPause, longestPause = 20 * time.Millisecond, 2 * time.Second
 	// The log names an activity that has failed to run warnAfter times, once in warnEvery for each instance.
 	warnAfter, warnEvery = 5, time.Minute
+	// declinedPause is how long a task without a reservation waits after a replica that is being stopped has declined it.
+	declinedPause = 100 * time.Millisecond
 	// askTimeout limits a short call of another replica.
 	askTimeout = 10 * time.Second
 	// maxDoubt is how long a task is held back because a replica that may run it does not answer. Placement drops a
@@ -41,6 +44,8 @@ func (r *Runner) runUntilDelivered(ctx context.Context, s *start, offered *slot)
 	for {
 		held, err := r.attempt(ctx, s, k, offered)
 		r.vacate(offered)
+		// The queue sends a task that needs no reservation at once, so only a pause keeps it from spinning.
+		declinedAgain := offered != nil && offered.id == anySlot && errors.Is(err, errNoSlot)
 		offered = nil
 		if permanent.FromReplica(err) {
 			var failure *protos.HistoryEvent
@@ -55,6 +60,8 @@ func (r *Runner) runUntilDelivered(ctx context.Context, s *start, offered *slot)
 		case err != nil && !mustWait:
 			r.failed(ctx, s, err)
 			_ = s.tries.pauses.Wait(ctx) // checked below
+		case declinedAgain:
+			backoff.Sleep(ctx, declinedPause)
 		}
 
 		r.mu.Lock()

@@ -229,6 +229,18 @@ func TestHashedActivitiesWaitForTheirReplica(t *testing.T) {
 	})
 }
 
+func TestHashedActivityPausesWhileItsReplicaStops(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.limitTo("b")
+		c.change(func() { c.hashed, c.stopping = true, "b" })
+		startInstances(c.runners["a"], 0, 1, nil)
+		assert.Empty(t, c.running(t)) // without a pause, virtual time would not advance
+		assert.Less(t, c.calls.Load(), int64(100))
+		c.limitTo("c")
+		assert.Equal(t, map[string]int{"c": 1}, c.finish(t, c.running(t)))
+	})
+}
+
 func TestOlderSidecarsShareTheWork(t *testing.T) {
 	t.Run("replica", func(t *testing.T) {
 		withCluster(t, func(t *testing.T, c *cluster) {
