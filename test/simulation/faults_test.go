@@ -26,13 +26,13 @@ type fault struct {
 	inject func(*outage)
 	// forgets loses what it has stored since its backup, and may again deliver or fire what it has finished since then.
 	forgets keeper
-	// strandsAlarms says that the scheduler may keep reminders for finished work until they are due.
+	// strandsAlarms says that the scheduler may keep a reminder for finished work until it is due.
 	strandsAlarms bool
 }
 
 var faults = []fault{
-	{name: "a pod is killed", inject: killPod},
-	{name: "a node is lost", inject: loseNode},
+	{name: "a pod is killed", inject: killPod, strandsAlarms: true},
+	{name: "a node is lost", inject: loseNode, strandsAlarms: true},
 	{name: "an app crashes, but not its sidecar", inject: crashApp},
 	{name: "placement is killed", inject: func(o *outage) { o.until(o.world.placement.kill()) }},
 	{name: "the scheduler is killed", inject: func(o *outage) { o.until(o.world.scheduler.kill()) }},
@@ -40,8 +40,8 @@ var faults = []fault{
 	{name: "a process is isolated", inject: func(o *outage) { o.until(o.world.net.cut(o.process(), nil)) }},
 	{name: "a link is cut", inject: cutLink},
 	{name: "an app is rolled out", inject: func(o *outage) { o.app().rollOut(o.between(0, 3*time.Second)) }},
-	{name: "an app has no replicas", inject: func(o *outage) { o.until(o.app().hold(o.wayToStop())) }},
-	{name: "no app has replicas for hours", inject: stopForHours},
+	{name: "an app has no replicas", inject: func(o *outage) { o.until(o.app().hold(o.wayToStop())) }, strandsAlarms: true},
+	{name: "no app has replicas for hours", inject: stopForHours, strandsAlarms: true},
 	{name: "the store refuses writes", inject: func(o *outage) { o.raise(&o.world.storeServer.refusesWrites) }},
 	{name: "the store is down", inject: func(o *outage) { o.raise(&o.world.storeServer.down) }},
 	{name: "the store hangs", inject: func(o *outage) { o.until(o.world.storeServer.pause()) }},
@@ -203,19 +203,28 @@ func wipeScheduler(o *outage) {
 	restart := o.world.scheduler.kill()
 	o.set(&o.backup, o.world.began)
 	o.until(func() {
-		o.world.schedulerData.Store(storetest.NewMemory())
+		o.world.schedulerData.Store(storetest.NewMemoryAfterLoss())
 		restart()
 	})
 }
 
+// restoreScheduler returns the scheduler to a snapshot, as docs/control-plane.md says under "Lost data": it recognizes
+// an old one by itself, and a young one needs an import.
 func restoreScheduler(o *outage) {
 	w := o.world
 	backup := w.schedulerData.Load().Clone()
 	o.until(func() {
 		restart := w.scheduler.kill()
+		isOld := o.chance(15)
+		if isOld {
+			time.Sleep(5 * time.Minute)
+		}
 		time.Sleep(o.between(0, 5*time.Second))
 		w.schedulerData.Store(backup)
 		restart()
+		for !isOld && !w.importNothing() {
+			time.Sleep(time.Second)
+		}
 	})
 }
 

@@ -84,7 +84,7 @@ func (w *world) openPlacement(ctx context.Context, process *host) *grpc.Server {
 func (w *world) openScheduler(ctx context.Context, process *host) *grpc.Server {
 	disk := schedulerDisk{w.schedulerData.Load(), w, process}
 	s := scheduler.New(disk, scheduler.Options{
-		Log: w.logOf(process), Address: w.scheduler.address(), Notes: disk, HasScaler: true,
+		Log: w.logOf(process), Address: w.scheduler.address(), Notes: disk, HasScaler: true, WakeAfterRestore: 5 * time.Minute,
 		MaxMemory: w.settings.totalQuota, MaxNamespaceMemory: w.settings.namespaceQuota,
 	})
 	server := grpc.NewServer(append(scheduler.ServerOptions(), grpc.NumStreamWorkers(0))...)
@@ -146,4 +146,10 @@ func (w *world) jobs() (all []schedulerapi.Record) {
 		all = append(all, record)
 	}
 	return all
+}
+
+// importNothing is an import of the jobs that the scheduler has already. It reports whether that has succeeded.
+func (w *world) importNothing() bool {
+	_, err := w.leader.Load().Admin().Import(context.Background(), schedulerapi.ImportRequest{})
+	return err == nil && !w.scheduler.current().isDead()
 }

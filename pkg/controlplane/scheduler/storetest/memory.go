@@ -22,9 +22,16 @@ var (
 	_ recovery.Notes  = (*Memory)(nil)
 )
 
-// NewMemory returns a store whose data was created now.
+// NewMemory returns the first data of an installation, created now.
 func NewMemory() *Memory {
 	return &Memory{jobs: map[string]string{}, notes: map[string]string{recovery.CreatedNote: recovery.Now()}}
+}
+
+// NewMemoryAfterLoss returns empty data, as a scheduler creates it when it has lost its own.
+func NewMemoryAfterLoss() *Memory {
+	m := NewMemory()
+	m.notes[recovery.RestoredNote] = m.notes[recovery.CreatedNote]
+	return m
 }
 
 // Clone returns a copy, like a snapshot of a volume.

@@ -112,3 +112,29 @@ func (x modelIndex) Repair(ctx context.Context, repairs []instanceindex.Repair) 
 		return nil
 	})
 }
+
+var _ instanceindex.Verifier = modelIndex{}
+
+func (x modelIndex) Scan(ctx context.Context, _ uint64) (ids []string, next uint64, err error) {
+	err = x.each(ctx, func(id string, _ row) { ids = append(ids, id) })
+	return ids, 0, err
+}
+
+func (x modelIndex) Differing(ctx context.Context, expected map[string]*instanceindex.Entry) (ids []string, err error) {
+	err = x.driver.do(ctx, false, func(m *Model) error {
+		for id, want := range expected {
+			r := m.rows[x.key(id)]
+			same := r.entry == want || r.entry != nil && want != nil && *r.entry == *want
+			if !same && r.mark == 0 {
+				ids = append(ids, id)
+			}
+		}
+		return nil
+	})
+	return ids, err
+}
+
+// Epoch shows no sign of a restore, which returns the entries together with their rows.
+func (modelIndex) Epoch(context.Context) (epoch int64, verified bool, err error) { return 0, true, nil }
+
+func (modelIndex) SetVerified(context.Context, int64) error { return nil }
