@@ -110,22 +110,20 @@ func (e *engine) admitGrowth(w *write, growth int64) error {
 	return nil
 }
 
-// fitsReserve keeps the last quarter of the reserve for the reminders with which instances go on and end. Without
-// that room, no reminder that fires could free its space.
+// fitsReserve keeps the end of the reserve for the reminders with which instances go on and end. Without that room, no
+// reminder that fires could free its space.
 func (e *engine) fitsReserve(job *entry, excess int64) bool {
 	taken, size := e.space.reserve(job.namespace())
-	if taken+excess <= size-size/4 {
-		return true
-	}
-	return taken+excess <= size && !e.isAdditional(job)
+	return taken+excess <= size-size/4 || taken+excess <= e.limitOf(job, size)
 }
 
-// isAdditional reports whether a new reminder is the first of its instance, or its third timer. The second may be the
-// successor of the first, which a sidecar deletes afterwards.
-func (e *engine) isAdditional(job *entry) bool {
+// limitOf returns how much of a reserve may be used with a new reminder. An instance needs up to three, one after the
+// other, before it frees any: its timer, one for its recovery, and then its next timer or one for its retention. Each
+// has a higher limit than the one before, so that the instances which have the first two cannot block each other.
+func (e *engine) limitOf(job *entry, size int64) int64 {
 	key, _ := schedulerapi.ParseKey(job.key) // entryOf has checked it
 	if !reservedactor.IsKind(key.ActorType, reservedactor.Workflow) {
-		return false
+		return size
 	}
 	actor := strings.TrimSuffix(job.key, key.Name)
 	reminders, timers := 0, 0
@@ -140,8 +138,13 @@ func (e *engine) isAdditional(job *entry) bool {
 		}
 		return timers < 2
 	})
-	isThirdTimer := timers == 2 && strings.HasPrefix(key.Name, reservedactor.TimerPrefix)
-	return reminders == 0 || isThirdTimer
+	switch isTimer := strings.HasPrefix(key.Name, reservedactor.TimerPrefix); {
+	case reminders == 0 || isTimer && timers == 2:
+		return size - size/4
+	case !isTimer:
+		return size - size/8
+	}
+	return size // The sidecar deletes the previous timer afterwards.
 }
 
 // full returns schedulerext.ReportAnswer.Full. Unlike the other methods, it takes the name as it is.

@@ -125,6 +125,27 @@ func TestWorkflowsGoOnWhenTimersHaveFilledTheirReserve(t *testing.T) {
 	}
 }
 
+func TestRecoveryRemindersLeaveRoomToEnd(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{MaxMemory: 256 << 10, MaxNamespaceMemory: 32 << 10})
+	instances := 0
+	for w.trySchedule(waiting(instances, "a"), in("1h"), true) == nil {
+		instances++
+	}
+	// After an outage, all timers fire together.
+	var err error
+	for n := range instances {
+		recovery := waiting(n, "")
+		recovery.Name = "recover-1"
+		err = w.trySchedule(recovery, in("1h"), true)
+	}
+	assertStatus(t, err, codes.ResourceExhausted, "workflows have used up their reserve")
+
+	w.schedule(waiting(0, "successor"), in("2h"))
+	retention := waiting(1, "")
+	retention.ActorType, retention.Name = "dapr.internal.marketing.shop.retentioner", "retention"
+	w.schedule(retention, in("1h"))
+}
+
 func TestTheWritesOfOneNamespaceDoNotFillTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, slow := newStore(), make(chan struct{})
