@@ -181,7 +181,7 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 		return in.queue(r, start, callerSaveDelay)
 	}
 	if d.exists() {
-		if sameCreation(d.start, start) {
+		if sameCreation(d.start, start) || in.hasContinued(start) {
 			return in.admitRepeatedStart(r, start)
 		}
 		if err := in.checkReuse(r.caller, start, unique); err != nil {
@@ -195,6 +195,13 @@ func (in *instance) admitStart(r *request, start *event, received *protos.Propag
 		Change: record.Change{Reset: true, Inbox: []*event{start}, Propagated: received},
 		taken:  len(d.rec.Inbox),
 	})
+}
+
+// hasContinued reports whether a client's start is that of the first execution, which has since continued as new. Only
+// its time is left of it. In a test, different starts can have the same time.
+func (in *instance) hasContinued(start *event) bool {
+	first := in.data.rec.Summary().FirstCreated
+	return parentOf(start) == nil && !in.engine.opts.ClockJumps && first.Equal(start.GetTimestamp().AsTime())
 }
 
 // admitRepeatedStart answers a repetition of the request that has created the instance.

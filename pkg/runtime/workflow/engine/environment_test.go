@@ -92,6 +92,9 @@ type environment struct {
 	// noIndex is for the store, and oldReplica says that the app has a sidecar that knows only the reminders of single instances.
 	noIndex, oldReplica atomic.Bool
 
+	// losesNextResponse makes the next call of an instance arrive again after a minute.
+	losesNextResponse atomic.Bool
+
 	broker broker
 	log    lockedbuffer.Buffer
 
@@ -480,6 +483,10 @@ func (s *sidecar) Call(ctx context.Context, c host.Call) (*app.Response, error) 
 		return new(app.Response), nil
 	}
 	c.Caller.AppID = "shop"
+	if s.env.losesNextResponse.Swap(false) {
+		_, _ = s.Turn(ctx, new(c))
+		time.Sleep(time.Minute)
+	}
 	return s.Turn(ctx, &c)
 }
 

@@ -162,3 +162,36 @@ func TestRetentionWaitsForTheDeliveriesThatAnOutageHasHeldUp(t *testing.T) {
 		assert.Empty(t, env.reminders())
 	})
 }
+
+func TestAStartIsRecognizedAfterContinueAsNew(t *testing.T) {
+	for name, tt := range map[string]struct{ before, after time.Duration }{
+		"in the first turn, and ended": {0, 0},
+		"later, and ended":             {time.Second, 0},
+		"still running":                {0, time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			workflows := map[string]task.Workflow{"twice": func(c *task.WorkflowContext) (any, error) {
+				var continued bool
+				err := c.GetInput(&continued)
+				pause := tt.after
+				if !continued {
+					pause = tt.before
+				}
+				if pause > 0 {
+					err = c.CreateTimer(pause).Await(nil)
+				}
+				if !continued {
+					c.ContinueAsNew(true)
+				}
+				return nil, err
+			}}
+			withSDK(t, goSDK, workflows, func(t *testing.T, env *environment) {
+				began := time.Now()
+				env.losesNextResponse.Store(true)
+				require.NoError(t, env.create("twice", "a"))
+				env.output("a")
+				assert.Less(t, env.get("a").GetCreatedTimestamp().AsTime().Sub(began), time.Minute, "the repetition has started it again")
+			})
+		})
+	}
+}

@@ -235,6 +235,7 @@ func (r *turnRunner) carryPropagated(req *protos.WorkflowRequest) (*protos.Propa
 func (r *turnRunner) commit(t *turn, c record.Change, received *protos.PropagatedHistory) error {
 	if len(t.continued) > 0 {
 		c.Reset = true
+		c.FirstCreated = t.continued[0].GetTimestamp().AsTime()
 		c.Generation = max(r.data.rec.Generation, 1) + 1
 		c.Propagated = received
 	}

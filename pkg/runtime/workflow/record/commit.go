@@ -219,8 +219,11 @@ func (in *Instance) next(c *Change, waiting []*protos.HistoryEvent) (metadata, p
 	if c.Reset {
 		m.firstCreated = 0
 		// Only an ended instance can be replaced by a new one with its ID. Any other continues as new.
-		if in.Exists() && in.progress.Ended == nil {
+		switch {
+		case in.Exists() && in.progress.Ended == nil:
 			m.firstCreated = in.meta.listTime()
+		case !in.Exists() && !c.FirstCreated.IsZero():
+			m.firstCreated = nanoseconds(c.FirstCreated)
 		}
 	}
 	return m, p

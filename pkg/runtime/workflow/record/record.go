@@ -193,6 +193,9 @@ type Change struct {
 	// Reset begins the next generation. It first empties the history, the three tables of signing, the custom status
 	// and the propagated history, but not the inbox.
 	Reset bool
+	// FirstCreated is for a Reset that creates the record: the time of the first execution, which has continued as new
+	// before it was stored.
+	FirstCreated time.Time
 	// Generation replaces the number of the generation, if it is not 0.
 	Generation uint64
 	// History is appended.
