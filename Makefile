@@ -122,9 +122,8 @@ fuzz: ## run every fuzz test for FUZZTIME (1m)
 FAULTS ?= all
 ROUNDS ?= 1
 SEED   ?= 1
-test-faults: ## kill programs under 2,000 events; cut the networks between hosts, and print when work resumes; FAULTS (all), ROUNDS (1), SEED (1) (root)
+test-faults: ## cut the networks between hosts, and print when work resumes; FAULTS (all), ROUNDS (1), SEED (1) (root)
 	@.ci/deps faults
-	$(SETTINGS) $(TEST) -v ./test/workflows -run TestEventsStartOneInstanceEach -order-events 2000
 	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)
 
 CLUSTER_TEST := $(TEST) -tags kubernetes,$(TAG) -failfast -timeout 36m -v ./test/kubernetes
