@@ -51,7 +51,7 @@ HUGO := .cache/bin/hugo
 LICENSES := bin/THIRD_PARTY_LICENSES
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers fuzz test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
+.PHONY: help deps build payload image check test-quick test test-all test-both-tiers compile-test compile-test-both-tiers fuzz test-simulation test-faults test-walkthrough test-kubernetes test-first-cluster test-second-cluster lint lint-samples bench soak demo cross docs clean daprd daprd-all controlplane test-windows test-archives site test-site screenshot
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -119,9 +119,14 @@ compile-test-both-tiers:
 fuzz: ## run every fuzz test for FUZZTIME (1m)
 	@.ci/fuzz
 
+SEED      ?= 1
+HISTORIES ?= 1000
+DURATION  ?= 0
+test-simulation: ## run seeded workloads and faults in virtual time, on all cores; HISTORIES (1000), DURATION (0: no limit), SEED (1)
+	$(SETTINGS) $(TEST) -timeout 0 -v ./test/simulation -run TestSimulation -histories $(HISTORIES) -duration $(DURATION) -seed $(SEED)
+
 FAULTS ?= all
 ROUNDS ?= 1
-SEED   ?= 1
 test-faults: ## cut the networks between hosts, and print when work resumes; FAULTS (all), ROUNDS (1), SEED (1) (root)
 	@.ci/deps faults
 	$(SETTINGS) $(TEST) -timeout 0 -v ./test/faults -faults $(FAULTS) -rounds $(ROUNDS) -seed $(SEED)

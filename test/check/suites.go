@@ -36,6 +36,8 @@ var suites = []suite{
 	{dir: "test/e2e", needs: "sdks", left: "the story that needs Node.js"},
 	{dir: "test/workflows", left: "the long kill tests"},
 	{dir: "test/actors", left: "the long kill and load tests"},
+	// With the detector, its minute would have only a few histories.
+	{dir: "test/simulation", race: never, left: "the broker's model in the shared suite"},
 	{dir: "test/sdks", needs: "sdks", left: "all SDKs but Python's 1.19"},
 	{dir: "test/released"},
 	{dir: "test/install", second: true, needs: "installers", target: "test-release", left: "the install scripts"},

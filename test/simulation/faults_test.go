@@ -1,9 +1,13 @@
 package simulation
 
 import (
+	"os"
 	"slices"
 	"sync/atomic"
+	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/controlplane/scheduler/storetest"
 )
@@ -55,6 +59,14 @@ var faults = []fault{
 	{name: "the broker is restored", inject: func(o *outage) { o.until(o.world.broker.backup()) }, forgets: theBroker},
 	{name: "the scheduler loses its data", inject: wipeScheduler, forgets: theScheduler},
 	{name: "the scheduler is restored", inject: restoreScheduler, forgets: theScheduler, strandsAlarms: true},
+}
+
+func TestThePageNamesEachFault(t *testing.T) {
+	page, err := os.ReadFile("../../docs/simulation.md")
+	require.NoError(t, err)
+	for _, f := range faults {
+		require.Regexp(t, `(?m)^\| ([^|]+; )?`+f.name+`(;| \|)`, string(page))
+	}
 }
 
 // outage is one occurrence of a fault.
@@ -233,7 +245,7 @@ func (w *world) anyOutage(matches func(o outage) bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(w.outages, func(o *outage) bool {
-		seen := *o
+		seen := outage{fault: o.fault, backup: o.backup, began: o.began, ended: o.ended}
 		if seen.ended.IsZero() {
 			seen.ended = time.Now()
 		}

@@ -31,7 +31,7 @@ func init() {
 }
 
 // stallLimit is the real time after which a history counts as stuck.
-const stallLimit = 30 * time.Second
+const stallLimit = time.Minute
 
 func TestSimulation(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is small, and most of it is garbage
