@@ -46,3 +46,24 @@ func (c *Client) HostedTypes() (types []string, known bool) {
 	slices.Sort(types)
 	return slices.Compact(types), v.valid() == nil
 }
+
+// OnGain calls gained whenever this sidecar may have got actors of a type: after it has joined the hosts, and after
+// another one has left. Changes during a call are merged. It does not connect, and returns when ctx ends.
+func (c *Client) OnGain(ctx context.Context, actorType string, gained func()) {
+	var known []string // the hosts while this sidecar is one of them
+	hasGained := func(v *view) bool {
+		if v.valid() != nil || !v.tables[0][actorType].has(c.self()) {
+			known = nil
+			return false
+		}
+		if isChanging := len(v.tables) > 1; isChanging {
+			return false
+		}
+		before := known
+		known = v.tables[0][actorType].addresses
+		return before == nil || slices.ContainsFunc(before, func(address string) bool { return !slices.Contains(known, address) })
+	}
+	for c.wait(ctx, hasGained) == nil {
+		gained()
+	}
+}

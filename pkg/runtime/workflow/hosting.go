@@ -80,13 +80,6 @@ func (b *Block) host(ctx context.Context) {
 		types = append(types, actor.InternalType{Name: b.workerType(), Settings: instances, Handler: b.engine})
 	}
 	b.o.Actors.HostInternal(ctx, types...)
-	if !works {
-		return
-	}
-	select {
-	case b.hosted <- struct{}{}:
-	default:
-	}
 }
 
 func (b *Block) sweeperType() string {

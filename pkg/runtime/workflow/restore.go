@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/engine"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
@@ -37,22 +38,11 @@ func (b *Block) Work(ctx context.Context) {
 	following.Go(func() { b.followRole(ctx) })
 	following.Go(func() { b.records.KeepIndex(ctx, b.log) })
 	if b.o.Scheduler != nil && b.o.Hooks == nil {
-		following.Go(func() { b.reconcileWhenHosting(ctx) })
+		if placement := b.o.Actors.Placement(); placement != nil {
+			// The hosts of activities are those of the instances, except a sidecar that only stands in.
+			following.Go(func() { placement.OnGain(ctx, activity.Type(b.o.Namespace, b.o.AppID), b.engine.Reconcile) })
+		}
 		b.o.Scheduler.AfterLoss(ctx, engine.WorkflowType(b.o.Namespace, b.o.AppID), b.restore)
-	}
-}
-
-// reconcileWhenHosting has the engine compare its instances with the store whenever the sidecar has begun to own some.
-func (b *Block) reconcileWhenHosting(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-b.hosted:
-		}
-		if placement := b.o.Actors.Placement(); placement != nil && placement.WaitReady(ctx) == nil {
-			b.engine.Reconcile()
-		}
 	}
 }
 

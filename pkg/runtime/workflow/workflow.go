@@ -116,8 +116,6 @@ type Block struct {
 	hasWorker, cannotSign bool
 	builtin               builtinRole
 	standIn               standIn
-	// hosted has room for one notice that the sidecar has begun to own instances.
-	hosted chan struct{}
 }
 
 var (
@@ -140,7 +138,7 @@ func New(o Options) *Block {
 		Namespace: o.Namespace, MaxPayload: o.MaxBodySize, Metrics: o.Metrics, Tracer: o.Tracer, Log: log, Symptoms: o.Symptoms,
 	})
 	o.Namespace = cmp.Or(o.Namespace, "default")
-	b := &Block{o: o, log: log, observer: observer, hosted: make(chan struct{}, 1)}
+	b := &Block{o: o, log: log, observer: observer}
 	b.spelling = nearmiss.New(log, nearmiss.Names{Of: "the start of a workflow", Exact: []string{startTimeOption}})
 	b.serving, b.stop = context.WithCancel(context.Background())
 	b.config.Store(resource.NewConfiguration())

@@ -25,7 +25,7 @@ const (
 )
 
 // Reconcile compares the instances of this sidecar with the store and the scheduler, and repairs those that a restored
-// backup has left standing. It returns at once. Call it when the sidecar has begun to own instances; from then on, it
+// backup has left standing. It returns at once. Call it when the sidecar has gained instances; from then on, it
 // repeats by itself.
 func (e *Engine) Reconcile() {
 	r := e.reconciler
