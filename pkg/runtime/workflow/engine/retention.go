@@ -41,8 +41,8 @@ const (
 	// expireEvery is the least time between two firings, and expireRetry the time after one in which a purge has failed.
 	expireEvery = time.Second
 	expireRetry = 5 * time.Second
-	// expiryTrust is how long a sidecar assumes that a reminder still exists.
-	expiryTrust = time.Minute
+	// expiryTrust is how long a sidecar assumes that a reminder still exists. A scheduler that loses its data is away for longer.
+	expiryTrust = time.Second
 	// maxExpiring limits the concurrent purges of a firing.
 	maxExpiring = 16
 )
