@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"time"
 
@@ -29,8 +30,8 @@ type committer struct {
 	commits int
 	// unconfirmed is set from a failed write until the record is loaded again.
 	unconfirmed *unconfirmedWrite
-	// proposedAlarm is the alarm that was created for the last commit, which may have failed.
-	proposedAlarm record.Alarm
+	// lastAlarms are the alarms before and after the last commit, until its outcome is known.
+	lastAlarms [2]record.Alarm
 	// retryDelays grow with each failure since the last commit.
 	retryDelays backoff.Doubling
 }
@@ -41,9 +42,8 @@ type unconfirmedWrite struct {
 	// that write has used. The new history may lack these events, so they cannot be recognized when they run again.
 	execution string
 	taken     []*request
-	// ended is the ExecutionCompleted from before the write, or nil, and alarm the alarm from before it.
+	// ended is the ExecutionCompleted from before the write, or nil.
 	ended *event
-	alarm record.Alarm
 }
 
 // began reports whether it was this write that began an execution. w may be nil.
@@ -78,11 +78,10 @@ func (c *committer) commit(next change) error {
 	if !d.rec.Exists() || reusesID {
 		defer c.recovery.checkFirstCommit(time.Now())
 	}
-	oldAlarm := d.alarm()
 	if err := c.write(&tx); err != nil {
 		return err
 	}
-	c.deleteReplacedAlarm(&tx, oldAlarm)
+	c.deleteUnusedAlarms()
 	c.afterCommit(&tx)
 	return nil
 }
@@ -105,8 +104,12 @@ func (c *committer) write(tx *transaction) error {
 		return err
 	}
 	err := c.engine.opts.Records.Commit(ctx, c.data.rec, tx.Change)
-	if err != nil && tx.Reset && !permanent.FromStore(err) {
+	mayBeWritten := err != nil && !permanent.FromStore(err)
+	if mayBeWritten && tx.Reset {
 		c.unconfirmed = &unconfirmedWrite{execution: executionOf(tx.started), taken: tx.acknowledged}
+	}
+	if mayBeWritten && !errors.Is(err, record.ErrConflict) {
+		c.engine.reconciler.doubt()
 	}
 	c.engine.checkExpiryReminder(tx.expiryReminder)
 	return err
@@ -242,7 +245,6 @@ func (c *committer) markUnconfirmed() {
 		c.unconfirmed = new(unconfirmedWrite)
 	}
 	c.unconfirmed.ended = c.data.index.Ended
-	c.unconfirmed.alarm = c.data.alarm()
 }
 
 // takeUnconfirmed returns the write whose outcome is unknown, or nil, and forgets it.

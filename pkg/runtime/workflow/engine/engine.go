@@ -104,7 +104,7 @@ type Scheduler interface {
 	Schedule(ctx context.Context, req *schedulerv1.ScheduleJobRequest) error
 	// List returns the reminders of an actor. A name may be a whole key, whose last part follows a "|".
 	List(ctx context.Context, req *schedulerv1.ListJobsRequest) ([]*schedulerv1.NamedJob, error)
-	// Delete deletes one reminder, and succeeds if there is none. The engine does not retry it.
+	// Delete deletes one reminder, and succeeds if there is none.
 	Delete(ctx context.Context, req *schedulerv1.DeleteJobRequest) error
 	// DeleteByMetadata deletes all reminders of an actor. The engine does not retry it.
 	DeleteByMetadata(ctx context.Context, req *schedulerv1.DeleteByMetadataRequest) error

@@ -122,9 +122,6 @@ func (in *instance) repair(damage error, write *unconfirmedWrite) error {
 	if in.isOrphan() {
 		return in.takeOver(repairWork)
 	}
-	if in.committer.hasUnexpectedAlarm(write) {
-		return in.takeOver(repairAll)
-	}
 	if write.mayHaveAddedWork(d.index.Ended) {
 		return in.resend()
 	}

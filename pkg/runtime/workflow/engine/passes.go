@@ -20,6 +20,8 @@ const (
 	// auditPausePerRead for each of them.
 	auditEvery        = 10 * time.Minute
 	auditPausePerRead = time.Second
+	// doubtSpeedup is how much more frequent audits are while writes fail.
+	doubtSpeedup = 5
 	// auditSample is after how many future reminders in a row, which all exist, an audit assumes that the later ones do too.
 	auditSample = 32
 )
@@ -30,6 +32,18 @@ const (
 func (e *Engine) Reconcile() {
 	r := e.reconciler
 	r.request(func() { r.auditing = true })
+}
+
+// doubt is for a write that has failed, but may still reach the store. The sidecar keeps its recovery reminder, and so
+// its app keeps a replica, until an audit has begun after all such writes are over.
+func (r *reconciler) doubt() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.doubtedAt.IsZero() {
+		r.planAudit(commitTimeout)
+	}
+	r.doubtedAt = time.Now()
+	r.start()
 }
 
 // adopt repairs all working instances of the app, because a sidecar that may have had any of them is gone.
@@ -55,6 +69,7 @@ func (r *reconciler) repairWorking(ctx context.Context, agenda *record.Agenda, c
 // audit repairs the instances of this sidecar that have work which nobody does, or lack a reminder. It plans the next audit.
 func (r *reconciler) audit(ctx context.Context) {
 	e := r.engine
+	began := time.Now()
 	agenda := e.opts.Records.Agenda()
 	working, err := r.repairWorking(ctx, agenda, e.owns)
 	if working > 0 {
@@ -64,20 +79,30 @@ func (r *reconciler) audit(ctx context.Context) {
 		err = errors.Join(r.queueWithoutReminder(ctx, agenda, record.ListAlarms), r.auditRetention(ctx, agenda))
 	}
 	pause := backoff.Jitter(max(auditEvery, time.Duration(agenda.Reads)*auditPausePerRead))
-	switch {
-	case err == nil:
-		r.auditDelays.Reset()
-	case ctx.Err() != nil || errors.Is(err, state.ErrCannotList) || errors.Is(err, state.ErrNoActorStore):
-	default:
+	cannotAudit := errors.Is(err, state.ErrCannotList) || errors.Is(err, state.ErrNoActorStore)
+	failed := err != nil && !cannotAudit
+	if failed {
 		pause = r.auditDelays.Next()
-		if isThirdFailure := pause == 4*recoverEvery; isThirdFailure {
+		if isThirdFailure := pause == 4*recoverEvery; isThirdFailure && ctx.Err() == nil {
 			e.opts.Log.Warn("workflow instances cannot be compared with the state store, so those of a restored backup may stand still", "error", err)
 		}
+	} else {
+		r.auditDelays.Reset()
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case failed:
+	case began.Sub(r.doubtedAt) >= commitTimeout:
+		r.doubtedAt = time.Time{}
+	default:
+		pause /= doubtSpeedup
 	}
 	r.planAudit(pause)
 }
 
-// planAudit replaces the time of the next audit. Once the engine is closed, there is none.
+// planAudit replaces the time of the next audit. Once the engine is closed, there is none. The caller holds mu.
 func (r *reconciler) planAudit(after time.Duration) {
 	if r.nextAudit != nil {
 		r.nextAudit.Stop()

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 func (s *sidecar) ScanActors(_ context.Context, _, _ string, visit func(id string, value []byte)) error {
@@ -123,5 +124,29 @@ func TestAnAuditThatFailsIsRepeatedAndLogged(t *testing.T) {
 		assert.Equal(t, 1, strings.Count(env.log.String(), "cannot be compared with the state store"))
 		env.inject(nil)
 		assert.Equal(t, "COMPLETED", env.status("a", time.Minute))
+	})
+}
+
+func TestAWriteThatLandsAfterItHasFailedIsFound(t *testing.T) {
+	withBothStores(t, timers, func(t *testing.T, env *environment) {
+		require.NoError(t, env.create("sleep", "a"))
+		before := env.backUp()
+		require.NoError(t, env.raise("a", "go", 1))
+		landed := env.backUp()
+		env.restart()
+		before()
+		env.mu.Lock()
+		env.dropJobs(func(schedulerapi.Key) bool { return true })
+		env.mu.Unlock()
+
+		env.storeFull.Store(true)
+		require.Error(t, env.raise("a", "go", 1))
+		env.storeFull.Store(false)
+		time.Sleep(30 * time.Second)
+		assert.Equal(t, []string{"recover-sidecar"}, env.jobNames(), "the app must not scale to zero yet")
+		landed()
+		time.Sleep(3 * time.Minute)
+		assert.Equal(t, []string{"a timer"}, env.jobNames())
+		assert.Equal(t, "COMPLETED", env.status("a", time.Hour))
 	})
 }

@@ -51,9 +51,11 @@ type reconciler struct {
 	// running says that the loop has a goroutine, repairing that this has taken requests, and used that there has been
 	// work since it last looked.
 	running, repairing, used bool
+	// doubtedAt is the time of the last failure that no audit has followed up, or zero.
+	doubtedAt time.Time
+	nextAudit *time.Timer
 
-	// These belong to the loop.
-	nextAudit   *time.Timer
+	// auditDelays belongs to the loop.
 	auditDelays backoff.Doubling
 }
 
@@ -77,7 +79,9 @@ func (r *reconciler) afterRelease() {
 
 // close runs after the loop has ended.
 func (r *reconciler) close() {
+	r.mu.Lock()
 	r.planAudit(0)
+	r.mu.Unlock()
 	r.deleteReminderIf(r.isIdle)
 }
 
@@ -119,7 +123,7 @@ func (r *reconciler) start() {
 
 // isIdle reports whether the sidecar answers for nothing. The caller holds mu.
 func (r *reconciler) isIdle() bool {
-	return len(r.tracked)+len(r.queue) == 0 && !r.adopting && !r.repairing
+	return len(r.tracked)+len(r.queue) == 0 && !r.adopting && !r.repairing && r.doubtedAt.IsZero()
 }
 
 // deleteReminderIf deletes the sidecar's reminder if a condition holds, which runs under the lock.

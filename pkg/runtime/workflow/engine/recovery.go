@@ -186,7 +186,7 @@ func (in *instance) settle() error {
 	if !d.loaded() {
 		return nil
 	}
-	in.committer.deleteUncommittedAlarm()
+	in.committer.deleteUnusedAlarms()
 	noted := d.rec.Unpublished() != record.Unpublished{}
 	// A stalled instance stays tracked, but may have no commit for days. Each new owner would repeat its event.
 	stallHasLeft := noted && in.state() == stateStalled && len(in.outbox.unpublished()) == 0

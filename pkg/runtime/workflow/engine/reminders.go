@@ -68,11 +68,19 @@ func (e *Engine) reminderNames(ctx context.Context, actorType, id string) (names
 	return names, nil
 }
 
-// deleteReminder deletes a reminder of an instance in the background. It ignores errors, because an obsolete firing does
-// no harm.
+// deleteReminder deletes a reminder of an instance in the background, and retries until the sidecar stops. One that is
+// left stays in the scheduler until it is due, and its firing does no harm.
 func (e *Engine) deleteReminder(id, name string) {
 	req := &schedulerv1.DeleteJobRequest{Name: name, Metadata: e.opts.Scheduler.ReminderMetadata(e.workflowType, id)}
-	e.goroutines.Go(func() { _ = e.opts.Scheduler.Delete(e.ctx, req) })
+	e.goroutines.Go(func() {
+		retryDelays := newBackoff()
+		for {
+			err := e.opts.Scheduler.Delete(e.ctx, req)
+			if err == nil || permanent.FromScheduler(err) || retryDelays.Wait(e.ctx) != nil {
+				return
+			}
+		}
+	})
 }
 
 // handleReminder handles the firing of a reminder.

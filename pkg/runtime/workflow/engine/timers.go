@@ -94,36 +94,26 @@ func (c *committer) alarmAfter(tx *transaction) record.Alarm {
 
 // createAlarm gives a transaction its alarm, and creates the reminder if that is a new one.
 func (c *committer) createAlarm(tx *transaction) error {
-	c.deleteUncommittedAlarm()
+	c.deleteUnusedAlarms()
+	current := c.data.alarm()
 	tx.Alarm = c.alarmAfter(tx)
-	if tx.Alarm.IsZero() || tx.Alarm.ID == c.data.alarm().ID {
+	c.lastAlarms = [2]record.Alarm{current, tx.Alarm}
+	if tx.Alarm.ID == current.ID {
 		return nil
 	}
-	c.proposedAlarm = tx.Alarm
 	return c.engine.scheduleAlarm(c.ctx, c.id, tx.Alarm)
 }
 
-// deleteUncommittedAlarm deletes the alarm of a commit that has failed, so that attempts leave nothing behind. The
-// record must have been loaded since that failure.
-func (c *committer) deleteUncommittedAlarm() {
-	if proposed := c.proposedAlarm; !proposed.IsZero() && proposed.ID != c.data.alarm().ID {
-		c.engine.deleteReminder(c.id, alarmName(proposed))
+// deleteUnusedAlarms deletes the alarm that the last commit has replaced, or its new one if it has failed. After a
+// failure, the record must have been loaded again.
+func (c *committer) deleteUnusedAlarms() {
+	for _, a := range c.lastAlarms {
+		// The scheduler itself deletes an alarm whose firing is answered.
+		if !a.IsZero() && a.ID != c.data.alarm().ID && a.ID != c.data.firedAlarm.ID {
+			c.engine.deleteReminder(c.id, alarmName(a))
+		}
 	}
-	c.proposedAlarm = record.Alarm{}
-}
-
-// hasUnexpectedAlarm reports whether the record that was loaded after a failed write has the alarm of neither that write
-// nor the record before it. An earlier attempt may have reached the store after its alarm was deleted. w may be nil.
-func (c *committer) hasUnexpectedAlarm(w *unconfirmedWrite) bool {
-	alarm := c.data.alarm()
-	return w != nil && !alarm.IsZero() && alarm.ID != w.alarm.ID && alarm.ID != c.proposedAlarm.ID
-}
-
-// deleteReplacedAlarm runs after a commit. The scheduler itself deletes an alarm whose firing is answered.
-func (c *committer) deleteReplacedAlarm(tx *transaction, old record.Alarm) {
-	if !old.IsZero() && old.ID != tx.Alarm.ID && old.ID != c.data.firedAlarm.ID {
-		c.engine.deleteReminder(c.id, alarmName(old))
-	}
+	c.lastAlarms = [2]record.Alarm{}
 }
 
 // scheduleAlarm creates the reminder of an alarm, unless that is zero.

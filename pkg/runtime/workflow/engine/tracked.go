@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/actor/host"
 )
@@ -93,6 +94,7 @@ func (r *reconciler) release(gone func(id string) bool, handOver bool) {
 	}
 	if !handOver {
 		clear(r.queue)
+		r.doubtedAt = time.Time{}
 	}
 	r.reminder.distrustIfMoved()
 }
@@ -133,5 +135,5 @@ func (r *reconciler) needsReminder() bool {
 			return true
 		}
 	}
-	return false
+	return !r.doubtedAt.IsZero()
 }
