@@ -30,7 +30,8 @@ type fault struct {
 	inject func(*outage)
 	// forgets loses what it has stored since its backup, and may again deliver or fire what it has finished since then.
 	forgets keeper
-	// strandsAlarms says that the scheduler may keep a reminder for finished work until it is due.
+	// strandsAlarms says that the scheduler may keep one reminder of a finished instance until it is due: the sidecar has
+	// died or lost placement during a commit, or the commit has arrived after the sidecar gave up on it.
 	strandsAlarms bool
 }
 
@@ -38,17 +39,17 @@ var faults = []fault{
 	{name: "a pod is killed", inject: killPod, strandsAlarms: true},
 	{name: "a node is lost", inject: loseNode, strandsAlarms: true},
 	{name: "an app crashes, but not its sidecar", inject: crashApp},
-	{name: "placement is killed", inject: func(o *outage) { o.until(o.world.placement.kill()) }},
+	{name: "placement is killed", inject: func(o *outage) { o.until(o.world.placement.kill()) }, strandsAlarms: true},
 	{name: "the scheduler is killed", inject: func(o *outage) { o.until(o.world.scheduler.kill()) }},
-	{name: "a process is paused", inject: func(o *outage) { o.until(o.process().pause()) }},
-	{name: "a process is isolated", inject: func(o *outage) { o.until(o.world.net.cut(o.process(), nil)) }},
-	{name: "a link is cut", inject: cutLink},
+	{name: "a process is paused", inject: func(o *outage) { o.until(o.process().pause()) }, strandsAlarms: true},
+	{name: "a process is isolated", inject: func(o *outage) { o.until(o.world.net.cut(o.process(), nil)) }, strandsAlarms: true},
+	{name: "a link is cut", inject: cutLink, strandsAlarms: true},
 	{name: "an app is rolled out", inject: func(o *outage) { o.app().rollOut(o.between(0, 3*time.Second)) }},
 	{name: "an app has no replicas", inject: func(o *outage) { o.until(o.app().hold(o.wayToStop())) }, strandsAlarms: true},
 	{name: "no app has replicas for hours", inject: stopForHours, strandsAlarms: true},
 	{name: "the store refuses writes", inject: func(o *outage) { o.raise(&o.world.storeServer.refusesWrites) }},
 	{name: "the store is down", inject: func(o *outage) { o.raise(&o.world.storeServer.down) }},
-	{name: "the store hangs", inject: func(o *outage) { o.until(o.world.storeServer.pause()) }},
+	{name: "the store hangs", inject: func(o *outage) { o.until(o.world.storeServer.pause()) }, strandsAlarms: true},
 	{name: "the store lags", inject: func(o *outage) { o.raise(&o.world.storeServer.lags) }},
 	{name: "the store's responses are lost", inject: func(o *outage) { o.raise(&o.world.storeServer.losesAnswers) }},
 	{name: "the store is restored", inject: restoreStore, forgets: theStore, strandsAlarms: true},

@@ -138,11 +138,28 @@ func (w *world) outstanding(withHours bool) (all []violation) {
 		if in.end == nil && (withHours || !w.treeOf(in).program.takesHours()) {
 			add(notEnded, in.app, in.String())
 		}
+		if child := w.missingChild(in); child != "" {
+			add(notStarted, in.app, "the child "+child)
+		}
 		if missing := w.missingLifecycleEvent(in, published); missing != "" {
 			add(notPublished, in.app, missing)
 		}
 	}
 	return all
+}
+
+// missingChild returns the ID of a child that an instance has called for and that has not started, or "". No result
+// shows that if the instance does not await it.
+func (w *world) missingChild(in *instance) string {
+	if w.treeOf(in).terminated {
+		return ""
+	}
+	for _, e := range in.events("history") {
+		if id := e.GetChildWorkflowInstanceCreated().GetInstanceId(); id != "" && w.ledger.get(id) == nil {
+			return id
+		}
+	}
+	return ""
 }
 
 // lifecycleEvents returns the IDs of the published events, by instance and status.
@@ -216,9 +233,12 @@ func (w *world) checkJobCounts() {
 
 // checkLeftovers runs when all work has long been finished.
 func (w *world) checkLeftovers() {
-	stranded := w.anyOutage(func(o outage) bool { return o.strandsAlarms })
+	mayStrand := len(slices.DeleteFunc(slices.Clone(w.outages), func(o *outage) bool { return !o.strandsAlarms }))
+	stranded := map[string]int{} // by instance
 	for _, job := range w.jobs() {
-		if excused := stranded && job.Next.After(time.Now()); !excused && !w.distantJobs[job.Key.Name] {
+		stranded[job.Key.ActorID]++
+		isAlarm := strings.HasSuffix(job.Key.ActorType, ".workflow") && job.Job.GetSchedule() == "" && job.Next.After(time.Now())
+		if excused := isAlarm && stranded[job.Key.ActorID] <= mayStrand; !excused && !w.distantJobs[job.Key.Name] {
 			w.violate(jobsLeft, "%s, due at %s", job.Key, job.Next)
 		}
 	}

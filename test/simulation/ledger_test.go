@@ -19,7 +19,7 @@ type ledger struct {
 
 	mu        sync.Mutex
 	commits   []commit
-	instances map[string]*instance // by the prefix of their keys
+	instances map[string]*instance // by app and ID
 }
 
 type commit struct {
@@ -175,16 +175,18 @@ func (in *instance) follow(existed bool, at time.Time) {
 	}
 }
 
-// find returns copies of the matching instances, in a fixed order.
+// find returns copies of the matching instances, in the order of their IDs.
 func (l *ledger) find(matches func(*instance) bool) (found []*instance) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, key := range slices.Sorted(maps.Keys(l.instances)) {
-		if in := *l.instances[key]; in.starts > 0 && matches(&in) {
-			in.rows = maps.Clone(in.rows)
-			found = append(found, &in)
+	for _, in := range l.instances {
+		if in.starts > 0 && matches(in) {
+			copied := *in
+			copied.rows = maps.Clone(in.rows)
+			found = append(found, &copied)
 		}
 	}
+	slices.SortFunc(found, func(a, b *instance) int { return strings.Compare(a.id, b.id) })
 	return found
 }
 
