@@ -164,7 +164,7 @@ type Engine struct {
 
 	ctx        context.Context //nolint:containedctx // of all instances; ends with Close
 	cancel     context.CancelFunc
-	goroutines sync.WaitGroup
+	goroutines goroutineGroup
 
 	mu        sync.Mutex // also protects the mailbox of each instance
 	instances map[string]*instance
