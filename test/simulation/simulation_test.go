@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +36,7 @@ const stallLimit = time.Minute
 
 func TestSimulation(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is small, and most of it is garbage
+	t.Setenv("GODEBUG", "tracebacklabels=1")          // so that a panic of the product prints its seed
 	r := &run{t: t, began: time.Now(), limit: *histories, duration: *duration, seeds: map[rule][]uint64{}}
 	switch {
 	case *replay != 0:
@@ -120,10 +122,11 @@ func runHistory(t *testing.T, seed uint64, directory string) (h *history) {
 	defer watchdog.Stop()
 	defer func() {
 		if deadlock := recover(); deadlock != nil { // only synctest panics in this goroutine
-			h.violate(goroutineLeft, "%v\n%s", deadlock, blockedGoroutines())
+			h.violate(goroutineLeft, "%v\n%s", deadlock, goroutinesOf(seed))
 		}
 	}()
 	synctest.Test(t, func(t *testing.T) {
+		pprof.SetGoroutineLabels(pprof.WithLabels(t.Context(), pprof.Labels("seed", fmt.Sprint(seed))))
 		h.began = time.Now()
 		if err := simulate(h, seed, directory); err != nil {
 			t.Error(err)
@@ -132,9 +135,10 @@ func runHistory(t *testing.T, seed uint64, directory string) (h *history) {
 	return h
 }
 
-// blockedGoroutines returns the stacks of those that have waited in a bubble, also in that of another history.
-func blockedGoroutines() string {
+// goroutinesOf returns the stacks of a history's goroutines.
+func goroutinesOf(seed uint64) string {
+	label := fmt.Sprintf(`"seed": "%d"`, seed)
 	buffer := make([]byte, 8<<20)
 	stacks := strings.Split(string(buffer[:runtime.Stack(buffer, true)]), "\n\n")
-	return strings.Join(slices.DeleteFunc(stacks, func(stack string) bool { return !strings.Contains(stack, "(durable)") }), "\n\n")
+	return strings.Join(slices.DeleteFunc(stacks, func(stack string) bool { return !strings.Contains(stack, label) }), "\n\n")
 }
