@@ -18,6 +18,8 @@ const (
 	endReserve = 50
 	// leastReserve lets workflows run under a tiny MaxNamespaceMemory.
 	leastReserve = 16 << 10
+	// maxInspected limits the reminders of an instance that a write looks at. Older sidecars have one for each timer.
+	maxInspected = 8
 	// smallJob is the size of a job that a namespace must have room for, or it counts as full.
 	smallJob = 1 << 10
 )
@@ -118,33 +120,34 @@ func (e *engine) fitsReserve(job *entry, excess int64) bool {
 }
 
 // limitOf returns how much of a reserve may be used with a new reminder. An instance needs up to three, one after the
-// other, before it frees any: its timer, one for its recovery, and then its next timer or one for its retention. Each
-// has a higher limit than the one before, so that the instances which have the first two cannot block each other.
+// other, before it frees any: its timer, one for its recovery, and then one for its retention, or a successor. Each has
+// a higher limit than the one before, so that the instances which have the first ones cannot block each other.
 func (e *engine) limitOf(job *entry, size int64) int64 {
 	key, _ := schedulerapi.ParseKey(job.key) // entryOf has checked it
 	if !reservedactor.IsKind(key.ActorType, reservedactor.Workflow) {
-		return size
+		return size - size/16
 	}
+	isTimer := strings.HasPrefix(key.Name, reservedactor.TimerPrefix)
 	actor := strings.TrimSuffix(job.key, key.Name)
-	reminders, timers := 0, 0
+	reminders, alike := 0, 0
 	e.jobs.AscendGreaterOrEqual(&entry{key: actor}, func(other *entry) bool {
 		name, ofActor := strings.CutPrefix(other.key, actor)
 		if !ofActor {
 			return false
 		}
 		reminders++
-		if strings.HasPrefix(name, reservedactor.TimerPrefix) {
-			timers++
+		if strings.HasPrefix(name, reservedactor.TimerPrefix) == isTimer {
+			alike++
 		}
-		return timers < 2
+		return alike < 2 && reminders < maxInspected
 	})
-	switch isTimer := strings.HasPrefix(key.Name, reservedactor.TimerPrefix); {
-	case reminders == 0 || isTimer && timers == 2:
+	switch {
+	case reminders == 0 || isTimer && alike == 2:
 		return size - size/4
-	case !isTimer:
+	case !isTimer && alike == 0:
 		return size - size/8
 	}
-	return size // The sidecar deletes the previous timer afterwards.
+	return size // The sidecar deletes the previous timer or recovery reminder afterwards.
 }
 
 // full returns schedulerext.ReportAnswer.Full. Unlike the other methods, it takes the name as it is.

@@ -144,6 +144,14 @@ func TestRecoveryRemindersLeaveRoomToEnd(t *testing.T) {
 	retention := waiting(1, "")
 	retention.ActorType, retention.Name = "dapr.internal.marketing.shop.retentioner", "retention"
 	w.schedule(retention, in("1h"))
+
+	// Children keep theirs until their parent has the result, and its next owner needs a recovery reminder of its own.
+	for n := 2; w.trySchedule(retention, in("1h"), true) == nil; n++ {
+		retention.ActorID = fmt.Sprint(n)
+	}
+	parent := waiting(0, "")
+	parent.Name = "recover-2"
+	w.schedule(parent, in("1h"))
 }
 
 func TestTheWritesOfOneNamespaceDoNotFillTheQueue(t *testing.T) {
