@@ -254,6 +254,11 @@ func (w *world) anyOutage(matches func(o outage) bool) bool {
 	})
 }
 
+// strandedAlarms returns how many alarms the faults may leave for one instance.
+func (w *world) strandedAlarms() int {
+	return len(slices.DeleteFunc(slices.Clone(w.outages), func(o *outage) bool { return !o.strandsAlarms }))
+}
+
 // wasDisturbed reports whether a fault, or the recovery from it, may have delayed work between two times.
 func (w *world) wasDisturbed(from, to time.Time) bool {
 	const recoveryTime = 2 * time.Minute

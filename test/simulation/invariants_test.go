@@ -49,8 +49,8 @@ var (
 	heldUp     = rule{5, "an app's work was held up without a fault"}
 )
 
-// maxJobsOfInstance allows an instance one reminder for its timers, one for its recovery, and one that is being replaced.
-const maxJobsOfInstance = 3
+// maxJobsOfInstance allows an instance one reminder for its timers and one for its recovery, each with its successor.
+const maxJobsOfInstance = 4
 
 // checkHistory runs after each commit of an instance.
 func checkHistory(h *history, in *instance) {
@@ -225,7 +225,7 @@ func (w *world) checkJobCounts() {
 		names[id] = append(names[id], job.Key.Name)
 	}
 	for _, in := range w.ledger.all() {
-		if len(names[in.id]) > maxJobsOfInstance {
+		if len(names[in.id]) > maxJobsOfInstance+w.strandedAlarms() {
 			w.violate(jobsPileUp, "%s has %d: %.300s", in, len(names[in.id]), strings.Join(names[in.id], " "))
 		}
 	}
@@ -233,12 +233,11 @@ func (w *world) checkJobCounts() {
 
 // checkLeftovers runs when all work has long been finished.
 func (w *world) checkLeftovers() {
-	mayStrand := len(slices.DeleteFunc(slices.Clone(w.outages), func(o *outage) bool { return !o.strandsAlarms }))
 	stranded := map[string]int{} // by instance
 	for _, job := range w.jobs() {
 		stranded[job.Key.ActorID]++
 		isAlarm := strings.HasSuffix(job.Key.ActorType, ".workflow") && job.Job.GetSchedule() == "" && job.Next.After(time.Now())
-		if excused := isAlarm && stranded[job.Key.ActorID] <= mayStrand; !excused && !w.distantJobs[job.Key.Name] {
+		if excused := isAlarm && stranded[job.Key.ActorID] <= w.strandedAlarms(); !excused && !w.distantJobs[job.Key.Name] {
 			w.violate(jobsLeft, "%s, due at %s", job.Key, job.Next)
 		}
 	}

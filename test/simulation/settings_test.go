@@ -95,8 +95,8 @@ func drawSettings(d *dice) settings {
 	case 1:
 		s.namespaceQuota = pick[int64](d, 4<<10, 8<<10)
 	case 2:
-		s.totalQuota = pick[int64](d, 16<<10, 32<<10)
-		s.namespaceQuota = pick(d, 0, s.totalQuota/4)
+		s.totalQuota = 128 << 10 // the least that docs/control-plane.md allows
+		s.namespaceQuota = pick[int64](d, 0, 8<<10)
 	}
 	return s
 }

@@ -72,7 +72,7 @@ func (s *story) padding() string {
 	if !s.inBurst {
 		return ""
 	}
-	return strings.Repeat("x", int(s.world.settings.quota())/20)
+	return strings.Repeat("x", int(s.world.settings.quota())/12)
 }
 
 // outcome is what a client knows of its request.
