@@ -207,6 +207,8 @@ func restoreStore(o *outage) {
 				defer a.hold(stop)()
 			}
 			time.Sleep(10 * time.Second)
+		} else {
+			w.restoredLive.Store(true)
 		}
 		restore()
 	})

@@ -200,7 +200,10 @@ func (w *world) checkResults() {
 		t := w.treeOf(in)
 		// A purge ends the guarantee, and then a keeper that has forgotten its progress starts the instance again.
 		forgot := w.mayHaveForgotten(theScheduler, w.began, time.Now()) || w.mayHaveForgotten(theBroker, w.began, time.Now())
-		if mayRepeat := forgot && !in.deleted.IsZero(); in.starts > 1 && !mayRepeat {
+		// A commit that a restore has lost may still start its child, or terminate one.
+		lostCommitsAct := w.restoredLive.Load()
+		mayRepeat := forgot && !in.deleted.IsZero() || lostCommitsAct && in.id != in.root() && in.starts == 2
+		if in.starts > 1 && !mayRepeat {
 			w.violate(startedTwice, "%s", in)
 		}
 		if in.end == nil || t.terminated && in.status() == "TERMINATED" {
@@ -211,7 +214,9 @@ func (w *world) checkResults() {
 			p = program{}
 			_ = json.Unmarshal([]byte(in.input), &p)
 		}
-		if got, want := in.end.GetResult().GetValue(), toJSON(p.result()); got != want {
+		got, want := in.end.GetResult().GetValue(), toJSON(p.result())
+		childFailed := strings.Contains(got, "already exists") || t.terminated && strings.Contains(got, "error: ")
+		if got != want && !(lostCommitsAct && childFailed) {
 			w.violate(wrongResult, "%s is %s with %s %v, not with %s", in, in.status(), got, in.end.GetFailureDetails(), want)
 		}
 	}

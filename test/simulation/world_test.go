@@ -43,6 +43,8 @@ type world struct {
 	podCount                  atomic.Int32
 
 	outages []*outage
+	// restoredLive says that the store was restored under running sidecars, which still send the messages of lost commits.
+	restoredLive atomic.Bool
 	// loaded is the app that gets a burst, or nil.
 	loaded *app
 	// healed is closed when the last fault has ended, at healedAt.
