@@ -188,11 +188,23 @@ func (s *story) terminate() {
 		case root.status() != "TERMINATED":
 			return ""
 		}
-		missed := slices.DeleteFunc(s.instances(), func(in *instance) bool {
+		all := s.instances()
+		missed := slices.DeleteFunc(slices.Clone(all), func(in *instance) bool {
+			if isBelowPurged(in, all) {
+				return true
+			}
 			inTime := in.ended.Sub(root.ended) < terminationTime || w.wasDisturbed(root.ended, in.ended)
 			return in.end != nil && (in.status() == "TERMINATED" || inTime)
 		})
 		return unless(len(missed) == 0, "%s is terminated, but not %s", root, missed)
+	})
+}
+
+// isBelowPurged reports whether an instance has a purged ancestor that had ended by itself. A termination
+// follows the histories, so it does not pass through that.
+func isBelowPurged(in *instance, all []*instance) bool {
+	return slices.ContainsFunc(all, func(other *instance) bool {
+		return strings.HasPrefix(in.id, other.id+"_") && !other.deleted.IsZero() && other.status() != "TERMINATED"
 	})
 }
 
