@@ -19,6 +19,7 @@ import (
 
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/dapr/durabletask-go/api/protos"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 	"k8s.io/utils/clock"
 
@@ -191,6 +192,7 @@ func New(o Options) *Engine {
 		stalled: make(map[string]stalledInstance), sweeperType: reservedactor.Type(o.Namespace, o.AppID, reservedactor.Sweeper),
 	}
 	e.reconciler = newReconciler(e)
+	e.expiry.purging = semaphore.NewWeighted(1)
 	e.warnUnverified.Interval = warnEvery
 	e.warnPurged.Interval = warnEvery
 	e.warnExpired.Interval = warnEvery

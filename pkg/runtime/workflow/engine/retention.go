@@ -12,12 +12,12 @@ import (
 	schedulerv1 "github.com/dapr/dapr/pkg/proto/scheduler/v1"
 	"github.com/dapr/durabletask-go/api/protos"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/hyperdapr/dapr/pkg/internal/system/longlock"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
@@ -53,7 +53,7 @@ type expiryState struct {
 	// due is the time of one of them, which existed at the time seen.
 	due, seen time.Time
 	// purging keeps the purges of one firing from overlapping with those of the next.
-	purging longlock.Mutex
+	purging *semaphore.Weighted
 }
 
 func (x *expiryState) known() time.Time {
@@ -166,8 +166,10 @@ func parseExpiry(name string) (due time.Time, ok bool) {
 
 // purgeAllExpired handles the firing of an expiry reminder. After an error, that fires again.
 func (e *Engine) purgeAllExpired(ctx context.Context, due time.Time) error {
-	e.expiry.purging.Lock()
-	defer e.expiry.purging.Unlock()
+	if err := e.expiry.purging.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer e.expiry.purging.Release(1)
 	now := e.opts.Clock.Now()
 	if now.Before(due) {
 		// The scheduler's clock is ahead. The next reminder must not get the name of this one.
