@@ -36,13 +36,14 @@ var (
 	wrongResult = rule{3, "a workflow has ended with a wrong result"}
 
 	// 4. Nothing is kept for finished work, and lists agree with the rows.
-	jobsLeft      = rule{4, "the scheduler keeps a job for finished work"}
-	jobsPileUp    = rule{4, "the scheduler has more than a few jobs for one instance"}
-	rowsLeft      = rule{4, "the store keeps rows that should be gone"}
-	neverSleeps   = rule{4, "an app has demand without end"}
-	goroutineLeft = rule{4, "a goroutine has outlived its process"}
-	listMisses    = rule{4, "a paged list misses or repeats an instance"}
-	listDisagrees = rule{4, "a list disagrees with the rows"}
+	jobsLeft        = rule{4, "the scheduler keeps a job for finished work"}
+	jobsPileUp      = rule{4, "the scheduler has more than a few jobs for one instance"}
+	rowsLeft        = rule{4, "the store keeps rows that should be gone"}
+	neverSleeps     = rule{4, "an app has demand without end"}
+	goroutineLeft   = rule{4, "a goroutine has outlived its process"}
+	timeStandsStill = rule{3, "virtual time stands still"}
+	listMisses      = rule{4, "a paged list misses or repeats an instance"}
+	listDisagrees   = rule{4, "a list disagrees with the rows"}
 
 	// 5. No app or namespace is stopped by another one's load.
 	crowdedOut = rule{5, "a namespace within its share was refused"}

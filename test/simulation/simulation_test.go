@@ -111,15 +111,25 @@ func (r *run) report(seed uint64, h *history) {
 	}
 }
 
-// runHistory runs one seed in a bubble of its own.
-func runHistory(t *testing.T, seed uint64, directory string) (h *history) {
+// runHistory runs one seed. It abandons a history that is stuck, so that the others go on.
+func runHistory(t *testing.T, seed uint64, directory string) *history {
 	t.Helper()
-	h = new(history)
-	watchdog := time.AfterFunc(stallLimit, func() {
-		debug.SetTraceback("all")
-		panic(fmt.Sprintf("seed %d makes no progress. Virtual time stands still while a goroutine spins, or waits for a mutex\n%s", seed, h))
-	})
-	defer watchdog.Stop()
+	h := new(history)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		runInBubble(t, h, seed, directory)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(stallLimit):
+		h.violate(timeStandsStill, "a goroutine spins, or waits for a mutex\n%s", goroutinesOf(seed))
+	}
+	return h
+}
+
+func runInBubble(t *testing.T, h *history, seed uint64, directory string) {
+	t.Helper()
 	defer func() {
 		if deadlock := recover(); deadlock != nil { // only synctest panics in this goroutine
 			h.violate(goroutineLeft, "%v\n%s", deadlock, goroutinesOf(seed))
@@ -132,7 +142,6 @@ func runHistory(t *testing.T, seed uint64, directory string) (h *history) {
 			t.Error(err)
 		}
 	})
-	return h
 }
 
 // goroutinesOf returns the stacks of a history's goroutines.
