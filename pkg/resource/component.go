@@ -34,7 +34,7 @@ type ComponentSpec struct {
 func Categories() []string {
 	return []string{
 		"bindings", "configuration", "conversation", "crypto", "lock", "middleware.http", "nameresolution",
-		"pubsub", "secretstores", "state", "workflow",
+		"pubsub", "search", "secretstores", "state", "vector", "workflow",
 	}
 }
 

@@ -2,6 +2,7 @@ package testworld
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -20,6 +21,8 @@ var keptSettings = map[string][]string{
 	"pubsub":        {"concurrencymode", "consumerid", "allowedtopics", "protectedtopics", "publishingscopes", "subscriptionscopes"},
 	"lock":          {"keyprefix"},
 	"configuration": nil,
+	"search":        nil,
+	"vector":        nil,
 }
 
 func isReplaceable(c *resource.Component) bool {
@@ -28,8 +31,8 @@ func isReplaceable(c *resource.Component) bool {
 }
 
 // replace turns the replaced components into empty local ones, whose drivers follow the virtual time. Those with the
-// same name share their data. newRedis returns the port of a new stand-in for Redis.
-func (r *resources) replace(newRedis func() (port int, err error)) error {
+// same name share their data. newRedis returns the port of a new stand-in for Redis. Files are created in folder.
+func (r *resources) replace(folder string, newRedis func() (port int, err error)) error {
 	var pubsubs []*resource.Component
 	for _, c := range r.replaced {
 		if category(c) == "pubsub" {
@@ -37,11 +40,18 @@ func (r *resources) replace(newRedis func() (port int, err error)) error {
 		}
 	}
 	pubsubNames := distinct(pubsubs, (*resource.Component).Name)
+	names := distinct(r.replaced, (*resource.Component).Name)
 
 	r.redisPorts = map[string]map[string]int{"state": {}, "lock": {}, "configuration": {}}
 	for _, c := range r.replaced {
 		if category(c) == "pubsub" {
 			setDriver(c, "pubsub.jetstream", brokerSettings(c.Name(), pubsubNames)...)
+			continue
+		}
+		if category(c) == "search" || category(c) == "vector" {
+			// The name cannot name the file, because two names may differ only in case.
+			file := filepath.Join(folder, fmt.Sprintf("%s%d.db", category(c), slices.Index(names, c.Name())))
+			setDriver(c, category(c)+".sqlite", setting("connectionString", file), setting(testapi.DisposableSetting, "true"))
 			continue
 		}
 		ports := r.redisPorts[category(c)]

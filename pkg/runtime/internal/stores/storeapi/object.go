@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 
+	"google.golang.org/protobuf/types/known/structpb"
+
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 )
 
@@ -45,4 +47,29 @@ func check(value any, depth int) error {
 		}
 	}
 	return nil
+}
+
+// Object is Struct.AsMap, which would turn NaN and the infinities into strings, where no check could find them.
+func Object(s *structpb.Struct) map[string]any {
+	object := make(map[string]any, len(s.GetFields()))
+	for key, value := range s.GetFields() {
+		object[key] = plain(value)
+	}
+	return object
+}
+
+func plain(value *structpb.Value) any {
+	switch v := value.GetKind().(type) {
+	case *structpb.Value_NumberValue:
+		return v.NumberValue
+	case *structpb.Value_StructValue:
+		return Object(v.StructValue)
+	case *structpb.Value_ListValue:
+		list := make([]any, len(v.ListValue.GetValues()))
+		for i, element := range v.ListValue.GetValues() {
+			list[i] = plain(element)
+		}
+		return list
+	}
+	return value.AsInterface()
 }
