@@ -85,6 +85,10 @@ var experiences = map[string]experience{
 
 	"lock.redis": {server, "one Redis server, or several with `failover: \"true\"`. A Redis Cluster or a server with replicas is refused, because it could lose a lock"},
 
+	"search.in-memory":  {local, "SQLite in memory, up to 1 GiB. Loses its data when the sidecar stops, and when the component changes"},
+	"search.postgresql": {server, "needs no extension, and creates its tables"},
+	"search.sqlite":     {local, "uses FTS5. The sidecars of one machine can share its file"},
+
 	"middleware.http.bearer":                  {mock, "requires a bearer token of an OpenID Connect provider"},
 	"middleware.http.oauth2":                  {mock, "sends users to the login page of an OAuth 2.0 server, with PKCE, and adds their tokens to their requests. Sessions end when the sidecar stops"},
 	"middleware.http.oauth2clientcredentials": {mock, "adds a token from the client credentials flow to each request"},

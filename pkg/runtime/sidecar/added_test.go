@@ -25,7 +25,6 @@ func TestTheAlphaBlocksOfDaprAreRefusedByName(t *testing.T) {
 	conn := r.dial()
 	for _, tt := range []struct{ name, path, method string }{
 		{"binary store", "/v1.0-alpha1/binarystore/files/2026/report.pdf", "SetBinaryFileAlpha1"},
-		{"search", "/v1.0-alpha1/search/engine/indexes/books/query", "SearchAlpha1"},
 		{"vector", "/v1.0-alpha1/vector/engine/collections", "BatchQueryVectorsAlpha1"},
 	} {
 		code, body := r.call(http.MethodPost, tt.path, "{}")

@@ -22,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/unimplemented"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
 	"github.com/hyperdapr/dapr/pkg/runtime/jobs"
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
@@ -116,7 +117,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 			Workflows: &s.targets, Sessions: s.sessions, Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),
 		unimplemented.BinaryStore,
-		unimplemented.Search,
+		search.New(search.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		unimplemented.Vector,
 		s.ready,
 		symptomsBlock{s.symptoms},

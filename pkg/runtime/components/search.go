@@ -1,0 +1,12 @@
+package components
+
+import (
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/sqlite"
+)
+
+func init() {
+	search.Drivers.Register("search.in-memory", sqlite.NewInMemory)
+	search.Drivers.Register("search.sqlite", sqlite.New)
+	search.Drivers.ObeyContext("search.in-memory", "search.sqlite")
+}

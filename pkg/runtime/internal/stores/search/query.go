@@ -1,0 +1,167 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/fulltext"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
+)
+
+func (s *store) search(ctx context.Context, in *proto119.SearchRequestAlpha1) (*proto119.SearchResponseAlpha1, error) {
+	given := in.GetQuery()
+	q, err := readQuery(given)
+	if err != nil {
+		return nil, err
+	}
+	returned, err := readPaths("query.return_fields", given.GetReturnFields(), maxReturnFields)
+	if err != nil {
+		return nil, err
+	}
+	if token := given.GetContinuationToken(); token != "" {
+		number, matches := strings.CutPrefix(token, tokenPrefix(in))
+		offset, err := strconv.ParseUint(number, 10, 30)
+		if !matches || err != nil {
+			return nil, errInvalid("query.continuation_token", "it does not belong to this query: change nothing else between pages")
+		}
+		q.Offset = int(offset)
+	}
+	page, err := outbound.Call(ctx, s.target, opSearch, func(ctx context.Context) (Page, error) { return s.Search(ctx, in.GetIndex(), q) })
+	if err != nil {
+		return nil, storeapi.FromDriver(err)
+	}
+	out := &proto119.SearchResponseAlpha1{TotalHitsRelation: page.Relation}
+	if page.Relation != proto119.TotalHitsRelation_TOTAL_HITS_RELATION_UNSPECIFIED {
+		out.TotalHits = &page.Total
+	}
+	if page.More {
+		out.ContinuationToken = new(tokenPrefix(in) + strconv.Itoa(q.Offset+len(page.Hits)))
+	}
+	for _, hit := range page.Hits {
+		m := &proto119.SearchHit{Document: hit.message(given.GetIncludeContent()), Score: hit.Score, Highlights: hit.Highlights}
+		if m.Highlights == nil && len(q.HighlightFields) > 0 {
+			m.Highlights, err = highlight(hit.Content, q)
+		}
+		if err == nil && len(returned) > 0 {
+			m.Document.Content, err = project(hit.Content, returned)
+		}
+		if err != nil {
+			return nil, storeapi.FromDriver(fmt.Errorf("the stored document %q: %w", hit.ID, err))
+		}
+		out.Hits = append(out.Hits, m)
+	}
+	return out, nil
+}
+
+func readQuery(given *proto119.SearchQuery) (q Query, err error) {
+	q = Query{Text: given.GetText(), Limit: int(cmp.Or(given.GetTopK(), defaultTopK))}
+	if len(q.Text) > maxTextBytes {
+		return q, errInvalid("query.text", "it has %d bytes, and the limit is %d", len(q.Text), maxTextBytes)
+	}
+	if err := cmp.Or(checkCount("query.top_k", q.Limit, maxTopK), checkCount("query.sort", len(given.GetSort()), maxFields)); err != nil {
+		return q, err
+	}
+	if native := given.GetNative(); native != nil {
+		q.Native = storeapi.Object(native)
+		if err := storeapi.CheckObject(q.Native); err != nil {
+			return q, errInvalid("query.native", "%w", err)
+		}
+	}
+	if q.Filter, err = filter.Parse(storeapi.Object(given.GetFilter())); err != nil {
+		return q, errInvalid("query.filter", "%w", err)
+	}
+	for _, clause := range given.GetSort() {
+		path, err := filter.ParsePath(clause.GetField())
+		if err != nil {
+			return q, errInvalid("query.sort", "%w", err)
+		}
+		if _, known := proto119.SortOrder_name[int32(clause.GetOrder())]; !known {
+			return q, errInvalid("query.sort", "the order %d is unknown: use SORT_ORDER_ASC or SORT_ORDER_DESC", clause.GetOrder())
+		}
+		q.Sort = append(q.Sort, Sort{Path: path, Descending: clause.GetOrder() == proto119.SortOrder_SORT_ORDER_DESC})
+	}
+	if q.SearchFields, err = readPaths("query.search_fields", given.GetSearchFields(), maxFields); err != nil {
+		return q, err
+	}
+	q.HighlightFields, err = readPaths("query.highlight_fields", given.GetHighlightFields(), maxFields)
+	return q, err
+}
+
+func readPaths(field string, names []string, limit int) (paths [][]string, err error) {
+	if err := checkCount(field, len(names), limit); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		path, err := filter.ParsePath(name)
+		if err != nil {
+			return nil, errInvalid(field, "%w", err)
+		}
+		paths = append(paths, path)
+	}
+	return paths, nil
+}
+
+// tokenPrefix returns what a query's continuation tokens have before the offset: a version, and a hash of the query.
+func tokenPrefix(in *proto119.SearchRequestAlpha1) string {
+	query := new(proto119.SearchQuery)
+	proto.Merge(query, in.GetQuery())
+	query.ContinuationToken = nil
+	encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(query) // it was decoded from a request
+	sum := sha256.Sum256(append([]byte(in.GetIndex()+"\x00"), encoded...))
+	return fmt.Sprintf("1.%x.", sum[:8])
+}
+
+func highlight(content []byte, q Query) (map[string]string, error) {
+	var fields map[string]any
+	if err := json.Unmarshal(content, &fields); err != nil {
+		return nil, err
+	}
+	words := fulltext.Words(q.Text)
+	highlights := make(map[string]string)
+	for _, path := range q.HighlightFields {
+		value, _ := filter.Lookup(fields, path)
+		if text := fulltext.Text(value); text != "" {
+			highlights[strings.Join(path, ".")] = fulltext.Highlight(text, words)
+		}
+	}
+	return highlights, nil
+}
+
+// project returns an object with only the fields at the paths. Numbers keep all their digits.
+func project(content []byte, paths [][]string) ([]byte, error) {
+	var fields map[string]any
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	decoder.UseNumber()
+	if err := decoder.Decode(&fields); err != nil {
+		return nil, err
+	}
+	result := make(map[string]any)
+	for _, path := range paths {
+		value, found := filter.Lookup(fields, path)
+		if !found {
+			continue
+		}
+		parent := result
+		for _, key := range path[:len(path)-1] {
+			child, ok := parent[key].(map[string]any)
+			if !ok {
+				child = make(map[string]any)
+				parent[key] = child
+			}
+			parent = child
+		}
+		parent[path[len(path)-1]] = value
+	}
+	return json.Marshal(result)
+}
