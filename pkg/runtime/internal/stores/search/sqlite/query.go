@@ -19,15 +19,22 @@ func (s *store) Search(ctx context.Context, index string, q search.Query) (page 
 	}
 	columns, from, args := matches(q, words, all)
 	order, allArgs := orderBy(q.Sort, args)
-	if all {
-		order += "d.n"
-	} else {
-		order += "score DESC, hit"
+	if len(words) > 0 {
+		order += "score DESC, "
 	}
-	ranking := fmt.Sprintf("SELECT %s %s ORDER BY %s LIMIT %d OFFSET %d", columns, from, order, q.Limit+1, q.Offset)
+	// The inner query ranks the matches, so that only the content of one page is read.
+	query := fmt.Sprintf(`SELECT id, content, metadata, score FROM (SELECT %s %s ORDER BY %[3]s hit LIMIT %d OFFSET %d)
+		CROSS JOIN {documents} d ON d.n = hit ORDER BY %[3]s hit`, columns, from, order, q.Limit+1, q.Offset)
 	count := fmt.Sprintf("SELECT count(*) FROM (SELECT 1 %s LIMIT %d)", from, sqlsearch.MaxCounted)
 	err = within(ctx, s.file.Read, index, func(t tables) error {
-		hits, err := t.hits(ctx, ranking, allArgs)
+		var reader sqlsearch.Reader
+		var hits []search.Hit
+		err := t.each(ctx, query, allArgs, func(rows *sql.Rows) (err error) {
+			var hit search.Hit
+			hit.Document, err = reader.Scan(rows, &hit.Score)
+			hits = append(hits, hit)
+			return err
+		})
 		if err == nil {
 			page, err = sqlsearch.Page(q, hits, func(total *int) error { return t.QueryRowContext(ctx, t.sql(count), args...).Scan(total) })
 		}
@@ -66,25 +73,4 @@ func orderBy(clauses []search.Sort, args []any) (order string, _ []any) {
 		order += ", "
 	}
 	return order, args
-}
-
-// hits ranks the matches first, so that it reads the content of one page only.
-func (t tables) hits(ctx context.Context, ranking string, args []any) (hits []search.Hit, err error) {
-	read, err := t.PrepareContext(ctx, t.sql("SELECT id, content, metadata FROM {documents} WHERE n = ?"))
-	if err != nil {
-		return nil, err
-	}
-	defer read.Close()
-	var reader sqlsearch.Reader
-	err = t.each(ctx, ranking, args, func(rows *sql.Rows) (err error) {
-		var n int64
-		var hit search.Hit
-		if err := rows.Scan(&n, &hit.Score); err != nil {
-			return err
-		}
-		hit.Document, err = reader.Scan(read.QueryRowContext(ctx, n))
-		hits = append(hits, hit)
-		return err
-	})
-	return hits, err
 }
