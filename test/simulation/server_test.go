@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/hyperdapr/dapr/pkg/backoff"
 )
 
 var (
@@ -63,13 +65,15 @@ func (s *server) call(ctx context.Context, from *host, writes bool, operation fu
 	return result
 }
 
-// travel takes the time of a request or a response.
+// travel takes the time of a request or a response. Like a real driver, it returns at once when ctx ends.
 func (s *server) travel(ctx context.Context, from *host) error {
 	longest := s.latency
 	if s.lags.Load() > 0 {
 		longest = 2 * time.Second
 	}
-	time.Sleep(s.dice.between(100*time.Microsecond, longest))
+	if !backoff.Sleep(ctx, s.dice.between(100*time.Microsecond, longest)) {
+		return ctx.Err()
+	}
 	return from.reach(ctx, s.host)
 }
 
