@@ -15,8 +15,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/version"
 )
 
-// protocolVersion is the release of Dapr whose protocol the sidecar implements. Clients such as Dapr Agents compare
-// it with the releases that they support, so it must not be the version of this program.
+// protocolVersion is the release of Dapr whose protocol the sidecar implements. Dapr Agents and the JavaScript SDK
+// compare it with the releases that they support, so it must not be the version of this program.
 const protocolVersion = "1.19.0"
 
 // Block serves the metadata API. gRPC sends the message of the protocol, HTTP the same as JSON.
@@ -31,7 +31,7 @@ var (
 )
 
 // New returns the block. describe returns a new message for each request, to which the block adds the
-// extended metadata.
+// versions and the extended metadata.
 func New(describe func() *runtimev1.GetMetadataResponse, extended *Extended) *Block {
 	return &Block{describe: describe, extended: extended}
 }
@@ -41,6 +41,7 @@ func (m *Block) get() *runtimev1.GetMetadataResponse {
 	all := m.extended.all()
 	maps.Copy(all, res.GetExtendedMetadata()) // callers cannot replace what a block says
 	res.ExtendedMetadata = all
+	res.RuntimeVersion = protocolVersion
 	res.ExtendedMetadata["daprRuntimeVersion"] = protocolVersion
 	res.ExtendedMetadata["implementationVersion"] = version.Version()
 	return res

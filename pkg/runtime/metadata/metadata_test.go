@@ -25,12 +25,14 @@ func TestExtendedMetadataIsLimited(t *testing.T) {
 	require.Equal(t, "new", e.all()["7"])
 }
 
-// Dapr Agents refuses a sidecar unless daprRuntimeVersion is "edge", or from 1.16 and below 2.
+// Dapr Agents refuses a sidecar unless daprRuntimeVersion is "edge", or from 1.16 and below 2. The JavaScript SDK
+// refuses jobs unless runtimeVersion is recent enough.
 func TestVersions(t *testing.T) {
 	e := new(Extended)
 	require.NoError(t, e.set("daprRuntimeVersion", "0.1.0"))
-	got := New(func() *runtimev1.GetMetadataResponse { return new(runtimev1.GetMetadataResponse) }, e).get().GetExtendedMetadata()
-	require.Equal(t, map[string]string{"daprRuntimeVersion": "1.19.0", "implementationVersion": version.Version()}, got)
+	got := New(func() *runtimev1.GetMetadataResponse { return new(runtimev1.GetMetadataResponse) }, e).get()
+	require.Equal(t, "1.19.0", got.GetRuntimeVersion())
+	require.Equal(t, map[string]string{"daprRuntimeVersion": "1.19.0", "implementationVersion": version.Version()}, got.GetExtendedMetadata())
 }
 
 func TestJSON(t *testing.T) {

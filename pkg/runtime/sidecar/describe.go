@@ -9,7 +9,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/notreceiving"
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
-	"github.com/hyperdapr/dapr/pkg/version"
 )
 
 // notReceiving lists the subscriptions and input bindings that cannot receive events.
@@ -24,7 +23,7 @@ func (s *Sidecar) notReceiving() (all []string) {
 func (s *Sidecar) describe() *runtimev1.GetMetadataResponse {
 	o, set := s.o, s.settings.Load()
 	res := &runtimev1.GetMetadataResponse{
-		Id: o.AppID, RuntimeVersion: version.Version(), EnabledFeatures: set.Configuration.EnabledFeatures(),
+		Id: o.AppID, EnabledFeatures: set.Configuration.EnabledFeatures(),
 		AppConnectionProperties: &runtimev1.AppConnectionProperties{Protocol: o.AppProtocol, ChannelAddress: o.AppChannelAddress},
 	}
 	for _, c := range s.opener.Components() {

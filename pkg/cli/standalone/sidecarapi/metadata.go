@@ -1,6 +1,7 @@
 package sidecarapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 )
@@ -8,6 +9,7 @@ import (
 // Metadata is a part of what a sidecar says about itself. It leaves out everything that could hold a secret: the
 // settings of subscriptions, and the extended metadata with the app's command line.
 type Metadata struct {
+	// Version is that of the sidecar's program, not of the protocol.
 	Version    string `json:"runtimeVersion"`
 	Components []struct {
 		Name, Type string
@@ -32,7 +34,13 @@ type Metadata struct {
 }
 
 // Metadata returns what the sidecar has loaded.
-func (c Client) Metadata(ctx context.Context) (m Metadata, err error) {
-	_, err = c.call(ctx, request{method: http.MethodGet, path: "/v1.0/metadata", group: "metadata"}, &m)
-	return m, err
+func (c Client) Metadata(ctx context.Context) (Metadata, error) {
+	var m struct {
+		Metadata
+		Extended map[string]string
+	}
+	_, err := c.call(ctx, request{method: http.MethodGet, path: "/v1.0/metadata", group: "metadata"}, &m)
+	// Dapr's sidecars and our first ones lack the entry. Their runtimeVersion is the program's.
+	m.Version = cmp.Or(m.Extended["implementationVersion"], m.Version)
+	return m.Metadata, err
 }
