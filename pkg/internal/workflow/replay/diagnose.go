@@ -18,20 +18,24 @@ const maxDetail = 300
 
 // The protocol has no code for a mismatch, so the messages of the SDKs are all that a failure reveals.
 var (
-	// changedStep has the messages about a step. The group id is its number, and name and other are names of steps.
+	// changedStep has the messages about a step. The group id is its number, detached is the instance that it starts, and
+	// name and other are names of steps.
 	changedStep = []*regexp.Regexp{
 		// Go
 		regexp.MustCompile(`a previous execution called \w+ (?:for '.*' and|with) sequence number (?P<id>\d+)`),
-		// Python and JavaScript. The second swaps the two names of a child.
-		regexp.MustCompile(`A previous execution called \w* with name='(?P<name>.*)' and sequence number (?P<id>\d+), but the current execution is instead trying to call (?P<other>.*) as part of`),
+		// Python and JavaScript, which before 3.19 swaps the two names of a child.
+		regexp.MustCompile(`A previous execution called \w* with name='(?P<name>.*)' and sequence number (?P<id>\d+), but the current execution is instead trying to call (?P<other>.*?)(?: as part of|\.$)`),
 		regexp.MustCompile(`A previous execution called \w* with ID=(?P<id>\d+)`),
+		// JavaScript from 3.19
+		regexp.MustCompile(`A previous execution sent event '.*' with ID=(?P<id>\d+)`),
+		regexp.MustCompile(`A previous execution scheduled a detached workflow with instanceId='(?P<detached>.*)', but`),
 		// Java
 		regexp.MustCompile(`Non-deterministic orchestrator detected: .*? ID (?P<id>\d+)`),
 	}
-	// missingWorkflow has the messages of Go, Python, JavaScript, Java and .NET, as formats for the workflow's name.
+	// missingWorkflow has the messages of Go, Python, JavaScript (up to 3.18, and later), Java and .NET, as formats for the workflow's name.
 	missingWorkflow = []string{
 		"workflow named '%s' is not registered", "A '%s' orchestrator was not registered.", "Orchestrator '%s' does not exist.",
-		"No factory found for orchestrator: %s", "Workflow '%s' is not registered in this app.",
+		"Orchestrator '%s' is not registered.", "No factory found for orchestrator: %s", "Workflow '%s' is not registered in this app.",
 	}
 )
 
@@ -168,9 +172,9 @@ func (h history) reported(n int, begun map[int32]int, end *protos.CompleteWorkfl
 		if groups == nil || h[:n].hasFailure(groups[0]) {
 			continue
 		}
-		id, err := strconv.ParseInt(groups[pattern.SubexpIndex("id")], 10, 32)
-		at, ok := begun[int32(id)]
-		if err != nil || !ok {
+		id, named := h[:n].stepNamed(pattern, groups)
+		at, ok := begun[id]
+		if !named || !ok {
 			continue
 		}
 		m := h.changed(at, Step{Kind: Other})
@@ -179,13 +183,27 @@ func (h history) reported(n int, begun map[int32]int, end *protos.CompleteWorkfl
 				m.Now.Name = groups[pattern.SubexpIndex("name")]
 			}
 		} else if i := slices.IndexFunc(actions, func(a *protos.WorkflowAction) bool {
-			return a.GetId() == int32(id) && a.GetCompleteWorkflow().GetFailureDetails() == nil
+			return a.GetId() == id && a.GetCompleteWorkflow().GetFailureDetails() == nil
 		}); i >= 0 {
 			m.Now = stepOfAction(actions[i])
 		}
 		return m
 	}
 	return nil
+}
+
+// stepNamed returns the id of the step that a match of a pattern of changedStep names.
+func (h history) stepNamed(pattern *regexp.Regexp, groups []string) (id int32, ok bool) {
+	if i := pattern.SubexpIndex("id"); i >= 0 {
+		number, err := strconv.ParseInt(groups[i], 10, 32)
+		return int32(number), err == nil
+	}
+	for _, e := range h {
+		if d := e.GetDetachedWorkflowInstanceCreated(); d != nil && d.GetInstanceId() == groups[pattern.SubexpIndex("detached")] {
+			return e.GetEventId(), true
+		}
+	}
+	return 0, false
 }
 
 // hasFailure reports whether a child or an activity has failed with a text. A workflow that passes such an error on has

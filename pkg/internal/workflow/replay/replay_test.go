@@ -281,7 +281,12 @@ func TestDiagnoseOtherSDKs(t *testing.T) {
 			fails("A previous execution called callSubOrchestrator with name='send' and sequence number 2, but the current execution is instead trying to call ship as part of rebuilding"),
 			"step 2 of order was the child workflow ship, and is now the child workflow send",
 		},
-		"JavaScript, no step": {fails("A previous execution called callActivity with ID=1 but the current"), "step 1 of order was charge, and is now missing or different"},
+		"JavaScript 3.19, name": {
+			fails("Failed to restore orchestration state: A previous execution called callActivity with name='charge' and sequence number 1, but the current execution is instead trying to call stock.reserve."),
+			"step 1 of order was charge, and is now stock.reserve",
+		},
+		"JavaScript 3.19, workflow": {fails("Orchestrator 'order' is not registered."), "the workflow order is not registered"},
+		"JavaScript, no step":       {fails("A previous execution called callActivity with ID=1 but the current"), "step 1 of order was charge, and is now missing or different"},
 		"Java": {
 			fails("Non-deterministic orchestrator detected: a history event scheduling an activity task with sequence ID 1 and name 'charge' was replayed"),
 			"step 1 of order was charge, and is now missing or different",
@@ -300,4 +305,23 @@ func TestDiagnoseOtherSDKs(t *testing.T) {
 	} {
 		assert.Equal(t, c.want, describe(replay.Diagnose(past, news, answer(t, c.answer))), name)
 	}
+}
+
+func TestJavaScriptNamesALostEventOrDetachedWorkflow(t *testing.T) {
+	past := events(t, `executionStarted {name: "order"}`,
+		`eventId: 1 eventSent {instanceId: "b" name: "paid"}`, `eventId: 2 detachedWorkflowInstanceCreated {instanceId: "report"}`)
+	diagnose := func(message string) *replay.Mismatch {
+		failure := fmt.Sprintf(`actions {id: 9 completeWorkflow {workflowStatus: ORCHESTRATION_STATUS_FAILED failureDetails {errorMessage: %q}}}`, message)
+		return replay.Diagnose(past, nil, answer(t, failure))
+	}
+	for message, want := range map[string]int{
+		"A previous execution sent event 'paid' with ID=1, but the current execution":                            1,
+		"A previous execution scheduled a detached workflow with instanceId='report', but the current execution": 2,
+	} {
+		m := diagnose(message)
+		require.NotNil(t, m, message)
+		assert.Equal(t, replay.StepChanged, m.Cause)
+		assert.Equal(t, want, m.Position)
+	}
+	assert.Nil(t, diagnose("A previous execution scheduled a detached workflow with instanceId='other', but the current execution"))
 }

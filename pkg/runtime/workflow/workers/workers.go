@@ -1,7 +1,7 @@
 // Package workers passes the turns of workflows and the runs of activities to the app's workers, and takes their
 // answers. A worker is one call of GetWorkItems.
 //
-// Each work item has a token, but the SDKs for Go and JavaScript do not return it. Their answers are known only by
+// Each work item has a token, but the SDKs for Go and JavaScript 3.18 do not return it. Their answers are known only by
 // the instance and the number of the task, so a Pool never has two items out that would be answered alike.
 package workers
 
@@ -36,8 +36,8 @@ import (
 
 const (
 	maxWorkers = 1000
-	// nodeItems limits the unanswered items of a worker of the JavaScript SDK, which runs 10, queues 100, and drops the
-	// others without a word.
+	// nodeItems limits the unanswered items of a worker of the JavaScript SDK up to 3.18, which runs 10, queues 100, and
+	// drops the others without a word. Later ones have the user agent connect-es, and run each item as it arrives.
 	nodeItems, nodeRuns = 100, 10
 	// closedPause slows a worker that connects again and again while the sidecar ends.
 	closedPause = 100 * time.Millisecond

@@ -46,7 +46,9 @@ func keepOldCode(sdk string, versioned bool) string {
 	patch, with := "a patch", ""
 	switch sdk {
 	case "javascript":
-		return "The JavaScript SDK has no patches: keep the old workflow, and register the new code under another name."
+		return "The JavaScript SDK has no patches before 3.19: keep the old workflow, and register the new code under another name."
+	case javaScript319: // it has no versions
+		return `Put the change behind if (ctx.isPatched("NAME")), with the old code in the else branch.`
 	case "go":
 		patch, with = `if ctx.IsPatched("NAME")`, " with AddVersionedWorkflow"
 	case "python":

@@ -87,7 +87,8 @@ func (g *groups) explained(sdk string) []Finding {
 }
 
 func newReport(s Source, outcomes []outcome, sdk string, strict bool) Report {
-	r := Report{AppID: s.AppID, SDK: sdk}
+	language, _, _ := strings.Cut(sdk, " ")
+	r := Report{AppID: s.AppID, SDK: language}
 	findings, warnings := groups{[]Finding{}, make(map[replay.Mismatch]int)}, groups{nil, make(map[replay.Mismatch]int)}
 	for n, o := range outcomes {
 		if o.purged {
@@ -124,10 +125,14 @@ func newReport(s Source, outcomes []outcome, sdk string, strict bool) Report {
 	return r
 }
 
+// javaScript319 is the SDK for JavaScript from 3.19 on, which has patches. A report names it without the version.
+const javaScript319 = "javascript 3.19"
+
 // sdkOf tells the SDK from the gRPC library in a user agent.
 func sdkOf(userAgent string) string {
 	for library, sdk := range map[string]string{
 		"grpc-go": "go", "grpc-node": "javascript", "grpc-python": "python", "grpc-java": "java", "grpc-dotnet": "dotnet",
+		"connect-es": javaScript319,
 	} {
 		if strings.Contains(userAgent, library) {
 			return sdk

@@ -6,10 +6,11 @@ import (
 	"github.com/dapr/durabletask-go/api/protos"
 )
 
-// missingActivity has the messages of the SDKs for Go, Python, JavaScript, Java and .NET, as formats for the activity's name.
+// missingActivity has the messages of the SDKs for Go, Python, JavaScript (up to 3.18, and later), Java and .NET, as
+// formats for the activity's name.
 var missingActivity = []string{
 	"no task activity named '%s' was registered", "Activity function named '%s' was not registered!", "Activity function '%s' is not registered.",
-	"No activity task named '%s' is registered.", "Activity '%s' not found",
+	"Activity '%s' is not registered.", "No activity task named '%s' is registered.", "Activity '%s' not found",
 }
 
 // CheckActivity returns an error if the setting is on and the worker lacks an activity. The caller must then drop the
