@@ -96,6 +96,9 @@ func (s *Server) admit(ctx context.Context, set *current, fullMethod string) (ad
 		ctx = metadata.NewIncomingContext(ctx, md)
 	}
 	m, known := s.methods[fullMethod]
+	if !known && isOwnReflection(ctx, fullMethod) { // it is in no group of the API lists
+		return ctx, noTrace, nil
+	}
 	if !known && set.refusesProxy {
 		return ctx, noTrace, errNotAllowed
 	}

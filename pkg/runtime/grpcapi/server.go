@@ -40,7 +40,7 @@ type Options struct {
 	// call.
 	Token string
 	// Methods are the methods of the Dapr service, from all building blocks.
-	// Without them, the server does not offer the service.
+	// Without them, the server offers neither the service nor reflection.
 	Methods []Methods
 	// Services are the services that building blocks have of their own.
 	Services []Service
@@ -147,6 +147,7 @@ func New(o Options) *Server {
 	s.grpc = grpc.NewServer(append(options, o.Extra...)...)
 	if len(o.Methods) > 0 {
 		s.methods = register(s.grpc, o.Methods)
+		s.registerReflection(o.Unknown)
 	}
 	for _, own := range o.Services {
 		own.register(s.grpc, s.methods)

@@ -58,10 +58,10 @@ func start(tb testing.TB, o grpcapi.Options, a api) (conn *grpc.ClientConn, stop
 	if o.Grace == 0 {
 		o.Grace = time.Minute
 	}
-	o.Methods = []grpcapi.Methods{
-		{Group: "state", Server: a, Names: []string{"GetState"}},
-		{Group: "crypto", Server: a, Names: []string{"EncryptAlpha1"}},
-	}
+	o.Methods = append(o.Methods,
+		grpcapi.Methods{Group: "state", Server: a, Names: []string{"GetState"}},
+		grpcapi.Methods{Group: "crypto", Server: a, Names: []string{"EncryptAlpha1"}},
+	)
 	s := grpcapi.New(o)
 	ctx, cancel := context.WithCancel(tb.Context())
 	served := make(chan error, 1)
