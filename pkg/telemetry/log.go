@@ -3,6 +3,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,6 +34,8 @@ type LogOptions struct {
 	Version string
 	// Instance is the name of the host. The default is os.Hostname.
 	Instance string
+	// TimeFormat is the layout of the field time. The default is time.RFC3339Nano.
+	TimeFormat string
 }
 
 // ParseLevel accepts debug, info, warn, warning, error and fatal, in upper or lower
@@ -66,7 +69,7 @@ func NewLogger(w io.Writer, o LogOptions) *slog.Logger {
 	if o.Version != "" {
 		fixed = append(fixed, field{"ver", o.Version})
 	}
-	return slog.New(&handler{mu: &sync.Mutex{}, w: w, level: o.Level, json: o.JSON, fields: fixed})
+	return slog.New(&handler{mu: &sync.Mutex{}, w: w, level: o.Level, json: o.JSON, layout: cmp.Or(o.TimeFormat, time.RFC3339Nano), fields: fixed})
 }
 
 // OpenLogFile opens the file of the flag --log-file to append to it. Only the user can read a new file.
@@ -99,6 +102,7 @@ type handler struct {
 	w      io.Writer
 	level  slog.Level
 	json   bool
+	layout string
 	fields []field
 	group  string
 }
@@ -130,9 +134,9 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 
 	var line []byte
 	if h.json {
-		line = jsonLine(r, fields)
+		line = jsonLine(r, h.layout, fields)
 	} else {
-		line = textLine(r, fields)
+		line = textLine(r, h.layout, fields)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -182,11 +186,11 @@ func levelName(l slog.Level) string {
 	return "debug"
 }
 
-func textLine(r slog.Record, fields []field) []byte {
+func textLine(r slog.Record, layout string, fields []field) []byte {
 	b := make([]byte, 0, 256)
-	b = append(b, `time="`...)
-	b = r.Time.AppendFormat(b, time.RFC3339Nano)
-	b = append(b, `" level=`...)
+	b = append(b, "time="...)
+	b = strconv.AppendQuote(b, r.Time.Format(layout))
+	b = append(b, " level="...)
 	b = append(b, levelName(r.Level)...)
 	b = append(b, " msg="...)
 	b = strconv.AppendQuote(b, r.Message)
@@ -214,7 +218,7 @@ func appendText(b []byte, s string) []byte {
 	return strconv.AppendQuote(b, s)
 }
 
-func jsonLine(r slog.Record, fields []field) []byte {
+func jsonLine(r slog.Record, layout string, fields []field) []byte {
 	m := make(map[string]any, len(fields)+3)
 	for _, f := range fields {
 		switch v := f.value.(type) {
@@ -224,7 +228,7 @@ func jsonLine(r slog.Record, fields []field) []byte {
 			m[f.key] = v
 		}
 	}
-	m["time"] = r.Time.Format(time.RFC3339Nano)
+	m["time"] = r.Time.Format(layout)
 	m["level"] = levelName(r.Level)
 	m["msg"] = r.Message
 	b, err := json.Marshal(m)

@@ -82,3 +82,10 @@ func FuzzLog(f *testing.F) {
 		}
 	})
 }
+
+func TestTheLayoutOfTimes(t *testing.T) {
+	var out bytes.Buffer
+	NewLogger(&out, LogOptions{TimeFormat: `15"04`}).Info("text")
+	NewLogger(&out, LogOptions{TimeFormat: "15:04", JSON: true}).Info("json")
+	require.Regexp(t, `^time="\d\d\\"\d\d" level=info .*\n.*"time":"\d\d:\d\d"`, out.String())
+}

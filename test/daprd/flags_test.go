@@ -73,6 +73,12 @@ var flags = []struct {
 	{name: "log-level", value: "debug"},
 	{name: "log-as-json", value: "false"},
 	{name: "log-file", value: ""}, // the test reads the standard output
+	{name: "log-outputs", value: "stdout"},
+	{name: "log-file-max-size", value: ""},
+	{name: "log-file-max-backups", value: "0"},
+	{name: "log-file-max-age", value: "0"},
+	{name: "log-file-compression", value: "none"},
+	{name: "log-timestamp-format", value: "15:04:05.000"},
 	{name: "enable-metrics", value: "true"},
 	{name: "metrics-port", value: "PORT"},
 	{name: "metrics-listen-address", value: "127.0.0.1"},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/hyperdapr/dapr/pkg/internal/observability/logoutput"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/singledash"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -61,7 +62,7 @@ func (p *port) Set(s string) error {
 type flags struct {
 	level            slog.Level
 	logAsJSON        bool
-	logFile          string
+	logs             logoutput.Flags
 	enableMetrics    bool
 	metricsPort      int
 	metricsPortGiven bool
@@ -82,7 +83,7 @@ func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 	fs.Usage = func() {} // Run prints the help
 	logLevel := fs.String("log-level", "info", "debug, info, warn, error or fatal")
 	fs.BoolVar(&c.logAsJSON, "log-as-json", false, "write logs as JSON")
-	fs.StringVar(&c.logFile, "log-file", "", "append the log to this file in place of the standard output")
+	c.logs.Define(fs)
 	fs.BoolVar(&c.enableMetrics, "enable-metrics", true, "serve Prometheus metrics")
 	metricsPort := Port(fs, "metrics-port", 9090, "port of the metrics server")
 	fs.StringVar(&c.metricsAddress, "metrics-listen-address", "0.0.0.0", "address of the metrics server")
@@ -113,6 +114,7 @@ func parse(o Options, define func(*pflag.FlagSet) Body) (*flags, Body, error) {
 	}
 
 	c.metricsPort, c.metricsPortGiven, c.healthzPort = *metricsPort, fs.Changed("metrics-port"), *healthzPort
+	c.warnings = c.logs.Warnings()
 	for _, name := range o.NotAvailable {
 		if f := fs.Lookup(name); f.Changed && f.Value.String() != f.DefValue {
 			c.warnings = append(c.warnings, fmt.Sprintf("flag --%s has no effect: the feature is not available yet", name))

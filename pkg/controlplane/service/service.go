@@ -110,16 +110,14 @@ func Run(ctx context.Context, o Options, define func(fs *pflag.FlagSet) Body) er
 		return err
 	}
 
-	if c.logFile != "" {
-		file, err := telemetry.OpenLogFile(c.logFile)
-		if err != nil {
-			fmt.Fprintf(o.Stderr, "%s: %v\n", o.Name, err)
-			return err
-		}
-		defer file.Close()
-		o.Stdout = file
+	outputs, err := c.logs.Open(o.Stdout, o.Stderr)
+	if err != nil {
+		fmt.Fprintf(o.Stderr, "%s: %v\n", o.Name, err)
+		return err
 	}
-	log := telemetry.NewLogger(o.Stdout, telemetry.LogOptions{Level: c.level, JSON: c.logAsJSON, Version: version.Version()})
+	defer outputs.Close()
+	o.Stdout = outputs
+	log := telemetry.NewLogger(o.Stdout, telemetry.LogOptions{Level: c.level, JSON: c.logAsJSON, TimeFormat: c.logs.TimeFormat, Version: version.Version()})
 	log = telemetry.Scope(log, "dapr."+o.Name)
 	log.Info(fmt.Sprintf("Starting Dapr %s -- version %s -- commit %s", o.Name, version.Version(), version.Commit()))
 	for _, w := range c.warnings {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hyperdapr/dapr/pkg/appid"
+	"github.com/hyperdapr/dapr/pkg/internal/observability/logoutput"
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/prestop"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/goduration"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/singledash"
@@ -149,6 +150,7 @@ type Options struct {
 	// available yet.
 	Warnings []string
 
+	logs             logoutput.Flags
 	metricsPortGiven bool
 	// placementOff and schedulerOff mean that the flag was given without an address.
 	placementOff, schedulerOff bool
@@ -282,7 +284,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.DurationVar(&o.BindingOptionsTimeout, "app-binding-options-timeout", defaultBindingOptionsTimeout, "how long the app may take to answer which bindings it handles")
 	f.StringVar(&logLevel, "log-level", "info", "debug, info, warn, error or fatal")
 	f.BoolVar(&o.LogAsJSON, "log-as-json", false, "write logs as JSON")
-	f.StringVar(&o.LogFile, "log-file", "", "append the log to this file in place of the standard output")
+	o.logs.Define(f)
 	f.BoolVar(&o.EnableMetrics, "enable-metrics", true, "serve Prometheus metrics")
 	f.Var(&metricsPort, "metrics-port", "port of the metrics server")
 	f.StringVar(&o.MetricsAddress, "metrics-listen-address", "0.0.0.0", "address of the metrics server")
@@ -343,6 +345,8 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	}
 	o.deprecated(given, componentsPath, appSSL, maxRequestMB, readBufferKB)
 	o.readServices(services, given, env)
+	o.LogFile = o.logs.File
+	o.Warnings = append(o.Warnings, o.logs.Warnings()...)
 	if o.AppHealthCheck && o.AppPort == 0 {
 		o.AppHealthCheck = false
 		o.Warnings = append(o.Warnings, "flag --enable-app-health-check has no effect without --app-port, the port of the app to check")
