@@ -46,6 +46,7 @@ const daprdEnvironment = `
 | ` + "`DAPR_PRE_STOP_SOCKET`" + ` | the unix domain socket through which ` + "`--pre-stop`" + ` makes the sidecar [drain](production.md#rolling-updates); set by the injector |
 | ` + "`DAPR_SECRET_REFRESH_INTERVAL`" + ` | default of ` + "`--secret-refresh-interval`" + ` |
 | ` + "`DAPR_SCHEDULER_HOST_ADDRESS_DNS_A`" + ` | default of ` + "`--scheduler-host-address`" + ` |
+| ` + "`DAPR_WORKFLOW_HEALTH_PING_INTERVAL`" + ` | time between the pings that keep a workflow worker's stream open through proxies; 15s by default |
 | ` + "`DAPR_HTTP_DISABLE_H2C`" + ` | ` + "`true`" + ` turns off HTTP/2 without TLS |
 | ` + "`DAPR_DISABLE_DIRECT_CONNECTIONS`" + ` | ` + "`true`" + ` turns off [direct connections](security.md#direct-connections), as the flag with the same name does |
 | ` + "`DAPR_CONTROLPLANE_TRUST_DOMAIN`, `DAPR_CONTROLPLANE_NAMESPACE`" + ` | defaults of the flags with the same names |

@@ -84,6 +84,9 @@ global:
     # Leaves the scheduler out. "dapr init" and "dapr upgrade" set this while the cluster has
     # no volume for it.
     awaitsStorage: false
+    placement:
+      # No effect: placement always has pods of its own, and actors work the same.
+      enabled: false
 
   operator:
     # Allows the watchdog to label pods that have a sidecar, so that it skips them later.

@@ -276,6 +276,10 @@ var table = []Annotation{
 		read:  into(duration, func(c *Config) *string { return &c.ActorsDisseminateTimeout }),
 	},
 	{
+		Name:  "actors-placement-startup-timeout",
+		About: "no effect: the sidecar connects to placement at once, and never waits for the scheduler to offer it",
+	},
+	{
 		Name: "scheduler-host-address", Flag: "--scheduler-host-address", blank: true,
 		About: "the address of the scheduler; empty: no scheduler; without the annotation: the control plane's scheduler",
 		read:  into(maybe(trimmed), func(c *Config) **string { return &c.SchedulerAddress }),

@@ -51,6 +51,8 @@ var flags = []struct {
 	{name: "scheduler-host-address", value: "localhost:1"},
 	{name: "scheduler-job-streams", value: "5"},
 	{name: "actors-disseminate-timeout", value: "20s"},
+	{name: "actors-placement-startup-timeout", value: "45s"},
+	{name: "hot-reload-reconcile-interval", value: "1s"},
 	{name: "wake-on-call", value: "true"},
 	{name: "wake-timeout", value: "20s"},
 	{name: "actors-service", value: "placement:localhost:1"},

@@ -190,6 +190,7 @@ var withoutEffect = map[string]string{
 	"global.actors.serviceName":                 "there is only one",
 	"global.daprControlPlaneOs":                 "there is only one",
 	"global.mtls.mountSentryToken":              "only a warning: the token is always needed",
+	"global.scheduler.placement.enabled":        "only a warning: placement has its own pods",
 	"dapr_sentry.mode":                          "there is only one",
 	"dapr_placement.ports.apiPort":              "sidecars look for it there",
 	"dapr_placement.cluster.logStoreWinPath":    "there is no image for Windows",
@@ -413,6 +414,15 @@ func TestOfficialValues(t *testing.T) {
 		"dapr_operator.debug.enabled", "dapr_placement.debug.enabled", "dapr_sentry.debug.enabled", "dapr_sidecar_injector.debug.enabled",
 	}, names)
 	require.Contains(t, r.Manifest, "--log-level=debug\n")
+}
+
+func TestPlacementInTheSchedulerIsAcceptedWithAWarning(t *testing.T) {
+	c, v := loadChart(t), Values{}
+	require.NoError(t, v.Set("global.scheduler.placement.enabled=true"))
+	r, err := c.Template(t.Context(), target, v)
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(r.Warnings(), "\n"), "global.scheduler.placement.enabled=true has no effect")
+	require.Contains(t, r.Manifest, "name: dapr-placement-server")
 }
 
 func TestPlacementReplicasAreOdd(t *testing.T) {

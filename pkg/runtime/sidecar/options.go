@@ -150,7 +150,9 @@ type Options struct {
 	// available yet.
 	Warnings []string
 
-	logs             logoutput.Flags
+	logs logoutput.Flags
+	// workerPings is the interval of pings to workflow workers, or 0 for the default.
+	workerPings      time.Duration
 	metricsPortGiven bool
 	// placementOff and schedulerOff mean that the flag was given without an address.
 	placementOff, schedulerOff bool
@@ -302,6 +304,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.BoolVar(&o.DisableBuiltinSecretStore, "disable-builtin-k8s-secret-store", false, "do not add the secret store named kubernetes")
 
 	f.DurationVar(&o.SecretRefresh, secretRefreshFlag, 0, "how often the secrets of components are read again; 0s means never; the default depends on the secret store")
+	f.Duration("hot-reload-reconcile-interval", 0, "no effect: the sidecar compares all resources after each change, and whenever it connects to the operator")
 
 	services := o.addServiceFlags(f)
 
@@ -345,6 +348,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	}
 	o.deprecated(given, componentsPath, appSSL, maxRequestMB, readBufferKB)
 	o.readServices(services, given, env)
+	o.readWorkerPings(env)
 	o.LogFile = o.logs.File
 	o.Warnings = append(o.Warnings, o.logs.Warnings()...)
 	if o.AppHealthCheck && o.AppPort == 0 {
@@ -385,6 +389,17 @@ func (o *Options) readSecretRefresh(f *pflag.FlagSet, env LookupEnv) error {
 		o.SecretRefresh = -1
 	}
 	return nil
+}
+
+// readWorkerPings only warns of a wrong value, because released versions have started with any.
+func (o *Options) readWorkerPings(env LookupEnv) {
+	const variable = "DAPR_WORKFLOW_HEALTH_PING_INTERVAL"
+	text := env.get(variable)
+	if interval, err := time.ParseDuration(text); err == nil && interval >= time.Millisecond {
+		o.workerPings = interval
+	} else if text != "" {
+		o.Warnings = append(o.Warnings, fmt.Sprintf("environment variable %s=%q has no effect: use a duration of at least 1ms, such as 30s", variable, text))
+	}
 }
 
 func (o *Options) deprecated(given func(string) bool, componentsPath string, appSSL bool, maxRequestMB, readBufferKB int) {

@@ -130,3 +130,12 @@ func TestParseOptionsErrors(t *testing.T) {
 		})
 	}
 }
+
+func TestTheIntervalOfPingsToWorkers(t *testing.T) {
+	for text, want := range map[string]time.Duration{"200ms": 200 * time.Millisecond, "30": 0, "-1s": 0} {
+		o, err := ParseOptions([]string{"--app-id", "a"}, env("DAPR_WORKFLOW_HEALTH_PING_INTERVAL", text))
+		require.NoError(t, err)
+		require.Equal(t, want, o.workerPings)
+		require.Equal(t, want == 0, len(o.Warnings) == 1, o.Warnings)
+	}
+}

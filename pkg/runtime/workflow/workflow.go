@@ -65,6 +65,8 @@ type Options struct {
 	Gate *app.Gate
 	// MaxBodySize limits a message to or from a worker, in bytes. 0 means 4 MiB.
 	MaxBodySize int
+	// PingInterval is the time between two pings to a worker. 0 means 15 seconds.
+	PingInterval time.Duration
 	// Access decides what other apps may do, and Signer signs histories. They may be nil. They are blocks of their
 	// own, which must get the settings before this one.
 	Access *access.Policies
@@ -146,7 +148,7 @@ func New(o Options) *Block {
 	b.unmatched = unmatched.New(b.records.Load)
 	b.pool = workers.New(workers.Options{
 		MaxBodySize: o.MaxBodySize, Connected: b.connected, Limits: func() resource.Workflow { return b.config.Load().Spec.Workflow },
-		Scheduler: o.Scheduler, Sized: observer.WorkflowPayload, Clock: o.Clock, Log: b.log,
+		Scheduler: o.Scheduler, Sized: observer.WorkflowPayload, PingInterval: o.PingInterval, Clock: o.Clock, Log: b.log,
 	})
 	b.matcher = matching.New(matching.Options{
 		AppID: o.AppID, Workers: b.pool, ActorType: activity.Type(o.Namespace, o.AppID), Placement: o.Actors.Placement(), Peers: o.Actors.Host(),

@@ -148,6 +148,7 @@ var ignored = []cmdutil.IgnoredFlag{
 	{Name: "network", Default: "", Why: container},
 	{Name: "redis-stack", Default: false, Why: container},
 	{Name: "scheduler-override-broadcast-host-port", Default: "", Why: container},
+	{Name: "scheduler-placement", Default: false, Why: "on one machine, placement and the scheduler always share one process"},
 	{Name: "scheduler-volume", Default: "dapr_scheduler", Why: container},
 }
 

@@ -61,6 +61,8 @@ var (
 type Options struct {
 	// MaxBodySize limits a message to or from a worker, in bytes. 0 means 4 MiB.
 	MaxBodySize int
+	// PingInterval is the time between two pings to a worker that takes them. 0 means 15 seconds.
+	PingInterval time.Duration
 	// Connected is called with true when the first worker has come, and with false when the last one has gone and
 	// its items have failed. Calls alternate and do not overlap. It may block. Its context does not end.
 	Connected func(ctx context.Context, connected bool)
@@ -300,7 +302,7 @@ func (p *Pool) announce(ctx context.Context) {
 func (p *Pool) send(ctx context.Context, w *worker, stream Stream) error {
 	var pings <-chan time.Time
 	if w.takesPings {
-		ticker := time.NewTicker(pingEvery) // proxies do not follow the clock of a test
+		ticker := time.NewTicker(cmp.Or(p.o.PingInterval, pingEvery)) // proxies do not follow the clock of a test
 		defer ticker.Stop()
 		pings = ticker.C
 	}

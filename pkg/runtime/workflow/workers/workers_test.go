@@ -485,3 +485,12 @@ func TestLimitsOfTwoReplicas(t *testing.T) {
 		assert.Equal(t, 4, r.has())
 	})
 }
+
+func TestTheIntervalOfPingsCanBeSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const takesPings = "\x22\x01\x03"
+		w := connect(t, workers.New(workers.Options{PingInterval: time.Second}), "", takesPings)
+		time.Sleep(3 * time.Second)
+		assert.Equal(t, 3, w.has())
+	})
+}
