@@ -190,7 +190,7 @@ func metadataOf(header http.Header) map[string]string {
 	metadata := make(map[string]string, 2*len(header))
 	for name, values := range header {
 		metadata[name] = strings.ToValidUTF8(strings.Join(values, ","), "\uFFFD")
-		if name != host.ReentrancyHeader {
+		if name != host.ReentrancyHeader && name != host.ActivationHeader {
 			metadata[strings.ToLower(name)] = metadata[name]
 		}
 	}

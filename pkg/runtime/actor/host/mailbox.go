@@ -16,6 +16,10 @@ import (
 // ReentrancyHeader has the id that the reentrant calls of a turn share.
 const ReentrancyHeader = "Dapr-Reentrancy-Id"
 
+// ActivationHeader has an id that changes whenever the actor is activated. An app that has kept an actor from another
+// activation must not use its cached state.
+const ActivationHeader = "Dapr-Actor-Activation-Id"
+
 // mailbox has the turns of one actor. It exists while the actor is active, has calls, or may be remembered by the
 // app. Calls that wait stay in it during a deactivation, and activate the actor again.
 type mailbox struct {
@@ -27,6 +31,8 @@ type mailbox struct {
 	ending  *ending // set from the decision to deactivate until that is done; no waiting turn begins then
 
 	active bool
+	// activation is the name of the turn that has activated the actor. It does not change while that or a later turn runs.
+	activation string
 	// known says that a turn of the activation may have reached the app. Others get no deactivation, because an
 	// SDK may crash on that of an actor which it does not have.
 	known bool

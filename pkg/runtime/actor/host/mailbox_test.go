@@ -203,3 +203,29 @@ func TestInvalidNames(t *testing.T) {
 	require.ErrorContains(t, host.CheckActor(host.Actor{Type: "a||b", ID: "c"}), `contains "||"`)
 	require.ErrorContains(t, host.CheckActor(host.Actor{Type: "dapr.internal.default.shop.workflow", ID: "a||b"}), `contains "||"`)
 }
+
+func TestEachActivationHasAnIDOfItsOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newCluster(t).add(host.Settings{Reentrant: true, MaxDepth: 2, IdleTimeout: time.Minute}, host.Options{})
+		ids := make(map[string][]string)
+		s.turn = func(ctx context.Context, c *host.Call) (*app.Response, error) {
+			ids[c.Request.Path+c.Reminder.GetName()] = c.Request.Header[host.ActivationHeader]
+			if c.Request.Path == "first" {
+				return answer(""), s.call(ctx, "1", "nested", host.ReentrancyHeader, c.Request.Header.Get(host.ReentrancyHeader))
+			}
+			return answer(""), nil
+		}
+		require.NoError(t, s.call(t.Context(), "1", "first"))
+		require.NoError(t, s.call(t.Context(), "1", "forged", host.ActivationHeader, "mine"))
+		_, err := s.Call(t.Context(), host.Call{Actor: cart("1"), Reminder: &internalsv1.Reminder{Name: "reminder"}})
+		require.NoError(t, err)
+		time.Sleep(time.Hour)
+		require.NoError(t, s.call(t.Context(), "1", "later"))
+
+		require.NotEmpty(t, ids["first"][0])
+		for _, turn := range []string{"nested", "forged", "reminder"} {
+			require.Equal(t, ids["first"], ids[turn], turn)
+		}
+		require.NotEqual(t, ids["first"], ids["later"])
+	})
+}

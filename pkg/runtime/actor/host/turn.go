@@ -53,6 +53,7 @@ func (h *Host) run(ctx context.Context, c *Call) (*app.Response, error) {
 	if t.reentrancy != "" {
 		header[ReentrancyHeader] = []string{t.reentrancy}
 	}
+	header[ActivationHeader] = []string{t.in.activation}
 	announce(header, t.name)
 	t.sent = true
 	resp, err := h.perform(own, t.handler, c)
@@ -102,6 +103,7 @@ func (h *Host) activate(ctx context.Context, a Actor, t *turn) error {
 	defer h.mu.Unlock()
 	if !m.active {
 		m.active, m.remembered = true, false
+		m.activation = t.name
 		m.of.active++
 	}
 	return nil
