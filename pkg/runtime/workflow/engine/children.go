@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // startChild creates the child of an event. If that is refused, the parent gets a failure as its result.
@@ -61,6 +63,15 @@ func (e *Engine) submitResult(ctx context.Context, id, execution string, result 
 // cannot reach an unrelated instance with the same id.
 func childOf(parent string, step *event) address {
 	return address{appID: step.GetRouter().GetTargetAppID(), id: step.GetChildWorkflowInstanceCreated().GetInstanceId(), expectation: expectation{parent: parent}}
+}
+
+// firstInput returns the input that a parent gave the child to which a start event belongs. The child attests its result
+// with that input. rec is the stored record, which may still be that of an earlier instance with the id.
+func firstInput(rec *record.Instance, start *event) *wrapperspb.StringValue {
+	if input := rec.CreationInput(); input != nil && executionOf(start) == executionOf(firstStart(rec.History, rec.Inbox)) {
+		return input
+	}
+	return signing.FirstInput(start.GetExecutionStarted())
 }
 
 // resultForParent returns the event that tells a parent how its child has ended.

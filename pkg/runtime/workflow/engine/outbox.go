@@ -12,7 +12,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/activity"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/propagation"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
 )
 
 // maxSending limits the concurrent calls from one instance to others.
@@ -366,7 +365,7 @@ func (o *outbox) reportToParent() {
 	e := o.engine
 	result := resultForParent(o.engine.opts.AppID, o.id, parent, o.data.index.Ended)
 	to := parent.GetWorkflowInstance()
-	input := signing.FirstInput(o.data.start.GetExecutionStarted())
+	input := firstInput(o.data.rec, o.data.start)
 	o.sendMessage(reportKey(o.data.start), nil, func(ctx context.Context) error {
 		if err := e.opts.Signer.AttestChild(to.GetInstanceId(), input, result); err != nil {
 			return err

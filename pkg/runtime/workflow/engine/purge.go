@@ -90,7 +90,7 @@ func (in *instance) admitPurge(r *request, expected expectation, force bool) err
 	// A parent that purges its child is being purged itself, and needs no notice.
 	byParent := expected.parent != ""
 	if unreported && !byParent && d.checkVerified(in.engine.opts.Signer) == nil {
-		if err := in.engine.schedulePurgeNotice(in.ctx, in.id, d.start); err != nil {
+		if err := in.engine.schedulePurgeNotice(in.ctx, d.rec, d.start); err != nil {
 			return err
 		}
 	}
@@ -213,7 +213,7 @@ func (e *Engine) purgeOwnerless(ctx context.Context, to address, o PurgeOptions)
 		}
 	}
 	if needsNotice {
-		if err := e.schedulePurgeNotice(ctx, to.id, start); err != nil {
+		if err := e.schedulePurgeNotice(ctx, rec, start); err != nil {
 			return children, err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/workflow/internal/permanent"
-	"github.com/hyperdapr/dapr/pkg/runtime/workflow/signing"
+	"github.com/hyperdapr/dapr/pkg/runtime/workflow/record"
 )
 
 // purgedName is the reminder of RetentionType that tells a parent of a forced purge of its child, whose record is gone
@@ -21,7 +21,8 @@ const purgedName = "purged-v1"
 
 // schedulePurgeNotice creates the reminder purgedName, if the execution of a start event has a parent. Call it before
 // the purge: if the sidecar dies in between, the firing completes the purge.
-func (e *Engine) schedulePurgeNotice(ctx context.Context, id string, start *event) error {
+func (e *Engine) schedulePurgeNotice(ctx context.Context, rec *record.Instance, start *event) error {
+	id := rec.ID
 	started := start.GetExecutionStarted()
 	now := e.opts.Clock.Now()
 	parent := started.GetParentInstance()
@@ -30,7 +31,7 @@ func (e *Engine) schedulePurgeNotice(ctx context.Context, id string, start *even
 	}
 	failure := &protos.TaskFailureDetails{ErrorType: FailurePurged, ErrorMessage: fmt.Sprintf("the child workflow %s was purged by force", id)}
 	result := resultForParent(e.opts.AppID, id, parent, completedEvent(0, failed, nil, failure, now))
-	if err := e.opts.Signer.AttestChild(parent.GetWorkflowInstance().GetInstanceId(), signing.FirstInput(started), result); err != nil {
+	if err := e.opts.Signer.AttestChild(parent.GetWorkflowInstance().GetInstanceId(), firstInput(rec, start), result); err != nil {
 		return err
 	}
 	child := &protos.WorkflowInstance{InstanceId: id, ExecutionId: started.GetWorkflowInstance().GetExecutionId()}

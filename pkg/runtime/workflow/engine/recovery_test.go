@@ -354,6 +354,29 @@ func TestAChildMigratedFromDaprAnswersOnlyItsOwnCall(t *testing.T) {
 	}
 }
 
+// The parent is never recovered, so only the child's marker can make it go on.
+func TestAChildOfDapr119TellsItsParentBeforeItIsPurged(t *testing.T) {
+	workflows := map[string]task.Workflow{"parent": func(c *task.WorkflowContext) (any, error) { return sum(c.CallChildWorkflow("child")) }}
+	withEachSDK(t, workflows, func(t *testing.T, env *environment) {
+		env.storeAsDapr("p", stepstest.History(t, `workflowStarted{}`,
+			`executionStarted{name:"parent" workflowInstance{instanceId:"p" executionId{value:"e"}}}`,
+			`eventId:0 childWorkflowInstanceCreated{name:"child" instanceId:"kid"}`))
+		env.storeAsDapr("kid", stepstest.History(t, `workflowStarted{}`,
+			`executionStarted{name:"child" parentInstance{workflowInstance{instanceId:"p" executionId{value:"e"}}}}`,
+			`executionCompleted{workflowStatus:ORCHESTRATION_STATUS_COMPLETED result{value:"1"}}`))
+		env.rows["kid||parent-notify"] = state.Item{Data: []byte{1}, ETag: "dapr"}
+		env.rows["kid||creation-input"] = state.Item{Data: []byte("7"), ETag: "dapr"}
+		_, err := env.engine().Purge(t.Context(), "kid", engine.PurgeOptions{})
+		require.NoError(t, err)
+		assert.Equal(t, "1", env.output("p"))
+		env.mu.Lock()
+		defer env.mu.Unlock()
+		for key := range env.rows {
+			assert.NotContains(t, key, "kid||")
+		}
+	})
+}
+
 func TestRecoverMovesOnAnInstanceMigratedFromDapr(t *testing.T) {
 	withEachSDK(t, everything, func(t *testing.T, env *environment) {
 		env.storeAsDapr("old", []*protos.HistoryEvent{

@@ -198,7 +198,8 @@ func (r *turnRunner) restart(t *turn, events []*event) error {
 		return err
 	}
 	start := events[0]
-	if err := r.engine.opts.Signer.KeepFirstInput(t.started.GetExecutionStarted(), start.GetExecutionStarted()); err != nil {
+	first := &protos.ExecutionStartedEvent{Input: firstInput(r.data.rec, t.started)}
+	if err := r.engine.opts.Signer.KeepFirstInput(first, start.GetExecutionStarted()); err != nil {
 		return err
 	}
 	start.GetExecutionStarted().ParentTraceContext = r.engine.opts.Observer.Continuing(r.ctx, t.started)

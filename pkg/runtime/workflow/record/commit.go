@@ -52,6 +52,8 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
+	deletes, child := w.dropChildRows(c.Reset)
+	singles = append(singles, deletes...)
 	if err := w.addTags(ctx); err != nil {
 		return err
 	}
@@ -78,6 +80,7 @@ func (w *writer) commit(ctx context.Context, c *Change) error {
 	}
 
 	in.Generation, in.Inbox, in.progress = next.generation, waiting, progress
+	in.child = child
 	in.CustomStatus, in.Propagated, in.hasCustomStatus, in.hasPropagated = after.customStatus, after.propagated, after.hasCustomStatus, after.hasPropagated
 	if c.Reset {
 		in.History, in.RawHistory, in.Signatures, in.Certificates, in.ExternalCertificates, in.damaged = nil, nil, nil, nil, nil, false
@@ -298,7 +301,7 @@ func (w *writer) purge(ctx context.Context) error {
 		return err
 	}
 	in := w.in
-	var deletes []state.Operation
+	deletes, _ := w.dropChildRows(true)
 	if in.hasCustomStatus {
 		deletes = append(deletes, w.drop(customStatusKey))
 	}

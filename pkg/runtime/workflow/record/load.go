@@ -103,7 +103,7 @@ func (s *Store) readInstance(ctx context.Context, l *loader, meta state.Item) er
 	for t, at := range l.meta.spans {
 		keys = appendKeys(keys, t, at.start, at.start+at.length)
 	}
-	items, err := s.readRows(ctx, l.ID, l.meta.tagged, keys, customStatusKey, propagatedKey)
+	items, err := s.readRows(ctx, l.ID, l.meta.tagged, keys, l.meta.singleKeys()...)
 	if err != nil {
 		return err
 	}
@@ -123,6 +123,9 @@ func (s *Store) readInstance(ctx context.Context, l *loader, meta state.Item) er
 			l.Propagated = nil
 			l.report(propagatedKey, err)
 		}
+	}
+	if l.meta.begunByDapr {
+		l.addChildRows(items[2], items[3])
 	}
 	l.Generation = l.meta.generation
 	l.progress.summarize(&l.meta, l.Inbox)

@@ -120,6 +120,7 @@ type stored struct {
 	etag string
 
 	hasCustomStatus, hasPropagated bool // the row exists
+	child                          childRows
 	damaged                        bool
 	progress                       progress
 }

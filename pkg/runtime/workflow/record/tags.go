@@ -34,7 +34,7 @@ func (w *writer) copyUntagged(ctx context.Context) error {
 		next.untagged[t] = at.extent
 	}
 	inTables := len(keys)
-	keys = append(keys, customStatusKey, propagatedKey)
+	keys = append(keys, during.singleKeys()...)
 	items, err := w.readRows(ctx, w.in.ID, false, nil, keys...)
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (w *writer) deleteUntagged(ctx context.Context) error {
 	for t, extent := range next.untagged {
 		keys = appendKeys(keys, t, 0, extent)
 	}
-	keys = append(keys, propagatedKey, customStatusKey)
+	keys = append(keys, next.singleKeys()...)
 	err := each(ctx, len(keys), func(ctx context.Context, i int) error {
 		only := state.Operation{Type: remove, SaveRequest: state.SaveRequest{Key: keys[i]}}
 		return w.backend.TransactActorKeys(ctx, w.actorType, w.in.ID, []state.Operation{only})
