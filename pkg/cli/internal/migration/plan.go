@@ -82,6 +82,7 @@ func (m *Migration) Check(ctx context.Context) (*Plan, error) {
 	if err := m.checkVersions(ctx, p); err != nil {
 		return nil, err
 	}
+	checkPlacement(p)
 	if p.resources, err = m.readResources(ctx); err != nil {
 		return nil, err
 	}
@@ -142,6 +143,15 @@ func (m *Migration) permissions() []kubernetes.Permission {
 	add(m.Namespace, "", "pods", "create", "get")
 	add(m.Namespace, "", "persistentvolumeclaims", "list", "delete")
 	return all
+}
+
+// checkPlacement refuses a Dapr whose scheduler serves placement. Its sidecars stay until their apps restart, and must
+// meanwhile get their actors from our placement. The steps rely on their being connected to that service.
+func checkPlacement(p *Plan) {
+	if isSetTo(p.daprsValues, true, "global", "scheduler", "placement", "enabled") {
+		p.fatal("Dapr's scheduler serves placement, and a migration needs sidecars that use the placement service; " +
+			"first run \"helm upgrade\" for Dapr with --reuse-values --set global.scheduler.placement.enabled=false")
+	}
 }
 
 func (m *Migration) checkVersions(ctx context.Context, p *Plan) error {

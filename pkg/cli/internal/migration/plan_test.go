@@ -79,3 +79,14 @@ func TestDefaultsAreKeptOrListed(t *testing.T) {
 	require.NoError(t, err)
 	require.NotRegexp(t, "etcdMaxWals|nativeSidecar", strings.Join(append(kept, changed...), " "), "the user's own values are no defaults")
 }
+
+func TestPlacementInDaprsSchedulerIsRefusedByName(t *testing.T) {
+	p := &Plan{daprsValues: helm.Values{}}
+	require.NoError(t, p.daprsValues.Set("global.scheduler.placement.enabled=false"))
+	checkPlacement(p)
+	require.Empty(t, p.Fatal)
+	require.NoError(t, p.daprsValues.Set("global.scheduler.placement.enabled=true"))
+	checkPlacement(p)
+	require.Len(t, p.Fatal, 1)
+	require.Contains(t, p.Fatal[0], "global.scheduler.placement.enabled=false")
+}
