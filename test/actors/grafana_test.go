@@ -8,6 +8,19 @@ import (
 	"github.com/hyperdapr/dapr/test/rig"
 )
 
+// schedulerDashboard has the series in the queries of Dapr's Grafana dashboard for the scheduler, but for those of
+// placement. Those of concurrency limits and sidecars' errors appear only when they are used: see package scheduler.
+var schedulerDashboard = []string{
+	"dapr_scheduler_sidecars_connected", "dapr_scheduler_trigger_latency_bucket",
+	"dapr_scheduler_jobs_created_total", "dapr_scheduler_jobs_created_failed_total", "dapr_scheduler_jobs_triggered_total",
+	"dapr_scheduler_jobs_failed_total", "dapr_scheduler_jobs_undelivered_total", "dapr_scheduler_jobs_deleted_total", "dapr_scheduler_jobs_bulk_deleted_total",
+	"etcd_server_has_leader", "etcd_server_quota_backend_bytes", "etcd_server_leader_changes_seen_total",
+	"etcd_server_proposals_failed_total", "etcd_server_proposals_pending",
+	"etcd_mvcc_db_total_size_in_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes",
+	"etcd_disk_wal_fsync_duration_seconds_bucket", "etcd_disk_backend_commit_duration_seconds_bucket", "etcd_disk_defrag_inflight",
+	"etcd_debugging_mvcc_db_compaction_keys_total", "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_bucket",
+}
+
 // The names and labels are those in the queries of Dapr's Grafana dashboards for actors and for sidecars.
 func TestTheSeriesOfDaprsActorDashboards(t *testing.T) {
 	t.Parallel()

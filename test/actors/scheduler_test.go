@@ -58,7 +58,9 @@ func TestSchedulerKeepsJobsOverRestarts(t *testing.T) {
 	require.NoError(t, s.schedule(shopJob("b"), "1h", 0))
 	metrics := s.logged("metrics server started on")
 	s.waitPage(metrics, "dapr_scheduler_leader 1")
-	s.waitPage(metrics, "etcd_mvcc_db_total_size_in_bytes")
+	for _, name := range schedulerDashboard {
+		s.waitPage(metrics, "\n"+name)
+	}
 	s.Stop()
 
 	startReplicas(t, s)
