@@ -49,6 +49,9 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request) {
 	rec := record(w)
 	defer rec.release()
 	rec.route = a.route(r)
+	if rec.route.UnlimitedBody {
+		liftLimit(r)
+	}
 	a.first(rec, r)
 }
 

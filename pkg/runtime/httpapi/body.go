@@ -38,6 +38,11 @@ func errBodyRead(err error) error {
 // StreamBody returns the body without the server's limit, for handlers that need the same memory
 // for any size. Its errors are ERR_BODY_READ, or io.EOF.
 func StreamBody(r *http.Request) io.Reader {
+	liftLimit(r)
+	return streamedBody{r.Body}
+}
+
+func liftLimit(r *http.Request) {
 	body := r.Body
 	if timed, ok := body.(*timedBody); ok {
 		body = timed.ReadCloser
@@ -45,7 +50,6 @@ func StreamBody(r *http.Request) io.Reader {
 	if limited, ok := body.(*limitedBody); ok {
 		limited.left = math.MaxInt64 - 1 // Read adds one
 	}
-	return streamedBody{r.Body}
 }
 
 type streamedBody struct{ io.Reader }

@@ -30,6 +30,9 @@ func (a *api) throughPipeline(run Pipeline, next step) step {
 				r.URL.Path, r.URL.RawPath = sent.Path, sent.RawPath
 			}
 			inner.route = a.route(r)
+			if rec.route.UnlimitedBody && !inner.route.UnlimitedBody {
+				limitBody(r, a.o.MaxBody)
+			}
 			next(inner, r)
 		}))
 		if failed != nil {

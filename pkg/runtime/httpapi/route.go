@@ -49,6 +49,9 @@ type Route struct {
 	// YieldsToApp leaves a request that names an app in a header to the fallback,
 	// because the path may be one of that app.
 	YieldsToApp bool
+	// UnlimitedBody exempts the request body from the server's limit, also for middleware. The handler has a limit of
+	// its own.
+	UnlimitedBody bool
 	// Untraced gives its requests no span, because tools poll it.
 	Untraced bool
 	// Extends is that of apifilter.Operation.
