@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	_ "github.com/dapr/dapr/pkg/proto/common/v1" // binarystore.proto imports it
 	"github.com/dapr/durabletask-go/api/protos"
 
 	"github.com/hyperdapr/dapr/test/prototest"
