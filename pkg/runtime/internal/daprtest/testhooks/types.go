@@ -39,6 +39,8 @@ const (
 	MaxContent = testapi.MaxContent
 	// QuickRetries is how many retries Shorten shortens.
 	QuickRetries = testapi.QuickRetries
+	// DisposableSetting marks the stores that a reset empties.
+	DisposableSetting = testapi.DisposableSetting
 	// TopicPrefixSetting is the setting that keeps the topics of replaced pub/sub components apart.
 	TopicPrefixSetting = testapi.TopicPrefixSetting
 )
