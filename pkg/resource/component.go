@@ -33,7 +33,7 @@ type ComponentSpec struct {
 // Categories returns the known first parts of component types.
 func Categories() []string {
 	return []string{
-		"bindings", "configuration", "conversation", "crypto", "lock", "middleware.http", "nameresolution",
+		"binarystore", "bindings", "configuration", "conversation", "crypto", "lock", "middleware.http", "nameresolution",
 		"pubsub", "secretstores", "state", "workflow",
 	}
 }

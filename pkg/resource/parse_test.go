@@ -53,7 +53,7 @@ func TestParseNamesEveryMistake(t *testing.T) {
 		},
 		"middleware without http": {
 			componentText("  type: middleware.cors\n"),
-			[]string{`f.yaml:6: spec.type: unknown category "middleware"; known are bindings, configuration, conversation, ` +
+			[]string{`f.yaml:6: spec.type: unknown category "middleware"; known are binarystore, bindings, configuration, conversation, ` +
 				`crypto, lock, middleware.http, nameresolution, pubsub, secretstores, state, workflow`},
 		},
 		"metadata without names": {

@@ -13,6 +13,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/configuration"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation"
 	"github.com/hyperdapr/dapr/pkg/runtime/crypto"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
 	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
@@ -30,6 +31,7 @@ type Registry interface {
 
 // Registries are those of all building blocks with components.
 var Registries = []Registry{
+	&binarystore.Drivers,
 	&binding.Drivers, &configuration.Drivers, &conversation.Drivers, &crypto.Drivers, &lock.Drivers, &middleware.Drivers, &pubsub.Drivers, &secret.Drivers,
 	&state.Drivers,
 }

@@ -69,7 +69,7 @@ func FromComponent(category, name string) Target { return Target{kinds[category]
 // kinds are the names of building blocks in the names of default policies.
 var kinds = map[string]string{
 	"state": "Statestore", "pubsub": "Pubsub", "bindings": "Binding", "secretstores": "Secretstore",
-	"configuration": "Configuration", "lock": "Lock",
+	"configuration": "Configuration", "lock": "Lock", "binarystore": "Binarystore",
 }
 
 // scopes returns the middle parts of the names of default policies for the target, the most

@@ -24,7 +24,6 @@ func TestTheAlphaBlocksOfDaprAreRefusedByName(t *testing.T) {
 	r.waitReady("/v1.0/healthz")
 	conn := r.dial()
 	for _, tt := range []struct{ name, path, method string }{
-		{"binary store", "/v1.0-alpha1/binarystore/files/2026/report.pdf", "SetBinaryFileAlpha1"},
 		{"search", "/v1.0-alpha1/search/engine/indexes/books/query", "SearchAlpha1"},
 		{"vector", "/v1.0-alpha1/vector/engine/collections", "BatchQueryVectorsAlpha1"},
 	} {

@@ -22,6 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/unimplemented"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
 	"github.com/hyperdapr/dapr/pkg/runtime/jobs"
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
@@ -115,7 +116,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 			Symptoms: s.symptoms, Names: workflows,
 			Workflows: &s.targets, Sessions: s.sessions, Tracer: s.tracer, Log: s.base, Metrics: s.metrics, Hooks: hooks,
 		}),
-		unimplemented.BinaryStore,
+		binarystore.New(binarystore.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		unimplemented.Search,
 		unimplemented.Vector,
 		s.ready,

@@ -95,10 +95,14 @@ class Version119(unittest.TestCase):
             run(cart.Cancel())
             self.refused(grpc.StatusCode.NOT_FOUND, sidecar.GetActorTimer, request)
 
+    def test_binary_store(self):
+        with connect_dapr() as sidecar:
+            request = binarystore_pb2.DeleteBinaryFileRequestAlpha1(component_name="missing", file_name="a")
+            self.assertIn('binary store "missing" not found', self.refused(grpc.StatusCode.INVALID_ARGUMENT, sidecar.DeleteBinaryFileAlpha1, request))
+
     def test_alpha_blocks(self):
         with connect_dapr() as sidecar:
             for block, call, request in (
-                ("binary store", sidecar.DeleteBinaryFileAlpha1, binarystore_pb2.DeleteBinaryFileRequestAlpha1()),
                 ("search", sidecar.ListIndexesAlpha1, search_pb2.ListIndexesRequestAlpha1()),
                 ("vector", sidecar.QueryVectorsAlpha1, vector_pb2.QueryVectorsRequestAlpha1()),
             ):

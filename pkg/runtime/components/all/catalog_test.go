@@ -63,8 +63,9 @@ func TestCatalog(t *testing.T) {
 			if strings.HasPrefix(typ, "middleware.") { // documented without "http" in the name
 				about = documented[strings.Replace(name, ".http.", ".", 1)]
 			}
-			require.True(t, about.Package != "" || typ == "middleware.http.uppercase", "the library does not document %s: add it to libraryName", typ)
 			driver := r.(interface{ DriverPackage(component.Spec) string }).DriverPackage(spec)
+			notInLibrary := typ == "middleware.http.uppercase" || strings.Contains(driver, "/internal/stores/")
+			require.True(t, about.Package != "" || notInLibrary, "the library does not document %s: add it to libraryName", typ)
 			about.addOtherNames(&c, code.settings(t, driver, cmp.Or(about.Package, driver)))
 			all = append(all, c)
 		}

@@ -29,8 +29,7 @@ var (
 
 // The alpha blocks of Dapr 1.19.
 var (
-	BinaryStore = Block{"binarystore", "binary store", "use an output binding, such as bindings.aws.s3", []string{"SetBinaryFile", "GetBinaryFile", "DeleteBinaryFile"}}
-	Search      = Block{"search", "search", "use the client of your search engine", []string{
+	Search = Block{"search", "search", "use the client of your search engine", []string{
 		"CreateIndex", "GetIndex", "ListIndexes", "DeleteIndex", "IndexDocuments", "GetDocuments", "DeleteDocuments", "Search",
 	}}
 	Vector = Block{"vector", "vector", "use the client of your vector database", []string{

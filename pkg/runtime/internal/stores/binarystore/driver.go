@@ -1,0 +1,72 @@
+package binarystore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+
+	"github.com/dapr/components-contrib/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/runtime/component"
+)
+
+// Drivers lists the compiled-in drivers of binary stores.
+var Drivers = component.Registry[Driver]{Settings: []string{"maxSize", "prefix"}}
+
+// Driver keeps files in one product. The Block calls its methods concurrently, with names that it has checked and that
+// have the store's prefix. The methods may block, and return soon after their context has ended.
+type Driver interface {
+	// Init reads the settings. It is called once, before the other methods.
+	Init(ctx context.Context, md metadata.Base) error
+	// MaxSize is the size of the largest file in bytes, unless the component has the setting maxSize.
+	MaxSize() int64
+	// Set stores the content up to io.EOF. Readers see the earlier file until they see the whole new one, and any other
+	// error of content leaves the earlier one. Without overwrite, an earlier file is ErrExists.
+	Set(ctx context.Context, name string, content io.Reader, overwrite bool) error
+	// Get opens a file, or returns ErrNotFound. ctx lasts until the caller closes the file, whose content does not
+	// change if it is replaced or deleted in the meantime.
+	Get(ctx context.Context, name string) (File, error)
+	// Delete removes a file, or returns ErrNotFound.
+	Delete(ctx context.Context, name string) error
+	// Close is called after all other calls have ended, also if Init has failed.
+	io.Closer
+}
+
+// File is the content of a stored file.
+type File struct {
+	io.ReadCloser
+	// Size is in bytes. It is -1 if the product does not tell it in advance.
+	Size int64
+}
+
+// The errors of drivers that have a status of their own. They may be wrapped.
+var (
+	ErrNotFound = errors.New("the file does not exist")
+	ErrExists   = errors.New("the file already exists")
+	ErrFull     = errors.New("the store is full")
+	ErrName     = errors.New("invalid file name")
+)
+
+// ParseSize returns the bytes of a setting such as "16Mi", or standard if its value is empty.
+func ParseSize(setting, value string, standard int64) (int64, error) {
+	if value == "" {
+		return standard, nil
+	}
+	size, err := quantity.Parse(value)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", setting, err)
+	}
+	if size <= 0 {
+		return 0, fmt.Errorf("%s is %s: write a size above 0, such as 16Mi", setting, value)
+	}
+	return size, nil
+}
+
+// SettingsOf returns the fields of a driver's struct of settings, for its method GetComponentMetadata.
+func SettingsOf[T any]() (names metadata.MetadataMap) {
+	_ = metadata.GetMetadataInfoFromStructType(reflect.TypeFor[T](), &names, "binarystore") // fails only for other types than structs
+	return names
+}

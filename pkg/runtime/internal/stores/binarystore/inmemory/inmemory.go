@@ -1,0 +1,144 @@
+// Package inmemory is the binary store that keeps its files in the memory of one sidecar.
+package inmemory
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+
+	"github.com/dapr/components-contrib/metadata"
+	kitmetadata "github.com/dapr/kit/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/quantity"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
+)
+
+const (
+	defaultMaxSize      = 4 << 20
+	defaultMaxTotalSize = 512 << 20
+	// maxFiles limits the memory of names, which maxTotalSize does not count.
+	maxFiles = 100_000
+)
+
+type settings struct {
+	MaxTotalSize string `mapstructure:"maxTotalSize"`
+}
+
+type store struct {
+	capacity int64
+
+	mu    sync.Mutex
+	files map[string][]byte // a content never changes
+	used  int64             // by files and running uploads
+}
+
+// New returns a driver.
+func New(*slog.Logger) binarystore.Driver { return &store{files: make(map[string][]byte)} }
+
+// Init implements binarystore.Driver.
+func (s *store) Init(_ context.Context, md metadata.Base) (err error) {
+	var c settings
+	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
+		return err
+	}
+	s.capacity, err = binarystore.ParseSize("maxTotalSize", c.MaxTotalSize, defaultMaxTotalSize)
+	return err
+}
+
+// GetComponentMetadata lists the settings for the catalog.
+func (*store) GetComponentMetadata() metadata.MetadataMap { return binarystore.SettingsOf[settings]() }
+
+// MaxSize implements binarystore.Driver.
+func (*store) MaxSize() int64 { return defaultMaxSize }
+
+// Set implements binarystore.Driver.
+func (s *store) Set(_ context.Context, name string, content io.Reader, overwrite bool) error {
+	s.mu.Lock()
+	err := s.refusal(name, overwrite)
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	u := &upload{store: s}
+	_, err = io.Copy(u, content)
+	data := bytes.Clone(u.data) // without spare capacity
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		err = s.refusal(name, overwrite)
+	}
+	if err != nil {
+		s.used -= int64(len(data))
+		return err
+	}
+	s.used -= int64(len(s.files[name]))
+	s.files[name] = data
+	return nil
+}
+
+// refusal returns why the name cannot be written, or nil. The caller holds mu.
+func (s *store) refusal(name string, overwrite bool) error {
+	_, exists := s.files[name]
+	switch {
+	case exists && !overwrite:
+		return binarystore.ErrExists
+	case !exists && len(s.files) >= maxFiles:
+		return fmt.Errorf("%w: it has %d files; delete some, or use another type of store", binarystore.ErrFull, maxFiles)
+	}
+	return nil
+}
+
+// upload counts its bytes as used while it collects them.
+type upload struct {
+	store *store
+	data  []byte
+}
+
+func (u *upload) Write(p []byte) (int, error) {
+	if err := u.store.reserve(int64(len(p))); err != nil {
+		return 0, err
+	}
+	u.data = append(u.data, p...)
+	return len(p), nil
+}
+
+func (s *store) reserve(size int64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.used+size > s.capacity {
+		return fmt.Errorf("%w: its files and uploads may have %s; delete files, or raise maxTotalSize", binarystore.ErrFull, quantity.Exact(s.capacity))
+	}
+	s.used += size
+	return nil
+}
+
+// Get implements binarystore.Driver.
+func (s *store) Get(_ context.Context, name string) (binarystore.File, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	data, exists := s.files[name]
+	if !exists {
+		return binarystore.File{}, binarystore.ErrNotFound
+	}
+	return binarystore.File{ReadCloser: io.NopCloser(bytes.NewReader(data)), Size: int64(len(data))}, nil
+}
+
+// Delete implements binarystore.Driver.
+func (s *store) Delete(_ context.Context, name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	data, exists := s.files[name]
+	if !exists {
+		return binarystore.ErrNotFound
+	}
+	s.used -= int64(len(data))
+	delete(s.files, name)
+	return nil
+}
+
+// Close implements binarystore.Driver.
+func (*store) Close() error { return nil }

@@ -1,0 +1,139 @@
+// Package localstorage is the binary store that keeps its files in a directory, which several sidecars may share.
+//
+// A file's path is the hash of its name. So no name leaves the directory, and none depends on how a file system treats
+// case, Unicode, long names or reserved ones. docs/storage-formats.md has the layout.
+package localstorage
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/dapr/components-contrib/metadata"
+	kitmetadata "github.com/dapr/kit/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/internal/system/fulldisk"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
+	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
+)
+
+const defaultMaxSize = 1 << 40
+
+type settings struct {
+	RootPath string `mapstructure:"rootPath"`
+}
+
+type store struct {
+	log *slog.Logger
+	// root is the directory of this version of the format. uploads is in it.
+	root, uploads string
+}
+
+// New returns a driver.
+func New(log *slog.Logger) binarystore.Driver { return &store{log: log} }
+
+// Init implements binarystore.Driver. It creates nothing.
+func (s *store) Init(_ context.Context, md metadata.Base) error {
+	var c settings
+	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
+		return err
+	}
+	if c.RootPath == "" {
+		return errors.New("rootPath is missing: name the directory for the files")
+	}
+	root, err := filepath.Abs(c.RootPath)
+	if err != nil {
+		return fmt.Errorf("rootPath: %w", err)
+	}
+	if info, err := os.Stat(root); err == nil && !info.IsDir() {
+		return fmt.Errorf("rootPath %s is a file: name a directory", root)
+	}
+	s.root = filepath.Join(root, "v1")
+	s.uploads = filepath.Join(s.root, "uploads")
+	if err := s.removeAbandoned(); err != nil {
+		s.log.Warn("cannot remove the unfinished uploads of sidecars that were killed", "error", err)
+	}
+	return nil
+}
+
+// GetComponentMetadata lists the settings for the catalog.
+func (*store) GetComponentMetadata() metadata.MetadataMap { return binarystore.SettingsOf[settings]() }
+
+// MaxSize implements binarystore.Driver.
+func (*store) MaxSize() int64 { return defaultMaxSize }
+
+func (s *store) path(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	hash := hex.EncodeToString(sum[:])
+	return filepath.Join(s.root, hash[:2], hash)
+}
+
+// header precedes the content, so that the directory alone tells the names of its files.
+func header(name string) string { return name + "\n" }
+
+// Set implements binarystore.Driver.
+func (s *store) Set(ctx context.Context, name string, content io.Reader, overwrite bool) error {
+	err := s.upload(ctx, name, content, overwrite)
+	if fulldisk.Is(err) {
+		return fmt.Errorf("%w: %w", binarystore.ErrFull, fulldisk.Error(filepath.Dir(s.root)))
+	}
+	return err
+}
+
+// Get implements binarystore.Driver.
+func (s *store) Get(_ context.Context, name string) (binarystore.File, error) {
+	f, err := os.Open(s.path(name))
+	if err != nil {
+		return binarystore.File{}, notFound(err)
+	}
+	size, err := skipHeader(f, header(name))
+	if err != nil {
+		return binarystore.File{}, errors.Join(err, f.Close())
+	}
+	return binarystore.File{ReadCloser: f, Size: size}, nil
+}
+
+// skipHeader returns the size of what follows the header.
+func skipHeader(f *os.File, want string) (int64, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	got, err := io.ReadAll(io.LimitReader(f, int64(len(want))))
+	if err != nil {
+		return 0, err
+	}
+	if string(got) != want {
+		return 0, fmt.Errorf("%s is damaged, because its first line is not the file's name: write the file again", f.Name())
+	}
+	return info.Size() - int64(len(want)), nil
+}
+
+// Delete implements binarystore.Driver.
+func (s *store) Delete(_ context.Context, name string) error {
+	path := s.path(name)
+	if err := atomicfile.Remove(path); err != nil {
+		return notFound(err)
+	}
+	return syncDirectory(filepath.Dir(path))
+}
+
+func notFound(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return binarystore.ErrNotFound
+	}
+	return err
+}
+
+// Empty removes all files, for a reset of "dapr test".
+func (s *store) Empty() error { return os.RemoveAll(s.root) }
+
+// Close implements binarystore.Driver.
+func (*store) Close() error { return nil }
