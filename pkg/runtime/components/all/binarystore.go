@@ -1,0 +1,14 @@
+package all
+
+import (
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore/blobstorage"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore/gcpbucket"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore/s3"
+)
+
+func init() {
+	binarystore.Drivers.Register("binarystore.aws.s3", s3.New)
+	binarystore.Drivers.Register("binarystore.azure.blobstorage", blobstorage.New)
+	binarystore.Drivers.Register("binarystore.gcp.bucket", gcpbucket.New)
+}

@@ -1,0 +1,200 @@
+// Package s3 is the binary store for Amazon S3 and the products that have its API.
+package s3
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go"
+	contribaws "github.com/dapr/components-contrib/common/aws"
+	"github.com/dapr/components-contrib/common/aws/auth"
+	"github.com/dapr/components-contrib/metadata"
+	kitmetadata "github.com/dapr/kit/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/internal/network/deadpeer"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+const (
+	defaultPartSize = 16 << 20
+	// These are limits of the service.
+	minPartSize, maxPartSize, maxParts = 5 << 20, 5 << 30, 10_000
+	// parallelParts is how many parts of one file are sent at a time. Each is in memory.
+	parallelParts = 2
+	abortTimeout  = 10 * time.Second
+)
+
+type settings struct {
+	Bucket         string `mapstructure:"bucket"`
+	PartSize       string `mapstructure:"partSize"`
+	Endpoint       string `mapstructure:"endpoint"`
+	ForcePathStyle bool   `mapstructure:"forcePathStyle"`
+	DisableSSL     bool   `mapstructure:"disableSSL"`
+	InsecureSSL    bool   `mapstructure:"insecureSSL"`
+
+	Region                string `mapstructure:"region" mapstructurealiases:"awsRegion"`
+	AccessKey             string `mapstructure:"accessKey"`
+	SecretKey             string `mapstructure:"secretKey"`
+	SessionToken          string `mapstructure:"sessionToken"`
+	AssumeRoleArn         string `mapstructure:"assumeRoleArn"`
+	AssumeRoleSessionName string `mapstructure:"assumeRoleSessionName" mapstructurealiases:"sessionName"`
+	TrustAnchorArn        string `mapstructure:"trustAnchorArn"`
+	TrustProfileArn       string `mapstructure:"trustProfileArn"`
+}
+
+type store struct {
+	log      *slog.Logger
+	bucket   string
+	partSize int64
+	client   *s3.Client
+	uploader *transfermanager.Client
+}
+
+// New returns a driver.
+func New(log *slog.Logger) binarystore.Driver { return &store{log: log} }
+
+// Init implements binarystore.Driver.
+func (s *store) Init(ctx context.Context, md metadata.Base) (err error) {
+	var c settings
+	if err := kitmetadata.DecodeMetadata(md.Properties, &c); err != nil {
+		return err
+	}
+	if c.Bucket == "" {
+		return errors.New("bucket is missing: name a bucket that exists")
+	}
+	s.bucket = c.Bucket
+	if s.partSize, err = binarystore.ParseSize("partSize", c.PartSize, defaultPartSize); err != nil {
+		return err
+	}
+	if s.partSize < minPartSize || s.partSize > maxPartSize {
+		return fmt.Errorf("partSize is %s: write a size from 5Mi to 5Gi", c.PartSize)
+	}
+	if c.Endpoint != "" && !strings.Contains(c.Endpoint, "://") {
+		scheme := "https://"
+		if c.DisableSSL {
+			scheme = "http://"
+		}
+		c.Endpoint = scheme + c.Endpoint
+	}
+	config, err := contribaws.NewConfig(ctx, auth.Options{
+		Logger: telemetry.ForDriver(s.log), Properties: md.Properties, Region: c.Region, Endpoint: c.Endpoint,
+		AccessKey: c.AccessKey, SecretKey: c.SecretKey, SessionToken: c.SessionToken, AssumeRoleArn: c.AssumeRoleArn,
+		AssumeRoleSessionName: c.AssumeRoleSessionName, TrustAnchorArn: c.TrustAnchorArn, TrustProfileArn: c.TrustProfileArn,
+	})
+	if err != nil {
+		return err
+	}
+	s.client = s3.NewFromConfig(config, c.apply)
+	s.uploader = transfermanager.New(aborting{s.client, s.log}, func(o *transfermanager.Options) {
+		o.PartSizeBytes, o.Concurrency = s.partSize, parallelParts
+	})
+	return nil
+}
+
+// apply changes the client's own HTTP client, which keeps settings such as AWS_CA_BUNDLE.
+func (c *settings) apply(o *s3.Options) {
+	o.UsePathStyle = c.ForcePathStyle
+	o.EndpointOptions.DisableHTTPS = c.DisableSSL
+	o.DisableLogOutputChecksumValidationSkipped = true
+	client, ok := o.HTTPClient.(*awshttp.BuildableClient)
+	if !ok {
+		client = awshttp.NewBuildableClient()
+	}
+	client = client.WithDialerOptions(func(d *net.Dialer) { *d = *deadpeer.Dialer(d.Timeout) })
+	if c.InsecureSSL {
+		client = client.WithTransportOptions(func(t *http.Transport) {
+			t.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the component asks for it
+		})
+	}
+	o.HTTPClient = client
+}
+
+// aborting removes the parts of a failed upload also if its context has ended. They would cost money for ever.
+type aborting struct {
+	*s3.Client
+	log *slog.Logger
+}
+
+// AbortMultipartUpload implements transfermanager.S3APIClient.
+func (c aborting) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartUploadInput, options ...func(*s3.Options)) (*s3.AbortMultipartUploadOutput, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	out, err := c.Client.AbortMultipartUpload(ctx, in, options...)
+	if err != nil {
+		c.log.Warn("cannot remove the parts of a failed upload", "key", aws.ToString(in.Key), "error", err)
+	}
+	return out, err
+}
+
+// GetComponentMetadata lists the settings for the catalog.
+func (*store) GetComponentMetadata() metadata.MetadataMap { return binarystore.SettingsOf[settings]() }
+
+// MaxSize implements binarystore.Driver.
+func (s *store) MaxSize() int64 { return s.partSize * maxParts }
+
+// Set implements binarystore.Driver.
+func (s *store) Set(ctx context.Context, name string, content io.Reader, overwrite bool) error {
+	in := &transfermanager.UploadObjectInput{Bucket: &s.bucket, Key: &name, Body: content}
+	if !overwrite {
+		in.IfNoneMatch = new("*")
+	}
+	_, err := s.uploader.UploadObject(ctx, in)
+	if code(err) == "PreconditionFailed" {
+		return binarystore.ErrExists
+	}
+	return err
+}
+
+// Get implements binarystore.Driver.
+func (s *store) Get(ctx context.Context, name string) (binarystore.File, error) {
+	out, err := s.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: &name})
+	if code(err) == "NoSuchKey" {
+		return binarystore.File{}, binarystore.ErrNotFound
+	}
+	if err != nil {
+		return binarystore.File{}, err
+	}
+	file := binarystore.File{ReadCloser: out.Body, Size: -1}
+	if out.ContentLength != nil {
+		file.Size = *out.ContentLength
+	}
+	return file, nil
+}
+
+// Delete implements binarystore.Driver. The service deletes a missing object without an error, so Delete looks first.
+// It deletes anyway if it may not look.
+func (s *store) Delete(ctx context.Context, name string) error {
+	_, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: &name})
+	if code(err) == "NotFound" {
+		return binarystore.ErrNotFound
+	}
+	if err != nil && code(err) != "Forbidden" {
+		return err
+	}
+	_, err = s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: &name})
+	return err
+}
+
+// code returns the service's name for an error, or "".
+func code(err error) string {
+	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
+		return refusal.ErrorCode()
+	}
+	return ""
+}
+
+// Close implements binarystore.Driver.
+func (*store) Close() error { return nil }
