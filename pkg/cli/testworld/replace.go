@@ -2,6 +2,7 @@ package testworld
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -18,6 +19,7 @@ var keptSettings = map[string][]string{
 		"outboxdiscardwhenmissingstate", "outboxinternaltopic", "outboxpublishpubsub", "outboxpublishtopic", "outboxpubsub",
 	},
 	"pubsub":        {"concurrencymode", "consumerid", "allowedtopics", "protectedtopics", "publishingscopes", "subscriptionscopes"},
+	"binarystore":   {"maxsize", "prefix"},
 	"lock":          {"keyprefix"},
 	"configuration": nil,
 }
@@ -28,8 +30,8 @@ func isReplaceable(c *resource.Component) bool {
 }
 
 // replace turns the replaced components into empty local ones, whose drivers follow the virtual time. Those with the
-// same name share their data. newRedis returns the port of a new stand-in for Redis.
-func (r *resources) replace(newRedis func() (port int, err error)) error {
+// same name share their data. newRedis returns the port of a new stand-in for Redis. Files are created in folder.
+func (r *resources) replace(folder string, newRedis func() (port int, err error)) error {
 	var pubsubs []*resource.Component
 	for _, c := range r.replaced {
 		if category(c) == "pubsub" {
@@ -37,9 +39,15 @@ func (r *resources) replace(newRedis func() (port int, err error)) error {
 		}
 	}
 	pubsubNames := distinct(pubsubs, (*resource.Component).Name)
+	names := distinct(r.replaced, (*resource.Component).Name)
 
 	r.redisPorts = map[string]map[string]int{"state": {}, "lock": {}, "configuration": {}}
 	for _, c := range r.replaced {
+		if category(c) == "binarystore" {
+			root := filepath.Join(folder, fmt.Sprintf("binarystore%d", slices.Index(names, c.Name())))
+			setDriver(c, "binarystore.localstorage", setting("rootPath", root), setting(testapi.DisposableSetting, "true"))
+			continue
+		}
 		if category(c) == "pubsub" {
 			setDriver(c, "pubsub.jetstream", brokerSettings(c.Name(), pubsubNames)...)
 			continue
