@@ -28,6 +28,12 @@ const (
 // experiences has an entry for every type in the catalog. Types without an entry of their own have
 // never run.
 var experiences = map[string]experience{
+	"binarystore.aws.s3":            {"`moto`", "Amazon S3, and products with its API. The bucket must exist"},
+	"binarystore.azure.blobstorage": {"`azurite`", "creates its container, unless you set `disableEntityManagement`"},
+	"binarystore.gcp.bucket":        {mock, "Google Cloud Storage. The bucket must exist"},
+	"binarystore.in-memory":         {local, "the files belong to one sidecar, and are lost when it stops"},
+	"binarystore.localstorage":      {local, "files in the directory `rootPath`, which several sidecars can share"},
+
 	"bindings.alicloud.tablestore":    {mock, "Alibaba Cloud Table Store. Primary keys must be strings"},
 	"bindings.aws.dynamodb":           {"`moto`", "the data is the item"},
 	"bindings.aws.kinesis":            {"`moto`; new shards and the mode `extended` with a mock server", "also [sends events](bindings.md#kinesis). `metadata.partitionKey` chooses the shard"},
