@@ -19,6 +19,7 @@ var keptSettings = map[string][]string{
 		"outboxdiscardwhenmissingstate", "outboxinternaltopic", "outboxpublishpubsub", "outboxpublishtopic", "outboxpubsub",
 	},
 	"pubsub":        {"concurrencymode", "consumerid", "allowedtopics", "protectedtopics", "publishingscopes", "subscriptionscopes"},
+	"binarystore":   {"maxsize", "prefix"},
 	"lock":          {"keyprefix"},
 	"configuration": nil,
 	"search":        nil,
@@ -44,6 +45,11 @@ func (r *resources) replace(folder string, newRedis func() (port int, err error)
 
 	r.redisPorts = map[string]map[string]int{"state": {}, "lock": {}, "configuration": {}}
 	for _, c := range r.replaced {
+		if category(c) == "binarystore" {
+			root := filepath.Join(folder, fmt.Sprintf("binarystore%d", slices.Index(names, c.Name())))
+			setDriver(c, "binarystore.localstorage", setting("rootPath", root), setting(testapi.DisposableSetting, "true"))
+			continue
+		}
 		if category(c) == "pubsub" {
 			setDriver(c, "pubsub.jetstream", brokerSettings(c.Name(), pubsubNames)...)
 			continue

@@ -29,8 +29,7 @@ var (
 
 // The alpha blocks of Dapr 1.19.
 var (
-	BinaryStore = Block{"binarystore", "binary store", "use an output binding, such as bindings.aws.s3", []string{"SetBinaryFile", "GetBinaryFile", "DeleteBinaryFile"}}
-	Vector      = Block{"vector", "vector", "use the client of your vector database", []string{
+	Vector = Block{"vector", "vector", "use the client of your vector database", []string{
 		"CreateCollection", "GetCollection", "ListCollections", "DeleteCollection", "UpsertVectors", "GetVectors", "DeleteVectors", "QueryVectors", "BatchQueryVectors",
 	}}
 )
