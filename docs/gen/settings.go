@@ -96,6 +96,9 @@ func writeType(b *bytes.Buffer, c catalog.Component, sections []settingsSection)
 	}
 	for _, n := range c.WithoutEffect() {
 		row := settingRow{name: n.Setting, meaning: "no effect: " + n.Instead}
+		if n.Remedy != "" {
+			row.meaning = "refused, because " + n.Instead
+		}
 		own = append(own, row)
 		described = append(described, row)
 	}

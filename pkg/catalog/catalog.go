@@ -125,7 +125,7 @@ var guards = strings.Fields(`
 
 // CheckSettings finds unknown names in spec.metadata, and settings without effect. A near miss of a setting that is
 // not set has that setting in Meant. The mistakes are harmless, because the driver ignores the name, unless the setting is
-// required, restricts access or encrypts.
+// required, restricts access, encrypts or protects data.
 func CheckSettings(c *resource.Component) []*resource.Error {
 	known := Find(c.Spec.Type, c.Spec.Version)
 	if known == nil || len(known.Settings) == 0 {
@@ -133,7 +133,8 @@ func CheckSettings(c *resource.Component) []*resource.Error {
 	}
 	mistakes := known.checkEffects(c)
 	for i, item := range c.Spec.Metadata {
-		if known.Reads(item.Name) || lists(unlisted, item.Name) {
+		inTable := slices.ContainsFunc(known.WithoutEffect(), func(n NoEffect) bool { return sameSetting(n.Setting, item.Name) })
+		if inTable || known.Reads(item.Name) || lists(unlisted, item.Name) {
 			continue
 		}
 		mistake := mistakeAt(c, fmt.Sprintf("spec.metadata[%d].name", i), "%s does not use %s", c.Spec.Type, item.Name)

@@ -169,3 +169,37 @@ func TestSettingsWithoutEffect(t *testing.T) {
 		require.Equal(t, tt.warning, strings.Join(warnings, "\n"), tt.item)
 	}
 }
+
+func TestSettingsThatProtectData(t *testing.T) {
+	const refused = "pubsub.kafka does not implement producerTransactionsEnabled: a part of a bulk publish can succeed"
+	for _, tt := range []struct {
+		item, message string
+		harmless      bool
+	}{
+		{"{name: producerTransactionsEnabled, value: 'true'}", refused, false},
+		{"{name: PRODUCERTRANSACTIONSENABLED, value: 'yes'}", refused, false},
+		{"{name: producerTransactionsEnabled, envRef: ATOMIC}", refused, true},
+		{"{name: producerTransactionsEnabled, value: 'False'}", "", false},
+		{"{name: transactionTimeout, value: 1m}", "transactionTimeout has no effect", true},
+	} {
+		c := withMetadata("pubsub.kafka", "v1")
+		require.NoError(t, yaml.Unmarshal([]byte("["+tt.item+"]"), &c.Spec.Metadata))
+		mistakes := catalog.CheckSettings(c)
+		if tt.message == "" {
+			require.Empty(t, mistakes)
+			continue
+		}
+		require.Len(t, mistakes, 1, tt.item)
+		require.Contains(t, mistakes[0].Message, tt.message)
+		require.Equal(t, tt.harmless, mistakes[0].Harmless, tt.item)
+	}
+
+	transactions := map[string]string{"consumerTransactionsEnabled": "true"}
+	require.ErrorContains(t, catalog.CheckProtections("Bindings.Kafka", transactions), "replace it with consumerIsolationLevel read_committed")
+	require.NoError(t, catalog.CheckProtections("pubsub.redis", transactions))
+	require.NoError(t, catalog.CheckSubscription("pubsub.kafka", transactions))
+	require.NoError(t, catalog.CheckProtections("pubsub.kafka", map[string]string{"consumerTransactionsEnabled": "false", "transactionTimeout": "1m"}))
+	pattern := map[string]string{"topicsPattern": "orders-.*"}
+	require.ErrorContains(t, catalog.CheckProtections("pubsub.pulsar", pattern), "subscribe to each topic by its name")
+	require.ErrorContains(t, catalog.CheckSubscription("pubsub.pulsar", pattern), "pubsub.pulsar does not implement topicsPattern")
+}

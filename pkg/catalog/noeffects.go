@@ -1,6 +1,13 @@
 package catalog
 
-// withoutEffect lists the settings that drivers accept and do not follow. A type can have a * for any text.
+// subscriptions follows the type of a broker in the table, for the metadata of its subscriptions. Such rows need a Remedy.
+const subscriptions = "/subscriptions"
+
+// off are the spellings of false that the drivers know.
+var off = []string{"false", "f", "no", "n", "off", "0"}
+
+// withoutEffect lists the settings that drivers do not follow. A type can have a * for any text. A row with a Remedy is
+// an error in the sidecar, "dapr lint" and "dapr migrate": without its setting, data could be lost, repeated or exposed.
 var withoutEffect = []struct {
 	types    string
 	settings []NoEffect
@@ -10,6 +17,18 @@ var withoutEffect = []struct {
 	}},
 	{"bindings.aws.kinesis", []NoEffect{
 		{Setting: "partitionKey", Instead: "each request sets its own partitionKey, or gets a random one"},
+	}},
+	{"bindings.kafka pubsub.kafka", []NoEffect{
+		{
+			Setting: "producerTransactionsEnabled", Harmless: off, Instead: "a part of a bulk publish can succeed, and a retry can store an event twice",
+			Remedy: "remove it if your consumers tolerate that, or else publish with a Kafka client",
+		},
+		{
+			Setting: "consumerTransactionsEnabled", Harmless: off, Instead: "the offset is not committed together with the events that the app publishes, so these can repeat",
+			Remedy: "replace it with consumerIsolationLevel read_committed, and make the app idempotent",
+		},
+		{Setting: "transactionalIdPrefix", Instead: "the driver begins no transactions"},
+		{Setting: "transactionTimeout", Instead: "the driver begins no transactions"},
 	}},
 	{"bindings.kubernetes", []NoEffect{
 		{Setting: "resyncPeriodInSec", Instead: "the binding watches the Events, and lists them again only when the watch has missed changes", Harmless: []string{"0"}},
@@ -57,10 +76,14 @@ var withoutEffect = []struct {
 	}},
 	{"pubsub.pulsar", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "processMode says whether events are concurrent"},
+		{Setting: "autoDiscoveryPeriod", Instead: "a subscription has one topic"},
 		{Setting: "batchingMaxMessages", Instead: "each event is a message of its own, and a bulk publish is a pipeline"},
 		{Setting: "batchingMaxSize", Instead: "each event is a message of its own, and a bulk publish is a pipeline"},
 		{Setting: "batchingMaxPublishDelay", Instead: "each event is a message of its own, and is sent at once"},
 		{Setting: "disableBatching", Instead: "each event is a message of its own", Harmless: []string{"true"}},
+	}},
+	{"pubsub.pulsar pubsub.pulsar" + subscriptions, []NoEffect{
+		{Setting: "topicsPattern", Instead: "the app would miss the events of the matching topics", Remedy: "remove it, and subscribe to each topic by its name"},
 	}},
 	{"pubsub.solace.amqp", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "events arrive one at a time", Harmless: []string{"single"}},

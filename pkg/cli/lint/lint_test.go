@@ -138,3 +138,14 @@ func TestAConfigurationGetsTheVariablesOfItsSidecar(t *testing.T) {
 		require.Empty(t, result.Mistakes)
 	}
 }
+
+func TestSettingsThatProtectData(t *testing.T) {
+	got := check(t, map[string]string{
+		"k.yaml": component("k", "pubsub.kafka", "[{name: brokers, value: b}, {name: consumerTransactionsEnabled, value: 'true'}]", ""),
+		"p.yaml": component("p", "pubsub.pulsar", "[{name: host, value: h}]", ""),
+		"s.yaml": "apiVersion: dapr.io/v2alpha1\nkind: Subscription\nmetadata: {name: s}\n" +
+			"spec: {pubsubname: p, topic: t, routes: {default: /t}, metadata: {topicsPattern: 't.*'}}\n",
+	})
+	require.Regexp(t, `(?m)^k.yaml:6: .* does not implement consumerTransactionsEnabled`, got)
+	require.Regexp(t, `(?m)^s.yaml:4: spec.metadata: pubsub.pulsar does not implement topicsPattern`, got)
+}

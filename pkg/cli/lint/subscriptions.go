@@ -8,6 +8,7 @@ import (
 
 	kitstrings "github.com/dapr/kit/strings"
 
+	"github.com/hyperdapr/dapr/pkg/catalog"
 	"github.com/hyperdapr/dapr/pkg/internal/pubsub/eventrule"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -15,6 +16,7 @@ import (
 // checkSubscription checks the rules as a sidecar does, and warns of what would hold up the events of targets.
 func (c *checker) checkSubscription(s *resource.Subscription) {
 	h := s.Head()
+	c.checkProtections(s)
 	// These are the first fields with a target, with one of a workflow, and with one that can fail for good.
 	var anyTarget, workflow, fallible string
 	for i, rule := range s.Spec.Routes.Rules {
@@ -45,6 +47,20 @@ func (c *checker) checkSubscription(s *resource.Subscription) {
 		c.warning(h, anyTarget, "each of the apps %s would deliver every event to this target: add scopes with the one that should", strings.Join(apps, ", "))
 	}
 	c.checkActorStore(h, workflow, anyTarget)
+}
+
+// checkProtections reports the metadata for which a sidecar would refuse the subscription.
+func (c *checker) checkProtections(s *resource.Subscription) {
+	for _, app := range c.readersOf(s.Head()) {
+		broker := c.componentsOf(app, "pubsub")[s.Spec.PubsubName]
+		if broker == nil {
+			continue
+		}
+		if err := catalog.CheckSubscription(broker.Spec.Type, s.Spec.Metadata); err != nil {
+			c.problem(s.Head(), "spec.metadata", "%v", err)
+			return
+		}
+	}
 }
 
 // appsOf returns the apps of the run files that load the resource.

@@ -92,8 +92,12 @@ func (r *Registry[T]) New(s Spec, l *slog.Logger) (T, error) {
 }
 
 // Check returns an error if there is no driver for the component's type and
-// version. The error suggests a type or a version, or wraps ErrOnlyInAll.
+// version. The error suggests a type or a version, or wraps ErrOnlyInAll. Check also
+// refuses a setting that protects data, and that the driver does not follow.
 func (r *Registry[T]) Check(s Spec) error {
+	if err := catalog.CheckProtections(s.Type, s.Metadata); err != nil {
+		return fmt.Errorf("component %s: %w", s.Name, err)
+	}
 	if _, ok := r.factories[key(s.Type, s.Version)]; ok {
 		return nil
 	}

@@ -24,7 +24,7 @@ import (
 // broker is an open pub/sub component.
 type broker struct {
 	contrib.PubSub
-	name          string
+	name, typ     string
 	publishTarget *outbound.Target  // for publishing
 	appTarget     *outbound.Target  // for calls of the app with events
 	secrets       *credential.Hider // for the errors of calls without a target
@@ -57,7 +57,7 @@ func (b *Block) openBroker(ctx context.Context, spec component.Spec) (*broker, e
 		return nil, fmt.Errorf("open pub/sub component %s: %w", spec.LogName(), err)
 	}
 	br := &broker{
-		PubSub: driver, name: spec.Name, publishTarget: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
+		PubSub: driver, name: spec.Name, typ: spec.Type, publishTarget: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), nil),
 		appTarget: outbound.FromComponent(b.o.Rules, spec, nil), secrets: spec.Hider(),
 		features: driver.Features(), scopes: newScopes(spec, b.o.AppID), consumerID: Setting(properties, contrib.RuntimeConsumerIDKey),
 		hooks: b.o.Hooks, natsURL: Setting(properties, "natsURL"),

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/hyperdapr/dapr/pkg/catalog"
 )
 
 // Receive passes the events of the subscribed topics to the app until the context ends. An app without a port gets
@@ -209,8 +211,11 @@ func (b *Block) refusal(br *broker, s *subscription) string {
 	return ""
 }
 
-// checkNames returns an error if the broker cannot have a topic of the subscription.
+// checkNames returns an error if the broker cannot have a topic of the subscription, or a setting that protects its events.
 func (br *broker) checkNames(s *subscription) error {
+	if err := catalog.CheckSubscription(br.typ, s.Metadata); err != nil {
+		return err
+	}
 	if err := br.checkTopic(s.Topic, true); err != nil {
 		return err
 	}

@@ -121,6 +121,7 @@ func (s *Sidecar) mistakesIn(r resource.Resource) (mistakes []*resource.Error, u
 	}
 	spec := specOf(c)
 	spec.Sockets = s.o.sockets()
+	spec.Metadata = plainSettings(c) // the others are checked when the component opens
 	owner := s.owners[spec.Category()]
 	if owner == nil {
 		return nil, true
@@ -155,6 +156,17 @@ func (s *Sidecar) mistakesIn(r resource.Resource) (mistakes []*resource.Error, u
 		}
 	}
 	return mistakes, len(mistakes) == 0
+}
+
+// plainSettings returns the settings whose values come from no secret and no variable.
+func plainSettings(c *resource.Component) map[string]string {
+	plain := make(map[string]string)
+	for _, item := range c.Spec.Metadata {
+		if item.Value != nil && item.SecretKeyRef == nil {
+			plain[item.Name] = string(*item.Value)
+		}
+	}
+	return plain
 }
 
 func (s *Sidecar) reportWarnings(h *resource.Header) {

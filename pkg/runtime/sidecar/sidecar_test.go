@@ -395,6 +395,18 @@ func TestMisspelledMetadata(t *testing.T) {
 	require.ErrorContains(t, r.wait(), "did you mean primaryEncryptionKey?")
 }
 
+func TestASettingThatProtectsDataIsRefused(t *testing.T) {
+	const refusal = "pubsub.kafka does not implement producerTransactionsEnabled"
+	files := map[string]string{
+		"a.yaml": strings.Replace(memoryStore, "state.in-memory", "pubsub.kafka", 1) + "  metadata: [{name: producerTransactionsEnabled, value: 'true'}]\n",
+	}
+	r := startSidecar(t, t.TempDir(), files, "--app-id", "a")
+	r.waitReady("/v1.0/healthz")
+	require.Contains(t, r.log.String(), refusal)
+	r = startSidecar(t, t.TempDir(), files, "--app-id", "a", "--strict-components")
+	require.ErrorContains(t, r.wait(), refusal)
+}
+
 func TestInStrictModeAnUnknownTypeEndsTheStart(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "b.yaml"), []byte(strings.Replace(memoryStore, "state.in-memory", "state.in-memroy", 1)), 0o600))

@@ -28,6 +28,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/cli/helm"
 	"github.com/hyperdapr/dapr/pkg/cli/kubernetes"
 	"github.com/hyperdapr/dapr/pkg/cli/schedules"
+	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
@@ -295,4 +296,20 @@ func TestRecordOfAnotherVersion(t *testing.T) {
 	for _, text := range []string{`{"version":2}`, `{"version":1,"done":"later"}`, `{"version":1,"done":"finish"}`} {
 		require.ErrorContains(t, new(record).decode(text), "another version of dapr", text)
 	}
+}
+
+func TestSettingsThatProtectDataStopAMigration(t *testing.T) {
+	var f Findings
+	checkResources(objects(t, component("pubsub.kafka", "{name: brokers, value: b}, {name: producerTransactionsEnabled, value: 'true'}")), &f)
+	require.Contains(t, strings.Join(f.Problems, "\n"), "pubsub.kafka does not implement producerTransactionsEnabled")
+
+	f = Findings{}
+	broker := checkResources(objects(t, component("pubsub.pulsar", "{name: host, value: h}")), &f)[0]
+	require.Empty(t, f.Problems)
+	subscription := &resource.Subscription{Spec: resource.SubscriptionSpec{PubsubName: broker.Head().Name(), Metadata: map[string]string{"topicsPattern": "t.*"}}}
+	checkSubscriptions([]resource.Resource{broker, subscription}, &f)
+	require.Empty(t, f.Problems, "it is in another namespace")
+	subscription.Metadata.Namespace = broker.Head().Namespace()
+	checkSubscriptions([]resource.Resource{broker, subscription}, &f)
+	require.Contains(t, strings.Join(f.Problems, "\n"), "pubsub.pulsar does not implement topicsPattern")
 }

@@ -59,7 +59,21 @@ func checkResources(objects []*unstructured.Unstructured, f *Findings) (usable [
 		}
 		usable = append(usable, parsed...)
 	}
+	checkSubscriptions(usable, f)
 	return usable
+}
+
+// checkSubscriptions reports the metadata for which a sidecar would refuse a subscription.
+func checkSubscriptions(all []resource.Resource, f *Findings) {
+	types := make(map[[2]string]string)
+	for _, c := range resource.Select[*resource.Component](all) {
+		types[[2]string{c.Namespace(), c.Name()}] = c.Spec.Type
+	}
+	for _, s := range resource.Select[*resource.Subscription](all) {
+		if err := catalog.CheckSubscription(types[[2]string{s.Namespace(), s.Spec.PubsubName}], s.Spec.Metadata); err != nil {
+			f.problem("Subscription %s/%s: spec.metadata: %v", s.Namespace(), s.Name(), err)
+		}
+	}
 }
 
 // mistakes adds each error in a joined one, without the line of a file that the user has never seen.
