@@ -200,3 +200,58 @@ func TestKafkaKeepsTheEventsOfAnAppThatStoppedBeforeItsFirstOne(t *testing.T) {
 	require.NoError(t, app.Close())
 	require.Empty(t, events)
 }
+
+// Settings of pubsub.kafka and bindings.kafka: consumerIsolationLevel.
+func TestKafkaIsolation(t *testing.T) {
+	t.Parallel()
+	address, _ := servers.Kafka(t, "orders")
+	config := sarama.NewConfig()
+	config.Producer.Idempotent = true
+	config.Producer.RequiredAcks = sarama.WaitForAll
+	config.Producer.Return.Successes = true
+	config.Producer.Transaction.ID = "test"
+	config.Net.MaxOpenRequests = 1
+	producer, err := sarama.NewSyncProducer([]string{address}, config)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, producer.Close()) })
+	transact := func(data string, end func() error) {
+		require.NoError(t, producer.BeginTxn())
+		_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: "orders", Key: sarama.StringEncoder("same"), Value: sarama.StringEncoder(data)})
+		require.NoError(t, err)
+		require.NoError(t, end())
+	}
+	transact("aborted", producer.AbortTxn)
+	transact("committed", producer.CommitTxn)
+
+	log := telemetry.ForDriver(telemetry.Discard())
+	for level, first := range map[string]string{"": "aborted", "read_uncommitted": "aborted", "read_committed": "committed"} {
+		settings := func(group string) metadata.Base {
+			return kafkaSettings(address, map[string]string{"consumerIsolationLevel": level, "consumerGroup": group + level, "topics": "orders"})
+		}
+		events, calls := make(chan string, 10), make(chan string, 10)
+		d := kafka.NewPubSub(log)
+		require.NoError(t, d.Init(t.Context(), contrib.Metadata{Base: settings("pubsub")}))
+		require.NoError(t, d.Subscribe(t.Context(), contrib.SubscribeRequest{Topic: "orders"}, func(_ context.Context, m *contrib.NewMessage) error {
+			events <- string(m.Data)
+			return nil
+		}))
+		b := kafka.NewBinding(log)
+		require.NoError(t, b.Init(t.Context(), bindings.Metadata{Base: settings("binding")}))
+		require.NoError(t, b.Read(t.Context(), func(_ context.Context, m *bindings.ReadResponse) ([]byte, error) {
+			calls <- string(m.Data)
+			return nil, nil
+		}))
+		require.Equal(t, first, next(t, events), level)
+		require.Equal(t, first, next(t, calls), level)
+		require.NoError(t, errors.Join(d.Close(), b.Close()))
+	}
+
+	for want, settings := range map[string]map[string]string{
+		"use read_committed or read_uncommitted": {"consumerIsolationLevel": "committed"},
+		"0.11.0.0 or later":                      {"consumerIsolationLevel": "read_committed", "version": "0.10.2.0"},
+	} {
+		d := kafka.NewPubSub(log)
+		require.ErrorContains(t, d.Init(t.Context(), contrib.Metadata{Base: kafkaSettings(address, settings)}), want)
+		require.NoError(t, d.Close())
+	}
+}

@@ -56,7 +56,7 @@ func (d *pubSub) Init(ctx context.Context, m pubsub.Metadata) (err error) {
 	if n, err := strconv.Atoi(block.Setting(m.Properties, "maxMessageBytes")); err == nil && n > 0 {
 		d.maxMessage = n
 	}
-	return d.start(*unexported.Field[*client.Kafka](d.PubSub, "kafka"))
+	return d.start(*unexported.Field[*client.Kafka](d.PubSub, "kafka"), m.Properties)
 }
 
 // normalize returns a copy of the settings that the library can take. It would keep the spaces in a list, and panic
@@ -154,7 +154,7 @@ func (d *binding) Init(ctx context.Context, m bindings.Metadata) (err error) {
 	if err := d.InputOutputBinding.Init(ctx, m); err != nil {
 		return err
 	}
-	return d.start(*unexported.Field[*client.Kafka](d.InputOutputBinding, "kafka"))
+	return d.start(*unexported.Field[*client.Kafka](d.InputOutputBinding, "kafka"), m.Properties)
 }
 
 // CheckCall implements the block's Checker. A call cannot choose its topic, and any key is possible.
@@ -200,5 +200,7 @@ func (d *binding) Close() error {
 func (d *binding) GetComponentMetadata() metadata.MetadataMap { return settings(d.InputOutputBinding) }
 
 func settings(driver any) metadata.MetadataMap {
-	return driver.(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
+	names := driver.(interface{ GetComponentMetadata() metadata.MetadataMap }).GetComponentMetadata()
+	names[isolationSetting] = metadata.MetadataField{Type: "string"}
+	return names
 }

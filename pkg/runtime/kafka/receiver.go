@@ -59,7 +59,7 @@ func newReceiver(l logger.Logger) receiver {
 	return receiver{log: l, topics: make(map[string]*subscription), cancel: func() {}, rejoin: func() {}}
 }
 
-func (r *receiver) start(c *client.Kafka) error {
+func (r *receiver) start(c *client.Kafka, settings map[string]string) error {
 	if err := noticeSilence(c); err != nil {
 		return err
 	}
@@ -67,6 +67,9 @@ func (r *receiver) start(c *client.Kafka) error {
 	r.group = *unexported.Field[sarama.ConsumerGroup](c, "clients", "consumerGroup")
 	r.groupID = *unexported.Field[string](c, "consumerGroup")
 	r.brokers = *unexported.Field[sarama.Client](r.group, "client")
+	if err := isolate(r.brokers.Config(), settings); err != nil {
+		return err
+	}
 	r.pause = *unexported.Field[time.Duration](c, "consumeRetryInterval")
 	r.retries = *unexported.Field[retry.Config](c, "backOffConfig")
 	if !*unexported.Field[bool](c, "consumeRetryEnabled") {
