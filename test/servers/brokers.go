@@ -24,6 +24,7 @@ func RabbitMQ(tb testing.TB) string {
 		cmd.Env = append(os.Environ(), // see "man rabbitmq-env.conf"
 			"HOME="+dir, "RABBITMQ_MNESIA_BASE="+dir, "RABBITMQ_LOG_BASE="+dir, "RABBITMQ_LOGS=-", "RABBITMQ_PID_FILE="+dir+"/pid",
 			"RABBITMQ_CONFIG_FILE="+dir+"/config", "RABBITMQ_CONF_ENV_FILE="+dir+"/environment", "RABBITMQ_ENABLED_PLUGINS_FILE="+dir+"/plugins",
+			"RABBITMQ_ENABLED_PLUGINS=rabbitmq_consistent_hash_exchange",
 			"RABBITMQ_NODENAME=rabbit@localhost", "RABBITMQ_NODE_IP_ADDRESS=127.0.0.1", "RABBITMQ_NODE_PORT="+port,
 			// With a port of its own for the cluster, the server needs no epmd, which would outlive the
 			// test. It tries to start epmd every minute.

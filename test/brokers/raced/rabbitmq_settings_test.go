@@ -20,7 +20,7 @@ import (
 func (r *rabbit) invalid(t *testing.T) {
 	for name, values := range map[string][]string{
 		"prefetchCount": {"-1", "65536"}, "deliveryMode": {"3"}, "exchangeKind": {"round"}, "concurrencyMode": {"many"},
-		"ttlInSeconds": {"soon"}, "protocol": {"amqps"}, "saslExternal": {"true"},
+		"ttlInSeconds": {"soon"}, "protocol": {"amqps"}, "saslExternal": {"true"}, "exchangeDeclareMode": {"never"}, "queueDeclareMode": {"never"},
 	} {
 		for _, value := range values {
 			require.ErrorContains(t, loginRabbitMQ(t.Context(), "", r.settings(properties{name: value})), "metadata "+name)
@@ -46,6 +46,75 @@ func (r *rabbit) declarations(t *testing.T) {
 	r.requireQueue(t, "named", false, false, amqp.Table{
 		"x-expires": 60_000, "x-queue-type": "classic", "x-max-length": 6, "x-max-length-bytes": 70, "x-max-priority": 3, "x-single-active-consumer": true,
 	})
+}
+
+// Settings of pubsub.rabbitmq: exchangeDeclareMode, queueDeclareMode.
+func (r *rabbit) passive(t *testing.T) {
+	d := r.open(t, properties{"exchangeDeclareMode": "passive", "queueDeclareMode": "Passive", "deletedWhenUnused": "true", "enableDeadLetter": "true"})
+	err := d.Publish(t.Context(), &contrib.PublishRequest{Topic: "owned"})
+	require.ErrorContains(t, err, "the exchange owned does not exist, and exchangeDeclareMode is passive")
+	c := r.channel(t)
+	require.NoError(t, c.ExchangeDeclare("owned", "direct", true, false, false, false, nil))
+	_, _, err = d.Receive(t.Context(), contrib.SubscribeRequest{Topic: "owned"}, false)
+	require.ErrorContains(t, err, "the queue app-owned does not exist, and queueDeclareMode is passive")
+
+	r.requireQueue(t, "app-owned", true, false, amqp.Table{"x-max-length": 7})
+	require.NoError(t, c.QueueBind("app-owned", "bound", "owned", false, nil))
+	s := subscribe(t, d, "owned", properties{"routingKey": "unbound"})
+	for _, key := range []string{"unbound", "bound"} {
+		publish(t, d, "owned", key, properties{"routingKey": key})
+	}
+	event := s.expect(t, "bound")
+	require.Nil(t, event.Reject, "a queue without a dead-letter exchange would lose the event")
+	require.ErrorContains(t, event.Postpone(0), retryQueue("app-owned")+" does not exist")
+	for _, queue := range []string{retryQueue("app-owned"), "dlq-app-owned"} {
+		_, err = r.channel(t).QueueDeclarePassive(queue, false, false, false, false, nil)
+		require.ErrorContains(t, err, "NOT_FOUND", queue)
+	}
+
+	s.end()
+	r.requireQueue(t, retryQueue("app-owned"), true, false, nil)
+	s = subscribe(t, d, "owned", nil)
+	require.NoError(t, s.expect(t, "bound").Postpone(0))
+	require.Equal(t, 1, s.expect(t, "bound").Failures)
+
+	own := r.open(t, properties{"exchangeDeclareMode": "passive", "consumerID": "own"})
+	s = subscribe(t, own, "owned", properties{"routingKey": "mine"})
+	publish(t, own, "owned", "mine", properties{"routingKey": "mine"})
+	s.expect(t, "mine")
+}
+
+func (r *rabbit) consistentHash(t *testing.T) {
+	d := r.open(t, properties{"exchangeKind": "x-consistent-hash"})
+	for _, weight := range []string{"", "0", "1,2"} {
+		_, _, err := d.Receive(t.Context(), contrib.SubscribeRequest{Topic: "hashed", Metadata: properties{"routingKey": weight}}, false)
+		require.ErrorContains(t, err, "it is the weight of the queue")
+	}
+	queues := []string{"partition-0", "partition-1"}
+	for _, queue := range queues {
+		subscribe(t, d, "hashed", properties{"queueName": queue, "routingKey": "20"}).end()
+		r.awaitQueue(t, queue, 0, 0)
+	}
+	const keys = 40
+	for i := range 2 * keys {
+		key := strconv.Itoa(i % keys)
+		publish(t, d, "hashed", key, properties{"routingKey": key})
+	}
+	total := 0
+	for _, queue := range queues {
+		q, err := r.channel(t).QueueDeclarePassive(queue, false, false, false, false, nil)
+		require.NoError(t, err)
+		counts := make(map[string]int)
+		for range q.Messages {
+			counts[string(r.take(t, queue).Body)]++
+		}
+		require.NotEmpty(t, counts, queue)
+		for key, count := range counts {
+			require.Equal(t, 2, count, "both events with the key %s are in %s", key, queue)
+		}
+		total += len(counts)
+	}
+	require.Equal(t, keys, total)
 }
 
 func (r *rabbit) routingKeys(t *testing.T) {

@@ -39,6 +39,8 @@ func rabbitMQSettings(t *testing.T, address string) {
 		"login":                        r.login,
 		"invalid values":               r.invalid,
 		"declarations":                 r.declarations,
+		"passive declarations":         r.passive,
+		"consistent hashing":           r.consistentHash,
 		"routing keys":                 r.routingKeys,
 		"message properties":           r.messageProperties,
 		"prefetching":                  r.prefetch,

@@ -82,19 +82,35 @@ func (d *driver) queueType(req contrib.SubscribeRequest) (string, error) {
 	switch {
 	case kind != amqp.QueueTypeClassic && kind != amqp.QueueTypeQuorum:
 		return "", fmt.Errorf("metadata queueType is %q: use classic or quorum", kind)
-	case kind == amqp.QueueTypeQuorum && temporary:
+	case kind == amqp.QueueTypeQuorum && temporary && d.QueueDeclareMode == declareMode:
 		return "", errors.New("a quorum queue is permanent: set deletedWhenUnused to false and durable to true in the component")
 	}
 	return kind, nil
 }
 
 func (d *driver) declareTopic(c channel, topic string) error {
-	return c.ExchangeDeclare(topic, d.ExchangeKind, d.Durable, d.DeletedWhenUnused, false, false, nil)
+	if d.ExchangeDeclareMode == passiveMode {
+		return explainMissing(c.ExchangeDeclarePassive(topic, d.ExchangeKind, false, false, false, false, nil), "exchange", topic)
+	}
+	err := c.ExchangeDeclare(topic, d.ExchangeKind, d.Durable, d.DeletedWhenUnused, false, false, nil)
+	if d.ExchangeKind == consistentHash && err != nil {
+		return fmt.Errorf("declare the exchange %s, which needs the server's plugin rabbitmq_consistent_hash_exchange: %w", topic, err)
+	}
+	return err
 }
 
 // declareQueue declares the queue of a subscription. The server refuses an existing queue unless it gets the same
 // arguments, so they are those of Dapr.
 func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest, kind string) error {
+	if s.QueueDeclareMode == passiveMode {
+		return s.findQueue(req)
+	}
+	if s.ExchangeKind == consistentHash {
+		key := req.Metadata["routingKey"]
+		if weight, err := strconv.Atoi(strings.TrimSpace(key)); err != nil || weight < 1 {
+			return fmt.Errorf("metadata routingKey is %.40q, but with exchangeKind %s it is the weight of the queue: write one number from 1, such as 20", key, consistentHash)
+		}
+	}
 	args := amqp.Table{amqp.QueueTypeArg: kind}
 	s.limitLength(args)
 	for setting, arg := range map[string]string{"maxLen": amqp.QueueMaxLenArg, "maxLenBytes": amqp.QueueMaxLenBytesArg, "maxPriority": maxPriorityArg} {
@@ -134,6 +150,9 @@ func (s *session) declareQueue(ctx context.Context, req contrib.SubscribeRequest
 // The server would delete an auto-delete queue whenever it loses its last channel, such as after a consumer timeout, while
 // the app runs. So with deletedWhenUnused, a new queue expires instead. One that exists as an auto-delete queue stays in use.
 func (s *session) declareOwn(ctx context.Context, queue string, args amqp.Table) error {
+	if s.QueueDeclareMode == passiveMode {
+		return s.channel.findQueue(queue)
+	}
 	if s.DeletedWhenUnused {
 		expiring := maps.Clone(args)
 		expiring[amqp.QueueTTLArg] = unusedFor.Milliseconds()

@@ -49,6 +49,7 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 	if err != nil {
 		return err
 	}
+	d.warnOfIgnored("the component", d.ignored)
 	server, err := d.server()
 	if err != nil {
 		return err
@@ -65,7 +66,8 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) (err error) {
 // Behaviour implements pubsub.Declarer.
 func (d *driver) Behaviour() pubsub.Behaviour {
 	b := pubsub.Behaviour{Redelivery: pubsub.Counted, KeepsOrder: true, Parallel: d.PrefetchCount, CheckTopic: d.checkTopic}
-	b.Durable = !d.DeletedWhenUnused && !d.AutoAck
+	keepsQueues := !d.DeletedWhenUnused || d.QueueDeclareMode == passiveMode
+	b.Durable = keepsQueues && !d.AutoAck
 	if !d.RequeueInFailure {
 		// The sidecar makes the declared retries. So the event is rejected from its own queue, to which
 		// the dead-letter exchange and the server's policies belong.
@@ -91,7 +93,10 @@ func (*driver) Features() []contrib.Feature { return []contrib.Feature{contrib.F
 
 // GetComponentMetadata returns the names of the settings.
 func (d *driver) GetComponentMetadata() metadata.MetadataMap {
-	return settingNames(library.NewRabbitMQ(d.log))
+	names := settingNames(library.NewRabbitMQ(d.log))
+	names["exchangeDeclareMode"] = metadata.MetadataField{Type: "string"}
+	names["queueDeclareMode"] = metadata.MetadataField{Type: "string"}
+	return names
 }
 
 func settingNames(libraryDriver any) metadata.MetadataMap {

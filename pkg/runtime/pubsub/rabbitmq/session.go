@@ -191,7 +191,9 @@ func (s *session) read(ctx context.Context, running *sync.WaitGroup, req contrib
 		}
 	}
 	cause := s.channel.watchLoss()
-	running.Go(func() { s.keepBound(ctx, req) })
+	if s.QueueDeclareMode == declareMode {
+		running.Go(func() { s.keepBound(ctx, req) })
+	}
 	// The block reads lost only when the app has room for an event, and a queue without a consumer can expire meanwhile.
 	restart := func() {
 		if s.channel.conn.IsClosed() {

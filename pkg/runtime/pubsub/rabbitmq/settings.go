@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dapr/components-contrib/metadata"
@@ -28,6 +29,12 @@ const (
 	maxTTL = 10 * 365 * 24 * time.Hour
 )
 
+// consistentHash is the kind of exchange that spreads events over its queues by their routing keys.
+const consistentHash = "x-consistent-hash"
+
+// exchangeKinds are those that the driver can declare.
+var exchangeKinds = []string{amqp.ExchangeFanout, amqp.ExchangeTopic, amqp.ExchangeDirect, amqp.ExchangeHeaders, consistentHash}
+
 // settings are the metadata of pubsub.rabbitmq.
 type settings struct {
 	contrib.TLSProperties `mapstructure:",squash"`
@@ -42,6 +49,8 @@ type settings struct {
 	HeartBeat             time.Duration
 	ReconnectWait         time.Duration `mapstructure:"reconnectWaitSeconds"`
 	ExchangeKind          string
+	ExchangeDeclareMode   string
+	QueueDeclareMode      string
 	Durable               bool
 	DeletedWhenUnused     bool
 	DeliveryMode          uint8
@@ -60,6 +69,8 @@ type settings struct {
 	expiration string
 	// prefetchChosen says that the user has set PrefetchCount.
 	prefetchChosen bool
+	// ignored names the settings that only the owner of a passive queue can apply.
+	ignored []string
 }
 
 func readSettings(properties map[string]string) (settings, error) {
@@ -69,6 +80,12 @@ func readSettings(properties map[string]string) (settings, error) {
 	}
 	if err := kitmetadata.DecodeMetadata(properties, &s); err != nil {
 		return s, err
+	}
+	s.ExchangeDeclareMode = strings.ToLower(cmp.Or(s.ExchangeDeclareMode, declareMode))
+	s.QueueDeclareMode = strings.ToLower(cmp.Or(s.QueueDeclareMode, declareMode))
+	if s.QueueDeclareMode == passiveMode {
+		s.ignored = given(properties, "enableDeadLetter", "maxLen", "maxLenBytes")
+		s.EnableDeadLetter = false // the queue may have no dead-letter exchange, so failed events are retried by default
 	}
 	s.prefetchChosen = pubsub.Setting(properties, "prefetchCount") != ""
 	if !s.prefetchChosen {
@@ -90,8 +107,12 @@ func (s *settings) validate() error {
 	switch {
 	case s.DeliveryMode > amqp.Persistent:
 		return fmt.Errorf("metadata deliveryMode is %d: use 2 for persistent events, or else 0 or 1", s.DeliveryMode)
-	case !slices.Contains([]string{amqp.ExchangeFanout, amqp.ExchangeTopic, amqp.ExchangeDirect, amqp.ExchangeHeaders}, s.ExchangeKind):
-		return fmt.Errorf("metadata exchangeKind is %q: use fanout, topic, direct or headers", s.ExchangeKind)
+	case s.ExchangeDeclareMode != declareMode && s.ExchangeDeclareMode != passiveMode:
+		return fmt.Errorf("metadata exchangeDeclareMode is %q: use declare or passive", s.ExchangeDeclareMode)
+	case s.QueueDeclareMode != declareMode && s.QueueDeclareMode != passiveMode:
+		return fmt.Errorf("metadata queueDeclareMode is %q: use declare or passive", s.QueueDeclareMode)
+	case s.ExchangeDeclareMode == declareMode && !slices.Contains(exchangeKinds, s.ExchangeKind):
+		return fmt.Errorf("metadata exchangeKind is %q: use one of %s", s.ExchangeKind, strings.Join(exchangeKinds, ", "))
 	case !slices.Contains([]contrib.ConcurrencyMode{"", contrib.Single, contrib.Parallel}, s.ConcurrencyMode):
 		return fmt.Errorf("metadata concurrencyMode is %q: use single or parallel", s.ConcurrencyMode)
 	case s.SaslExternal && (s.ClientCert == "" || s.ClientKey == ""):
