@@ -114,7 +114,7 @@ var experiences = map[string]experience{
 	"secretstores.aws.secretmanager":  {"`moto`", "only secrets with text: a binary secret has no values"},
 	"secretstores.azure.keyvault":     {unopened, ""},
 	"secretstores.gcp.secretmanager":  {unopened, "a bulk read names secrets `projects/NUMBER/secrets/NAME`, and `allowedSecrets` must list them so for it"},
-	"secretstores.hashicorp.vault":    {server, "needs a key-value engine of version 2. The token is read once, when the component opens"},
+	"secretstores.hashicorp.vault":    {server, "needs a key-value engine of version 2. A token is read once, when the component opens. In a pod, `vaultAuthMethod: kubernetes` needs none"},
 	"secretstores.kubernetes":         {server, "Secrets of the cluster. Every sidecar in Kubernetes has it, with the name `kubernetes`"},
 	"secretstores.local.env":          {local, "environment variables of the sidecar"},
 	"secretstores.local.file":         {local, "a JSON file, for development"},

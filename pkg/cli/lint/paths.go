@@ -30,7 +30,7 @@ type pathSetting struct {
 // pathSettings leaves out what a driver creates, such as the rootPath of bindings.localstorage.
 var pathSettings = []pathSetting{
 	{names: `azureCertificateFile caCertificatePath knownHostsFile kubeconfigPath oauth2ClientSecretPath oauth2CredentialsFile
-		pemPath secretsFile spnCertificateFile vaultTokenMountPath`},
+		pemPath secretsFile spnCertificateFile vaultServiceAccountTokenPath vaultTokenMountPath`},
 	{names: "tls_client_cert tls_client_key", paths: unless(pemBlock)},
 	{names: "sslRootCert", paths: unless(`^system$`)},
 	{types: "bindings.http", names: "MTLSClientCert MTLSClientKey MTLSRootCA", paths: unless(pemBlock)},

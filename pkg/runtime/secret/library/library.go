@@ -69,7 +69,7 @@ func (s store) GetComponentMetadata() metadata.MetadataMap {
 // NewVault returns the driver of secretstores.hashicorp.vault. The library's driver puts the name
 // and the version into a URL as they are.
 func NewVault(l logger.Logger) secretstores.SecretStore {
-	return store{vault.NewHashiCorpVaultSecretStore(l), checkVault, func(alias, name string) bool {
+	return store{vaultStore{vault.NewHashiCorpVaultSecretStore(l)}, checkVault, func(alias, name string) bool {
 		return vaultPath(alias) == vaultPath(name) || vaultPath(alias) == path.Clean("/"+name)
 	}, 0}
 }
