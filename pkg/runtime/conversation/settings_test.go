@@ -46,7 +46,7 @@ func withFields(text, fields string) string {
 // Settings of conversation.huggingface: key, model, endpoint, maxTokens, reasoningEffort, cacheTTL, responseCacheTTL.
 // Settings of conversation.mistral: key, model, endpoint, maxTokens, reasoningEffort, cacheTTL, responseCacheTTL.
 // Settings of conversation.ollama: key, model, endpoint, maxTokens, reasoningEffort, cacheTTL, responseCacheTTL.
-// Settings of conversation.openai: key, model, endpoint, maxTokens, reasoningEffort, cacheTTL, responseCacheTTL, apiType, apiVersion, api.
+// Settings of conversation.openai: key, model, endpoint, maxTokens, reasoningEffort, cacheTTL, responseCacheTTL, apiType, apiVersion, api, useResponsesAPI.
 func TestSettings(t *testing.T) {
 	t.Parallel()
 	url, requests := recorder(t, http.StatusOK, `{"choices":[{"message":{"content":"ok"}}],"stop_reason":"end_turn","status":"completed"}`)
@@ -59,6 +59,8 @@ func TestSettings(t *testing.T) {
 		{"deepseek", nil, chat, usual}, {"googleai", nil, chat, usual}, {"huggingface", nil, chat, usual}, {"mistral", nil, chat, usual}, {"ollama", nil, chat, usual},
 		{"openai", nil, chat, `"max_completion_tokens":2000000,"reasoning_effort":"high"`},
 		{"openai", map[string]string{"api": "responses"}, "/base/responses?team=a%20b Bearer k@y ", `"max_output_tokens":2000000,"reasoning":{"effort":"high"}`},
+		{"openai", map[string]string{"useResponsesAPI": "true"}, "/base/responses?team=a%20b Bearer k@y ", `"store":false`},
+		{"openai", map[string]string{"useResponsesAPI": "false"}, chat, `"max_completion_tokens":2000000`},
 		{
 			"openai", map[string]string{"apiType": "Azure", "apiVersion": "2025-01-01"},
 			"/base/openai/deployments/org%2Fm/chat/completions?team=a%20b&api-version=2025-01-01 k@y ", `"max_completion_tokens":2000000`,
@@ -85,6 +87,8 @@ func TestSettings(t *testing.T) {
 	b := conversation.New(conversation.Options{Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("shop")})
 	err := b.Components().Open(t.Context(), specOf("anthropic", map[string]string{"key": "k@y", "apiType": "foundry"}))
 	require.ErrorContains(t, err, `the apiType foundry needs the metadata "endpoint"`, "its key must not go to Anthropic")
+	err = b.Components().Open(t.Context(), specOf("openai", map[string]string{"key": "k@y", "endpoint": url, "api": "chat", "useResponsesAPI": "true"}))
+	require.ErrorContains(t, err, "remove one of them")
 }
 
 func TestEffortOfARequest(t *testing.T) {

@@ -58,6 +58,7 @@ type settings struct {
 	APIVersion string `mapstructure:"apiVersion"`
 	// API is "chat" or "responses". Without it, the driver uses the chat API until that refuses what the other one accepts.
 	API             string `mapstructure:"api"`
+	UseResponsesAPI bool   `mapstructure:"useResponsesAPI"` // Dapr's way to write the API "responses"
 	ReasoningEffort string `mapstructure:"reasoningEffort"`
 }
 
@@ -82,6 +83,7 @@ func (d *driver) GetComponentMetadata() (names metadata.MetadataMap) {
 		delete(names, "api")
 		delete(names, "apiType")
 		delete(names, "apiVersion")
+		delete(names, "useResponsesAPI")
 	}
 	return names
 }
@@ -123,8 +125,15 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
 	}
 	d.client = modelapi.New(address, header)
 	d.tuner.Effort = d.set.ReasoningEffort
-	switch api := strings.ToLower(d.set.API); {
-	case !d.product.Own || api == "chat":
+	api := strings.ToLower(d.set.API)
+	if d.set.UseResponsesAPI {
+		api = cmp.Or(api, "responses")
+	}
+	switch {
+	case !d.product.Own:
+	case api == "chat" && d.set.UseResponsesAPI:
+		return errors.New(`the metadata "api" is "chat", but "useResponsesAPI" is true: remove one of them`)
+	case api == "chat":
 	case api == "" || api == "responses":
 		address, _ = modelapi.Address(endpoint, responsesPath, nil)
 		d.responses = modelapi.New(address, header)
