@@ -182,18 +182,31 @@ func TestConverseAlpha1(t *testing.T) {
 	require.Contains(t, answer, "ERR_CONVERSATION_MISSING_INPUTS")
 }
 
-func TestMaxTokensIsRefused(t *testing.T) {
-	b := newBlock(t)
-	url := serveHTTP(t, b) + "/v1.0-alpha2/conversation/echo/converse"
-	for _, name := range []string{"maxTokens", "max_tokens"} {
-		code, answer := post(t, url, `{"`+name+`":10,"inputs":[{"messages":[`+user("hi")+`]}]}`)
-		require.Equal(t, http.StatusNotImplemented, code)
-		require.Contains(t, answer, "set maxTokens in the metadata of the conversation component")
+func TestMaxTokensOfARequest(t *testing.T) {
+	t.Parallel()
+	api, requests := recorder(t, http.StatusOK, `{"choices":[{"message":{"content":"ok"}}],"stop_reason":"end_turn","status":"completed"}`)
+	for _, tt := range []struct{ typ, api, field string }{
+		{"openai", "chat", `"max_completion_tokens":`}, {"openai", "responses", `"max_output_tokens":`}, {"mistral", "", `"max_tokens":`}, {"anthropic", "", `"max_tokens":`},
+	} {
+		b := openModel(t, specOf(tt.typ, map[string]string{"key": "any", "endpoint": api, "api": tt.api, "maxTokens": "50", "responseCacheTTL": "1h"}))
+		url := serveHTTP(t, b) + "/v1.0-alpha2/conversation/model/converse"
+		for fields, want := range map[string]string{`"maxTokens":17`: "17", `"max_tokens":"99"`: "99", `"maxTokens":0`: "50"} {
+			code, answer := post(t, url, withFields("hi", fields))
+			require.Equal(t, http.StatusOK, code, answer)
+			require.Len(t, requests, 1, "an answer with another limit is not taken from the cache")
+			require.Contains(t, <-requests, tt.field+want)
+		}
+		code, answer := post(t, url, withFields("hi", `"maxTokens":-1`))
+		require.Equal(t, http.StatusBadRequest, code)
+		require.Contains(t, answer, "maxTokens is -1")
+
+		req := new(runtimev1.ConversationRequestAlpha2)
+		require.NoError(t, protojson.Unmarshal([]byte(`{"name":"model","inputs":[{"messages":[`+user("hi")+`]}]}`), req))
+		req.ProtoReflect().SetUnknown([]byte{12 << 3, 23})
+		_, err := serveGRPC(t, b).ConverseAlpha2(t.Context(), req)
+		require.NoError(t, err)
+		require.Contains(t, <-requests, tt.field+"23")
 	}
-	req := &runtimev1.ConversationRequestAlpha2{Name: "echo"}
-	req.ProtoReflect().SetUnknown([]byte{12 << 3, 10})
-	_, err := serveGRPC(t, b).ConverseAlpha2(t.Context(), req)
-	require.Equal(t, codes.Unimplemented, status.Code(err))
 }
 
 // Over HTTP, each spelling of the flag works in each version: no personal data may pass by mistake.

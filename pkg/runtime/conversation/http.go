@@ -69,7 +69,10 @@ func (b *Block) converseAlpha1(w http.ResponseWriter, r *http.Request) error {
 func (b *Block) converseAlpha2(w http.ResponseWriter, r *http.Request) error {
 	in, more := new(runtimev1.ConversationRequestAlpha2), new(proto119.ConversationRequestAlpha2)
 	var f flags
-	if err := cmp.Or(httpapi.DecodeJSON(r, &f, httpapi.Into(in), httpapi.Into(more)), refuseAdded(more)); err != nil {
+	if err := httpapi.DecodeJSON(r, &f, httpapi.Into(in), httpapi.Into(more)); err != nil {
+		return err
+	}
+	if err := proto119.Write(in, more); err != nil {
 		return err
 	}
 	in.Name, in.Metadata, in.ScrubPii = httpapi.Param(r, "name"), metadata(r, in.GetMetadata()), cmp.Or(f.ScrubPII, in.ScrubPii)

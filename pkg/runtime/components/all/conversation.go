@@ -1,12 +1,11 @@
 package all
 
 import (
-	"github.com/dapr/components-contrib/conversation/aws/bedrock"
-
 	"github.com/hyperdapr/dapr/pkg/runtime/components"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/drivers/bedrock"
 )
 
 func init() {
-	conversation.Drivers.Register("conversation.aws.bedrock", components.Library(bedrock.NewAWSBedrock))
+	conversation.Drivers.Register("conversation.aws.bedrock", components.Library(bedrock.New))
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/tokenlimit"
 )
 
 const (
@@ -213,7 +214,7 @@ func (d *driver) send(ctx context.Context, in *contrib.Request, v tuning.Values)
 	thoughts := d.thoughts(*in.Message)
 	closed, enforce := closedSchema(appSchema(in))
 	for {
-		req, err := d.request(in, thoughts)
+		req, err := d.request(ctx, in, thoughts)
 		if err != nil {
 			return nil, err
 		}
@@ -254,8 +255,8 @@ func (d *driver) thoughts(messages []llms.MessageContent) map[int][]block {
 // isBlank reports whether a block is an empty text, which the API refuses.
 func isBlank(b block) bool { return b.Type == "text" && strings.TrimSpace(b.Text) == "" }
 
-func (d *driver) request(in *contrib.Request, thoughts map[int][]block) (*request, error) {
-	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(d.set.MaxTokens, defaultMaxTokens)}
+func (d *driver) request(ctx context.Context, in *contrib.Request, thoughts map[int][]block) (*request, error) {
+	out := &request{Model: d.set.Model, MaxTokens: cmp.Or(tokenlimit.Of(ctx), d.set.MaxTokens, defaultMaxTokens)}
 	var system []string
 	for i, m := range *in.Message {
 		blocks, err := newBlocks(m)

@@ -28,6 +28,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/tokenlimit"
 )
 
 // Product is a product with this API.
@@ -260,7 +261,7 @@ func (t *text) UnmarshalJSON(data []byte) error {
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
 	out, err := tuning.Send(&d.tuner, in, func(v tuning.Values) (*response, error) {
-		return d.send(ctx, d.request(in, v), *in.Message)
+		return d.send(ctx, d.request(ctx, in, v), *in.Message)
 	})
 	if err != nil {
 		return nil, err
@@ -306,15 +307,16 @@ func (d *driver) send(ctx context.Context, req *request, messages []llms.Message
 	return out, err
 }
 
-func (d *driver) request(in *contrib.Request, v tuning.Values) *request {
+func (d *driver) request(ctx context.Context, in *contrib.Request, v tuning.Values) *request {
+	limit := cmp.Or(tokenlimit.Of(ctx), d.set.MaxTokens)
 	out := &request{Model: d.set.Model, Temperature: v.Temperature, ReasoningEffort: v.Effort, ResponseFormat: responseFormat(in.ResponseFormatAsJSONSchema)}
 	if d.product.Own {
-		out.MaxCompletionTokens = d.set.MaxTokens
+		out.MaxCompletionTokens = limit
 		if in.PromptCacheRetention != nil && *in.PromptCacheRetention > time.Hour {
 			out.CacheRetention = "24h" // the only value besides the default, which is up to an hour
 		}
 	} else {
-		out.MaxTokens = d.set.MaxTokens
+		out.MaxTokens = limit
 	}
 	for i, note := range d.memory.Recall(*in.Message) {
 		out.Messages = append(out.Messages, withThoughts(newMessage((*in.Message)[i]), note))
