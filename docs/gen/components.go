@@ -96,6 +96,7 @@ var experiences = map[string]experience{
 	"middleware.http.uppercase":               {local, "changes the bodies of requests to upper case, to try a pipeline"},
 	"middleware.http.wasm":                    {local, "runs your own WebAssembly module, made for [http-wasm](https://http-wasm.io)"},
 
+	"pubsub.amqp":                    {mock, "any broker with AMQP 1.0, such as ActiveMQ Artemis. Events arrive one at a time. A subscription with `subscriptionName`, `durable`, `shared` or `selector` is refused: subscribe to a queue that you have created at the broker, such as `orders::billing`"},
 	"pubsub.aws.snssqs":              {"`moto`", "SNS and SQS. An event arrives again if your app needs longer than `messageVisibilityTimeout`. `messageRetryLimit` has no default, unless you set `sqsDeadLettersQueueName`"},
 	"pubsub.azure.eventhubs":         {mock, "`enableInOrderMessageDelivery` is `true` unless you set it. With `false`, running events are lost when the sidecar stops"},
 	"pubsub.azure.servicebus.queues": {mock, "all apps that subscribe to a topic share its events, whatever their `consumerID`"},

@@ -3,6 +3,12 @@ package catalog
 // subscriptions follows the type of a broker in the table, for the metadata of its subscriptions. Such rows need a Remedy.
 const subscriptions = "/subscriptions"
 
+const (
+	resubscribes = "the sidecar subscribes again with its own backoff"
+	useQueue     = "remove it, create a queue with this property at the broker, and subscribe to that queue"
+	useAMQP      = "use the type pubsub.amqp, with topicAddressPrefix and queueAddressPrefix"
+)
+
 // off are the spellings of false that the drivers know.
 var off = []string{"false", "f", "no", "n", "off", "0"}
 
@@ -62,6 +68,19 @@ var withoutEffect = []struct {
 		{Setting: "redeliverInterval", Instead: "only pubsub.redis delivers events"},
 		{Setting: "processingTimeout", Instead: "only pubsub.redis delivers events"},
 	}},
+	{"pubsub.amqp pubsub.solace.amqp", []NoEffect{
+		{Setting: "containerID", Instead: "subscriptions have no names"},
+		{Setting: "backOffPolicy", Instead: resubscribes},
+		{Setting: "backOffDuration", Instead: resubscribes},
+		{Setting: "backOffInitialInterval", Instead: resubscribes},
+		{Setting: "backOffMaxInterval", Instead: resubscribes},
+	}},
+	{"pubsub.amqp" + subscriptions + " pubsub.solace.amqp" + subscriptions, []NoEffect{
+		{Setting: "subscriptionName", Instead: "the app would not get the events that wait under this name", Remedy: useQueue},
+		{Setting: "durable", Harmless: off, Instead: "events would be lost while the app is stopped", Remedy: useQueue},
+		{Setting: "shared", Harmless: off, Instead: "each replica would get every event", Remedy: useQueue},
+		{Setting: "selector", Instead: "the app would get the events that it excludes", Remedy: useQueue},
+	}},
 	{"pubsub.azure.eventhubs pubsub.kafka", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "each partition delivers its events in order"},
 	}},
@@ -85,8 +104,13 @@ var withoutEffect = []struct {
 	{"pubsub.pulsar pubsub.pulsar" + subscriptions, []NoEffect{
 		{Setting: "topicsPattern", Instead: "the app would miss the events of the matching topics", Remedy: "remove it, and subscribe to each topic by its name"},
 	}},
-	{"pubsub.solace.amqp", []NoEffect{
+	{"pubsub.amqp pubsub.solace.amqp", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "events arrive one at a time", Harmless: []string{"single"}},
+	}},
+	{"pubsub.solace.amqp", []NoEffect{
+		{Setting: "durableMessages", Harmless: off, Instead: "a restart of the broker could lose events", Remedy: useAMQP},
+		{Setting: "topicAddressPrefix", Harmless: []string{"topic://"}, Instead: "events would go to another address", Remedy: useAMQP},
+		{Setting: "queueAddressPrefix", Harmless: []string{"queue://"}, Instead: "events would go to another address", Remedy: useAMQP},
 	}},
 	{"secretstores.kubernetes", []NoEffect{
 		{Setting: "kubeconfigPath", Instead: "the store works only in a pod, with its service account"},

@@ -59,6 +59,9 @@ func TestCatalog(t *testing.T) {
 				Type: typ, Version: version, Title: about.Title, OnlyInAll: !slices.Contains(inDaprd, name),
 				Settings: r.MetadataNames(spec), Capabilities: capabilities(spec),
 			}
+			if typ == "pubsub.amqp" { // the library knows it only as Solace
+				c.Title = "AMQP 1.0"
+			}
 			about.addTo(&c)
 			if strings.HasPrefix(typ, "middleware.") { // documented without "http" in the name
 				about = documented[strings.Replace(name, ".http.", ".", 1)]
@@ -178,6 +181,7 @@ func libraryName(typ string) string {
 		"bindings.azure.servicebusqueues": "bindings.azure.servicebus.queues",
 		"bindings.postgresql":             "bindings.postgres",
 		"configuration.postgres":          "configuration.postgresql",
+		"pubsub.amqp":                     "pubsub.solace.amqp",
 		"secretstores.aws.secretmanager":  "secretstores.aws.secretsmanager",
 		"state.postgres":                  "state.postgresql",
 	}[typ], strings.Replace(typ, "crypto.dapr.", "crypto.", 1))

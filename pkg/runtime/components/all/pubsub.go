@@ -19,6 +19,7 @@ import (
 
 func init() {
 	r := &pubsub.Drivers
+	r.Register("pubsub.amqp", components.Library(library.NewAMQP))
 	r.Register("pubsub.aws.snssqs", components.Library(library.SNSSQS.Wrap(snssqs.NewSnsSqs)))
 	r.Register("pubsub.azure.eventhubs", components.Library(library.EventHubs.Wrap(eventhubs.NewAzureEventHubs)))
 	r.Register("pubsub.azure.servicebus.queues", components.Library(library.ServiceBus.Wrap(queues.NewAzureServiceBusQueues)))

@@ -49,12 +49,17 @@ func (d *batcherDriver) Behaviour() pubsub.Behaviour {
 }
 
 // BulkPublish implements contrib.BulkPublisher.
-func (d *batcherDriver) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequest) (res contrib.BulkPublishResponse, first error) {
+func (d *batcherDriver) BulkPublish(ctx context.Context, req *contrib.BulkPublishRequest) (contrib.BulkPublishResponse, error) {
 	if len(req.Entries) == 0 {
-		return res, nil
+		return contrib.BulkPublishResponse{}, nil
 	}
 	errs := make([]error, len(req.Entries))
 	d.batcher.publish(ctx, req, errs)
+	return bulkResult(req, errs)
+}
+
+// bulkResult returns the entries that have an error at their index, and the first of these errors.
+func bulkResult(req *contrib.BulkPublishRequest, errs []error) (res contrib.BulkPublishResponse, first error) {
 	for i, err := range errs {
 		if err != nil {
 			res.FailedEntries = append(res.FailedEntries, contrib.BulkPublishResponseFailedEntry{EntryId: req.Entries[i].EntryId, Error: err})

@@ -21,8 +21,8 @@ const (
 	fieldOverhead = 16
 )
 
-// bulkDriver is the driver of Service Bus or Event Hubs. They refuse a whole batch that is too large, or that is for
-// several partitions.
+// bulkDriver is a driver with its own bulk publish. Service Bus and Event Hubs refuse a whole batch that is too large, or
+// that is for several partitions.
 type bulkDriver struct {
 	*driver
 	publisher contrib.BulkPublisher

@@ -95,15 +95,19 @@ func (d *driver) Init(ctx context.Context, m contrib.Metadata) error {
 	return d.open(ctx, d.PubSub)
 }
 
-func (d *driver) open(ctx context.Context, driver contrib.PubSub) (err error) {
+// initDriver gives a driver its own copy of the settings.
+func initDriver(ctx context.Context, driver contrib.PubSub, m contrib.Metadata) (err error) {
 	defer func() {
 		if p := recover(); p != nil { // some drivers expect their log to end the process
 			err = fmt.Errorf("the driver has failed; the log has the cause: %v", p)
 		}
 	}()
-	m := d.metadata
 	m.Properties = maps.Clone(m.Properties)
-	if err := driver.Init(ctx, m); err != nil {
+	return driver.Init(ctx, m)
+}
+
+func (d *driver) open(ctx context.Context, driver contrib.PubSub) error {
+	if err := initDriver(ctx, driver, d.metadata); err != nil {
 		return err
 	}
 	if d.description.afterInit != nil {

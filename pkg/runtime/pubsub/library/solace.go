@@ -17,7 +17,12 @@ import (
 // then repeats its read for ever, without a pause or a line in the log.
 func subscribeSolace(ctx context.Context, driver contrib.PubSub, req contrib.SubscribeRequest, handler contrib.Handler) error {
 	session := *unexported.Field[*amqp.Session](driver, "session")
-	link, err := session.NewReceiver(ctx, solace.AddPrefixToAddress(req.Topic), nil)
+	return receiveAMQP(ctx, session, solace.AddPrefixToAddress(req.Topic), handler)
+}
+
+// receiveAMQP passes the messages of an address to the handler, one at a time, until ctx or the link ends.
+func receiveAMQP(ctx context.Context, session *amqp.Session, address string, handler contrib.Handler) error {
+	link, err := session.NewReceiver(ctx, address, nil)
 	if err != nil {
 		return err
 	}
@@ -45,7 +50,7 @@ func subscribeSolace(ctx context.Context, driver contrib.PubSub, req contrib.Sub
 	return nil
 }
 
-// solaceBatcher writes all entries to one link, in their order, without waiting for each confirmation.
+// solaceBatcher sends all entries in one pipeline.
 type solaceBatcher struct{ session *amqp.Session }
 
 func newSolaceBatcher(driver contrib.PubSub) batcher {
@@ -55,13 +60,22 @@ func newSolaceBatcher(driver contrib.PubSub) batcher {
 func (solaceBatcher) batchLen(entries []contrib.BulkMessageEntry) int { return len(entries) }
 
 func (b solaceBatcher) publish(ctx context.Context, req *contrib.BulkPublishRequest, errs []error) {
-	sender, err := b.session.NewSender(ctx, solace.AddPrefixToAddress(req.Topic), nil)
+	var messages []*amqp.Message
+	for _, e := range req.Entries {
+		messages = append(messages, amqp.NewMessage(e.Event))
+	}
+	sendAMQP(ctx, b.session, solace.AddPrefixToAddress(req.Topic), messages, errs)
+}
+
+// sendAMQP writes all messages to one link, in their order, without waiting for each confirmation. It sets their errors.
+func sendAMQP(ctx context.Context, session *amqp.Session, address string, messages []*amqp.Message, errs []error) {
+	sender, err := session.NewSender(ctx, address, nil)
 	if err != nil {
 		failAll(errs, err)
 		return
 	}
 	var sends sync.WaitGroup
-	for i, e := range req.Entries {
+	for i, m := range messages {
 		if err := ctx.Err(); err != nil {
 			failAll(errs[i:], err)
 			break
@@ -70,7 +84,7 @@ func (b solaceBatcher) publish(ctx context.Context, req *contrib.BulkPublishRequ
 		start := sync.OnceFunc(func() { close(started) })
 		sends.Go(func() {
 			defer start()
-			errs[i] = contrib.NewRetriableError(sender.Send(watchedContext{ctx, start}, amqp.NewMessage(e.Event), nil))
+			errs[i] = contrib.NewRetriableError(sender.Send(watchedContext{ctx, start}, m, nil))
 		})
 		<-started
 	}
