@@ -1,11 +1,13 @@
 package resource
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
 	"github.com/hyperdapr/dapr/pkg/textfile"
 	"github.com/hyperdapr/dapr/pkg/yamlfile"
 )
@@ -26,7 +28,8 @@ func (f Filter) accepts(h *Header) bool {
 // LoadFolders reads the .yaml and .yml files in the folders, sorted by name, but
 // not in their subfolders. It returns the selected resources that can be used.
 // The error joins an *Error for each error in the others. Mistakes in resources
-// of other apps and namespaces are ignored.
+// of other apps and namespaces are ignored. A resource in a file *.yaml.dapr-default
+// yields to any other of the same kind and name.
 func LoadFolders(folders []string, f Filter) ([]Resource, error) {
 	loaded, err := readFolders(folders, f)
 	return loaded.Resources, errors.Join(err, join(loaded.Mistakes))
@@ -49,6 +52,9 @@ func readFolders(folders []string, f Filter) (Loaded, error) {
 	for _, file := range files {
 		for _, doc := range parseFile(file) {
 			if doc.resource != nil && !f.accepts(doc.resource.Head()) {
+				continue
+			}
+			if doc.resource != nil && defaultfile.Is(file) && loaded.claims(doc.resource.Head()) {
 				continue
 			}
 			if count++; count > maxResources {
@@ -74,6 +80,19 @@ func readFolders(folders []string, f Filter) (Loaded, error) {
 	return loaded, err
 }
 
+// claims reports whether a file has a resource with the kind and the name of a default, even a broken one: the app must not
+// write to the default store instead. Of a file that cannot be parsed, only the text tells.
+func (l *Loaded) claims(h *Header) bool {
+	isLoaded := slices.ContainsFunc(l.Resources, func(r Resource) bool { return r.Head().key() == h.key() })
+	return isLoaded || slices.ContainsFunc(l.Mistakes, func(e *Error) bool {
+		if e.Name != "" {
+			return key{e.Kind, e.Name} == h.key()
+		}
+		text, _ := textfile.Read(e.File) // the mistake may be that it cannot be read
+		return bytes.Contains(text, []byte(h.Name()))
+	})
+}
+
 func parseFile(file string) []document {
 	text, err := textfile.Read(file)
 	if err != nil {
@@ -82,8 +101,9 @@ func parseFile(file string) []document {
 	return parse(file, text, "")
 }
 
+// yamlFiles returns the defaults last.
 func yamlFiles(folders []string) ([]string, error) {
-	var files []string
+	var files, defaults []string
 	var errs []error
 	for i, folder := range folders {
 		if HasFolder(folders[:i], folder) {
@@ -98,9 +118,15 @@ func yamlFiles(folders []string) ([]string, error) {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("resources path: %w", err))
 		}
-		files = append(files, found...)
+		for _, file := range found {
+			if defaultfile.Is(file) {
+				defaults = append(defaults, file)
+			} else {
+				files = append(files, file)
+			}
+		}
 	}
-	return files, errors.Join(errs...)
+	return append(files, defaults...), errors.Join(errs...)
 }
 
 // HasFolder reports whether one of the paths leads to the folder, maybe through a link.

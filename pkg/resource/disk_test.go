@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -165,4 +166,37 @@ func TestLoadFoldersNamesBadPaths(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 	assert.ErrorContains(t, err, filepath.Join(dir, "a.yaml")+" is a file; use the folder that contains it")
 	assert.Equal(t, []string{"a"}, names(loaded))
+}
+
+func TestADefaultYields(t *testing.T) {
+	const standard = "docs.yaml.dapr-default"
+	for name, tt := range map[string]struct {
+		beside, later map[string]string
+		want          string // the file of the component that is loaded
+		mistake       bool
+	}{
+		"to nothing":                {want: standard},
+		"not to another name":       {beside: map[string]string{"docs.yaml": store("other", "")}, want: standard},
+		"not for another app":       {beside: map[string]string{"z.yaml": store("docs", "") + "scopes: [other]\n"}, want: standard},
+		"not to any broken file":    {beside: map[string]string{"z.yaml": "[other"}, want: standard, mistake: true},
+		"in its folder":             {beside: map[string]string{"z.yaml": store("docs", "")}, want: "z.yaml"},
+		"in a later folder":         {later: map[string]string{"z.yaml": store("docs", "")}, want: "z.yaml"},
+		"to another default":        {later: map[string]string{"z.yaml.dapr-default": store("docs", "")}, want: standard},
+		"to a component in error":   {later: map[string]string{"z.yaml": strings.Replace(store("docs", ""), "state.redis", "redis", 1)}, mistake: true},
+		"to a file with bad syntax": {later: map[string]string{"z.yaml": store("docs", "") + "[x"}, mistake: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			files := map[string]string{standard: store("docs", "")}
+			maps.Copy(files, tt.beside)
+			all, err := LoadFolders([]string{folder(t, files), folder(t, tt.later)}, Filter{AppID: "shop"})
+			require.Equal(t, tt.mistake, err != nil, "%v", err)
+			got := ""
+			for _, r := range all {
+				if r.Head().Name() == "docs" {
+					got += filepath.Base(r.Head().Source.File)
+				}
+			}
+			require.Equal(t, tt.want, got)
+		})
+	}
 }

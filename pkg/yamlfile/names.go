@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
@@ -25,6 +26,7 @@ func IsLeftover(name string) bool {
 // List returns the paths of the YAML files and of the subfolders in a folder, sorted by name. It
 // follows links. It leaves out leftovers, and the folders such as "..data" behind the links of a
 // mounted ConfigMap. A broken link counts as a file, so that reading it gives the error.
+// The files of default components count as YAML files.
 func List(folder string) (files, subfolders []string, err error) {
 	entries, err := os.ReadDir(folder)
 	for _, e := range entries {
@@ -38,7 +40,7 @@ func List(folder string) (files, subfolders []string, err error) {
 		switch {
 		case isFolder && !strings.HasPrefix(e.Name(), ".."):
 			subfolders = append(subfolders, path)
-		case !isFolder && HasEnding(path) && !IsLeftover(path):
+		case !isFolder && HasEnding(strings.TrimSuffix(path, defaultfile.Ending)) && !IsLeftover(path):
 			files = append(files, path)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/hyperdapr/dapr/pkg/catalog"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
 	"github.com/hyperdapr/dapr/pkg/internal/settings/resolvernames"
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
@@ -176,7 +177,8 @@ func (c *checker) checkPipeline(h *resource.Header, pipeline string, p resource.
 
 // sameName reports whether an app could see two resources with the same name.
 func (c *checker) sameName(a, b *resource.Header) bool {
-	return a.Kind == b.Kind && a.Name() == b.Name() && c.together(a, b) &&
+	oneYields := defaultfile.Is(a.Source.File) || defaultfile.Is(b.Source.File)
+	return !oneYields && a.Kind == b.Kind && a.Name() == b.Name() && c.together(a, b) &&
 		(a.InNamespace(b.Namespace()) || b.InNamespace(a.Namespace())) &&
 		(len(a.Scopes) == 0 || len(b.Scopes) == 0 || slices.ContainsFunc(a.Scopes, b.InScope))
 }

@@ -149,3 +149,8 @@ func TestSettingsThatProtectData(t *testing.T) {
 	require.Regexp(t, `(?m)^k.yaml:6: .* does not implement consumerTransactionsEnabled`, got)
 	require.Regexp(t, `(?m)^s.yaml:4: spec.metadata: pubsub.pulsar does not implement topicsPattern`, got)
 }
+
+func TestDefaultsAreCheckedAndYield(t *testing.T) {
+	got := check(t, map[string]string{"a.yaml": component("s", "state.in-memory", "[]", ""), "s.yaml.dapr-default": component("s", "state.redis", "[]", "")})
+	require.Equal(t, "s.yaml.dapr-default:6: spec.metadata: state.redis needs redisHost\n", got)
+}
