@@ -33,8 +33,8 @@ type ComponentSpec struct {
 // Categories returns the known first parts of component types.
 func Categories() []string {
 	return []string{
-		"bindings", "configuration", "conversation", "crypto", "lock", "middleware.http", "nameresolution",
-		"pubsub", "secretstores", "state", "workflow",
+		"binarystore", "bindings", "configuration", "conversation", "crypto", "lock", "middleware.http", "nameresolution",
+		"pubsub", "search", "secretstores", "state", "vector", "workflow",
 	}
 }
 

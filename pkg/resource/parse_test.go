@@ -53,8 +53,8 @@ func TestParseNamesEveryMistake(t *testing.T) {
 		},
 		"middleware without http": {
 			componentText("  type: middleware.cors\n"),
-			[]string{`f.yaml:6: spec.type: unknown category "middleware"; known are bindings, configuration, conversation, ` +
-				`crypto, lock, middleware.http, nameresolution, pubsub, secretstores, state, workflow`},
+			[]string{`f.yaml:6: spec.type: unknown category "middleware"; known are binarystore, bindings, configuration, conversation, ` +
+				`crypto, lock, middleware.http, nameresolution, pubsub, search, secretstores, state, vector, workflow`},
 		},
 		"metadata without names": {
 			componentText("  type: state.redis\n  metadata:\n  - value: a\n  - name: b\n    secretKeyRef:\n      key: c\n"),

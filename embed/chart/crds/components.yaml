@@ -39,8 +39,8 @@ spec:
                   type: string
                   maxLength: 253
                   x-kubernetes-validations:
-                    - rule: self.matches('^(bindings|configuration|conversation|crypto|lock|middleware[.]http|nameresolution|pubsub|secretstores|state|workflow)[.].+$')
-                      message: 'want "category.driver", such as "state.redis"; the categories are bindings, configuration, conversation, crypto, lock, middleware.http, nameresolution, pubsub, secretstores, state and workflow'
+                    - rule: self.matches('^(binarystore|bindings|configuration|conversation|crypto|lock|middleware[.]http|nameresolution|pubsub|search|secretstores|state|vector|workflow)[.].+$')
+                      message: 'want "category.driver", such as "state.redis"; the categories are binarystore, bindings, configuration, conversation, crypto, lock, middleware.http, nameresolution, pubsub, search, secretstores, state, vector and workflow'
                 version:
                   description: The driver's version; v1 when empty.
                   type: string

@@ -42,7 +42,7 @@ var pathSettings = []pathSetting{
 	{types: ".wasm", names: "url", paths: matches(`^file://(.+)`)},
 	{types: ".postgres", names: "connectionString url", paths: postgresFiles},
 	{types: ".cockroachdb", names: "connectionString url", paths: postgresFiles},
-	{types: ".sqlite", names: "connectionString url", folder: true, paths: sqliteFolder},
+	{types: "state.sqlite", names: "connectionString url", folder: true, paths: sqliteFolder},
 }
 
 const pemBlock = `-----BEGIN `

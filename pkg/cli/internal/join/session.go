@@ -183,7 +183,7 @@ func (s *Session) introduce() {
 	s.o.Info(fmt.Sprintf("Joined the app %s in the namespace %s of the cluster %s, as the session %s", hello.AppID, s.app.Namespace, s.app.Cluster, hello.Name))
 	var stores []string
 	for _, c := range welcome.Components {
-		if kind, _, _ := strings.Cut(c.Type, "."); slices.Contains([]string{"state", "pubsub", "bindings", "lock"}, kind) {
+		if kind, _, _ := strings.Cut(c.Type, "."); slices.Contains([]string{"state", "pubsub", "bindings", "lock", "binarystore", "search", "vector"}, kind) {
 			stores = append(stores, c.Name+" ("+c.Type+")")
 		}
 	}
