@@ -114,6 +114,9 @@ func show(p *cmdutil.Printer, l layout.Layout, r *install.InitReport) {
 	for _, path := range r.Created {
 		p.Success("Created %s", path)
 	}
+	for _, path := range r.Deleted {
+		p.Info("Left out %s, because it was deleted. To get it back, run dapr uninstall and dapr init", path)
+	}
 	switch r.Outcome {
 	case install.Installed:
 		for _, path := range r.Kept {

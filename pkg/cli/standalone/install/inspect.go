@@ -150,8 +150,8 @@ func RemoveLeftovers(l layout.Layout) (removed []string, err error) {
 
 func unfinished(l layout.Layout) ([]string, error) {
 	var left []string
-	for _, file := range []string{l.Inventory(), l.Config(), l.Absolute(statestoreFile), l.Absolute(pubsubFile)} {
-		files, err := atomicfile.Unfinished(file)
+	for _, name := range append([]string{l.Relative(l.Inventory())}, defaults...) {
+		files, err := atomicfile.Unfinished(l.Absolute(name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/hyperdapr/dapr/embed"
 	"github.com/hyperdapr/dapr/pkg/cli/standalone/layout"
+	"github.com/hyperdapr/dapr/pkg/internal/settings/defaultfile"
 	"github.com/hyperdapr/dapr/pkg/system/atomicfile"
 	"github.com/hyperdapr/dapr/pkg/system/filelock"
 )
@@ -35,7 +36,12 @@ const (
 
 // defaults are the templates in embed.Selfhosted, and the paths of their files in the
 // runtime folder.
-var defaults = []string{configFile, statestoreFile, pubsubFile}
+var defaults = []string{
+	configFile, statestoreFile, pubsubFile,
+	"components/binarystore.yaml" + defaultfile.Ending,
+	"components/searchstore.yaml" + defaultfile.Ending,
+	"components/vectorstore.yaml" + defaultfile.Ending,
+}
 
 // Outcome is the result of Init.
 type Outcome string
@@ -57,6 +63,8 @@ type InitReport struct {
 	Version, Previous string
 	// Created, Replaced and Kept are absolute paths of files. Kept files existed before.
 	Created, Replaced, Kept []string
+	// Deleted are the absolute paths of optional defaults that the user has deleted, and that Init has not created again.
+	Deleted []string
 }
 
 // InitOptions are options of Init.
@@ -131,6 +139,7 @@ type installer struct {
 
 func (in *installer) install(ctx context.Context, templates []string) error {
 	l := in.layout
+	hadComponents := layout.Exists(l.Components())
 	for _, folder := range []struct {
 		path string
 		perm fs.FileMode
@@ -147,6 +156,10 @@ func (in *installer) install(ctx context.Context, templates []string) error {
 		return err
 	}
 	for _, name := range templates {
+		if hadComponents && in.isDeclined(name) {
+			in.report.Deleted = append(in.report.Deleted, l.Absolute(name))
+			continue
+		}
 		if err := in.render(name); err != nil {
 			return err
 		}
@@ -321,6 +334,12 @@ func backupName(program string) string {
 	}
 }
 
+// isDeclined reports whether the user has deleted an optional default.
+func (in *installer) isDeclined(name string) bool {
+	_, created := in.inventory.find(name)
+	return defaultfile.Is(name) && created && !layout.Exists(in.layout.Absolute(name))
+}
+
 // render writes one of the files of embed.Selfhosted unless it exists.
 func (in *installer) render(name string) error {
 	file := in.layout.Absolute(name)
@@ -328,7 +347,8 @@ func (in *installer) render(name string) error {
 		in.report.Kept = append(in.report.Kept, file)
 		return nil
 	}
-	t, err := template.New(path.Base(name)).Option("missingkey=error").ParseFS(embed.Selfhosted(), name)
+	functions := template.FuncMap{"inData": func(name string) string { return filepath.Join(in.layout.Data(), name) }}
+	t, err := template.New(path.Base(name)).Funcs(functions).Option("missingkey=error").ParseFS(embed.Selfhosted(), name)
 	if err != nil {
 		return fmt.Errorf("template %s: %w", name, err)
 	}

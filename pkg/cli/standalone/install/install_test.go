@@ -73,7 +73,7 @@ func TestInitFillsAnEmptyHome(t *testing.T) {
 
 	require.Equal(t, Installed, report.Outcome)
 	require.Equal(t, "1.0.0", report.Version)
-	require.ElementsMatch(t, []string{l.Daprd(), l.ControlPlane(), l.Config(), filepath.Join(l.Components(), "statestore.yaml"), filepath.Join(l.Components(), "pubsub.yaml")}, report.Created)
+	require.ElementsMatch(t, append(storeFiles(l), l.Daprd(), l.ControlPlane(), l.Config(), l.Absolute(statestoreFile), l.Absolute(pubsubFile)), report.Created)
 	require.True(t, Initialised(l))
 
 	files := tree(t, l.Root)
