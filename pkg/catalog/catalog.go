@@ -98,7 +98,7 @@ func Unknown(typ, version string, more ...string) *UnknownError {
 // unlisted are names that are accepted for every type: old names, the names for
 // the authentication at Azure and AWS, and those that "dapr test" writes.
 var unlisted = strings.Fields(`
-	daprTestMockToken daprTestTopicPrefix
+	daprTestDisposable daprTestMockToken daprTestTopicPrefix
 	authRequired cleanupIntervalInSeconds guestConfig maxRetries maxRetryBackoff processingTimeout redeliverInterval timeoutInSeconds url useAzureAD
 	azureADAuthMethods azureAuthMethods azureCertificate azureCertificateFile azureCertificatePassword azureClientId azureClientSecret
 	azureCloud azureEnvironment azureSubscriptionId azureTenantId clientId clientSecret entraIDAuthMethods microsoftEntraIDAuthMethods

@@ -216,7 +216,7 @@ func (e *environment) configureSidecars(apps []runner.RunOptions, res *resources
 		return err
 	}
 	newRedis := func() (int, error) { return e.addServer("redis") }
-	if err := res.replace(newRedis); err != nil {
+	if err := res.replace(e.folder, newRedis); err != nil {
 		return err
 	}
 	for i := range apps {

@@ -2,6 +2,7 @@ package testworld
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -20,6 +21,16 @@ var keptSettings = map[string][]string{
 	"pubsub":        {"concurrencymode", "consumerid", "allowedtopics", "protectedtopics", "publishingscopes", "subscriptionscopes"},
 	"lock":          {"keyprefix"},
 	"configuration": nil,
+	"binarystore":   {"maxsize", "prefix"},
+	"search":        nil,
+	"vector":        nil,
+}
+
+// fileDrivers has the driver of each category that is replaced by a file or a folder, and the setting for its path.
+var fileDrivers = map[string]struct{ driver, pathSetting string }{
+	"binarystore": {"binarystore.localstorage", "rootPath"},
+	"search":      {"search.sqlite", "connectionString"},
+	"vector":      {"vector.sqlite", "connectionString"},
 }
 
 func isReplaceable(c *resource.Component) bool {
@@ -28,8 +39,8 @@ func isReplaceable(c *resource.Component) bool {
 }
 
 // replace turns the replaced components into empty local ones, whose drivers follow the virtual time. Those with the
-// same name share their data. newRedis returns the port of a new stand-in for Redis.
-func (r *resources) replace(newRedis func() (port int, err error)) error {
+// same name share their data. newRedis returns the port of a new stand-in for Redis. Files are created in folder.
+func (r *resources) replace(folder string, newRedis func() (port int, err error)) error {
 	var pubsubs []*resource.Component
 	for _, c := range r.replaced {
 		if category(c) == "pubsub" {
@@ -37,11 +48,18 @@ func (r *resources) replace(newRedis func() (port int, err error)) error {
 		}
 	}
 	pubsubNames := distinct(pubsubs, (*resource.Component).Name)
+	names := distinct(r.replaced, (*resource.Component).Name)
 
 	r.redisPorts = map[string]map[string]int{"state": {}, "lock": {}, "configuration": {}}
 	for _, c := range r.replaced {
 		if category(c) == "pubsub" {
 			setDriver(c, "pubsub.jetstream", brokerSettings(c.Name(), pubsubNames)...)
+			continue
+		}
+		if d, ok := fileDrivers[category(c)]; ok {
+			// The name cannot name the file, because two names may differ only in case.
+			path := filepath.Join(folder, fmt.Sprint(category(c), slices.Index(names, c.Name())))
+			setDriver(c, d.driver, setting(d.pathSetting, path), setting(testapi.DisposableSetting, "true"))
 			continue
 		}
 		ports := r.redisPorts[category(c)]
