@@ -66,7 +66,7 @@ var (
 	// wanted matches the lines that parse needs. To parse the others would take most of its time.
 	wanted = regexp.MustCompile(`^(# TYPE )?dapr_(component_[a-z_]+_count|component_(pubsub_ingress|input_binding)_latencies|` +
 		`http_client_roundtrip_latency|runtime_service_invocation_(res_recv|res_sent|endpoint)_total|runtime_workflow_(execution_count|scheduling_latency))`)
-	componentCalls = regexp.MustCompile(`^dapr_component_(state|output_binding|lock|secret|configuration|crypto|conversation)_count$`)
+	componentCalls = regexp.MustCompile(`^dapr_component_(state|output_binding|lock|secret|configuration|crypto|conversation|binarystore|search|vector)_count$`)
 )
 
 // parse reads the metrics of a sidecar of an app.

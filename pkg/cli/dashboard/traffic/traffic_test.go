@@ -32,6 +32,16 @@ dapr_component_pubsub_ingress_latencies_count %[1]d
 `, good, failed)
 }
 
+func TestCallsOfStoresAreOnTheMap(t *testing.T) {
+	for _, block := range []string{"binarystore", "search", "vector"} {
+		c, err := parse("shop", fmt.Appendf(nil, "# TYPE dapr_component_%s_count counter\ndapr_component_%[1]s_count{component=\"docs\",success=\"true\"} 3\n", block))
+		require.NoError(t, err)
+		now := time.Now()
+		edges := App{"shop", []Sidecar{{samples: []sample{{now, c}}}}}.Edges(now)
+		assert.Equal(t, map[Edge]Rate{{Node{Kind: KindApp, Name: "shop"}, Node{Kind: KindComponent, Name: "docs"}}: {Total: 3}}, edges, block)
+	}
+}
+
 func TestRates(t *testing.T) {
 	start := time.Now()
 	var s Sidecar
