@@ -3,6 +3,7 @@ package library_test
 import (
 	"encoding/base64"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"maps"
@@ -31,7 +32,7 @@ func TestVaultLoginWithAServiceAccount(t *testing.T) {
 	address, root := servers.Vault(t)
 	var logins atomic.Int32
 	var accepted atomic.Value
-	kubernetes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	kubernetes := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var review struct{ Spec struct{ Token string } }
 		json.NewDecoder(r.Body).Decode(&review)
 		logins.Add(1)
@@ -51,7 +52,8 @@ func TestVaultLoginWithAServiceAccount(t *testing.T) {
 	admin("secret/data/dapr/db", `{"data":{"password":"p"}}`)
 	admin("sys/policies/acl/cart", `{"policy":"path \"secret/data/dapr/db\" { capabilities = [\"read\"] }"}`)
 	admin("sys/auth/east", `{"type":"kubernetes"}`)
-	admin("auth/east/config", `{"kubernetes_host":"`+kubernetes.URL+`","disable_local_ca_jwt":true,"kubernetes_ca_cert":"none"}`)
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: kubernetes.Certificate().Raw})
+	admin("auth/east/config", fmt.Sprintf(`{"kubernetes_host":%q,"kubernetes_ca_cert":%q,"disable_local_ca_jwt":true}`, kubernetes.URL, authority))
 	for role, ttl := range map[string]string{"cart": "1h", "brief": "2s"} {
 		admin("auth/east/role/"+role, `{"bound_service_account_names":"cart","bound_service_account_namespaces":"shop","policies":"cart","ttl":"`+ttl+`"}`)
 	}
