@@ -61,6 +61,9 @@ var withoutEffect = []struct {
 		{Setting: "trustAnchorArn", Instead: "the component cannot log in with IAM Roles Anywhere"},
 		{Setting: "trustProfileArn", Instead: "the component cannot log in with IAM Roles Anywhere"},
 	}},
+	{"conversation.deepseek conversation.googleai conversation.huggingface conversation.mistral conversation.ollama", []NoEffect{
+		{Setting: "useResponsesAPI", Instead: "only conversation.openai has the Responses API", Harmless: off},
+	}},
 	{"crypto.dapr.kubernetes.secrets", []NoEffect{
 		{Setting: "kubeconfigPath", Instead: "the component uses the service account of its pod"},
 	}},

@@ -34,6 +34,10 @@ var (
 	followed = regexp.MustCompile(`^` + libraryModule + `/(common/.*|[^/]+|.*/internal)$|^` + ownModule + `/pkg/runtime/(redisclient|kafka|conversation/modelapi)$`)
 )
 
+// selfDescribing are the files of drivers that name all their settings themselves. The other drivers in their packages do
+// not read these.
+var selfDescribing = []string{"library/amqp.go", "library/vaultlogin.go"}
+
 // sources finds the names of settings in Go code. In doubt it takes a name for a setting: one name
 // too many costs a warning, but one too few refuses a component that works.
 type sources struct {
@@ -76,7 +80,7 @@ func (s *sources) read(t *testing.T, name string) *source {
 	p := &source{constants: make(map[string]string)}
 	var files []*ast.File
 	for _, file := range paths {
-		if strings.HasSuffix(file, "_test.go") {
+		if strings.HasSuffix(file, "_test.go") || slices.Contains(selfDescribing, filepath.Base(dir)+"/"+filepath.Base(file)) {
 			continue
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
