@@ -256,12 +256,12 @@ var all = []Component{
 		"brokers",
 	}, Settings: []string{
 		"authType", "brokers", "caCert", "clientCert", "clientConnectionKeepAliveInterval", "clientConnectionTopicMetadataRefreshInterval", "clientID", "clientKey",
-		"compression", "consumeRetryEnabled", "consumeRetryInterval", "consumerGroup", "consumerGroupRebalanceStrategy", "dialTimeout", "direction", "disableTls",
-		"escapeHeaders", "excludeHeaderMetaRegex", "heartbeatInterval", "initialOffset", "maxMessageBytes", "metadataTimeout", "oidcAudience", "oidcClientAssertionCert",
-		"oidcClientAssertionKey", "oidcClientID", "oidcClientSecret", "oidcExtensions", "oidcKid", "oidcResource", "oidcScopes", "oidcTokenEndpoint",
-		"producerRequiredAcks", "producerRetryMax", "publishTopic", "readTimeout", "route", "saslMechanism", "saslPassword", "saslUsername",
-		"schemaCachingEnabled", "schemaLatestVersionCacheTTL", "schemaRegistryAPIKey", "schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout", "skipVerify", "topics",
-		"useAvroJSON", "version", "writeTimeout",
+		"compression", "consumeRetryEnabled", "consumeRetryInterval", "consumerGroup", "consumerGroupRebalanceStrategy", "consumerIsolationLevel", "dialTimeout", "direction",
+		"disableTls", "escapeHeaders", "excludeHeaderMetaRegex", "heartbeatInterval", "initialOffset", "maxMessageBytes", "metadataTimeout", "oidcAudience",
+		"oidcClientAssertionCert", "oidcClientAssertionKey", "oidcClientID", "oidcClientSecret", "oidcExtensions", "oidcKid", "oidcResource", "oidcScopes",
+		"oidcTokenEndpoint", "producerRequiredAcks", "producerRetryMax", "publishTopic", "readTimeout", "route", "saslMechanism", "saslPassword",
+		"saslUsername", "schemaCachingEnabled", "schemaLatestVersionCacheTTL", "schemaRegistryAPIKey", "schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout", "skipVerify",
+		"topics", "useAvroJSON", "version", "writeTimeout",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "awsaccesskey", "awsiamrolearn", "awsregion", "awssecretkey",
 		"awssessiontoken", "awsstssessionname", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
@@ -342,9 +342,10 @@ var all = []Component{
 		"externalSasl", "host", "maxPriority", "prefetchCount", "queueName", "reconnectWaitInSeconds", "route", "ttl",
 	}, AlsoRead: []string{
 		"autoack", "clientname", "concurrency", "concurrencymode", "connectionstring", "consumerid", "correlationid", "deletedwhenunused",
-		"deliverymode", "enabledeadletter", "exchangekind", "heartbeat", "hostname", "maxawaitdurationms", "maxlen", "maxlenbytes",
-		"maxmessagescount", "messageid", "password", "priority", "protocol", "publisherconfirm", "publishmessagepropertiestometadata", "queryindexname",
-		"rawpayload", "reconnectwaitseconds", "requeueinfailure", "routingkey", "saslexternal", "ttlinseconds", "type", "username",
+		"deliverymode", "enabledeadletter", "exchangedeclaremode", "exchangekind", "heartbeat", "hostname", "maxawaitdurationms", "maxlen",
+		"maxlenbytes", "maxmessagescount", "messageid", "password", "priority", "protocol", "publisherconfirm", "publishmessagepropertiestometadata",
+		"queryindexname", "queuedeclaremode", "rawpayload", "reconnectwaitseconds", "requeueinfailure", "routingkey", "saslexternal", "ttlinseconds",
+		"type", "username",
 	}},
 	{Type: "bindings.redis", Version: "v1", Title: "Redis", Capabilities: []string{
 		"create", "delete", "get", "increment",
@@ -507,6 +508,7 @@ var all = []Component{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
 		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"useresponsesapi",
 	}},
 	{Type: "conversation.echo", Version: "v1", Title: "Echo", Settings: []string{
 		"cacheTTL", "responseCacheTTL",
@@ -517,25 +519,29 @@ var all = []Component{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
 		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"useresponsesapi",
 	}},
 	{Type: "conversation.huggingface", Version: "v1", Title: "Huggingface", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
 		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"useresponsesapi",
 	}},
 	{Type: "conversation.mistral", Version: "v1", Title: "Mistral", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
 		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"useresponsesapi",
 	}},
 	{Type: "conversation.ollama", Version: "v1", Title: "Ollama", Settings: []string{
 		"cacheTTL", "endpoint", "key", "maxTokens", "model", "reasoningEffort", "responseCacheTTL",
 	}, AlsoRead: []string{
 		"api", "apitype", "apiversion", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+		"useresponsesapi",
 	}},
 	{Type: "conversation.openai", Version: "v1", Title: "OpenAI", Settings: []string{
 		"api", "apiType", "apiVersion", "cacheTTL", "endpoint", "key", "maxTokens", "model",
-		"reasoningEffort", "responseCacheTTL",
+		"reasoningEffort", "responseCacheTTL", "useResponsesAPI",
 	}, AlsoRead: []string{
 		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
@@ -629,6 +635,15 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"guestconfig", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
+	{Type: "pubsub.amqp", Version: "v1", Title: "AMQP 1.0", OnlyInAll: true, Required: []string{
+		"url",
+	}, Settings: []string{
+		"allowedTopics", "anonymous", "applicationPropertiesFromMetadata", "caCert", "clientCert", "clientKey", "concurrencyMode", "consumerID",
+		"durableMessages", "password", "protectedTopics", "publishingScopes", "queueAddressPrefix", "subscriptionScopes", "topicAddressPrefix", "url",
+		"username",
+	}, AlsoRead: []string{
+		"maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+	}},
 	{Type: "pubsub.aws.snssqs", Version: "v1", Title: "AWS SNS/SQS", OnlyInAll: true, Settings: []string{
 		"accessKey", "accountId", "allowedTopics", "assetsManagementTimeoutSeconds", "concurrencyLimit", "concurrencyMode", "consumerID", "disableDeleteOnRetryLimit",
 		"disableEntityManagement", "endpoint", "fifo", "fifoMessageGroupID", "messageMaxNumber", "messageReceiveLimit", "messageRetryLimit", "messageVisibilityTimeout",
@@ -714,11 +729,12 @@ var all = []Component{
 	}, Settings: []string{
 		"allowedTopics", "authType", "brokers", "caCert", "channelBufferSize", "clientCert", "clientConnectionKeepAliveInterval", "clientConnectionTopicMetadataRefreshInterval",
 		"clientID", "clientKey", "compression", "concurrencyMode", "consumeRetryEnabled", "consumeRetryInterval", "consumerFetchDefault", "consumerFetchMin",
-		"consumerGroup", "consumerGroupRebalanceStrategy", "consumerID", "dialTimeout", "disableTls", "escapeHeaders", "excludeHeaderMetaRegex", "heartbeatInterval",
-		"initialOffset", "maxMessageBytes", "metadataTimeout", "oidcAudience", "oidcClientAssertionCert", "oidcClientAssertionKey", "oidcClientID", "oidcClientSecret",
-		"oidcExtensions", "oidcKid", "oidcResource", "oidcScopes", "oidcTokenEndpoint", "producerRequiredAcks", "producerRetryMax", "protectedTopics",
-		"publishingScopes", "readTimeout", "saslMechanism", "saslPassword", "saslUsername", "schemaCachingEnabled", "schemaLatestVersionCacheTTL", "schemaRegistryAPIKey",
-		"schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout", "skipVerify", "subscriptionScopes", "useAvroJSON", "version", "writeTimeout",
+		"consumerGroup", "consumerGroupRebalanceStrategy", "consumerID", "consumerIsolationLevel", "dialTimeout", "disableTls", "escapeHeaders", "excludeHeaderMetaRegex",
+		"heartbeatInterval", "initialOffset", "maxMessageBytes", "metadataTimeout", "oidcAudience", "oidcClientAssertionCert", "oidcClientAssertionKey", "oidcClientID",
+		"oidcClientSecret", "oidcExtensions", "oidcKid", "oidcResource", "oidcScopes", "oidcTokenEndpoint", "producerRequiredAcks", "producerRetryMax",
+		"protectedTopics", "publishingScopes", "readTimeout", "saslMechanism", "saslPassword", "saslUsername", "schemaCachingEnabled", "schemaLatestVersionCacheTTL",
+		"schemaRegistryAPIKey", "schemaRegistryAPISecret", "schemaRegistryURL", "sessionTimeout", "skipVerify", "subscriptionScopes", "useAvroJSON", "version",
+		"writeTimeout",
 	}, AlsoRead: []string{
 		"accesskey", "assumerolearn", "assumerolesessionname", "authrequired", "awsaccesskey", "awsiamrolearn", "awsregion", "awssecretkey",
 		"awssessiontoken", "awsstssessionname", "backoffduration", "backoffinitialinterval", "backoffmaxelapsedtime", "backoffmaxinterval", "backoffmaxretries", "backoffmultiplier",
@@ -749,9 +765,10 @@ var all = []Component{
 	}},
 	{Type: "pubsub.rabbitmq", Version: "v1", Title: "RabbitMQ", OnlyInAll: true, Settings: []string{
 		"allowedTopics", "autoAck", "caCert", "clientCert", "clientKey", "clientName", "concurrency", "concurrencyMode",
-		"connectionString", "consumerID", "deletedWhenUnused", "deliveryMode", "durable", "enableDeadLetter", "exchangeKind", "heartBeat",
-		"hostname", "maxLen", "maxLenBytes", "password", "prefetchCount", "protectedTopics", "protocol", "publishMessagePropertiesToMetadata",
-		"publisherConfirm", "publishingScopes", "reconnectWaitSeconds", "requeueInFailure", "saslExternal", "subscriptionScopes", "ttlInSeconds", "username",
+		"connectionString", "consumerID", "deletedWhenUnused", "deliveryMode", "durable", "enableDeadLetter", "exchangeDeclareMode", "exchangeKind",
+		"heartBeat", "hostname", "maxLen", "maxLenBytes", "password", "prefetchCount", "protectedTopics", "protocol",
+		"publishMessagePropertiesToMetadata", "publisherConfirm", "publishingScopes", "queueDeclareMode", "reconnectWaitSeconds", "requeueInFailure", "saslExternal", "subscriptionScopes",
+		"ttlInSeconds", "username",
 	}, AlsoRead: []string{
 		"contenttype", "correlationid", "deletewhenunused", "exclusive", "externalsasl", "host", "maxawaitdurationms", "maxmessagescount",
 		"maxpriority", "messageid", "metadata.contenttype", "metadata.correlationid", "metadata.messageid", "metadata.type", "priority", "queryindexname",
@@ -815,8 +832,8 @@ var all = []Component{
 		"project_id", "queryindexname", "rawpayload", "token_uri", "ttl", "ttlinseconds", "version_id",
 	}},
 	{Type: "secretstores.hashicorp.vault", Version: "v1", Title: "Hashicorp Vault", OnlyInAll: true, Settings: []string{
-		"caCert", "caPath", "caPem", "enginePath", "skipVerify", "tlsServerName", "vaultAddr", "vaultKVPrefix",
-		"vaultKVUsePrefix", "vaultToken", "vaultTokenMountPath", "vaultValueType",
+		"caCert", "caPath", "caPem", "enginePath", "skipVerify", "tlsServerName", "vaultAddr", "vaultAuthMethod",
+		"vaultKVPrefix", "vaultKVUsePrefix", "vaultKubernetesMountPath", "vaultKubernetesRole", "vaultServiceAccountTokenPath", "vaultToken", "vaultTokenMountPath", "vaultValueType",
 	}, AlsoRead: []string{
 		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds", "version_id",
 	}},
