@@ -28,7 +28,9 @@ func loaded(t *testing.T, l layout.Layout) map[string][2]string {
 	require.NoError(t, err)
 	found := make(map[string][2]string)
 	for _, c := range resource.Select[*resource.Component](all) {
-		found[c.Name()] = [2]string{c.Spec.Type, string(*c.Spec.Metadata[0].Value)}
+		if c.Spec.Metadata[0].Value != nil {
+			found[c.Name()] = [2]string{c.Spec.Type, string(*c.Spec.Metadata[0].Value)}
+		}
 	}
 	return found
 }
