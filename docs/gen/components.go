@@ -106,6 +106,7 @@ var experiences = map[string]experience{
 	"middleware.http.uppercase":               {local, "changes the bodies of requests to upper case, to try a pipeline"},
 	"middleware.http.wasm":                    {local, "runs your own WebAssembly module, made for [http-wasm](https://http-wasm.io)"},
 
+	"pubsub.amqp":                    {mock, "any broker with AMQP 1.0, such as ActiveMQ Artemis. Events arrive one at a time. A subscription with `subscriptionName`, `durable`, `shared` or `selector` is refused: subscribe to a queue that you have created at the broker, such as `orders::billing`"},
 	"pubsub.aws.snssqs":              {"`moto`", "SNS and SQS. An event arrives again if your app needs longer than `messageVisibilityTimeout`. `messageRetryLimit` has no default, unless you set `sqsDeadLettersQueueName`"},
 	"pubsub.azure.eventhubs":         {mock, "`enableInOrderMessageDelivery` is `true` unless you set it. With `false`, running events are lost when the sidecar stops"},
 	"pubsub.azure.servicebus.queues": {mock, "all apps that subscribe to a topic share its events, whatever their `consumerID`"},
@@ -124,7 +125,7 @@ var experiences = map[string]experience{
 	"secretstores.aws.secretmanager":  {"`moto`", "only secrets with text: a binary secret has no values"},
 	"secretstores.azure.keyvault":     {unopened, ""},
 	"secretstores.gcp.secretmanager":  {unopened, "a bulk read names secrets `projects/NUMBER/secrets/NAME`, and `allowedSecrets` must list them so for it"},
-	"secretstores.hashicorp.vault":    {server, "needs a key-value engine of version 2. The token is read once, when the component opens"},
+	"secretstores.hashicorp.vault":    {server, "needs a key-value engine of version 2. A token is read once, when the component opens. In a pod, `vaultAuthMethod: kubernetes` needs none"},
 	"secretstores.kubernetes":         {server, "Secrets of the cluster. Every sidecar in Kubernetes has it, with the name `kubernetes`"},
 	"secretstores.local.env":          {local, "environment variables of the sidecar"},
 	"secretstores.local.file":         {local, "a JSON file, for development"},

@@ -1,6 +1,19 @@
 package catalog
 
-// withoutEffect lists the settings that drivers accept and do not follow. A type can have a * for any text.
+// subscriptions follows the type of a broker in the table, for the metadata of its subscriptions. Such rows need a Remedy.
+const subscriptions = "/subscriptions"
+
+const (
+	resubscribes = "the sidecar subscribes again with its own backoff"
+	useQueue     = "remove it, create a queue with this property at the broker, and subscribe to that queue"
+	useAMQP      = "use the type pubsub.amqp, with topicAddressPrefix and queueAddressPrefix"
+)
+
+// off are the spellings of false that the drivers know.
+var off = []string{"false", "f", "no", "n", "off", "0"}
+
+// withoutEffect lists the settings that drivers do not follow. A type can have a * for any text. A row with a Remedy is
+// an error in the sidecar, "dapr lint" and "dapr migrate": without its setting, data could be lost, repeated or exposed.
 var withoutEffect = []struct {
 	types    string
 	settings []NoEffect
@@ -10,6 +23,18 @@ var withoutEffect = []struct {
 	}},
 	{"bindings.aws.kinesis", []NoEffect{
 		{Setting: "partitionKey", Instead: "each request sets its own partitionKey, or gets a random one"},
+	}},
+	{"bindings.kafka pubsub.kafka", []NoEffect{
+		{
+			Setting: "producerTransactionsEnabled", Harmless: off, Instead: "a part of a bulk publish can succeed, and a retry can store an event twice",
+			Remedy: "remove it if your consumers tolerate that, or else publish with a Kafka client",
+		},
+		{
+			Setting: "consumerTransactionsEnabled", Harmless: off, Instead: "the offset is not committed together with the events that the app publishes, so these can repeat",
+			Remedy: "replace it with consumerIsolationLevel read_committed, and make the app idempotent",
+		},
+		{Setting: "transactionalIdPrefix", Instead: "the driver begins no transactions"},
+		{Setting: "transactionTimeout", Instead: "the driver begins no transactions"},
 	}},
 	{"bindings.kubernetes", []NoEffect{
 		{Setting: "resyncPeriodInSec", Instead: "the binding watches the Events, and lists them again only when the watch has missed changes", Harmless: []string{"0"}},
@@ -36,12 +61,28 @@ var withoutEffect = []struct {
 		{Setting: "trustAnchorArn", Instead: "the component cannot log in with IAM Roles Anywhere"},
 		{Setting: "trustProfileArn", Instead: "the component cannot log in with IAM Roles Anywhere"},
 	}},
+	{"conversation.deepseek conversation.googleai conversation.huggingface conversation.mistral conversation.ollama", []NoEffect{
+		{Setting: "useResponsesAPI", Instead: "only conversation.openai has the Responses API", Harmless: off},
+	}},
 	{"crypto.dapr.kubernetes.secrets", []NoEffect{
 		{Setting: "kubeconfigPath", Instead: "the component uses the service account of its pod"},
 	}},
 	{"lock.redis state.redis", []NoEffect{
 		{Setting: "redeliverInterval", Instead: "only pubsub.redis delivers events"},
 		{Setting: "processingTimeout", Instead: "only pubsub.redis delivers events"},
+	}},
+	{"pubsub.amqp pubsub.solace.amqp", []NoEffect{
+		{Setting: "containerID", Instead: "subscriptions have no names"},
+		{Setting: "backOffPolicy", Instead: resubscribes},
+		{Setting: "backOffDuration", Instead: resubscribes},
+		{Setting: "backOffInitialInterval", Instead: resubscribes},
+		{Setting: "backOffMaxInterval", Instead: resubscribes},
+	}},
+	{"pubsub.amqp" + subscriptions + " pubsub.solace.amqp" + subscriptions, []NoEffect{
+		{Setting: "subscriptionName", Instead: "the app would not get the events that wait under this name", Remedy: useQueue},
+		{Setting: "durable", Harmless: off, Instead: "events would be lost while the app is stopped", Remedy: useQueue},
+		{Setting: "shared", Harmless: off, Instead: "each replica would get every event", Remedy: useQueue},
+		{Setting: "selector", Instead: "the app would get the events that it excludes", Remedy: useQueue},
 	}},
 	{"pubsub.azure.eventhubs pubsub.kafka", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "each partition delivers its events in order"},
@@ -57,13 +98,22 @@ var withoutEffect = []struct {
 	}},
 	{"pubsub.pulsar", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "processMode says whether events are concurrent"},
+		{Setting: "autoDiscoveryPeriod", Instead: "a subscription has one topic"},
 		{Setting: "batchingMaxMessages", Instead: "each event is a message of its own, and a bulk publish is a pipeline"},
 		{Setting: "batchingMaxSize", Instead: "each event is a message of its own, and a bulk publish is a pipeline"},
 		{Setting: "batchingMaxPublishDelay", Instead: "each event is a message of its own, and is sent at once"},
 		{Setting: "disableBatching", Instead: "each event is a message of its own", Harmless: []string{"true"}},
 	}},
-	{"pubsub.solace.amqp", []NoEffect{
+	{"pubsub.pulsar pubsub.pulsar" + subscriptions, []NoEffect{
+		{Setting: "topicsPattern", Instead: "the app would miss the events of the matching topics", Remedy: "remove it, and subscribe to each topic by its name"},
+	}},
+	{"pubsub.amqp pubsub.solace.amqp", []NoEffect{
 		{Setting: "concurrencyMode", Instead: "events arrive one at a time", Harmless: []string{"single"}},
+	}},
+	{"pubsub.solace.amqp", []NoEffect{
+		{Setting: "durableMessages", Harmless: off, Instead: "a restart of the broker could lose events", Remedy: useAMQP},
+		{Setting: "topicAddressPrefix", Harmless: []string{"topic://"}, Instead: "events would go to another address", Remedy: useAMQP},
+		{Setting: "queueAddressPrefix", Harmless: []string{"queue://"}, Instead: "events would go to another address", Remedy: useAMQP},
 	}},
 	{"secretstores.kubernetes", []NoEffect{
 		{Setting: "kubeconfigPath", Instead: "the store works only in a pod, with its service account"},

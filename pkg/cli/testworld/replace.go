@@ -19,11 +19,18 @@ var keptSettings = map[string][]string{
 		"outboxdiscardwhenmissingstate", "outboxinternaltopic", "outboxpublishpubsub", "outboxpublishtopic", "outboxpubsub",
 	},
 	"pubsub":        {"concurrencymode", "consumerid", "allowedtopics", "protectedtopics", "publishingscopes", "subscriptionscopes"},
-	"binarystore":   {"maxsize", "prefix"},
 	"lock":          {"keyprefix"},
 	"configuration": nil,
+	"binarystore":   {"maxsize", "prefix"},
 	"search":        nil,
 	"vector":        nil,
+}
+
+// fileDrivers has the driver of each category that is replaced by a file or a folder, and the setting for its path.
+var fileDrivers = map[string]struct{ driver, pathSetting string }{
+	"binarystore": {"binarystore.localstorage", "rootPath"},
+	"search":      {"search.sqlite", "connectionString"},
+	"vector":      {"vector.sqlite", "connectionString"},
 }
 
 func isReplaceable(c *resource.Component) bool {
@@ -45,19 +52,14 @@ func (r *resources) replace(folder string, newRedis func() (port int, err error)
 
 	r.redisPorts = map[string]map[string]int{"state": {}, "lock": {}, "configuration": {}}
 	for _, c := range r.replaced {
-		if category(c) == "binarystore" {
-			root := filepath.Join(folder, fmt.Sprintf("binarystore%d", slices.Index(names, c.Name())))
-			setDriver(c, "binarystore.localstorage", setting("rootPath", root), setting(testapi.DisposableSetting, "true"))
-			continue
-		}
 		if category(c) == "pubsub" {
 			setDriver(c, "pubsub.jetstream", brokerSettings(c.Name(), pubsubNames)...)
 			continue
 		}
-		if category(c) == "search" || category(c) == "vector" {
+		if d, ok := fileDrivers[category(c)]; ok {
 			// The name cannot name the file, because two names may differ only in case.
-			file := filepath.Join(folder, fmt.Sprintf("%s%d.db", category(c), slices.Index(names, c.Name())))
-			setDriver(c, category(c)+".sqlite", setting("connectionString", file), setting(testapi.DisposableSetting, "true"))
+			path := filepath.Join(folder, fmt.Sprint(category(c), slices.Index(names, c.Name())))
+			setDriver(c, d.driver, setting(d.pathSetting, path), setting(testapi.DisposableSetting, "true"))
 			continue
 		}
 		ports := r.redisPorts[category(c)]

@@ -28,6 +28,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/internal/tuning"
 	"github.com/hyperdapr/dapr/pkg/runtime/conversation/modelapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/tokenlimit"
 )
 
 // Product is a product with this API.
@@ -58,6 +59,7 @@ type settings struct {
 	APIVersion string `mapstructure:"apiVersion"`
 	// API is "chat" or "responses". Without it, the driver uses the chat API until that refuses what the other one accepts.
 	API             string `mapstructure:"api"`
+	UseResponsesAPI bool   `mapstructure:"useResponsesAPI"` // Dapr's way to write the API "responses"
 	ReasoningEffort string `mapstructure:"reasoningEffort"`
 }
 
@@ -82,6 +84,7 @@ func (d *driver) GetComponentMetadata() (names metadata.MetadataMap) {
 		delete(names, "api")
 		delete(names, "apiType")
 		delete(names, "apiVersion")
+		delete(names, "useResponsesAPI")
 	}
 	return names
 }
@@ -123,8 +126,15 @@ func (d *driver) Init(_ context.Context, m contrib.Metadata) error {
 	}
 	d.client = modelapi.New(address, header)
 	d.tuner.Effort = d.set.ReasoningEffort
-	switch api := strings.ToLower(d.set.API); {
-	case !d.product.Own || api == "chat":
+	api := strings.ToLower(d.set.API)
+	if d.set.UseResponsesAPI {
+		api = cmp.Or(api, "responses")
+	}
+	switch {
+	case !d.product.Own:
+	case api == "chat" && d.set.UseResponsesAPI:
+		return errors.New(`the metadata "api" is "chat", but "useResponsesAPI" is true: remove one of them`)
+	case api == "chat":
 	case api == "" || api == "responses":
 		address, _ = modelapi.Address(endpoint, responsesPath, nil)
 		d.responses = modelapi.New(address, header)
@@ -251,7 +261,7 @@ func (t *text) UnmarshalJSON(data []byte) error {
 // Converse implements contrib.Conversation.
 func (d *driver) Converse(ctx context.Context, in *contrib.Request) (*contrib.Response, error) {
 	out, err := tuning.Send(&d.tuner, in, func(v tuning.Values) (*response, error) {
-		return d.send(ctx, d.request(in, v), *in.Message)
+		return d.send(ctx, d.request(ctx, in, v), *in.Message)
 	})
 	if err != nil {
 		return nil, err
@@ -297,15 +307,16 @@ func (d *driver) send(ctx context.Context, req *request, messages []llms.Message
 	return out, err
 }
 
-func (d *driver) request(in *contrib.Request, v tuning.Values) *request {
+func (d *driver) request(ctx context.Context, in *contrib.Request, v tuning.Values) *request {
+	limit := cmp.Or(tokenlimit.Of(ctx), d.set.MaxTokens)
 	out := &request{Model: d.set.Model, Temperature: v.Temperature, ReasoningEffort: v.Effort, ResponseFormat: responseFormat(in.ResponseFormatAsJSONSchema)}
 	if d.product.Own {
-		out.MaxCompletionTokens = d.set.MaxTokens
+		out.MaxCompletionTokens = limit
 		if in.PromptCacheRetention != nil && *in.PromptCacheRetention > time.Hour {
 			out.CacheRetention = "24h" // the only value besides the default, which is up to an hour
 		}
 	} else {
-		out.MaxTokens = d.set.MaxTokens
+		out.MaxTokens = limit
 	}
 	for i, note := range d.memory.Recall(*in.Message) {
 		out.Messages = append(out.Messages, withThoughts(newMessage((*in.Message)[i]), note))
