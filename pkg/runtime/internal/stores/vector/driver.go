@@ -80,7 +80,7 @@ type Failure struct {
 
 // Query asks for the closest records that pass a filter. Shape.Resolve completes it.
 type Query struct {
-	// Either Values or ByID is set. The record ByID is never among the matches.
+	// Either Values or ByID is set. The record ByID matches like any other, unless the product leaves it out.
 	Values []float32
 	ByID   string
 	// TopK is from 1 to MaxTopK.

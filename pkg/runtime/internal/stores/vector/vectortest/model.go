@@ -132,7 +132,7 @@ func (m *model) query(t *testing.T, s *Store, metric vector.Metric) {
 
 	var want []float64
 	for id, r := range m.records {
-		if id != q.GetById() && f.passes(r) {
+		if f.passes(r) && (id != q.GetById() || s.has(OwnMatch)) {
 			want = append(want, modelScore(metric, values, r.GetValues()))
 		}
 	}

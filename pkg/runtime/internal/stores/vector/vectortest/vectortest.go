@@ -33,6 +33,7 @@ import (
 const (
 	OtherMetrics = "metrics other than cosine"
 	AnyNames     = "names and IDs with other characters than letters, digits, - and _"
+	OwnMatch     = "the record of a query by ID among its matches"
 )
 
 // Spec returns a component of a type.
@@ -60,7 +61,7 @@ func Run(t *testing.T, spec component.Spec, lacks ...string) {
 func RunShared(t *testing.T, spec component.Spec, lacks ...string) {
 	t.Helper()
 	a, b := Open(t, spec), Open(t, spec)
-	a.lacks = lacks
+	a.lacks, b.lacks = lacks, lacks
 	compareWithModel(t, a, b)
 
 	a.Create(t, "replaced", 2, vector.Cosine)
@@ -110,6 +111,11 @@ func (s *Store) metrics() []vector.Metric {
 		return []vector.Metric{vector.Cosine, vector.DotProduct, vector.Euclidean}
 	}
 	return []vector.Metric{vector.Cosine}
+}
+
+// matchesByID returns those of the IDs that a query by the ID source finds.
+func (s *Store) matchesByID(source string, ids ...string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return id == source && !s.has(OwnMatch) })
 }
 
 func waiting() *pb.IndexingOptionsAlpha1 {
@@ -346,8 +352,7 @@ func (s *Store) scores(t *testing.T) {
 		q := Near(2, 0)
 		q.ScoreThreshold = new(res.GetMatches()[1].GetScore())
 		require.Equal(t, want.ids[:2], IDs(s.Query(t, name, q)), "the threshold is inclusive")
-		others := slices.DeleteFunc(slices.Clone(want.ids), func(id string) bool { return id == "same" })
-		require.Equal(t, others, IDs(s.Query(t, name, byID("same"))))
+		require.Equal(t, s.matchesByID("same", want.ids...), IDs(s.Query(t, name, byID("same"))))
 	}
 	if s.has(OtherMetrics) {
 		name := vector.Euclidean.String()
@@ -396,7 +401,7 @@ func (s *Store) oddNames(t *testing.T) {
 		require.Contains(t, s.List(t), name)
 		s.Upsert(t, name, Record(name, 1, 0), Record("other", 0, 1))
 		requireSame(t, s.get(t, name, true, name), Record(name, 1, 0))
-		require.Equal(t, []string{"other"}, IDs(s.Query(t, name, byID(name))))
+		require.Equal(t, s.matchesByID(name, name, "other"), IDs(s.Query(t, name, byID(name))))
 		s.Delete(t, name, name)
 		require.Equal(t, []string{"other"}, IDs(s.Query(t, name, Near(1, 0))))
 		require.NoError(t, s.drop(t, name))

@@ -39,7 +39,7 @@ func (c *Collection) scan(ctx context.Context, q vector.Query) ([]vector.Match, 
 				continue
 			}
 			hasNoScore := q.Metric == vector.Cosine && c.norms[start+i] < vector.MinCosineNorm
-			if hasNoScore || next.record.ID == q.ByID || !q.Filter.Match(next.record.Metadata) {
+			if hasNoScore || !q.Filter.Match(next.record.Metadata) {
 				continue
 			}
 			at := sort.Search(len(best), func(j int) bool { return next.beats(best[j]) })
