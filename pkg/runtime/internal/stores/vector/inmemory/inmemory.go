@@ -3,10 +3,12 @@ package inmemory
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/dapr/components-contrib/metadata"
 
@@ -16,7 +18,9 @@ import (
 )
 
 type store struct {
+	log   *slog.Logger
 	limit exact.Limit
+	queue *queue // nil without indexingDelay
 
 	mu          sync.RWMutex
 	collections map[string]*collection
@@ -28,20 +32,36 @@ type collection struct {
 }
 
 // New returns a driver without collections.
-func New(*slog.Logger) vector.Driver { return &store{collections: make(map[string]*collection)} }
+func New(log *slog.Logger) vector.Driver {
+	return &store{log: log, collections: make(map[string]*collection)}
+}
 
 // GetComponentMetadata returns the names of the settings.
 func (*store) GetComponentMetadata() metadata.MetadataMap {
-	return metadata.MetadataMap{"maxMemory": {Type: "string"}}
+	return metadata.MetadataMap{"indexingDelay": {Type: "duration"}, "maxMemory": {Type: "string"}}
 }
 
-func (s *store) Init(_ context.Context, settings metadata.Base) (err error) {
+func (s *store) Init(ctx context.Context, settings metadata.Base) (err error) {
+	if setting, _ := settings.GetProperty("indexingDelay"); setting != "" {
+		delay, err := time.ParseDuration(setting)
+		if err != nil || delay < 0 {
+			return fmt.Errorf("indexingDelay is %q: use a duration such as 2s", setting)
+		}
+		if delay > 0 {
+			s.queue = startQueue(ctx, delay, s.log)
+		}
+	}
 	maxMemory, _ := settings.GetProperty("maxMemory")
 	s.limit, err = exact.ParseLimit(maxMemory)
 	return err
 }
 
-func (*store) Close() error { return nil }
+func (s *store) Close() error {
+	if s.queue != nil {
+		s.queue.close()
+	}
+	return nil
+}
 
 // with calls do with a collection, while it holds lock.
 func with[T any](s *store, lock sync.Locker, name string, do func(*collection) (T, error)) (none T, err error) {
@@ -86,8 +106,24 @@ func (s *store) DeleteCollection(_ context.Context, name string) error {
 	return nil
 }
 
-func (s *store) Upsert(_ context.Context, name string, records []vector.Record, _ storeapi.Write) (vector.Written, error) {
-	return with(s, &s.mu, name, func(c *collection) (vector.Written, error) {
+// write calls change with a collection, at once or through the queue.
+func (s *store) write(ctx context.Context, name string, w storeapi.Write, change func(*collection) (vector.Written, error)) (vector.Written, error) {
+	if s.queue == nil {
+		return with(s, &s.mu, name, change)
+	}
+	target, err := with(s, s.mu.RLocker(), name, func(c *collection) (*collection, error) { return c, nil })
+	if err != nil {
+		return vector.Written{}, err
+	}
+	return s.queue.write(ctx, w, func() (vector.Written, error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return change(target) // not a later collection with the same name
+	})
+}
+
+func (s *store) Upsert(ctx context.Context, name string, records []vector.Record, w storeapi.Write) (vector.Written, error) {
+	return s.write(ctx, name, w, func(c *collection) (vector.Written, error) {
 		valid, failed := c.Accept(records)
 		var growth, stored int64
 		for _, r := range valid {
@@ -114,8 +150,8 @@ func (c *collection) sizeOf(id string) int64 {
 	return 0
 }
 
-func (s *store) Delete(_ context.Context, name string, ids []string, _ storeapi.Write) (vector.Written, error) {
-	return with(s, &s.mu, name, func(c *collection) (vector.Written, error) {
+func (s *store) Delete(ctx context.Context, name string, ids []string, w storeapi.Write) (vector.Written, error) {
+	return s.write(ctx, name, w, func(c *collection) (vector.Written, error) {
 		for _, id := range ids {
 			c.bytes -= c.sizeOf(id)
 			c.Delete(id)
