@@ -15,6 +15,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/crypto"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
 	"github.com/hyperdapr/dapr/pkg/runtime/middleware"
 	"github.com/hyperdapr/dapr/pkg/runtime/pubsub"
@@ -34,7 +35,7 @@ type Registry interface {
 var Registries = []Registry{
 	&binarystore.Drivers,
 	&binding.Drivers, &configuration.Drivers, &conversation.Drivers, &crypto.Drivers, &lock.Drivers, &middleware.Drivers, &pubsub.Drivers, &secret.Drivers,
-	&search.Drivers, &state.Drivers,
+	&search.Drivers, &state.Drivers, &vector.Drivers,
 }
 
 // Library makes a factory of a constructor of the component library.

@@ -19,22 +19,6 @@ import (
 
 const daprService = "/dapr.proto.runtime.v1.Dapr/"
 
-func TestTheAlphaBlocksOfDaprAreRefusedByName(t *testing.T) {
-	r := startSidecar(t, t.TempDir(), nil, "--app-id", "a")
-	r.waitReady("/v1.0/healthz")
-	conn := r.dial()
-	for _, tt := range []struct{ name, path, method string }{
-		{"vector", "/v1.0-alpha1/vector/engine/collections", "BatchQueryVectorsAlpha1"},
-	} {
-		code, body := r.call(http.MethodPost, tt.path, "{}")
-		require.Equal(t, http.StatusNotImplemented, code)
-		require.Contains(t, body, "the "+tt.name+" building block")
-		err := conn.Invoke(t.Context(), daprService+tt.method, new(emptypb.Empty), new(emptypb.Empty))
-		require.Equal(t, codes.Unimplemented, status.Code(err))
-		require.ErrorContains(t, err, "the "+tt.name+" building block")
-	}
-}
-
 // greeter is a block with a method that the linked service Dapr lacks.
 type greeter struct{}
 

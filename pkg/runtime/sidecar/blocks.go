@@ -19,11 +19,11 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/grpcapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/health"
 	"github.com/hyperdapr/dapr/pkg/runtime/httpapi"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/unimplemented"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/mcp/mcpworkflow"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/invoke"
 	"github.com/hyperdapr/dapr/pkg/runtime/jobs"
 	"github.com/hyperdapr/dapr/pkg/runtime/lock"
@@ -119,7 +119,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		}),
 		binarystore.New(binarystore.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		search.New(search.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
-		unimplemented.Vector,
+		vector.New(vector.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
 		s.ready,
 		symptomsBlock{s.symptoms},
 		metadata.New(s.describe, &s.extended),

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/unimplemented"
 )
 
 // The operations that only one API has. In Dapr, this is the same.
@@ -28,15 +27,10 @@ func TestOperationsHaveBothAPIs(t *testing.T) {
 	s := startSidecar(t, t.TempDir(), nil, "--app-id", "a").s
 	stable := func(name string) string { return regexp.MustCompile(`(Alpha|Beta)\d$`).ReplaceAllString(name, "") }
 	inHTTP, inGRPC := map[string]bool{}, map[string]bool{}
-	// One route stands for all operations of a block that is not implemented.
-	blocks := slices.DeleteFunc(slices.Clone(s.blocks), func(b block.Block) bool {
-		_, absent := b.(unimplemented.Block)
-		return absent
-	})
-	for _, r := range routes(blocks) {
+	for _, r := range routes(s.blocks) {
 		inHTTP[stable(r.Name)] = true
 	}
-	for _, m := range methods(blocks) {
+	for _, m := range methods(s.blocks) {
 		for name := range m.Operations() {
 			inGRPC[stable(name)] = true
 		}

@@ -1,0 +1,13 @@
+package components
+
+import (
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/inmemory"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/sqlite"
+)
+
+func init() {
+	vector.Drivers.Register("vector.in-memory", inmemory.New)
+	vector.Drivers.Register("vector.sqlite", sqlite.New) // it goes on loading a collection after a call has timed out
+	vector.Drivers.ObeyContext("vector.in-memory")
+}

@@ -1,0 +1,154 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
+)
+
+// keptRevisions is for how many writes a deletion is remembered. A replica that is further behind loads everything.
+const keptRevisions = 1000
+
+const (
+	// selectRecords has the columns of scanRecord.
+	selectRecords = "SELECT id, metadata, embedding, payload, payload IS NOT NULL FROM vector_records WHERE collection = ?1"
+	// listedIDs takes what asJSON returns.
+	listedIDs = " AND id IN (SELECT value FROM json_each(?2))"
+)
+
+func asJSON(value any) string {
+	text, _ := json.Marshal(value) // the block admits only what JSON can express
+	return string(text)
+}
+
+func (s *store) Upsert(ctx context.Context, name string, records []vector.Record, _ storeapi.Write) (written vector.Written, err error) {
+	err = s.write(ctx, name, func(tx *sql.Tx, c *collection) error {
+		var valid []vector.Record
+		valid, written.Failed = c.Accept(records)
+		ids := make([]string, len(valid))
+		before := c.bytes
+		for i, r := range valid {
+			ids[i] = r.ID
+			c.records++
+			c.bytes += exact.Size(r)
+		}
+		if err := remove(ctx, tx, c, ids); err != nil {
+			return err
+		}
+		if c.bytes > before {
+			if err := s.checkMemory(ctx, tx, c.bytes-before); err != nil {
+				return err
+			}
+		}
+		return insert(ctx, tx, c, valid)
+	})
+	return written, err
+}
+
+func (s *store) Delete(ctx context.Context, name string, ids []string, _ storeapi.Write) (vector.Written, error) {
+	return vector.Written{}, s.write(ctx, name, func(tx *sql.Tx, c *collection) error {
+		_, err := tx.ExecContext(ctx, "INSERT INTO vector_deletions SELECT collection, ?3, id FROM vector_records WHERE collection = ?1"+listedIDs, c.id, asJSON(ids), c.revision)
+		if err != nil {
+			return err
+		}
+		return remove(ctx, tx, c, ids)
+	})
+}
+
+// write calls change with the collection in its next revision, and then stores the collection.
+func (s *store) write(ctx context.Context, name string, change func(*sql.Tx, *collection) error) error {
+	return within(ctx, s.file.Update, name, func(tx *sql.Tx, c *collection) error {
+		c.revision++
+		if err := change(tx, c); err != nil {
+			return err
+		}
+		if _, err := tx.ExecContext(ctx, "DELETE FROM vector_deletions WHERE collection = ? AND revision <= ?", c.id, c.revision-keptRevisions); err != nil {
+			return err
+		}
+		_, err := tx.ExecContext(ctx, "UPDATE vector_collections SET revision = ?, records = ?, bytes = ? WHERE id = ?", c.revision, c.records, c.bytes, c.id)
+		return err
+	})
+}
+
+// checkMemory returns an error if the store, with that many more bytes, is over its limit.
+func (s *store) checkMemory(ctx context.Context, tx *sql.Tx, growth int64) error {
+	var stored int64
+	if err := tx.QueryRowContext(ctx, "SELECT sum(bytes) FROM vector_collections").Scan(&stored); err != nil {
+		return err
+	}
+	return s.limit.Check(stored + growth)
+}
+
+// remove deletes the records that exist, and subtracts them from c.
+func remove(ctx context.Context, tx *sql.Tx, c *collection, ids []string) error {
+	sizes, err := column[int64](ctx, tx, "DELETE FROM vector_records WHERE collection = ?1"+listedIDs+" RETURNING bytes", c.id, asJSON(ids))
+	for _, size := range sizes {
+		c.records--
+		c.bytes -= size
+	}
+	return err
+}
+
+func insert(ctx context.Context, tx *sql.Tx, c *collection, records []vector.Record) error {
+	statement, err := tx.PrepareContext(ctx, "INSERT INTO vector_records VALUES (?, ?, ?, ?, ?, ?, iif(?, ifnull(?, x''), NULL))")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = statement.Close() }() // the transaction reports what has failed
+	var embedding []byte
+	for _, r := range records {
+		if embedding, err = binary.Append(embedding[:0], binary.LittleEndian, r.Values); err != nil {
+			return err
+		}
+		metadata := sql.NullString{String: asJSON(r.Metadata), Valid: r.Metadata != nil}
+		if _, err := statement.ExecContext(ctx, c.id, r.ID, c.revision, exact.Size(r), metadata, embedding, r.Payload != nil, r.Payload); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *store) Get(ctx context.Context, name string, ids []string, withValues bool) (found []vector.Record, err error) {
+	err = within(ctx, s.file.Read, name, func(tx *sql.Tx, c *collection) error {
+		found = nil
+		var size vector.ResponseSize
+		return each(ctx, tx, func(rows *sql.Rows) error {
+			r, metadataBytes, err := scanRecord(rows, c.Dimensions)
+			if err != nil {
+				return err
+			}
+			if !withValues {
+				r.Values = nil
+			}
+			found = append(found, r)
+			return size.Add(metadataBytes + 4*len(r.Values) + len(r.Payload))
+		}, selectRecords+listedIDs, c.id, asJSON(ids))
+	})
+	return found, err
+}
+
+func scanRecord(rows *sql.Rows, dimensions int) (r vector.Record, metadataBytes int, err error) {
+	var metadata, embedding sql.RawBytes
+	var hasPayload bool
+	if err := rows.Scan(&r.ID, &metadata, &embedding, &r.Payload, &hasPayload); err != nil {
+		return r, 0, err
+	}
+	if hasPayload && r.Payload == nil { // the library reads an empty blob as NULL
+		r.Payload = []byte{}
+	}
+	r.Values = make([]float32, dimensions)
+	_, err = binary.Decode(embedding, binary.LittleEndian, r.Values)
+	if err == nil && metadata != nil {
+		err = json.Unmarshal(metadata, &r.Metadata)
+	}
+	if err != nil {
+		return r, 0, fmt.Errorf("the stored record %q is damaged: write it again, or delete it: %w", r.ID, err)
+	}
+	return r, len(metadata), nil
+}

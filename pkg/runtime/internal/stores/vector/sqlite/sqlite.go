@@ -1,0 +1,158 @@
+// Package sqlite is the driver vector.sqlite. The file has the data, and several sidecars may share it. Queries are
+// exact: they scan a copy of the collection in memory, which they first bring up to date.
+package sqlite
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"github.com/dapr/components-contrib/metadata"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/sqlitefile"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
+)
+
+// Each write raises the revision of its collection, and marks its rows with that. The ID of a collection is never
+// used again, so a copy cannot be taken for that of a later collection with the same name.
+var format = sqlitefile.Format{Name: "vector", Version: 1, Schema: `
+CREATE TABLE vector_collections (
+	id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, dimensions INTEGER NOT NULL, metric INTEGER NOT NULL,
+	revision INTEGER NOT NULL DEFAULT 0, records INTEGER NOT NULL DEFAULT 0, bytes INTEGER NOT NULL DEFAULT 0
+);
+CREATE TABLE vector_records (
+	collection INTEGER NOT NULL, id TEXT NOT NULL, revision INTEGER NOT NULL, bytes INTEGER NOT NULL,
+	metadata TEXT, embedding BLOB NOT NULL, payload BLOB, UNIQUE (collection, id)
+);
+CREATE INDEX vector_records_by_revision ON vector_records (collection, revision);
+CREATE TABLE vector_deletions (
+	collection INTEGER NOT NULL, revision INTEGER NOT NULL, id TEXT NOT NULL, PRIMARY KEY (collection, revision, id)
+) WITHOUT ROWID;`}
+
+type store struct {
+	file  *sqlitefile.File
+	limit exact.Limit
+
+	mu       sync.Mutex
+	replicas map[int64]*replica // by the ID of the collection
+}
+
+// collection is a row of vector_collections.
+type collection struct {
+	vector.Shape
+	id, revision, records, bytes int64
+}
+
+// New returns a driver that opens its file at the first call.
+func New(*slog.Logger) vector.Driver { return &store{replicas: make(map[int64]*replica)} }
+
+// GetComponentMetadata returns the names of the settings. The block enforces timeout.
+func (*store) GetComponentMetadata() metadata.MetadataMap {
+	return metadata.MetadataMap{"connectionString": {Type: "string"}, "maxMemory": {Type: "string"}, "timeout": {Type: "duration"}}
+}
+
+func (s *store) Init(_ context.Context, settings metadata.Base) (err error) {
+	maxMemory, _ := settings.GetProperty("maxMemory")
+	if s.limit, err = exact.ParseLimit(maxMemory); err != nil {
+		return err
+	}
+	connectionString, _ := settings.GetProperty("connectionString")
+	s.file, err = sqlitefile.New(connectionString, format)
+	return err
+}
+
+func (s *store) Close() error {
+	if s.file == nil {
+		return nil
+	}
+	return s.file.Close()
+}
+
+// within calls do with a collection, in a transaction of the file's method Read or Update.
+func within(ctx context.Context, transact func(context.Context, func(*sql.Tx) error) error, name string, do func(*sql.Tx, *collection) error) error {
+	err := transact(ctx, func(tx *sql.Tx) error {
+		var c collection
+		row := tx.QueryRowContext(ctx, "SELECT id, dimensions, metric, revision, records, bytes FROM vector_collections WHERE name = ?", name)
+		err := row.Scan(&c.id, &c.Dimensions, &c.Metric, &c.revision, &c.records, &c.bytes)
+		if errors.Is(err, sql.ErrNoRows) {
+			return vector.NoCollection(name)
+		}
+		if err != nil {
+			return err
+		}
+		return do(tx, &c)
+	})
+	if errors.Is(err, sqlitefile.ErrNoFile) {
+		return vector.NoCollection(name)
+	}
+	return err
+}
+
+// each calls do for every row of a query.
+func each(ctx context.Context, tx *sql.Tx, do func(*sql.Rows) error, query string, args ...any) error {
+	rows, err := tx.QueryContext(ctx, query, args...)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		if err := do(rows); err != nil {
+			return err
+		}
+	}
+	return rows.Err()
+}
+
+// column returns the values of a query that has one column.
+func column[T any](ctx context.Context, tx *sql.Tx, query string, args ...any) (values []T, err error) {
+	err = each(ctx, tx, func(rows *sql.Rows) error {
+		values = append(values, *new(T))
+		return rows.Scan(&values[len(values)-1])
+	}, query, args...)
+	return values, err
+}
+
+func (s *store) CreateCollection(ctx context.Context, name string, shape vector.Shape, _ map[string]string) error {
+	return s.file.Write(ctx, func(tx *sql.Tx) error {
+		created, err := column[int64](ctx, tx, "INSERT INTO vector_collections (name, dimensions, metric) VALUES (?, ?, ?) ON CONFLICT DO NOTHING RETURNING id",
+			name, shape.Dimensions, int(shape.Metric))
+		if err == nil && len(created) == 0 {
+			return vector.CollectionExists(name)
+		}
+		return err
+	})
+}
+
+func (s *store) GetCollection(ctx context.Context, name string) (info vector.Info, err error) {
+	err = within(ctx, s.file.Read, name, func(_ *sql.Tx, c *collection) error {
+		info = vector.Info{Shape: c.Shape, Records: uint64(c.records), Properties: exact.Properties(c.bytes)}
+		return nil
+	})
+	return info, err
+}
+
+func (s *store) ListCollections(ctx context.Context) (names []string, err error) {
+	err = s.file.Read(ctx, func(tx *sql.Tx) (err error) {
+		names, err = column[string](ctx, tx, "SELECT name FROM vector_collections")
+		return err
+	})
+	if errors.Is(err, sqlitefile.ErrNoFile) {
+		return nil, nil
+	}
+	return names, err
+}
+
+func (s *store) DeleteCollection(ctx context.Context, name string) error {
+	return within(ctx, s.file.Update, name, func(tx *sql.Tx, c *collection) error {
+		_, err := tx.ExecContext(ctx, `DELETE FROM vector_records WHERE collection = ?1;
+			DELETE FROM vector_deletions WHERE collection = ?1;
+			DELETE FROM vector_collections WHERE id = ?1`, c.id)
+		if err != nil {
+			return err
+		}
+		return s.dropReplicas(ctx, tx)
+	})
+}

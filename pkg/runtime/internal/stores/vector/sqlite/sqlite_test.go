@@ -1,0 +1,80 @@
+package sqlite_test
+
+import (
+	"database/sql"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	pb "github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/sqlite"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/vectortest"
+)
+
+const typ = "vector.sqlite"
+
+func init() { vector.Drivers.Register(typ, sqlite.New) }
+
+func newFile(t *testing.T) map[string]string {
+	t.Helper()
+	return map[string]string{"connectionString": filepath.Join(t.TempDir(), "data", "vectors.db")}
+}
+
+func TestSuite(t *testing.T) {
+	t.Parallel()
+	vectortest.Run(t, vectortest.Spec(typ, newFile(t)))
+}
+
+func TestSharedFile(t *testing.T) {
+	t.Parallel()
+	vectortest.RunShared(t, vectortest.Spec(typ, newFile(t)))
+}
+
+func TestExact(t *testing.T) {
+	settings := newFile(t)
+	settings["maxMemory"] = "1Mi"
+	vectortest.RunExact(t, vectortest.Spec(typ, settings))
+}
+
+func TestOnlyAWriteCreatesTheFile(t *testing.T) {
+	settings := newFile(t)
+	s := vectortest.Open(t, vectortest.Spec(typ, settings))
+	require.Empty(t, s.List(t))
+	require.NoDirExists(t, filepath.Dir(settings["connectionString"]))
+	s.Create(t, "cars", 2, 0)
+	require.FileExists(t, settings["connectionString"])
+}
+
+func TestAReaderMissesNoForgottenDeletion(t *testing.T) {
+	settings := newFile(t)
+	writer, reader := vectortest.Open(t, vectortest.Spec(typ, settings)), vectortest.Open(t, vectortest.Spec(typ, settings))
+	writer.Create(t, "cars", 1, 0)
+	writer.Upsert(t, "cars", vectortest.Record("deleted", 1), vectortest.Record("kept", 1))
+	require.Len(t, vectortest.IDs(reader.Query(t, "cars", vectortest.Near(1))), 2)
+	writer.Delete(t, "cars", "deleted")
+
+	db, err := sql.Open("sqlite", settings["connectionString"])
+	require.NoError(t, err)
+	defer db.Close()
+	_, err = db.Exec("UPDATE vector_collections SET revision = revision + 999") // as after so many writes
+	require.NoError(t, err)
+	writer.Upsert(t, "cars", vectortest.Record("new", 1))
+	var remembered int
+	require.NoError(t, db.QueryRow("SELECT count(*) FROM vector_deletions").Scan(&remembered))
+	require.Zero(t, remembered)
+	require.Equal(t, []string{"kept", "new"}, vectortest.IDs(reader.Query(t, "cars", vectortest.Near(1))))
+}
+
+func TestALowerLimitRefusesToLoadUntilRecordsAreDeleted(t *testing.T) {
+	settings := newFile(t)
+	writer := vectortest.Open(t, vectortest.Spec(typ, settings))
+	writer.Create(t, "cars", 1, 0)
+	writer.Upsert(t, "cars", vectortest.Record("small", 1), &pb.VectorRecord{Id: "large", Values: []float32{1}, Payload: make([]byte, 2000)})
+	reader := vectortest.Open(t, vectortest.Spec(typ, map[string]string{"connectionString": settings["connectionString"], "maxMemory": "1Ki"}))
+	_, err := reader.Block.Query(t.Context(), &pb.QueryVectorsRequestAlpha1{StoreName: reader.Name, Collection: "cars", Query: vectortest.Near(1)})
+	require.ErrorContains(t, err, "its maxMemory is 1 KiB")
+	reader.Delete(t, "cars", "large")
+	require.Equal(t, []string{"small"}, vectortest.IDs(reader.Query(t, "cars", vectortest.Near(1))))
+}
