@@ -37,7 +37,22 @@ func Redis(tb testing.TB) string {
 // empty database.
 func Postgres(tb testing.TB) string {
 	tb.Helper()
-	initdb, server, ready := PostgresProgram(tb, "initdb"), PostgresProgram(tb, "postgres"), PostgresProgram(tb, "pg_isready")
+	return startPostgres(tb, PostgresProgram(tb, "initdb"), PostgresProgram(tb, "postgres"), PostgresProgram(tb, "pg_isready"))
+}
+
+// PGVector is Postgres for a server on which the extension pgvector can be created.
+func PGVector(tb testing.TB) string {
+	tb.Helper()
+	tier.Second(tb, "needs pgvector")
+	bin, err := filepath.EvalSymlinks(inProject(tb, ".cache/pgvector/bin")) // the server's account may not see the project
+	if err != nil {
+		tb.Fatalf("pgvector is not installed: run make deps: %v", err)
+	}
+	return startPostgres(tb, filepath.Join(bin, "initdb"), filepath.Join(bin, "postgres"), filepath.Join(bin, "pg_isready"))
+}
+
+func startPostgres(tb testing.TB, initdb, server, ready string) string {
+	tb.Helper()
 	address := start(tb, "postgres", func(dir, port string) *exec.Cmd {
 		data := filepath.Join(dir, "data")
 		run(tb, "postgres", dir, initdb, "--pgdata", data, "--username", "postgres", "--auth", "trust", "--encoding", "UTF8", "--no-sync")

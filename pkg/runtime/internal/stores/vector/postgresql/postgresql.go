@@ -1,0 +1,174 @@
+// Package postgresql is the driver vector.postgresql, for PostgreSQL with the extension pgvector. Each collection is a
+// table with an HNSW index.
+package postgresql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"reflect"
+	"strconv"
+
+	"github.com/dapr/components-contrib/metadata"
+	kit "github.com/dapr/kit/metadata"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
+)
+
+const (
+	// These two are limits of pgvector.
+	maxIndexedDimensions = 2000
+	maxEfSearch          = 1000
+	// countedRecords is the size up to which a collection's records are counted, and not estimated.
+	countedRecords = 100_000
+	undefinedTable = "42P01"
+)
+
+type settings struct {
+	pgpool.Settings `mapstructure:",squash"`
+
+	TablePrefix string `mapstructure:"tablePrefix"`
+	Index       string `mapstructure:"index"`
+	EfSearch    int    `mapstructure:"efSearch"`
+}
+
+type store struct {
+	log      *slog.Logger
+	settings settings
+	pool     *pgpool.Pool
+}
+
+// collection is a row of the table of collections. The name of its own table has a number that is never used again, so a
+// statement cannot reach a later collection with the same name.
+type collection struct {
+	vector.Shape
+	table   string
+	indexed bool
+}
+
+// New returns a driver that is not connected yet.
+func New(log *slog.Logger) vector.Driver { return &store{log: log} }
+
+// GetComponentMetadata returns the names of the settings.
+func (*store) GetComponentMetadata() (names metadata.MetadataMap) {
+	_ = metadata.GetMetadataInfoFromStructType(reflect.TypeFor[settings](), &names, "vector") // it is a struct
+	return names
+}
+
+func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
+	s.settings = settings{TablePrefix: "dapr_vector_", Index: "hnsw", EfSearch: 200}
+	if err := kit.DecodeMetadata(maps.Clone(base.Properties), &s.settings); err != nil {
+		return err
+	}
+	if err := s.settings.validate(); err != nil {
+		return err
+	}
+	if s.pool, err = pgpool.Open(ctx, telemetry.ForDriver(s.log), s.settings.Settings, base.Properties); err != nil {
+		return err
+	}
+	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error { return s.prepare(ctx, tx) })
+}
+
+func (s settings) validate() error {
+	const maxPrefixBytes = 40 // PostgreSQL cuts a name after 63 bytes
+	parts := pgpool.Table(s.TablePrefix + "0")
+	switch {
+	case len(parts[len(parts)-1]) > maxPrefixBytes+1:
+		return fmt.Errorf("tablePrefix is %q: use at most %d bytes after the schema", s.TablePrefix, maxPrefixBytes)
+	case s.Index != "hnsw" && s.Index != "none":
+		return fmt.Errorf("index is %q: use hnsw or none", s.Index)
+	case s.EfSearch < 1 || s.EfSearch > maxEfSearch:
+		return fmt.Errorf("efSearch is %d: use a number from 1 to %d", s.EfSearch, maxEfSearch)
+	}
+	return nil
+}
+
+func (s *store) Close() error {
+	if s.pool != nil {
+		s.pool.Close()
+	}
+	return nil
+}
+
+// table returns the quoted name of one of the store's tables.
+func (s *store) table(name string) string {
+	return pgpool.Table(s.settings.TablePrefix + name).Sanitize()
+}
+
+func (s *store) recordsTable(n int64) string { return s.table(strconv.FormatInt(n, 10)) }
+
+// with calls do with a collection. Another sidecar may delete that at any time.
+func with[T any](ctx context.Context, s *store, name string, do func(collection) (T, error)) (result T, err error) {
+	var c collection
+	var n int64
+	var metric int32
+	row := s.pool.QueryRow(ctx, "SELECT n, dimensions, metric, indexed FROM "+s.table("collections")+" WHERE name = $1", name)
+	switch err := row.Scan(&n, &c.Dimensions, &metric, &c.indexed); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return result, vector.NoCollection(name)
+	case err != nil:
+		return result, err
+	}
+	c.table = s.recordsTable(n)
+	c.Metric = vector.Metric(metric)
+	if result, err = do(c); pgpool.Code(err) == undefinedTable {
+		return result, vector.NoCollection(name)
+	}
+	return result, err
+}
+
+func (s *store) CreateCollection(ctx context.Context, name string, shape vector.Shape, _ map[string]string) error {
+	indexed := s.settings.Index == "hnsw" && shape.Dimensions <= maxIndexedDimensions
+	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
+		var n int64
+		insert := "INSERT INTO " + s.table("collections") + " (name, dimensions, metric, indexed) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING RETURNING n"
+		switch err := tx.QueryRow(ctx, insert, name, shape.Dimensions, int32(shape.Metric), indexed).Scan(&n); {
+		case errors.Is(err, pgx.ErrNoRows):
+			return vector.CollectionExists(name)
+		case err != nil:
+			return err
+		}
+		create := fmt.Sprintf(`CREATE TABLE %s (id text COLLATE "C" PRIMARY KEY, embedding vector(%d) NOT NULL, metadata jsonb, payload bytea)`, s.recordsTable(n), shape.Dimensions)
+		if indexed {
+			create += fmt.Sprintf("; CREATE INDEX ON %s USING hnsw (embedding %s)", s.recordsTable(n), metrics[shape.Metric].operatorClass)
+		}
+		_, err := tx.Exec(ctx, create)
+		return err
+	})
+}
+
+func (s *store) GetCollection(ctx context.Context, name string) (vector.Info, error) {
+	return with(ctx, s, name, func(c collection) (vector.Info, error) {
+		info := vector.Info{Shape: c.Shape, Properties: map[string]string{"table": c.table, "index": "exact"}}
+		if c.indexed {
+			info.Properties["index"] = "hnsw"
+		}
+		count := "SELECT CASE WHEN reltuples > $2 THEN reltuples::bigint ELSE (SELECT count(*) FROM " + c.table + ") END FROM pg_class WHERE oid = $1::text::regclass"
+		err := s.pool.QueryRow(ctx, count, c.table, countedRecords).Scan(&info.Records)
+		return info, err
+	})
+}
+
+func (s *store) ListCollections(ctx context.Context) (names []string, err error) {
+	err = s.pool.QueryRow(ctx, "SELECT array_agg(name) FROM "+s.table("collections")).Scan(&names)
+	return names, err
+}
+
+func (s *store) DeleteCollection(ctx context.Context, name string) error {
+	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
+		var n int64
+		switch err := tx.QueryRow(ctx, "DELETE FROM "+s.table("collections")+" WHERE name = $1 RETURNING n", name).Scan(&n); {
+		case errors.Is(err, pgx.ErrNoRows):
+			return vector.NoCollection(name)
+		case err != nil:
+			return err
+		}
+		_, err := tx.Exec(ctx, "DROP TABLE IF EXISTS "+s.recordsTable(n))
+		return err
+	})
+}
