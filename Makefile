@@ -201,10 +201,11 @@ demo: ## run two apps with their sidecars, and kill a third in the middle of a w
 
 bench: build ## measure latency, throughput, CPU time and memory; PEERS=FOLDER installs Restate and DBOS there, and compares with them too
 	$(RUN) ./test/bench
-	@.ci/deps test servers
+	@.ci/deps test servers bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Files -benchtime 5x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Batches -benchtime 9x ./test/bench
 	$(SETTINGS) $(TEST) -run '^$$' -bench Operator -benchtime 3x ./test/bench
+	$(SETTINGS) $(TEST) -run '^$$' -bench Vectors -benchtime 200x -timeout 2h ./test/bench $(if $(VECTORS),-vectors $(VECTORS))
 	$(if $(PEERS),$(RUN) ./test/bench -peers '$(PEERS)' -duration 24s)
 
 SOAK_TIME ?= 30m
