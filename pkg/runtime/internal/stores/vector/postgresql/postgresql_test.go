@@ -62,6 +62,7 @@ func TestPGVector(t *testing.T) {
 	exec("CREATE ROLE app LOGIN; CREATE SCHEMA app AUTHORIZATION app")
 	asApp := strings.Replace(url, "postgres@", "app@", 1)
 	refused(t, specOf(asApp), "let an administrator run CREATE EXTENSION vector")
+	vectortest.Open(t, specOf(url)) // as an administrator, it creates the extension
 	// The model expects exact results.
 	t.Run("suite", func(t *testing.T) { vectortest.Run(t, specOf(url, "index", "none")) })
 	t.Run("shared", func(t *testing.T) { vectortest.RunShared(t, specOf(asApp, "index", "none", "tablePrefix", "app.v_")) })
