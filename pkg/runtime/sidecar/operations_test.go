@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/hyperdapr/dapr/pkg/runtime/block"
 )
 
 // The operations that only one API has. In Dapr, this is the same.
