@@ -91,9 +91,10 @@ var experiences = map[string]experience{
 
 	"lock.redis": {server, "one Redis server, or several with `failover: \"true\"`. A Redis Cluster or a server with replicas is refused, because it could lose a lock"},
 
-	"search.in-memory":  {local, "SQLite in memory, up to 1 GiB. Loses its data when the sidecar stops, and when the component changes"},
-	"search.postgresql": {server, "needs no extension, and creates its tables"},
-	"search.sqlite":     {local, "uses FTS5. The sidecars of one machine can share its file"},
+	"search.in-memory":   {local, "SQLite in memory, up to 1 GiB. Loses its data when the sidecar stops, and when the component changes"},
+	"search.meilisearch": {mock, "needs Meilisearch 1.35 or later, and has [rules of its own](search.md#meilisearch)"},
+	"search.postgresql":  {server, "needs no extension, and creates its tables"},
+	"search.sqlite":      {local, "uses FTS5. The sidecars of one machine can share its file"},
 
 	"vector.in-memory":  {local, "exact. Loses its data when the sidecar stops, and when the component changes"},
 	"vector.postgresql": {server, "needs [pgvector](vector.md#postgresql) 0.8 or later, and creates its tables"},
