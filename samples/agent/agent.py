@@ -1,4 +1,4 @@
-"""A support agent that refunds orders. Its loop is a workflow, so it survives restarts and can wait for days."""
+"""A support agent that answers from documents and refunds orders. Its loop is a workflow, so it survives restarts."""
 
 import json
 import signal
@@ -6,13 +6,20 @@ import threading
 from collections.abc import Generator
 from dataclasses import asdict
 from datetime import timedelta
+from pathlib import Path
 from typing import Any, TypedDict
 
+import library
 from dapr.clients import DaprClient
 from dapr.clients.grpc import conversation as chat
 from dapr.ext.workflow import DaprWorkflowContext, RetryPolicy, WorkflowActivityContext, WorkflowRuntime
 
-INSTRUCTIONS = "You are the support agent of a shop. If a customer asks for a refund, use the tool. Answer briefly."
+INSTRUCTIONS = "You are the support agent of a shop. Use the tools for facts and for refunds. Answer briefly."
+SEARCH = chat.ConversationToolsFunction(
+    name="search",
+    description="Finds the shop's documents by one or two keywords.",
+    parameters={"type": "object", "properties": {"words": {"type": "string"}}, "required": ["words"]},
+)
 REFUND = chat.ConversationToolsFunction(
     name="refund",
     description="Refunds an order, if a person approves.",
@@ -49,13 +56,15 @@ def support(ctx: DaprWorkflowContext, question: str) -> Generator[Any, Any, str]
         if not turn["calls"]:
             return turn["text"]
         for call in turn["calls"]:
-            order = order_of(call)
-            if order is None:
-                turn["results"].append('Error: the only tool is refund, with arguments such as {"order": "a1"}.')
-                continue
-            # Each request has an event of its own, so a late or repeated approval cannot approve the next one.
-            approvals += 1
-            turn["results"].append((yield from refund_if_approved(ctx, order, f"approval-{approvals}")))
+            if words := argument(call, SEARCH.name, "words"):
+                result = yield ctx.call_activity(search, input=words, retry_policy=RETRY)
+            elif (order := argument(call, REFUND.name, "order")).isalnum():
+                # Each request has an event of its own, so a late or repeated approval cannot approve the next one.
+                approvals += 1
+                result = yield from refund_if_approved(ctx, order, f"approval-{approvals}")
+            else:
+                result = 'Error: call search with {"words": "shipping"}, or refund with {"order": "a1"}.'
+            turn["results"].append(result)
         turns.append(turn)
     raise RuntimeError(f"the model has no answer after {MAX_TURNS} turns")
 
@@ -75,13 +84,29 @@ def refund_if_approved(ctx: DaprWorkflowContext, order: str, event: str) -> Gene
     return "Refunded."
 
 
-def order_of(call: dict[str, Any]) -> str | None:
-    """Returns the order to refund, or None if the model has made up a tool or its arguments."""
+def argument(call: dict[str, Any], tool: str, name: str) -> str:
+    """Returns an argument of a tool, or "" if the model has called another tool or has made up its arguments."""
     try:
-        order = json.loads(call["function"]["arguments"])["order"]
+        value = json.loads(call["function"]["arguments"])[name]
     except (ValueError, KeyError, TypeError):
-        return None
-    return order if call["function"]["name"] == REFUND.name and isinstance(order, str) and order.isalnum() else None
+        return ""
+    return value if call["function"]["name"] == tool and isinstance(value, str) else ""
+
+
+@runtime.workflow(name="learn")
+def learn(ctx: DaprWorkflowContext, _: object = None) -> Generator[Any, Any, int]:
+    """Stores the documents, and returns their number."""
+    return (yield ctx.call_activity(store, retry_policy=RETRY))
+
+
+@runtime.activity(name="store")
+def store(_: WorkflowActivityContext) -> int:
+    return library.store(Path(__file__).with_name("documents"))
+
+
+@runtime.activity(name="search")
+def search(_: WorkflowActivityContext, words: str) -> str:
+    return "\n".join(library.find(words)) or "No document matches."
 
 
 @runtime.activity(name="refund")
@@ -97,10 +122,9 @@ def ask_model(_: WorkflowActivityContext, so_far: Chat) -> Turn:
     messages = [chat.create_system_message(INSTRUCTIONS), chat.create_user_message(so_far["question"])]
     for turn in so_far["turns"]:
         messages += messages_of(turn)
+    tools = [chat.ConversationTools(SEARCH), chat.ConversationTools(REFUND)]
     with DaprClient() as dapr:
-        response = dapr.converse_alpha2(
-            "assistant", [chat.ConversationInputAlpha2(messages)], tools=[chat.ConversationTools(REFUND)]
-        )
+        response = dapr.converse_alpha2("assistant", [chat.ConversationInputAlpha2(messages)], tools=tools)
     answer = response.outputs[0].choices[0].message
     return Turn(text=answer.content, calls=[asdict(call) for call in answer.tool_calls], results=[])
 

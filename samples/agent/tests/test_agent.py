@@ -2,10 +2,12 @@
 
 import json
 import subprocess
+from pathlib import Path
 
 from conftest import Dapr
 
 DAPR_MOCKS = ["assistant"]
+DOCUMENTS = Path(__file__).parents[1] / "documents"
 INSTANCE = "/v1.0/workflows/dapr/ticket"
 
 
@@ -13,10 +15,21 @@ def model_calls(dapr: Dapr, tool: str = "refund", order: object = "a1") -> None:
     dapr.mock("assistant", toolCalls=[{"name": tool, "arguments": {"order": order}}], count=1)
 
 
-def ask(dapr: Dapr) -> None:
+def model_searches(dapr: Dapr, words: str) -> None:
+    dapr.mock("assistant", toolCalls=[{"name": "search", "arguments": {"words": words}}], count=1)
+
+
+def learn(dapr: Dapr) -> int:
+    """Stores the documents, and returns their number."""
+    instance = dapr.request("/v1.0/workflows/dapr/learn/start", {}, app="agent")["instanceID"]
+    dapr.quiet()
+    return int(dapr.request(f"/v1.0/workflows/dapr/{instance}", app="agent")["properties"]["dapr.workflow.output"])
+
+
+def ask(dapr: Dapr, question: str = "Please refund a1.") -> None:
     """Starts the agent. When the model has no tool calls left, it answers with a text."""
     dapr.mock("assistant", body="Anything else?")
-    dapr.request("/v1.0/workflows/dapr/support/start?instanceID=ticket", "Please refund a1.", app="agent")
+    dapr.request("/v1.0/workflows/dapr/support/start?instanceID=ticket", question, app="agent")
     dapr.quiet()
 
 
@@ -36,6 +49,22 @@ def is_refunded(dapr: Dapr, order: str = "a1") -> bool:
 def last_message(dapr: Dapr) -> str:
     """Returns what the model was told last."""
     return str(dapr.received("assistant")[-1]["messages"][-1]["content"])
+
+
+def test_an_answer_from_the_documents(dapr: Dapr) -> None:
+    assert learn(dapr) == 3
+    assert learn(dapr) == 3, "storing them again replaces them"
+    model_searches(dapr, "shipping")
+    dapr.mock("assistant", contains="three to five business days", body="Up to five days.")
+    ask(dapr, "When does my hat arrive?")
+    assert last_message(dapr) == "shipping: " + (DOCUMENTS / "shipping.txt").read_text().strip()
+    assert json.loads(dapr.request(INSTANCE, app="agent")["properties"]["dapr.workflow.output"]) == "Up to five days."
+
+
+def test_no_documents_are_stored(dapr: Dapr) -> None:
+    model_searches(dapr, "shipping")
+    ask(dapr, "When does my hat arrive?")
+    assert last_message(dapr) == "No document matches."
 
 
 def test_approved(dapr: Dapr) -> None:
