@@ -96,9 +96,10 @@ var experiences = map[string]experience{
 	"search.postgresql":  {server, "needs no extension, and creates its tables"},
 	"search.sqlite":      {local, "uses FTS5. The sidecars of one machine can share its file"},
 
-	"vector.in-memory":  {local, "exact. Loses its data when the sidecar stops, and when the component changes"},
-	"vector.postgresql": {server, "needs [pgvector](vector.md#postgresql) 0.8 or later, and creates its tables"},
-	"vector.sqlite":     {local, "exact, with a copy of each queried collection in memory. The sidecars of one machine can share its file"},
+	"vector.in-memory":   {local, "exact. Loses its data when the sidecar stops, and when the component changes"},
+	"vector.meilisearch": {mock, "needs Meilisearch 1.35 or later, and has [only the cosine metric](vector.md#meilisearch)"},
+	"vector.postgresql":  {server, "needs [pgvector](vector.md#postgresql) 0.8 or later, and creates its tables"},
+	"vector.sqlite":      {local, "exact, with a copy of each queried collection in memory. The sidecars of one machine can share its file"},
 
 	"middleware.http.bearer":                  {mock, "requires a bearer token of an OpenID Connect provider"},
 	"middleware.http.oauth2":                  {mock, "sends users to the login page of an OAuth 2.0 server, with PKCE, and adds their tokens to their requests. Sessions end when the sidecar stops"},

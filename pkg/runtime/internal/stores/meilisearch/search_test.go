@@ -182,7 +182,7 @@ func TestWritesInTheQueue(t *testing.T) {
 	requireCode(t, codes.ResourceExhausted, err)
 }
 
-// Settings of search.meilisearch: host, apiKey, timeout.
+// Settings of search.meilisearch and vector.meilisearch: host, apiKey, timeout.
 func TestSettings(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"", "localhost:7700", "http://user:hunter2@localhost"} {
