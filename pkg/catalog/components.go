@@ -3,6 +3,42 @@
 package catalog
 
 var all = []Component{
+	{Type: "binarystore.aws.s3", Version: "v1", OnlyInAll: true, Settings: []string{
+		"accessKey", "assumeRoleArn", "assumeRoleSessionName", "bucket", "disableSSL", "endpoint", "forcePathStyle", "insecureSSL",
+		"maxSize", "partSize", "prefix", "region", "secretKey", "sessionToken", "trustAnchorArn", "trustProfileArn",
+	}, AlsoRead: []string{
+		"awsaccesskey", "awsregion", "awssecretkey", "credentialprovider", "httpclient", "logger", "metadata", "priority",
+		"properties", "queryindexname", "rawpayload", "sessionname", "ttl", "ttlinseconds",
+	}},
+	{Type: "binarystore.azure.blobstorage", Version: "v1", OnlyInAll: true, Settings: []string{
+		"accountKey", "accountName", "connectionString", "containerName", "disableEntityManagement", "endpoint", "maxSize", "prefix",
+		"publicAccessLevel", "retryCount",
+	}, AlsoRead: []string{
+		"accesskey", "azureadauthmethods", "azureauthmethods", "azurecertificate", "azurecertificatefile", "azurecertificatepassword", "azureclientid", "azureclientsecret",
+		"azurecloud", "azureenvironment", "azuretenantid", "certificatedata", "certificatepassword", "certificatepath", "clientid", "clientsecret",
+		"cloud", "container", "decodebase64", "entraidauthmethods", "getblobretrycount", "metadata", "microsoftentraidauthmethods", "priority",
+		"queryindexname", "queue", "queueendpointurl", "queuename", "rawpayload", "spncertificate", "spncertificatefile", "spncertificatepassword",
+		"spnclientid", "spnclientsecret", "spntenantid", "storageaccesskey", "storageaccount", "storageaccountcontainer", "storageaccountendpoint", "storageaccountkey",
+		"storageaccountname", "storageaccountqueue", "storageaccounttable", "storageendpoint", "table", "tablename", "tenantid", "ttl",
+		"ttlinseconds",
+	}},
+	{Type: "binarystore.gcp.bucket", Version: "v1", OnlyInAll: true, Settings: []string{
+		"authProviderX509CertURL", "authURI", "bucket", "clientEmail", "clientID", "clientX509CertURL", "endpoint", "maxSize",
+		"partSize", "prefix", "privateKey", "privateKeyID", "projectID", "tokenURI", "type",
+	}, AlsoRead: []string{
+		"auth_provider_x509_cert_url", "auth_uri", "client_email", "client_id", "client_x509_cert_url", "priority", "private_key", "private_key_id",
+		"project_id", "queryindexname", "rawpayload", "token_uri", "ttl", "ttlinseconds",
+	}},
+	{Type: "binarystore.in-memory", Version: "v1", Settings: []string{
+		"maxSize", "maxTotalSize", "prefix",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+	}},
+	{Type: "binarystore.localstorage", Version: "v1", Settings: []string{
+		"maxSize", "prefix", "rootPath",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+	}},
 	{Type: "bindings.alicloud.tablestore", Version: "v1", Title: "AliCloud Table Store", OnlyInAll: true, Capabilities: []string{
 		"create", "delete", "get", "list",
 	}, Required: []string{
@@ -797,6 +833,29 @@ var all = []Component{
 	}, AlsoRead: []string{
 		"maxawaitdurationms", "maxmessagescount", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
+	{Type: "search.in-memory", Version: "v1", Settings: []string{
+		"timeout",
+	}, AlsoRead: []string{
+		"connectionstring", "priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+	}},
+	{Type: "search.meilisearch", Version: "v1", OnlyInAll: true, Settings: []string{
+		"apiKey", "host", "timeout",
+	}, AlsoRead: []string{
+		"embedders", "filterable", "filterableattributes", "pagination", "priority", "queryindexname", "rawpayload", "searchable",
+		"searchableattributes", "sortable", "sortableattributes", "ttl", "ttlinseconds",
+	}},
+	{Type: "search.postgresql", Version: "v1", OnlyInAll: true, Settings: []string{
+		"awsAccessKey", "awsSecretKey", "connectionMaxIdleTime", "connectionString", "database", "host", "hostaddr", "maxConns",
+		"password", "port", "queryExecMode", "sslRootCert", "tablePrefix", "timeout", "useAWSIAM", "useAzureAD",
+		"user",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+	}},
+	{Type: "search.sqlite", Version: "v1", Settings: []string{
+		"connectionString", "timeout",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+	}},
 	{Type: "secretstores.aws.parameterstore", Version: "v1", Title: "AWS SSM Parameter Store", OnlyInAll: true, Settings: []string{
 		"accessKey", "prefix", "region", "secretKey", "sessionToken",
 	}, AlsoRead: []string{
@@ -1165,6 +1224,29 @@ var all = []Component{
 		"metadata", "microsoftentraidauthmethods", "migrations", "priority", "queryindexname", "rawpayload", "schema", "spncertificate",
 		"spncertificatefile", "spncertificatepassword", "spnclientid", "spnclientsecret", "spntenantid", "tenantid", "ttl", "ttlinseconds",
 		"updatelastcleanupquery", "updateversionquery", "url",
+	}},
+	{Type: "vector.in-memory", Version: "v1", Settings: []string{
+		"indexingDelay", "maxMemory",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+	}},
+	{Type: "vector.meilisearch", Version: "v1", OnlyInAll: true, Settings: []string{
+		"apiKey", "host", "timeout",
+	}, AlsoRead: []string{
+		"embedders", "filterable", "filterableattributes", "pagination", "priority", "queryindexname", "rawpayload", "searchable",
+		"searchableattributes", "sortable", "sortableattributes", "ttl", "ttlinseconds",
+	}},
+	{Type: "vector.postgresql", Version: "v1", OnlyInAll: true, Settings: []string{
+		"awsAccessKey", "awsSecretKey", "connectionMaxIdleTime", "connectionString", "database", "efSearch", "host", "hostaddr",
+		"index", "maxConns", "password", "port", "queryExecMode", "sslRootCert", "tablePrefix", "timeout",
+		"useAWSIAM", "useAzureAD", "user",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
+	}},
+	{Type: "vector.sqlite", Version: "v1", Settings: []string{
+		"connectionString", "maxMemory", "timeout",
+	}, AlsoRead: []string{
+		"priority", "queryindexname", "rawpayload", "ttl", "ttlinseconds",
 	}},
 }
 
