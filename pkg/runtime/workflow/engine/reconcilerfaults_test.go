@@ -140,3 +140,19 @@ func TestRetentionFindsASlowCommitWhoseAnswerIsLost(t *testing.T) {
 		assert.False(t, env.exists("a"))
 	})
 }
+
+func TestRetentionSurvivesTheReminderOfAnExecutionThatWasNotStored(t *testing.T) {
+	withSDK(t, goSDK, simple, func(t *testing.T, env *environment) {
+		env.noIndex.Store(true)
+		env.retention = keepFor(time.Hour)
+		require.NoError(t, env.create("chain", "a"))
+		time.Sleep(time.Minute)
+		restore := env.backUp()
+		require.NoError(t, env.create("chain", "a"))
+		time.Sleep(time.Minute)
+		restore()
+		time.Sleep(time.Hour)
+		assert.False(t, env.exists("a"))
+		assert.Empty(t, env.jobNames())
+	})
+}

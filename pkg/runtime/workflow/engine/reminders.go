@@ -93,7 +93,7 @@ func (e *Engine) handleReminder(ctx context.Context, c *host.Call) error {
 		// The data is the id of the execution that has ended. Dapr's reminders have none, and apply to any execution.
 		var execution wrapperspb.StringValue
 		_ = c.Reminder.GetData().UnmarshalTo(&execution)
-		return e.purgeExpired(ctx, c.ID, execution.GetValue())
+		return e.handleRetention(ctx, c.ID, execution.GetValue())
 	}
 	if c.Type == e.sweeperType {
 		if due, ok := parseExpiry(name); ok {

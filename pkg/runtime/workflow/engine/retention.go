@@ -223,6 +223,17 @@ func (e *Engine) purgeIfExpired(ctx context.Context, id string, now time.Time) e
 	return e.purgeExpired(ctx, id, executionOf(s.Start))
 }
 
+// handleRetention handles the firing of an instance's own retention reminder, which names an execution or is for any.
+func (e *Engine) handleRetention(ctx context.Context, id, execution string) error {
+	s, err := e.opts.Records.Get(ctx, id)
+	expiresToo := err == nil && !s.Expires.IsZero()
+	if expiresToo && execution != "" && execution != executionOf(s.Start) {
+		// All executions share the reminder's name, so a commit that has failed can replace that of the stored one.
+		return e.Recover(ctx, id)
+	}
+	return e.purgeExpired(ctx, id, execution)
+}
+
 // purgeExpired purges an execution that has ended. An empty one means any.
 func (e *Engine) purgeExpired(ctx context.Context, id, execution string) error {
 	to := address{id: id, expectation: expectation{execution: execution}}
