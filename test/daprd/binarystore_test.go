@@ -52,7 +52,8 @@ func TestAKilledUploadLeavesTheOldFile(t *testing.T) {
 	})
 	hasOld := func(s *sidecar) {
 		got := s.Call(http.MethodGet, path, "")
-		require.True(t, got.Body == old, "status %d, %d bytes", got.Status, len(got.Body))
+		whole := got.Body == old // A failure must not print megabytes.
+		require.True(t, whole, "status %d, %d bytes", got.Status, len(got.Body))
 	}
 	hasOld(reader)
 

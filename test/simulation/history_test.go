@@ -58,12 +58,6 @@ func (h *history) violate(r rule, format string, args ...any) {
 	}
 }
 
-func (h *history) failed() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.violations) > 0
-}
-
 func (h *history) String() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -129,7 +129,7 @@ func (in *incoming) pump(content io.Reader, limit int64) error {
 		if n > 0 && !in.pass(buffer[:n]) {
 			return errIncomplete // the buffer may still be in use
 		}
-		if err == io.EOF { //nolint:errorlint // an error that wraps io.EOF is not the end
+		if err == io.EOF { // An error that wraps io.EOF is not the end.
 			buffers.Put(buffer)
 			return nil
 		}

@@ -26,6 +26,7 @@ import (
 var wait = storeapi.Write{Wait: time.Minute}
 
 func tryOpen(t *testing.T, settings map[string]string) (search.Driver, error) {
+	t.Helper()
 	d := meilisearch.NewSearch(nil)
 	t.Cleanup(func() { d.Close() })
 	return d, d.Init(t.Context(), metadata.Base{Properties: settings})

@@ -60,6 +60,7 @@ type session struct {
 }
 
 func (b *bucket) handler(t *testing.T) http.Handler {
+	t.Helper()
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", func(_ http.ResponseWriter, r *http.Request) { t.Errorf("unexpected request %s %s", r.Method, r.URL) })
 	mux.HandleFunc("POST /token", func(w http.ResponseWriter, _ *http.Request) {

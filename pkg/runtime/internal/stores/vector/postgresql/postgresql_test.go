@@ -82,6 +82,7 @@ func TestPGVector(t *testing.T) {
 }
 
 func testIndex(t *testing.T, url string) {
+	t.Helper()
 	indexed := vectortest.Open(t, specOf(url, "tablePrefix", "indexed_", "efSearch", "40"))
 	exact := vectortest.Open(t, specOf(url, "tablePrefix", "exact_", "index", "none"))
 	random := rand.New(rand.NewPCG(1, 2))
