@@ -98,12 +98,21 @@ class Version119(unittest.TestCase):
     def test_binary_store(self):
         with connect_dapr() as sidecar:
             request = binarystore_pb2.DeleteBinaryFileRequestAlpha1(component_name="missing", file_name="a")
-            self.assertIn('binary store "missing" not found', self.refused(grpc.StatusCode.INVALID_ARGUMENT, sidecar.DeleteBinaryFileAlpha1, request))
+            self.assertIn(
+                'binary store "missing" not found',
+                self.refused(grpc.StatusCode.INVALID_ARGUMENT, sidecar.DeleteBinaryFileAlpha1, request),
+            )
 
     def test_search_and_vector_stores(self):
         with connect_dapr() as sidecar:
             for block, call, request in (
                 ("search", sidecar.ListIndexesAlpha1, search_pb2.ListIndexesRequestAlpha1(store_name="missing")),
-                ("vector", sidecar.ListCollectionsAlpha1, vector_pb2.ListCollectionsRequestAlpha1(store_name="missing")),
+                (
+                    "vector",
+                    sidecar.ListCollectionsAlpha1,
+                    vector_pb2.ListCollectionsRequestAlpha1(store_name="missing"),
+                ),
             ):
-                self.assertIn(f"{block} store missing is not found", self.refused(grpc.StatusCode.NOT_FOUND, call, request))
+                self.assertIn(
+                    f"{block} store is not configured", self.refused(grpc.StatusCode.FAILED_PRECONDITION, call, request)
+                )

@@ -22,7 +22,7 @@ func TestUsesBroker(t *testing.T) {
 	all, err := resource.LoadFolders([]string{l.Components()}, resource.Filter{})
 	require.NoError(t, err)
 	components := resource.Select[*resource.Component](all)
-	require.Len(t, components, 2)
+	require.Len(t, components, 5)
 	require.True(t, usesBroker(components))
 
 	others := components[:0]
