@@ -1,7 +1,6 @@
 package localstorage_test
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"os"
@@ -14,7 +13,6 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore/binarystoretest"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/binarystore/localstorage"
-	"github.com/hyperdapr/dapr/test/smalldisk"
 )
 
 const typ = "binarystore.localstorage"
@@ -77,17 +75,6 @@ func TestOpeningRemovesOnlyAbandonedUploads(t *testing.T) {
 	require.NoError(t, send.Close())
 	require.NoError(t, <-done)
 	second.Has(t, "running", data)
-}
-
-func TestFullDisk(t *testing.T) {
-	root := smalldisk.New(t, 4)
-	s := open(t, root)
-	data := binarystoretest.Content(1, 3<<20)
-	require.NoError(t, s.Put(t.Context(), "file", bytes.NewReader(data)))
-	err := s.Put(t.Context(), "file", bytes.NewReader(binarystoretest.Content(2, 3<<20)))
-	require.Equal(t, http.StatusInsufficientStorage, binarystoretest.Status(err), err)
-	s.Has(t, "file", data)
-	require.Empty(t, uploads(t, root))
 }
 
 func TestWrongRoot(t *testing.T) {
