@@ -21,6 +21,11 @@ func (e *engine) repeatedBy(job *entry) string {
 	if !found {
 		return ""
 	}
+	// A relative due time of 0 asks for a firing at each registration. An absolute one has the same begin each time.
+	isRelative := job.definition().begin != old.definition().begin
+	if isRelative && !job.planned.time().After(e.clock.Now()) {
+		return ""
+	}
 	stored, storedErr := old.record()
 	given, givenErr := job.record()
 	if storedErr != nil || givenErr != nil || stored.ConcurrencyKey != given.ConcurrencyKey || !sameData(stored.Job.GetData(), given.Job.GetData()) {

@@ -79,6 +79,16 @@ func TestRegisteringAJobAgainRenewsItsTTL(t *testing.T) {
 	require.Equal(t, epoch.Add(151*time.Minute), w.records()[0].Next)
 }
 
+func TestAJobThatIsDueAtOnceFiresAtEachRegistration(t *testing.T) {
+	w := start(t, newStore(), scheduler.Options{})
+	s := w.connect(shop())
+	for range 2 {
+		w.schedule(job("a"), &pb.Job{Schedule: new("@every 1h"), DueTime: new("0s")})
+		s.answer(s.next(), true)
+		w.clock.Step(time.Minute)
+	}
+}
+
 func TestOtherRegistrationsRestart(t *testing.T) {
 	collapsing := hourly()
 	schedulerapi.SetCollapse(collapsing)
