@@ -88,6 +88,8 @@ type environment struct {
 	lagging atomic.Bool
 	// storeFull makes the store refuse all writes.
 	storeFull atomic.Bool
+	// cannotList is for a store without an index whose driver has no lists.
+	cannotList atomic.Bool
 
 	// noIndex is for the store, and oldReplica says that the app has a sidecar that knows only the reminders of single instances.
 	noIndex, oldReplica atomic.Bool

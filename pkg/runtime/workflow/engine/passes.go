@@ -49,7 +49,16 @@ func (r *reconciler) doubt() {
 // adopt repairs all working instances of the app, because a sidecar that may have had any of them is gone.
 func (r *reconciler) adopt(ctx context.Context) error {
 	_, err := r.repairWorking(ctx, r.engine.opts.Records.Agenda(), func(string) bool { return true })
+	if allowsNoPass(err) {
+		// On such a store, each working instance has a recovery reminder of its own.
+		return nil
+	}
 	return err
+}
+
+// allowsNoPass reports whether the error of a pass is that of a store in which no pass can find instances.
+func allowsNoPass(err error) bool {
+	return errors.Is(err, state.ErrCannotList) || errors.Is(err, state.ErrNoActorStore)
 }
 
 // repairWorking repairs the chosen working instances whose work is not sent from here, and counts them.
@@ -79,8 +88,7 @@ func (r *reconciler) audit(ctx context.Context) {
 		err = errors.Join(r.queueWithoutReminder(ctx, agenda, record.ListAlarms), r.auditRetention(ctx, agenda))
 	}
 	pause := backoff.Jitter(max(auditEvery, time.Duration(agenda.Reads)*auditPausePerRead))
-	cannotAudit := errors.Is(err, state.ErrCannotList) || errors.Is(err, state.ErrNoActorStore)
-	failed := err != nil && !cannotAudit
+	failed := err != nil && !allowsNoPass(err)
 	if failed {
 		pause = r.auditDelays.Next()
 		if isThirdFailure := pause == 4*recoverEvery; isThirdFailure && ctx.Err() == nil {

@@ -13,10 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/workflow/instanceindex"
+	"github.com/hyperdapr/dapr/pkg/runtime/state"
 	"github.com/hyperdapr/dapr/pkg/schedulerapi"
 )
 
 func (s *sidecar) ScanActors(_ context.Context, _, _ string, visit func(id string, value []byte)) error {
+	if s.env.cannotList.Load() {
+		return state.ErrCannotList
+	}
 	s.env.mu.Lock()
 	defer s.env.mu.Unlock()
 	for key, item := range s.env.rows {
@@ -148,5 +152,21 @@ func TestAWriteThatLandsAfterItHasFailedIsFound(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		assert.Equal(t, []string{"a timer"}, env.jobNames())
 		assert.Equal(t, "COMPLETED", env.status("a", time.Hour))
+	})
+}
+
+// After a failed write, a sidecar has a reminder of its own on any store. The next sidecar gets that.
+func TestAPassEndsOnAStoreThatCannotList(t *testing.T) {
+	withSDK(t, goSDK, simple, func(t *testing.T, env *environment) {
+		env.noIndex.Store(true)
+		env.cannotList.Store(true)
+		env.storeFull.Store(true)
+		require.Error(t, env.create("await", "a"))
+		env.storeFull.Store(false)
+		time.Sleep(10 * time.Second)
+		require.Equal(t, []string{"recover-sidecar"}, env.jobNames())
+		env.restart()
+		time.Sleep(10 * time.Minute)
+		assert.Empty(t, env.jobNames(), "the app can scale to zero")
 	})
 }
