@@ -30,7 +30,7 @@ const Env = "DAPR_TEST_WORLD"
 // before each topic, because these components share one broker.
 const TopicPrefixSetting = "daprTestTopicPrefix"
 
-// DisposableSetting marks a search or vector store that "dapr test" has written. A reset empties it, and leaves the
+// DisposableSetting marks a binary, search or vector store that "dapr test" has written. A reset empties it, and leaves the
 // stores that --real keeps alone.
 const DisposableSetting = "daprTestDisposable"
 

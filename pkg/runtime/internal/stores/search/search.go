@@ -4,13 +4,10 @@ package search
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 
 	"github.com/dapr/components-contrib/metadata"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -132,29 +129,12 @@ func (s *store) deleteIndex(ctx context.Context, in *proto119.DeleteIndexRequest
 	return new(emptypb.Empty), storeapi.Delete(ctx, s.target, opDeleteIndex, func(ctx context.Context) error { return s.DeleteIndex(ctx, in.GetIndex()) })
 }
 
-// Drain implements testhooks.Drainer. It deletes the indexes of the stores that "dapr test" has replaced. They start no
-// work, so they do not count as found.
-func (b *Block) Drain(ctx context.Context) (_ int, err error) {
-	for _, name := range b.stores.Names() {
-		open, missing := b.stores.Get(name)
-		if missing != nil {
-			continue
+// Drain implements testhooks.Drainer. It deletes the indexes of the stores that "dapr test" has replaced.
+func (b *Block) Drain(ctx context.Context) (int, error) {
+	return testhooks.DrainStores(b.stores, func(s *store) error {
+		if !s.disposable {
+			return nil
 		}
-		if open.Component.disposable {
-			err = errors.Join(err, open.Component.empty(ctx))
-		}
-		open.Release()
-	}
-	return 0, err
-}
-
-// empty calls the driver directly, because injected faults must not stop a reset.
-func (s *store) empty(ctx context.Context) error {
-	indexes, err := s.ListIndexes(ctx)
-	for _, index := range indexes {
-		if failure := s.DeleteIndex(ctx, index); status.Code(failure) != codes.NotFound { // other sidecars delete them too
-			err = errors.Join(err, failure)
-		}
-	}
-	return err
+		return storeapi.DeleteAll(ctx, s.ListIndexes, s.DeleteIndex)
+	})
 }

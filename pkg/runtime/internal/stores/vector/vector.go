@@ -6,13 +6,10 @@ package vector
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 
 	"github.com/dapr/components-contrib/metadata"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/block"
@@ -160,29 +157,12 @@ func (b *Block) DeleteCollection(ctx context.Context, in *pb.DeleteCollectionReq
 	})
 }
 
-// Drain implements testhooks.Drainer. It empties the stores that "dapr test" has provided. They start no work, so it
-// counts nothing.
-func (b *Block) Drain(ctx context.Context) (found int, err error) {
-	for _, name := range b.stores.Names() {
-		open, notOpen := b.stores.Get(name)
-		if notOpen != nil {
-			continue
+// Drain implements testhooks.Drainer. It deletes the collections of the stores that "dapr test" has replaced.
+func (b *Block) Drain(ctx context.Context) (int, error) {
+	return testhooks.DrainStores(b.stores, func(s *store) error {
+		if !s.disposable {
+			return nil
 		}
-		if open.Component.disposable {
-			err = errors.Join(err, open.Component.empty(ctx))
-		}
-		open.Release()
-	}
-	return 0, err
-}
-
-func (s *store) empty(ctx context.Context) error {
-	names, err := s.ListCollections(ctx)
-	for _, name := range names {
-		// The other sidecars of the run empty the same file.
-		if failure := s.DeleteCollection(ctx, name); status.Code(failure) != codes.NotFound {
-			err = errors.Join(err, failure)
-		}
-	}
-	return err
+		return storeapi.DeleteAll(ctx, s.ListCollections, s.DeleteCollection)
+	})
 }
