@@ -12,18 +12,18 @@ import (
 )
 
 // compare measures the sidecars of b and those of other in turns, so that a change in the load of the
-// machine meets both. It prints the medians of the turns.
+// machine meets both. It prints the medians of the turns, and then the start and the memory of both.
 func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error {
-	ours, err := b.pairedGroups(ctx)
+	ours, err := b.startSide(ctx)
 	if err != nil {
 		return err
 	}
-	theirs, err := other.pairedGroups(ctx)
+	theirs, err := other.startSide(ctx)
 	if err != nil {
 		return err
 	}
 	rows := [][]string{{"", "connections", "CPU µs/request", "the other", "difference", "requests/s", "the other", "difference"}}
-	for i, g := range ours {
+	for i, g := range ours.groups {
 		for j, s := range g.subjects {
 			title := g.title + ": " + s.title
 			if s.baseline == "" || !b.only.MatchString(title) { // only sidecars have a baseline
@@ -31,7 +31,7 @@ func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error 
 			}
 			for _, connections := range b.connections {
 				fmt.Fprintf(b.progress, "%s, %d connections\n", title, connections)
-				cpu, rate, err := b.inTurns(ctx, [2]subject{s, theirs[i].subjects[j]}, connections)
+				cpu, rate, err := b.inTurns(ctx, [2]subject{s, theirs.groups[i].subjects[j]}, connections)
 				if err != nil {
 					return fmt.Errorf("%s, %d connections: %w", title, connections, err)
 				}
@@ -39,20 +39,63 @@ func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error 
 			}
 		}
 	}
+	sizes, err := compareSizes(ours, theirs)
+	if err != nil {
+		return err
+	}
 	var text strings.Builder
 	table(&text, rows)
+	text.WriteString("\n")
+	table(&text, sizes)
 	_, err = io.WriteString(out, text.String())
 	return err
 }
 
-// pairedGroups starts the groups that compare measures.
-func (b *bench) pairedGroups(ctx context.Context) ([]group, error) {
-	groups, _, err := b.groups(ctx)
+// side is one of the two builds in a comparison.
+type side struct {
+	ready    time.Duration // the median
+	idle     memory
+	groups   []group
+	sidecars []named // whose memory is reported
+}
+
+// startSide measures the start of a sidecar, and starts the groups that compare measures.
+func (b *bench) startSide(ctx context.Context) (side, error) {
+	ready, idle, err := b.startUp(ctx)
 	if err != nil {
-		return nil, err
+		return side{}, err
+	}
+	groups, sidecars, err := b.groups(ctx)
+	if err != nil {
+		return side{}, err
 	}
 	steps, err := b.stepGroups(ctx, groups)
-	return append(groups, steps...), err
+	return side{ready: median(ready), idle: idle, groups: append(groups, steps...), sidecars: sidecars}, err
+}
+
+// compareSizes returns a table of the time to ready and the private memory of both sides.
+func compareSizes(ours, theirs side) ([][]string, error) {
+	line := func(title string, our, their float64) []string {
+		return append([]string{title}, difference("%.1f", [2]float64{our, their})...)
+	}
+	const mib = 1 << 20
+	rows := [][]string{
+		{"", "this", "the other", "difference"},
+		line("ready after, ms", ours.ready.Seconds()*1000, theirs.ready.Seconds()*1000),
+		line("private MiB, idle", float64(ours.idle)/mib, float64(theirs.idle)/mib),
+	}
+	for i, s := range ours.sidecars {
+		our, err := memoryOf(s.pid())
+		if err != nil {
+			return nil, err
+		}
+		their, err := memoryOf(theirs.sidecars[i].pid())
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, line("private MiB at the end, "+s.name, float64(our)/mib, float64(their)/mib))
+	}
+	return rows, nil
 }
 
 // inTurns returns the CPU time of a request in µs, and the requests in a second, of both subjects.

@@ -65,10 +65,6 @@ type subject struct {
 	steps    int        // if not 0, a call counts as this many requests
 }
 
-// calleeID is the ID of the called app. Sidecars announce their app on the network, so tests that run at the
-// same time must not use it.
-const calleeID = "bench-callee"
-
 // group is the subjects that do the same work.
 type group struct {
 	title    string
@@ -366,7 +362,11 @@ func (b *bench) invokeGroup(ctx context.Context) (group, error) {
 		return group{}, err
 	}
 	_, appPort, _ := strings.Cut(appServer.addr, ":")
+	invoke := func(caller *process, name string) connector {
+		return post(caller.addr, "/v1.0/invoke/"+b.appID(name)+"/method/neworder", order, 200)
+	}
 	pair := func(name string, args ...string) (caller, callee *process, err error) {
+		name = b.appID(name)
 		args = append(args, "--resources-path", b.emptyFolder())
 		callee, _, err = b.sidecar(ctx, name, append(args, "--app-port", appPort)...)
 		if _, err = b.keep(callee, err); err != nil {
@@ -388,7 +388,7 @@ func (b *bench) invokeGroup(ctx context.Context) (group, error) {
 	if err != nil {
 		return group{}, err
 	}
-	caller, callee, err := pair(calleeID)
+	caller, callee, err := pair("plain")
 	if err != nil {
 		return group{}, err
 	}
@@ -396,15 +396,15 @@ func (b *bench) invokeGroup(ctx context.Context) (group, error) {
 		{title: "the app, directly", connect: post(appServer.addr, "/neworder", order, 200)},
 		{title: proxies, connect: post(outer.addr, "/neworder", order, 200), measured: []*process{outer, inner}},
 		{
-			title: sidecars, connect: post(caller.addr, "/v1.0/invoke/"+calleeID+"/method/neworder", order, 200),
+			title: sidecars, connect: invoke(caller, "plain"),
 			measured: []*process{caller, callee}, baseline: proxies, goal: callGoal, loneGoal: loneCallGoal,
 		},
 		{
-			title: sidecars + ", all calls traced", connect: post(tracedCaller.addr, "/v1.0/invoke/traced/method/neworder", order, 200),
+			title: sidecars + ", all calls traced", connect: invoke(tracedCaller, "traced"),
 			measured: []*process{tracedCaller, tracedCallee}, baseline: sidecars, goal: tracedGoal,
 		},
 		{
-			title: sidecars + ", with mTLS", connect: post(secureCaller.addr, "/v1.0/invoke/secure/method/neworder", order, 200),
+			title: sidecars + ", with mTLS", connect: invoke(secureCaller, "secure"),
 			measured: []*process{secureCaller, secureCallee}, baseline: sidecars, goal: secureGoal,
 		},
 	}}, nil
@@ -416,6 +416,10 @@ func (b *bench) tracing(address string) (file string, err error) {
 	return file, os.WriteFile(file, []byte("apiVersion: dapr.io/v1alpha1\nkind: Configuration\nmetadata: {name: traces}\n"+
 		"spec: {tracing: {samplingRate: \"1\", zipkin: {endpointAddress: 'http://"+address+"/spans'}}}\n"), 0o600)
 }
+
+// appID returns the ID of a called app. Sidecars announce their app with mDNS, so each bench needs IDs of its
+// own, also the two of a comparison.
+func (b *bench) appID(name string) string { return name + "-" + filepath.Base(b.home) }
 
 func (b *bench) emptyFolder() string {
 	dir := filepath.Join(b.home, "none")

@@ -157,6 +157,7 @@ func (b *bench) soakCalls(ctx context.Context) (calls []subject, sidecars []name
 		return nil, nil, err
 	}
 	_, appPort, _ := strings.Cut(appServer.addr, ":")
+	calleeID := b.appID("callee")
 	callee, _, err := b.sidecar(ctx, calleeID, "--resources-path", b.emptyFolder(), "--app-port", appPort)
 	if _, err = b.keep(callee, err); err != nil {
 		return nil, nil, err
@@ -174,7 +175,7 @@ func (b *bench) soakCalls(ctx context.Context) (calls []subject, sidecars []name
 		{title: "save state", connect: save},
 		{title: "get state", connect: get(caller.addr, state+"/order")},
 		{title: "invoke, HTTP", connect: post(caller.addr, "/v1.0/invoke/"+calleeID+"/method/neworder", order, 200)},
-		{title: "invoke, gRPC", connect: invokeGRPC(caller.grpc)},
+		{title: "invoke, gRPC", connect: invokeGRPC(caller.grpc, calleeID)},
 		{title: "publish and deliver", connect: events.delivered(func(event string) connector {
 			return post(caller.addr, "/v1.0/publish/pubsub/"+topic, event, 204)
 		})},
@@ -182,7 +183,7 @@ func (b *bench) soakCalls(ctx context.Context) (calls []subject, sidecars []name
 }
 
 // invokeGRPC calls the app through the gRPC API at the address.
-func invokeGRPC(address string) connector {
+func invokeGRPC(address, calleeID string) connector {
 	return func(ctx context.Context, _ int) (call func() error, err error) {
 		conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
