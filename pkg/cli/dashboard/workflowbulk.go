@@ -84,7 +84,7 @@ func (a bulkAction) plan(r *request) (plan, error) {
 	return plan{
 		Title: fmt.Sprintf("%s %s of %s", a.Verb, quantity.Count(confirmed, "instance"), r.Get("app")), Warning: a.Warning,
 		Command: r.Command(arguments("workflow "+a.Action, nil, "--app-id", r.Get("app"), "--filter-name", q.Name,
-			"--filter-status", strings.Join(q.Statuses, ","), "--filter-max-age", r.Get("age"))...),
+			"--filter-status", strings.Join(q.Statuses, ","), "--filter-max-age", r.Get("age"), "--filter-min-age", r.Get("before"))...),
 		run: func(ctx context.Context) (outcome, error) {
 			return withWorkflows(ctx, r, r.Get("app"), func(app *workflows.App) (outcome, error) {
 				instances, err := app.Select(ctx, change, q)

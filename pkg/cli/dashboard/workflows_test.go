@@ -68,7 +68,9 @@ func TestBulkAction(t *testing.T) {
 	action := "/" + regexp.MustCompile(`workflows-purge[^"]+`).FindString(page)
 	confirm := url.Values{"_confirmed": {""}}
 
-	assert.Contains(t, call(s, action, url.Values{}).Body.String(), "Purge 3 instances of app-00?")
+	question := call(s, action, url.Values{}).Body.String()
+	assert.Contains(t, question, "Purge 3 instances of app-00?")
+	assert.Contains(t, question, "--filter-min-age 1970-01-01T00:00:12.000000001Z", "the command leaves out later instances too")
 	assert.Equal(t, http.StatusBadRequest, call(s, strings.Replace(action, "FAILED", "RUNNING", 1), confirm).Code)
 	assert.Contains(t, call(s, strings.Replace(action, "count=3", "count=2", 1), confirm).Body.String(), "3 instances match by now, not 2")
 	readOnly := New(s.source, Options{ReadOnly: true})
