@@ -16,23 +16,23 @@ import (
 )
 
 func (s *store) indexDocuments(ctx context.Context, in *proto119.IndexDocumentsRequestAlpha1) (*proto119.IndexDocumentsResponseAlpha1, error) {
-	if err := checkCount("documents", len(in.GetDocuments()), maxBatch); err != nil {
-		return nil, err
+	if m := storeapi.CheckCount("documents", len(in.GetDocuments()), maxBatch); m != nil {
+		return nil, s.invalid(m)
 	}
 	w, mistake := storeapi.ReadOptions(ctx, in.GetOptions(), s.target)
 	if mistake != nil {
-		return nil, errInvalid(mistake.Field, "%s", mistake.Message)
+		return nil, s.invalid(mistake)
 	}
 	out := &proto119.IndexDocumentsResponseAlpha1{Ack: storeapi.Ack(false)}
 	var documents []Document
 	seen := make(map[string]bool)
 	for _, given := range in.GetDocuments() {
 		id := given.GetId()
-		if err := checkName("documents.id", id, maxIDBytes); err != nil {
-			return nil, err
+		if m := storeapi.CheckName("documents.id", id, maxIDBytes); m != nil {
+			return nil, s.invalid(m)
 		}
 		if seen[id] {
-			return nil, errInvalid("documents.id", "%q is in the request twice", id)
+			return nil, s.invalid(storeapi.Mistakef("documents.id", "documents.id %q is in the request twice", id))
 		}
 		seen[id] = true
 		if d, err := decode(given); err != nil {
@@ -78,18 +78,21 @@ func decode(given *proto119.SearchDocument) (Document, error) {
 	return d, storeapi.CheckObject(d.Fields)
 }
 
-func checkIDs(ids []string) error {
+func (s *store) checkIDs(ids []string) error {
+	if m := storeapi.CheckCount("ids", len(ids), maxBatch); m != nil {
+		return s.invalid(m)
+	}
 	for _, id := range ids {
-		if err := checkName("ids", id, maxIDBytes); err != nil {
-			return err
+		if m := storeapi.CheckName("ids", id, maxIDBytes); m != nil {
+			return s.invalid(m)
 		}
 	}
-	return checkCount("ids", len(ids), maxBatch)
+	return nil
 }
 
 func (s *store) getDocuments(ctx context.Context, in *proto119.GetDocumentsRequestAlpha1) (*proto119.GetDocumentsResponseAlpha1, error) {
 	out := new(proto119.GetDocumentsResponseAlpha1)
-	if err := checkIDs(in.GetIds()); err != nil || len(in.GetIds()) == 0 {
+	if err := s.checkIDs(in.GetIds()); err != nil || len(in.GetIds()) == 0 {
 		return out, err
 	}
 	documents, err := outbound.Call(ctx, s.target, opGetDocuments, func(ctx context.Context) ([]Document, error) {
@@ -122,10 +125,10 @@ func (d *Document) message(withContent bool) *proto119.SearchDocument {
 func (s *store) deleteDocuments(ctx context.Context, in *proto119.DeleteDocumentsRequestAlpha1) (*proto119.DeleteDocumentsResponseAlpha1, error) {
 	w, mistake := storeapi.ReadOptions(ctx, in.GetOptions(), s.target)
 	if mistake != nil {
-		return nil, errInvalid(mistake.Field, "%s", mistake.Message)
+		return nil, s.invalid(mistake)
 	}
 	var written Written
-	err := checkIDs(in.GetIds())
+	err := s.checkIDs(in.GetIds())
 	if err == nil && len(in.GetIds()) > 0 {
 		written, err = storeapi.CallWrite(ctx, s.target, opDeleteDocuments, w, func(ctx context.Context) (Written, error) {
 			return s.Delete(ctx, in.GetIndex(), in.GetIds(), w)

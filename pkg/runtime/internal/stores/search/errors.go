@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 )
 
 // The error codes of the search API. The errors of a driver have the names of gRPC's codes.
@@ -28,27 +28,6 @@ func errNotFound(store string) *apierror.Error {
 	return apierror.New(codeNotFound, http.StatusNotFound, codes.NotFound, "search store %s is not found", store)
 }
 
-func errInvalid(field, format string, args ...any) error {
-	e := apierror.New(codeInvalid, http.StatusBadRequest, codes.InvalidArgument, field+": "+format, args...)
-	return e.WithField(field, e.Message)
-}
-
-// checkName checks the name of an index or the ID of a document.
-func checkName(field, name string, maxBytes int) error {
-	switch {
-	case name == "":
-		return errInvalid(field, "it must not be empty")
-	case len(name) > maxBytes:
-		return errInvalid(field, "%.40q… has %d bytes, and the limit is %d", name, len(name), maxBytes)
-	case !filter.IsText(name):
-		return errInvalid(field, "%q must be UTF-8 without NUL characters", name)
-	}
-	return nil
-}
-
-func checkCount(field string, count, limit int) error {
-	if count > limit {
-		return errInvalid(field, "%d is over the limit of %d", count, limit)
-	}
-	return nil
+func (s *store) invalid(m *storeapi.Mistake) error {
+	return m.Refusal(codeInvalid, group, s.name)
 }

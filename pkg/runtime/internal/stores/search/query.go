@@ -21,19 +21,19 @@ import (
 
 func (s *store) search(ctx context.Context, in *proto119.SearchRequestAlpha1) (*proto119.SearchResponseAlpha1, error) {
 	given := in.GetQuery()
-	q, err := readQuery(given)
-	if err != nil {
-		return nil, err
+	q, mistake := readQuery(given)
+	if mistake != nil {
+		return nil, s.invalid(mistake)
 	}
-	returned, err := readPaths("query.return_fields", given.GetReturnFields(), maxReturnFields)
-	if err != nil {
-		return nil, err
+	returned, mistake := readPaths("query.return_fields", given.GetReturnFields(), maxReturnFields)
+	if mistake != nil {
+		return nil, s.invalid(mistake)
 	}
 	if token := given.GetContinuationToken(); token != "" {
 		number, matches := strings.CutPrefix(token, tokenPrefix(in))
 		offset, err := strconv.ParseUint(number, 10, 30)
 		if !matches || err != nil {
-			return nil, errInvalid("query.continuation_token", "it does not belong to this query: change nothing else between pages")
+			return nil, s.invalid(mistakeIn("query.continuation_token", "it does not belong to this query: change nothing else between pages"))
 		}
 		q.Offset = int(offset)
 	}
@@ -64,48 +64,57 @@ func (s *store) search(ctx context.Context, in *proto119.SearchRequestAlpha1) (*
 	return out, nil
 }
 
-func readQuery(given *proto119.SearchQuery) (q Query, err error) {
+// mistakeIn returns a mistake whose message begins with its field.
+func mistakeIn(field, format string, args ...any) *storeapi.Mistake {
+	return storeapi.Mistakef(field, "%s: %s", field, fmt.Sprintf(format, args...))
+}
+
+func readQuery(given *proto119.SearchQuery) (q Query, m *storeapi.Mistake) {
 	q = Query{Text: given.GetText(), Limit: int(cmp.Or(given.GetTopK(), defaultTopK))}
 	if len(q.Text) > maxTextBytes {
-		return q, errInvalid("query.text", "it has %d bytes, and the limit is %d", len(q.Text), maxTextBytes)
+		return q, mistakeIn("query.text", "it has %d bytes, and the limit is %d", len(q.Text), maxTextBytes)
 	}
-	if err := cmp.Or(checkCount("query.top_k", q.Limit, maxTopK), checkCount("query.sort", len(given.GetSort()), maxFields)); err != nil {
-		return q, err
+	if given.GetTopK() > maxTopK {
+		return q, mistakeIn("query.top_k", "it is %d, and the limit is %d", given.GetTopK(), maxTopK)
+	}
+	if m := storeapi.CheckCount("query.sort", len(given.GetSort()), maxFields); m != nil {
+		return q, m
 	}
 	if native := given.GetNative(); native != nil {
 		q.Native = storeapi.Object(native)
 		if err := storeapi.CheckObject(q.Native); err != nil {
-			return q, errInvalid("query.native", "%w", err)
+			return q, mistakeIn("query.native", "%v", err)
 		}
 	}
+	var err error
 	if q.Filter, err = filter.Parse(storeapi.Object(given.GetFilter())); err != nil {
-		return q, errInvalid("query.filter", "%w", err)
+		return q, mistakeIn("query.filter", "%v", err)
 	}
 	for _, clause := range given.GetSort() {
 		path, err := filter.ParsePath(clause.GetField())
 		if err != nil {
-			return q, errInvalid("query.sort", "%w", err)
+			return q, mistakeIn("query.sort", "%v", err)
 		}
 		if _, known := proto119.SortOrder_name[int32(clause.GetOrder())]; !known {
-			return q, errInvalid("query.sort", "the order %d is unknown: use SORT_ORDER_ASC or SORT_ORDER_DESC", clause.GetOrder())
+			return q, mistakeIn("query.sort", "the order %d is unknown: use SORT_ORDER_ASC or SORT_ORDER_DESC", clause.GetOrder())
 		}
 		q.Sort = append(q.Sort, Sort{Path: path, Descending: clause.GetOrder() == proto119.SortOrder_SORT_ORDER_DESC})
 	}
-	if q.SearchFields, err = readPaths("query.search_fields", given.GetSearchFields(), maxFields); err != nil {
-		return q, err
+	if q.SearchFields, m = readPaths("query.search_fields", given.GetSearchFields(), maxFields); m != nil {
+		return q, m
 	}
-	q.HighlightFields, err = readPaths("query.highlight_fields", given.GetHighlightFields(), maxFields)
-	return q, err
+	q.HighlightFields, m = readPaths("query.highlight_fields", given.GetHighlightFields(), maxFields)
+	return q, m
 }
 
-func readPaths(field string, names []string, limit int) (paths [][]string, err error) {
-	if err := checkCount(field, len(names), limit); err != nil {
-		return nil, err
+func readPaths(field string, names []string, limit int) (paths [][]string, _ *storeapi.Mistake) {
+	if m := storeapi.CheckCount(field, len(names), limit); m != nil {
+		return nil, m
 	}
 	for _, name := range names {
 		path, err := filter.ParsePath(name)
 		if err != nil {
-			return nil, errInvalid(field, "%w", err)
+			return nil, mistakeIn(field, "%v", err)
 		}
 		paths = append(paths, path)
 	}

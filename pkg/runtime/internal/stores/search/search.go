@@ -49,6 +49,7 @@ var (
 
 type store struct {
 	Driver
+	name       string
 	target     *outbound.Target
 	disposable bool // a reset empties it
 }
@@ -82,7 +83,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	if err != nil {
 		return nil, err
 	}
-	s := &store{Driver: driver, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))}
+	s := &store{Driver: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))}
 	s.target.Final = storeapi.Final
 	_, marked := spec.Property(storeapi.DisposableSetting)
 	s.disposable = marked && b.o.Hooks != nil
@@ -101,8 +102,8 @@ func operation[In request, Out any](b *Block, serve func(*store, context.Context
 		}
 		defer open.Release()
 		if named, ok := any(in).(interface{ GetIndex() string }); ok {
-			if err := checkName("index", named.GetIndex(), maxIndexBytes); err != nil {
-				return none, err
+			if m := storeapi.CheckName("index", named.GetIndex(), maxIndexBytes); m != nil {
+				return none, open.Component.invalid(m)
 			}
 		}
 		return serve(open.Component, ctx, in)

@@ -140,6 +140,8 @@ func TestMistakes(t *testing.T) {
 		body := a.post(400, "s/indexes/i"+tt[0], tt[1])
 		require.Contains(t, body, "ERR_SEARCH_INVALID_REQUEST")
 		require.Contains(t, body, `"`+tt[2]+`"`)
+		require.Contains(t, body, `"DAPR_SEARCH_INVALID_REQUEST"`)
+		require.Regexp(t, `"resource_?[nN]ame":\s*"s"`, body)
 	}
 	body := a.post(504, "s/indexes/i/documents/delete", wait+`, "waitTimeout": "0.01s", "onWaitTimeout": "INDEXING_WAIT_TIMEOUT_ACTION_FAIL_REQUEST"}}`)
 	require.Contains(t, body, "DEADLINE_EXCEEDED")

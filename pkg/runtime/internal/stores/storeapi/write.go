@@ -3,7 +3,6 @@ package storeapi
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
@@ -26,14 +25,6 @@ type Write struct {
 	Wait time.Duration
 	// ContinueAsync makes such a driver report a queued write after Wait. Without it, the context ends after Wait.
 	ContinueAsync bool
-}
-
-// Mistake is an invalid field of a request.
-type Mistake struct{ Field, Message string }
-
-// Mistakef returns a Mistake with a formatted message.
-func Mistakef(field, format string, args ...any) *Mistake {
-	return &Mistake{field, fmt.Sprintf(format, args...)}
 }
 
 // ReadOptions checks the options of a write, which may be nil, against the request's deadline and the target's policy.

@@ -33,8 +33,7 @@ func errNotFound(store string) *apierror.Error {
 }
 
 func (s *store) invalid(m *storeapi.Mistake) error {
-	return apierror.New(codeInvalid, http.StatusBadRequest, codes.InvalidArgument, "%s", m.Message).
-		WithField(m.Field, m.Message).WithResource(category, s.name, "", "").WithReason("DAPR_VECTOR_INVALID_REQUEST", nil)
+	return m.Refusal(codeInvalid, category, s.name)
 }
 
 // statusOf returns the error of one record or query, as a response carries it.

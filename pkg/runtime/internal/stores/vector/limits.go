@@ -4,7 +4,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 )
 
@@ -35,25 +34,6 @@ type ResponseSize int
 func (s *ResponseSize) Add(bytes int) error {
 	if *s += ResponseSize(bytes); *s > MaxResponseBytes {
 		return status.Errorf(codes.OutOfRange, "the response would be larger than %d MiB: ask for fewer records, or leave out values and payloads", MaxResponseBytes>>20)
-	}
-	return nil
-}
-
-func checkText(field, text string, limit int) *storeapi.Mistake {
-	switch {
-	case text == "":
-		return storeapi.Mistakef(field, "%s must not be empty", field)
-	case len(text) > limit:
-		return storeapi.Mistakef(field, "%s %.40q… has %d bytes: the limit is %d", field, text, len(text), limit)
-	case !filter.IsText(text):
-		return storeapi.Mistakef(field, "%s %.40q must be UTF-8 without NUL characters", field, text)
-	}
-	return nil
-}
-
-func checkCount(field string, count, limit int) *storeapi.Mistake {
-	if count > limit {
-		return storeapi.Mistakef(field, "the request has %d %s, and the limit is %d: split it", count, field, limit)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (b *Block) Query(ctx context.Context, in *pb.QueryVectorsRequestAlpha1) (*p
 // BatchQuery runs queries that succeed or fail on their own.
 func (b *Block) BatchQuery(ctx context.Context, in *pb.BatchQueryVectorsRequestAlpha1) (*pb.BatchQueryVectorsResponseAlpha1, error) {
 	return with(b, in, func(s *store) (*pb.BatchQueryVectorsResponseAlpha1, error) {
-		if m := checkCount("queries", len(in.GetQueries()), MaxQueries); m != nil {
+		if m := storeapi.CheckCount("queries", len(in.GetQueries()), MaxQueries); m != nil {
 			return nil, s.invalid(m)
 		}
 		slots := make([]*pb.BatchQueryResultAlpha1, len(in.GetQueries()))
@@ -93,7 +93,7 @@ func readQuery(field string, given *pb.VectorQuery) (Query, *storeapi.Mistake) {
 	case given.GetVector() == nil && q.ByID == "":
 		return q, storeapi.Mistakef(field, "exactly one of vector or by_id must be set")
 	case q.ByID != "":
-		if m := checkText(field+".by_id", q.ByID, MaxIDBytes); m != nil {
+		if m := storeapi.CheckName(field+".by_id", q.ByID, MaxIDBytes); m != nil {
 			return q, m
 		}
 	case len(q.Values) == 0:

@@ -95,12 +95,12 @@ func (b *Block) Get(ctx context.Context, in *pb.GetVectorsRequestAlpha1) (*pb.Ge
 
 // readIDs returns each ID once.
 func readIDs(given []string) (ids []string, m *storeapi.Mistake) {
-	if m := checkCount("ids", len(given), MaxRecords); m != nil {
+	if m := storeapi.CheckCount("ids", len(given), MaxRecords); m != nil {
 		return nil, m
 	}
 	seen := make(map[string]bool, len(given))
 	for _, id := range given {
-		if m := checkText("ids", id, MaxIDBytes); m != nil {
+		if m := storeapi.CheckName("ids", id, MaxIDBytes); m != nil {
 			return nil, m
 		}
 		if !seen[id] {
@@ -112,13 +112,13 @@ func readIDs(given []string) (ids []string, m *storeapi.Mistake) {
 }
 
 func readRecords(given []*pb.VectorRecord) ([]Record, *storeapi.Mistake) {
-	if m := checkCount("records", len(given), MaxRecords); m != nil {
+	if m := storeapi.CheckCount("records", len(given), MaxRecords); m != nil {
 		return nil, m
 	}
 	records := make([]Record, len(given))
 	seen := make(map[string]bool, len(given))
 	for i, r := range given {
-		if m := checkText("records.id", r.GetId(), MaxIDBytes); m != nil {
+		if m := storeapi.CheckName("records.id", r.GetId(), MaxIDBytes); m != nil {
 			return nil, m
 		}
 		if seen[r.GetId()] {

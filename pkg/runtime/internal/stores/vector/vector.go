@@ -101,7 +101,7 @@ func with[Response any](b *Block, in interface{ GetStoreName() string }, serve f
 	}
 	defer open.Release()
 	if named, ok := in.(interface{ GetCollection() string }); ok {
-		if m := checkText("collection", named.GetCollection(), MaxNameBytes); m != nil {
+		if m := storeapi.CheckName("collection", named.GetCollection(), MaxNameBytes); m != nil {
 			return nil, open.Component.invalid(m)
 		}
 	}
