@@ -119,7 +119,7 @@ func (s *Sidecar) newBlocks() []block.Block {
 		}),
 		binarystore.New(binarystore.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		search.New(search.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
-		vector.New(vector.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics}),
+		vector.New(vector.Options{Namespace: s.o.Namespace, Rules: rules, Log: s.base, Metrics: s.metrics, Hooks: hooks}),
 		s.ready,
 		symptomsBlock{s.symptoms},
 		metadata.New(s.describe, &s.extended),

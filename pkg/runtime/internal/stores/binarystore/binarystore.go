@@ -104,8 +104,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	if err != nil {
 		return nil, err
 	}
-	disposable, _ := spec.Property(testhooks.DisposableSetting)
-	s.disposable = b.hooks != nil && disposable == "true"
+	s.disposable = testhooks.Disposable(b.hooks, spec)
 	s.target = outbound.ToComponent(b.rules, spec, true, b.metrics.Of(spec.Name))
 	s.target.Final = func(err error) bool { return errors.Is(err, ErrFull) } // a breaker must not stop the deletes that make room
 	s.uploads = new(*s.target)

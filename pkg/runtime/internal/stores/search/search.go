@@ -85,8 +85,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	}
 	s := &store{Driver: driver, name: spec.Name, target: outbound.ToComponent(b.o.Rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))}
 	s.target.Final = storeapi.Final
-	_, marked := spec.Property(storeapi.DisposableSetting)
-	s.disposable = marked && b.o.Hooks != nil
+	s.disposable = testhooks.Disposable(b.o.Hooks, spec)
 	return s, nil
 }
 

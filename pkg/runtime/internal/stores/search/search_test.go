@@ -166,7 +166,7 @@ func TestRetries(t *testing.T) {
 
 func TestAResetEmptiesOnlyReplacedStores(t *testing.T) {
 	for hooks, want := range map[testhooks.Hooks]int{nil: http.StatusOK, struct{ testhooks.Hooks }{}: http.StatusNotFound} {
-		a := newAPI(t, hooks).open("real", nil).open("replaced", map[string]string{storeapi.DisposableSetting: "true"})
+		a := newAPI(t, hooks).open("real", nil).open("replaced", map[string]string{testhooks.DisposableSetting: "true"})
 		_, err := a.Drain(t.Context())
 		require.NoError(t, err)
 		a.post(http.StatusOK, "real/indexes/i/query", "")

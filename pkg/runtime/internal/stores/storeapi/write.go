@@ -6,15 +6,11 @@ import (
 	"time"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/outbound"
 )
 
 // MaxWait limits the wait_timeout of a write.
 const MaxWait = 24 * time.Hour
-
-// DisposableSetting marks the stores that a block empties in a reset of "dapr test".
-const DisposableSetting = testhooks.DisposableSetting
 
 var errWaitExpired = errors.New("the write may still take effect, but it was not complete within options.waitTimeout")
 

@@ -38,7 +38,7 @@ const (
 	opBatchQuery
 )
 
-// Options configures a Block. Only Namespace is optional.
+// Options configures a Block. Only Namespace and Hooks are optional.
 type Options struct {
 	// Namespace is the app's namespace. It is empty outside Kubernetes.
 	Namespace string
@@ -46,10 +46,13 @@ type Options struct {
 	Rules   *resiliency.Rules
 	Log     *slog.Logger
 	Metrics *telemetry.Metrics
+	// Hooks is nil outside "dapr test".
+	Hooks testhooks.Hooks
 }
 
 // Block serves the vector API. All errors of its operations are *apierror.Error. It is safe for concurrent use.
 type Block struct {
+	hooks   testhooks.Hooks
 	rules   *resiliency.Rules
 	log     *slog.Logger
 	metrics *telemetry.ComponentMetrics
@@ -72,7 +75,7 @@ type store struct {
 
 // New returns a Block without stores. Components opens them.
 func New(o Options) *Block {
-	b := &Block{rules: o.Rules, log: telemetry.Scope(o.Log, "dapr.runtime.vector")}
+	b := &Block{hooks: o.Hooks, rules: o.Rules, log: telemetry.Scope(o.Log, "dapr.runtime.vector")}
 	b.metrics = telemetry.NewComponentMetrics(o.Metrics, category, o.Namespace,
 		"create_collection", "get_collection", "list_collections", "delete_collection", "upsert", "get", "delete", "query", "batch_query")
 	b.stores = component.NewSet(component.Kind[*store]{Category: category, Check: Drivers.Check, Open: b.openStore, Log: b.log})
@@ -89,8 +92,7 @@ func (b *Block) openStore(ctx context.Context, spec component.Spec) (*store, err
 	}
 	target := outbound.ToComponent(b.rules, spec, Drivers.ObeysContext(spec), b.metrics.Of(spec.Name))
 	target.Final = storeapi.Final
-	_, disposable := spec.Property(storeapi.DisposableSetting)
-	return &store{Driver: driver, name: spec.Name, target: target, disposable: disposable}, nil
+	return &store{Driver: driver, name: spec.Name, target: target, disposable: testhooks.Disposable(b.hooks, spec)}, nil
 }
 
 // with calls serve with the store of a request, after it has checked the name of the collection, if there is one.

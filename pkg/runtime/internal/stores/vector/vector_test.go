@@ -13,7 +13,7 @@ import (
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	pb "github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
-	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/inmemory"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/vectortest"
@@ -97,7 +97,7 @@ func TestAResponseHasALimit(t *testing.T) {
 }
 
 func TestAResetEmptiesOnlyTheStoresOfTheTestRun(t *testing.T) {
-	for setting, want := range map[string][]string{storeapi.DisposableSetting: nil, "other": {"c"}} {
+	for setting, want := range map[string][]string{testhooks.DisposableSetting: nil, "other": {"c"}} {
 		s := vectortest.Open(t, vectortest.Spec(typ, map[string]string{setting: "true"}))
 		s.Create(t, "c", 1, 0)
 		_, err := s.Block.Drain(t.Context())

@@ -24,6 +24,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	pb "github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/daprtest/testhooks"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/state/statetest"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
@@ -96,7 +97,7 @@ func Open(t *testing.T, spec component.Spec) *Store {
 // NewBlock returns a block without stores, whose calls have time for a busy machine.
 func NewBlock(t *testing.T) *vector.Block {
 	t.Helper()
-	return vector.New(vector.Options{Rules: statetest.Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app")})
+	return vector.New(vector.Options{Rules: statetest.Patient(t), Log: telemetry.Discard(), Metrics: telemetry.NewMetrics("app"), Hooks: struct{ testhooks.Hooks }{}})
 }
 
 func (s *Store) close(t *testing.T) {
