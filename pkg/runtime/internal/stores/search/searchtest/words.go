@@ -51,6 +51,11 @@ func RunOwn(t *testing.T, d search.Driver) {
 	require.NoError(t, err)
 	require.Equal(t, proto119.TotalHitsRelation_TOTAL_HITS_RELATION_LOWER_BOUND, page.Relation)
 	require.EqualValues(t, 1000, page.Total)
+	widest := search.Query{Text: strings.Join(strings.Fields(text)[:127], " ") + " refund", SearchFields: [][]string{{"text"}}}
+	for i := range 15 {
+		widest.SearchFields = append(widest.SearchFields, []string{fmt.Sprint("field", i)})
+	}
+	require.Equal(t, []string{odd}, find(t, d, index, widest), "the most words in the most fields")
 	for _, q := range []search.Query{{Native: object{}, Limit: 1}, {Text: text, Limit: 1}} {
 		_, err = d.Search(ctx, index, q)
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
