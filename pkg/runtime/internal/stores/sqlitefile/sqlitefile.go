@@ -43,6 +43,7 @@ type File struct {
 	db     *sql.DB
 	writer chan struct{} // this process has one writer at a time, so that its writers do not poll
 	ready  atomic.Bool   // the tables exist
+	opened fs.FileInfo   // of the file at path; set before ready
 	pinned *sql.Conn     // keeps a database in memory alive; guarded by writer
 }
 
@@ -123,7 +124,9 @@ func (f *File) Write(ctx context.Context, do func(*sql.Tx) error) error {
 func (f *File) prepare(ctx context.Context) (err error) {
 	switch {
 	case f.path != "":
-		err = create(f.path)
+		if err = create(f.path); err == nil {
+			f.opened, err = os.Stat(f.path)
+		}
 	case f.pinned == nil:
 		f.pinned, err = f.db.Conn(ctx)
 	}
@@ -164,7 +167,23 @@ func create(path string) error {
 	return file.Close()
 }
 
+// checkInPlace returns an error unless the path still leads to the open file. SQLite would go on with a file that has no
+// name, and so lose every write. Opening the new file is not safe while any process has the log of the old one.
+func (f *File) checkInPlace() error {
+	if f.path == "" {
+		return nil
+	}
+	now, err := os.Stat(f.path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(f.opened, now) {
+		return fmt.Errorf("the database %s was deleted or replaced while it was open: restart the sidecars that use it", f.path)
+	}
+	return err
+}
+
 func (f *File) transact(ctx context.Context, readOnly bool, do func(*sql.Tx) error) error {
+	if err := f.checkInPlace(); err != nil {
+		return err
+	}
 	tx, err := f.db.BeginTx(ctx, &sql.TxOptions{ReadOnly: readOnly})
 	if err != nil {
 		return err
