@@ -12,6 +12,8 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/sqlitefile"
 )
 
+var notes = sqlitefile.Format{Name: "notes", Version: 1, Schema: "CREATE TABLE notes (n)"}
+
 func TestAFileThatIsGoneTakesNoWrites(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("an open file cannot be deleted or replaced")
@@ -22,7 +24,7 @@ func TestAFileThatIsGoneTakesNoWrites(t *testing.T) {
 	}
 	open := func(t *testing.T, path string) *sqlitefile.File {
 		t.Helper()
-		f, err := sqlitefile.New(path, sqlitefile.Format{Name: "notes", Version: 1, Schema: "CREATE TABLE notes (n)"})
+		f, err := sqlitefile.New(path, notes)
 		require.NoError(t, err)
 		require.NoError(t, f.Write(t.Context(), insert))
 		return f
@@ -56,4 +58,14 @@ func TestAFileThatIsGoneTakesNoWrites(t *testing.T) {
 			require.Equal(t, tt.rows, rows)
 		})
 	}
+}
+
+func TestNeedsNoFolderForTemporaryFiles(t *testing.T) {
+	f, err := sqlitefile.New(filepath.Join(t.TempDir(), "notes.db"), notes)
+	require.NoError(t, err)
+	defer f.Close()
+	const inMemory = 2
+	var got int
+	require.NoError(t, f.Write(t.Context(), func(tx *sql.Tx) error { return tx.QueryRowContext(t.Context(), "PRAGMA temp_store").Scan(&got) }))
+	require.Equal(t, inMemory, got)
 }
