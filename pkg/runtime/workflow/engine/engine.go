@@ -155,10 +155,10 @@ type Options struct {
 // FailedPrecondition, InvalidArgument, ResourceExhausted and PermissionDenied. Others wrap ErrNoWorker, or come from
 // the store, the scheduler or the network; after those, the operation may have taken effect.
 type Engine struct {
-	opts                                     Options
-	workflowType, retentionType, sweeperType string
-	lastTimestamp                            atomic.Int64
-	warnUnverified, warnPurged, warnExpired  rate.Sometimes
+	opts                                                   Options
+	workflowType, retentionType, sweeperType               string
+	lastTimestamp                                          atomic.Int64
+	warnUnverified, warnPurged, warnExpired, warnUndeleted rate.Sometimes
 
 	reconciler *reconciler
 	expiry     expiryState
@@ -196,6 +196,7 @@ func New(o Options) *Engine {
 	e.warnUnverified.Interval = warnEvery
 	e.warnPurged.Interval = warnEvery
 	e.warnExpired.Interval = warnEvery
+	e.warnUndeleted.Interval = warnEvery
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	o.Observer.WatchStalls(e.countStalled)
 	return e

@@ -88,6 +88,8 @@ type environment struct {
 	lagging atomic.Bool
 	// storeFull makes the store refuse all writes.
 	storeFull atomic.Bool
+	// keepsJobs makes the scheduler refuse to delete a job.
+	keepsJobs atomic.Bool
 	// cannotList is for a store without an index whose driver has no lists.
 	cannotList atomic.Bool
 
@@ -569,6 +571,9 @@ func (s scheduler) List(_ context.Context, req *schedulerv1.ListJobsRequest) (al
 }
 
 func (s scheduler) Delete(_ context.Context, req *schedulerv1.DeleteJobRequest) error {
+	if s.env.keepsJobs.Load() {
+		return errInjected
+	}
 	return s.write(func() error {
 		s.env.dropJobs(func(k schedulerapi.Key) bool { return k == keyOf(req.GetName(), req.GetMetadata()) })
 		return nil

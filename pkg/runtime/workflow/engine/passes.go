@@ -51,7 +51,10 @@ func (r *reconciler) adopt(ctx context.Context) error {
 	_, err := r.repairWorking(ctx, r.engine.opts.Records.Agenda(), func(string) bool { return true })
 	if allowsNoPass(err) {
 		// On such a store, each working instance has a recovery reminder of its own.
-		return nil
+		err = nil
+	}
+	if r.adoptFailures.needsWarning(ctx, err) {
+		r.engine.opts.Log.Warn("the workflow instances of a sidecar that is gone cannot be read from the state store, and stand still until they can", "error", err)
 	}
 	return err
 }
@@ -88,12 +91,15 @@ func (r *reconciler) audit(ctx context.Context) {
 		err = errors.Join(r.queueWithoutReminder(ctx, agenda, record.ListAlarms), r.auditRetention(ctx, agenda))
 	}
 	pause := backoff.Jitter(max(auditEvery, time.Duration(agenda.Reads)*auditPausePerRead))
-	failed := err != nil && !allowsNoPass(err)
+	if allowsNoPass(err) {
+		err = nil
+	}
+	if r.auditFailures.needsWarning(ctx, err) {
+		e.opts.Log.Warn("workflow instances cannot be compared with the state store, so those of a restored backup may stand still", "error", err)
+	}
+	failed := err != nil
 	if failed {
 		pause = r.auditDelays.Next()
-		if isThirdFailure := pause == 4*recoverEvery; isThirdFailure && ctx.Err() == nil {
-			e.opts.Log.Warn("workflow instances cannot be compared with the state store, so those of a restored backup may stand still", "error", err)
-		}
 	} else {
 		r.auditDelays.Reset()
 	}

@@ -131,6 +131,40 @@ func TestAnAuditThatFailsIsRepeatedAndLogged(t *testing.T) {
 	})
 }
 
+func TestAFailingPassForADeadSidecarIsLogged(t *testing.T) {
+	withSDK(t, goSDK, held, func(t *testing.T, env *environment) {
+		env.hold(1)
+		env.inject(func(write int) fault {
+			if isRead := write < 0; isRead {
+				return refused
+			}
+			return none
+		})
+		env.restart()
+		time.Sleep(time.Minute)
+		assert.Equal(t, 1, strings.Count(env.log.String(), "of a sidecar that is gone cannot be read"))
+		env.inject(nil)
+		time.Sleep(time.Minute)
+		assert.Equal(t, 2, env.runs("7"))
+	})
+}
+
+func TestFailingDeletionsOfRemindersAreLoggedOnce(t *testing.T) {
+	withSDK(t, goSDK, timers, func(t *testing.T, env *environment) {
+		env.keepsJobs.Store(true)
+		for _, id := range []string{"a", "b"} {
+			require.NoError(t, env.create("sleep", id))
+			require.NoError(t, env.raise(id, "go", 1))
+			require.NoError(t, env.terminateAll(id))
+		}
+		time.Sleep(time.Minute)
+		assert.Equal(t, 1, strings.Count(env.log.String(), "cannot be deleted"))
+		env.keepsJobs.Store(false)
+		time.Sleep(time.Minute)
+		assert.Empty(t, env.jobNames())
+	})
+}
+
 func TestAWriteThatLandsAfterItHasFailedIsFound(t *testing.T) {
 	withBothStores(t, timers, func(t *testing.T, env *environment) {
 		require.NoError(t, env.create("sleep", "a"))

@@ -55,8 +55,9 @@ type reconciler struct {
 	doubtedAt time.Time
 	nextAudit *time.Timer
 
-	// auditDelays belongs to the loop.
-	auditDelays backoff.Doubling
+	// These belong to the loop.
+	auditDelays                  backoff.Doubling
+	adoptFailures, auditFailures failureStreak
 }
 
 func newReconciler(e *Engine) *reconciler {

@@ -74,8 +74,14 @@ func (e *Engine) deleteReminder(id, name string) {
 	req := &schedulerv1.DeleteJobRequest{Name: name, Metadata: e.opts.Scheduler.ReminderMetadata(e.workflowType, id)}
 	e.goroutines.Go(func() {
 		retryDelays := newBackoff()
+		var failures failureStreak
 		for {
 			err := e.opts.Scheduler.Delete(e.ctx, req)
+			if failures.needsWarning(e.ctx, err) {
+				e.warnUndeleted.Do(func() {
+					e.opts.Log.Warn("a reminder that a workflow instance no longer needs cannot be deleted, which is tried again", "instance", id, "error", err)
+				})
+			}
 			if err == nil || permanent.FromScheduler(err) || retryDelays.Wait(e.ctx) != nil {
 				return
 			}
