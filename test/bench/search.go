@@ -125,8 +125,10 @@ func (s *searchers) fill(ctx context.Context) error {
 	return nil
 }
 
+// inSQLite ranks as the driver does. The usual ORDER BY rank is slower, because it sorts all matches.
 func (s *searchers) inSQLite(ctx context.Context, query string) (hits int, err error) {
-	rows, err := s.plain.QueryContext(ctx, "SELECT rowid, text, rank FROM texts(?) ORDER BY rank LIMIT 10", query)
+	rows, err := s.plain.QueryContext(ctx, `SELECT hit, text, score FROM (SELECT rowid AS hit, bm25(texts) AS score FROM texts(?) ORDER BY score LIMIT 10)
+		CROSS JOIN texts ON texts.rowid = hit ORDER BY score`, query)
 	if err != nil {
 		return 0, err
 	}
