@@ -5,6 +5,7 @@ package join_test
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -119,8 +120,7 @@ func TestFilesSearchAndVectors(t *testing.T) {
 	l.Call(http.MethodPost, files+"2026/a%20b", content).Is(t, http.StatusNoContent, "")
 	require.NoError(t, l.upload("grpc", content))
 	for _, got := range []string{l.download("2026/a b"), l.Call(http.MethodGet, files+"grpc", "").Body} {
-		require.Equal(t, len(content), len(got)) //nolint:testifylint // Len would print the content
-		require.Zero(t, strings.Compare(content, got))
+		require.Equal(t, sha256.Sum256(random), sha256.Sum256([]byte(got)), "%d bytes", len(got))
 	}
 	require.Equal(t, http.StatusConflict, l.Call(http.MethodPost, files+"grpc", content).Status)
 	require.Equal(t, codes.AlreadyExists, status.Code(l.upload("grpc", content)))
@@ -138,7 +138,7 @@ func TestFilesSearchAndVectors(t *testing.T) {
 	body := io.MultiReader(strings.NewReader(content), iotest.ErrReader(io.ErrClosedPipe))
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPut, l.URL+files+"broken", body)
 	require.NoError(t, err)
-	_, err = l.Client.Do(request) //nolint:bodyclose // there is no response
+	_, err = l.Client.Do(request)
 	require.Error(t, err)
 	awaitUploads(1)
 	leave()
