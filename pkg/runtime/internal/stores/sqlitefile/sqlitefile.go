@@ -124,6 +124,7 @@ func (f *File) Write(ctx context.Context, do func(*sql.Tx) error) error {
 
 func (f *File) prepare(ctx context.Context) (err error) {
 	switch {
+	case f.db.Stats().OpenConnections > 0 && f.path != "": // an earlier attempt has opened the file
 	case f.path != "":
 		if err = create(f.path); err == nil {
 			f.opened, err = os.Stat(f.path)

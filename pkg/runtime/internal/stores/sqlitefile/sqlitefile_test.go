@@ -69,3 +69,17 @@ func TestNeedsNoFolderForTemporaryFiles(t *testing.T) {
 	require.NoError(t, f.Write(t.Context(), func(tx *sql.Tx) error { return tx.QueryRowContext(t.Context(), "PRAGMA temp_store").Scan(&got) }))
 	require.Equal(t, inMemory, got)
 }
+
+func TestAFileThatIsReplacedAfterARefusalIsNoticed(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("an open file cannot be deleted or replaced")
+	}
+	nothing := func(*sql.Tx) error { return nil }
+	path := filepath.Join(t.TempDir(), "notes.db")
+	f, err := sqlitefile.New(path, sqlitefile.Format{Name: "notes", Schema: "no SQL"})
+	require.NoError(t, err)
+	defer f.Close()
+	require.ErrorContains(t, f.Write(t.Context(), nothing), "syntax error")
+	require.NoError(t, os.Remove(path))
+	require.ErrorContains(t, f.Write(t.Context(), nothing), "deleted or replaced")
+}
