@@ -29,5 +29,6 @@ func errNotFound(store string) *apierror.Error {
 }
 
 func (s *store) invalid(m *storeapi.Mistake) error {
-	return m.Refusal(codeInvalid, group, s.name)
+	e := apierror.New(codeInvalid, http.StatusBadRequest, codes.InvalidArgument, "%s", m.Message)
+	return m.WithDetails(e, group, s.name, "DAPR_SEARCH_INVALID_REQUEST")
 }

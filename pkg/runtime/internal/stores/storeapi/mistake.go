@@ -2,10 +2,6 @@ package storeapi
 
 import (
 	"fmt"
-	"net/http"
-	"strings"
-
-	"google.golang.org/grpc/codes"
 
 	"github.com/hyperdapr/dapr/pkg/apierror"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
@@ -19,10 +15,9 @@ func Mistakef(field, format string, args ...any) *Mistake {
 	return &Mistake{field, fmt.Sprintf(format, args...)}
 }
 
-// Refusal returns the API error with a block's code. Its details name the field and the store.
-func (m *Mistake) Refusal(code, category, store string) error {
-	return apierror.New(code, http.StatusBadRequest, codes.InvalidArgument, "%s", m.Message).
-		WithField(m.Field, m.Message).WithResource(category, store, "", "").WithReason("DAPR_"+strings.TrimPrefix(code, "ERR_"), nil)
+// WithDetails returns a block's error for the mistake, with details that name the field and the store.
+func (m *Mistake) WithDetails(e *apierror.Error, category, store, reason string) error {
+	return e.WithField(m.Field, m.Message).WithResource(category, store, "", "").WithReason(reason, nil)
 }
 
 // CheckName checks an ID, or the name of an index or a collection.

@@ -33,7 +33,8 @@ func errNotFound(store string) *apierror.Error {
 }
 
 func (s *store) invalid(m *storeapi.Mistake) error {
-	return m.Refusal(codeInvalid, category, s.name)
+	e := apierror.New(codeInvalid, http.StatusBadRequest, codes.InvalidArgument, "%s", m.Message)
+	return m.WithDetails(e, category, s.name, "DAPR_VECTOR_INVALID_REQUEST")
 }
 
 // statusOf returns the error of one record or query, as a response carries it.
