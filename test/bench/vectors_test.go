@@ -49,7 +49,8 @@ func BenchmarkVectors(b *testing.B) {
 
 	b.Run("sqlite", func(b *testing.B) {
 		settings := map[string]string{"connectionString": filepath.Join(b.TempDir(), "vectors.db"), "maxMemory": "-1", "timeout": "10m"}
-		withVectorStore(b, "daprd", "vector.sqlite", settings, records, func(c vectorClient) {
+		withVectorStore(b, "daprd", "vector.sqlite", settings, func(c vectorClient) {
+			c.upsert(b, records)
 			first, _ := c.nearest(b, queries[0], anyTenant)
 			var ours, theirs []time.Duration
 			for n := 0; b.Loop(); n = (n + 1) % vectorQueries {
@@ -68,19 +69,22 @@ func BenchmarkVectors(b *testing.B) {
 	})
 	b.Run("postgresql", func(b *testing.B) {
 		url := servers.PGVector(b)
-		withVectorStore(b, "daprd-all", "vector.postgresql", map[string]string{"connectionString": url, "timeout": "10m"}, records, func(c vectorClient) {
-			direct := queryPGVector(b, url)
+		withVectorStore(b, "daprd-all", "vector.postgresql", map[string]string{"connectionString": url, "timeout": "10m"}, func(c vectorClient) {
+			direct := queryPGVector(b, url, func() { c.upsert(b, records) })
 			for _, tenant := range []int{anyTenant, 3} {
 				b.Run(fmt.Sprint("filter=", tenant != anyTenant), func(b *testing.B) {
+					wanted := make([][]string, vectorQueries)
+					for n := range wanted {
+						_, wanted[n] = numpy(b, n, tenant)
+					}
 					var ours, theirs []time.Duration
 					var found float64
 					for n := 0; b.Loop(); n = (n + 1) % vectorQueries {
-						_, want := numpy(b, n, tenant)
-						direct(b, queries[n], tenant) // or else only the first of the two would find cold caches
 						took, got := c.nearest(b, queries[n], tenant)
 						ours = append(ours, took)
-						theirs = append(theirs, direct(b, queries[n], tenant))
-						found += float64(len(slices.DeleteFunc(got, func(id string) bool { return !slices.Contains(want, id) })))
+						found += float64(len(slices.DeleteFunc(got, func(id string) bool { return !slices.Contains(wanted[n], id) })))
+						// The same query would find its part of the index in the CPU's caches.
+						theirs = append(theirs, direct(b, queries[(n+vectorQueries/2)%vectorQueries], tenant))
 					}
 					b.ReportMetric(0, "ns/op")
 					b.ReportMetric(medianMillis(ours), "ms")
@@ -163,14 +167,25 @@ func startNumPy(b *testing.B, vectors [][]float32) func(b *testing.B, query, ten
 	}
 }
 
-// queryPGVector returns a function that times the statement which a client of PostgreSQL would send.
-func queryPGVector(b *testing.B, url string) func(b *testing.B, values []float32, tenant int) time.Duration {
+// queryPGVector returns a function that times the statement which a client of PostgreSQL would send. It calls load
+// without the driver's index, because building that in memory afterwards is several times faster.
+func queryPGVector(b *testing.B, url string, load func()) func(b *testing.B, values []float32, tenant int) time.Duration {
 	b.Helper()
 	conn, err := pgx.Connect(b.Context(), url+"&hnsw.ef_search=200&hnsw.iterative_scan=relaxed_order")
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = conn.Close(context.WithoutCancel(b.Context())) })
-	_, err = conn.Exec(b.Context(), "VACUUM ANALYZE")
-	require.NoError(b, err)
+	execute := func(statement string) {
+		_, err := conn.Exec(b.Context(), statement)
+		require.NoError(b, err)
+	}
+	const index = "dapr_vector_1_embedding_idx"
+	var createIndex string
+	require.NoError(b, conn.QueryRow(b.Context(), "SELECT indexdef FROM pg_indexes WHERE indexname = $1", index).Scan(&createIndex))
+	execute("DROP INDEX " + index)
+	load()
+	execute("SET maintenance_work_mem = '1GB'; SET max_parallel_maintenance_workers = 0") // workers would need as much of /dev/shm
+	execute(createIndex)
+	execute("VACUUM ANALYZE")
 	return func(b *testing.B, values []float32, tenant int) time.Duration {
 		b.Helper()
 		where := ""
@@ -189,7 +204,7 @@ func queryPGVector(b *testing.B, url string) func(b *testing.B, values []float32
 // vectorClient encodes its messages itself, because their Go types are internal to the sidecar.
 type vectorClient struct{ conn *grpc.ClientConn }
 
-func withVectorStore(b *testing.B, program, typ string, settings map[string]string, records [][]float32, measure func(vectorClient)) {
+func withVectorStore(b *testing.B, program, typ string, settings map[string]string, measure func(vectorClient)) {
 	b.Helper()
 	require.NoError(b, within(b.Context(), options{daprd: "../../bin/" + program}, io.Discard, func(ctx context.Context, run *bench) error {
 		folder, err := run.component("vectors", typ, settings)
@@ -202,17 +217,21 @@ func withVectorStore(b *testing.B, program, typ string, settings map[string]stri
 		defer conn.Close()
 		c := vectorClient{conn}
 		c.call(b, "CreateCollection", protowire.AppendVarint(protowire.AppendTag(nil, 4, protowire.VarintType), vectorDimensions))
-		var batch []byte
-		for n, values := range records {
-			batch = append(batch, wireField(3, wireField(1, []byte(strconv.Itoa(n))), wireField(2, littleEndian(values)), wireField(4, ofTenant(b, n%vectorTenants)))...)
-			if n%1000 == 999 || n == len(records)-1 {
-				require.Empty(b, wireFields(c.call(b, "UpsertVectors", batch), 1), "failed items")
-				batch = nil
-			}
-		}
 		measure(c)
 		return nil
 	}))
+}
+
+func (c vectorClient) upsert(b *testing.B, records [][]float32) {
+	b.Helper()
+	var batch []byte
+	for n, values := range records {
+		batch = append(batch, wireField(3, wireField(1, []byte(strconv.Itoa(n))), wireField(2, littleEndian(values)), wireField(4, ofTenant(b, n%vectorTenants)))...)
+		if n%1000 == 999 || n == len(records)-1 {
+			require.Empty(b, wireFields(c.call(b, "UpsertVectors", batch), 1), "failed items")
+			batch = nil
+		}
+	}
 }
 
 // call adds the store and the collection to a request.
