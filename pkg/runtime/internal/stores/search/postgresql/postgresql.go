@@ -4,7 +4,6 @@ package postgresql
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"reflect"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/pgschema"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/fulltext"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/internal/sqlsearch"
@@ -26,18 +26,13 @@ import (
 )
 
 const (
-	version = 1
-	schema  = `
-		CREATE TABLE {format} (version integer NOT NULL);
-		INSERT INTO {format} VALUES (1);
+	schema = `
 		CREATE TABLE {indexes} (n bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name text NOT NULL UNIQUE, properties json NOT NULL);
 		CREATE TABLE {documents} (
 			index_n bigint REFERENCES {indexes} ON DELETE CASCADE, id text COLLATE "C", PRIMARY KEY (index_n, id),
 			fields jsonb NOT NULL, metadata text NOT NULL, content bytea NOT NULL, tokens tsvector NOT NULL);
 		CREATE INDEX ON {documents} USING gin (tokens)`
 
-	// schemaLock is the advisory lock of the sidecar that creates the tables.
-	schemaLock          = 0x64617072_73726368
 	foreignKeyViolation = "23503"
 	// These are PostgreSQL's limits of a tsvector.
 	maxVectorBytes = 1<<20 - 1
@@ -47,7 +42,7 @@ const (
 type settings struct {
 	pgpool.Settings `mapstructure:",squash"`
 
-	TablePrefix string `mapstructure:"tablePrefix"`
+	TablePrefix pgschema.Prefix `mapstructure:"tablePrefix"`
 }
 
 type store struct {
@@ -74,30 +69,14 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 	if err := kit.DecodeMetadata(maps.Clone(base.Properties), &given); err != nil {
 		return err
 	}
-	table := func(name string) string { return pgpool.Table(given.TablePrefix + name).Sanitize() }
-	s.names = strings.NewReplacer("{format}", table("format"), "{indexes}", table("indexes"), "{documents}", table("documents"))
+	if err := given.TablePrefix.Check(); err != nil {
+		return err
+	}
+	s.names = strings.NewReplacer("{indexes}", given.TablePrefix.Table("indexes"), "{documents}", given.TablePrefix.Table("documents"))
 	if s.pool, err = pgpool.Open(ctx, telemetry.ForDriver(s.log), given.Settings, base.Properties); err != nil {
 		return err
 	}
-	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", int64(schemaLock)); err != nil {
-			return err
-		}
-		var exists bool
-		if err := tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", table("format")).Scan(&exists); err != nil {
-			return err
-		}
-		if !exists {
-			_, err := tx.Exec(ctx, s.sql(schema))
-			return err
-		}
-		var found int
-		err := tx.QueryRow(ctx, s.sql("SELECT version FROM {format}")).Scan(&found)
-		if err == nil && found != version {
-			return fmt.Errorf("the search tables have version %d, and this sidecar reads version %d: upgrade the sidecar", found, version)
-		}
-		return err
-	})
+	return pgschema.Prepare(ctx, s.pool, given.TablePrefix, pgschema.Format{Name: "search", Version: 1, Schema: s.sql(schema)})
 }
 
 // Close implements search.Driver.

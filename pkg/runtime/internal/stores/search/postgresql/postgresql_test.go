@@ -26,6 +26,8 @@ func TestPostgreSQL(t *testing.T) {
 		t.Cleanup(func() { d.Close() })
 		return d, d.Init(ctx, metadata.Base{Properties: map[string]string{"connectionString": url, "tablePrefix": prefix}})
 	}
+	_, err := open(strings.Repeat("p", 41))
+	require.ErrorContains(t, err, "at most 40 bytes")
 	var starts sync.WaitGroup
 	for range 3 {
 		starts.Go(func() {
@@ -56,7 +58,7 @@ func TestPostgreSQL(t *testing.T) {
 	conn, err := pgx.Connect(ctx, url)
 	require.NoError(t, err)
 	defer conn.Close(ctx)
-	_, err = conn.Exec(ctx, "UPDATE one_format SET version = 2")
+	_, err = conn.Exec(ctx, "UPDATE one_formats SET version = 2")
 	require.NoError(t, err)
 	_, err = open("one_")
 	require.ErrorContains(t, err, "have version 2")

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/pgschema"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/telemetry"
 )
@@ -32,9 +33,9 @@ const (
 type settings struct {
 	pgpool.Settings `mapstructure:",squash"`
 
-	TablePrefix string `mapstructure:"tablePrefix"`
-	Index       string `mapstructure:"index"`
-	EfSearch    int    `mapstructure:"efSearch"`
+	TablePrefix pgschema.Prefix `mapstructure:"tablePrefix"`
+	Index       string          `mapstructure:"index"`
+	EfSearch    int             `mapstructure:"efSearch"`
 }
 
 type store struct {
@@ -71,21 +72,17 @@ func (s *store) Init(ctx context.Context, base metadata.Base) (err error) {
 	if s.pool, err = pgpool.Open(ctx, telemetry.ForDriver(s.log), s.settings.Settings, base.Properties); err != nil {
 		return err
 	}
-	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error { return s.prepare(ctx, tx) })
+	return pgschema.Prepare(ctx, s.pool, s.settings.TablePrefix, s.format())
 }
 
 func (s settings) validate() error {
-	const maxPrefixBytes = 40 // PostgreSQL cuts a name after 63 bytes
-	parts := pgpool.Table(s.TablePrefix + "0")
 	switch {
-	case len(parts[len(parts)-1]) > maxPrefixBytes+1:
-		return fmt.Errorf("tablePrefix is %q: use at most %d bytes after the schema", s.TablePrefix, maxPrefixBytes)
 	case s.Index != "hnsw" && s.Index != "none":
 		return fmt.Errorf("index is %q: use hnsw or none", s.Index)
 	case s.EfSearch < 1 || s.EfSearch > maxEfSearch:
 		return fmt.Errorf("efSearch is %d: use a number from 1 to %d", s.EfSearch, maxEfSearch)
 	}
-	return nil
+	return s.TablePrefix.Check()
 }
 
 func (s *store) Close() error {
@@ -96,9 +93,7 @@ func (s *store) Close() error {
 }
 
 // table returns the quoted name of one of the store's tables.
-func (s *store) table(name string) string {
-	return pgpool.Table(s.settings.TablePrefix + name).Sanitize()
-}
+func (s *store) table(name string) string { return s.settings.TablePrefix.Table(name) }
 
 func (s *store) recordsTable(n int64) string { return s.table(strconv.FormatInt(n, 10)) }
 

@@ -8,14 +8,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dapr/components-contrib/metadata"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/component"
 	pb "github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	search "github.com/hyperdapr/dapr/pkg/runtime/internal/stores/search/postgresql"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/postgresql"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/vectortest"
+	"github.com/hyperdapr/dapr/pkg/telemetry"
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
@@ -63,6 +66,16 @@ func TestPGVector(t *testing.T) {
 	asApp := strings.Replace(url, "postgres@", "app@", 1)
 	refused(t, specOf(asApp), "let an administrator run CREATE EXTENSION vector")
 	vectortest.Open(t, specOf(url)) // as an administrator, it creates the extension
+	t.Run("a start on a read-only server", func(t *testing.T) {
+		require.Empty(t, vectortest.Open(t, specOf(url+"&default_transaction_read_only=on")).List(t))
+	})
+	t.Run("the prefix of a search store", func(t *testing.T) {
+		spec, documents := specOf(url, "tablePrefix", "shop_"), search.New(telemetry.Discard())
+		defer documents.Close()
+		require.NoError(t, documents.Init(t.Context(), metadata.Base{Properties: spec.Metadata}))
+		vectortest.Open(t, spec).Create(t, "cars", 2, 0)
+		require.NoError(t, documents.CreateIndex(t.Context(), "cars", nil))
+	})
 	// The model expects exact results.
 	t.Run("suite", func(t *testing.T) { vectortest.Run(t, specOf(url, "index", "none")) })
 	t.Run("shared", func(t *testing.T) { vectortest.RunShared(t, specOf(asApp, "index", "none", "tablePrefix", "app.v_")) })
@@ -75,7 +88,7 @@ func TestPGVector(t *testing.T) {
 	}, time.Minute, 50*time.Millisecond, "the queries of each metric use its index")
 
 	refused(t, specOf(url+"&search_path=app"), "pgvector is in the schema public")
-	exec("UPDATE dapr_vector_format SET version = 2")
+	exec("UPDATE dapr_vector_formats SET version = 2")
 	refused(t, specOf(url), "the vector tables have version 2")
 	exec("UPDATE pg_extension SET extversion = '0.7.4' WHERE extname = 'vector'")
 	refused(t, specOf(url), "the database has pgvector 0.7.4")
