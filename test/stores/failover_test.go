@@ -100,7 +100,7 @@ func (g *together) run(name string, test func(*testing.T)) {
 // failoverPostgres starts a server with the tables for all components. It returns its URL and a function that executes SQL.
 func failoverPostgres(t *testing.T) (url string, exec func(string) error) {
 	t.Helper()
-	url = servers.Postgres(t)
+	url = servers.PGVector(t)
 	db, err := pgxpool.New(t.Context(), url+"&default_transaction_read_only=off")
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
@@ -120,6 +120,7 @@ func postgresWriters(url string) []component.Spec {
 	return []component.Spec{
 		spec("state.postgresql", "v1", settings), with(spec("state.postgresql", "v2", settings), "tablePrefix", "v2_"),
 		with(spec("state.cockroachdb", "v1", settings), "tableName", "roach"), spec("bindings.postgresql", "v1", settings),
+		spec("search.postgresql", "v1", settings), spec("vector.postgresql", "v1", settings),
 	}
 }
 

@@ -122,6 +122,10 @@ func requestOf(t *testing.T, s component.Spec) func(context.Context) error {
 			_, err := b.Resolve(ctx, s.Name, "db")
 			return err
 		}
+	case kind == "search":
+		return writeThroughSidecar(t, s, "/indexes/cars", "", "/documents", `{"documents": [{"id": "a", "content": "e30="}]}`)
+	case kind == "vector":
+		return writeThroughSidecar(t, s, "/collections/cars", `{"dimensions": 1}`, "/vectors", `{"records": [{"id": "a", "values": [1]}]}`)
 	case s.Type == "bindings.redis":
 		driver, err := binding.Drivers.New(s, log)
 		require.NoError(t, err)
@@ -140,7 +144,7 @@ func requestOf(t *testing.T, s component.Spec) func(context.Context) error {
 func TestSilence(t *testing.T) {
 	tier.Second(t, "waits for a silent peer")
 	t.Parallel()
-	redisServer, postgres := servers.Redis(t), servers.Postgres(t)
+	redisServer, postgres := servers.Redis(t), servers.PGVector(t)
 	db, err := pgxpool.New(t.Context(), postgres)
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
@@ -166,6 +170,7 @@ func TestSilence(t *testing.T) {
 		"redisHost": {onRedis("state.redis"), onRedis("lock.redis"), onRedis("configuration.redis"), onRedis("bindings.redis")},
 		"connectionString": {
 			onPostgres("state.postgresql"), onPostgres("configuration.postgresql"), onPostgres("bindings.postgresql"),
+			onPostgres("search.postgresql"), onPostgres("vector.postgresql"),
 			spec("state.sqlserver", "v2", map[string]string{
 				"connectionString": "sqlserver://user:password@" + serveTCP(t, new(sqlServer).serve) + "?database=state&encrypt=disable", "cleanupInterval": "0",
 			}),

@@ -3,7 +3,6 @@ package stores
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -36,11 +35,7 @@ func TestWorkflowsOnMySQLAndEtcd(t *testing.T) {
 func runWorkflows(t *testing.T, s component.Spec, lacks ...string) {
 	t.Helper()
 	t.Run("workflows on "+s.Type+" "+s.Version, func(t *testing.T) {
-		resources := fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: store}\nspec:\n  type: %s\n  version: %s\n"+
-			"  initTimeout: 1m\n  metadata:\n    - {name: actorStateStore, value: 'true'}\n", s.Type, s.Version)
-		for name, value := range s.Metadata {
-			resources += fmt.Sprintf("    - {name: %s, value: %q}\n", name, value)
-		}
+		resources := manifestOf(with(s, "actorStateStore", "true"))
 		sidecar := rig.NewMachine(t).Start("flow", rig.Given{Program: "daprd-all", Resources: resources, Env: []string{"AWS_EC2_METADATA_DISABLED=true"}})
 		ctx, cancel := context.WithTimeout(t.Context(), 3*rig.Deadline)
 		defer cancel()
