@@ -80,7 +80,7 @@ func (s *store) CreateCollection(_ context.Context, name string, shape vector.Sh
 	if s.collections[name] != nil {
 		return vector.CollectionExists(name)
 	}
-	s.collections[name] = &collection{Collection: exact.New(shape)}
+	s.collections[name] = &collection{Collection: exact.New(shape, 0)}
 	return nil
 }
 

@@ -6,13 +6,14 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"math"
 
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
 )
 
-// keptRevisions is for how many writes a deletion is remembered. A replica that is further behind loads everything.
+// keptRevisions is how many writes of a collection are remembered. A replica that is further behind loads everything.
 const keptRevisions = 1000
 
 const (
@@ -28,7 +29,7 @@ func asJSON(value any) string {
 }
 
 func (s *store) Upsert(ctx context.Context, name string, records []vector.Record, _ storeapi.Write) (written vector.Written, err error) {
-	err = s.write(ctx, name, func(tx *sql.Tx, c *collection) error {
+	err = s.write(ctx, name, func(tx *sql.Tx, c *collection) ([]string, error) {
 		var valid []vector.Record
 		valid, written.Failed = c.Accept(records)
 		ids := make([]string, len(valid))
@@ -38,40 +39,35 @@ func (s *store) Upsert(ctx context.Context, name string, records []vector.Record
 			c.records++
 			c.bytes += exact.Size(r)
 		}
-		if err := remove(ctx, tx, c, ids); err != nil {
-			return err
+		if _, err := remove(ctx, tx, c, ids); err != nil {
+			return nil, err
 		}
 		if c.bytes > before {
 			if err := s.checkMemory(ctx, tx, c.bytes-before); err != nil {
-				return err
+				return nil, err
 			}
 		}
-		return insert(ctx, tx, c, valid)
+		return nil, insert(ctx, tx, c, valid)
 	})
 	return written, err
 }
 
 func (s *store) Delete(ctx context.Context, name string, ids []string, _ storeapi.Write) (vector.Written, error) {
-	return vector.Written{}, s.write(ctx, name, func(tx *sql.Tx, c *collection) error {
-		_, err := tx.ExecContext(ctx, "INSERT INTO vector_deletions SELECT collection, ?3, id FROM vector_records WHERE collection = ?1"+listedIDs, c.id, asJSON(ids), c.revision)
-		if err != nil {
-			return err
-		}
-		return remove(ctx, tx, c, ids)
-	})
+	return vector.Written{}, s.write(ctx, name, func(tx *sql.Tx, c *collection) ([]string, error) { return remove(ctx, tx, c, ids) })
 }
 
 // write calls change with the collection in its next revision, and then stores the collection.
-func (s *store) write(ctx context.Context, name string, change func(*sql.Tx, *collection) error) error {
+func (s *store) write(ctx context.Context, name string, change func(*sql.Tx, *collection) (deleted []string, err error)) error {
 	return within(ctx, s.file.Update, name, func(tx *sql.Tx, c *collection) error {
 		c.revision++
-		if err := change(tx, c); err != nil {
+		deleted, err := change(tx, c)
+		if err != nil {
 			return err
 		}
-		if _, err := tx.ExecContext(ctx, "DELETE FROM vector_deletions WHERE collection = ? AND revision <= ?", c.id, c.revision-keptRevisions); err != nil {
-			return err
-		}
-		_, err := tx.ExecContext(ctx, "UPDATE vector_collections SET revision = ?, records = ?, bytes = ? WHERE id = ?", c.revision, c.records, c.bytes, c.id)
+		_, err = tx.ExecContext(ctx, `INSERT INTO vector_writes VALUES (?1, ?2, ?3, ?4);
+			DELETE FROM vector_writes WHERE collection = ?1 AND revision <= ?2 - ?5;
+			UPDATE vector_collections SET stamp = random(), revision = ?2, records = ?6, bytes = ?7 WHERE id = ?1`,
+			c.id, c.revision, c.stamp, asJSON(deleted), keptRevisions, c.records, c.bytes)
 		return err
 	})
 }
@@ -85,14 +81,18 @@ func (s *store) checkMemory(ctx context.Context, tx *sql.Tx, growth int64) error
 	return s.limit.Check(stored + growth)
 }
 
-// remove deletes the records that exist, and subtracts them from c.
-func remove(ctx context.Context, tx *sql.Tx, c *collection, ids []string) error {
-	sizes, err := column[int64](ctx, tx, "DELETE FROM vector_records WHERE collection = ?1"+listedIDs+" RETURNING bytes", c.id, asJSON(ids))
-	for _, size := range sizes {
+// remove deletes the records that exist, subtracts them from c, and returns their IDs.
+func remove(ctx context.Context, tx *sql.Tx, c *collection, ids []string) (deleted []string, err error) {
+	err = each(ctx, tx, func(rows *sql.Rows) error {
+		var id string
+		var size int64
+		err := rows.Scan(&id, &size)
+		deleted = append(deleted, id)
 		c.records--
 		c.bytes -= size
-	}
-	return err
+		return err
+	}, "DELETE FROM vector_records WHERE collection = ?1"+listedIDs+" RETURNING id, bytes", c.id, asJSON(ids))
+	return deleted, err
 }
 
 func insert(ctx context.Context, tx *sql.Tx, c *collection, records []vector.Record) error {
@@ -142,8 +142,7 @@ func scanRecord(rows *sql.Rows, dimensions int) (r vector.Record, metadataBytes 
 	if hasPayload && r.Payload == nil { // the library reads an empty blob as NULL
 		r.Payload = []byte{}
 	}
-	r.Values = make([]float32, dimensions)
-	_, err = binary.Decode(embedding, binary.LittleEndian, r.Values)
+	r.Values, err = decode(embedding, dimensions)
 	if err == nil && metadata != nil {
 		err = json.Unmarshal(metadata, &r.Metadata)
 	}
@@ -151,4 +150,16 @@ func scanRecord(rows *sql.Rows, dimensions int) (r vector.Record, metadataBytes 
 		return r, 0, fmt.Errorf("the stored record %q is damaged: write it again, or delete it: %w", r.ID, err)
 	}
 	return r, len(metadata), nil
+}
+
+// decode is binary.Decode, which makes an indirect call for each value.
+func decode(embedding []byte, dimensions int) ([]float32, error) {
+	if len(embedding) != 4*dimensions {
+		return nil, fmt.Errorf("its vector has %d bytes for %d dimensions", len(embedding), dimensions)
+	}
+	values := make([]float32, dimensions)
+	for i := range values {
+		values[i] = math.Float32frombits(binary.LittleEndian.Uint32(embedding[4*i : 4*i+4]))
+	}
+	return values, nil
 }

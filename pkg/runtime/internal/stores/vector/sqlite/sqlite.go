@@ -16,38 +16,40 @@ import (
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/internal/exact"
 )
 
-// Each write raises the revision of its collection, and marks its rows with that. The ID of a collection is never
-// used again, so a copy cannot be taken for that of a later collection with the same name.
+// Each write raises the revision of its collection, marks its records with that, and adds a row to vector_writes. A
+// revision also has a random stamp, because its number comes again when a collection is replaced or a backup is restored.
 var format = sqlitefile.Format{Name: "vector", Version: 1, Schema: `
 CREATE TABLE vector_collections (
 	id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, dimensions INTEGER NOT NULL, metric INTEGER NOT NULL,
-	revision INTEGER NOT NULL DEFAULT 0, records INTEGER NOT NULL DEFAULT 0, bytes INTEGER NOT NULL DEFAULT 0
+	stamp INTEGER NOT NULL DEFAULT (random()), revision INTEGER NOT NULL DEFAULT 0,
+	records INTEGER NOT NULL DEFAULT 0, bytes INTEGER NOT NULL DEFAULT 0
 );
 CREATE TABLE vector_records (
 	collection INTEGER NOT NULL, id TEXT NOT NULL, revision INTEGER NOT NULL, bytes INTEGER NOT NULL,
 	metadata TEXT, embedding BLOB NOT NULL, payload BLOB, UNIQUE (collection, id)
 );
 CREATE INDEX vector_records_by_revision ON vector_records (collection, revision);
-CREATE TABLE vector_deletions (
-	collection INTEGER NOT NULL, revision INTEGER NOT NULL, id TEXT NOT NULL, PRIMARY KEY (collection, revision, id)
-) WITHOUT ROWID;`}
+CREATE TABLE vector_writes (
+	collection INTEGER NOT NULL, revision INTEGER NOT NULL, previous_stamp INTEGER NOT NULL, deleted_ids TEXT NOT NULL,
+	PRIMARY KEY (collection, revision)
+);`}
 
 type store struct {
 	file  *sqlitefile.File
 	limit exact.Limit
 
 	mu       sync.Mutex
-	replicas map[int64]*replica // by the ID of the collection
+	replicas map[string]*replica
 }
 
 // collection is a row of vector_collections.
 type collection struct {
 	vector.Shape
-	id, revision, records, bytes int64
+	id, stamp, revision, records, bytes int64
 }
 
 // New returns a driver that opens its file at the first call.
-func New(*slog.Logger) vector.Driver { return &store{replicas: make(map[int64]*replica)} }
+func New(*slog.Logger) vector.Driver { return &store{replicas: make(map[string]*replica)} }
 
 // GetComponentMetadata returns the names of the settings. The block enforces timeout.
 func (*store) GetComponentMetadata() metadata.MetadataMap {
@@ -75,8 +77,8 @@ func (s *store) Close() error {
 func within(ctx context.Context, transact func(context.Context, func(*sql.Tx) error) error, name string, do func(*sql.Tx, *collection) error) error {
 	err := transact(ctx, func(tx *sql.Tx) error {
 		var c collection
-		row := tx.QueryRowContext(ctx, "SELECT id, dimensions, metric, revision, records, bytes FROM vector_collections WHERE name = ?", name)
-		err := row.Scan(&c.id, &c.Dimensions, &c.Metric, &c.revision, &c.records, &c.bytes)
+		row := tx.QueryRowContext(ctx, "SELECT id, dimensions, metric, stamp, revision, records, bytes FROM vector_collections WHERE name = ?", name)
+		err := row.Scan(&c.id, &c.Dimensions, &c.Metric, &c.stamp, &c.revision, &c.records, &c.bytes)
 		if errors.Is(err, sql.ErrNoRows) {
 			return vector.NoCollection(name)
 		}
@@ -148,7 +150,7 @@ func (s *store) ListCollections(ctx context.Context) (names []string, err error)
 func (s *store) DeleteCollection(ctx context.Context, name string) error {
 	return within(ctx, s.file.Update, name, func(tx *sql.Tx, c *collection) error {
 		_, err := tx.ExecContext(ctx, `DELETE FROM vector_records WHERE collection = ?1;
-			DELETE FROM vector_deletions WHERE collection = ?1;
+			DELETE FROM vector_writes WHERE collection = ?1;
 			DELETE FROM vector_collections WHERE id = ?1`, c.id)
 		if err != nil {
 			return err

@@ -1,16 +1,22 @@
 package sqlite_test
 
 import (
+	"context"
 	"database/sql"
+	"fmt"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/dapr/components-contrib/metadata"
 	"github.com/stretchr/testify/require"
 
 	pb "github.com/hyperdapr/dapr/pkg/runtime/internal/api/proto119"
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/storeapi"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/sqlite"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector/vectortest"
+	"github.com/hyperdapr/dapr/test/eventually"
 )
 
 const typ = "vector.sqlite"
@@ -62,9 +68,59 @@ func TestAReaderMissesNoForgottenDeletion(t *testing.T) {
 	require.NoError(t, err)
 	writer.Upsert(t, "cars", vectortest.Record("new", 1))
 	var remembered int
-	require.NoError(t, db.QueryRow("SELECT count(*) FROM vector_deletions").Scan(&remembered))
-	require.Zero(t, remembered)
+	require.NoError(t, db.QueryRow("SELECT count(*) FROM vector_writes").Scan(&remembered))
+	require.Equal(t, 1, remembered)
 	require.Equal(t, []string{"kept", "new"}, vectortest.IDs(reader.Query(t, "cars", vectortest.Near(1))))
+}
+
+func TestAReaderFollowsARestoredBackup(t *testing.T) {
+	settings := newFile(t)
+	writer, reader := vectortest.Open(t, vectortest.Spec(typ, settings)), vectortest.Open(t, vectortest.Spec(typ, settings))
+	writer.Create(t, "cars", 1, 0)
+	writer.Upsert(t, "cars", vectortest.Record("saved", 1))
+	db, err := sql.Open("sqlite", settings["connectionString"])
+	require.NoError(t, err)
+	defer db.Close()
+	forEachTable := func(statements string) {
+		for _, table := range []string{"vector_collections", "vector_records", "vector_writes"} {
+			_, err := db.Exec(fmt.Sprintf(statements, table))
+			require.NoError(t, err)
+		}
+	}
+	forEachTable("CREATE TABLE saved_%[1]s AS SELECT * FROM %[1]s")
+
+	for later := range 3 { // the file's revision is then below, at and above the reader's
+		writer.Upsert(t, "cars", vectortest.Record("lost", 1))
+		require.Contains(t, vectortest.IDs(reader.Query(t, "cars", vectortest.Near(1))), "lost")
+		forEachTable("DELETE FROM %[1]s; INSERT INTO %[1]s SELECT * FROM saved_%[1]s")
+		want := []string{"saved"}
+		for i := range later {
+			writer.Upsert(t, "cars", vectortest.Record(fmt.Sprint(i), 1))
+			want = append(want, fmt.Sprint(i))
+		}
+		require.ElementsMatch(t, want, vectortest.IDs(reader.Query(t, "cars", vectortest.Near(1))))
+		forEachTable("DELETE FROM %[1]s; INSERT INTO %[1]s SELECT * FROM saved_%[1]s")
+	}
+}
+
+func TestALoadOutlastsItsQuery(t *testing.T) {
+	d := sqlite.New(nil)
+	require.NoError(t, d.Init(t.Context(), metadata.Base{Properties: newFile(t)}))
+	defer d.Close()
+	require.NoError(t, d.CreateCollection(t.Context(), "cars", vector.Shape{Dimensions: 1, Metric: vector.Cosine}, nil))
+	slowToLoad := map[string]any{"list": make([]any, 10_000)}
+	var records []vector.Record
+	for i := range 100 {
+		records = append(records, vector.Record{ID: fmt.Sprint(i), Values: []float32{1}, Metadata: slowToLoad})
+	}
+	_, err := d.Upsert(t.Context(), "cars", records, storeapi.Write{})
+	require.NoError(t, err)
+	eventually.NoError(t, eventually.Limit, func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		_, err := d.Query(ctx, "cars", []vector.Query{{Values: []float32{1}, TopK: 1}})
+		return err
+	})
 }
 
 func TestALowerLimitRefusesToLoadUntilRecordsAreDeleted(t *testing.T) {

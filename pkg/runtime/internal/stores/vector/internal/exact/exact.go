@@ -19,9 +19,12 @@ type Collection struct {
 	position map[string]int
 }
 
-// New returns an empty collection.
-func New(shape vector.Shape) *Collection {
-	return &Collection{Shape: shape, position: make(map[string]int)}
+// New returns an empty collection with room for that many records.
+func New(shape vector.Shape, room int) *Collection {
+	return &Collection{
+		Shape: shape, position: make(map[string]int, room),
+		records: make([]vector.Record, 0, room), values: make([][]float32, 0, room), norms: make([]float32, 0, room),
+	}
 }
 
 // Len returns the number of records.
