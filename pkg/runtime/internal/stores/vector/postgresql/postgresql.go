@@ -10,6 +10,7 @@ import (
 	"maps"
 	"reflect"
 	"strconv"
+	"sync"
 
 	"github.com/dapr/components-contrib/metadata"
 	kit "github.com/dapr/kit/metadata"
@@ -42,18 +43,23 @@ type store struct {
 	log      *slog.Logger
 	settings settings
 	pool     *pgpool.Pool
+
+	mu     sync.Mutex
+	recent map[string]collection // as the last query has found them
 }
 
 // collection is a row of the table of collections. The name of its own table has a number that is never used again, so a
 // statement cannot reach a later collection with the same name.
 type collection struct {
 	vector.Shape
-	table   string
-	indexed bool
+	name, table string
+	indexed     bool
 }
 
 // New returns a driver that is not connected yet.
-func New(log *slog.Logger) vector.Driver { return &store{log: log} }
+func New(log *slog.Logger) vector.Driver {
+	return &store{log: log, recent: make(map[string]collection)}
+}
 
 // GetComponentMetadata returns the names of the settings.
 func (*store) GetComponentMetadata() (names metadata.MetadataMap) {
@@ -97,20 +103,29 @@ func (s *store) table(name string) string { return s.settings.TablePrefix.Table(
 
 func (s *store) recordsTable(n int64) string { return s.table(strconv.FormatInt(n, 10)) }
 
-// with calls do with a collection. Another sidecar may delete that at any time.
-func with[T any](ctx context.Context, s *store, name string, do func(collection) (T, error)) (result T, err error) {
-	var c collection
+// selectCollection is the statement for scanCollection. Its parameter is the name.
+func (s *store) selectCollection() string {
+	return "SELECT n, dimensions, metric, indexed FROM " + s.table("collections") + " WHERE name = $1"
+}
+
+func (s *store) scanCollection(row pgx.Row, name string) (c collection, err error) {
 	var n int64
 	var metric int32
-	row := s.pool.QueryRow(ctx, "SELECT n, dimensions, metric, indexed FROM "+s.table("collections")+" WHERE name = $1", name)
-	switch err := row.Scan(&n, &c.Dimensions, &metric, &c.indexed); {
-	case errors.Is(err, pgx.ErrNoRows):
-		return result, vector.NoCollection(name)
-	case err != nil:
-		return result, err
+	if err = row.Scan(&n, &c.Dimensions, &metric, &c.indexed); errors.Is(err, pgx.ErrNoRows) {
+		return c, vector.NoCollection(name)
 	}
+	c.name = name
 	c.table = s.recordsTable(n)
 	c.Metric = vector.Metric(metric)
+	return c, err
+}
+
+// with calls do with a collection. Another sidecar may delete that at any time.
+func with[T any](ctx context.Context, s *store, name string, do func(collection) (T, error)) (result T, err error) {
+	c, err := s.scanCollection(s.pool.QueryRow(ctx, s.selectCollection(), name), name)
+	if err != nil {
+		return result, err
+	}
 	if result, err = do(c); pgpool.Code(err) == undefinedTable {
 		return result, vector.NoCollection(name)
 	}

@@ -76,6 +76,18 @@ func TestPGVector(t *testing.T) {
 		vectortest.Open(t, spec).Create(t, "cars", 2, 0)
 		require.NoError(t, documents.CreateIndex(t.Context(), "cars", nil))
 	})
+	t.Run("a restored database uses a table's number again", func(t *testing.T) {
+		spec := specOf(url, "tablePrefix", "restored_", "index", "none")
+		reader, writer := vectortest.Open(t, spec), vectortest.Open(t, spec)
+		for _, names := range [][]string{{"cars", "boats"}, {"boats", "cars"}} {
+			exec("DROP TABLE IF EXISTS restored_1, restored_2; TRUNCATE restored_collections RESTART IDENTITY")
+			for _, name := range names {
+				writer.Create(t, name, 2, 0)
+				writer.Upsert(t, name, vectortest.Record(name, 1, 0))
+			}
+			require.Equal(t, []string{"cars"}, vectortest.IDs(reader.Query(t, "cars", vectortest.Near(1, 0))))
+		}
+	})
 	// The model expects exact results.
 	t.Run("suite", func(t *testing.T) { vectortest.Run(t, specOf(url, "index", "none")) })
 	t.Run("shared", func(t *testing.T) { vectortest.RunShared(t, specOf(asApp, "index", "none", "tablePrefix", "app.v_")) })

@@ -2,11 +2,13 @@ package postgresql
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/hyperdapr/dapr/pkg/runtime/internal/driversupport/pgpool"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/filter"
 	"github.com/hyperdapr/dapr/pkg/runtime/internal/stores/vector"
 )
@@ -30,33 +32,70 @@ type lookup struct {
 	useIndex bool
 }
 
+// maxRecent limits the collections that a store remembers.
+const maxRecent = 10_000
+
+// errReplaced says that the collection is no longer as the query has assumed.
+var errReplaced = errors.New("the collection was replaced during the query")
+
+// Query needs one round trip if the collection is still as the last query has found it.
 func (s *store) Query(ctx context.Context, name string, queries []vector.Query) ([]vector.Result, error) {
-	return with(ctx, s, name, func(c collection) ([]vector.Result, error) {
-		sources, err := s.sources(ctx, c, queries)
-		if err != nil {
-			return nil, err
+	s.mu.Lock()
+	c, known := s.recent[name]
+	s.mu.Unlock()
+	if known {
+		results, err := s.query(ctx, c, queries)
+		if !errors.Is(err, errReplaced) && pgpool.Code(err) != undefinedTable {
+			return results, err
 		}
-		results := make([]vector.Result, len(queries))
-		var lookups []lookup
-		for i, given := range queries {
-			q, err := c.Resolve(given, func(id string) []float32 { return sources[id] })
-			results[i] = vector.Result{Metric: q.Metric, Err: err}
-			if err == nil {
-				lookups = append(lookups, lookup{q, &results[i], c.indexed && q.Metric == c.Metric})
-			}
-		}
-		if err := s.run(ctx, c, lookups); err != nil {
-			return nil, err
-		}
-		// A scan of the index gives up after hnsw.max_scan_tuples, so it can miss the few records that pass a filter.
-		var incomplete []lookup
-		for _, l := range lookups {
-			if l.useIndex && len(l.result.Matches) < l.TopK {
-				incomplete = append(incomplete, lookup{l.Query, l.result, false})
-			}
-		}
-		return results, s.run(ctx, c, incomplete)
+	}
+	results, err := with(ctx, s, name, func(c collection) ([]vector.Result, error) {
+		s.remember(c)
+		return s.query(ctx, c, queries)
 	})
+	if errors.Is(err, errReplaced) { // so it did not exist for a moment
+		return nil, vector.NoCollection(name)
+	}
+	return results, err
+}
+
+func (s *store) remember(c collection) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.recent) == maxRecent {
+		clear(s.recent)
+	}
+	s.recent[c.name] = c
+}
+
+func (s *store) query(ctx context.Context, c collection, queries []vector.Query) ([]vector.Result, error) {
+	sources, err := s.sources(ctx, c, queries)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]vector.Result, len(queries))
+	var lookups []lookup
+	for i, given := range queries {
+		q, err := c.Resolve(given, func(id string) []float32 { return sources[id] })
+		results[i] = vector.Result{Metric: q.Metric, Err: err}
+		if err == nil {
+			lookups = append(lookups, lookup{q, &results[i], c.indexed && q.Metric == c.Metric})
+		}
+	}
+	if err := s.run(ctx, c, lookups); err != nil {
+		return nil, err
+	}
+	// A scan of the index gives up after hnsw.max_scan_tuples, so it can miss the few records that pass a filter.
+	var incomplete []lookup
+	for _, l := range lookups {
+		if l.useIndex && len(l.result.Matches) < l.TopK {
+			incomplete = append(incomplete, lookup{l.Query, l.result, false})
+		}
+	}
+	if len(incomplete) == 0 {
+		return results, nil
+	}
+	return results, s.run(ctx, c, incomplete)
 }
 
 // sources returns the values of the records that queries name.
@@ -78,13 +117,18 @@ func (s *store) sources(ctx context.Context, c collection, queries []vector.Quer
 	return values, err
 }
 
-// run sends the lookups in one batch.
+// run sends the lookups in one batch, which first checks the collection. That its table exists is not enough, because a
+// restored database uses the numbers again.
 func (s *store) run(ctx context.Context, c collection, lookups []lookup) error {
-	if len(lookups) == 0 {
-		return nil
-	}
 	var batch pgx.Batch
 	var size vector.ResponseSize
+	batch.Queue(s.selectCollection(), c.name).QueryRow(func(row pgx.Row) error {
+		current, err := s.scanCollection(row, c.name)
+		if err == nil && current != c {
+			return errReplaced
+		}
+		return err
+	})
 	batch.Queue(tune, strconv.Itoa(s.settings.EfSearch))
 	for _, l := range lookups {
 		statement, args := l.statement(c)

@@ -72,6 +72,12 @@ func RunShared(t *testing.T, spec component.Spec, lacks ...string) {
 	a.Create(t, "replaced", 3, vector.Cosine)
 	a.Upsert(t, "replaced", Record("new", 1, 0, 0))
 	require.Equal(t, []string{"new"}, IDs(b.Query(t, "replaced", Near(1, 0, 0))))
+	require.NoError(t, a.drop(t, "replaced"))
+	_, err := b.Block.Query(t.Context(), &pb.QueryVectorsRequestAlpha1{StoreName: b.Name, Collection: "replaced", Query: Near(1, 0, 0)})
+	requireCode(t, codes.NotFound, err)
+	a.Create(t, "replaced", 3, vector.Cosine)
+	require.Empty(t, IDs(b.Query(t, "replaced", Near(1, 0, 0))))
+	a.Upsert(t, "replaced", Record("new", 1, 0, 0))
 
 	a.close(t)
 	b.close(t)
