@@ -192,8 +192,8 @@ func queryPGVector(b *testing.B, url string, load func()) func(b *testing.B, val
 		if tenant != anyTenant {
 			where = fmt.Sprintf("WHERE metadata -> 'tenant' @> '%d'", tenant)
 		}
-		start := time.Now()
-		tag, err := conn.Exec(b.Context(), "SELECT id, metadata, embedding <=> $1::real[]::vector AS distance FROM dapr_vector_1 "+where+" ORDER BY distance LIMIT 10", values)
+		start := time.Now() // without the inner SELECT, a cached plan would convert the vector for each row
+		tag, err := conn.Exec(b.Context(), "SELECT id, metadata, embedding <=> (SELECT $1::real[]::vector) AS distance FROM dapr_vector_1 "+where+" ORDER BY distance LIMIT 10", values)
 		took := time.Since(start)
 		require.NoError(b, err)
 		require.EqualValues(b, 10, tag.RowsAffected())
