@@ -21,9 +21,8 @@ var metrics = map[vector.Metric]struct{ operator, operatorClass, score string }{
 }
 
 // tune lasts until the end of its batch, so it also works behind a pooler. With an iterative scan, the index goes on
-// until enough records have passed the filter. Only a custom plan knows how many do.
-const tune = `SELECT set_config('hnsw.iterative_scan', 'relaxed_order', true), set_config('hnsw.ef_search', $1, true),
-	set_config('plan_cache_mode', 'force_custom_plan', true)`
+// until enough records have passed the filter.
+const tune = `SELECT set_config('hnsw.iterative_scan', 'relaxed_order', true), set_config('hnsw.ef_search', $1, true)`
 
 // A lookup is a resolved query with the place for its matches.
 type lookup struct {
@@ -143,17 +142,19 @@ func (s *store) run(ctx context.Context, c collection, lookups []lookup) error {
 	return s.pool.SendBatch(ctx, &batch).Close()
 }
 
+// statement has a form for which PostgreSQL can keep a good plan: the limit is no parameter, and a subquery converts the
+// vector only once.
 func (l lookup) statement(c collection) (string, []any) {
-	condition, args := filter.Postgres(l.Filter, "metadata", []any{l.Values, l.TopK})
+	condition, args := filter.Postgres(l.Filter, "metadata", []any{l.Values})
 	if l.Metric == vector.Cosine && c.Metric != vector.Cosine {
 		condition += fmt.Sprintf(" AND vector_norm(embedding) >= %g", vector.MinCosineNorm)
 	}
 	metric := metrics[l.Metric]
-	distance, order := "(embedding "+metric.operator+" $1::real[]::vector)", "distance"
+	distance, order := "(embedding "+metric.operator+" (SELECT $1::real[]::vector))", "distance"
 	if !l.useIndex {
 		distance += " + 0" // the index has no such expression
 		order += ", id"
 	}
-	return fmt.Sprintf("SELECT %s, %s FROM (SELECT *, %s AS distance FROM %s WHERE %s ORDER BY %s LIMIT $2) closest",
-		columns(l.WithValues, l.WithPayload), metric.score, distance, c.table, condition, order), args
+	return fmt.Sprintf("SELECT %s, %s FROM (SELECT *, %s AS distance FROM %s WHERE %s ORDER BY %s LIMIT %d) closest",
+		columns(l.WithValues, l.WithPayload), metric.score, distance, c.table, condition, order, l.TopK), args
 }
