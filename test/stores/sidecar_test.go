@@ -22,7 +22,7 @@ import (
 	"github.com/hyperdapr/dapr/test/servers"
 )
 
-// manifestOf returns the YAML of a component with the name "store".
+// manifestOf returns the YAML of a component with the name "store". It ends with the list of settings.
 func manifestOf(s component.Spec) string {
 	manifest := fmt.Sprintf("apiVersion: dapr.io/v1alpha1\nkind: Component\nmetadata: {name: store}\nspec:\n  type: %s\n  version: %s\n"+
 		"  initTimeout: 1m\n  metadata:\n", s.Type, s.Version)

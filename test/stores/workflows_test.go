@@ -35,7 +35,7 @@ func TestWorkflowsOnMySQLAndEtcd(t *testing.T) {
 func runWorkflows(t *testing.T, s component.Spec, lacks ...string) {
 	t.Helper()
 	t.Run("workflows on "+s.Type+" "+s.Version, func(t *testing.T) {
-		resources := manifestOf(with(s, "actorStateStore", "true"))
+		resources := manifestOf(s) + "    - {name: actorStateStore, value: 'true'}\n"
 		sidecar := rig.NewMachine(t).Start("flow", rig.Given{Program: "daprd-all", Resources: resources, Env: []string{"AWS_EC2_METADATA_DISABLED=true"}})
 		ctx, cancel := context.WithTimeout(t.Context(), 3*rig.Deadline)
 		defer cancel()
