@@ -39,7 +39,7 @@ func (b *bench) compare(ctx context.Context, other *bench, out io.Writer) error 
 			}
 		}
 	}
-	sizes, err := compareSizes(ours, theirs)
+	sizes, err := compareFootprints(ours, theirs)
 	if err != nil {
 		return err
 	}
@@ -73,8 +73,8 @@ func (b *bench) startSide(ctx context.Context) (side, error) {
 	return side{ready: median(ready), idle: idle, groups: append(groups, steps...), sidecars: sidecars}, err
 }
 
-// compareSizes returns a table of the time to ready and the private memory of both sides.
-func compareSizes(ours, theirs side) ([][]string, error) {
+// compareFootprints returns a table of the time to ready and the private memory of both sides.
+func compareFootprints(ours, theirs side) ([][]string, error) {
 	line := func(title string, our, their float64) []string {
 		return append([]string{title}, difference("%.1f", [2]float64{our, their})...)
 	}
