@@ -59,11 +59,7 @@ func TestTheTestsOfCheckout(t *testing.T) {
 	}
 	runs.Wait()
 
-	readme := readPage(t, filepath.Join(root, "README.md"))
-	example := readme[slices.IndexFunc(readme, func(b block) bool { return b.lines[0] == readmeTest })]
-	p.write(t, "expires.sh", strings.Join(example.lines, "\n"))
-	out, err = sh("dapr test -f . -- sh -c 'sh expires.sh && node --test tests/prices.test.mjs'")
+	out, err = sh("dapr test -f . -- node --test tests/prices.test.mjs")
 	require.NoError(t, err, out)
-	assert.Regexp(t, `order +a +FAILED`, out)
 	assert.Regexp(t, `pass 1\b`, out)
 }

@@ -213,7 +213,7 @@ func TestPages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := newPage(t, filepath.Join(root, name))
-			if folder := filepath.Dir(name); folder == "docs" {
+			if folder := filepath.Dir(name); folder == "docs" || folder == "." {
 				p.addSDKs(t)
 			} else { // the page of a sample
 				p.folder = filepath.Join(p.home, "dapr", folder)

@@ -28,18 +28,12 @@ import (
 	"github.com/hyperdapr/dapr/pkg/resource"
 )
 
-// readmeTest is the first line of the README's example of "dapr test".
-const readmeTest = "# run it with: dapr test -f . -- sh expires.sh"
-
 // notRun lists the blocks that the tests do not run, by page and first line, each with the
 // reason. "*" stands for all blocks of a page. The tests in this file check them in other
 // ways.
 var notRun = map[string]map[string]string{
 	"README.md": {
-		"git clone https://github.com/hyperdapr/dapr && cd dapr": "test/install and the demo have their own tests",
-		readmeTest: "TestTheTestsOfCheckout runs it",
-		"dapr workflow check -k --app-id shop -- npm start":                             "test/kubernetes runs the command",
-		"dapr run --join --session cart-fix --app-id shop --app-port 3000 -- npm start": "test/kubernetes runs both commands",
+		"make install PREFIX=~/.local        # installs dapr into ~/.local/bin": "test/install and the demo have their own tests",
 	},
 	"docs/architecture.md": {
 		"pkg/runtime/state/": "a list of files",
