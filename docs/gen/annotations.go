@@ -14,12 +14,12 @@ const annotationsIntro = `<!-- Written by "make docs" from pkg/inject: change th
 # Annotations of a pod
 
 In Kubernetes, the annotation ` + "`dapr.io/enabled: \"true\"`" + ` adds a sidecar to a pod. The other annotations configure
-the sidecar. Write them into the metadata of the pod. In a Deployment, this is the metadata of the pod template. All
+the sidecar. Put them in the pod's metadata, which in a Deployment is the metadata of the pod template. All
 values are strings, so write numbers and ` + "`true`" + ` in quotes.
 
 - An invalid value is ignored and the default is used. The log of the injector, the output of ` + "`kubectl apply`" + ` for a
   pod, and ` + "`dapr inject`" + ` warn about it.
-- The default of ` + "`app-id`" + ` is the name of the pod. If the app ID is not a valid service name, Kubernetes refuses the pod.
+- The default of ` + "`app-id`" + ` is the name of the pod. If the app ID is not a valid service name, Kubernetes rejects the pod.
 - Some annotations have an older name. If a pod has both, the newer one is used.
 - If the default is empty, it depends on the sidecar, the chart or the cluster.
 

@@ -27,10 +27,10 @@ const chartIntro = `<!-- Written by "make docs" from the values.yaml files and t
 # Values of the chart
 
 Set these values with ` + "`--set NAME=VALUE`" + ` or in a values file, for ` + "`dapr init -k`, `dapr upgrade -k`" + ` or Helm.
-[Kubernetes](kubernetes.md) says how to install the chart. The defaults are those of the source: a release has its own image.
+[Kubernetes](kubernetes.md) says how to install the chart. The defaults are those of a build from source; a release sets its own image.
 
-The chart refuses an unknown name, except below ` + "`dapr_scheduler`" + `. A value that is marked **No effect** is accepted so that
-the values of an installation of Dapr keep working.
+The chart rejects an unknown name, except below ` + "`dapr_scheduler`" + `. A value that is marked **No effect** is accepted so that
+the values of a Dapr installation keep working.
 `
 
 // schema is the part of JSON Schema that says what a value accepts.

@@ -28,8 +28,8 @@ const resourcesIntro = `<!-- Written by "make docs" from the types of pkg/resour
 
 # Resources
 
-Resources configure the sidecar. This page lists all kinds and their fields. On your machine, resources are YAML files in
-a folder. One file can contain several resources, separated by lines with ` + "`---`" + `. In Kubernetes, resources are
+Resources configure the sidecar. This page lists all kinds and their fields. Self-hosted, resources are YAML files in
+a directory. One file can contain several resources, separated by lines with ` + "`---`" + `. In Kubernetes, resources are
 custom resources.
 
 - ` + "`[]`" + ` stands for each item of a list, and ` + "`NAME`" + ` for a name that you choose.

@@ -23,11 +23,11 @@ const settingsIntro = `<!-- Written by "make docs" from pkg/catalog and docs/gen
 
 # Settings of components
 
-These are the names that each [type of component](components.md) takes in ` + "`spec.metadata`" + `. Write them as they stand here, because some drivers match their letter case. A duration
+These are the settings that each [type of component](components.md) takes in ` + "`spec.metadata`" + `. Spell them exactly as shown, because some drivers are case-sensitive. A duration
 is a number with a unit, such as ` + "`500ms` or `2m`" + `, unless the name has the unit. Take passwords and keys
 from a [secret store](secrets.md).
 
-A setting that has no effect is marked so. The sidecar and ` + "`dapr lint`" + ` warn if you use it.
+A setting that has no effect is marked as such. The sidecar and ` + "`dapr lint`" + ` warn if you use it.
 `
 
 type settingRow struct{ name, byDefault, meaning string }
