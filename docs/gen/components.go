@@ -152,7 +152,7 @@ var experiences = map[string]experience{
 	"state.mysql":                {"MariaDB", "keys are case-sensitive. In a table that Dapr has created, [they may not be](state.md#keys-in-the-database): the sidecar then logs a warning"},
 	"state.postgres":             {server, "as `state.postgresql`"},
 	"state.postgresql":           {server, "PostgreSQL. Keys must not contain NUL. Only `v1` has queries. See [tables and privileges](state.md#postgresql-cockroachdb-and-mysql)"},
-	"state.redis":                {server + ": standalone, Sentinel and Redis Cluster; queries only against a mock", "on Redis Cluster, all keys of an app's transaction must be in the same hash slot; [actors](actors.md#redis-with-shards) and workflows have no such limit. A write with strong consistency fails if [the replicas](state.md#guarantees) do not confirm it"},
+	"state.redis":                {server + ": standalone, Sentinel and Redis Cluster; queries only against a mock", "on Redis Cluster, all keys of an app's transaction must be in the same hash slot; [actors](actors.md#redis-cluster) and workflows have no such limit. A write with strong consistency fails if [the replicas](state.md#guarantees) do not confirm it"},
 	"state.sqlite":               {local, "`dapr init` installs it as `statestore`"},
 	"state.sqlserver":            {"a mock server that checks the writes and executes no SQL", "first-write operations take an application lock, which was checked only against the mock. Dapr's sidecars do not take it. Keys cannot be listed. Keys must not end with a space. With the server's default collation, keys that differ only in case are the same key. v1 stores a value that is not UTF-8 in base64 after `dapr-base64-v1:`, which Dapr does not decode"},
 }

@@ -64,7 +64,7 @@ func TestTableOfPolicies(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/resiliency.md")
 	require.NoError(t, err)
-	_, text, found := strings.Cut(string(page), "| call | retries | time-outs | circuit breakers |\n|---|---|---|---|\n")
+	_, text, found := strings.Cut(string(page), "| call | retries | timeouts | circuit breakers |\n|---|---|---|---|\n")
 	require.True(t, found)
 	text, _, _ = strings.Cut(text, "\n\n")
 	text = regexp.MustCompile(`(?m)^.* of an .?actor.*\n`).ReplaceAllString(text, "") // pkg/runtime/actor/host tests these rows

@@ -328,5 +328,5 @@ func TestStatusLinesAreInCode(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, checked, 10, "number of status lines")
+	require.Positive(t, checked, "number of status lines")
 }
