@@ -35,7 +35,7 @@ func setup(t *testing.T, runner, folder string) *testsetup.Setup {
 
 // The samples' copies are what the tests run and the linters check.
 func TestSamplesHaveTheUnchangedFiles(t *testing.T) {
-	for folder, runners := range map[string][]string{"checkout/tests": testsetup.Runners(), "agent/tests": {"pytest"}} {
+	for folder, runners := range map[string][]string{"checkout/tests": testsetup.Runners(), "agent/tests": {"pytest"}, "patterns/tests": {"pytest"}} {
 		for _, runner := range runners {
 			s := setup(t, runner, filepath.Join("../../../../../samples", folder))
 			text, err := os.ReadFile(s.Path)

@@ -1,0 +1,5 @@
+version: 1
+apps:
+- appID: patterns
+  appDirPath: .
+  command: [python3, -u, app.py]

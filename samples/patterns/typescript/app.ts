@@ -1,0 +1,19 @@
+// Registers the workflows and activities of all patterns, and runs them until the process is stopped.
+
+import { WorkflowRuntime } from "@dapr/dapr";
+import { notify, review } from "./approval.js";
+import { batch } from "./children.js";
+import { price, quote } from "./fanout.js";
+import { check, watch } from "./monitor.js";
+import { deliver, send } from "./retries.js";
+import { order, steps } from "./saga.js";
+
+const runtime = new WorkflowRuntime();
+runtime.registerWorkflow(deliver).registerActivity(send);
+runtime.registerWorkflow(quote).registerActivity(price);
+runtime.registerWorkflow(batch);
+runtime.registerWorkflow(review).registerActivity(notify);
+runtime.registerWorkflow(order);
+for (const activity of steps.flat()) runtime.registerActivity(activity);
+runtime.registerWorkflow(watch).registerActivity(check);
+await runtime.start();

@@ -1,0 +1,5 @@
+version: 1
+apps:
+- appID: patterns
+  appDirPath: .
+  command: [node, dist/app.js]

@@ -1,0 +1,37 @@
+// Saga: if a step of an order fails, compensates that step and the earlier ones in reverse order.
+
+import type { WorkflowContext } from "@dapr/dapr";
+import { type Activity, retry } from "./retries.js";
+
+type Step = Activity<string, void>;
+
+const reserve: Step = (_, id) => console.log("reserved", id);
+const release: Step = (_, id) => console.log("released", id);
+const charge: Step = (_, id) => console.log("charged", id);
+const refund: Step = (_, id) => console.log("refunded", id);
+const ship: Step = (_, id) => console.log("shipped", id);
+const recall: Step = (_, id) => console.log("recalled", id);
+
+export const steps = [[reserve, release], [charge, refund], [ship, recall]];
+
+export async function* order(ctx: WorkflowContext, id: string): AsyncGenerator<unknown, string> {
+  const compensations = [];
+  try {
+    for (const [step, compensation] of steps) {
+      compensations.push(compensation);
+      yield ctx.callActivity(step, id);
+    }
+  } catch (error) {
+    const failed = [];
+    for (const compensation of compensations.reverse()) {
+      try {
+        yield* retry(ctx, compensation, id);
+      } catch {
+        failed.push(compensation.name);
+        ctx.setCustomStatus(`failed compensations: ${failed.join()}`);
+      }
+    }
+    throw error;
+  }
+  return "shipped";
+}
