@@ -178,16 +178,17 @@ lint: lint-samples ## run golangci-lint, shellcheck, actionlint, ESLint, tsc, ru
 
 # The checkout sample has the files of "dapr test init". test/docs compiles the one for Java with all warnings.
 SETUPS       := samples/checkout/tests
-TYPED_PYTHON := $(SETUPS) samples/agent
+TYPED_PYTHON := $(SETUPS) samples/agent samples/patterns
+TY_CHECK     := $(TY) check --error-on-warning --python-version 3.11 --extra-search-path .cache/python/pytest/lib/*/site-packages
 lint-samples:
 	@.ci/deps lint
 	$(RUFF) check --no-cache --config test/sdks/python/ruff.toml --extend-select ANN --ignore ANN401 $(TYPED_PYTHON)
 	$(RUFF) format --no-cache --config test/sdks/python/ruff.toml --diff $(TYPED_PYTHON)
-	for folder in $(TYPED_PYTHON); do \
-		$(TY) check --error-on-warning --python .cache/python/agents --extra-search-path .cache/python/pytest/lib/*/site-packages \
-			--python-version 3.11 --extra-search-path "$$(dirname "$$(find $$folder -name conftest.py)")" $$folder || exit; \
-	done
-	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(SETUPS)
+	$(TY_CHECK) --python .cache/python/agents --extra-search-path $(SETUPS) $(SETUPS)
+	$(TY_CHECK) --python .cache/python/agents --extra-search-path samples/agent/tests samples/agent
+	$(TY_CHECK) --python .cache/python/1.19 --extra-search-path samples/patterns/tests samples/patterns
+	test/dashboard/node_modules/.bin/eslint --config test/dashboard/eslint.config.js $(SETUPS) samples/patterns/typescript/*.ts
+	test/dashboard/node_modules/.bin/tsc --project test/docs
 	test/dashboard/node_modules/.bin/tsc --noEmit --checkJs --strict --skipLibCheck --module nodenext \
 		--typeRoots test/docs/node_modules/@types --types node $(SETUPS)/*.mjs
 	$(SETTINGS) go vet -C $(SETUPS)
