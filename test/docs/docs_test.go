@@ -8,6 +8,7 @@
 //     keeps running. {exit="1"} is the exit code of the last command. {skip="why"} is not
 //     run.
 //   - A block with {file="shop.py"} is written to that file.
+//   - A block with {from="samples/patterns/python/saga.py"} must be an excerpt of that file.
 //
 // The tests replace the ports and the home folder, so that all pages can run at the same
 // time.

@@ -84,12 +84,13 @@ func TestAllBlocksAreRunOrHaveReason(t *testing.T) {
 			switch {
 			case b.isRun():
 				assert.NotContains(t, reasons, b.lines[0], "%s: the block is run; remove it from notRun", b.place)
-			case b.attributes["skip"] != "":
+			case b.attributes["skip"] != "", b.attributes["from"] != "":
 			case reasons[key] != "":
 				used[key] = true
 			default:
 				t.Errorf("%s: no test runs this block: make it a session (```console) or a file ({file=\"…\"}), "+
-					"write a reason ({skip=\"…\"}), or add it to notRun in test/docs/shown_test.go\n%s", b.place, strings.Join(b.lines, "\n"))
+					"name its source ({from=\"…\"}), write a reason ({skip=\"…\"}), or add it to notRun in test/docs/shown_test.go\n%s",
+					b.place, strings.Join(b.lines, "\n"))
 			}
 		}
 		for line := range reasons {
@@ -171,7 +172,7 @@ func TestCommandsExist(t *testing.T) {
 	for page, blocks := range pagesWithBlocks(t) {
 		for _, b := range blocks {
 			usage := page == "docs/cli.md" && b.language == ""
-			if usage || slices.Contains([]string{"yaml", "json", "js", "go", "python", "csharp", "java"}, b.language) {
+			if usage || slices.Contains([]string{"yaml", "json", "js", "ts", "go", "python", "csharp", "java"}, b.language) {
 				continue
 			}
 			text := strings.ReplaceAll(strings.Join(b.lines, "\n"), "\\\n", " ")
