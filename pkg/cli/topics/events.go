@@ -175,7 +175,8 @@ func (s *inventory) withDeadLetters() (Subscriber, error) {
 	// A subscriber that does not run may have the same dead-letter topic as one that does.
 	possible := slices.DeleteFunc(slices.Clone(s.subscribers), func(sub Subscriber) bool { return sub.Instances > 0 && sub.DeadLetterTopic == "" })
 	if len(possible) == 0 && len(s.subscribers) > 0 {
-		return Subscriber{}, fmt.Errorf("no subscription to the topic %s has a deadLetterTopic, so failed events wait and are sent again", s.Topic)
+		return Subscriber{}, fmt.Errorf("no subscription to the topic %s has a deadLetterTopic, so there are no dead letters: "+
+			"failed events are retried, and dropped ones remain only in the app's log", s.Topic)
 	}
 	sub, err := s.one(possible)
 	if err == nil && sub.Instances == 0 {

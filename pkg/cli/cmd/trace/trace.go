@@ -154,8 +154,11 @@ func listRun(ctx context.Context, opts *traceOptions) error {
 func (opts *traceOptions) noTraces(l layout.Layout) {
 	text := `No traces found. The apps of "dapr run" make them when they call each other, use state or publish events. ` +
 		`A Configuration of your own needs the spec.tracing of ` + l.Config()
-	if !install.Initialised(l) {
+	switch {
+	case !install.Initialised(l):
 		text = `No traces found. The runtime is not installed in ` + l.Root + `; run "dapr init"`
+	case opts.query.Failed || opts.query.Longer > 0:
+		text = `No traces found that match. Leave out --errors and --slow to see whether the apps are traced`
 	}
 	w := opts.IOStreams.Out
 	if opts.output == "json" {
