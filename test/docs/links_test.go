@@ -3,9 +3,11 @@
 package docs
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,6 +40,45 @@ func TestLinksHaveTargets(t *testing.T) {
 			}
 		}
 	}
+}
+
+var (
+	// pageInCode matches a page or a section that the code names by its file.
+	pageInCode = regexp.MustCompile(`docs/([a-z-]+\.md)|([a-z-]+\.md)#([\w-]+)`)
+	// titleInCode matches a page or a section that a message names by its heading.
+	titleInCode = regexp.MustCompile(`"([A-Z][^"]+)" in (?:the documentation|the manual|docs/)`)
+)
+
+func TestCodeNamesExistingPages(t *testing.T) {
+	var titles []string
+	for page := range pagesWithBlocks(t) {
+		text, err := os.ReadFile(filepath.Join(root, page))
+		require.NoError(t, err)
+		for _, m := range heading.FindAllStringSubmatch(string(text), -1) {
+			titles = append(titles, m[1])
+		}
+	}
+	pages, sections := 0, 0
+	require.NoError(t, filepath.WalkDir(filepath.Join(root, "pkg"), func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		code, err := os.ReadFile(path)
+		for _, m := range pageInCode.FindAllStringSubmatch(string(code), -1) {
+			pages++
+			target := filepath.Join(root, "docs", m[1]+m[2])
+			if assert.FileExists(t, target, path) && m[3] != "" {
+				assert.True(t, slices.Contains(anchors(t, target), m[3]), "%s names %s, which is no section", path, m[0])
+			}
+		}
+		for _, m := range titleInCode.FindAllStringSubmatch(string(code), -1) {
+			sections++
+			assert.True(t, slices.Contains(titles, m[1]), "%s names %q, which is no heading", path, m[1])
+		}
+		return err
+	}))
+	require.Positive(t, pages)
+	require.Positive(t, sections)
 }
 
 func anchors(t *testing.T, path string) []string {

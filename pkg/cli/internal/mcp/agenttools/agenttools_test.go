@@ -251,7 +251,7 @@ func TestLintReadsOnlyTheProjectsYAML(t *testing.T) {
 func TestManual(t *testing.T) {
 	c := connect(t, Options{}, nil)
 	assert.Contains(t, c.call("manual", "query", "ERR_ACTOR_RUNTIME_NOT_FOUND"), "Section errors.md#actors")
-	assert.Contains(t, c.call("manual", "query", "retries of activities"), "Section workflows.md#")
+	assert.Contains(t, c.call("manual", "query", "retries of activities"), "Section workflow-patterns.md#retries")
 	assert.Contains(t, c.call("manual", "query", "xyzzyq"), "No section matches")
 	first := c.call("manual", "section", "cli.md")
 	assert.Less(t, len(first), maxData)

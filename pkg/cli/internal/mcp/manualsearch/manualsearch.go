@@ -39,7 +39,7 @@ var (
 func Load() (m Manual) {
 	pages, _ := fs.Glob(docs.Pages, "*.md") // fails only for a wrong pattern
 	for _, page := range pages {
-		if slices.Contains([]string{"README.md", "architecture.md", "contributing.md", "releasing.md", "workflow-engine.md"}, page) {
+		if slices.Contains([]string{"README.md", "architecture.md", "contributing.md", "releasing.md", "simulation.md", "workflow-engine.md"}, page) {
 			continue // they are about this program's own code
 		}
 		text, _ := docs.Pages.ReadFile(page) // it has just been listed
