@@ -65,7 +65,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A job or reminder of {{ $labels.job_namespace }}/{{ $labels.target }} is {{ $value | humanizeDuration }} late.
-          description: Its app does not run, does not answer, or is at a concurrency limit. "dapr scheduler list -k -n {{ $labels.job_namespace }}" shows the jobs.
+          description: Its app does not run, does not respond, or is at a concurrency limit. "dapr scheduler list -k -n {{ $labels.job_namespace }}" shows the jobs.
 
   - name: dapr-scheduler-backup
     rules:

@@ -1,5 +1,5 @@
 # Values for all services. Each service has more values in charts/*/values.yaml. Set them
-# under the name of that folder:
+# under the name of that directory:
 #   --set dapr_sentry.logLevel=debug
 # values.schema.json lists all values. Unknown values are refused.
 global:
@@ -17,7 +17,7 @@ global:
   # name them, so create them in each of these namespaces.
   imagePullSecrets: ""
 
-  # The end of the names of Services, after NAME.NAMESPACE.svc.
+  # The DNS suffix of Services, which follows NAME.NAMESPACE.svc.
   dnsSuffix: .cluster.local
   # The services write their logs as JSON.
   logAsJson: false
@@ -28,7 +28,7 @@ global:
     # The placement service needs an odd number of pods, so it gets one more pod when this
     # number is even. The scheduler gets three.
     replicaCount: 3
-    # The label of nodes over whose values the pods are spread.
+    # The node label that defines the topology domains across which the pods are spread.
     topologyKey: topology.kubernetes.io/zone
     # "preferred" or "required". With "required" a pod stays pending if every topology
     # domain already has a pod of the same service.
@@ -49,7 +49,7 @@ global:
     controlPlaneTrustDomain: cluster.local
     # The HOST:PORT of the certificate authority. Empty means the Service dapr-sentry.
     sentryAddress: ""
-    # Also mounts the certificate authority into sentry's pods.
+    # Also mounts the Secret dapr-trust-bundle as a volume in sentry's pods.
     mountSentryVolume: true
     # No effect: control plane pods always need the token to get their certificates.
     mountSentryToken: true
@@ -97,7 +97,7 @@ global:
 
   # The operating system of the control plane's nodes.
   daprControlPlaneOs: linux
-  # The processor of the control plane's nodes. Empty means amd64 or arm64.
+  # The CPU architecture of the control plane's nodes. Empty means amd64 or arm64.
   daprControlPlaneArch: ""
   # The PriorityClass of the control plane's pods.
   priorityClassName: ""
@@ -141,10 +141,11 @@ networkPolicy:
 podMonitor:
   # Creates one PodMonitor for the control plane, and one for the sidecars.
   enabled: false
-  # false leaves out the sidecars, and so the data of the alerts about apps.
+  # Scrapes the sidecars too. The alerts about apps need their metrics.
   sidecars: true
-  # The namespaces of your apps, for a Prometheus that keeps namespaces apart, as OpenShift's does. Each
-  # must exist, and gets its own PodMonitor and alert rules for sidecars. Empty means one for all.
+  # The namespaces of your apps, for a Prometheus that isolates namespaces, as OpenShift's does. Each must
+  # exist, and gets its own PodMonitor and alert rules for sidecars. Empty means one PodMonitor for all
+  # namespaces.
   namespaces: []
   # The time between two scrapes. Empty means that of Prometheus.
   interval: ""
@@ -168,7 +169,8 @@ schedulerBackup:
   enabled: false
   # Six cron fields in UTC that begin with the second, a name such as @daily, or "@every 30m".
   schedule: "@hourly"
-  # How many backups stay. The last one from before a loss of the scheduler's data stays too.
+  # The number of backups to keep. If the scheduler loses its data, the last backup from before the loss is
+  # kept too.
   keep: 48
   # The size of the claim. It must hold two backups more than "keep". It can grow, but not shrink.
   storageSize: 8Gi

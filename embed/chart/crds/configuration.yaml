@@ -322,7 +322,7 @@ spec:
                       type: string
                       pattern: '^(?i:fail|stall)?$'
                     stateRetentionPolicy:
-                      description: How long ended workflows are kept; for ever where nothing is set.
+                      description: How long ended workflows are kept; forever where nothing is set.
                       type: object
                       properties:
                         anyTerminal: *duration

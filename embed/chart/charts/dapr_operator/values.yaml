@@ -1,6 +1,6 @@
 # The number of pods. With global.ha.enabled, global.ha.replicaCount applies instead.
 replicaCount: 1
-# The lowest level of the log.
+# The minimum log level.
 logLevel: info
 # The image's name in global.registry, or a full name with a slash.
 image:
@@ -9,7 +9,7 @@ image:
 # was running, so that their controller creates them again. This is the time between two
 # checks. "0" turns the watchdog off, "once" checks only at the start of the operator.
 watchInterval: 30s
-# The most pods that the watchdog deletes in a minute.
+# The maximum number of pods that the watchdog deletes in a minute.
 maxPodRestartsPerMinute: 20
 # The only namespace to serve. Empty means all.
 watchNamespace: ""
@@ -34,10 +34,12 @@ ports:
   port: 443
   # The port of the API in the pod.
   targetPort: 6500
-# Uses the node's network, for clusters whose API server cannot reach the conversion webhook in a pod.
-# The operator then takes the node's ports 6500, 19443 and hostPorts, and an update ends a pod first.
+# Uses the node's network, for clusters whose API server cannot reach the conversion webhook in a pod. The
+# operator then takes the node's ports 6500, 19443 and hostPorts, and an update stops an old pod before it
+# starts a new one.
 hostNetwork: false
-# With hostNetwork, the ports for health checks and metrics. The usual ones may be the injector's.
+# With hostNetwork, the ports for health checks and metrics. They differ from the usual ports, which the
+# injector may use on the same node.
 hostPorts:
   healthz: 8081
   metrics: 9091

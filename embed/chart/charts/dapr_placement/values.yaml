@@ -1,6 +1,6 @@
-# The number of pods without high availability. An even number gets one more.
+# The number of pods without high availability. An even number is rounded up to the next odd one.
 replicaCount: 1
-# The lowest level of the log.
+# The minimum log level.
 logLevel: info
 # The image's name in global.registry, or a full name with a slash.
 image:
@@ -18,7 +18,7 @@ minActorApiLevel: 0
 replicationFactor: 100
 # Placement pings a sidecar after this time without a message: 1s to 10s.
 keepAliveTime: 2s
-# Placement disconnects a sidecar that does not answer a ping in this time: 1s to 10s.
+# Placement disconnects a sidecar that does not respond to a ping in this time: 1s to 10s.
 keepAliveTimeout: 3s
 # Placement disconnects a sidecar that does not acknowledge new tables in this time.
 disseminateTimeout: 8s
@@ -39,7 +39,8 @@ cluster:
 volumeclaims:
   storageSize: 1Gi
   storageClassName: ""
-# The group that owns the volume. On OpenShift, the default leaves it to the namespace.
+# The group that owns the volume. On OpenShift, the namespace determines the group unless you change this
+# value.
 fsGroup: 65532
 
 # Annotations of the StatefulSet.

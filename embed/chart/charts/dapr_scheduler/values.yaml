@@ -1,6 +1,7 @@
-# 1 or 3. 0 means 3 with global.ha.enabled, and otherwise 1. The jobs stay when it changes.
+# The number of pods: 1 or 3. 0 means 3 with global.ha.enabled, and otherwise 1. The jobs are kept when the
+# number changes.
 replicaCount: 0
-# The lowest level of the log.
+# The minimum log level.
 logLevel: info
 # The image's name in global.registry, or a full name with a slash.
 image:
@@ -9,8 +10,8 @@ image:
 cluster:
   # The StorageClass of the volumes. Empty means the cluster's default.
   storageClassName: ""
-  # At least 1Gi. It is the size of new claims: to grow a volume, edit its claim. Helm keeps the
-  # size of the installation. With plain manifests, Kubernetes refuses another one.
+  # The size of new volume claims, at least 1Gi. To grow an existing volume, edit its claim. A Helm upgrade
+  # keeps the size that was installed. With plain manifests, Kubernetes rejects a change of the size.
   storageSize: 16Gi
   # Runs one member without a volume. All jobs and reminders are lost when its pod ends.
   inMemoryStorage: false
@@ -32,7 +33,7 @@ etcdClientPassword: ""
 etcdSpaceQuota: 9.2E
 # Whether etcdCompactionRetention is a duration (periodic) or a number of revisions.
 etcdCompactionMode: revision
-# The most history that the embedded etcd keeps.
+# The maximum amount of history that the embedded etcd keeps.
 etcdCompactionRetention: "1000000"
 # The number of transactions between two snapshots.
 etcdSnapshotCount: 2000
@@ -40,11 +41,11 @@ etcdSnapshotCount: 2000
 etcdMaxSnapshots: 5
 # The number of log files of 64 MB to keep. 0 keeps all.
 etcdMaxWals: 5
-# The most operations before the database file is written.
+# The maximum number of operations before the database file is written.
 etcdBackendBatchLimit: 10000
 # The longest time before the database file is written.
 etcdBackendBatchInterval: 100ms
-# The most operations in a transaction.
+# The maximum number of operations in a transaction.
 etcdMaxTxnOps: 10000
 # Defragments the database when that frees this many megabytes. With 0, only when the storage is full.
 etcdDefragThresholdMB: 100

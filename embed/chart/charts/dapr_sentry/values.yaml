@@ -1,6 +1,6 @@
 # The number of pods. With global.ha.enabled, global.ha.replicaCount applies instead.
 replicaCount: 1
-# The lowest level of the log.
+# The minimum log level.
 logLevel: info
 # The image's name in global.registry, or a full name with a slash.
 image:
@@ -45,8 +45,8 @@ oidc:
   jwksURI: ""
   # A prefix for the paths of the OIDC server.
   pathPrefix: ""
-  # The host names that OIDC requests may use. With a list, X-Forwarded-Host counts in place of
-  # Host, also for the default issuer. Empty means all.
+  # The host names that OIDC requests may use. If the list is not empty, the X-Forwarded-Host header takes
+  # precedence over Host, also when the default issuer is derived from it. Empty means all.
   allowedHosts: []
   # TLS for the OIDC server. Without files, it has a certificate of this authority.
   tls:

@@ -2,7 +2,7 @@
 enabled: true
 # The number of pods. With global.ha.enabled, global.ha.replicaCount applies instead.
 replicaCount: 1
-# The lowest level of the log.
+# The minimum log level.
 logLevel: info
 # The sidecar's image.
 image:
@@ -11,8 +11,8 @@ image:
 injectorImage:
   name: dapr
 
-# What happens to pods that ask for a sidecar while no injector answers. Ignore: they start
-# without a sidecar. Fail: they are refused.
+# What happens to pods that ask for a sidecar while no injector responds. Ignore: they start without a
+# sidecar. Fail: they are refused.
 webhookFailurePolicy: Ignore
 # PEM certificates of the authority that signs the API server's client certificate for webhooks. The
 # injector then accepts no other clients. Only works if the API server has such a certificate; see
@@ -47,10 +47,10 @@ sidecarDropALLCapabilities: true
 # The CPU request of a sidecar whose pod sets neither a request nor a limit for it, and whose namespace
 # has no LimitRange. Empty means none.
 sidecarCPURequest: 10m
-# The same for memory.
+# Like sidecarCPURequest, but for memory.
 sidecarMemoryRequest: 64Mi
-# Run the sidecar as an init container that keeps running: it starts before the app and ends after it,
-# and Jobs can complete. Clusters before Kubernetes 1.29 always get a normal container.
+# Runs the sidecar as a native sidecar (a restartable init container): it starts before the app and ends after
+# it, and Jobs can complete. Clusters before Kubernetes 1.29 always get a normal container.
 nativeSidecar: true
 # Gives a sidecar the address of its pod in DAPR_HOST_IP.
 enableK8sDownwardAPIs: false
