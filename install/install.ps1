@@ -9,7 +9,7 @@ For Windows PowerShell 5.1 and PowerShell 7. You need not be an administrator.
     & ([scriptblock]::Create((irm URL/install.ps1))) 1.2.3      installs release 1.2.3
 
 Variables:
-    DAPR_INSTALL_DIR       folder for the program (default: %LOCALAPPDATA%\Programs\dapr)
+    DAPR_INSTALL_DIR       directory for the program (default: %LOCALAPPDATA%\Programs\dapr)
     DAPR_INSTALL_VERSION   release to install, unless an argument names one (default: latest)
     DAPR_INSTALL_BASE_URL  address of a web server with these files:
                              BASE/download/vVERSION/checksums.txt
@@ -252,7 +252,7 @@ param([string]$Version)
     $first = Get-Command -Name dapr -CommandType Application -ErrorAction SilentlyContinue | Select-Object -First 1
     if ($first -and $first.Path -ne $target) {
         Write-Host "Your PATH has another dapr first: $($first.Path)"
-        Write-Host "Remove it, or put $dir before its folder."
+        Write-Host "Remove it, or put $dir before its directory."
     }
     Write-Host "To get started, run dapr init and read $repository/blob/main/docs/getting-started.md"
 }

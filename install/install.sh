@@ -6,7 +6,7 @@
 #   sh install.sh GIT_URL [REF]                     builds and installs a tag, branch or commit
 #
 # Variables:
-#   DAPR_INSTALL_DIR       folder for the program (default: /usr/local/bin)
+#   DAPR_INSTALL_DIR       directory for the program (default: /usr/local/bin)
 #   DAPR_INSTALL_VERSION   release to install, unless an argument names one (default: latest)
 #   DAPR_INSTALL_BASE_URL  address of a web server with these files:
 #                            BASE/download/vVERSION/checksums.txt
@@ -39,7 +39,7 @@ Installs the program dapr: the release VERSION, or the latest one. With a git UR
 builds dapr from the tag, branch or commit REF, or from the default branch. That needs
 git, make and Go.
 
-  DAPR_INSTALL_DIR             folder for the program (default: /usr/local/bin)
+  DAPR_INSTALL_DIR             directory for the program (default: /usr/local/bin)
   DAPR_INSTALL_VERSION         release to install, unless an argument names one
   DAPR_INSTALL_BASE_URL        address of the releases (default: $repository/releases)
   DAPR_INSTALL_PUBLIC_KEY      key that must have signed the release, as PEM text
@@ -160,7 +160,7 @@ full() {
 	cleanup
 	left=$(df -Pk "$parent" | awk 'END { print int($4 / 1024) }')
 	fail "the disk is full: $parent has $left MB free, but the installation needs about 150 MB" \
-		"free some space, or set DAPR_INSTALL_DIR to a folder on another disk"
+		"free some space, or set DAPR_INSTALL_DIR to a directory on another disk"
 }
 
 # verify_signature checks who made checksums.txt. Only the user can waive it for a signed release.
@@ -226,12 +226,12 @@ find_folder() {
 	while [ "$dir" != / ] && [ "${dir%/}" != "$dir" ]; do dir=${dir%/}; done
 	parent=$dir
 	while [ ! -e "$parent" ] && [ ! -L "$parent" ]; do parent=$(dirname "$parent"); done
-	[ -d "$parent" ] || fail "$parent is not a folder: set DAPR_INSTALL_DIR to a folder"
-	[ ! -d "$dir/dapr" ] || fail "$dir/dapr is a folder: rename it, or set DAPR_INSTALL_DIR to another folder"
+	[ -d "$parent" ] || fail "$parent is not a directory: set DAPR_INSTALL_DIR to a directory"
+	[ ! -d "$dir/dapr" ] || fail "$dir/dapr is a directory: rename it, or set DAPR_INSTALL_DIR to another directory"
 	as=
 	if [ ! -w "$parent" ] && [ "$(id -u)" != 0 ]; then
 		have sudo || fail "no permission to write to $parent" \
-			"set DAPR_INSTALL_DIR to your own folder, such as \$HOME/.local/bin, or run this script as root"
+			"set DAPR_INSTALL_DIR to your own directory, such as \$HOME/.local/bin, or run this script as root"
 		say "No permission to write to $parent: using sudo, which may ask for your password"
 		as=sudo
 	fi
@@ -282,7 +282,7 @@ download() {
 
 # build writes the program of a git repository into the folder stage.
 build() {
-	work=$(mktemp -d "${TMPDIR:-/tmp}/dapr-build.XXXXXX") || fail "could not create a folder for the build: set TMPDIR to another folder"
+	work=$(mktemp -d "${TMPDIR:-/tmp}/dapr-build.XXXXXX") || fail "could not create a directory for the build: set TMPDIR to another directory"
 	shown=$(say "$clone" | sed 's,//[^/]*@,//,')
 	say "Cloning $shown"
 	# The standard input may be the rest of this script.
@@ -372,7 +372,7 @@ main() {
 	trap 'exit 143' TERM
 	clear_old
 	stage=$($as mktemp -d "$parent/.dapr-install.$$.XXXXXX") ||
-		fail "could not create a temporary folder in $parent; see the message above" "set DAPR_INSTALL_DIR to another folder"
+		fail "could not create a temporary directory in $parent; see the message above" "set DAPR_INSTALL_DIR to another directory"
 	[ -z "$as" ] || $as chown "$(id -u)" "$stage"
 
 	if [ -n "$clone" ]; then build; else download; fi
@@ -382,7 +382,7 @@ main() {
 	# All users may run a program that root installs.
 	if [ -n "$as" ] || [ "$(id -u)" = 0 ]; then umask 022; fi
 	if ! { $as mkdir -p "$dir" && { [ -z "$as" ] || $as chown 0:0 "$stage/dapr"; } && $as mv -f "$stage/dapr" "$dir/dapr"; }; then
-		fail "could not install dapr into $dir; see the message above" "set DAPR_INSTALL_DIR to another folder"
+		fail "could not install dapr into $dir; see the message above" "set DAPR_INSTALL_DIR to another directory"
 	fi
 
 	say "dapr was installed into $dir"

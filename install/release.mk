@@ -28,7 +28,7 @@ BINDIR := $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))/bin
 # With SUDO=sudo, only the copy runs as root, who often has neither Go nor the user's build cache.
 install: build ## install dapr, which contains the runtime, into PREFIX/bin (/usr/local)
 	@$(SUDO) mkdir -p "$(BINDIR)" && $(SUDO) install -m 755 bin/dapr$(EXE) "$(BINDIR)/" || \
-		{ echo 'could not install dapr into $(BINDIR): set PREFIX to a folder of your own, such as ~/.local, or add SUDO=sudo' >&2; exit 1; }
+		{ echo 'could not install dapr into $(BINDIR): set PREFIX to a directory of your own, such as ~/.local, or add SUDO=sudo' >&2; exit 1; }
 	@echo 'dapr was installed into $(BINDIR)'
 
 test-release: $(if $(RELEASE_DIR),,build) ## install dapr in every way, also from RELEASE_DIR, and use it (root)

@@ -344,7 +344,7 @@ func TestDestinationIsAFolder(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(p.dir, "dapr", "mine"), 0o755))
 	out, err := p.install(t)
 	require.Error(t, err)
-	assert.Contains(t, out, "ERROR: "+p.dir+"/dapr is a folder: rename it, or set DAPR_INSTALL_DIR to another folder\n")
+	assert.Contains(t, out, "ERROR: "+p.dir+"/dapr is a directory: rename it, or set DAPR_INSTALL_DIR to another directory\n")
 	assert.Equal(t, []string{"mine"}, list(t, filepath.Join(p.dir, "dapr")))
 
 	file := filepath.Join(t.TempDir(), "file")
@@ -352,7 +352,7 @@ func TestDestinationIsAFolder(t *testing.T) {
 	p.dir = filepath.Join(file, "bin")
 	out, err = p.install(t)
 	require.Error(t, err)
-	assert.Contains(t, out, "ERROR: "+file+" is not a folder: set DAPR_INSTALL_DIR to a folder\n")
+	assert.Contains(t, out, "ERROR: "+file+" is not a directory: set DAPR_INSTALL_DIR to a directory\n")
 
 	nowhere := filepath.Join(t.TempDir(), "link")
 	require.NoError(t, os.Symlink("nowhere", nowhere))
@@ -360,6 +360,6 @@ func TestDestinationIsAFolder(t *testing.T) {
 	asked := len(m.requests())
 	out, err = p.install(t)
 	require.Error(t, err)
-	assert.Contains(t, out, "ERROR: "+nowhere+" is not a folder: set DAPR_INSTALL_DIR to a folder\n")
+	assert.Contains(t, out, "ERROR: "+nowhere+" is not a directory: set DAPR_INSTALL_DIR to a directory\n")
 	assert.Len(t, m.requests(), asked, "the check comes before the download")
 }

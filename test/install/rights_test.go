@@ -36,7 +36,7 @@ func TestNoPermission(t *testing.T) {
 	p := newUnprivilegedUser(t, m)
 	out := p.installFails(t)
 	assert.Contains(t, out, "ERROR: no permission to write to "+p.dir+"\n")
-	assert.Contains(t, out, "set DAPR_INSTALL_DIR to your own folder, such as $HOME/.local/bin, or run this script as root\n")
+	assert.Contains(t, out, "set DAPR_INSTALL_DIR to your own directory, such as $HOME/.local/bin, or run this script as root\n")
 	assert.Empty(t, m.requests(), "the check comes before the download")
 }
 
@@ -108,7 +108,7 @@ func TestSudoFails(t *testing.T) {
 	p.addProgram(t, "sudo", "echo 'sudo: a password is required' >&2; exit 1")
 	out := p.installFails(t)
 	assert.Contains(t, out, "sudo: a password is required\n")
-	assert.Contains(t, out, "ERROR: could not create a temporary folder in "+p.dir+"; see the message above\n")
+	assert.Contains(t, out, "ERROR: could not create a temporary directory in "+p.dir+"; see the message above\n")
 	assert.Empty(t, m.requests())
 }
 
@@ -157,7 +157,7 @@ func TestFullDisk(t *testing.T) {
 				p.dir = filepath.Join(disk, "bin")
 				out := p.installFails(t)
 				assert.Regexp(t, `ERROR: the disk is full: `+p.dir+` has [01] MB free, but the installation needs about 150 MB
-       free some space, or set DAPR_INSTALL_DIR to a folder on another disk
+       free some space, or set DAPR_INSTALL_DIR to a directory on another disk
 $`, out)
 			})
 		}

@@ -77,7 +77,7 @@ func TestSourceMakeInstall(t *testing.T) {
 
 	out, err := exec.Command("make", "-C", checkout, "--assume-old=build", "install", "PREFIX="+filepath.Join(bin, "dapr")).CombinedOutput()
 	require.Error(t, err)
-	assert.Contains(t, string(out), "set PREFIX to a folder of your own")
+	assert.Contains(t, string(out), "set PREFIX to a directory of your own")
 }
 
 // use does what a new user does with the dapr in the folder bin: it installs the runtime, saves
