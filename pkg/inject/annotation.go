@@ -76,15 +76,15 @@ var table = []Annotation{
 	},
 	{
 		Name: "enable-native-sidecar",
-		About: "run the sidecar as an init container that keeps running: it starts before the app and ends after it, and Jobs can complete; " +
-			"without the annotation the chart decides, and a pod that keeps running beside the ordinary proxy container of a service mesh gets an ordinary sidecar",
+		About: "run the sidecar as a native sidecar (a restartable init container): it starts before the app and ends after it, and Jobs can complete; " +
+			"without the annotation the chart decides, except that a long-running pod whose service mesh proxy is an ordinary container gets an ordinary sidecar",
 		read: into(maybe(truth), func(c *Config) **bool { return &c.EnableNativeSidecar }),
 	},
 
 	// The app.
 	{
 		Name: "app-id", Legacy: "id", Flag: "--app-id",
-		About: "the id by which other apps call the app",
+		About: "the ID by which other apps call the app",
 		read:  into(text, func(c *Config) *string { return &c.AppID }),
 	},
 	{
@@ -105,7 +105,7 @@ var table = []Annotation{
 	},
 	{
 		Name: "app-max-concurrency", Flag: "--app-max-concurrency",
-		About: "the most calls that the app handles at once; -1: no limit",
+		About: "the maximum number of concurrent calls to the app; -1: no limit",
 		read:  into(maybe(anyInt), func(c *Config) **int32 { return &c.AppMaxConcurrency }),
 	},
 	{
@@ -257,7 +257,7 @@ var table = []Annotation{
 	},
 	{
 		Name: "app-binding-options-timeout", Flag: "--app-binding-options-timeout",
-		About: "how long the app may take to answer which bindings it handles",
+		About: "how long the app may take to report which bindings it handles",
 		read:  into(duration, func(c *Config) *string { return &c.BindingOptionsTimeout }),
 	},
 	{
@@ -291,19 +291,19 @@ var table = []Annotation{
 	},
 	{
 		Name: "wake-timeout", Flag: "--wake-timeout",
-		About: "how long a call of this app waits until another app has woken; 0: it fails without waking the app",
+		About: "how long a call from this app waits for an app that is scaled to zero to wake; with 0, the call fails without waking the app",
 		read:  into(duration, func(c *Config) *string { return &c.WakeTimeout }),
 	},
 	{
 		Name: "unix-domain-socket-path", Flag: "--unix-domain-socket",
-		About: "a folder in the app's containers; the APIs listen on unix sockets there instead of ports",
+		About: "a directory in the app's containers; the APIs listen on unix sockets there instead of ports",
 		read:  into(folder, func(c *Config) *string { return &c.UnixDomainSocketPath }),
 	},
 
 	// The sidecar's container.
 	{
 		Name:  "sidecar-image",
-		About: "the sidecar's image; without the annotation the control plane's version, which is for Linux: a Windows pod then gets no sidecar",
+		About: "the sidecar's image; the default is the control plane's image, which is for Linux, so a Windows pod without this annotation gets no sidecar",
 		read:  into(trimmed, func(c *Config) *string { return &c.Image }),
 	},
 	{
@@ -328,12 +328,12 @@ var table = []Annotation{
 	},
 	{
 		Name:  "sidecar-seccomp-profile-type",
-		About: "RuntimeDefault or Unconfined; without the annotation the pod's profile, or RuntimeDefault if only its containers have one",
+		About: "RuntimeDefault or Unconfined; the default is the pod's profile, or RuntimeDefault if only the pod's containers have a profile",
 		read:  into(seccomp, func(c *Config) *corev1.SeccompProfileType { return &c.SeccompProfile }),
 	},
 	{
 		Name:  "sidecar-cpu-request",
-		About: "the sidecar's CPU request, such as 100m; without the annotation its limit, the namespace's LimitRange or the chart's 10m",
+		About: "the sidecar's CPU request, such as 100m; the default comes from the sidecar's limit, else the namespace's LimitRange, else the chart's 10m",
 		read:  into(maybe(amount), func(c *Config) **resource.Quantity { return &c.CPURequest }),
 	},
 	{
@@ -343,7 +343,7 @@ var table = []Annotation{
 	},
 	{
 		Name:  "sidecar-memory-request",
-		About: "the sidecar's memory request, such as 128Mi; without the annotation its limit, the namespace's LimitRange or the chart's 64Mi",
+		About: "the sidecar's memory request, such as 128Mi; the default comes from the sidecar's limit, else the namespace's LimitRange, else the chart's 64Mi",
 		read:  into(maybe(amount), func(c *Config) **resource.Quantity { return &c.MemoryRequest }),
 	},
 	{
@@ -400,12 +400,12 @@ var table = []Annotation{
 	},
 	{
 		Name: "pluggable-components-sockets-folder", Default: "/tmp/dapr-components-sockets", Env: "DAPR_COMPONENTS_SOCKETS_FOLDER",
-		About: "the folder of these sockets",
+		About: "the directory of these sockets",
 		read:  into(folder, func(c *Config) *string { return &c.ComponentsSocketsFolder }),
 	},
 	{
 		Name: "inject-pluggable-components", Default: "false",
-		About: "add the containers in the annotation component-container of the app's Components",
+		About: "add the containers that the app's Components declare in their component-container annotation",
 		read:  into(truth, func(c *Config) *bool { return &c.InjectPluggableComponents }),
 	},
 	{

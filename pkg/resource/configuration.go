@@ -146,14 +146,15 @@ type MetricRule struct {
 type MetricLabel struct {
 	// Name is the name of the label.
 	Name string `json:"name"`
-	// Regex maps each new text to a regular expression for the parts of the value that it
-	// replaces.
+	// Regex maps replacement texts to regular expressions. Each match in the label's value is replaced with the
+	// text.
 	Regex map[string]string `json:"regex,omitempty"`
 }
 
 // MetricWorkflow sets the buckets of workflow metrics.
 type MetricWorkflow struct {
-	// LatencyDistributionBuckets are the upper bounds of the buckets. Default: those of the other latencies.
+	// LatencyDistributionBuckets are the upper bounds of the buckets. Default: the buckets of the other latency
+	// metrics.
 	LatencyDistributionBuckets []int `json:"latencyDistributionBuckets,omitempty"`
 	// LatencyDistributionUnits is the unit of the bounds, such as s or 100ms. Default: ms.
 	LatencyDistributionUnits string `json:"latencyDistributionUnits,omitempty"`
@@ -168,8 +169,7 @@ type MTLS struct {
 	// AllowedClockSkew is how much the clocks of two machines may differ. Default:
 	// 15m.
 	AllowedClockSkew Duration `json:"allowedClockSkew,omitempty"`
-	// SentryAddress is the host:port of the certificate authority. Default: the one
-	// of the installation.
+	// SentryAddress is the host:port of the certificate authority. Default: that of the installation.
 	SentryAddress string `json:"sentryAddress,omitempty"`
 	// ControlPlaneTrustDomain is the trust domain of the control plane.
 	ControlPlaneTrustDomain string `json:"controlPlaneTrustDomain,omitempty"`
@@ -207,8 +207,8 @@ type SecretsScope struct {
 type AccessControl struct {
 	// DefaultAction is either allow or deny. It applies to apps without a policy.
 	DefaultAction string `json:"defaultAction,omitempty"`
-	// TrustDomain is the trust domain in the certificate of this app, in Kubernetes. On one machine,
-	// the certificate always has the default. Default: public.
+	// TrustDomain is the trust domain in the certificate of this app, in Kubernetes. In self-hosted mode, the
+	// certificate always has the default trust domain. Default: public.
 	TrustDomain string `json:"trustDomain,omitempty"`
 	// Policies has an entry for each calling app.
 	Policies []AccessPolicy `json:"policies,omitempty"`
@@ -225,7 +225,7 @@ type AccessPolicy struct {
 	TrustDomain string `json:"trustDomain,omitempty"`
 	// Namespace is the namespace of the calling app. Default: default.
 	Namespace string `json:"namespace,omitempty"`
-	// Operations allow or deny single methods.
+	// Operations allow or deny individual methods.
 	Operations []AccessOperation `json:"operations,omitempty"`
 }
 
@@ -308,33 +308,31 @@ type WASM struct {
 // Workflow limits the workflow engine. 0 means no limit. The global limits apply
 // to all sidecars of an app together.
 type Workflow struct {
-	// MaxConcurrentWorkflowInvocations limits the workflows of one sidecar.
+	// MaxConcurrentWorkflowInvocations limits concurrent workflow invocations in one sidecar.
 	MaxConcurrentWorkflowInvocations int `json:"maxConcurrentWorkflowInvocations,omitempty"`
-	// MaxConcurrentActivityInvocations limits the activities of one sidecar.
+	// MaxConcurrentActivityInvocations limits concurrent activities in one sidecar.
 	MaxConcurrentActivityInvocations int `json:"maxConcurrentActivityInvocations,omitempty"`
-	// GlobalMaxConcurrentWorkflowInvocations limits the workflows of all sidecars
-	// together.
+	// GlobalMaxConcurrentWorkflowInvocations limits concurrent workflow invocations across all sidecars.
 	GlobalMaxConcurrentWorkflowInvocations int `json:"globalMaxConcurrentWorkflowInvocations,omitempty"`
-	// GlobalMaxConcurrentActivityInvocations limits the activities of all sidecars
-	// together.
+	// GlobalMaxConcurrentActivityInvocations limits concurrent activities across all sidecars.
 	GlobalMaxConcurrentActivityInvocations int `json:"globalMaxConcurrentActivityInvocations,omitempty"`
-	// WorkflowConcurrencyLimits limits single workflows.
+	// WorkflowConcurrencyLimits limits the concurrency of individual workflows, by name.
 	WorkflowConcurrencyLimits []ConcurrencyLimit `json:"workflowConcurrencyLimits,omitempty"`
-	// ActivityConcurrencyLimits limits single activities.
+	// ActivityConcurrencyLimits limits the concurrency of individual activities, by name.
 	ActivityConcurrencyLimits []ConcurrencyLimit   `json:"activityConcurrencyLimits,omitempty"`
 	StateRetentionPolicy      StateRetentionPolicy `json:"stateRetentionPolicy,omitzero"`
 	// OnCodeMismatch says what happens to an instance whose history does not fit the
 	// app's code: it can "fail", as in Dapr, or "stall" until a worker with the right
 	// code connects. Default: fail.
 	OnCodeMismatch string `json:"onCodeMismatch,omitempty"`
-	// ActivityDispatchMode says where an activity waits for a concurrency limit: with
-	// "pull" it goes to any replica with a free slot, and with "hashed" it waits for the
-	// replica that its id hashes to. Default: pull.
+	// ActivityDispatchMode says which replica runs an activity that is subject to a concurrency limit: with
+	// "pull" it goes to any replica with a free slot, and with "hashed" it waits for the replica that its ID
+	// hashes to. Default: pull.
 	ActivityDispatchMode string `json:"activityDispatchMode,omitempty"`
 	// ActivityTimeout limits each attempt of this app's activities, from when a worker
 	// gets it. Default: no limit.
 	ActivityTimeout Duration `json:"activityTimeout,omitempty"`
-	// ActivityTimeouts replaces activityTimeout for single activities.
+	// ActivityTimeouts overrides activityTimeout for individual activities.
 	ActivityTimeouts []ActivityTimeout `json:"activityTimeouts,omitempty"`
 	LifecycleEvents  LifecycleEvents   `json:"lifecycleEvents,omitzero"`
 }

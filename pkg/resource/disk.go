@@ -113,7 +113,7 @@ func yamlFiles(folders []string) ([]string, error) {
 		if info, statErr := os.Stat(folder); statErr != nil {
 			err = statErr
 		} else if !info.IsDir() {
-			err = fmt.Errorf("%s is a file; use the folder that contains it", folder)
+			err = fmt.Errorf("%s is a file; use the directory that contains it", folder)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("resources path: %w", err))

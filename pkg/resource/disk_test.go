@@ -164,7 +164,7 @@ func TestLoadFoldersNamesBadPaths(t *testing.T) {
 	dir := folder(t, map[string]string{"a.yaml": store("a", "")})
 	loaded, err := LoadFolders([]string{filepath.Join(dir, "none"), filepath.Join(dir, "a.yaml"), dir}, Filter{})
 	require.ErrorIs(t, err, os.ErrNotExist)
-	assert.ErrorContains(t, err, filepath.Join(dir, "a.yaml")+" is a file; use the folder that contains it")
+	assert.ErrorContains(t, err, filepath.Join(dir, "a.yaml")+" is a file; use the directory that contains it")
 	assert.Equal(t, []string{"a"}, names(loaded))
 }
 

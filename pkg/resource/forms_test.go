@@ -94,7 +94,7 @@ func TestResourcesInSubfolders(t *testing.T) {
 	stores := filepath.Join("all", "stores")
 	loaded, err := Disk{Folders: []string{"all"}, Filter: Filter{AppID: "shop"}}.Load(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"all: a sidecar does not load the resources in subfolders, such as " + filepath.Join(stores, "c.yaml") +
+	require.Equal(t, []string{"all: a sidecar does not load the resources in subdirectories, such as " + filepath.Join(stores, "c.yaml") +
 		"; move them up, or use " + stores + " as a resources path"}, texts(loaded.Warnings))
 
 	loaded, err = Disk{Folders: []string{"all", stores}, Filter: Filter{AppID: "shop"}}.Load(t.Context())

@@ -94,9 +94,9 @@ type MCPJWT struct {
 type MCPStdio struct {
 	// Command is the name or the path of the program.
 	Command string `json:"command"`
-	// Args are its arguments.
+	// Args are the arguments of the program.
 	Args []string `json:"args,omitempty"`
-	// Env adds variables to its environment.
+	// Env adds variables to the environment of the program.
 	Env []NameValuePair `json:"env,omitempty"`
 	// SecretStore is the secret store for env. Default: kubernetes.
 	SecretStore string `json:"secretStore,omitempty"`
@@ -125,15 +125,15 @@ type MCPHook struct {
 
 // MCPHookWorkflow is the workflow of the hook.
 type MCPHookWorkflow struct {
-	// WorkflowName is its name.
+	// WorkflowName is the name of the workflow.
 	WorkflowName string `json:"workflowName"`
-	// AppID is the app that has it. Default: this app.
+	// AppID is the app that hosts the workflow. Default: this app.
 	AppID string `json:"appID,omitempty"`
 }
 
 // MCPCatalog describes the server to people, and is not used by the sidecar.
 type MCPCatalog struct {
-	// DisplayName is a name for lists.
+	// DisplayName is the name to show in lists.
 	DisplayName string `json:"displayName,omitempty"`
 	// Description says what the server does.
 	Description string   `json:"description,omitempty"`
@@ -148,7 +148,7 @@ type MCPCatalog struct {
 type MCPOwner struct {
 	// Team is the name of a team.
 	Team string `json:"team,omitempty"`
-	// Contact says how to reach it.
+	// Contact says how to reach the team.
 	Contact string `json:"contact,omitempty"`
 }
 

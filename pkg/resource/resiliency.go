@@ -8,8 +8,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/nearest"
 )
 
-// Resiliency declares time-outs, retries and circuit breakers, and the calls they
-// apply to.
+// Resiliency declares timeouts, retries and circuit breakers, and the calls they apply to.
 type Resiliency struct {
 	Header
 	Spec ResiliencySpec `json:"spec"`
@@ -25,7 +24,7 @@ type ResiliencySpec struct {
 type Policies struct {
 	// Timeouts limit the duration of one attempt.
 	Timeouts map[string]Duration `json:"timeouts,omitempty"`
-	// Retries repeat failed calls.
+	// Retries are the retry policies for failed calls.
 	Retries map[string]Retry `json:"retries,omitempty"`
 	// CircuitBreakers stop calls to a target that keeps failing.
 	CircuitBreakers map[string]CircuitBreaker `json:"circuitBreakers,omitempty"`
@@ -35,9 +34,9 @@ type Policies struct {
 type Retry struct {
 	// Policy is either constant or exponential.
 	Policy string `json:"policy"`
-	// Duration is the pause between attempts of the policy constant. Default: 5s.
+	// Duration is the delay between attempts with the constant policy. Default: 5s.
 	Duration *Duration `json:"duration,omitempty"`
-	// MaxInterval limits the pauses of the policy exponential. Default: 60s.
+	// MaxInterval limits the backoff of the exponential policy. Default: 60s.
 	MaxInterval *Duration `json:"maxInterval,omitempty"`
 	// MaxRetries is the maximum number of retries. -1 means no limit. Default: -1.
 	MaxRetries *int          `json:"maxRetries,omitempty"`
@@ -78,7 +77,7 @@ type Targets struct {
 
 // PolicyNames refers to policies by their names.
 type PolicyNames struct {
-	// Timeout is the name of a time-out.
+	// Timeout is the name of a timeout policy.
 	Timeout string `json:"timeout,omitempty"`
 	// Retry is the name of a retry policy.
 	Retry string `json:"retry,omitempty"`
@@ -96,8 +95,8 @@ type AppTarget struct {
 // ActorTarget holds the policies for calls to actors of one type.
 type ActorTarget struct {
 	PolicyNames
-	// CircuitBreakerScope is type for one circuit breaker for all actors, or id or both for
-	// one for each actor. Default: type.
+	// CircuitBreakerScope chooses which actors share a circuit breaker. With "type", all actors of the type
+	// share one. With "id" or "both", each actor has its own. Default: type.
 	CircuitBreakerScope string `json:"circuitBreakerScope,omitempty"`
 	// CircuitBreakerCacheSize is how many actor IDs have their own circuit breaker.
 	// Default: 5000.

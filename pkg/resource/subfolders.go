@@ -20,7 +20,7 @@ func CheckSubfolders(folders []string, matters func(*Header) bool) []*Error {
 	for _, folder := range folders {
 		if file := firstBelow(folder, folders, matters); file != "" {
 			warnings = append(warnings, &Error{File: folder, Harmless: true, Message: fmt.Sprintf(
-				"a sidecar does not load the resources in subfolders, such as %s; move them up, or use %s as a resources path", file, filepath.Dir(file))})
+				"a sidecar does not load the resources in subdirectories, such as %s; move them up, or use %s as a resources path", file, filepath.Dir(file))})
 		}
 	}
 	return warnings

@@ -46,7 +46,7 @@ type Rule struct {
 	Path string `json:"path"`
 	// InvokeActor calls a method of an actor.
 	InvokeActor *ActorRoute `json:"invokeActor,omitempty"`
-	// StartWorkflow starts a workflow of the app. Its ID is optional.
+	// StartWorkflow starts a workflow of the app. The instance ID is optional.
 	StartWorkflow *WorkflowRoute `json:"startWorkflow,omitempty"`
 	// RaiseEvent raises an event at a workflow instance of the app.
 	RaiseEvent *WorkflowRoute `json:"raiseEvent,omitempty"`
@@ -58,7 +58,7 @@ type ActorRoute struct {
 	Type string `json:"type"`
 	// Method is the name of the method.
 	Method string `json:"method"`
-	// ID is a CEL expression for the actor's id.
+	// ID is a CEL expression for the actor's ID.
 	ID string `json:"id"`
 	// Input is a CEL expression for the body of the call. Default: event.data.
 	Input string `json:"input,omitempty"`
@@ -68,7 +68,7 @@ type ActorRoute struct {
 type WorkflowRoute struct {
 	// Name is the name of the workflow, or of the event.
 	Name string `json:"name"`
-	// ID is a CEL expression for the instance's id.
+	// ID is a CEL expression for the instance's ID.
 	ID string `json:"id,omitempty"`
 	// Input is a CEL expression for the input of the workflow, or the data of the event. Default: event.data.
 	Input string `json:"input,omitempty"`

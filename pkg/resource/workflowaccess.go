@@ -58,9 +58,9 @@ type WorkflowAccessPolicySpec struct {
 type WorkflowAccessRule struct {
 	// Callers are the apps that the rule is for.
 	Callers []WorkflowCaller `json:"callers"`
-	// Workflows are the workflows that they may use.
+	// Workflows are the workflows that the callers may use.
 	Workflows []WorkflowGrant `json:"workflows,omitempty"`
-	// Activities are the activities that they may call.
+	// Activities are the activities that the callers may call.
 	Activities []ActivityGrant `json:"activities,omitempty"`
 }
 
@@ -74,11 +74,13 @@ type WorkflowCaller struct {
 type WorkflowGrant struct {
 	// Name is the name of a workflow, or a pattern such as "order-*".
 	Name string `json:"name"`
-	// Operations are some of schedule, terminate, raise, pause, resume, purge, get and rerun.
+	// Operations are the allowed operations, out of schedule, terminate, raise, pause, resume, purge, get and
+	// rerun.
 	Operations []string `json:"operations"`
 	// Action can only be allow, and is not needed.
 	Action string `json:"action,omitempty"`
-	// Requires are events that the caller's signed, propagated history must have, in this order. The only operation must be schedule.
+	// Requires are events that the caller's signed, propagated history must have, in this order. With this
+	// field, schedule must be the only operation.
 	Requires []RequiredEvent `json:"requires,omitempty"`
 }
 
@@ -94,7 +96,8 @@ type ActivityGrant struct {
 type RequiredEvent struct {
 	// AppID is the app whose workflow has recorded the event.
 	AppID string `json:"appID"`
-	// EventType is activity.started, activity.completed, workflow.started, workflow.completed or event.raised.
+	// EventType is one of activity.started, activity.completed, workflow.started, workflow.completed or
+	// event.raised.
 	EventType string `json:"eventType"`
 	// Name is the name of the activity, the child workflow or the raised event. It is not a pattern.
 	Name string `json:"name"`

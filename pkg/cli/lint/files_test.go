@@ -60,5 +60,5 @@ func TestLinkedSubfolder(t *testing.T) {
 	require.Equal(t, 1, result.Files)
 	require.Len(t, result.Mistakes, 1)
 	require.True(t, result.Mistakes[0].Harmless)
-	require.ErrorContains(t, result.Mistakes[0], "all: a sidecar does not load the resources in subfolders")
+	require.ErrorContains(t, result.Mistakes[0], "all: a sidecar does not load the resources in subdirectories")
 }
