@@ -75,7 +75,7 @@ func TestSchedulersRecoverFromTheLastVolume(t *testing.T) {
 	all[1].Kill()
 	survivor.launch(t)
 	all[0].waitHealth("dapr scheduler recover -k")
-	require.ErrorContains(t, survivor.promote(), "s1 does not answer, and may have data")
+	require.ErrorContains(t, survivor.promote(), "s1 does not respond, and may have data")
 	require.False(t, noted("lost"))
 
 	all[1].launch(t)

@@ -322,7 +322,7 @@ func TestNotReadyWithoutRights(t *testing.T) {
 func TestNotReadyWithoutCertificate(t *testing.T) {
 	a, c := newAPIServer(t), servicetest.StartCA(t)
 	r := start(t, a, c, map[string]string{"DAPR_SENTRY_ADDRESS": "127.0.0.1:1"})
-	r.waitHealth(t, "certificate: the certificate authority has not answered yet")
+	r.waitHealth(t, "certificate: the certificate authority has not responded yet")
 }
 
 // certificate returns a PEM block.

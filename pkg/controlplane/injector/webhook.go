@@ -55,7 +55,7 @@ func (w *webhook) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	review.Request = nil
 	rw.Header().Set("Content-Type", "application/json")
 	if err := json.NewEncoder(rw).Encode(review); err != nil {
-		w.log.Error("send the answer to the API server: " + err.Error())
+		w.log.Error("send the response to the API server: " + err.Error())
 	}
 }
 

@@ -123,7 +123,7 @@ func read[T any](r rest.Result) (*T, error) {
 	}
 	t := new(T)
 	if err := json.Unmarshal(data, t); err != nil {
-		return nil, fmt.Errorf("parse the answer of the API server: %w", err)
+		return nil, fmt.Errorf("parse the response of the API server: %w", err)
 	}
 	return t, nil
 }

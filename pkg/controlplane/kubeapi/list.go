@@ -52,7 +52,7 @@ func (o Objects[T]) listRequest(namespace string, options metav1.ListOptions) *r
 	return o.to(o.client.rest.Get(), namespace, "").SpecificallyVersionedParams(&options, metav1.ParameterCodec, schema.GroupVersion{Version: "v1"})
 }
 
-var errNoList = errors.New("the answer is not a list")
+var errNoList = errors.New("the response is not a list")
 
 func (l *List[T]) decode(d *json.Decoder) error {
 	if err := delim(d, '{'); err != nil {

@@ -43,10 +43,10 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 	// Listen only on this machine's loopback address.
 	defaults := []string{"--healthz-listen-address=127.0.0.1", "--healthz-port=0", "--metrics-listen-address=127.0.0.1", "--enable-metrics=false"}
 	return service.Run(ctx, service.Options{
-		Name: "local", About: "Local has a message broker, a stand-in for Redis, placement and the scheduler, for the apps on a developer's machine. \"dapr run\" starts it.",
+		Name: "local", About: "Local has a message broker, the embedded Redis, placement and the scheduler, for the apps on a developer's machine. \"dapr run\" starts it.",
 		Args: append(defaults, args...), Env: env, Stdout: stdout, Stderr: stderr,
 	}, func(fs *pflag.FlagSet) service.Body {
-		folder := fs.String("folder", "", "folder of the service's data (required)")
+		folder := fs.String("folder", "", "directory of the service's data (required)")
 		idle := fs.Duration("idle", 10*time.Minute, "end when it was not used for this time")
 		placementTimeout := fs.Duration("placement-timeout", 0, "how long placement waits for a silent sidecar (default: 5s for a heartbeat, 8s for an acknowledgement)")
 		return func(ctx context.Context, p *service.Process) error {

@@ -46,6 +46,6 @@ func listen(port int, log *slog.Logger) (net.Listener, error) {
 	return sameuser.Listener(l), nil
 }
 
-func (r *standIn) String() string { return "stand-in for Redis" }
+func (r *standIn) String() string { return "embedded Redis" }
 func (r *standIn) clients() int   { return r.server.Clients() }
 func (r *standIn) close() error   { return r.server.Close() }

@@ -53,7 +53,7 @@ func (l *local) configure(items testapi.Items) error {
 	defer l.mu.Unlock()
 	redis, ok := l.servers[items.Port].(*standIn)
 	if !ok {
-		return fmt.Errorf("no stand-in for Redis runs on port %d", items.Port)
+		return fmt.Errorf("the embedded Redis does not run on port %d", items.Port)
 	}
 	return redis.server.Set(items.Values)
 }

@@ -87,7 +87,7 @@ func (c *candidate) probeOthers(self raft.ServerID) {
 		wg.Go(func() {
 			a, err := sendProbe(c.layer, p.Address, probe{self})
 			if err != nil {
-				c.log.Debug(fmt.Sprintf("replica %q does not answer: %v", p.ID, err))
+				c.log.Debug(fmt.Sprintf("replica %q does not respond: %v", p.ID, err))
 				return
 			}
 			mu.Lock()

@@ -55,14 +55,14 @@ func defineFlags(fs *pflag.FlagSet, env service.LookupEnv) func() (*options, err
 	fs.StringVar(&o.id, "id", "dapr-placement-0", "name of this replica")
 	cluster := fs.String("initial-cluster", "dapr-placement-0=127.0.0.1:8201", "all replicas as NAME=HOST:PORT, separated by commas")
 	inMemory := fs.Bool("inmem-store-enabled", true, "keep the raft log in memory")
-	logPath := fs.String("raft-logstore-path", "", "folder for the raft log, with --inmem-store-enabled=false")
+	logPath := fs.String("raft-logstore-path", "", "directory for the raft log, with --inmem-store-enabled=false")
 	port := service.Port(fs, "port", 50005, "port for sidecars")
 	fs.StringVar(&o.address, "listen-address", "", "address for sidecars and replicas (default: all addresses)")
 	fs.BoolVar(&o.tls, "tls-enabled", false, "require certificates of sidecars and replicas")
 	fs.BoolVar(&o.metadata, "metadata-enabled", false, "serve GET /placement/state on the healthz port (default: the environment variable "+metadataVariable+")")
 	fs.Int64Var(&o.replication, "replicationFactor", defaultReplication, "number of positions of each host on the hash ring")
 	fs.DurationVar(&o.keepaliveTime, "keepalive-time", defaultKeepaliveTime, "ping sidecars after this time without a message, 1s to 10s")
-	fs.DurationVar(&o.keepaliveTimeout, "keepalive-timeout", defaultKeepaliveTimeout, "disconnect sidecars that do not answer a ping in this time, 1s to 10s")
+	fs.DurationVar(&o.keepaliveTimeout, "keepalive-timeout", defaultKeepaliveTimeout, "disconnect sidecars that do not respond to a ping in this time, 1s to 10s")
 	fs.DurationVar(&o.disseminateTimeout, "disseminate-timeout", defaultDisseminateTimeout, "disconnect sidecars that do not acknowledge an order in this time")
 	fs.DurationVar(&o.coalesceWindow, "disseminate-coalesce-window", 0, "collect changes for this time before sending new tables")
 	fs.StringVar(&o.trustDomain, "trust-domain", "localhost", "trust domain of the control plane")
@@ -89,7 +89,7 @@ func defineFlags(fs *pflag.FlagSet, env service.LookupEnv) func() (*options, err
 		}
 		if !*inMemory {
 			if o.logPath = *logPath; o.logPath == "" {
-				return nil, service.Usagef("--raft-logstore-path is missing: set it to a folder, or remove --inmem-store-enabled=false")
+				return nil, service.Usagef("--raft-logstore-path is missing: set it to a directory, or remove --inmem-store-enabled=false")
 			}
 		}
 		var err error

@@ -67,7 +67,7 @@ func TestBadOptions(t *testing.T) {
 	}{
 		{nil, []string{"--mode=cloud"}, `--mode "cloud": use standalone or kubernetes`},
 		{nil, []string{"--mode=kubernetes", "--tls-enabled"}, "environment variable NAMESPACE is missing: set it to the control plane's namespace, such as dapr-system"},
-		{nil, []string{"--inmem-store-enabled=false"}, "--raft-logstore-path is missing: set it to a folder, or remove --inmem-store-enabled=false"},
+		{nil, []string{"--inmem-store-enabled=false"}, "--raft-logstore-path is missing: set it to a directory, or remove --inmem-store-enabled=false"},
 		{map[string]string{metadataVariable: "maybe"}, nil, `environment variable DAPR_PLACEMENT_METADATA_ENABLED is "maybe": use true or false`},
 		{nil, []string{"--id=x"}, `--id "x" is not in --initial-cluster: add x=HOST:PORT there, or use one of its names`},
 		{nil, []string{"--initial-cluster=p"}, `--initial-cluster "p": "p" is not of the form NAME=HOST:PORT`},

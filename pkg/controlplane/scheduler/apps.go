@@ -124,7 +124,7 @@ func (e *engine) setReport(r schedulerext.Report, now time.Time) error {
 	}
 	if old == nil && len(a.reports) >= maxReports || holding > maxHolding {
 		return status.Errorf(codes.ResourceExhausted,
-			"at most %d sidecars of the app %q can report work, with %d holds in all; run fewer replicas", maxReports, r.AppID, maxHolding)
+			"at most %d sidecars of the app %q can report work, with %d holds in total; run fewer replicas", maxReports, r.AppID, maxHolding)
 	}
 	// The new holds come first, so that a hold that goes on keeps its beginning.
 	for _, h := range r.Holds {

@@ -97,7 +97,7 @@ func newGauges(current func() *engine) *gauges {
 		jobs:     gauge("dapr_scheduler_jobs", "Jobs and reminders that exist."),
 		waiting:  gauge("dapr_scheduler_jobs_waiting", "Jobs that are due, and wait for a sidecar or a limit."),
 		unstored: gauge("dapr_scheduler_jobs_unstored", "Jobs whose progress is not stored yet."),
-		inflight: gauge("dapr_scheduler_concurrency_inflight", "Unanswered firings under a concurrency limit.", "concurrency_key"),
+		inflight: gauge("dapr_scheduler_concurrency_inflight", "Firings under a concurrency limit that have no response yet.", "concurrency_key"),
 		pending:  gauge("dapr_scheduler_concurrency_pending", "Firings that wait for a concurrency limit.", "concurrency_key"),
 	}
 }

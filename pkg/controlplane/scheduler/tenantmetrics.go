@@ -33,7 +33,7 @@ func newTenants(current func() *engine) tenants {
 		current: current,
 		waiting: ofApp("dapr_scheduler_app_waiting", "Jobs, reminders and timers of an app that are due, and wait for a sidecar or a limit."),
 		queued:  ofApp("dapr_scheduler_app_queued", "Work that waits in the sidecars of an app."),
-		running: ofApp("dapr_scheduler_app_running", "Work that runs in an app, with the unanswered firings."),
+		running: ofApp("dapr_scheduler_app_running", "Work that runs in an app, including firings that have no response yet."),
 		held:    ofApp("dapr_scheduler_app_held", "Calls, activities and children that other apps hold until an app has a replica."),
 		nextDue: ofApp("dapr_scheduler_app_next_due_timestamp_seconds", "When the next job, reminder or timer of an app is due."),
 		used:    ofNamespace("dapr_scheduler_namespace_memory_bytes", "Size of the jobs and reminders of a namespace."),

@@ -31,7 +31,7 @@ func (s fileStore) load(_ context.Context, complete func(material) (material, bo
 	// If parts are missing, another process may be writing them. create waits for its end.
 	m, err = s.create(complete)
 	if err != nil && failure != nil {
-		return material{}, fmt.Errorf("folder %s: %w", s.dir, failure)
+		return material{}, fmt.Errorf("directory %s: %w", s.dir, failure)
 	}
 	return m, err
 }
@@ -40,7 +40,7 @@ func (s fileStore) load(_ context.Context, complete func(material) (material, bo
 func (s fileStore) create(complete func(material) (material, bool, error)) (m material, err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("write the trust bundle to %s: %w; set --issuer-credentials to a writable folder", s.dir, err)
+			err = fmt.Errorf("write the trust bundle to %s: %w; set --issuer-credentials to a writable directory", s.dir, err)
 		}
 	}()
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {

@@ -63,7 +63,7 @@ func newOptions(fs *pflag.FlagSet, env service.LookupEnv) *options {
 	}
 	fs.StringVar(&o.mode, "mode", modeStandalone, "standalone or kubernetes")
 	fs.StringVar(&o.config, "config", "daprsystem", "Configuration: a file or, in Kubernetes, a name")
-	fs.StringVar(&o.credentials, "issuer-credentials", "/var/run/secrets/dapr.io/credentials", "folder with the root and issuer certificates and the issuer key; missing files are created (not used in Kubernetes)")
+	fs.StringVar(&o.credentials, "issuer-credentials", "/var/run/secrets/dapr.io/credentials", "directory with the root and issuer certificates and the issuer key; missing files are created (not used in Kubernetes)")
 	fs.StringVar(&o.names.anchors, "issuer-ca-filename", authority.AnchorsKey, "name of the file with the root certificates")
 	fs.StringVar(&o.names.issuer, "issuer-certificate-filename", authority.IssuerKey, "name of the file with the issuer certificate")
 	fs.StringVar(&o.names.key, "issuer-key-filename", authority.SecretKey, "name of the file with the issuer key")

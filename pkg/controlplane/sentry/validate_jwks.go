@@ -224,14 +224,14 @@ func (v *jwks) fetch(ctx context.Context) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answered %s", req.URL.Redacted(), resp.Status)
+		return fmt.Errorf("%s responded with %s", req.URL.Redacted(), resp.Status)
 	}
 	data, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, jwksMaxBytes))
 	if err != nil {
 		return err
 	}
 	if err := v.use(data); err != nil {
-		return fmt.Errorf("the answer of %s is not a JSON web key set: %w", req.URL.Redacted(), err)
+		return fmt.Errorf("the response of %s is not a JSON web key set: %w", req.URL.Redacted(), err)
 	}
 	return nil
 }

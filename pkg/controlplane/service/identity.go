@@ -19,7 +19,7 @@ func (p *Process) Identity(id security.ID, sentryAddress, anchorsFile string, ku
 	if err != nil {
 		return nil, err
 	}
-	p.Health.Set(certificate, "the certificate authority has not answered yet")
+	p.Health.Set(certificate, "the certificate authority has not responded yet")
 	sentry := id
 	sentry.AppID = security.Sentry
 	return security.NewProvider(security.Options{

@@ -32,7 +32,7 @@ const (
 	maxKeep = 10_000
 )
 
-const about = `backup exports the scheduler's jobs and reminders to a folder, on a schedule.
+const about = `backup exports the scheduler's jobs and reminders to a directory, on a schedule.
 
 "backup list" shows the backups. "backup print NAME" writes one to the standard output, for "dapr scheduler import".
 NAME may be latest. Both take --folder.`
@@ -59,7 +59,7 @@ func Main(ctx context.Context, args []string, env service.LookupEnv, stdout, std
 		Name: "backup", About: about, Args: args, Env: env, Stdout: stdout, Stderr: stderr,
 	}, func(fs *pflag.FlagSet) service.Body {
 		o := &options{}
-		fs.StringVar(&o.folder, "folder", defaultFolder, "folder for the backups")
+		fs.StringVar(&o.folder, "folder", defaultFolder, "directory for the backups")
 		fs.StringVar(&o.schedule, "schedule", "@hourly", `when to make a backup: six cron fields in UTC, a name such as @daily, or "@every 30m"`)
 		fs.IntVar(&o.keep, "keep", 48, "how many backups to keep. The last one from before a loss of the scheduler's data stays too")
 		fs.StringVar(&o.schedulerAddress, "scheduler-address", "", "address of any replica of the scheduler (default: dapr-scheduler-server-a.NAMESPACE.svc:443)")

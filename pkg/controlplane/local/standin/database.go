@@ -194,7 +194,7 @@ func (d *database) dispatch(peer *server.Peer, command []string) (err error) {
 	defer func() {
 		peer.Flush()
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("ERR the stand-in for Redis cannot run this %s: %v", command[0], cause)
+			err = fmt.Errorf("ERR the embedded Redis cannot run this %s: %v", command[0], cause)
 			if !nested {
 				d.mini.TryLock() // it may have panicked with its lock
 				d.mini.Unlock()

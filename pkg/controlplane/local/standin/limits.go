@@ -53,13 +53,13 @@ func (d *database) refusal(verb string) error {
 	case d.unwritable != nil:
 		return d.unwritable
 	case verb == "XADD" && d.streamSize >= d.limits.Data:
-		return fmt.Errorf("OOM the stand-in for Redis is full: it keeps at most %d MiB of events, and most wait in the topic %q. "+
+		return fmt.Errorf("OOM the embedded Redis is full: it keeps at most %d MiB of events, and most wait in the topic %q. "+
 			"Run all apps that subscribe to it, delete it with redis-cli, or use a Redis server", d.limits.Data>>20, d.largestStream())
 	case onStream || needsNoRoom[verb] || d.otherSize+d.grown < d.limits.Data:
 		return nil
 	}
 	if d.measure(); d.otherSize >= d.limits.Data {
-		return fmt.Errorf("OOM the stand-in for Redis is full: it keeps at most %d MiB of keys. Delete some, or use a Redis server", d.limits.Data>>20)
+		return fmt.Errorf("OOM the embedded Redis is full: it keeps at most %d MiB of keys. Delete some, or use a Redis server", d.limits.Data>>20)
 	}
 	return nil
 }

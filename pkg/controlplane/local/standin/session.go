@@ -132,7 +132,7 @@ func (c *session) enqueue(command []string) string {
 	t := c.transaction
 	err := c.data.check(command)
 	if t.size += sizeOf(command); t.size > c.data.limits.Data {
-		err = fmt.Errorf("OOM a transaction of the stand-in for Redis can have at most %d MiB", c.data.limits.Data>>20)
+		err = fmt.Errorf("OOM a transaction of the embedded Redis can have at most %d MiB", c.data.limits.Data>>20)
 	}
 	if err != nil {
 		t.refused = true

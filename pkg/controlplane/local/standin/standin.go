@@ -60,7 +60,7 @@ func StartWithClock(l net.Listener, file string, limits Limits, log *slog.Logger
 	s := &Server{listener: l, front: server.NewServerConn(), log: log, now: now, closing: make(chan struct{}), data: data, changed: make(chan struct{})}
 	if err := s.load(file); err != nil {
 		data.close()
-		return nil, errors.Join(fmt.Errorf("load the data of the Redis stand-in: %w", err), l.Close())
+		return nil, errors.Join(fmt.Errorf("load the data of the embedded Redis: %w", err), l.Close())
 	}
 	s.front.SetPreHook(s.serve)
 	s.maintaining.Go(s.maintain)
@@ -78,7 +78,7 @@ func (s *Server) accept() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
-			s.log.Warn("the Redis stand-in cannot accept a connection", "error", err)
+			s.log.Warn("the embedded Redis cannot accept a connection", "error", err)
 			select {
 			case <-s.closing:
 				return
@@ -94,7 +94,7 @@ func (s *Server) Clients() int { return s.front.ClientsLen() }
 // Flush removes all keys of all databases.
 func (s *Server) Flush() error {
 	if reply, _ := s.execute(func() string { return s.data.run(new(caller), []string{"FLUSHALL"}) }); reply != ok {
-		return fmt.Errorf("empty the Redis stand-in: %q", reply)
+		return fmt.Errorf("empty the embedded Redis: %q", reply)
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (s *Server) Set(values map[string]string) error {
 		command = append(command, key, values[key])
 	}
 	if reply, _ := s.execute(func() string { return s.data.run(new(caller), command) }); reply != ok {
-		return fmt.Errorf("write to the Redis stand-in: %q", reply)
+		return fmt.Errorf("write to the embedded Redis: %q", reply)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (s *Server) execute(run func() string) (reply string, changed <-chan struct
 		return reply, s.changed
 	}
 	if err := s.save(); err != nil {
-		s.log.Error("the Redis stand-in cannot save a change", "error", err)
+		s.log.Error("the embedded Redis cannot save a change", "error", err)
 		reply = encode(s.explain(err), false)
 	}
 	return reply, s.changed
@@ -162,7 +162,7 @@ func (s *Server) explain(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("MISCONF the stand-in for Redis cannot write to its journal: is the disk full? Free some space in %s: %w", filepath.Dir(s.journal.path), err)
+	return fmt.Errorf("MISCONF the embedded Redis cannot write to its journal: is the disk full? Free some space in %s: %w", filepath.Dir(s.journal.path), err)
 }
 
 // save writes the changes to the journal, after those that it could not write before, and tells
@@ -216,7 +216,7 @@ func (s *Server) compact() {
 		return
 	}
 	if err := s.journal.replace(s.data.snapshot); err != nil {
-		s.log.Error("the Redis stand-in cannot shorten its journal", "error", err)
+		s.log.Error("the embedded Redis cannot shorten its journal", "error", err)
 	}
 	s.journal.excess = max(0, s.journal.size-2*size)
 }

@@ -145,7 +145,7 @@ func Run(ctx context.Context, c Config, use func(context.Context, *Member) error
 	c.began = time.Now()
 	c.stopping = ctx.Done()
 	if err := c.makeDataFolder(); err != nil && !fulldisk.Is(err) {
-		return fmt.Errorf("--etcd-data-dir %q must be a folder that this user can write: %w", c.Folder, err)
+		return fmt.Errorf("--etcd-data-dir %q must be a directory that this user can write: %w", c.Folder, err)
 	}
 	if !c.awaitRoom(ctx) {
 		return nil

@@ -37,7 +37,7 @@ func writeIdentity(identity *security.Provider, folder string) (*identityFiles, 
 		err = errors.Join(atomicfile.WriteTemporary(filepath.Join(folder, rootsFile), identity.Anchors().PEM(), 0o600), f.update())
 	}
 	if err != nil {
-		return nil, fmt.Errorf("write the certificate for etcd; choose another folder with --identity-directory-write: %w", err)
+		return nil, fmt.Errorf("write the certificate for etcd; choose another directory with --identity-directory-write: %w", err)
 	}
 	return f, nil
 }

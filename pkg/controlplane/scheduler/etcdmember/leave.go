@@ -182,7 +182,7 @@ func (m *Member) removeOne(ctx context.Context, surplus []*membership.Member, wa
 	})
 	delete(certainty, uint64(next.ID))
 	if !next.IsLearner && len(certainty) <= (len(voters)-1)/2 {
-		return fmt.Errorf("without %s, too few of its members would answer", next.Name)
+		return fmt.Errorf("without %s, too few of its members would respond", next.Name)
 	}
 	ctx, cancel := context.WithTimeout(ctx, promoteTimeout)
 	defer cancel()

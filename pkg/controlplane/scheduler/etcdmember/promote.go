@@ -55,7 +55,7 @@ func (c *Config) onlySurvivor(ctx context.Context, m *Member) error {
 		}
 		resp, err := client.Do(req)
 		if err != nil {
-			return fmt.Errorf("%s does not answer, and may have data; start it, with an empty volume if its own is lost: %w", peer.Name, errors.Unwrap(err))
+			return fmt.Errorf("%s does not respond, and may have data; start it, with an empty volume if its own is lost: %w", peer.Name, errors.Unwrap(err))
 		}
 		resp.Body.Close()
 		if resp.StatusCode != statusNoData {

@@ -122,9 +122,9 @@ func (s *session) explain(err error) error {
 	case errors.Is(err, rpctypes.ErrUserEmpty), errors.Is(err, rpctypes.ErrPermissionDenied):
 		return fmt.Errorf("%w; set --etcd-client-username to a user who may read and write below --etcd-key-prefix", err)
 	case errors.Is(err, context.DeadlineExceeded) && s.member == nil:
-		return errors.New("etcd does not answer; check --etcd-client-endpoints, the certificates, and that most of its members run")
+		return errors.New("etcd does not respond; check --etcd-client-endpoints, the certificates, and that most of its members run")
 	case errors.Is(err, context.DeadlineExceeded):
-		return errors.New("etcd does not answer; most of the schedulers must run and reach each other")
+		return errors.New("etcd does not respond; most of the schedulers must run and reach each other")
 	}
 	return err
 }

@@ -49,7 +49,7 @@ func (r *replica) connect(ctx context.Context) (*clientv3.Client, error) {
 		case errors.Is(err, rpctypes.ErrAuthFailed):
 			return nil, fmt.Errorf("etcd refuses the user %q: check --etcd-client-username and --etcd-client-password", o.username)
 		}
-		err = fmt.Errorf("etcd does not answer; check --etcd-client-endpoints %s and the certificates: %w", strings.Join(o.endpoints, ","), err)
+		err = fmt.Errorf("etcd does not respond; check --etcd-client-endpoints %s and the certificates: %w", strings.Join(o.endpoints, ","), err)
 		r.router.wait(err)
 		if !warned && ctx.Err() == nil {
 			r.Log.Warn("Waiting for etcd", "error", err)

@@ -99,7 +99,7 @@ func defineFlags(fs *pflag.FlagSet) *options {
 	fs.StringVar(&o.trustDomain, "trust-domain", "localhost", "trust domain of the control plane")
 	fs.StringVar(&o.anchorsFile, "trust-anchors-file", "/var/run/secrets/dapr.io/tls/ca.crt", "PEM file of the roots to trust")
 	fs.StringVar(&o.sentryAddress, "sentry-address", "", "address of the certificate authority (default: dapr-sentry.NAMESPACE.svc:443)")
-	fs.StringVar(&o.member.IdentityFolder, "identity-directory-write", "", "folder for the certificate and key that the embedded etcd reads (default: that of its data)")
+	fs.StringVar(&o.member.IdentityFolder, "identity-directory-write", "", "directory for the certificate and key that the embedded etcd reads (default: that of its data)")
 	fs.Uint32("workers", 2048, "no effect: firings need no workers")
 
 	fs.BoolVar(&o.embed, "etcd-embed", true, "run etcd in this process")
@@ -114,7 +114,7 @@ func defineFlags(fs *pflag.FlagSet) *options {
 	t := &o.tuning
 	t.quota = size{"9.2E", etcdmember.MaxQuota}
 	fs.StringVar(&o.cluster, "etcd-initial-cluster", "", "all replicas as NAME=URL, separated by commas (default: only this one, at http://localhost:2380)")
-	fs.StringVar(&o.member.Folder, "etcd-data-dir", "./data", "folder for the data of the embedded etcd")
+	fs.StringVar(&o.member.Folder, "etcd-data-dir", "./data", "directory for the data of the embedded etcd")
 	t.clientPort = service.Port(fs, "etcd-client-port", 2379, "port of the embedded etcd on loopback, for etcdctl")
 	fs.StringVar(&t.clientAddress, "etcd-client-listen-address", "localhost", "no effect: that port has no authentication, and stays on loopback")
 	fs.Var(&t.quota, "etcd-space-quota", "size of the data at which no more jobs are taken")
