@@ -45,7 +45,7 @@ func run(args []string, errOut io.Writer) error {
 	version := flags.String("version", "edge", "version in the man pages")
 	// The date is not today, so that one commit always has the same pages.
 	date := flags.String("date", "", "date in the man pages, such as 2026-01-31 (required)")
-	out := flags.String("out", "", "folder to write man1/, packed/man1/ and completions/ to (required)")
+	out := flags.String("out", "", "directory to write man1/, packed/man1/ and completions/ to (required)")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func run(args []string, errOut io.Writer) error {
 	flags.SetOutput(errOut)
 	version := flags.String("version", "edge", "version of the programs")
 	licences := flags.String("licenses", "", "file with the licences of the programs (required)")
-	out := flags.String("out", "", "folder to write to (required)")
+	out := flags.String("out", "", "directory to write to (required)")
 	small := flags.Bool("small", false, "compress with the program zstd: the result is smaller, but unpacking it needs more memory")
 	if err := flags.Parse(args); err != nil {
 		return err

@@ -159,9 +159,9 @@ func TestAdminOfOneNamespace(t *testing.T) {
 	says(false, "scheduler delete app/stopped/a", "no sidecar that runs in the namespace shop has this app")
 	says(false, "scheduler delete app/locked/a", "API lists")
 	says(false, "scheduler delete app/cart/a -n bank", "you may not")
-	says(false, "scheduler delete-all workflow", "workflows need the right")
-	says(false, "scheduler list --filter workflow", "workflows need the right")
-	says(false, "scheduler export -o -", "an export needs the rights to list pods and to create pods/portforward in the namespace dapr-system")
+	says(false, "scheduler delete-all workflow", "workflows need permission")
+	says(false, "scheduler list --filter workflow", "workflows need permission")
+	says(false, "scheduler export -o -", "an export needs permission to list pods and to create pods/portforward in the namespace dapr-system")
 	says(false, "scheduler delete-all all", "nothing was deleted: app locked")
 
 	require.Regexp(t, `(?s)the progress of jobs.*Also left out: app locked.*>b c<.*locked-actor / ann`, dashboardPage(t, command("dashboard --port 0"), "jobs?_wait=1"))

@@ -326,7 +326,7 @@ func TestFreshMachineWithoutHome(t *testing.T) {
 	assert.Contains(t, nobody.run(t, "dapr version"), "Runtime version: n/a\n")
 	out, err := nobody.command(t, "dapr", "init").CombinedOutput()
 	require.Error(t, err)
-	assert.Contains(t, string(out), "HOME is not set; set it, or use --runtime-path FOLDER\n")
+	assert.Contains(t, string(out), "HOME is not set; set it, or use --runtime-path DIR\n")
 
 	nobody.run(t, "dapr init --runtime-path /tmp")
 	shop := nobody.startApp(t, "dapr", "run", "--runtime-path", "/tmp", "--app-id", "shop", "--app-port", "4000", "--", "testapp", "serve")

@@ -183,7 +183,7 @@ func TestCheck(t *testing.T) {
 		"{the workflow gone is not registered [later]}]}", fmt.Sprint(report))
 
 	text, _ = s.check(1, "--from", "saved", "--filter-name", "order", "--turn-timeout", "5s", "--", orders, "hang", "crash", "reserve")
-	assert.Contains(t, text, "would break: the worker does not answer within 5s on order\n  Instances: hang")
+	assert.Contains(t, text, "would break: the worker does not respond within 5s on order\n  Instances: hang")
 	assert.Contains(t, text, `  | panic: no \x1b[2Jstock`)
 
 	s.check(0, "--from", "saved", "--filter-name", "order", "--", orders, "reserve") // without the blocking call and the panic

@@ -25,7 +25,7 @@ func main() {
 
 func run(args []string, out io.Writer) error {
 	if len(args) != 2 {
-		return errors.New("the folder with the programs and the file to write are required")
+		return errors.New("the directory with the programs and the file to write are required")
 	}
 	ref, err := image.Reference(image.DefaultRegistry, false)
 	if err != nil {

@@ -13,7 +13,7 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 // ManifestArg accepts exactly one argument: where to read a Kubernetes manifest.
 func ManifestArg(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
-		return FlagErrorf("%q takes one file, folder or URL, or - for standard input, but got %d arguments", cmd.CommandPath(), len(args))
+		return FlagErrorf("%q takes one file, directory or URL, or - for standard input, but got %d arguments", cmd.CommandPath(), len(args))
 	}
 	return nil
 }

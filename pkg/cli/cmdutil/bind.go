@@ -192,7 +192,7 @@ func checkKeys(cmd *cobra.Command, settings map[string]any, at []string, warn fu
 		case isSection && sub != nil:
 			errs = append(errs, checkKeys(sub, section, where, warn))
 		case key == "runtime-path":
-			errs = append(errs, fmt.Errorf("%s: this file is in the runtime folder, so it cannot choose that folder; use DAPR_RUNTIME_PATH", strings.Join(where, ".")))
+			errs = append(errs, fmt.Errorf("%s: this file is in the runtime directory, so it cannot choose that directory; use DAPR_RUNTIME_PATH", strings.Join(where, ".")))
 		case isSection || !slices.Contains(flagNames(cmd), key):
 			text := strings.Join(where, ".") + ": no flag or command has this name" + didYouMean(cmd, key)
 			if holdsGuarded(key, settings[key]) {

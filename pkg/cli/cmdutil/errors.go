@@ -12,7 +12,7 @@ var ErrSilent = errors.New("failed")
 
 // ErrNoHome is wrapped by the error of Factory.Layout when neither a flag nor the
 // environment says where the runtime folder is. Some commands work without one.
-var ErrNoHome = errors.New("no folder for the runtime")
+var ErrNoHome = errors.New("no directory for the runtime")
 
 // ExitError ends a command with the given exit code, such as the code of the app
 // that it ran. Err is printed unless it is nil.

@@ -87,7 +87,7 @@ func (f *Factory) layout() (layout.Layout, error) {
 	if parent == "" {
 		var name string
 		if parent, name = f.Env.Home(); parent == "" {
-			return layout.Layout{}, fmt.Errorf("%w: the environment variable %s is not set; set it, or use --runtime-path FOLDER", ErrNoHome, name)
+			return layout.Layout{}, fmt.Errorf("%w: the environment variable %s is not set; set it, or use --runtime-path DIR", ErrNoHome, name)
 		}
 	}
 	parent, err := filepath.Abs(parent)
@@ -95,7 +95,7 @@ func (f *Factory) layout() (layout.Layout, error) {
 		return layout.Layout{}, fmt.Errorf("runtime path: %w", err)
 	}
 	if info, err := os.Stat(parent); err == nil && !info.IsDir() {
-		return layout.Layout{}, fmt.Errorf("runtime path %s is not a folder; choose a folder with --runtime-path", parent)
+		return layout.Layout{}, fmt.Errorf("runtime path %s is not a directory; choose a directory with --runtime-path", parent)
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return layout.Layout{}, fmt.Errorf("runtime path: %w", err)
 	}

@@ -147,7 +147,7 @@ func (r *request) notRunning(ctx context.Context, id string) *notice {
 			n.Button = r.Button("Start", "play", "primary", link("app-start", "id", id))
 		}
 	} else if !r.Source.InCluster() {
-		n.Text, n.Command = "If it belongs to a run file, start it in that file's folder:", r.PlainCommand("run", "-f", ".", id)
+		n.Text, n.Command = "If it belongs to a run file, start it in that file's directory:", r.PlainCommand("run", "-f", ".", id)
 	}
 	return n
 }

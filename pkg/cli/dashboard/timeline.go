@@ -174,7 +174,7 @@ func (w workflowCourse) outcomeOf(s *workflows.Step, a *workflows.Attempt) (tone
 	case a.Failed:
 		return "bad", "Failed"
 	case a.Cancelled:
-		return "idle", "Cancelled"
+		return "idle", "Canceled"
 	case a.Lost || a.End.IsZero() && w.Ended():
 		return "idle", "Not awaited"
 	case a.End.IsZero() && timer:

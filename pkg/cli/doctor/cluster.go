@@ -171,7 +171,7 @@ func (s *snapshot) rights() []kubernetes.Permission {
 
 // checkCluster checks that the user has the permissions that the checks need.
 func checkCluster(ctx context.Context, s *snapshot) ([]Finding, error) {
-	found := []Finding{okay("%s answers: Kubernetes %s", s.Client, s.server)}
+	found := []Finding{okay("%s responds: Kubernetes %s", s.Client, s.server)}
 	if len(s.services) == 0 {
 		return found, nil
 	}

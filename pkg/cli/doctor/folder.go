@@ -22,18 +22,18 @@ func checkFolder(_ context.Context, m *Machine) ([]Finding, error) {
 				effect("the runtime cannot be installed, and apps cannot run").fix("mkdir -p %s, or: rm %s", target, l.Root)}, nil
 		}
 		if parent := nearestFolder(l.Root); !writable(parent) {
-			return []Finding{problem("there is no runtime folder %s, and you may not write to %s", l.Root, parent).
+			return []Finding{problem("there is no runtime directory %s, and you may not write to %s", l.Root, parent).
 				effect("\"dapr init\" and \"dapr run\" cannot create it").
-				fix("sudo install -d -o %d %s, or choose another folder: dapr init --runtime-path FOLDER", m.UserID, l.Root)}, nil
+				fix("sudo install -d -o %d %s, or choose another directory: dapr init --runtime-path DIR", m.UserID, l.Root)}, nil
 		}
-		return []Finding{info("there is no runtime folder %s yet", l.Root).
+		return []Finding{info("there is no runtime directory %s yet", l.Root).
 			effect("\"dapr run\" creates it, too").fix("dapr init")}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	if !info0.IsDir() {
-		return []Finding{problem("%s is a file, but must be a folder", l.Root).fix("move it away, and run \"dapr init\"")}, nil
+		return []Finding{problem("%s is a file, but must be a directory", l.Root).fix("move it away, and run \"dapr init\"")}, nil
 	}
 	if runtime.GOOS == "windows" {
 		return []Finding{okay("%s is there", l.Root)}, nil // Windows uses access lists, inherited from the home folder
@@ -63,13 +63,13 @@ func checkFolder(_ context.Context, m *Machine) ([]Finding, error) {
 	}
 	for _, path := range []string{l.Bin(), l.Components(), l.Data(), l.Logs(), l.Instances()} {
 		if info, err := os.Stat(path); err == nil && !info.IsDir() {
-			found = append(found, problem("%s is a file, but must be a folder", path).fix("mv %s %s.old", path, path))
+			found = append(found, problem("%s is a file, but must be a directory", path).fix("mv %s %s.old", path, path))
 		}
 	}
 	if len(found) == 0 && !writable(l.Root) {
 		found = append(found, problem("you may not write to %s", l.Root).
 			effect("its disk is read-only, or an access list forbids it; nothing can be installed, and apps cannot save their state").
-			fix("mount -o remount,rw the disk, or choose another folder: dapr init --runtime-path FOLDER"))
+			fix("mount -o remount,rw the disk, or choose another directory: dapr init --runtime-path DIR"))
 	}
 	if len(found) == 0 {
 		found = append(found, okay("%s is yours, and others cannot change it", l.Root))

@@ -138,10 +138,10 @@ func (s *snapshot) tryInjection(ctx context.Context, namespace string) ([]Findin
 	case i.Injected:
 		return []Finding{okay("a pod that requests a sidecar would get one in the namespace %s (%s)", namespace, i.Image)}, nil
 	case i.UserIgnored:
-		return []Finding{okay("the injector answers; it adds sidecars to pods of Deployments and other workloads, but not to pods that you create yourself")}, nil
+		return []Finding{okay("the injector responds; it adds sidecars to pods of Deployments and other workloads, but not to pods that you create yourself")}, nil
 	case s.only != "":
 		return []Finding{problem("a pod that requests a sidecar would get none in the namespace %s", namespace).
-			effect("the injector is not installed, does not answer, or leaves this namespace out").fix(askAdministrator)}, nil
+			effect("the injector is not installed, does not respond, or leaves this namespace out").fix(askAdministrator)}, nil
 	}
 	return []Finding{problem("a pod that requests a sidecar would get none in the namespace %s", namespace).
 		effect("the API server does not reach the injector, or does not trust it").

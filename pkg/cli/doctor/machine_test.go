@@ -148,11 +148,11 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 		fixable bool
 	}{
 		{"no runtime", "folder", func(m testMachine) { require.NoError(m.t, os.RemoveAll(m.Layout.Root)) },
-			Info, "there is no runtime folder", "dapr init", false},
+			Info, "there is no runtime directory", "dapr init", false},
 		{"a file in its place", "folder", func(m testMachine) {
 			require.NoError(m.t, os.RemoveAll(m.Layout.Root))
 			write(m.t, m.Layout.Root, "")
-		}, Error, "is a file, but must be a folder", "move it away", false},
+		}, Error, "is a file, but must be a directory", "move it away", false},
 		{"writable by others", "folder", func(m testMachine) { require.NoError(m.t, os.Chmod(m.Layout.Root, 0o777)) },
 			Error, ".dapr are 0777", "chmod 0755 ", true},
 		{"programs that cannot be run", "folder", func(m testMachine) { require.NoError(m.t, os.Chmod(m.Layout.ControlPlane(), 0o644)) },
@@ -252,7 +252,7 @@ func TestEveryCheckFindsItsFault(t *testing.T) {
 			m.Outbound = func(context.Context, instances.Instance) (bool, string, error) {
 				return false, "", errors.New("timeout")
 			}
-		}, Error, "the sidecar of orders (process 7) does not answer: timeout", "dapr logs --app-id orders", false},
+		}, Error, "the sidecar of orders (process 7) does not respond: timeout", "dapr logs --app-id orders", false},
 		{"an app that listens elsewhere", "sidecars", func(m testMachine) {
 			register(m.t, m.Machine, instances.Instance{AppID: "orders", PID: 7, AppPort: servers.FreePortNumber(m.t)})
 		}, Warning, "the app orders does not listen on port ", "--app-port PORT", false},
@@ -399,7 +399,7 @@ func TestAFolderThatIsAFile(t *testing.T) {
 	write(t, m.Layout.Instances(), "x")
 	found := of(t, m, "folder")
 	require.Len(t, found, 1)
-	require.Equal(t, m.Layout.Instances()+" is a file, but must be a folder", found[0].Found)
+	require.Equal(t, m.Layout.Instances()+" is a file, but must be a directory", found[0].Found)
 	require.False(t, found[0].Fixable)
 	for _, f := range m.Examine(t.Context()) {
 		if f.Level == Error || f.Level == Warning {

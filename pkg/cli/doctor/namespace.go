@@ -33,7 +33,7 @@ func ifPermitted(run func(context.Context, *snapshot) ([]Finding, error)) func(c
 
 func checkNamespace(_ context.Context, s *snapshot) ([]Finding, error) {
 	return []Finding{
-		okay("%s answers: Kubernetes %s", s.Client, s.server),
+		okay("%s responds: Kubernetes %s", s.Client, s.server),
 		info("you may not see the whole cluster, so only the namespace %s is checked", s.only).
 			effect("the control plane, its certificates and the CustomResourceDefinitions are left out").fix("for these, %s", askAdministrator),
 	}, nil
@@ -73,7 +73,7 @@ func checkConnections(ctx context.Context, s *snapshot) ([]Finding, error) {
 		found = append(found, warn("no connection to the scheduler in %s", few(noScheduler)).effect("their jobs and reminders do not fire").fix("%s", fix))
 	}
 	if len(unasked) > 0 {
-		found = append(found, info("not checked in %s: %v", few(unasked), why).fix("the check needs the right to forward ports, the API token, and the metadata API"))
+		found = append(found, info("not checked in %s: %v", few(unasked), why).fix("the check needs permission to forward ports, the API token, and the metadata API"))
 	}
 	if len(found) == 0 {
 		found = append(found, okay("%s connected to placement, and %d to the scheduler", quantity.Count(placed, "sidecar"), scheduled))

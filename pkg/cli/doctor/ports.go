@@ -136,7 +136,7 @@ func (m *Machine) listens(ctx context.Context, i instances.Instance) []Finding {
 			found = append(found, problem("the sidecar of %s (process %d) should listen on port %d (%s), but %s (process %d) does", i.AppID, i.PID, c.port, c.use, name, pid).
 				effect("calls reach the wrong program").fix("dapr stop --app-id %s, and run it again", i.AppID))
 		case !known && !m.answers(ctx, onLoopback(c.port)):
-			found = append(found, problem("the sidecar of %s (process %d) does not answer on port %d (%s)", i.AppID, i.PID, c.port, c.use).
+			found = append(found, problem("the sidecar of %s (process %d) does not respond on port %d (%s)", i.AppID, i.PID, c.port, c.use).
 				effect("it hangs, or has not finished starting").fix("dapr logs --app-id %s; dapr stop --app-id %s, and run it again", i.AppID, i.AppID))
 		}
 	}
@@ -148,7 +148,7 @@ func (m *Machine) ready(ctx context.Context, i instances.Instance) []Finding {
 	ready, reason, err := m.Outbound(ctx, i)
 	switch {
 	case err != nil:
-		return []Finding{problem("the sidecar of %s (process %d) does not answer: %v", i.AppID, i.PID, err).
+		return []Finding{problem("the sidecar of %s (process %d) does not respond: %v", i.AppID, i.PID, err).
 			fix("dapr logs --app-id %s; dapr stop --app-id %s, and run it again", i.AppID, i.AppID)}
 	case !ready:
 		return []Finding{warn("the sidecar of %s is not ready: %s", i.AppID, reason).

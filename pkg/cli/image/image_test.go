@@ -160,7 +160,7 @@ func TestWhatCannotBeBuilt(t *testing.T) {
 	}{
 		"no program":      {nil, "find the program daprd for Linux: open "},
 		"half of them":    {map[string][]byte{daprd: program(t, elf.EM_X86_64)}, "find the program daprd-all for Linux: open "},
-		"another system":  {map[string][]byte{daprd: []byte("\xcf\xfa\xed\xfe")}, "the program daprd is not a Linux program: build it with GOOS=linux, and pass its folder with --bin-dir"},
+		"another system":  {map[string][]byte{daprd: []byte("\xcf\xfa\xed\xfe")}, "the program daprd is not a Linux program: build it with GOOS=linux, and pass its directory with --bin-dir"},
 		"another machine": {map[string][]byte{daprd: program(t, elf.EM_RISCV)}, "the program daprd is for the processor EM_RISCV; only amd64 and arm64 are supported"},
 		"libraries":       {map[string][]byte{daprd: program(t, elf.EM_X86_64, elf.PT_INTERP)}, "the program daprd needs shared libraries, which the image does not contain: build it with CGO_ENABLED=0"},
 		"a mixture": {map[string][]byte{daprd: program(t, elf.EM_X86_64), daprdAll: program(t, elf.EM_AARCH64)},
@@ -187,7 +187,7 @@ func TestWhatCannotBeBuilt(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	write(t, file, nil)
 	_, err = In(file)
-	require.ErrorContains(t, err, "it is not a folder")
+	require.ErrorContains(t, err, "it is not a directory")
 }
 
 func TestReference(t *testing.T) {
@@ -307,10 +307,10 @@ func TestWhatCannotBePushed(t *testing.T) {
 		return server.Listener.Addr().String()
 	}
 	for what, tt := range map[string]struct{ address, want string }{
-		"no login":  {serve(answer(http.StatusUnauthorized, "UNAUTHORIZED")), " requires a login: run \"docker login 127.0.0.1:"},
+		"no login":  {serve(answer(http.StatusUnauthorized, "UNAUTHORIZED")), " requires authentication: run \"docker login 127.0.0.1:"},
 		"no right":  {serve(answer(http.StatusForbidden, "DENIED")), " does not let this user write to team/dapr: "},
-		"too big":   {serve(answer(http.StatusRequestEntityTooLarge, "SIZE_INVALID")), " answers: "},
-		"not there": {"127.0.0.1:" + servers.FreePort(t), " does not answer: "},
+		"too big":   {serve(answer(http.StatusRequestEntityTooLarge, "SIZE_INVALID")), " responds: "},
+		"not there": {"127.0.0.1:" + servers.FreePort(t), " does not respond: "},
 	} {
 		t.Run(what, func(t *testing.T) {
 			ref, err := Reference(tt.address+"/team", false)

@@ -24,7 +24,7 @@ var machines = map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "a
 func (p Programs) read(program string) (content []byte, architecture string, err error) {
 	r, err := p(program)
 	if err != nil {
-		return nil, "", fmt.Errorf("find the program %s for Linux: %w; build it, and pass its folder with --bin-dir", program, err)
+		return nil, "", fmt.Errorf("find the program %s for Linux: %w; build it, and pass its directory with --bin-dir", program, err)
 	}
 	defer r.Close()
 	if content, err = io.ReadAll(r); err != nil {
@@ -60,7 +60,7 @@ func (p Programs) licences() ([]entry, error) {
 func check(program []byte) (architecture string, err error) {
 	file, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {
-		return "", errors.New("is not a Linux program: build it with GOOS=linux, and pass its folder with --bin-dir")
+		return "", errors.New("is not a Linux program: build it with GOOS=linux, and pass its directory with --bin-dir")
 	}
 	architecture, known := machines[file.Machine]
 	if !known {
@@ -82,7 +82,7 @@ func In(folder string) ([]Programs, error) {
 		return nil, err
 	}
 	if !info.IsDir() {
-		return nil, &fs.PathError{Op: "read", Path: folder, Err: errors.New("it is not a folder")}
+		return nil, &fs.PathError{Op: "read", Path: folder, Err: errors.New("it is not a directory")}
 	}
 	var all []Programs
 	for _, platform := range []string{"linux_amd64", "linux_arm64"} {

@@ -52,11 +52,11 @@ func explain(ref name.Tag, err error) error {
 	registry := ref.RegistryStr()
 	switch {
 	case errors.As(err, &answer) && answer.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("the registry %s requires a login: run \"docker login %[1]s\", or another tool that writes ~/.docker/config.json", registry)
+		return fmt.Errorf("the registry %s requires authentication: run \"docker login %[1]s\", or another tool that writes ~/.docker/config.json", registry)
 	case errors.As(err, &answer) && answer.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("the registry %s does not let this user write to %s: %w", registry, ref.RepositoryStr(), answer)
 	case errors.As(err, &answer):
-		return fmt.Errorf("the registry %s answers: %w", registry, answer)
+		return fmt.Errorf("the registry %s responds: %w", registry, answer)
 	case errors.As(err, &lookup):
 		return fmt.Errorf("the registry %s cannot be found: %w; check its name", registry, lookup)
 	case errors.As(err, &unknownCA):
@@ -65,7 +65,7 @@ func explain(ref name.Tag, err error) error {
 		if errors.As(err, &request) {
 			err = request.Err
 		}
-		return fmt.Errorf("the registry %s does not answer: %w; check that it is running and that the address is right", registry, err)
+		return fmt.Errorf("the registry %s does not respond: %w; check that it is running and that the address is right", registry, err)
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fmt.Errorf("the registry %s uses plain HTTP: allow that with --insecure", registry)
 	default:

@@ -135,15 +135,15 @@ func (c *Client) explain(err error) error {
 	case errors.Is(err, context.Canceled):
 		return err
 	case apierrors.IsUnauthorized(err):
-		return fmt.Errorf("%s refuses the credentials of the user %q; log in again, or choose another context", c, c.target.user)
+		return fmt.Errorf("%s refuses the credentials of the user %q; authenticate again, or choose another context", c, c.target.user)
 	case errors.As(err, &unknownCA), errors.As(err, &badName), errors.As(err, &expired):
 		return fmt.Errorf("%s has a certificate that the kubeconfig does not trust: %w", c, err)
 	case errors.As(err, &lookup):
 		return fmt.Errorf("%s cannot be found: %w; check the context and the network connection", c, lookup)
 	case errors.As(err, &request) && errors.As(err, &network):
-		return fmt.Errorf("%s does not answer: %w; check that it is running and that the context is right", c, printable.KeepLines(request.Err))
+		return fmt.Errorf("%s does not respond: %w; check that it is running and that the context is right", c, printable.KeepLines(request.Err))
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%s does not answer within %s; check that it is running and that the context is right", c, reachTimeout)
+		return fmt.Errorf("%s does not respond within %s; check that it is running and that the context is right", c, reachTimeout)
 	default:
 		return fmt.Errorf("%s: %w", c, printable.KeepLines(err))
 	}

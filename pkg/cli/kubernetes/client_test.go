@@ -155,7 +155,7 @@ func TestClustersThatDoNotAnswer(t *testing.T) {
 		},
 		"old credentials": {
 			serve(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }),
-			`refuses the credentials of the user "test-user"; log in again, or choose another context`,
+			`refuses the credentials of the user "test-user"; authenticate again, or choose another context`,
 		},
 		"broken": {
 			serve(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }),

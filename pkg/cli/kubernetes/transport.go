@@ -63,7 +63,7 @@ func (c *Client) logIn(ctx context.Context) error {
 		err = ctx.Err()
 	}
 	if err != nil {
-		return fmt.Errorf("log in to %s as the user %q: %w", c, c.target.user, printable.KeepLines(err))
+		return fmt.Errorf("authenticate to %s as the user %q: %w", c, c.target.user, printable.KeepLines(err))
 	}
 	return nil
 }

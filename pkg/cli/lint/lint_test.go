@@ -70,7 +70,7 @@ func TestSecrets(t *testing.T) {
 		check(t, map[string]string{"a/s.yaml": password("redis:user"), "a/file.yaml": store, "secrets.json": secrets}))
 	require.Equal(t, "a/s.yaml:7: auth.secretStore: there is no secret store \"file\": add a component of a type \"secretstores.…\" with this name\n",
 		check(t, map[string]string{"a/s.yaml": password("plain")}))
-	require.Equal(t, "warning: a/file.yaml:6: spec.metadata[0].value: secretsFile: secrets.json does not exist; the path is relative to the folder in which \"dapr run\" starts\n",
+	require.Equal(t, "warning: a/file.yaml:6: spec.metadata[0].value: secretsFile: secrets.json does not exist; the path is relative to the directory in which \"dapr run\" starts\n",
 		check(t, map[string]string{"a/s.yaml": password("plain"), "a/file.yaml": store}))
 }
 

@@ -158,9 +158,9 @@ func (s *pathSetting) problem(path string, u use, file string) string {
 	case err == nil && info.IsDir() == s.folder:
 		return ""
 	case err == nil && s.folder:
-		return full + " is a file, but must be a folder"
+		return full + " is a file, but must be a directory"
 	case err == nil:
-		return full + " is a folder, but must be a file"
+		return full + " is a directory, but must be a file"
 	case s.paths != nil && !s.folder && !strings.Contains(path, "."): // it may be a key, which no message shows
 		return "the value names no file that exists"
 	case !errors.Is(err, fs.ErrNotExist):
@@ -177,9 +177,9 @@ func pathHint(path string, u use, file string) string {
 	case strings.HasPrefix(path, "~"), strings.HasPrefix(path, "$"):
 		return "; a sidecar expands neither ~ nor variables, so write the whole path"
 	}
-	hint := `; the path is relative to the folder in which "dapr run" starts`
+	hint := `; the path is relative to the directory in which "dapr run" starts`
 	if u.app != "" {
-		hint = "; the path is relative to the folder of the app " + u.app
+		hint = "; the path is relative to the directory of the app " + u.app
 	}
 	for _, base := range []string{filepath.Dir(file), filepath.Join(filepath.Dir(file), ".."), "."} {
 		meant := filepath.Join(base, path)

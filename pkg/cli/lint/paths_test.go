@@ -18,7 +18,7 @@ func TestEachAppOpensAPathFromItsOwnFolder(t *testing.T) {
 		"res/b.yaml":   component("b", "secretstores.local.file", "[{name: secretsFile, value: '{appID}.json'}]", "scopes: [top, shop]\n"),
 		"secrets.json": "{}", "top.json": "{}", "shop/README": "",
 	})
-	const where = " does not exist; the path is relative to the folder of the app shop"
+	const where = " does not exist; the path is relative to the directory of the app shop"
 	require.Equal(t, "warning: res/a.yaml:6: spec.metadata[0].value: secretsFile: shop/secrets.json"+where+"; did you mean ../secrets.json?\n"+
 		"warning: res/b.yaml:6: spec.metadata[0].value: secretsFile: shop/shop.json"+where+"\n", filepath.ToSlash(got))
 }
@@ -26,7 +26,7 @@ func TestEachAppOpensAPathFromItsOwnFolder(t *testing.T) {
 func TestPathsOfDrivers(t *testing.T) {
 	const gone = " does not exist"
 	for _, tt := range []struct{ typ, name, value, want string }{
-		{"secretstores.local.file", "SECRETSFILE", "keys", "keys is a folder, but must be a file"},
+		{"secretstores.local.file", "SECRETSFILE", "keys", "keys is a directory, but must be a file"},
 		{"secretstores.local.file", "secretsFile", "~/s.json", "expands neither ~ nor variables"},
 		{"secretstores.local.file", "secretsFile", "{podName}.json", ""},
 		{"secretstores.hashicorp.vault", "caCert", "ca.pem", "ca.pem" + gone},
@@ -43,7 +43,7 @@ func TestPathsOfDrivers(t *testing.T) {
 		{"bindings.http", "MTLSClientKey", "-----BEGIN PRIVATE KEY-----\nAA==", ""},
 		{"bindings.localstorage", "rootPath", "new", ""},
 		{"bindings.sftp", "knownHostsFile", "hosts", "hosts" + gone},
-		{"crypto.dapr.localstorage", "path", "keys/a.pem", "is a file, but must be a folder"},
+		{"crypto.dapr.localstorage", "path", "keys/a.pem", "is a file, but must be a directory"},
 		{"crypto.dapr.jwks", "jwks", "keys.json", "keys.json" + gone},
 		{"crypto.dapr.jwks", "jwks", "https://a.example/keys.json", ""},
 		{"crypto.dapr.jwks", "jwks", "{\n \"keys\": []\n}", ""},

@@ -242,7 +242,7 @@ func TestSources(t *testing.T) {
 		filepath.Join(dir, "none.yaml"):  filepath.Join(dir, "none.yaml") + " does not exist",
 		filepath.Join(dir, "empty.yaml"): "empty.yaml is empty",
 		t.TempDir():                      "contains no manifest",
-		server.URL + "/other":            "/other answers 404 Not Found",
+		server.URL + "/other":            "/other responds with 404 Not Found",
 	} {
 		_, err := Read(t.Context(), source, strings.NewReader(""))
 		require.ErrorContains(t, err, want)

@@ -48,7 +48,7 @@ func Read(ctx context.Context, source string, stdin io.Reader) ([]*Document, err
 	info, err := os.Stat(source)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s does not exist: pass a file, a folder, a URL, or - for standard input", source)
+		return nil, fmt.Errorf("%s does not exist: pass a file, a directory, a URL, or - for standard input", source)
 	case err != nil:
 		return nil, err
 	case info.IsDir():
@@ -126,7 +126,7 @@ func readTree(path string, seen map[string]bool) ([]*Document, error) {
 func readFolder(folder string) ([]*Document, error) {
 	docs, err := readTree(folder, make(map[string]bool))
 	if err == nil && len(docs) == 0 {
-		err = fmt.Errorf("folder %s contains no manifest: it has no file that ends in %s", folder, strings.Join(extensions, ", "))
+		err = fmt.Errorf("directory %s contains no manifest: it has no file that ends in %s", folder, strings.Join(extensions, ", "))
 	}
 	return docs, err
 }
@@ -144,7 +144,7 @@ func download(ctx context.Context, source string) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answers %s", source, resp.Status)
+		return nil, fmt.Errorf("%s responds with %s", source, resp.Status)
 	}
 	text, err := io.ReadAll(io.LimitReader(resp.Body, downloadLimit+1))
 	switch {

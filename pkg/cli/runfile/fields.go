@@ -215,7 +215,7 @@ func (r *reader) path(field, base, given string, folder bool) string {
 	}
 	kind := "file"
 	if folder {
-		kind = "folder"
+		kind = "directory"
 	}
 	r.Problem(field, "%s is not a %s", path, kind)
 	return ""
@@ -228,7 +228,7 @@ func (r *reader) existing(field, base, given string) string {
 	case given == "":
 		return ""
 	case below && r.home == "":
-		r.Problem(field, "%s is in the home folder, but the environment does not name one: set HOME", given)
+		r.Problem(field, "%s is in the home directory, but the environment does not name one: set HOME", given)
 		return ""
 	case below:
 		path = filepath.Join(r.home, rest)

@@ -155,9 +155,9 @@ func (s Source) open() (path string, text []byte, err error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return path, text, err
 	case yamlfile.HasEnding(s.Path):
-		return "", nil, fmt.Errorf("there is no run file %s: give a file, a folder with a %s, or - for standard input", s.Path, Name)
+		return "", nil, fmt.Errorf("there is no run file %s: give a file, a directory with a %s, or - for standard input", s.Path, Name)
 	}
-	return "", nil, fmt.Errorf("there is no %s in the folder %s", Name, s.Path)
+	return "", nil, fmt.Errorf("there is no %s in the directory %s", Name, s.Path)
 }
 
 // maxApps is the largest number of apps in a run file.

@@ -151,8 +151,8 @@ func TestPathsOfRunFiles(t *testing.T) {
 	require.Equal(t, filepath.Join(folder, "node"), file.Apps[0].Dir)
 
 	for given, want := range map[string]string{
-		"none.yaml": "there is no run file none.yaml: give a file, a folder with a dapr.yaml, or - for standard input",
-		"node":      "there is no dapr.yaml in the folder node",
+		"none.yaml": "there is no run file none.yaml: give a file, a directory with a dapr.yaml, or - for standard input",
+		"node":      "there is no dapr.yaml in the directory node",
 		"file.txt":  "run file file.txt: its name must end in .yaml or .yml",
 	} {
 		_, err := Source{Path: given}.Read(nil)
@@ -198,7 +198,7 @@ dapr.yaml:13: apps[2].appDirPath: FOLDER/missing does not exist
 dapr.yaml:14: apps[2].appPort: must be a whole number, not a string
 dapr.yaml:15: apps[3].appDirPath: missing
 dapr.yaml:16: apps[3].command: must be a list, not a string
-dapr.yaml:17: apps[4].appDirPath: ~/x is in the home folder, but the environment does not name one: set HOME
+dapr.yaml:17: apps[4].appDirPath: ~/x is in the home directory, but the environment does not name one: set HOME
 dapr.yaml:18: apps[4].env: must be a mapping, not a list`, "FOLDER", folder))
 }
 

@@ -47,7 +47,7 @@ func (c *Clock) ask(ctx context.Context, probe testapi.Probe) (round, error) {
 	answers := make([]testapi.Status, len(all))
 	testapi.Each(ctx, all, func(ctx context.Context, i int, p testapi.Process) {
 		if err := c.world.Call(ctx, p, testapi.StatusPath, probe, &answers[i]); err != nil {
-			answers[i].Add(testapi.Workflow, "it does not answer: "+err.Error()) // it may run an activity
+			answers[i].Add(testapi.Workflow, "it does not respond: "+err.Error()) // it may run an activity
 		}
 	})
 	r := round{counts: make(map[testapi.Process]uint64, len(all))}

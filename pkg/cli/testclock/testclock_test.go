@@ -169,7 +169,7 @@ func TestOldProbeStartsNothing(t *testing.T) {
 
 func TestJoinRefusesAnotherFolder(t *testing.T) {
 	_, err := testapi.Join(t.TempDir())
-	assert.ErrorContains(t, err, `DAPR_TEST_WORLD does not name the folder of a running "dapr test"`)
+	assert.ErrorContains(t, err, `DAPR_TEST_WORLD does not name the directory of a running "dapr test"`)
 }
 
 // ticking has a job for every second from the time start on, and counts its firings.

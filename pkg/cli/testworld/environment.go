@@ -151,7 +151,7 @@ func (e *environment) execute(ctx, forced context.Context) (Result, error) {
 func (e *environment) createFolder() (err error) {
 	e.folder, err = makeTemporaryFolder()
 	if err != nil {
-		return fmt.Errorf("create the folder of the test run: %w", err)
+		return fmt.Errorf("create the directory of the test run: %w", err)
 	}
 	e.layout = layout.Layout{Root: filepath.Join(e.folder, layout.FolderName)}
 	e.footprint = e.newFootprint()

@@ -71,7 +71,7 @@ func Peek(ctx context.Context, all actors.Sidecars, q Query) (Page, error) {
 func Find(ctx context.Context, all actors.Sidecars, sel Selection, deadLetters bool) (Subscriber, error) {
 	s := collect(ctx, all.Set, sel)
 	if s.err != nil && sel.AppID == "" { // the user may mean an app that has not answered
-		return Subscriber{}, errors.Join(errors.New("not all sidecars have answered, so choose the subscriber with --app-id"), s.err)
+		return Subscriber{}, errors.Join(errors.New("not all sidecars have responded, so choose the subscriber with --app-id"), s.err)
 	}
 	if deadLetters {
 		return s.withDeadLetters()

@@ -78,7 +78,7 @@ func (a *App) addFeatures(ctx context.Context, l *Losses) {
 	}
 	l.unchecked("its Configuration", err)
 	if s.ActivityTimeouts {
-		l.feature("time limits of activities in its Configuration")
+		l.feature("timeouts of activities in its Configuration")
 	}
 	if s.LifecycleTopic != "" {
 		l.feature("lifecycle events for the topic %s in its Configuration", s.LifecycleTopic)

@@ -29,7 +29,7 @@ func NewCmdActor(f *cmdutil.Factory) *cobra.Command {
 query every running sidecar of the namespace, or with --app-id only those of one app. They
 send the API token in DAPR_API_TOKEN.
 
-In a cluster, you need the right to forward ports to the pods of the apps.`,
+In a cluster, you need permission to forward ports to the pods of the apps.`,
 		Example: `  dapr actor list
   dapr actor invoke Cart ann add --data '{"item":"hat"}'
   dapr actor state Cart ann --kubernetes --app-id shop`,

@@ -29,10 +29,10 @@ func newCmdList(opts *options) *cobra.Command {
 		Use:   "list [TYPE]",
 		Short: "List the active actors",
 		Long: `List the active actors, or those of one type. An actor that is not active still has its
-state and its reminders. HOST is the pod or, on this machine, the process id of the sidecar.
+state and its reminders. HOST is the pod or, on this machine, the process ID of the sidecar.
 PENDING counts the calls that run or wait for their turn.
 
-If a sidecar does not answer, the command lists the actors of the others, and fails.`,
+If a sidecar does not respond, the command lists the actors of the others, and fails.`,
 		Example: `  dapr actor list
   dapr actor list Cart --kubernetes --app-id shop --output json`,
 		Args: cmdutil.ArgsAsInUse(0, 1),

@@ -16,8 +16,8 @@ func newCmdInvoke(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invoke TYPE ID METHOD",
 		Short: "Call a method of an actor",
-		Long: `Call a method of an actor, and print its answer. The request body is sent as JSON. With
---output, the answer is the field "data" if it is JSON, else the field "dataBase64".`,
+		Long: `Call a method of an actor, and print its response. The request body is sent as JSON. With
+--output, the response is the field "data" if it is JSON, else the field "dataBase64".`,
 		Example: `  dapr actor invoke Cart ann add --data '{"item":"hat"}'
   dapr actor invoke Cart ann total --kubernetes --output json`,
 		Args: cmdutil.ArgsAsInUse(3, 3),
@@ -58,7 +58,8 @@ func newCmdDeactivate(opts *options) *cobra.Command {
 		Use:   "deactivate TYPE ID",
 		Short: "Deactivate an actor",
 		Long: `Deactivate an actor after its running call, as if it had been idle. Its state, reminders
-and timers stay, and the next call activates it again. An actor that is not active is no error.`,
+and timers stay, and the next call activates it again. Deactivating an actor that is not
+active is not an error.`,
 		Example: `  dapr actor deactivate Cart ann`,
 		Args:    cmdutil.ArgsAsInUse(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {

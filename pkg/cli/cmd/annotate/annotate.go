@@ -79,16 +79,16 @@ func NewCmdAnnotate(f *cmdutil.Factory) *cobra.Command {
 	opts := &annotateOptions{Factory: f}
 	var kubernetes bool
 	cmd := &cobra.Command{
-		Use:   "annotate [flags] FILE|FOLDER|URL|-",
+		Use:   "annotate [flags] FILE|DIR|URL|-",
 		Short: "Add sidecar annotations to a Kubernetes manifest",
 		Long: `Read a Kubernetes manifest, add the annotations that request a sidecar for an
 app's pods, and print the manifest. Only one object is annotated: the one that
 --resource names, else the first that creates pods. An app without --app-id gets
-the id NAMESPACE-KIND-NAME.`,
+the ID NAMESPACE-KIND-NAME.`,
 		Example: `  # Annotate the first object that creates pods, and apply the result
   dapr annotate -k --app-id nodeapp --app-port 3000 node.yaml | kubectl apply -f -
 
-  # Annotate the Deployment nodeapp in a folder of manifests
+  # Annotate the Deployment nodeapp in a directory of manifests
   dapr annotate -k -r nodeapp -n default --app-id nodeapp ./deploy
 
   # Annotate a Deployment from the cluster

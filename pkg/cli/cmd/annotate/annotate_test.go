@@ -118,7 +118,7 @@ func TestWrongUse(t *testing.T) {
 		want string
 	}{
 		{nil, "--kubernetes (-k) is required"},
-		{[]string{"-k", "extra"}, "takes one file, folder or URL, or - for standard input, but got 2 arguments"},
+		{[]string{"-k", "extra"}, "takes one file, directory or URL, or - for standard input, but got 2 arguments"},
 		{[]string{"-k", "-n", "shop"}, `--namespace shop needs --resource, the name of an object in that namespace`},
 		{[]string{"-k", "-a", "Node.App"}, `--app-id "Node.App" must not contain a dot`},
 		{[]string{"-k", "-p", "70000"}, `invalid value "70000" for --app-port: must be a whole number from 0 to 65535`},

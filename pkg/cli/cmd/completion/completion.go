@@ -12,8 +12,8 @@ import (
 func NewCmdCompletion(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "completion",
-		Short: "Print a script that completes commands, flags and app ids in a shell",
-		Long: `Print a script that completes commands, flags and app ids in a shell.
+		Short: "Print a script that completes commands, flags and app IDs in a shell",
+		Long: `Print a script that completes commands, flags and app IDs in a shell.
 
 The script asks dapr for completions, so an upgrade of dapr needs no new script.`,
 		Example: `  source <(dapr completion bash)

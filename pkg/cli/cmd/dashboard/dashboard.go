@@ -40,17 +40,17 @@ events, state, actors, jobs and workflows. It runs until Ctrl-C is pressed. In a
 the command opens the page in a browser. The printed address has a token, without which
 nobody can use the page.
 
-With --kubernetes, show a cluster with the rights of your kubeconfig. Nothing is installed
-there. That page is read-only, unless --allow-changes is given.
+With --kubernetes, show a cluster with the permissions of your kubeconfig. Nothing is
+installed there. That page is read-only, unless --allow-changes is given.
 
-Calls of the sidecars carry the API token in DAPR_API_TOKEN.`,
+Calls to the sidecars carry the API token in DAPR_API_TOKEN.`,
 		Example: `  dapr dashboard
   dapr dashboard --port 9999
 
   # Show a namespace of the current Kubernetes cluster
   dapr dashboard --kubernetes --namespace shop
 
-  # Show the data of stopped apps in another runtime folder
+  # Show the data of stopped apps in another runtime directory
   dapr dashboard --kept --runtime-path /tmp/run`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -72,9 +72,9 @@ Calls of the sidecars carry the API token in DAPR_API_TOKEN.`,
 	flags.BoolVarP(&opts.Kubernetes, "kubernetes", "k", false, "Show the current Kubernetes cluster")
 	flags.StringVarP(&opts.Namespace, "namespace", "n", "default", "Namespace of the apps that the page shows first")
 	flags.StringVar(&opts.SchedulerNamespace, "scheduler-namespace", "dapr-system", "With -k: namespace of the scheduler")
-	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "With -k: allow the page's actions")
-	flags.BoolVar(&opts.readOnly, "read-only", false, "Refuse the page's actions")
-	flags.BoolVar(&opts.kept, "kept", false, "Also open the data of stopped apps, through a sidecar for each")
+	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "With -k: allow the actions that change apps or their data")
+	flags.BoolVar(&opts.readOnly, "read-only", false, "Reject the actions that change apps or their data")
+	flags.BoolVar(&opts.kept, "kept", false, "Also show the stored data of stopped apps, by starting a sidecar for each")
 	flags.BoolVar(&opts.noBrowser, "no-browser", false, "Only print the address")
 	flags.BoolVarP(&opts.version, "version", "v", false, "Print the version of the dashboard")
 	for _, name := range []string{"address", "port", "allow-changes"} { // a variable for something else must not open the page to others
@@ -94,7 +94,7 @@ func (opts *options) validate() error {
 	case opts.Namespace == "":
 		return cmdutil.FlagErrorf("--namespace is empty; leave it out for the namespace default")
 	case opts.kept && opts.Kubernetes:
-		return cmdutil.FlagErrorf("--kept opens a runtime folder; leave out --kubernetes")
+		return cmdutil.FlagErrorf("--kept opens a runtime directory; leave out --kubernetes")
 	case opts.readOnly && opts.allowChanges:
 		return cmdutil.FlagErrorf("give --read-only or --allow-changes, not both")
 	}

@@ -25,7 +25,7 @@ func (opts *options) startKept(ctx context.Context, src source.Source) (stop fun
 		return nil, err
 	}
 	if len(ids) == 0 {
-		return nil, fmt.Errorf("no app has run in %s; give the folder that contains .dapr with --runtime-path", src.Layout.Root)
+		return nil, fmt.Errorf("no app has run in %s; give the directory that contains .dapr with --runtime-path", src.Layout.Root)
 	}
 	running, err := src.AppIDs(ctx)
 	if err != nil {

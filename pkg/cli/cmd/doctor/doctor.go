@@ -33,7 +33,7 @@ func NewCmdDoctor(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Find problems and say how to fix them",
-		Long: `Check the runtime on this machine: its folder, programs, resources and ports,
+		Long: `Check the runtime on this machine: its directory, programs, resources and ports,
 leftovers of killed programs, and the system's clock, disk and network. No data
 leaves the machine.
 
@@ -42,9 +42,9 @@ certificates, CustomResourceDefinitions, whether pods get their sidecars, and th
 secrets and stores that components use. If you may not see the whole cluster,
 check your namespace.
 
-Both also list what needs attention in the running apps, as the dashboard does:
-work that keeps failing, stopped backlogs, and lost or unconsumed events. These
-findings are warnings.
+In both modes, the command also lists what needs attention in the running apps, as the
+dashboard does: work that keeps failing, stopped backlogs, and lost or unconsumed events.
+These findings are warnings.
 
 With --production, also warn where the cluster departs from the production guide:
 replicas and their nodes, memory requests, mTLS, NetworkPolicies, monitoring and
@@ -62,7 +62,7 @@ The exit code is 1 when there are errors. Warnings do not change it.`,
   dapr doctor --kubernetes
   dapr doctor --kubernetes --production
 
-  # Print the findings for a program
+  # Print the findings as JSON, for a script
   dapr doctor --output json`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

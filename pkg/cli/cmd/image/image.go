@@ -46,14 +46,14 @@ func NewCmdImage(f *cmdutil.Factory) *cobra.Command {
 		Long: `Save or push the container image of the runtime, with the sidecar and the services
 of the control plane. No container engine is needed.
 
-A dapr that was built from source, and a released dapr for Linux, contain the
-programs for Linux on their own processor. They build the image without a network.
-A released dapr for macOS or Windows downloads the image of its release.
+If the CLI was built from source, or is a release for Linux, it contains the Linux
+executables for its own CPU architecture, and builds the image without network access. A
+released CLI for macOS or Windows downloads the image of its release.
 
 --from takes the image from dapr_image.tar, a file of each release with the image
-for amd64 and arm64. --bin-dir takes programs of your own: a folder that holds them,
-or that has the subfolders linux_amd64 and linux_arm64, as "make cross" creates them.
-The same programs always give the same image.`,
+for amd64 and arm64. --bin-dir takes your own executables: a directory that holds them,
+or that has the subdirectories linux_amd64 and linux_arm64, as "make cross" creates them.
+The same executables always produce the same image.`,
 		Example: `  dapr image save dapr.tar
   dapr image push registry.example.com/team
   dapr image push registry.example.com/team --from dapr_image.tar`,
@@ -76,7 +76,7 @@ load", "podman load", "nerdctl load" or "ctr images import".`,
 		Example: `  dapr image save dapr.tar
   dapr image save - | docker load
 
-  # Name the image as a cluster that uses this registry expects it
+  # Give the image the name that it would have in this registry
   dapr image save dapr.tar --registry registry.example.com/team`,
 		Args: oneArg("FILE", "the file to write, or - for standard output"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -96,7 +96,7 @@ func newCmdPush(opts *imageOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "push REGISTRY",
 		Short: "Push the image to a registry",
-		Long: `Push the image to a registry, as REGISTRY/dapr:VERSION. Log in first with a tool
+		Long: `Push the image to a registry, as REGISTRY/dapr:VERSION. Authenticate first with a tool
 that writes ~/.docker/config.json, such as "docker login".
 
 Then "dapr init --kubernetes --image-registry REGISTRY" installs the control plane
@@ -119,7 +119,7 @@ func newOptions(f *cmdutil.Factory) *imageOptions {
 }
 
 func (opts *imageOptions) sourceFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&opts.binDir, "bin-dir", "", "Folder with the programs for Linux (default: those inside this dapr)")
+	cmd.Flags().StringVar(&opts.binDir, "bin-dir", "", "Directory with the Linux executables (default: those inside this CLI)")
 	_ = cmd.MarkFlagDirname("bin-dir") // fails only for an undefined flag
 	cmd.Flags().StringVar(&opts.from, "from", "", "File with the finished image, such as dapr_image.tar of this release")
 	cmd.MarkFlagsMutuallyExclusive("bin-dir", "from")

@@ -33,7 +33,7 @@ func newCmd(f *cmdutil.Factory, run func(context.Context, *initOptions) error) *
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Install the runtime on this machine or in a Kubernetes cluster",
-		Long: `Install the runtime on this machine, in the folder ~/.dapr: the programs, a state
+		Long: `Install the runtime on this machine, in the directory ~/.dapr: the programs, a state
 store and a message broker that all apps share, and a configuration.
 
 Everything comes from this program: nothing is downloaded, and no container is
@@ -41,15 +41,15 @@ started. Existing configuration, components and data are kept, so you can run in
 again at any time. A newer dapr upgrades the programs.
 
 With --kubernetes, install the control plane in a Kubernetes cluster: the
-CustomResourceDefinitions, and a Helm release named "dapr". The cluster pulls one
-image, REGISTRY/dapr:VERSION; a release pulls it from its own registry by digest.
-The command reports an image that is missing, or that does not fit the processors
-of the nodes. If the installation fails, everything that it created is removed,
-except for the CustomResourceDefinitions.`,
+CustomResourceDefinitions, and a Helm release named "dapr". The cluster pulls one image,
+REGISTRY/dapr:VERSION; a release pulls it from its own registry by digest. The command
+reports an image that is missing, or that does not match the CPU architecture of the
+nodes. If the installation fails, everything that it created is removed, except for the
+CustomResourceDefinitions.`,
 		Example: `  # Install or upgrade on this machine
   dapr init
 
-  # Install in another folder, without the default components
+  # Install in another directory, without the default components
   dapr init --slim --runtime-path /opt/sandbox
 
   # Install in the current cluster, and wait until all pods are ready
@@ -151,7 +151,7 @@ var ignored = []cmdutil.IgnoredFlag{
 	{Name: "network", Default: "", Why: container},
 	{Name: "redis-stack", Default: false, Why: container},
 	{Name: "scheduler-override-broadcast-host-port", Default: "", Why: container},
-	{Name: "scheduler-placement", Default: false, Why: "on one machine, placement and the scheduler always share one process"},
+	{Name: "scheduler-placement", Default: false, Why: "in self-hosted mode, placement and the scheduler always share one process"},
 	{Name: "scheduler-volume", Default: "dapr_scheduler", Why: container},
 }
 

@@ -32,7 +32,7 @@ func NewCmdInject(f *cmdutil.Factory) *cobra.Command {
 	s := &opts.settings
 	var pullPolicy string
 	cmd := &cobra.Command{
-		Use:   "inject [flags] FILE|FOLDER|URL|-",
+		Use:   "inject [flags] FILE|DIR|URL|-",
 		Short: "Add the sidecar to the pods of a Kubernetes manifest",
 		Long: `Read a Kubernetes manifest, add the sidecar to its pods, and print the manifest.
 The result is the same as from the sidecar injector in a cluster. Use it to review

@@ -105,7 +105,7 @@ func TestMistakes(t *testing.T) {
 		manifest, want string
 		args           []string
 	}{
-		{"kind: Pod\n", "takes one file, folder or URL", []string{"x"}},
+		{"kind: Pod\n", "takes one file, directory or URL", []string{"x"}},
 		{"kind: Pod\n", "--trust-anchors: open none", []string{"--trust-anchors", "none"}},
 		{"kind: Pod\n", "must be Always, IfNotPresent or Never", []string{"--image-pull-policy", "x"}},
 		{"", "standard input is empty", nil},

@@ -49,7 +49,7 @@ API server, so the app needs no public address.`,
   # GET with a query string
   dapr invoke --app-id nodeapp --method 'order?id=42' --verb GET
 
-  # Pass the answer to another program
+  # Pass the response to another program
   dapr invoke --app-id nodeapp --method order --verb GET --output raw | jq .orderId
 
   # Call an app in the current Kubernetes cluster
@@ -76,12 +76,12 @@ API server, so the app needs no public address.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&opts.call.AppID, "app-id", "a", "", "Id of the app (required)")
+	flags.StringVarP(&opts.call.AppID, "app-id", "a", "", "ID of the app (required)")
 	flags.StringVarP(&opts.call.Method, "method", "m", "", "Method to call: a path of the app, which may have a query string (required)")
 	flags.StringVarP(&opts.data, "data", "d", "", "Request body")
 	flags.StringVarP(&opts.dataFile, "data-file", "f", "", "File with the request body, or - for standard input")
 	flags.StringVarP(&opts.call.Verb, "verb", "v", "POST", "HTTP method of the request")
-	flags.StringVarP(&opts.call.SocketDir, "unix-domain-socket", "u", "", "Folder of the sidecar's unix domain sockets")
+	flags.StringVarP(&opts.call.SocketDir, "unix-domain-socket", "u", "", "Directory of the sidecar's unix domain sockets")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Call an app in the current Kubernetes cluster")
 	flags.StringVar(&opts.call.Session, "session", "", `Mark the call for this session of "dapr run --join"`)
 	flags.StringP("namespace", "n", "default", "Namespace of the app")
@@ -123,7 +123,7 @@ func invokeRun(ctx context.Context, opts *invokeOptions) error {
 	n, err := io.Copy(out, answer)
 	switch {
 	case err != nil:
-		return fmt.Errorf("error invoking app %s: read the answer: %w", opts.call.AppID, err)
+		return fmt.Errorf("error invoking app %s: read the response: %w", opts.call.AppID, err)
 	case cmdutil.IsData(opts.output):
 		return cmdutil.WriteAnswer(opts.IOStreams.Out, opts.output, body.Bytes())
 	case opts.output == "raw":

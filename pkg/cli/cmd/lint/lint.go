@@ -28,20 +28,21 @@ func NewCmdLint(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lint [PATH]...",
 		Short: "Find mistakes in resource files and run files",
-		Long: `Check resource files, such as components, and run files, such as dapr.yaml. A PATH is
-a file, or a folder with its subfolders. The default is the current folder. The command
-needs no running app, no runtime and no network.
+		Long: `Check resource files, such as components, and run files, such as dapr.yaml. A PATH is a
+file, or a directory with its subdirectories. The default is the current directory. The
+command needs no running app, no runtime and no network.
 
 With a run file, it also checks the resources and the Configurations of its apps.
 
 It finds unknown fields, types and settings, and says which ones you may have meant. It
-also finds settings that are missing, two resources with the same name, scopes that no
-app of a run file has, and secrets, policies and middleware that do not exist. Only the
-sidecar checks the conditions of subscriptions and circuit breakers, and the names of
-APIs in a Configuration.
+also finds settings that are missing, two resources with the same name, scopes that match
+no app of a run file, and secrets, policies and middleware that do not exist. Only the
+sidecar checks the conditions of subscriptions and circuit breakers, and the names of APIs
+in a Configuration.
 
-It warns of files and folders that a component needs and would not find. A relative path
-starts in the folder of each app of a run file, or else in the current folder.
+It warns of files and directories that a component needs and would not find. A relative
+path is resolved against the directory of each app of a run file, or else against the
+current directory.
 
 Each line of the output names the file and the line, so that editors can open it. The
 exit code is 1 when there are errors. Warnings do not change it, unless --strict makes
@@ -49,7 +50,7 @@ them errors.`,
 		Example: `  dapr lint
   dapr lint resources/ dapr.yaml
 
-  # Print the mistakes for a program
+  # Print the mistakes as JSON, for a script
   dapr lint --output json`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -37,8 +37,8 @@ those of all namespaces, list those in the namespace of the kubeconfig's context
 somebody has joined an app with "dapr run --join", the list shows the sessions too.
 
 The table also has the apps that are asleep, which means scaled to zero, with the work
-that waits for them. JSON and YAML have one entry for each pod, and those apps only with
---include-asleep.`,
+that waits for them. JSON and YAML have one entry for each pod, and include sleeping apps
+only with --include-asleep.`,
 		Example: `  dapr list
   dapr list --output json
 

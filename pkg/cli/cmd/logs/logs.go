@@ -35,22 +35,22 @@ order in which the lines were printed.
 
 With a run file, show the logs of all its apps: first the past lines, app by app, and
 with --follow the new ones as they appear, until no app runs. An argument with a dot or
-a slash is a run file or its folder, as in "dapr logs -f .", where -f means --follow.
-Without an argument, the run file in the current folder is used.
+a slash is a run file or its directory, as in "dapr logs -f .", where -f means --follow.
+Without an argument, the run file in the current directory is used.
 
-The logs of all runs are files in ~/.dapr/logs: APP-ID_app_TIME.log has the output
-of the app, APP-ID_daprd_TIME.log that of the sidecar, and APP-ID_run_TIME.log both.
-At 10 MiB, a file gets the ending .1 and replaces the one before it, so the last 10 to
-20 MiB are kept. Each run removes older logs: of the runs that have ended, a folder
-keeps the last 100, and at most 200 MiB.
+The logs of all runs are files in ~/.dapr/logs: APP-ID_app_TIME.log has the output of the
+app, APP-ID_daprd_TIME.log that of the sidecar, and APP-ID_run_TIME.log both. A file is
+rotated at 10 MiB: it gets the suffix .1 and replaces the previous rotated file, so the
+last 10 to 20 MiB are kept. Each run removes older logs, so that a directory keeps the
+logs of the last 100 finished runs, and at most 200 MiB of them.
 
 With --kubernetes, show the log of the app's sidecar in a cluster. With
 --follow too, show the logs of all sidecars of the app, also after they restart. In
 place of an app, you can name a service that "dapr status -k" lists.
 
---output json prints one object for each line, with app and message, and where they are
-known source (app, sidecar or service), pod, time, level (debug, info, warn or error),
-traceID, and the other fields of a structured line.`,
+--output json prints one object for each line. It has the fields app and message and, if
+they are known, source (app, sidecar or service), pod, time, level (debug, info, warn or
+error), traceID, and the other fields of a structured line.`,
 		Example: `  # Show the whole log
   dapr logs nodeapp
 
@@ -60,7 +60,7 @@ traceID, and the other fields of a structured line.`,
   # Show the errors, for a script
   dapr logs nodeapp --output json | jq 'select(.level == "error")'
 
-  # Follow all apps of the file dapr.yaml in this folder
+  # Follow all apps of the file dapr.yaml in this directory
   dapr logs --follow .
 
   # Show the log of a sidecar in the current Kubernetes cluster
@@ -94,9 +94,9 @@ traceID, and the other fields of a structured line.`,
 		ValidArgsFunction: cmdutil.CompleteAppIDs(f),
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&opts.logs.AppID, "app-id", "a", "", "Id of the app")
+	flags.StringVarP(&opts.logs.AppID, "app-id", "a", "", "ID of the app")
 	flags.BoolVarP(&opts.logs.Follow, "follow", "f", false, "Show new lines until the app or pod ends, or Ctrl-C is pressed")
-	flags.StringVar(&opts.runFile, "run-file", "", "Show all apps of this run file: a file, a folder that has a dapr.yaml, or - for standard input")
+	flags.StringVar(&opts.runFile, "run-file", "", "Show all apps of this run file: a file, a directory that has a dapr.yaml, or - for standard input")
 	cmdutil.CommandLineOnly(flags, "run-file")
 	flags.IntVar(&opts.logs.Tail, "tail", -1, "Number of lines to show from the end of the log; -1 shows all")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Show the log of a sidecar in the current Kubernetes cluster")

@@ -112,7 +112,7 @@ has it can pretend to be any app in the cluster.`,
 		Args:    cmdutil.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return exportRun(cmd.Context(), opts) },
 	}
-	cmd.Flags().StringVarP(&opts.out, "out", "o", ".", "Folder to write to; it is created if needed")
+	cmd.Flags().StringVarP(&opts.out, "out", "o", ".", "Directory to write to; it is created if needed")
 	_ = cmd.MarkFlagDirname("out") // fails only for an undefined flag
 	cmdutil.ClusterFlags(cmd, f)
 	return cmd

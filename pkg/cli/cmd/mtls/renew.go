@@ -38,12 +38,12 @@ func NewCmdRenew(f *cmdutil.Factory) *cobra.Command {
 		Long: `Replace the root certificate and the issuer certificate of a Kubernetes cluster with
 new ones, or with your own from three files.
 
-Apps need no restart: sidecars trust the old root until it expires, and get the new
-root when they renew their own certificates. Until then, the old root has signed the
-new issuer, so that sidecars with either root trust each other.
+Apps need no restart: sidecars trust the old root until it expires, and get the new root
+when they renew their own certificates. The old root cross-signs the new issuer, so that
+sidecars with either root trust each other in the meantime.
 
-Your own issuer certificate may not allow this. The command then names the pods that
-must be restarted first, and changes nothing.`,
+Your own issuer certificate may not allow cross-signing. The command then names the pods
+that must be restarted first, and changes nothing.`,
 		Example: `  dapr mtls renew-certificate --kubernetes --valid-until 365
 
   # Create the new root with your own private key
@@ -73,7 +73,7 @@ must be restarted first, and changes nothing.`,
 	flags.Lookup("valid-until").DefValue = "365"
 	flags.BoolVar(&opts.restart, "restart", false, "Also restart the control plane, and wait until it is ready")
 	flags.BoolVar(&opts.force, "force", false, "Renew even if some running sidecars will not trust the new certificates")
-	flags.IntVar(&opts.timeout, "timeout", 300, "Time limit in seconds")
+	flags.IntVar(&opts.timeout, "timeout", 300, "Timeout in seconds")
 	cmdutil.DefineIgnored(flags, ignored)
 	cmdutil.ClusterFlags(cmd, f)
 	return cmd

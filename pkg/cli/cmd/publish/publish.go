@@ -100,13 +100,13 @@ type and data, it is published as it is.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&call.AppID, "publish-app-id", "i", "", "Id of the app whose sidecar publishes the event (required)")
+	flags.StringVarP(&call.AppID, "publish-app-id", "i", "", "ID of the app whose sidecar publishes the event (required)")
 	flags.StringP("namespace", "n", "default", "Namespace of the app")
 	flags.StringVarP(&event.Pubsub, "pubsub", "p", "", "Name of the pub/sub component (required)")
 	flags.StringVarP(&event.Topic, "topic", "t", "", "Topic of the event (required)")
 	flags.StringVarP(&data, "data", "d", "", "The event, as JSON")
 	flags.StringVarP(&dataFile, "data-file", "f", "", "File with the event, or - for standard input")
-	flags.StringVarP(&call.SocketDir, "unix-domain-socket", "u", "", "Folder of the sidecar's unix domain sockets")
+	flags.StringVarP(&call.SocketDir, "unix-domain-socket", "u", "", "Directory of the sidecar's unix domain sockets")
 	flags.StringVarP(&metadata, "metadata", "m", "", "Options of the event, as a JSON object")
 	flags.String(delayFlags[delayedevent.After], "", "Deliver the event after this time, such as 30s, 2h or 7d")
 	flags.String(delayFlags[delayedevent.At], "", "Deliver the event at this time, such as 2030-01-31T09:00:00Z")

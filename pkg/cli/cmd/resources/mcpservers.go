@@ -27,7 +27,7 @@ func NewCmdMCPServers(f *cmdutil.Factory) *cobra.Command {
 	var folder string
 	cmd := newCmd(f, kind{
 		plural: "mcpservers",
-		about: `List the MCPServer resources in a folder and its subfolders, or with --kubernetes in a
+		about: `List the MCPServer resources in a directory and its subdirectories, or with --kubernetes in a
 cluster. JSON and YAML output contains their whole specification.`,
 		example:         "  dapr mcpservers --resources-path ./resources\n",
 		local:           func(opts *resourcesOptions) error { return showMCPServers(opts, folder) },
@@ -39,8 +39,8 @@ cluster. JSON and YAML output contains their whole specification.`,
 			return []string{r.Namespace, r.Name, transport, credential.Mask(address), strings.Join(r.Scopes, ","), created, age}
 		},
 	})
-	cmd.Short = "List the MCP servers in a folder, or in a Kubernetes cluster"
-	cmd.Flags().StringVar(&folder, "resources-path", "", "The folder to read without --kubernetes (default ~/.dapr/components)")
+	cmd.Short = "List the MCP servers in a directory, or in a Kubernetes cluster"
+	cmd.Flags().StringVar(&folder, "resources-path", "", "The directory to read without --kubernetes (default ~/.dapr/components)")
 	return cmd
 }
 
@@ -65,10 +65,10 @@ func showMCPServers(opts *resourcesOptions, folder string) error {
 		folder = l.Components()
 	}
 	if info, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
-		warn(opts, fmt.Errorf("there is no folder %s", folder))
+		warn(opts, fmt.Errorf("there is no directory %s", folder))
 		return show(opts, nil)
 	} else if err == nil && !info.IsDir() {
-		return fmt.Errorf("%s is not a directory; use the folder that contains it", folder)
+		return fmt.Errorf("%s is not a directory; use the directory that contains it", folder)
 	}
 	var all []kubernetes.Resource
 	// With the separator, the walk follows a link to the folder.

@@ -66,7 +66,7 @@ With --kubernetes, replace the pods of the app's Deployments and StatefulSets, a
 		ValidArgsFunction: cmdutil.CompleteAppIDs(f),
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&opts.appID, "app-id", "a", "", "Id of the app")
+	flags.StringVarP(&opts.appID, "app-id", "a", "", "ID of the app")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Restart an app in the current Kubernetes cluster")
 	flags.StringP("namespace", "n", "default", "Namespace of the app")
 	flags.IntVar(&opts.seconds, "timeout", int(apps.RestartTimeout.Seconds()), "Seconds to wait for each app")

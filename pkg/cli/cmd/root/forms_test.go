@@ -91,8 +91,8 @@ func TestCommonForms(t *testing.T) {
 
 // These find a flag by its name, which comes first, or by its help.
 var (
-	namesApp  = regexp.MustCompile(`^(\S*app(-id)? |\S+ (Id of (the|an) app|The app|App whose|Only .* (of|to) this app))`)
-	takesTime = regexp.MustCompile(`^\S*(timeout|delay|interval|period|ttl|-age|-than|-time|until|since|seconds) |(?i:\b(duration|(milli)?seconds|minutes|hours|days|time limit)\b)`)
+	namesApp  = regexp.MustCompile(`^(\S*app(-id)? |\S+ (ID of (the|an) app|The app|App whose|Only .* (of|to) this app))`)
+	takesTime = regexp.MustCompile(`^\S*(timeout|delay|interval|period|ttl|-age|-than|-time|until|since|seconds) |(?i:\b(duration|(milli)?seconds|minutes|hours|days|timeout)\b)`)
 )
 
 // parse reads a command line, and returns its command without running it.

@@ -148,7 +148,7 @@ func TestActorsInACluster(t *testing.T) {
 	require.Regexp(t, `(?s)Cart +cy +twin .*app old \(old-1\): the sidecar does not have this route.*exit code 1`, actor("list"))
 	require.Contains(t, actor("deactivate", "Cart", "ann", "-o", "json"), `"host": "cart-2"`)
 	require.Contains(t, actor("deactivate", "Cart", "dan", "-a", "cart"), "is not active")
-	require.Contains(t, actor("deactivate", "Cart", "dan"), "exit code 1", "it may be active on the sidecar that did not answer")
+	require.Contains(t, actor("deactivate", "Cart", "dan"), "exit code 1", "it may be active on the sidecar that did not respond")
 	require.Contains(t, actor("state", "Cart", "ann"), "choose one with --app-id")
 	require.Contains(t, actor("list", "-a", "catr"), `did you mean "cart"?`)
 }

@@ -15,7 +15,7 @@ func TestMCPServersInAFolder(t *testing.T) {
 	out, errOut, code := p.run("mcpservers", "-o", "json")
 	require.Zero(t, code)
 	assert.JSONEq(t, "[]", out)
-	assert.Contains(t, errOut, "there is no folder")
+	assert.Contains(t, errOut, "there is no directory")
 
 	const head = "---\napiVersion: dapr.io/v1alpha1\nkind: MCPServer\n"
 	for name, text := range map[string]string{

@@ -101,7 +101,7 @@ func NewCmdRoot(f *cmdutil.Factory) *cobra.Command {
 
 	cmd.Flags().BoolVarP(&showVersion, "version", "v", false, "Print the versions of the CLI and of the runtime")
 	cmd.PersistentFlags().BoolVar(&f.LogAsJSON, "log-as-json", false, "Print status lines as JSON objects")
-	cmd.PersistentFlags().StringVar(&f.RuntimePath, "runtime-path", "", "Folder that contains the runtime folder .dapr (default: the home folder)")
+	cmd.PersistentFlags().StringVar(&f.RuntimePath, "runtime-path", "", "Directory that contains the runtime directory .dapr (default: the home directory)")
 
 	// The help keeps the order of the groups, and sorts the commands in each.
 	addGroup(cmd, "Get started", initcmd.NewCmdInit(f), run.NewCmdRun(f), stop.NewCmdStop(f))

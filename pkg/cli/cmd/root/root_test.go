@@ -231,7 +231,7 @@ func TestTheRuntimesFolder(t *testing.T) {
 
 	_, errOut, code = p.run("init", "--runtime-path", os.Args[0])
 	require.Equal(t, 1, code)
-	require.Contains(t, errOut, "is not a folder")
+	require.Contains(t, errOut, "is not a directory")
 }
 
 func TestConfigFile(t *testing.T) {

@@ -195,7 +195,7 @@ func TestStrandedNamesWhatDaprLacks(t *testing.T) {
 	}
 	assert.NotRegexp(t, "by-code|done", out)
 	for _, text := range []string{
-		"time limits of activities", "for the topic ends", `a\x1b[2J to raiseEvent:approval`, "4 delayed events for the topic carts", "Could not check its jobs",
+		"timeouts of activities", "for the topic ends", `a\x1b[2J to raiseEvent:approval`, "4 delayed events for the topic carts", "Could not check its jobs",
 	} {
 		assert.Equal(t, 1, strings.Count(errOut, text), "%s in %s", text, errOut)
 	}

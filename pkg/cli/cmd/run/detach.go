@@ -15,7 +15,7 @@ import (
 const backgroundFlag = "in-background"
 
 // errShorthand is for users of other tools, where -d means --detach.
-var errShorthand = cmdutil.FlagErrorf("-d is the deprecated --components-path, which needs a folder: to run in the background, use --detach")
+var errShorthand = cmdutil.FlagErrorf("-d is the deprecated --components-path, which needs a directory: to run in the background, use --detach")
 
 // detach starts the same command in the background and waits until the apps can be called.
 func detach(opts *runOptions) error {

@@ -38,8 +38,8 @@ func addJoinFlags(cmd *cobra.Command, o *joinOptions) {
 	flags.StringVar(&o.session, "session", "", "With --join: name of the session (default: your user name)")
 	cmdutil.EnumVar(cmd, &o.take, "take", "", "marked", "With --join: which calls and events come to this machine", "marked", takeAll)
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "With --join: namespace of the app (default: that of the kubeconfig's context)")
-	flags.StringVar(&o.serviceAccount, "service-account", "", "With --join: service account, and so cloud identity, of the sidecar of an app that is not deployed")
-	flags.BoolVar(&o.newApp, "new-app", false, "With --join: create a sidecar for the app id although a similar one is deployed, or the id exists in another namespace")
+	flags.StringVar(&o.serviceAccount, "service-account", "", "With --join: service account for the sidecar of an app that is not deployed; it determines the cloud identity")
+	flags.BoolVar(&o.newApp, "new-app", false, "With --join: create a sidecar for the app ID although a similar one is deployed, or the ID exists in another namespace")
 	for _, name := range []string{"join", "take", "new-app"} { // a forgotten variable must not take over a cluster's traffic
 		cmdutil.CommandLineOnly(flags, name)
 	}

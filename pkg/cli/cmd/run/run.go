@@ -58,7 +58,7 @@ func newCmd(f *cmdutil.Factory, run func(context.Context, *runOptions) error) *c
 COMMAND, only the sidecar runs. The exit code is the exit code of the app.
 
 The sidecar starts first, then the app. The app gets the ports of the sidecar in the
-variables DAPR_HTTP_PORT and DAPR_GRPC_PORT, and its own id and port in APP_ID and
+variables DAPR_HTTP_PORT and DAPR_GRPC_PORT, and its own ID and port in APP_ID and
 APP_PORT. Free ports are used unless you choose them.
 
 On a terminal, you see the output of the app, and only warnings and errors of the
@@ -77,31 +77,32 @@ and the exit code is 0.
 With --run-file, run all apps of a run file, each with its sidecar. They start in the
 order of the file and are stopped in reverse order. If one cannot start, the others are
 stopped. If one ends later, the others continue. The exit code is 1 if one has failed.
-The page "Self-hosted" in the documentation has all fields of the file.
+The documentation of self-hosted mode lists all fields of the file.
 
-With --run-file and the ids of apps, run only these, for example one that has ended while
+With --run-file and the IDs of apps, run only these, for example one that has ended while
 the others keep running. The apps that they depend on are neither started nor awaited.
 
-With --terminal, one app gets a terminal for a debugger such as pdb. It also gets Ctrl-C.
-If that ends the app, or you press it twice within 2 seconds, all apps are stopped.
+With --terminal, one app gets a terminal for a debugger such as pdb. That app also
+receives Ctrl-C. If this ends the app, or you press Ctrl-C twice within 2 seconds, all
+apps are stopped.
 
 With --detach, the apps run in the background, also after you close the terminal. The
 command returns when they can be called. If one fails before that, all are stopped, and
-you see its last lines. If one is not ready a minute after its start, the command
+you see its last lines. If one is not ready a minute after it has started, the command
 fails, but the apps keep running. Use "dapr logs" and "dapr stop" after that.
 
 With --kubernetes, run the apps of a run file in a cluster. Each app runs in a
 Deployment with its containerImage and a sidecar; the manifests are written to
-.dapr/deploy in the folder of the app. When you press Ctrl-C or all pods are gone,
+.dapr/deploy in the directory of the app. When you press Ctrl-C or all pods are gone,
 everything that was created is deleted.
 
-With --join, the app runs on this machine and uses the sidecars of the same app id in a
-cluster. Its state, secrets, events and calls are the cluster's, so writes are real.
-Calls and events with the baggage dapr-session=NAME come to this machine, and all others
-stay with the pods, unless you use --take all. An app that is not deployed gets a sidecar
-for the time of the session; --config then names its Configuration. Of a run file, one
-app can join, and its settings for the sidecar have no effect. The namespace must opt in:
-see the page "Joining a cluster" in the documentation.`,
+With --join, the app runs on this machine and uses the sidecars of the same app ID in a
+cluster. Its state, secrets, events and calls are the cluster's, so writes are real. Calls
+and events with the baggage dapr-session=NAME come to this machine, and all others stay
+with the pods, unless you use --take all. An app that is not deployed gets a sidecar for
+the duration of the session; --config then names its Configuration. Only one app of a run
+file can join, and its sidecar settings are ignored. The namespace must opt in: see the
+page "Joining a cluster" in the documentation.`,
 		Example: `  # Run a Node.js app that listens on port 3000
   dapr run --app-id nodeapp --app-port 3000 -- node app.js
 
@@ -111,13 +112,13 @@ see the page "Joining a cluster" in the documentation.`,
   # Restart it when a file changes, except for its own output
   dapr run --app-id pythonapp --watch . --watch-ignore '*.log' -- python3 app.py
 
-  # Use components from a folder
+  # Use components from a directory
   dapr run --app-id nodeapp --app-port 3000 --resources-path ./components -- node app.js
 
   # Run only a sidecar, for an app that you start in a debugger
   dapr run --app-id nodeapp --app-port 3000 --dapr-http-port 3500
 
-  # Run all apps of the file dapr.yaml in this folder
+  # Run all apps of the file dapr.yaml in this directory
   dapr run --run-file .
 
   # Run only one of them
@@ -195,7 +196,7 @@ const rawAppFlag, watchIgnoreFlag = "raw-app-output", "watch-ignore"
 func addFlags(cmd *cobra.Command, opts *runOptions) {
 	o, flags := &opts.run, cmd.Flags()
 
-	flags.StringVarP(&o.AppID, "app-id", "a", "", "Id of the app, which other apps use to call it (default: a generated id)")
+	flags.StringVarP(&o.AppID, "app-id", "a", "", "ID of the app, which other apps use to call it (default: a generated ID)")
 	flags.IntVarP(&o.AppPort, "app-port", "p", -1, "Port that the app listens on; -1 if it listens on none")
 	cmdutil.EnumVar(cmd, &o.AppProtocol, "app-protocol", "P", "http", "Protocol of the app", runner.AppProtocols()...)
 	flags.StringVar(&o.AppChannelAddress, "app-channel-address", "127.0.0.1", "Address that the app listens on")
@@ -205,7 +206,7 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.BoolVar(&o.EnableAppHealthCheck, "enable-app-health-check", false, "Check the health of the app, and send it no calls while it is unhealthy")
 	flags.StringVar(&o.AppHealthCheckPath, "app-health-check-path", "", "Path of the health check of HTTP apps (default /healthz)")
 	flags.IntVar(&o.AppHealthProbeInterval, "app-health-probe-interval", 0, "Seconds between health checks (default 5)")
-	flags.IntVar(&o.AppHealthProbeTimeout, "app-health-probe-timeout", 0, "Time limit of a health check in milliseconds (default 500)")
+	flags.IntVar(&o.AppHealthProbeTimeout, "app-health-probe-timeout", 0, "Timeout of a health check in milliseconds (default 500)")
 	flags.IntVar(&o.AppHealthThreshold, "app-health-threshold", 0, "Failed health checks in a row until the app is unhealthy (default 3)")
 
 	flags.IntVarP(&o.HTTPPort, "dapr-http-port", "H", -1, "Port of the sidecar's HTTP API; -1 chooses a free port")
@@ -213,15 +214,15 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	flags.IntVarP(&o.InternalGRPCPort, "dapr-internal-grpc-port", "I", -1, "Port for calls from other sidecars; -1 chooses a free port")
 	flags.IntVarP(&o.MetricsPort, "metrics-port", "M", -1, "Port of the sidecar's metrics; -1 chooses a free port")
 	flags.BoolVar(&o.EnableProfiling, "enable-profiling", false, "Serve profiles (pprof) of the sidecar")
-	flags.IntVar(&o.ProfilePort, "profile-port", -1, "Port of the profiles; -1 chooses a free port")
+	flags.IntVar(&o.ProfilePort, "profile-port", -1, "Port of the profiling server; -1 chooses a free port")
 	flags.StringVar(&o.ListenAddresses, "dapr-listen-addresses", "", "Addresses on which the sidecar listens, separated by commas (default: only this machine)")
 	flags.StringVar(&o.AllowedOrigins, "allowed-origins", "", "Websites that may call the sidecar from a browser, separated by commas, such as http://localhost:8080")
-	flags.StringVarP(&o.UnixDomainSocket, "unix-domain-socket", "u", "", "Folder for Unix domain sockets, which the APIs use instead of ports")
+	flags.StringVarP(&o.UnixDomainSocket, "unix-domain-socket", "u", "", "Directory for Unix domain sockets, which the APIs use instead of ports")
 
 	flags.StringVarP(&o.Config, "config", "c", "", "File with the Configuration (default: ~/.dapr/config.yaml)")
-	pathflag.Var(flags, &o.ResourcesPaths, "resources-path", "Folder with components and other resources; repeatable (default: ~/.dapr/components)")
+	pathflag.Var(flags, &o.ResourcesPaths, "resources-path", "Directory with components and other resources; repeatable (default: ~/.dapr/components)")
 	flags.StringVarP(&opts.componentsPath, "components-path", "d", "", "Deprecated: use --resources-path")
-	flags.BoolVar(&opts.localRedis, "local-redis", true, "Stand in for Redis if a component expects it on this machine and nothing listens there")
+	flags.BoolVar(&opts.localRedis, "local-redis", true, "Start the embedded Redis if a component expects Redis on this machine and nothing listens there")
 	flags.StringVar(&o.PlacementHostAddress, "placement-host-address", "", "Addresses of a placement service to use instead of the built-in one, separated by commas; empty turns actors off")
 	flags.StringVar(&o.SchedulerHostAddress, "scheduler-host-address", "", "Addresses of a scheduler to use instead of the built-in one, separated by commas; empty turns jobs and reminders off")
 
@@ -230,12 +231,12 @@ func addFlags(cmd *cobra.Command, opts *runOptions) {
 	cmdutil.EnumVar(cmd, &o.LogLevel, "log-level", "", "info", "Lowest level of messages in the sidecar's log", runner.LogLevels()...)
 	flags.BoolVar(&o.EnableAPILogging, "enable-api-logging", false, "Log every call to the sidecar's APIs")
 	flags.BoolVar(&opts.rawApp, rawAppFlag, false, "Pass the output of the app through unchanged, without a prefix")
-	pathflag.Var(flags, &o.Watch, "watch", "File or folder whose changes restart the app; repeatable")
-	flags.StringSliceVar(&o.WatchIgnore, watchIgnoreFlag, nil, "Pattern of watched files whose changes do not count, as in .gitignore; repeatable")
-	flags.StringVar(&opts.terminal, terminalFlag, "", "Id of the app that gets the terminal, for example for a debugger")
+	pathflag.Var(flags, &o.Watch, "watch", "File or directory whose changes restart the app; repeatable")
+	flags.StringSliceVar(&o.WatchIgnore, watchIgnoreFlag, nil, "Pattern of watched files to ignore, as in .gitignore; repeatable")
+	flags.StringVar(&opts.terminal, terminalFlag, "", "ID of the app that gets the terminal, for example for a debugger")
 	cmdutil.CommandLineOnly(flags, terminalFlag) // an id is of one project
 
-	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Run all apps of this run file: a file, a folder that has a dapr.yaml, or - for standard input")
+	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Run all apps of this run file: a file, a directory that has a dapr.yaml, or - for standard input")
 	flags.BoolVar(&opts.detach, "detach", false, "Run in the background, and return when the apps can be called")
 	flags.BoolVar(&opts.inBackground, backgroundFlag, false, "")
 	_ = flags.MarkHidden(backgroundFlag) // fails only for an undefined flag

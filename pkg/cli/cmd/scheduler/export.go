@@ -22,8 +22,8 @@ func newCmdExport(opts *options) *cobra.Command {
 		Long: `Write the jobs and reminders of all namespaces to a file, with their data and their
 progress. Only you can read the file. If the export fails, an earlier file stays as it is.
 
-With --format dapr, Dapr's CLI can import the file. It then lacks the timers of workflows.
-It also lacks delayed events and the jobs that start workflows, which the command names.`,
+With --format dapr, Dapr's CLI can import the file. That format omits workflow timers. It
+also omits delayed events and jobs that start workflows, and the command lists those.`,
 		Example: `  dapr scheduler export --output-file jobs.backup
   dapr scheduler export --kubernetes --output-file - | gzip > jobs.backup.gz`,
 		Args: cmdutil.NoArgs,
@@ -76,8 +76,8 @@ func newCmdImport(opts *options) *cobra.Command {
 written, with this CLI or with Dapr's. Each job keeps its progress, so it catches up on the
 firings that it has missed since the export. It replaces a job of the same name.
 
-A damaged file changes nothing. If single jobs are invalid, the command imports the others,
-names those jobs, and fails.`,
+A damaged file changes nothing. If individual jobs are invalid, the command imports the
+others, names those jobs, and fails.`,
 		Example: `  dapr scheduler import --input-file jobs.backup
   gunzip < jobs.backup.gz | dapr scheduler import --kubernetes --input-file -`,
 		Args: cmdutil.NoArgs,

@@ -21,9 +21,10 @@ func newCmdList(opts *options) *cobra.Command {
 		Use:   "list",
 		Short: "List jobs and reminders",
 		Long: `List the jobs and reminders of a namespace. BEGIN is the due time or, without one, the
-time of creation. COUNT is the number of firings that are done. NEXT is the next firing, and
-WORKFLOW what a job starts; "dapr scheduler" leaves both out in a pipe, for existing scripts.
-JSON and YAML also say how often the next firing has failed.`,
+time of creation. COUNT is the number of completed firings. NEXT is the time of the next
+firing, and WORKFLOW is the workflow that the job starts. When its output is not a
+terminal, "dapr scheduler" omits these two columns, so that existing scripts keep working.
+JSON and YAML also include the number of failed attempts of the next firing.`,
 		Example: `  dapr scheduler list
   dapr scheduler list --filter actor --output wide
   dapr scheduler list --kubernetes --namespace shop --output json`,

@@ -18,8 +18,9 @@ func newCmdRecover(opts *options) *cobra.Command {
 		Use:   "recover",
 		Short: "Rebuild the scheduler of a cluster from its last replica with data",
 		Long: `Rebuild the scheduler after two of its three volumes are lost. The replica that still has
-data starts a new cluster, and the others join it. Changes that this replica had not received
-are lost, and its most recent ones may be. Sidecars then restore the timers of their workflows.
+data starts a new cluster, and the others join it. Changes that this replica had not
+received are lost, and its most recent changes may be lost too. Sidecars then restore the
+timers of their workflows.
 
 All three pods must run, two of them with empty volumes. Otherwise the command changes nothing.
 One lost volume needs no command: its replica joins the others by itself.`,
@@ -37,7 +38,7 @@ One lost volume needs no command: its replica joins the others by itself.`,
 			return opts.recoverCluster(ctx)
 		},
 	}
-	cmd.Flags().IntVar(&timeout, "timeout", 300, "Time limit in seconds")
+	cmd.Flags().IntVar(&timeout, "timeout", 300, "Timeout in seconds")
 	return cmd
 }
 

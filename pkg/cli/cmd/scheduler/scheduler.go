@@ -51,9 +51,10 @@ machine or in a cluster. Their apps need not run. They have these names:
   workflow/APP/INSTANCE/REMINDER    a timer or an event of a workflow
   activity/APP/ID                   an activity of a workflow
 
-In a cluster, you need the right to forward ports to the pods of the scheduler. Without it,
-list, get, delete and delete-all call the sidecars of your namespace, which by default is that
-of the kubeconfig's context. They reach the jobs and reminders of running apps.`,
+In a cluster, you need permission to forward ports to the pods of the scheduler. Without
+that permission, the subcommands list, get, delete and delete-all call the sidecars of
+your namespace instead, and see only the jobs and reminders of running apps. The default
+namespace is then that of the kubeconfig's context.`,
 		Example: `  dapr scheduler list
   dapr scheduler delete app/shop/cleanup
   dapr scheduler export --kubernetes --output-file jobs.backup`,
@@ -71,8 +72,8 @@ func NewCmdJobs(f *cmdutil.Factory) *cobra.Command {
 	cmd.Use, cmd.Short, cmd.Args = "jobs", "List, show and delete jobs and reminders", cmdutil.NoSuchCommand
 	cmd.Long += `
 
-"dapr scheduler --help" explains the names and the rights in a cluster. That command also
-exports and imports.`
+"dapr scheduler --help" explains the names, and the permissions that you need in a
+cluster. That command also exports and imports.`
 	cmd.Example = strings.ReplaceAll(cmd.Example, "dapr scheduler list", "dapr jobs")
 	cmdutil.ClusterFlags(cmd, f)
 	opts.complete(cmd, newCmdGet(opts), newCmdDelete(opts), newCmdDeleteAll(opts))
@@ -103,7 +104,7 @@ func (opts *options) use(ctx context.Context, do func(schedules.Scheduler) error
 // useDirectly is use for what no sidecar can do, such as "an export".
 func (opts *options) useDirectly(ctx context.Context, what string, do func(schedules.Scheduler) error) error {
 	return opts.useOr(ctx, do, func() error {
-		return fmt.Errorf("%s needs the rights to list pods and to create pods/portforward in the namespace %s, because it covers all namespaces; "+
+		return fmt.Errorf("%s needs permission to list pods and to create pods/portforward in the namespace %s, because it covers all namespaces; "+
 			"ask the cluster's administrator", what, opts.schedulerNamespace)
 	})
 }

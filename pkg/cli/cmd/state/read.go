@@ -21,9 +21,9 @@ func newCmdList(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [PREFIX]",
 		Short: "List the keys that begin with a prefix",
-		Long: `List the keys of an app, one in each line, in the order of the store. If there are more
-than --limit, a line on the standard error has the token of the next page. With --output,
-it is the field "token". Some stores, such as Redis, can give more keys than the limit.`,
+		Long: `List the keys of an app, one per line, in the order of the store. If there are more than
+--limit, the token of the next page is printed to standard error. With --output, it is the
+field "token". Some stores, such as Redis, can return more keys than the limit.`,
 		Example: `  dapr state list
   dapr state list order- --limit 0 --output json`,
 		Args: func(cmd *cobra.Command, args []string) error {

@@ -34,7 +34,7 @@ token in DAPR_API_TOKEN.
 You can leave out --app-id if only one app runs, and --store if the app has only one
 state store, or one named statestore. For the state of actors, use "dapr actor state".
 
-In a cluster, you need the right to forward ports to the pods of the app.`,
+In a cluster, you need permission to forward ports to the pods of the app.`,
 		Example: `  dapr state list order-
   dapr state set order-42 '{"item":"hat"}'
   dapr state get order-42 --kubernetes --app-id shop --store orders`,
@@ -44,7 +44,7 @@ In a cluster, you need the right to forward ports to the pods of the app.`,
 	flags := cmd.PersistentFlags()
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Use an app in the current Kubernetes cluster")
 	flags.StringVarP(&opts.scope.Namespace, "namespace", "n", "default", "Namespace of the app")
-	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "Id of the app (default: the only one)")
+	flags.StringVarP(&opts.scope.AppID, "app-id", "a", "", "ID of the app (default: the only one)")
 	flags.StringVarP(&opts.store, "store", "s", "", "Name of the state store (default: the only one, or statestore)")
 	_ = cmd.RegisterFlagCompletionFunc("app-id", cmdutil.CompleteAppIDs(f)) // fails only for an undefined flag
 	for _, sub := range []*cobra.Command{newCmdList(opts), newCmdGet(opts), newCmdSet(opts), newCmdDelete(opts)} {

@@ -93,7 +93,7 @@ func newCmdDelete(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete KEY",
 		Short: "Delete a key",
-		Long:  `Delete a key. Without --etag, a key that has no value is no error.`,
+		Long:  `Delete a key. Without --etag, deleting a key that does not exist is not an error.`,
 		Example: `  dapr state delete order-42
   dapr state delete order-42 --etag 2`,
 		Args: cmdutil.ArgsAsInUse(1, 1),

@@ -36,7 +36,7 @@ func NewCmdStatus(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the state of the runtime on this machine or in a cluster",
-		Long: `Show the version and folder of the runtime on this machine, the size of the default
+		Long: `Show the version and directory of the runtime on this machine, the size of the default
 state store, the running apps and the services that they share.
 
 With --kubernetes, show the services of the control plane in a cluster, and why pods

@@ -51,7 +51,7 @@ With --all, stop all apps and sidecars that "dapr list" shows. If one cannot be 
 the exit code is 1.
 
 With --kubernetes, stop the apps of a run file in a cluster. This deletes the objects
-in the files .dapr/deploy/deployment.yaml and service.yaml in the folder of each app.
+in the files .dapr/deploy/deployment.yaml and service.yaml in the directory of each app.
 
 With --kubernetes and --session, end a session of "dapr run --join", whoever started it:
 on the given apps, or on all apps of the namespace. The default namespace is then that of
@@ -60,7 +60,7 @@ the kubeconfig's context.`,
   dapr stop nodeapp pythonapp
   dapr stop --all
 
-  # Stop the apps of the run file dapr.yaml in the current folder
+  # Stop the apps of the run file dapr.yaml in the current directory
   dapr stop --run-file .
 
   # Stop the apps of a run file in the current cluster
@@ -88,11 +88,11 @@ the kubeconfig's context.`,
 		ValidArgsFunction: cmdutil.CompleteAppIDs(f),
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&appID, "app-id", "a", "", "Id of the app")
-	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Stop the apps of this run file: a file, a folder that has a dapr.yaml, or - for standard input")
+	flags.StringVarP(&appID, "app-id", "a", "", "ID of the app")
+	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Stop the apps of this run file: a file, a directory that has a dapr.yaml, or - for standard input")
 	flags.BoolVarP(&opts.kubernetes, "kubernetes", "k", false, "Stop the apps of a run file, or a session, in a Kubernetes cluster")
 	flags.StringVar(&opts.session, "session", "", "With -k: end this session of \"dapr run --join\"")
-	flags.StringP("namespace", "n", "default", "Namespace of the apps that are named by id")
+	flags.StringP("namespace", "n", "default", "Namespace of the apps that are named by ID")
 	flags.BoolVar(&opts.all, "all", false, "Stop all apps on this machine")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json", "yaml")
 	// Users set DAPR_ALL, DAPR_OUTPUT and DAPR_SESSION for other commands.

@@ -54,11 +54,11 @@ The command ends with the sidecar, after --count events, or when you press Ctrl-
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&opts.call.AppID, "app-id", "a", "", "Id of the app (required)")
+	flags.StringVarP(&opts.call.AppID, "app-id", "a", "", "ID of the app (required)")
 	flags.StringVarP(&opts.pubsub, "pubsub", "p", "", "Name of the pub/sub component (required)")
 	flags.StringVarP(&opts.topic, "topic", "t", "", "Topic of the events (required)")
 	flags.IntVarP(&opts.count, "count", "n", 0, "End after this number of events; 0 means no limit")
-	flags.StringVarP(&opts.call.SocketDir, "unix-domain-socket", "u", "", "Folder of the sidecar's unix domain sockets")
+	flags.StringVarP(&opts.call.SocketDir, "unix-domain-socket", "u", "", "Directory of the sidecar's unix domain sockets")
 	cmdutil.OutputFlag(cmd, &opts.output, "", "json")
 	for _, required := range []string{"app-id", "pubsub", "topic"} {
 		_ = cmd.MarkFlagRequired(required) // fails only for an undefined flag

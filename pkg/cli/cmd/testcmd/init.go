@@ -17,9 +17,9 @@ import (
 func newCmdInit(f *cmdutil.Factory) *cobra.Command {
 	var onlyPrint bool
 	cmd := &cobra.Command{
-		Use:   "init RUNNER [FOLDER]",
+		Use:   "init RUNNER [DIR]",
 		Short: "Write the set-up for a test runner: pytest, node, go or junit",
-		Long: `Write one file into the folder of your tests, by default the current one. It gives each
+		Long: `Write one file into the directory of your tests, by default the current one. It gives each
 test file its own environment, and has helpers for the clock, mocks and faults. It needs
 no library, and works under "dapr test" and from an IDE.
 
@@ -73,7 +73,7 @@ func writeSetup(f *cmdutil.Factory, setup *testsetup.Setup) error {
 	if runFile := nearestRunFile(filepath.Dir(setup.Path)); runFile != "" {
 		f.Status.Linef(out, cmdutil.Info, `Run "%s", or the test in your IDE. It starts the apps of %s`, setup.Command, runFile)
 	} else {
-		f.Status.Linef(out, cmdutil.Info, `Run "%s", or the test in your IDE. It starts only a sidecar, until this folder or one above has a %s with your apps`, setup.Command, runfile.Name)
+		f.Status.Linef(out, cmdutil.Info, `Run "%s", or the test in your IDE. It starts only a sidecar, until this directory or one above has a %s with your apps`, setup.Command, runfile.Name)
 	}
 	return nil
 }

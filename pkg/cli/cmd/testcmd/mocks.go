@@ -31,12 +31,12 @@ func newCmdMock(f *cmdutil.Factory) *cobra.Command {
 		Args: cmdutil.ArgsAsInUse(1, 1),
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&a.Method, "method", "m", "", "Only calls of this method or MCP tool; a * at its end matches any rest")
+	flags.StringVarP(&a.Method, "method", "m", "", "Only calls of this method or MCP tool; a trailing * matches any suffix")
 	flags.StringVar(&a.Verb, "verb", "", "Only calls with this HTTP verb")
 	flags.StringVar(&a.Operation, "operation", "", "Only this operation of a binding")
 	flags.StringVar(&a.Contains, "contains", "", "Only calls with this text in their body, or in the last message for a model")
 	flags.IntVar(&a.Count, "count", 0, "Number of calls that get the answer (default: all)")
-	flags.IntVar(&a.Status, "status", 0, "HTTP status, or the code of a gRPC app; a binding, a model or a tool fails from 400 on (default 200)")
+	flags.IntVar(&a.Status, "status", 0, "HTTP status, or the code of a gRPC app; 400 or higher makes a binding, a model or a tool fail (default 200)")
 	body := flags.String("body", "", "Body of the answer")
 	headers := flags.StringArray("header", nil, `Header of the answer, as "NAME: VALUE" (repeatable)`)
 	metadata := flags.StringArray("metadata", nil, "Metadata of a binding's answer, as KEY=VALUE (repeatable)")
@@ -75,7 +75,7 @@ func newCmdTrigger(f *cmdutil.Factory) *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use:     "trigger BINDING",
-		Short:   "Send an event of a mocked input binding, and print the answers of the apps as JSON",
+		Short:   "Send an event of a mocked input binding, and print the responses of the apps as JSON",
 		Example: `  dapr test trigger inbox --body '{"item": "hat"}' --metadata priority=high`,
 		Args:    cmdutil.ArgsAsInUse(1, 1),
 	}
@@ -83,7 +83,7 @@ func newCmdTrigger(f *cmdutil.Factory) *cobra.Command {
 	flags.StringVarP(&e.App, "app-id", "a", "", "Only this app gets the event (default: all that handle the binding)")
 	body := flags.String("body", "", "Data of the event")
 	metadata := flags.StringArray("metadata", nil, "Metadata of the event, as KEY=VALUE (repeatable)")
-	timeout := flags.Duration("timeout", testclock.DefaultTimeout, "Time limit for the apps to answer")
+	timeout := flags.Duration("timeout", testclock.DefaultTimeout, "Timeout for the apps to respond")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if e.Metadata, err = pairs("metadata", *metadata, "="); err != nil {
 			return err

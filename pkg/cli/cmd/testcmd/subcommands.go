@@ -55,7 +55,7 @@ func newCmdAdvance(f *cmdutil.Factory) *cobra.Command {
 		Example: "  dapr test advance 72h\n  dapr test advance 1h --except \"activity charge\"",
 		Args:    cmdutil.ArgsAsInUse(1, 1),
 	}
-	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Time limit for the work that becomes due at one instant")
+	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Timeout for the work that becomes due at each point in virtual time")
 	except := cmd.Flags().StringArray("except", nil, "Do not wait for work whose description has this text (repeatable)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		done, err := post[testworld.Advanced](cmd.Context(), f, "/advance", testworld.Jump{By: args[0], Except: *except, Wait: testworld.Wait{Timeout: timeout.String()}})
@@ -79,7 +79,7 @@ func newCmdQuiet(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "quiet", Short: "Wait until the apps are idle: no event, call or activity is running or pending", Example: "  dapr test quiet", Args: cmdutil.NoArgs,
 	}
-	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Time limit for running work to finish")
+	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Timeout for running work to finish")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return call(cmd.Context(), f, http.MethodPost, "/quiet", testworld.Wait{Timeout: timeout.String()}, io.Discard)
 	}
@@ -90,7 +90,7 @@ func newCmdReset(f *cmdutil.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "reset", Short: "Remove all state, events, jobs and workflows", Example: "  dapr test reset\n  dapr test reset --keep-job cleanup", Args: cmdutil.NoArgs,
 	}
-	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Time limit for running work to finish")
+	timeout := cmd.Flags().Duration("timeout", testclock.DefaultTimeout, "Timeout for running work to finish")
 	keep := cmd.Flags().StringArray("keep-job", nil, "Keep the jobs and reminders with this name (repeatable)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		done, err := post[testworld.ResetAnswer](cmd.Context(), f, "/reset", testworld.ResetRequest{KeepJobs: *keep, Wait: testworld.Wait{Timeout: timeout.String()}})
@@ -201,7 +201,7 @@ func call(ctx context.Context, f *cmdutil.Factory, method, path string, in any, 
 	req.Header.Set("Authorization", "Bearer "+f.Env.Get(testworld.TokenEnv))
 	res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
 	if err != nil {
-		return fmt.Errorf("the test run does not answer, so it may have ended: %w", err)
+		return fmt.Errorf("the test run does not respond, so it may have ended: %w", err)
 	}
 	defer res.Body.Close()
 	if res.StatusCode == http.StatusOK {
@@ -210,7 +210,7 @@ func call(ctx context.Context, f *cmdutil.Factory, method, path string, in any, 
 	}
 	var failure struct{ Error string }
 	if json.NewDecoder(io.LimitReader(res.Body, 1<<20)).Decode(&failure) != nil || failure.Error == "" {
-		return fmt.Errorf("%s is not the address of a test run: it answers %s", testworld.URLEnv, res.Status)
+		return fmt.Errorf("%s is not the address of a test run: it responds with %s", testworld.URLEnv, res.Status)
 	}
 	return printable.KeepLines(errors.New(failure.Error))
 }

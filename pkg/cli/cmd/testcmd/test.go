@@ -50,7 +50,7 @@ until all are ready, run COMMAND, and stop everything. The exit code is that of 
 State stores, brokers, locks and configuration stores are replaced by empty local ones.
 Other components, such as bindings and secret stores, are real, and so are HTTPEndpoints
 and MCP servers. --mock replaces an app, an HTTPEndpoint, a binding, a model or an MCP
-server by a mock, whose answers COMMAND sets. --record keeps the real answers of models,
+server by a mock, whose answers COMMAND sets. --record keeps the real responses of models,
 MCP servers and HTTPEndpoints in files, and --replay serves them without keys or a network.
 
 COMMAND has a sidecar of its own, in DAPR_HTTP_PORT and DAPR_GRPC_PORT. The sidecar of
@@ -64,13 +64,13 @@ clock of the apps themselves.
 
 Test files that run in parallel each need an environment of their own. They get one with
 POST /environments, or with "dapr test up", which also works without this command.`,
-		Example: `  # Test the apps of the file dapr.yaml in this folder
+		Example: `  # Test the apps of the file dapr.yaml in this directory
   dapr test -f . -- npm test
 
   # Give tests one sidecar
   dapr test --app-id shop -- go test ./...
 
-  # Record the answers of a model once, and replay them in CI
+  # Record the responses of a model once, and replay them in CI
   dapr test -f . --record recordings -- pytest
   dapr test -f . --replay recordings -- pytest`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -99,23 +99,23 @@ POST /environments, or with "dapr test up", which also works without this comman
 // define adds the flags that describe an environment.
 func (opts *options) define(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Start the apps of this run file: a file, or a folder that has a dapr.yaml")
-	flags.StringVarP(&opts.own.AppID, "app-id", "a", "test", "App id of the command; with the id of an app in the run file, the command shares that app's sidecar")
+	flags.StringVarP(&opts.runFile, "run-file", "f", "", "Start the apps of this run file: a file, or a directory that has a dapr.yaml")
+	flags.StringVarP(&opts.own.AppID, "app-id", "a", "test", "App ID of the command; with the ID of an app in the run file, the command shares that app's sidecar")
 	flags.IntVarP(&opts.own.AppPort, "app-port", "p", -1, "Port that the command listens on; 0 is a free one, which it gets in APP_PORT; -1 is none")
 	cmdutil.EnumVar(cmd, &opts.own.AppProtocol, "app-protocol", "P", "http", "Protocol of that port", runner.AppProtocols()...)
 	flags.StringVarP(&opts.own.Config, "config", "c", "", "File with the Configuration of the command's sidecar (default: that of the first app, or ~/.dapr/config.yaml)")
-	pathflag.Var(flags, &opts.own.ResourcesPaths, "resources-path", "Folder with the resources of the command's sidecar; repeatable (default: those of the first app, or ~/.dapr/components)")
+	pathflag.Var(flags, &opts.own.ResourcesPaths, "resources-path", "Directory with the resources of the command's sidecar; repeatable (default: those of the first app, or ~/.dapr/components)")
 	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a component that is not replaced, or of a resource that is not recorded or replayed; repeatable")
 	flags.StringSliceVar(&opts.world.Mock, "mock", nil, "Name of an app, an HTTPEndpoint, a binding, a conversation component or an MCPServer that is replaced by a mock; repeatable")
-	flags.StringVar(&opts.answers, "answers", "", "File with a list of answers that mocks have before the apps start; its names are mocked")
-	flags.StringVar(&opts.world.Record, "record", "", "Folder in which to keep the real answers of models, MCP servers and HTTPEndpoints")
-	flags.StringVar(&opts.world.Replay, "replay", "", "Folder of --record, whose answers replace models, MCP servers and HTTPEndpoints")
+	flags.StringVar(&opts.answers, "answers", "", "File with a list of answers for mocks, set before the apps start; everything that it names is mocked")
+	flags.StringVar(&opts.world.Record, "record", "", "Directory in which to keep the real responses of models, MCP servers and HTTPEndpoints")
+	flags.StringVar(&opts.world.Replay, "replay", "", "Directory that --record has written; its responses replace calls to models, MCP servers and HTTPEndpoints")
 	flags.BoolVar(&opts.world.Keep, "keep", false, `Keep the data and the logs, for "dapr dashboard --kept"`)
 	flags.BoolVar(&opts.world.SkipTime, "skip-time", false, "Advance virtual time while a client waits for a workflow and no activity runs")
 	flags.StringVar(&opts.startTime, "start-time", "", "Virtual time at which the environment starts, such as 2030-01-31T09:00:00Z; it may be in the past (default: now)")
 	flags.BoolVar(&opts.world.FixedAppPorts, "fixed-app-ports", false, "Keep each appPort of the run file, for apps that do not read APP_PORT")
-	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Time limit for the apps to become ready")
-	flags.IntVar(&opts.world.MaxEnvironments, "max-environments", testworld.DefaultMaxEnvironments, "Number of further environments that tests can have at once; more requests wait")
+	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Timeout for the apps to become ready")
+	flags.IntVar(&opts.world.MaxEnvironments, "max-environments", testworld.DefaultMaxEnvironments, "Number of additional environments that tests can use at the same time; more requests wait")
 	cmdutil.CommandLineOnly(flags, "real") // a forgotten variable must not lead a test to a real database
 	cmdutil.CommandLineOnly(flags, "record")
 }

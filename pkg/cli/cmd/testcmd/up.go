@@ -38,13 +38,14 @@ func newCmdUp(f *cmdutil.Factory) *cobra.Command {
 		Use:   "up [flags]",
 		Short: "Start a test environment in the background, and print its variables",
 		Long: `Start the environment of "dapr test" without a command, wait until its apps are ready, and
-print its variables. Use it in the set-up of tests that run from an IDE or "npm test".
+print its variables. Use it in the setup of tests that run from an IDE or "npm test".
 
 The environment ends with "dapr test down", or with the process that has called this
 command, even if that is killed. A subshell, as in $(...), counts as its shell. A shell
 that only runs this command counts as its caller.
 
-A variable with an empty value must be removed: it would lead out of the environment.`,
+Unset each variable that is printed with an empty value. Otherwise, tests could reach
+services outside the test environment.`,
 		Example: `  # Print the variables as JSON
   dapr test up -f .
 
@@ -76,7 +77,7 @@ A variable with an empty value must be removed: it would lead out of the environ
 	opts.define(cmd)
 	flags := cmd.Flags()
 	cmdutil.OutputFlag(cmd, &output, "json", "json", shellenv.Sh, shellenv.PowerShell)
-	flags.IntVar(&opts.world.Owner, "parent", 0, "Id of the process with which the environment ends (default: the caller)")
+	flags.IntVar(&opts.world.Owner, "parent", 0, "ID of the process with which the environment ends (default: the caller)")
 	flags.BoolVar(&background, "background", false, "Be the process of the environment")
 	_ = flags.MarkHidden("background") // fails for a flag that is not defined
 	for _, name := range []string{"output", "parent", "background"} {

@@ -17,13 +17,13 @@ func newCmdReplay(opts *options) *cobra.Command {
 	var by string
 	cmd := &cobra.Command{
 		Use:   "replay TOPIC [ID...]",
-		Short: "Send dead letters to the app that failed them",
-		Long: `Send dead letters to the app that failed them, the oldest first: all, or those with the ids
-or positions. TOPIC is the topic of the subscription, or its dead-letter topic. Other
-subscribers get nothing.
+		Short: "Redeliver dead letters to the app that failed to process them",
+		Long: `Redeliver dead letters to the app that failed to process them, the oldest first: all, or
+those with the IDs or positions. TOPIC is the topic of the subscription, or its
+dead-letter topic. Other subscribers get nothing.
 
-An event stays a dead letter until the app has processed it. So nothing is lost if the app
-fails again or you end the command, but the app can get the last event twice.`,
+An event stays a dead letter until the app has processed it. Nothing is lost if the app
+fails again or you interrupt the command, but the app can get the last event twice.`,
 		Example: `  dapr topics replay orders
   dapr topics replay orders 5f0c6d1e-8a42-4b7e-9d3a-2c1f7e6b9a10 --app-id shop`,
 		Args: cmdutil.ArgsAsInUse(1, -1),
@@ -66,9 +66,9 @@ func newCmdPurge(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge TOPIC [ID...]",
 		Short: "Remove the waiting events of one subscriber",
-		Long: `Remove all events that wait for one subscriber, also those that it keeps failing. Other
-subscribers keep theirs. With --dead-letters, discard its dead letters instead: all, or those
-with the ids or positions. The command asks for confirmation.`,
+		Long: `Remove all events that wait for one subscriber, including those that it repeatedly fails
+to process. Other subscribers keep theirs. With --dead-letters, discard its dead letters
+instead: all, or those with the IDs or positions. The command asks for confirmation.`,
 		Example: `  dapr topics purge orders --app-id shop
   dapr topics purge orders --dead-letters --yes`,
 		Args: cmdutil.ArgsAsInUse(1, -1),

@@ -27,7 +27,7 @@ func newCmdDelayed(opts *options) *cobra.Command {
 		Short: "Show the events that were published for later",
 		Long: `Count the events that were published with deliverAfter or deliverAt and that the broker does
 not have yet. With a topic, list those that are due first. --app-id chooses the publisher.
-"dapr scheduler list" has the keys and times of all.
+"dapr scheduler list" shows the keys and times of all delayed events.
 
 INSTANCES is 0 for a publisher that does not run. Its events wait until it starts. In a
 cluster, you see them if you may forward ports to the pods of the scheduler.`,

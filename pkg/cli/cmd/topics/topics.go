@@ -36,12 +36,12 @@ func NewCmdTopics(f *cmdutil.Factory) *cobra.Command {
 		Use:   "topics",
 		Short: "Show waiting and delayed events and dead letters, and replay or remove them",
 		Long: `List the subscribers of all topics, with their waiting events, the age of the oldest one,
-and their dead letters. INSTANCES is 0 for a subscriber that does not run. The local broker,
-NATS JetStream and Redis can show their events; of other brokers, you see the subscribers.
-If events were published for later, a second table counts them.
+and their dead letters. INSTANCES is 0 for a subscriber that does not run. The local
+broker, NATS JetStream and Redis can show their events. For other brokers, only the
+subscribers are listed. If events were published for later, a second table counts them.
 
 The commands query the running sidecars of the namespace, and send the API token in
-DAPR_API_TOKEN. In a cluster, you need the right to forward ports to the pods of the apps.`,
+DAPR_API_TOKEN. In a cluster, you need permission to forward ports to the pods of the apps.`,
 		Example: `  dapr topics
   dapr topics peek orders --dead-letters
   dapr topics replay orders --kubernetes --app-id shop`,

@@ -42,10 +42,10 @@ func NewCmdTrace(f *cmdutil.Factory) *cobra.Command {
 caused: calls of other apps, state, events. With an ID, or a prefix of one, show the spans
 of that trace with their durations.
 
-The sidecars of "dapr run" send traces as spec.tracing of their Configuration says. The one
-that "dapr init" writes sends all of them to port 9411. If nothing listens there,
-"dapr run" collects them and keeps them for a day. An app can send its own spans to the
-same port, in the formats of Zipkin or OpenTelemetry.`,
+The sidecars of "dapr run" send traces as spec.tracing of their Configuration says. The
+Configuration that "dapr init" writes sends all traces to port 9411. If nothing listens
+there, "dapr run" collects them and keeps them for a day. An app can send its own spans to
+the same port, in the formats of Zipkin or OpenTelemetry.`,
 		Example: `  # Show the newest traces
   dapr trace
 

@@ -99,7 +99,7 @@ not save jobs: "dapr scheduler export -k" does. The namespace is deleted too if
 	flags.BoolVar(&opts.dev, "dev", false, "With -k: also remove what \"dapr init --kubernetes --dev\" created")
 	flags.BoolVarP(&opts.yes, "yes", "y", false, "With -k and --all: delete the apps' Components and other resources without asking")
 	flags.StringVarP(&opts.namespace, "namespace", "n", installer.DefaultNamespace, "With -k: namespace of the control plane")
-	flags.IntVar(&opts.timeout, "timeout", 300, "With -k: time limit of the removal in seconds")
+	flags.IntVar(&opts.timeout, "timeout", 300, "With -k: timeout of the removal in seconds")
 	cmdutil.ClusterFlags(cmd, f)
 	cmdutil.DefineIgnored(cmd.Flags(), ignored)
 	return cmd
@@ -215,7 +215,7 @@ func (opts *uninstallOptions) saveObjects(objects []*unstructured.Unstructured) 
 		err = atomicfile.WriteFile(path, text, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("save the resources, so nothing was deleted: %w; run the command in a folder that you can write to", err)
+		return fmt.Errorf("save the resources, so nothing was deleted: %w; run the command in a directory that you can write to", err)
 	}
 	opts.Status.Info("Saved them to %s. To restore them after an installation: kubectl apply -f %s", path, name)
 	return nil

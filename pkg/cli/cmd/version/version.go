@@ -39,7 +39,7 @@ version "n/a" until it is installed.
 If your kubeconfig has a current cluster, the command also warns when the control plane
 there has a version that this CLI does not support. Releases work together if their
 minor versions differ by at most one. The check takes at most one second, and prints
-nothing if the cluster does not answer.
+nothing if the cluster does not respond.
 
 With --kubernetes, print the version of the control plane too.`,
 		Example: `  dapr version

@@ -77,8 +77,8 @@ func newCmdTerminate(opts *options) *cobra.Command {
 	cmd := c.command(&cobra.Command{
 		Use:   "terminate [ID...]",
 		Short: "Terminate workflow instances",
-		Long: `Terminate workflow instances and their children. No more of their code runs, so no
-compensation does. Running activities continue, and the histories are kept.`,
+		Long: `Terminate workflow instances and their children. No more of their code runs, including
+compensation steps. Running activities continue, and the histories are kept.`,
 		Example: `  dapr workflow terminate a1 --output '{"reason":"withdrawn"}'
   dapr workflow terminate --filter-name order --filter-min-age 30d --dry-run`,
 	})
@@ -92,7 +92,7 @@ func newCmdPurge(opts *options) *cobra.Command {
 		Use:   "purge [ID...]",
 		Short: "Delete workflow instances that have ended",
 		Long: `Delete workflow instances that have ended, with their histories and their children. This
-cannot be undone. --force also deletes an instance that has not ended, if you name its id
+cannot be undone. --force also deletes an instance that has not ended, if you name its ID
 or its status, and works while the app has no worker.`,
 		Example: `  dapr workflow purge a1 a2
   dapr workflow purge --filter-status COMPLETED --filter-min-age 30d --dry-run`,
@@ -126,7 +126,7 @@ func newCmdRerun(opts *options) *cobra.Command {
 		Short: "Run workflow instances again, from one of their tasks",
 		Long: `Start a new instance with the history of one that has ended, up to the activity, timer or
 child that --event-id names. This task and all after it run again. "dapr workflow history"
-shows the ids. A child cannot be rerun alone.`,
+shows the IDs. A child cannot be rerun alone.`,
 		Example: `  dapr workflow rerun a1
   dapr workflow rerun a1 --event-id 2 --new-instance-id a1-again
   dapr workflow rerun --filter-status FAILED --filter-max-age 1h --dry-run`,
@@ -139,8 +139,8 @@ shows the ids. A child cannot be rerun alone.`,
 			return c.run(cmd.Context(), ids)
 		},
 	})
-	cmd.Flags().Uint32VarP(&c.change.EventID, "event-id", "e", 0, "Id of the task from which the instance runs again (default: its first task)")
-	cmd.Flags().StringVar(&c.change.NewID, "new-instance-id", "", "Id of the new instance (default: a random one)")
+	cmd.Flags().Uint32VarP(&c.change.EventID, "event-id", "e", 0, "ID of the task from which the instance runs again (default: its first task)")
+	cmd.Flags().StringVar(&c.change.NewID, "new-instance-id", "", "ID of the new instance (default: a random one)")
 	dataFlag(cmd, &c.change.Data, "input", "x", "New input of that task")
 	return cmd
 }

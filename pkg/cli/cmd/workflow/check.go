@@ -35,20 +35,20 @@ func newCmdCheck(shared *options) *cobra.Command {
 		Use:   "check [flags] -- COMMAND [ARG]...",
 		Short: "Find the instances that new code would break",
 		Long: `Start COMMAND, the new code of an app, and replay the histories of the app's unfinished
-instances against it. The exit code is 1 if an instance would break. A pass covers only
-the paths that these instances have taken.
+instances against it. The exit code is 1 if an instance would break. A successful check
+covers only the code paths that these instances have taken.
 
-The check compares each step's kind, name, input and target app. A recorded input that now
-belongs to another step is a break. Another changed input is a warning, which fails the
-check with --strict. COMMAND is started at least twice, one process after the other, and
-code whose answers differ is reported as not deterministic.
+The check compares each step's kind, name, input and target app. If a recorded input now
+belongs to another step, the instance would break. Any other changed input is a warning,
+which fails the check with --strict. COMMAND is started at least twice, one process after
+the other, and code whose responses differ is reported as not deterministic.
 
 The instances are only read, and no activity runs. COMMAND gets a sidecar of its own, whose
 state stores, brokers, locks and configuration stores are empty local ones. It has no other
 components. COMMAND is started again after it has hung or crashed.
 
---save writes the histories to a folder, also without a COMMAND. --from checks all
-histories in such a folder, and needs no running app.`,
+--save writes the histories to a directory, also without a COMMAND. --from checks all
+histories in such a directory, and needs no running app.`,
 		Example: `  dapr workflow check --app-id shop -- npm start
   dapr workflow check --kubernetes --app-id shop --save histories
   dapr workflow check --from histories -- npm start`,
@@ -78,12 +78,12 @@ histories in such a folder, and needs no running app.`,
 	flags := cmd.Flags()
 	flags.IntVar(&opts.query.Limit, "limit", 0, "Only this many of the newest instances, or 0 for all")
 	flags.BoolVar(&opts.strict, "strict", false, "Also fail if the input or target app of a step has changed")
-	flags.StringVar(&opts.from, "from", "", "Check the histories in this folder")
-	flags.StringVar(&opts.save, "save", "", "Write the histories, with the app's data, to this folder")
-	pathflag.Var(flags, &opts.resources, "resources-path", "Folder with the components that the command expects; repeatable (default: ~/.dapr/components)")
+	flags.StringVar(&opts.from, "from", "", "Check the histories in this directory")
+	flags.StringVar(&opts.save, "save", "", "Write the histories, with the app's data, to this directory")
+	pathflag.Var(flags, &opts.resources, "resources-path", "Directory with the components that the command expects; repeatable (default: ~/.dapr/components)")
 	flags.StringSliceVar(&opts.world.Real, "real", nil, "Name of a secret store that the command may read; repeatable")
-	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Time limit for the command to connect its worker")
-	flags.DurationVar(&opts.turnTimeout, "turn-timeout", 10*time.Second, "Time limit for the worker to answer one turn")
+	flags.DurationVar(&opts.world.StartTimeout, "start-timeout", testworld.DefaultStartTimeout, "Timeout for the command to connect its worker")
+	flags.DurationVar(&opts.turnTimeout, "turn-timeout", 10*time.Second, "Timeout for the worker to respond to one turn")
 	for _, name := range []string{"limit", "from", "save", "real", "strict"} { // a forgotten variable must not change what a pass means
 		cmdutil.CommandLineOnly(flags, name)
 	}
@@ -95,7 +95,7 @@ func (opts *checkOptions) validate(cmd *cobra.Command) error {
 	command, given := opts.world.Command, cmd.Flags().Changed
 	switch {
 	case given("from") && opts.from == "", given("save") && opts.save == "":
-		return cmdutil.FlagErrorf("--from and --save need the name of a folder")
+		return cmdutil.FlagErrorf("--from and --save need the name of a directory")
 	case opts.from != "" && (opts.save != "" || given("kubernetes")):
 		return cmdutil.FlagErrorf("--from reads no running app: leave out --save and --kubernetes")
 	case opts.query.Limit < 0:

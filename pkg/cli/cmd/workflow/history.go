@@ -15,9 +15,9 @@ func newCmdHistory(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history ID",
 		Short: "Show the events of a workflow instance",
-		Long: `Show the events of a workflow instance, the oldest first. ELAPSED is the time that a task
-took for its result, else the time since the previous event. "dapr workflow rerun" takes
-an EVENTID.
+		Long: `Show the events of a workflow instance, the oldest first. For the result of a task,
+ELAPSED is the duration of the task. For other events, it is the time since the previous
+event. "dapr workflow rerun" takes an EVENTID.
 
 The short table leaves out the events that only begin a turn. The wide table adds them,
 and the beginning of inputs and outputs. --output json has all values in full.`,

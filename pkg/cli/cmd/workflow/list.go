@@ -45,8 +45,9 @@ func newCmdList(opts *options) *cobra.Command {
 		Short:   "List workflow instances",
 		Long: `List the workflow instances of an app, the oldest first. The sidecar applies the filters.
 
-A table has at most 1000 rows, and the other formats have all instances. If a limit cuts
-the list, it has the newest instances, and the command names the --page that continues it.`,
+A table has at most 1000 rows, and the other formats have all instances. If a limit
+truncates the list, it has the newest instances, and the command prints the --page token
+for the rest.`,
 		Example: `  dapr workflow list
   dapr workflow list --filter-status FAILED,STALLED --filter-max-age 1d --output wide
   dapr workflow list --kubernetes --app-id shop --filter-name order --output json`,

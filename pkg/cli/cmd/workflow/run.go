@@ -14,8 +14,8 @@ func newCmdRun(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run NAME",
 		Short: "Start a workflow",
-		Long: `Start an instance of a workflow, and print its id. The command returns after the first
-turn of the workflow, or with --start-time once the instance is stored. The id of an
+		Long: `Start an instance of a workflow, and print its ID. The command returns after the first
+turn of the workflow, or with --start-time once the instance is stored. The ID of an
 instance that has ended can be used again, which replaces its history.`,
 		Example: `  dapr workflow run order --instance-id a1 --input '{"item":"hat"}'
   dapr workflow run report --start-time 2h --kubernetes --app-id shop`,
@@ -35,7 +35,7 @@ instance that has ended can be used again, which replaces its history.`,
 			})
 		},
 	}
-	cmd.Flags().StringVarP(&req.ID, "instance-id", "i", "", "Id of the instance (default: a random one)")
+	cmd.Flags().StringVarP(&req.ID, "instance-id", "i", "", "ID of the instance (default: a random one)")
 	cmdutil.CommandLineOnly(cmd.Flags(), "instance-id")
 	dataFlag(cmd, &req.Input, "input", "x", "Input of the workflow")
 	opts.timeFlag(cmd, &req.StartTime, "start-time", "s", "Start after this duration, such as 90m or 7d, or at this time", workflows.ParseDelay)

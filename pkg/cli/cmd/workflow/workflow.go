@@ -30,7 +30,7 @@ func NewCmdWorkflow(f *cmdutil.Factory) *cobra.Command {
 cluster. The commands call a running sidecar of the app, so they need no access to its
 database. They send the API token in DAPR_API_TOKEN.
 
-In a cluster, you need the right to forward ports to the pods of the app.`,
+In a cluster, you need permission to forward ports to the pods of the app.`,
 		Example: `  dapr workflow run order --instance-id a1 --input '{"item":"hat"}'
   dapr workflow explain a1
   dapr workflow list --kubernetes --app-id shop --filter-status FAILED`,

@@ -126,7 +126,7 @@ func (s *Session) awaitStart(ctx context.Context) error {
 		case <-slow:
 			s.o.Info("Waiting for a sidecar of " + s.o.Hello.AppID + ": " + s.obstacle())
 		case <-late:
-			return fmt.Errorf(`no sidecar of %s has answered within %s: %s; check its pods with "dapr list -k"`, s.o.Hello.AppID, startTimeout, s.obstacle())
+			return fmt.Errorf(`no sidecar of %s has responded within %s: %s; check its pods with "dapr list -k"`, s.o.Hello.AppID, startTimeout, s.obstacle())
 		case <-s.done:
 			if err := s.Err(); err != nil {
 				return err

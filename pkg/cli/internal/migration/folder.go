@@ -40,7 +40,7 @@ func (m *Migration) write(file string, content []byte) error {
 }
 
 func lostFile(err error) error {
-	return fmt.Errorf("%w; if the migration's folder is elsewhere, name it with --backup-dir", err)
+	return fmt.Errorf("%w; if the migration's directory is elsewhere, name it with --backup-dir", err)
 }
 
 func (m *Migration) readYAML(file string, into any) error {
@@ -72,7 +72,7 @@ func (m *Migration) writeValues(file string, values helm.Values) error {
 func (m *Migration) save(ctx context.Context, p *Plan) error {
 	// A folder that exists may be open to others, or hold the backup of an earlier attempt.
 	if err := os.Mkdir(m.record.Folder, 0o700); err != nil {
-		return fmt.Errorf("make the folder for the backup: %w; name a new one with --backup-dir", err)
+		return fmt.Errorf("make the directory for the backup: %w; name a new one with --backup-dir", err)
 	}
 	secret, err := m.cluster.Clientset.CoreV1().Secrets(m.Namespace).Get(ctx, trustBundle, metav1.GetOptions{})
 	if err != nil {

@@ -21,7 +21,7 @@ const releaseAnnotation = "meta.helm.sh/release-name"
 func checkOwner(ctx context.Context, cluster dynamic.Interface, operator metav1.Object, hasRelease bool) error {
 	namespace, labels, annotations := operator.GetNamespace(), operator.GetLabels(), operator.GetAnnotations()
 	reinstall := fmt.Sprintf("helm install dapr dapr/dapr -n %s --version VERSION -f VALUES", namespace)
-	afterwards := `Afterwards, point it at this project's chart, with the values.yaml in the migration's folder`
+	afterwards := `Afterwards, point it at this project's chart, with the values.yaml in the migration's directory`
 	refuse := func(lines ...string) error { return printable.KeepLines(fmt.Errorf("%s", strings.Join(lines, "\n  "))) }
 
 	extension, err := azureExtension(ctx, cluster)

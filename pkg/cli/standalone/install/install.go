@@ -197,7 +197,7 @@ func (in *installer) makeFolder(folder string, perm fs.FileMode) error {
 	if errors.Is(err, fs.ErrExist) {
 		info, err := os.Stat(folder)
 		if err == nil && !info.IsDir() {
-			err = fmt.Errorf("%s is a file, but must be a folder: move it away", folder)
+			err = fmt.Errorf("%s is a file, but must be a directory: move it away", folder)
 		}
 		if err == nil && protect(folder, info) {
 			in.verify = true // others may have changed programs
@@ -209,7 +209,7 @@ func (in *installer) makeFolder(folder string, perm fs.FileMode) error {
 		return err
 	}
 	if err != nil {
-		return fmt.Errorf("create folder: %w", err)
+		return fmt.Errorf("create directory: %w", err)
 	}
 	in.undo = append(in.undo, func() error { return os.Remove(folder) })
 	in.inventory.set(item{Path: rel, Folder: true})

@@ -202,7 +202,7 @@ func TestFailedInitChangesNothing(t *testing.T) {
 				write(t, l.Data(), "not a folder")
 			},
 			source: func(t *testing.T) Source { t.Helper(); return testSource(t, "1.0.0") },
-			err:    "is a file, but must be a folder",
+			err:    "is a file, but must be a directory",
 		},
 		"last step fails": {
 			before: folderInTheWay,
@@ -486,5 +486,5 @@ func TestInventoryWithForeignPaths(t *testing.T) {
 	l := newLayout(t)
 	write(t, l.Inventory(), `{"version":"1","entries":[{"path":"../../etc/passwd"}]}`)
 	_, err := PlanRemoval(l, true)
-	require.ErrorContains(t, err, "lies outside the runtime folder")
+	require.ErrorContains(t, err, "lies outside the runtime directory")
 }

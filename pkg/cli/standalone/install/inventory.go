@@ -54,7 +54,7 @@ func readInventory(l layout.Layout) (inventory, error) {
 	}
 	for _, e := range inv.Entries {
 		if !filepath.IsLocal(filepath.FromSlash(e.Path)) {
-			return inventory{}, fmt.Errorf("inventory %s: entry %q lies outside the runtime folder", l.Inventory(), e.Path)
+			return inventory{}, fmt.Errorf("inventory %s: entry %q lies outside the runtime directory", l.Inventory(), e.Path)
 		}
 	}
 	return inv, nil

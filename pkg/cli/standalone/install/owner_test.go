@@ -56,5 +56,5 @@ func TestARuntimeFolderThatTheUserCannotWriteTo(t *testing.T) {
 		t.Skip("there is no folder that root cannot write to")
 	}
 	_, err := Init(t.Context(), layout.Layout{Root: "/sys/" + layout.FolderName}, testSource(t, "1.0.0"), InitOptions{})
-	require.ErrorContains(t, err, "you cannot write to the runtime folder: choose another with --runtime-path FOLDER or the environment variable DAPR_RUNTIME_PATH: ")
+	require.ErrorContains(t, err, "you cannot write to the runtime directory: choose another with --runtime-path DIR or the environment variable DAPR_RUNTIME_PATH: ")
 }

@@ -34,7 +34,7 @@ func RuntimeBuildInfo(ctx context.Context, l layout.Layout, env []string) string
 func ask(ctx context.Context, l layout.Layout, env []string, flag string) (string, error) {
 	l = withPrograms(l)
 	if l == (layout.Layout{}) { // its paths would be relative to the current folder
-		return "", errors.New("no folder for the runtime")
+		return "", errors.New("no directory for the runtime")
 	}
 	if err := l.CheckOwner(); err != nil {
 		return "", err

@@ -56,7 +56,7 @@ func PlanRemoval(l layout.Layout, all bool) (*Removal, error) {
 	p.plan.Running = slices.Compact(p.plan.Running) // List sorts
 	if layout.Exists(l.Root) {
 		if _, err := p.folder(l.Root); err != nil {
-			return nil, fmt.Errorf("read the runtime folder: %w", err)
+			return nil, fmt.Errorf("read the runtime directory: %w", err)
 		}
 	}
 	return &p.plan, nil

@@ -98,7 +98,7 @@ func (l Layout) Absolute(rel string) string {
 // AdviseFolder adds advice to an error about a runtime folder that the user may not write to.
 func AdviseFolder(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
-		return fmt.Errorf("you cannot write to the runtime folder: choose another with --runtime-path FOLDER or the environment variable DAPR_RUNTIME_PATH: %w", err)
+		return fmt.Errorf("you cannot write to the runtime directory: choose another with --runtime-path DIR or the environment variable DAPR_RUNTIME_PATH: %w", err)
 	}
 	return err
 }

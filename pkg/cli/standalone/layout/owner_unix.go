@@ -23,10 +23,10 @@ func (l Layout) CheckOwner() error {
 		}
 		owner := int(info.Sys().(*syscall.Stat_t).Uid)
 		if owner != 0 && owner != os.Geteuid() {
-			return fmt.Errorf("%s belongs to another user (%d), who could change the programs in it: choose your own folder with --runtime-path", path, owner)
+			return fmt.Errorf("%s belongs to another user (%d), who could change the programs in it: choose your own directory with --runtime-path", path, owner)
 		}
 		if info.Mode().Perm()&0o022 != 0 {
-			return fmt.Errorf("other users can write to %s and change the programs in it: run \"chmod go-w %s\", or choose another folder with --runtime-path", path, path)
+			return fmt.Errorf("other users can write to %s and change the programs in it: run \"chmod go-w %s\", or choose another directory with --runtime-path", path, path)
 		}
 	}
 	return nil

@@ -166,19 +166,19 @@ func (u *Use) standsIn(n need) bool {
 	switch found := localservice.ProbeRedis(n.port); {
 	case found == localservice.RealRedis:
 		if err := localservice.MarkRedis(folder, n.port); err != nil {
-			u.Warn(fmt.Sprintf("A stand-in may take port %d while its Redis server is down (to prevent this: --local-redis=false): %v", n.port, err))
+			u.Warn(fmt.Sprintf("The embedded Redis may take port %d while its Redis server is down (to prevent this: --local-redis=false): %v", n.port, err))
 		}
 		if info, err := os.Stat(data); err == nil && info.Size() > 0 {
-			u.Warn(fmt.Sprintf("The component %s uses the Redis server on port %d, which does not have the data that apps saved in the stand-in. "+
+			u.Warn(fmt.Sprintf("The component %s uses the Redis server on port %d, which does not have the data that apps saved in the embedded Redis. "+
 				"To get that data back, stop the server and delete %s. To discard it, delete %s", n.component, n.port, mark, data))
 		}
 	case !u.NoLocalRedis && !layout.Exists(mark):
 		return true
 	case found == localservice.StandInRedis:
-		u.Warn(fmt.Sprintf("The component %s uses a stand-in, not a Redis server: another app has started one on port %d. Stop all apps to free the port", n.component, n.port))
+		u.Warn(fmt.Sprintf("The component %s uses the embedded Redis, not a Redis server: another app has started it on port %d. Stop all apps to free the port", n.component, n.port))
 	case !u.NoLocalRedis:
-		u.Warn(fmt.Sprintf("The Redis server on port %d, which the component %s needs, does not answer: start it. "+
-			"A stand-in would not have its data. To use one anyway, delete %s", n.port, n.component, mark))
+		u.Warn(fmt.Sprintf("The Redis server on port %d, which the component %s needs, does not respond: start it. "+
+			"The embedded Redis would not have its data. To use the embedded Redis anyway, delete %s", n.port, n.component, mark))
 	}
 	return false
 }
@@ -232,7 +232,7 @@ func (u *Use) provide(running context.Context, components []*resource.Component,
 		return err // the sidecar logs it
 	}
 	if err != nil && ctx.Err() == nil {
-		u.Warn(fmt.Sprintf("The message broker and the stand-ins for Redis and Zipkin did not start, so some components and traces will not work: %v", err))
+		u.Warn(fmt.Sprintf("The message broker, the embedded Redis and the trace collector did not start, so some components and traces will not work: %v", err))
 	}
 	var authority localservice.Authority
 	if err == nil && mtls {
@@ -266,7 +266,7 @@ func (u *Use) provide(running context.Context, components []*resource.Component,
 			}
 			if mtls {
 				if again, err := openAuthority(ctx, now); err != nil || again.Address != authority.Address {
-					u.Warn("The certificate authority has moved or does not answer. Restart this app before its certificate expires (within a day)")
+					u.Warn("The certificate authority has moved or does not respond. Restart this app before its certificate expires (within a day)")
 				}
 			}
 		})
@@ -290,7 +290,7 @@ func (u *Use) keepServices(ctx, running context.Context, needs []need, wait func
 		now, ended, err := u.openServices(ctx, needs)
 		if err != nil {
 			if !warned && ctx.Err() == nil {
-				u.Warn(fmt.Sprintf("The local service (message broker, stand-ins for Redis and Zipkin) does not run. Trying again every few seconds: %v", err))
+				u.Warn(fmt.Sprintf("The local service (message broker, embedded Redis and trace collector) does not run. Trying again every few seconds: %v", err))
 			}
 			wait, warned = func() {}, true
 			continue
@@ -313,9 +313,9 @@ func (u *Use) openServices(ctx context.Context, needs []need) (s localservice.Se
 		err := s.Call(ctx, http.MethodPut, n.path(), &answer)
 		switch {
 		case err != nil:
-			u.Warn(fmt.Sprintf("The stand-in for the server on port %d did not start: %v", n.port, err))
+			u.Warn(fmt.Sprintf("The embedded server for port %d did not start: %v", n.port, err))
 		case answer.Started && n.component != "":
-			u.Info(fmt.Sprintf("No Redis server runs on port %d, which the component %s needs: using a stand-in (to prevent this: --local-redis=false)", n.port, n.component))
+			u.Info(fmt.Sprintf("No Redis server runs on port %d, which the component %s needs: using the embedded Redis (to prevent this: --local-redis=false)", n.port, n.component))
 		case n.component != "":
 			u.standsIn(n) // a Redis server may have been quicker
 		}

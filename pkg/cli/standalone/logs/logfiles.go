@@ -60,7 +60,7 @@ func Create(o Options, now time.Time) (*Files, error) {
 			continue
 		}
 		if err := os.MkdirAll(want.folder, 0o700); err != nil {
-			return nil, errors.Join(fmt.Errorf("create the folder for logs: %w", layout.AdviseFolder(err)), l.Close())
+			return nil, errors.Join(fmt.Errorf("create the directory for logs: %w", layout.AdviseFolder(err)), l.Close())
 		}
 		name := inFileName.Replace(o.AppID) + "_" + want.kind + "_" + now.Format(logTime) + ".log"
 		f, err := openLogFile(filepath.Join(want.folder, name), logLimit)
@@ -89,7 +89,7 @@ func (l *Files) Close() error {
 func latestLog(folder, appID string) (string, error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("read the folder of logs: %w", err)
+		return "", fmt.Errorf("read the directory of logs: %w", err)
 	}
 	latest := make(map[string]string) // time of the last run by app id
 	for _, e := range entries {

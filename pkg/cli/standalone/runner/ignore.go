@@ -61,7 +61,7 @@ func parseIgnoreRule(pattern string) (r ignoreRule, err error) {
 	for part := range strings.SplitSeq(strings.TrimPrefix(path.Clean(pattern), "/"), "/") {
 		part = strings.ReplaceAll(part, "[!", "[^")
 		if _, err := path.Match(part, ""); err != nil || windowsSeparator.MatchString(part) {
-			return r, errors.New(`is not a pattern: close each [ with ], and separate folders with /`)
+			return r, errors.New(`is not a pattern: close each [ with ], and separate directories with /`)
 		}
 		r.parts = append(r.parts, part)
 	}

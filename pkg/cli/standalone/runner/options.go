@@ -282,7 +282,7 @@ func (o *RunOptions) checkCommand() error {
 // current folder unless they are given with a path.
 func notFound(command string, err error) error {
 	if errors.Is(err, exec.ErrDot) {
-		return fmt.Errorf("the app's command %q is in the current folder, not in the PATH: use %s", command, "."+string(filepath.Separator)+command)
+		return fmt.Errorf("the app's command %q is in the current directory, not in the PATH: use %s", command, "."+string(filepath.Separator)+command)
 	}
 	return fmt.Errorf("the app's command %q was not found: %w", command, errors.Unwrap(err))
 }

@@ -19,7 +19,7 @@ func TestACommandThatIsNotFound(t *testing.T) {
 	require.NoError(t, os.WriteFile(program, nil, 0o700))
 	_, err := exec.LookPath("app")
 	require.ErrorIs(t, err, exec.ErrDot)
-	require.EqualError(t, notFound("app", err), `the app's command "app" is in the current folder, not in the PATH: use .`+string(filepath.Separator)+"app")
+	require.EqualError(t, notFound("app", err), `the app's command "app" is in the current directory, not in the PATH: use .`+string(filepath.Separator)+"app")
 
 	_, err = exec.LookPath("none")
 	require.ErrorContains(t, notFound("none", err), `the app's command "none" was not found`)

@@ -119,7 +119,7 @@ func (p *ports) reserve(o *RunOptions, chosen bool, avoid []int) error {
 func (o *RunOptions) checkSockets() error {
 	for _, path := range sidecarapi.Sockets(o.UnixDomainSocket, o.AppID) {
 		if stale, err := unixsocket.Stale(path); err == nil && !stale {
-			return fmt.Errorf("the app %s already runs with the socket %s: stop it, or choose another folder with %s", o.AppID, path, o.option("unix-domain-socket"))
+			return fmt.Errorf("the app %s already runs with the socket %s: stop it, or choose another directory with %s", o.AppID, path, o.option("unix-domain-socket"))
 		}
 	}
 	return nil

@@ -37,7 +37,7 @@ func TestSocketsOfARunningApp(t *testing.T) {
 	defer running.Close()
 
 	_, err = reservePorts([]RunOptions{{ListenAddresses: loopback(), AppID: "shop", UnixDomainSocket: folder}})
-	require.ErrorContains(t, err, "the app shop already runs with the socket "+path+": stop it, or choose another folder with --unix-domain-socket")
+	require.ErrorContains(t, err, "the app shop already runs with the socket "+path+": stop it, or choose another directory with --unix-domain-socket")
 }
 
 func TestPeerHost(t *testing.T) {

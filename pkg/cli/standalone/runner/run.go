@@ -421,7 +421,7 @@ func (r *run) awaitSidecar(ctx context.Context) (ready bool, err error) {
 			r.warn("Dapr sidecar is up, but not ready: " + reason)
 			return false, nil
 		case waited > sidecarapi.AnswerTimeout:
-			return false, fmt.Errorf("the sidecar does not answer after %s: %w", sidecarapi.AnswerTimeout, err)
+			return false, fmt.Errorf("the sidecar does not respond after %s: %w", sidecarapi.AnswerTimeout, err)
 		}
 		select {
 		case <-time.After(10 * time.Millisecond):

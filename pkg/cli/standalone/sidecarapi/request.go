@@ -107,18 +107,18 @@ func (c Client) call(ctx context.Context, r request, answer any) (response, erro
 	}
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
 	if len(body) > maxAnswer {
-		return response{}, fmt.Errorf("the answer is larger than %d MiB; ask for less", maxAnswer>>20)
+		return response{}, fmt.Errorf("the response is larger than %d MiB; ask for less", maxAnswer>>20)
 	}
 	if err == nil && answer != nil && res.StatusCode != http.StatusNoContent {
 		err = json.Unmarshal(body, answer)
 	}
 	if err != nil {
-		return response{}, fmt.Errorf("read the sidecar's answer: %w", err)
+		return response{}, fmt.Errorf("read the sidecar's response: %w", err)
 	}
 	return response{res.Header, body}, nil
 }
 
-var errNoAnswer = fmt.Errorf("the sidecar has not answered within %s", AnswerTimeout)
+var errNoAnswer = fmt.Errorf("the sidecar has not responded within %s", AnswerTimeout)
 
 // ErrNoRoute means that the sidecar is of an older version, or that its API lists deny a route.
 var ErrNoRoute = errors.New("the sidecar does not have this route")

@@ -34,16 +34,17 @@ func NewCmdMCP(f *cmdutil.Factory) *cobra.Command {
 		Use:   "mcp",
 		Short: "Give a coding agent tools to inspect apps",
 		Long: `Run a Model Context Protocol server on standard input and output, until its input is
-closed. An editor or a coding agent starts this command. Its tools give what the dashboard
-shows: what needs attention, apps, logs, traces, dead letters, state, actors, jobs and
-workflows. They also run lint and doctor, and search the manual. Secrets are masked.
+closed. An editor or a coding agent starts this command. Its tools return what the
+dashboard shows: what needs attention, apps, logs, traces, dead letters, state, actors,
+jobs and workflows. They also run lint and doctor, and search the manual. Secrets are
+masked.
 
 The server only reads, unless --allow-changes is given. It can then invoke apps, publish
-events, cancel delayed ones, replay dead letters, restart apps and steer workflows.
+events, cancel delayed ones, replay dead letters, restart apps and manage workflows.
 
-With --kubernetes, it shows a cluster with the rights of your kubeconfig.
+With --kubernetes, it shows a cluster with the permissions of your kubeconfig.
 
-Calls of the sidecars carry the API token in DAPR_API_TOKEN. To list the MCP servers that
+Calls to the sidecars carry the API token in DAPR_API_TOKEN. To list the MCP servers that
 your apps call, use "dapr mcpservers".`,
 		Example: `  dapr mcp
   dapr mcp --allow-changes
@@ -63,8 +64,8 @@ your apps call, use "dapr mcpservers".`,
 	flags.BoolVarP(&opts.Kubernetes, "kubernetes", "k", false, "Show the current Kubernetes cluster")
 	flags.StringVarP(&opts.Namespace, "namespace", "n", "default", "Namespace of the apps")
 	flags.StringVar(&opts.SchedulerNamespace, "scheduler-namespace", "dapr-system", "With -k: namespace of the scheduler")
-	flags.StringVar(&opts.project, "project", ".", "Folder whose files the tool lint may read")
-	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "Add the tools that invoke, publish, cancel, replay, restart and steer workflows")
+	flags.StringVar(&opts.project, "project", ".", "Directory whose files the lint tool may read")
+	flags.BoolVar(&opts.allowChanges, "allow-changes", false, "Add the tools that invoke, publish, cancel, replay, restart and manage workflows")
 	for _, name := range []string{"allow-changes", "project"} { // a variable for something else must not give an agent more rights
 		cmdutil.CommandLineOnly(flags, name)
 	}
@@ -114,7 +115,7 @@ func projectFolder(path, home string) (string, error) {
 		return "", err
 	}
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
-		return "", fmt.Errorf("%s is not a folder", path)
+		return "", fmt.Errorf("%s is not a directory", path)
 	}
 	home, _ = filepath.EvalSymlinks(home) // "" if there is none
 	if path == home || path == filepath.Dir(path) {

@@ -39,18 +39,19 @@ func NewCmdMigrate(f *cmdutil.Factory) *cobra.Command {
 	opts := &options{Factory: f}
 	cmd := &cobra.Command{
 		Use:   "migrate",
-		Short: "Move a Kubernetes cluster from Dapr to this program",
-		Long: `Move a running Kubernetes cluster from Dapr to this program.
+		Short: "Move a Kubernetes cluster from Dapr to this implementation",
+		Long: `Move a running Kubernetes cluster from Dapr to this implementation.
 
-The command first checks resources, chart values and annotations, and tries in short-lived
-pods whether each app would start with the new sidecar. It prints a plan with each app's
-expected pause and the defaults that change. It then saves a backup, replaces the control
-plane, carries jobs and reminders over, restarts the apps, and recovers their workflows.
-The certificate authority and Dapr's volumes stay.
+The command first checks resources, chart values and annotations, and uses short-lived
+pods to test whether each app would start with the new sidecar. It prints a plan with each
+app's expected pause and the defaults that change. It then saves a backup, replaces the
+control plane, carries jobs and reminders over, restarts the apps, and recovers their
+workflows. The certificate authority and Dapr's volumes stay.
 
-If the command fails or is killed, run it again. Until it opens the new scheduler to
-the apps, --undo returns to Dapr. At any time, --undo --dry-run names what Dapr lacks:
-fields of resources, delayed events, and jobs that start workflows.`,
+If the command fails or is killed, run it again. Until the command has given the apps
+access to the new scheduler, --undo rolls back to Dapr. At any time, --undo --dry-run
+lists what you use that Dapr does not support: fields of resources, delayed events, and
+jobs that start workflows.`,
 		Example: `  # Show the plan
   dapr migrate --kubernetes --dry-run
 
@@ -68,13 +69,13 @@ fields of resources, delayed events, and jobs that start workflows.`,
 	flags.BoolVar(&opts.dryRun, "dry-run", false, "Check and print the plan, and change nothing")
 	flags.BoolVar(&opts.undo, "undo", false, "Return to Dapr from a migration that is not finished")
 	flags.BoolVarP(&opts.yes, "yes", "y", false, "Begin without asking")
-	flags.BoolVar(&o.Force, "force", false, "Go on in spite of problems with resources, apps or single jobs")
+	flags.BoolVar(&o.Force, "force", false, "Continue despite problems with resources, apps or individual jobs")
 	flags.StringVarP(&o.Namespace, "namespace", "n", "", "Namespace of the control plane (default: found automatically)")
-	flags.StringVar(&o.Folder, "backup-dir", "", "New folder for the backup (default: dapr-migration-TIME in this folder)")
+	flags.StringVar(&o.Folder, "backup-dir", "", "New directory for the backup (default: dapr-migration-TIME in this directory)")
 	flags.StringVar(&o.Etcd, "etcd-endpoint", "", "HOST:PORT of your own etcd, if Dapr's scheduler uses one")
 	flags.StringArrayVar(&o.Skip, "skip-app", nil, "App that gets no rolling update and is not waited for, as NAMESPACE/ID (repeatable)")
-	flags.IntVar(&opts.timeout, "timeout", 300, "Time limit of each step, and of each app's restart, in seconds")
-	flags.StringArrayVar(&opts.set, "set", nil, "Value for the Helm chart, as name=value; null removes one of Dapr's (repeatable)")
+	flags.IntVar(&opts.timeout, "timeout", 300, "Timeout of each step, and of each app's restart, in seconds")
+	flags.StringArrayVar(&opts.set, "set", nil, "Value for the Helm chart, as name=value; null removes a value of Dapr's installation (repeatable)")
 	for _, name := range []string{"undo", "yes", "force"} {
 		cmdutil.CommandLineOnly(flags, name)
 	}
@@ -87,7 +88,7 @@ func (opts *options) check() (err error) {
 	o := &opts.migration
 	switch _, _, invalid := net.SplitHostPort(o.Etcd); {
 	case !opts.kubernetes:
-		return cmdutil.FlagErrorf(`--kubernetes (-k) is required; on one machine, "dapr init" takes over Dapr's files`)
+		return cmdutil.FlagErrorf(`--kubernetes (-k) is required; in self-hosted mode, "dapr init" takes over Dapr's files`)
 	case o.Etcd != "" && invalid != nil:
 		return cmdutil.FlagErrorf("--etcd-endpoint %q is not HOST:PORT", o.Etcd)
 	}

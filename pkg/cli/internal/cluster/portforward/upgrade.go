@@ -34,7 +34,7 @@ const (
 	maxRefusal = 1 << 10
 )
 
-var errNoAnswer = fmt.Errorf("the cluster has not answered within %s; check the network connection and the pod's node", openTimeout)
+var errNoAnswer = fmt.Errorf("the cluster has not responded within %s; check the network connection and the pod's node", openTimeout)
 
 // upgrade returns a connection on which the pod's node speaks SPDY. If the cluster does not answer, it calls giveUp,
 // which must end ctx. The caller ends ctx after an error too, which closes what is left.

@@ -31,7 +31,7 @@ const JobsNote = "You may not reach the scheduler, so the sidecars of the namesp
 	"Left out: the progress of jobs, the timers of workflows, and the jobs and reminders of apps that do not run"
 
 // ErrNeedsScheduler is wrapped by the error about something that no sidecar can do.
-var ErrNeedsScheduler = errors.New("the right to forward ports to the pods of the scheduler; ask the cluster's administrator")
+var ErrNeedsScheduler = errors.New("permission to forward ports to the pods of the scheduler; ask the cluster's administrator")
 
 // ErrWorkflows means that the timers or activities of workflows were asked for, which no app can reach.
 var ErrWorkflows = fmt.Errorf(`the timers and activities of workflows need %w, or use "dapr workflow"`, ErrNeedsScheduler)

@@ -182,7 +182,7 @@ func (t *trial) permitted(ctx context.Context, namespace string) error {
 		{Verb: "delete", Group: "batch", Resource: "jobs", Namespace: namespace},
 	})
 	if errors.As(err, new(*kubernetes.MissingPermissionsError)) {
-		err = errors.New("that needs the rights to create pods, and to create and delete Jobs")
+		err = errors.New("that needs permission to create pods, and to create and delete Jobs")
 	}
 	if err != nil {
 		return unprovenError{err}

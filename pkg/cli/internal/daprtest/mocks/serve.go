@@ -153,5 +153,5 @@ func (a *Answer) failure() string {
 	if len(a.data) > 0 {
 		return string(a.data)
 	}
-	return fmt.Sprintf("the mock %s answers with the status %d", a.Mock, a.Status)
+	return fmt.Sprintf("the mock %s responds with the status %d", a.Mock, a.Status)
 }

@@ -49,14 +49,14 @@ func (s *Set) Trigger(ctx context.Context, w *testapi.World, e Event) (outcomes 
 	for _, p := range sidecars {
 		var result *mockapi.Result
 		if err := w.Call(ctx, p, mockapi.TriggerPath, event, &result); err != nil {
-			return nil, fmt.Errorf("wait until the %s has taken and answered the event: %w", p, err)
+			return nil, fmt.Errorf("wait until the %s has taken the event and responded: %w", p, err)
 		}
 		if result != nil {
 			outcomes = append(outcomes, Outcome{App: p.AppID, Content: contentOf(result.Data), Error: result.Error})
 		}
 	}
 	if len(outcomes) == 0 {
-		return nil, invalid("no app handles the events of the binding %s: it needs a port, and must answer OPTIONS on the binding's route or list it in ListInputBindings; "+
+		return nil, invalid("no app handles the events of the binding %s: it needs a port, and must respond to OPTIONS on the binding's route or list it in ListInputBindings; "+
 			"check also the component's scopes and direction", e.Binding)
 	}
 	return outcomes, nil

@@ -62,10 +62,10 @@ func Open(path string, record bool) (*Folder, error) {
 		for _, name := range files {
 			size, err := f.read(name)
 			if err != nil {
-				errs = append(errs, fmt.Errorf("%s is no valid recording, so repair it, or move it out of this folder, which is only for recordings: %w", name, err))
+				errs = append(errs, fmt.Errorf("%s is no valid recording, so repair it, or move it out of this directory, which is only for recordings: %w", name, err))
 			}
 			if total += size; total > maxTotal {
-				return nil, fmt.Errorf("the recordings in %s have more than %d MiB: split them into several folders", path, maxTotal>>20)
+				return nil, fmt.Errorf("the recordings in %s have more than %d MiB: split them into several directories", path, maxTotal>>20)
 			}
 		}
 	}

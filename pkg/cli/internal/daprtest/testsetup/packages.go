@@ -98,7 +98,7 @@ func (s *Setup) javaPackage(folder string) (string, error) {
 		return "", nil
 	}
 	if _, err := os.Stat(filepath.Join(folder, "src")); err == nil {
-		return "", errors.New(`a class beside the folder src would not be compiled: name the folder of your tests, as in "dapr test init junit src/test/java/com/example"`)
+		return "", errors.New(`a class beside the directory src would not be compiled: name the directory of your tests, as in "dapr test init junit src/test/java/com/example"`)
 	}
 	absolute, err := filepath.Abs(folder)
 	if m := javaFolder.FindStringSubmatch(filepath.ToSlash(absolute)); m != nil {

@@ -84,7 +84,7 @@ func New(name, folder string) (*Setup, error) {
 // text, and any other text is an error.
 func (s *Setup) Write() (created bool, err error) {
 	if err := os.MkdirAll(filepath.Dir(s.Path), 0o755); err != nil {
-		return false, fmt.Errorf("create the folder of the tests: %w", err)
+		return false, fmt.Errorf("create the directory of the tests: %w", err)
 	}
 	file, err := os.OpenFile(s.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {

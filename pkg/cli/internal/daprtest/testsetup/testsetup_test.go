@@ -105,7 +105,7 @@ func TestJavaPackage(t *testing.T) {
 		assert.Equal(t, want, got, folder)
 	}
 	_, err := testsetup.New("junit", root)
-	assert.ErrorContains(t, err, "name the folder of your tests")
+	assert.ErrorContains(t, err, "name the directory of your tests")
 }
 
 // Only a name gets from the user's class into the new one.

@@ -213,7 +213,7 @@ func (c *checker) alone(ctx context.Context, n int) error {
 	}
 	m := replay.Mismatch{Cause: crash, Workflow: c.instances[n].Name, Detail: "disconnects"}
 	if errors.Is(lost, errHangs) {
-		m.Cause, m.Detail = hang, fmt.Sprintf("does not answer within %s", c.TurnTimeout)
+		m.Cause, m.Detail = hang, fmt.Sprintf("does not respond within %s", c.TurnTimeout)
 	} else if code, exited := c.worker.exitCode(); exited {
 		m.Detail = fmt.Sprintf("exits with code %d", code)
 	}

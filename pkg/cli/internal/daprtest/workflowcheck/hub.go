@@ -21,7 +21,7 @@ import (
 
 // The reasons for which a worker is lost.
 var (
-	errHangs        = errors.New("the worker does not answer")
+	errHangs        = errors.New("the worker does not respond")
 	errDisconnected = errors.New("the worker has disconnected")
 )
 

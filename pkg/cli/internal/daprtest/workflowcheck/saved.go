@@ -156,7 +156,7 @@ func readFile(path string) (*file, error) {
 	if info, err := os.Stat(path); err != nil {
 		return nil, err
 	} else if !info.Mode().IsRegular() || info.Size() > maxFile {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB: remove it from the folder", path, maxFile>>20)
+		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB: remove it from the directory", path, maxFile>>20)
 	}
 	in, err := os.Open(path)
 	if err != nil {
@@ -211,5 +211,5 @@ func readHistory(path string) (h History, err error) {
 }
 
 func errNoHistory(path string, why error) error {
-	return fmt.Errorf("%s is not a history that --save has written, so remove it from the folder: %w", path, why)
+	return fmt.Errorf("%s is not a history that --save has written, so remove it from the directory: %w", path, why)
 }

@@ -243,7 +243,7 @@ func TestLintReadsOnlyTheProjectsYAML(t *testing.T) {
 	assert.Contains(t, text, "outside the project")
 	assert.NotContains(t, text, "PRIVATE")
 	for _, path := range []string{"../other", filepath.Join(root, "other", "private.yaml"), "link.yaml", "private.json", "missing.yaml"} {
-		assert.Contains(t, c.call("lint", "path", path), "path must be an existing folder or YAML file within", path)
+		assert.Contains(t, c.call("lint", "path", path), "path must be an existing directory or YAML file within", path)
 	}
 	assert.Contains(t, connect(t, Options{}, nil).call("lint"), "--project")
 }
@@ -272,7 +272,7 @@ func TestASilentSourceGivesAnErrorAndIsTriedAgain(t *testing.T) {
 		})
 		for _, wait := range []func(context.Context){func(ctx context.Context) { <-ctx.Done() }, func(context.Context) { <-release }} {
 			waits <- wait
-			assert.Contains(t, c.call("apps"), "no answer within 25s")
+			assert.Contains(t, c.call("apps"), "no response within 25s")
 		}
 		close(release)
 

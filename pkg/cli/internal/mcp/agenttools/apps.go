@@ -18,7 +18,7 @@ const noApps = `Start an app with "dapr run", or deploy it, and call again. "log
 	`For another namespace, the user must start this server with --namespace.`
 
 type paged struct {
-	Skip uint16 `json:"skip,omitempty" jsonschema:"items to skip, as the previous answer says"`
+	Skip uint16 `json:"skip,omitempty" jsonschema:"items to skip, as the previous response says"`
 }
 
 type appsInput struct {
@@ -65,7 +65,7 @@ func needsAttention(ctx context.Context, c *call, in paged) (answer, error) {
 		a.next += " After a fix, calls still count as failing until one succeeds, or for some minutes: compare the times of their traces."
 	}
 	if pending {
-		a.omitted = "the apps that are starting, or whose sidecars have not answered. Repeat the call."
+		a.omitted = "the apps that are starting, or whose sidecars have not responded. Repeat the call."
 	}
 	if len(s.Rows) == 0 {
 		a.title, a.next = "No app is running. "+a.title, noApps

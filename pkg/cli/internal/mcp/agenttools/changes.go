@@ -28,7 +28,7 @@ func (s *server) addChanges() {
 	addChange(s, changes("replay", "Replay dead letters", "Delivers the dead letters of a subscription to its app again. Those that fail again stay dead letters."), replay)
 	addChange(s, changes("cancel_delayed", "Cancel a delayed event", "Removes one event that was published for later."), cancelDelayed)
 	addChange(s, changes("restart", "Restart an app", "Restarts an app, so that it runs its changed code. Also starts an app of a run file that has stopped or crashed."), restart)
-	addChange(s, changes("steer_workflow", "Steer a workflow", "Starts a workflow, or suspends, resumes, terminates, reruns or purges one instance, or raises an event."), steer)
+	addChange(s, changes("steer_workflow", "Manage a workflow", "Starts a workflow, or suspends, resumes, terminates, reruns or purges one instance, or raises an event."), steer)
 }
 
 // connect returns a client of a sidecar of the app, which works until stop is called.

@@ -26,7 +26,7 @@ func (s *server) addProject() {
 }
 
 type lintInput struct {
-	Path string `json:"path,omitempty" jsonschema:"a folder or YAML file within the project; by default the whole project"`
+	Path string `json:"path,omitempty" jsonschema:"a directory or YAML file within the project; by default the whole project"`
 	paged
 }
 
@@ -50,11 +50,11 @@ func (c *call) inProject(path string) (string, bool) {
 
 func lintProject(_ context.Context, c *call, in lintInput) (answer, error) {
 	if c.Folder == "" {
-		return answer{}, usage("the server runs in a home or root folder, not in a project: the user must start it with --project FOLDER")
+		return answer{}, usage("the server runs in a home or root directory, not in a project: the user must start it with --project DIR")
 	}
 	path, ok := c.inProject(in.Path)
 	if !ok { // the same words for all causes, so that they do not tell which files exist
-		return answer{}, usage("path must be an existing folder or YAML file within %s", c.Folder)
+		return answer{}, usage("path must be an existing directory or YAML file within %s", c.Folder)
 	}
 	// It gets no environment, whose values a message about a Configuration would quote.
 	result, err := lint.Check([]string{filepath.Join(c.Folder, path)}, c.Home)

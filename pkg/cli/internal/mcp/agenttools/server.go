@@ -65,7 +65,7 @@ func New(open func(context.Context) (source.Source, error), o Options) *mcp.Serv
 	s := &server{Options: o, open: open, manual: sync.OnceValue(manualsearch.Load), slots: make(chan struct{}, callsAtOnce)}
 	options := &mcp.ServerOptions{Instructions: instructions, Capabilities: &mcp.ServerCapabilities{}}
 	if !o.AllowChanges {
-		options.Instructions += "\nThe server only reads. To invoke, publish, replay, restart or steer workflows, the user must start it with --allow-changes."
+		options.Instructions += "\nThe server only reads. To invoke, publish, replay, restart or manage workflows, the user must start it with --allow-changes."
 	}
 	s.mcp = mcp.NewServer(&mcp.Implementation{Name: "dapr", Version: version.Version()}, options)
 	s.mcp.AddReceivingMiddleware(s.listStrictly)
@@ -157,7 +157,7 @@ func (c *call) whyEmpty(ctx context.Context, app string, what instances.Default)
 	return nil
 }
 
-var errTimeout = fmt.Errorf("no answer within %s: a sidecar, an app, a store or the cluster does not respond", callTimeout)
+var errTimeout = fmt.Errorf("no response within %s from a sidecar, an app, a store or the cluster", callTimeout)
 
 // run returns in time, also if f waits for something that knows no context, such as a file or a cluster's login.
 func (s *server) run(ctx context.Context, f func(context.Context, *call) (answer, error)) (answer, redact.Redactor) {

@@ -83,7 +83,7 @@ func List(ctx context.Context, src source.Source, running sidecars.Set, sel topi
 	}
 	for i, t := range l.Topics {
 		if t.Instances == 0 && runs[t.AppID] {
-			l.Topics[i].Problem = "the app runs, but its sidecars do not report these events: they do not answer, or are of a release without delayed events"
+			l.Topics[i].Problem = "the app runs, but its sidecars do not report these events: they do not respond, or are of a release without delayed events"
 		}
 	}
 	l.Topics = slices.DeleteFunc(l.Topics, func(t Topic) bool {
