@@ -11,7 +11,7 @@ type Counter struct {
 func NewCounter(reg prometheus.Registerer) *Counter {
 	c := &Counter{total: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "dapr_error_code_total",
-		Help: "Errors answered by the API, by code.",
+		Help: "Errors returned by the API, by code.",
 	}, []string{"error_code", "category"})}
 	reg.MustRegister(c.total)
 	return c

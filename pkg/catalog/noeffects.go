@@ -58,8 +58,8 @@ var withoutEffect = []struct {
 		{Setting: "resyncPeriod", Instead: "the store watches the ConfigMap, and reads it again only when the watch fails", Harmless: []string{"0", "0s"}},
 	}},
 	{"conversation.aws.bedrock", []NoEffect{
-		{Setting: "trustAnchorArn", Instead: "the component cannot log in with IAM Roles Anywhere"},
-		{Setting: "trustProfileArn", Instead: "the component cannot log in with IAM Roles Anywhere"},
+		{Setting: "trustAnchorArn", Instead: "the component cannot authenticate with IAM Roles Anywhere"},
+		{Setting: "trustProfileArn", Instead: "the component cannot authenticate with IAM Roles Anywhere"},
 	}},
 	{"conversation.deepseek conversation.googleai conversation.huggingface conversation.mistral conversation.ollama", []NoEffect{
 		{Setting: "useResponsesAPI", Instead: "only conversation.openai has the Responses API", Harmless: off},
@@ -122,7 +122,7 @@ var withoutEffect = []struct {
 		{Setting: "outboxDiscardWhenMissingState", Instead: "the events of a failed transaction are always dropped", Harmless: []string{"true"}},
 	}},
 	{"state.cockroachdb", []NoEffect{
-		{Setting: "useAzureAD", Instead: "the store logs in with its password or certificate", Harmless: []string{"false"}},
-		{Setting: "useAWSIAM", Instead: "the store logs in with its password or certificate", Harmless: []string{"false"}},
+		{Setting: "useAzureAD", Instead: "the store authenticates with its password or certificate", Harmless: []string{"false"}},
+		{Setting: "useAWSIAM", Instead: "the store authenticates with its password or certificate", Harmless: []string{"false"}},
 	}},
 }

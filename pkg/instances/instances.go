@@ -119,7 +119,7 @@ const (
 // creates the folder if necessary.
 func Register(folder string, inst Instance) (*Registration, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return nil, fmt.Errorf("create registry folder: %w", err)
+		return nil, fmt.Errorf("create registry directory: %w", err)
 	}
 	path := filepath.Join(folder, fileName(inst))
 	release, err := filelock.Acquire(path + lockSuffix)
@@ -229,7 +229,7 @@ func entries(folder string) (names, records []string, err error) {
 		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("read registry folder: %w", err)
+		return nil, nil, fmt.Errorf("read registry directory: %w", err)
 	}
 	for _, f := range files {
 		if name, isEntry := strings.CutSuffix(f.Name(), lockSuffix); isEntry {

@@ -92,7 +92,7 @@ func Claim(folder string) (release func() error, err error) {
 		return nil, ErrRunning
 	}
 	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return nil, fmt.Errorf("create the folder of the service: %w", err)
+		return nil, fmt.Errorf("create the directory of the service: %w", err)
 	}
 	return filelock.Acquire(lock(folder))
 }

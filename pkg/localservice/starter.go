@@ -43,7 +43,7 @@ func ServeStarts(l net.Listener, start func() error) {
 func AskToStart(ctx context.Context, address string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return fmt.Errorf("the local service does not run, and \"dapr run\", which would start it, does not answer: %w", err)
+		return fmt.Errorf("the local service does not run, and \"dapr run\", which would start it, does not respond: %w", err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // the read then fails

@@ -198,7 +198,7 @@ func (p *Provider) GetX509SVID() (*x509svid.SVID, error) {
 	if i := p.current.Load(); i != nil {
 		return i.svid, nil
 	}
-	return nil, errors.New("there is no certificate yet: the certificate authority has not answered")
+	return nil, errors.New("there is no certificate yet: the certificate authority has not responded")
 }
 
 // JWT returns the JWT for an audience in Options.JWTAudiences, or the one for the trust domain

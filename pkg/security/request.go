@@ -69,7 +69,7 @@ func (p *Provider) request(ctx context.Context) (*identity, error) {
 	}
 	next, anchors, err := p.accept(resp)
 	if err != nil {
-		return nil, fmt.Errorf("invalid answer of the certificate authority at %s: %w", p.o.SentryAddress, err)
+		return nil, fmt.Errorf("invalid response from the certificate authority at %s: %w", p.o.SentryAddress, err)
 	}
 	if !key.PublicKey.Equal(next.svid.Certificates[0].PublicKey) {
 		return nil, errors.New("the certificate authority has signed another key than the requested one")

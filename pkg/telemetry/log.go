@@ -76,7 +76,7 @@ func NewLogger(w io.Writer, o LogOptions) *slog.Logger {
 func OpenLogFile(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("--log-file: %w; name a file in a folder that exists and that you can write to", err)
+		return nil, fmt.Errorf("--log-file: %w; name a file in a directory that exists and that you can write to", err)
 	}
 	return file, nil
 }

@@ -64,7 +64,7 @@ func Create(folder string) (*World, error) {
 		)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("create the folder of the test run: %w", err)
+		return nil, fmt.Errorf("create the directory of the test run: %w", err)
 	}
 	return open(folder)
 }
@@ -75,7 +75,7 @@ func open(folder string) (*World, error) {
 		err = errors.New("its secret is empty")
 	}
 	if err != nil {
-		return nil, fmt.Errorf(`%s does not name the folder of a running "dapr test"; unset it: %w`, Env, err)
+		return nil, fmt.Errorf(`%s does not name the directory of a running "dapr test"; unset it: %w`, Env, err)
 	}
 	// Concurrent calls each ask for a fault. With a connection for each of them, the ports would run out.
 	transport := &http.Transport{MaxIdleConnsPerHost: 1000}

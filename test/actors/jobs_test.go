@@ -233,7 +233,7 @@ func TestJobsReachAnHTTPApp(t *testing.T) {
 	}
 	waitNoJobs(s)
 	require.Len(t, calls, 4, "404 is not retried")
-	s.WaitLog("it answers POST /job/unknown with 404")
+	s.WaitLog("it responds to POST /job/unknown with 404")
 	s.WaitMetric(`dapr_component_job_success_count{app_id="shop",namespace="",operation="job_trigger_op"} 6`)
 	s.WaitMetric(`dapr_component_job_failure_count{app_id="shop",namespace="",operation="job_trigger_op"} 3`)
 }

@@ -29,7 +29,7 @@ func TestATurnThatWasCutOffCannotSaveState(t *testing.T) {
 	slow := rig.Next(t, turns)
 	s.Call("DELETE", "/v1.0-alpha1/actors/Cart/a", "").Is(t, 204, "")
 
-	const refusal, remove = "a turn that was cancelled", `[{"operation":"delete","request":{"key":"items"}}]`
+	const refusal, remove = "a turn that was canceled", `[{"operation":"delete","request":{"key":"items"}}]`
 	next := callCartLater(s, "add", "")
 	s.WaitMetric(`dapr_runtime_actor_pending_actor_calls{actor_type="Cart",app_id="shop"} 1`)
 	s.Call("POST", carts+"a/state", remove).IsError(t, 400, "ERR_ACTOR_INSTANCE_MISSING", "")

@@ -48,8 +48,8 @@ func (a tested) failingCalls(t *testing.T) {
 func (a tested) delays(t *testing.T) {
 	a.begin(t)
 	a.inject(t, testapi.Fault{App: "mail", Name: "slow", Kind: testapi.Delay, Delay: "10m", Count: 1})
-	assert.Contains(t, a.mail.Call("GET", "/v1.0/invoke/mail/method/slow", "").Body, "no answer within 10ms")
-	assert.Equal(t, []string{"mail>mail GET slow() no answer false"}, a.calls(t, testops.CallFilter{}))
+	assert.Contains(t, a.mail.Call("GET", "/v1.0/invoke/mail/method/slow", "").Body, "no response within 10ms")
+	assert.Equal(t, []string{"mail>mail GET slow() no response false"}, a.calls(t, testops.CallFilter{}))
 
 	a.inject(t, testapi.Fault{Component: "store", Kind: testapi.Delay, Delay: "100ms", Count: 1})
 	start := time.Now()

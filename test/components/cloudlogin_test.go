@@ -283,7 +283,7 @@ func testWorkloadIdentities(t *testing.T, cloud *mockCloud, _ *runningSentry) {
 		"AWS_ENDPOINT_URL_STS=" + cloud.url + "/web-identity/", "AWS_REGION=eu-west-1", "AWS_ROLE_ARN=web-identity", "AWS_WEB_IDENTITY_TOKEN_FILE=" + token,
 	}}, append(users, anywhere)...)
 	cloud.expect(s, ofPlatform, users...)
-	s.WaitLog("it cannot log in with the app's SPIFFE identity: the sidecar has no certificate, so turn on mTLS")
+	s.WaitLog("it cannot authenticate with the app's SPIFFE identity: the sidecar has no certificate, so turn on mTLS")
 }
 
 // testOtherLoginsWithMTLS shows that SVIDs do not keep a component from EKS Pod Identity, or from a managed identity.

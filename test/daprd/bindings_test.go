@@ -267,7 +267,7 @@ func TestInputBindings(t *testing.T) {
 		app.waitFor(t, path, 2)
 	}
 	require.Zero(t, app.count("/unknown"))
-	s.WaitLogOnce("the app gets no events of binding unknown: it answers OPTIONS /unknown with 404")
+	s.WaitLogOnce("the app gets no events of binding unknown: it responds to OPTIONS /unknown with 404")
 	app.mu.Lock()
 	header := app.header
 	app.mu.Unlock()
@@ -388,7 +388,7 @@ func TestAGRPCAppAnswersAnEventWithStateAndCalls(t *testing.T) {
 			if concurrency == runtimev1.BindingEventResponse_SEQUENTIAL {
 				require.Zero(t, calls.count(path+"/2"), "a failed call ends the sequence")
 			}
-			s.WaitLogOnce("the app gets no events of binding other: its answer to ListInputBindings does not contain the name")
+			s.WaitLogOnce("the app gets no events of binding other: its response to ListInputBindings does not contain the name")
 		})
 	}
 }

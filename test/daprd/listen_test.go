@@ -65,7 +65,7 @@ func TestASocketsFolderThatDoesNotExist(t *testing.T) {
 	t.Parallel()
 	code, out := finished(t, "", []string{"--app-id", "a", "--metrics-port", "0", "--unix-domain-socket", "/no/such/folder"}, nil)
 	require.Equal(t, 1, code)
-	require.Contains(t, out, "unix socket /no/such/folder/dapr-a-http.socket: the folder does not exist: create it or choose another --unix-domain-socket")
+	require.Contains(t, out, "unix socket /no/such/folder/dapr-a-http.socket: the directory does not exist: create it or choose another --unix-domain-socket")
 }
 
 // shortDir returns a folder with a short path, because the path of a socket can

@@ -80,7 +80,7 @@ func TestDeclaredPolicies(t *testing.T) {
 	began := time.Now()
 	a := caller.Call(http.MethodPost, "/v1.0/invoke/slow/method/slow", "order")
 	require.Equal(t, http.StatusInternalServerError, a.Status, a.Body)
-	require.Contains(t, a.Body, "no answer within 300ms")
+	require.Contains(t, a.Body, "no response within 300ms")
 	require.GreaterOrEqual(t, time.Since(began), 3*300*time.Millisecond)
 	require.LessOrEqual(t, calls.Load(), int32(3))
 }

@@ -80,7 +80,7 @@ func TestRedisCluster(t *testing.T) {
 		}
 		_, err := b.Get(ctx, "statestore", state.GetRequest{Key: "k"})
 		require.ErrorContains(t, err, hint)
-		require.NotContains(t, err.Error(), "no answer within")
+		require.NotContains(t, err.Error(), "no response within")
 	})
 
 	t.Run("a transaction in two slots changes nothing", func(t *testing.T) {
@@ -297,7 +297,7 @@ func TestRedisReadTimeout(t *testing.T) {
 	_, err := b.Get(t.Context(), "statestore", state.GetRequest{Key: "k"})
 	for _, err := range []error{err, <-errs} {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.NotContains(t, err.Error(), "no answer within", "that is the time limit of all components")
+		require.NotContains(t, err.Error(), "no response within", "that is the time limit of all components")
 	}
 }
 

@@ -85,7 +85,7 @@ func TestMCPServerThatIsDown(t *testing.T) {
 	require.Contains(t, a.result(a.run(listTools)), "FAILED the MCPServer tools: not connected after 1s")
 	write("")
 	a.Await("the sidecar is not ready", func() bool {
-		return strings.Contains(a.Call("GET", "/v1.0/healthz/outbound", "").Body, "MCP server tools: connect: the server answers 404")
+		return strings.Contains(a.Call("GET", "/v1.0/healthz/outbound", "").Body, "MCP server tools: connect: the server responds with 404")
 	})
 }
 

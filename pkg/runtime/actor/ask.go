@@ -132,7 +132,7 @@ func (b *Block) answered(ctx context.Context, body []byte, failure error) {
 			types, err = b.resolve(c)
 		}
 		if err != nil {
-			problem = fmt.Sprintf("the answer to GET %s has a mistake: %v", configPath, err)
+			problem = fmt.Sprintf("the response to GET %s has a mistake: %v", configPath, err)
 			b.log.Error("the app's actors are not hosted, because " + problem)
 		}
 	}

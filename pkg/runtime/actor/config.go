@@ -25,7 +25,7 @@ const (
 )
 
 // errNoConfig means that an answer to GET /dapr/config is not about actors, such as a web page.
-var errNoConfig = errors.New("the answer is not a JSON object")
+var errNoConfig = errors.New("the response is not a JSON object")
 
 // settings are those of one actor type.
 type settings struct {

@@ -209,7 +209,7 @@ func (s *eventStream) invoke(ctx context.Context, actor Ref, req *app.Request) (
 	}
 	answer := in.GetInvokeResponse()
 	if answer == nil {
-		return nil, errors.New("the app has answered an invoke_request with another kind of message: send invoke_response or request_failed")
+		return nil, errors.New("the app has responded to an invoke_request with another kind of message: send invoke_response or request_failed")
 	}
 	resp := &app.Response{Status: http.StatusOK, Header: headerOf(answer.GetMetadata()), Data: answer.GetData()}
 	if resp.Header["Content-Type"] == nil {

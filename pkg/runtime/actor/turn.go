@@ -176,7 +176,7 @@ func (h handler) deliver(ctx context.Context, c *host.Call) error {
 		h.timers.stop(own)
 	case cancel && !f.timer:
 		if err := h.DeleteReminder(ctx, c.Actor, f.name); err != nil {
-			h.log.Warn("a reminder that its actor has cancelled may fire again", "actor", c.Actor.String(), "name", f.name, "error", err)
+			h.log.Warn("a reminder that its actor has canceled may fire again", "actor", c.Actor.String(), "name", f.name, "error", err)
 		}
 	}
 	return err

@@ -200,7 +200,7 @@ func (a *httpApp) probe(ctx context.Context) (string, error) {
 	defer resp.Body.Close()
 	status := strconv.Itoa(resp.StatusCode)
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return status, fmt.Errorf("GET %s answered %s", a.health, resp.Status)
+		return status, fmt.Errorf("GET %s responded with %s", a.health, resp.Status)
 	}
 	return status, nil
 }

@@ -147,7 +147,7 @@ func (r *Response) Discard() error {
 	case err != nil:
 		return fmt.Errorf("the response was cut off: %w", err)
 	case n > limit:
-		return answerError{fmt.Errorf("the response body is larger than %d MiB: answer with a short one", limit>>20)}
+		return answerError{fmt.Errorf("the response body is larger than %d MiB: send a shorter one", limit>>20)}
 	}
 	return nil
 }

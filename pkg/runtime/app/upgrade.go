@@ -57,7 +57,7 @@ func upgrade(rt http.RoundTripper, out *http.Request, req *Request) (*Response, 
 	conn, ok := in.Body.(Tunnel)
 	if !ok || len(chosen) == 0 || slices.ContainsFunc(chosen, func(p string) bool { return !req.Offers(p) }) {
 		in.Body.Close()
-		return nil, fmt.Errorf(`the answer 101 needs the headers "Connection: Upgrade" and "Upgrade" with an offered protocol (%s), but has %q and %q`,
+		return nil, fmt.Errorf(`a 101 response needs the headers "Connection: Upgrade" and "Upgrade" with an offered protocol (%s), but has %q and %q`,
 			req.Upgrade, in.Header.Get("Connection"), in.Header.Get("Upgrade"))
 	}
 	RemoveHopByHop(in.Header)

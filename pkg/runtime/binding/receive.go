@@ -229,12 +229,12 @@ func (b *Block) askHTTP(ctx context.Context, _, route string) (refusal string, e
 	}
 	defer resp.Close()
 	if resp.Status >= http.StatusInternalServerError { // the app may still be starting
-		return "", fmt.Errorf("OPTIONS %s answered %d", route, resp.Status)
+		return "", fmt.Errorf("OPTIONS %s responded with %d", route, resp.Status)
 	}
 	if succeeded(resp) || resp.Status == http.StatusMethodNotAllowed { // the path exists
 		return "", nil
 	}
-	return fmt.Sprintf("it answers OPTIONS %s with %d", route, resp.Status), nil
+	return fmt.Sprintf("it responds to OPTIONS %s with %d", route, resp.Status), nil
 }
 
 // askGRPC returns why the app does not handle the events, or "" if it does.
@@ -246,7 +246,7 @@ func (b *Block) askGRPC(ctx context.Context, name, _ string) (refusal string, er
 	case err != nil || slices.Contains(resp.GetBindings(), name):
 		return "", err
 	}
-	return "its answer to ListInputBindings does not contain the name", nil
+	return "its response to ListInputBindings does not contain the name", nil
 }
 
 // leavesOut reports whether a gRPC app lists its input bindings, and the one with the name is not among them.
@@ -300,10 +300,10 @@ func (b *Block) sendHTTP(ctx context.Context, route string, event *contrib.ReadR
 	}
 	defer resp.Close()
 	if sessiondelivery.LacksRoute(ctx, resp.Status) {
-		return nil, fmt.Errorf("%w: it answers POST %s with %d", sessiondelivery.ErrNoRoute, route, resp.Status)
+		return nil, fmt.Errorf("%w: it responds to POST %s with %d", sessiondelivery.ErrNoRoute, route, resp.Status)
 	}
 	if !succeeded(resp) {
-		err := fmt.Errorf("the app answers POST %s with %d", route, resp.Status)
+		err := fmt.Errorf("the app responds to POST %s with %d", route, resp.Status)
 		if answered {
 			return nil, withReason(err, resp)
 		}

@@ -67,7 +67,7 @@ func (m *testMock) Invoke(ctx context.Context, call *contrib.InvokeRequest) (*co
 	var result mockapi.Result
 	switch err := json.NewDecoder(res.Body).Decode(&result); {
 	case err != nil:
-		return nil, fmt.Errorf("the mock answers %s: %w", res.Status, err)
+		return nil, fmt.Errorf("the mock responds with %s: %w", res.Status, err)
 	case result.Error != "":
 		return &contrib.InvokeResponse{Metadata: result.Metadata}, errors.New(result.Error)
 	case len(result.Data)+len(result.Metadata) == 0:

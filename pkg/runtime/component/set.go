@@ -244,7 +244,7 @@ func (s *Set[T]) put(ctx context.Context, name string, secrets *credential.Hider
 				_ = r.component.Close() // opened too late: Put has returned an error
 			}
 		}()
-		return fmt.Errorf("no answer within %s: %w", time.Since(start).Round(time.Millisecond), ctx.Err())
+		return fmt.Errorf("no response within %s: %w", time.Since(start).Round(time.Millisecond), ctx.Err())
 	}
 }
 
@@ -269,7 +269,7 @@ func (s *Set[T]) begin(ctx context.Context, name string) (ended func(), err erro
 		select {
 		case <-other:
 		case <-ctx.Done():
-			return nil, errors.New("the previous attempt has not ended: the server does not answer")
+			return nil, errors.New("the previous attempt has not ended: the server does not respond")
 		}
 	}
 }

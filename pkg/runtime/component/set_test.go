@@ -132,7 +132,7 @@ func TestSetDriverHangs(t *testing.T) {
 			return s.Open(ctx, Spec{Name: "a", Version: "v1"})
 		}
 		start := time.Now()
-		require.EqualError(t, open(), "no answer within 300ms: context deadline exceeded")
+		require.EqualError(t, open(), "no response within 300ms: context deadline exceeded")
 		require.Equal(t, 300*time.Millisecond, time.Since(start))
 		require.ErrorContains(t, open(), "the previous attempt has not ended")
 		require.EqualValues(t, 1, started.Load())

@@ -103,7 +103,7 @@ type refusal struct {
 }
 
 func (r refusal) Error() string {
-	return fmt.Sprintf("the app answers POST %s with %d", r.path, r.status)
+	return fmt.Sprintf("the app responds to POST %s with %d", r.path, r.status)
 }
 
 func (b *Block) call(ctx context.Context, path string, body []byte) error {

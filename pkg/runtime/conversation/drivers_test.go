@@ -165,9 +165,9 @@ func TestModelErrors(t *testing.T) {
 				{"another path", "endpoint", server.URL + "/v2", "hello", `(status 404): 404 page not found`},
 				{"another address", "endpoint", server.URL + "/moved", "hello", `the model's API is at another address: check the setting "endpoint" (status 307)`},
 				{"nobody there", "endpoint", "http://127.0.0.1:1", "hello", `connection refused`},
-				{"a failure", "", "", modeltest.Fail, `the model's API answered (status 503): The engine is currently overloaded`},
-				{"a failure with the status 200", "", "", modeltest.FailLate, `the model's API answered (status 200): out of credits`},
-				{"too much", "", "", modeltest.Endless, "the answer of the model is larger than 16 MiB"},
+				{"a failure", "", "", modeltest.Fail, `the model's API responded (status 503): The engine is currently overloaded`},
+				{"a failure with the status 200", "", "", modeltest.FailLate, `the model's API responded (status 200): out of credits`},
+				{"too much", "", "", modeltest.Endless, "the response of the model is larger than 16 MiB"},
 			} {
 				if tt.text == modeltest.Endless && strings.Contains(name, " ") { // it is slow, and these variants share its code
 					continue

@@ -126,7 +126,7 @@ func TestErrors(t *testing.T) {
 			require.Equal(t, 1, strings.Count(log.String(), "\n"))
 			require.Contains(t, log.String(), "level="+tc.level+` msg="API call failed" code=`+tc.counted)
 			require.NoError(t, testutil.GatherAndCompare(reg, strings.NewReader(fmt.Sprintf(`
-# HELP dapr_error_code_total Errors answered by the API, by code.
+# HELP dapr_error_code_total Errors returned by the API, by code.
 # TYPE dapr_error_code_total counter
 dapr_error_code_total{category="state",error_code=%q} 1
 `, tc.counted))))

@@ -96,7 +96,7 @@ func TestErrorBodies(t *testing.T) {
 			require.Empty(t, rec.Header().Get("Content-Length"))
 			require.Equal(t, tc.body, rec.Body.String())
 			require.NoError(t, testutil.GatherAndCompare(reg, strings.NewReader(fmt.Sprintf(`
-# HELP dapr_error_code_total Errors answered by the API, by code.
+# HELP dapr_error_code_total Errors returned by the API, by code.
 # TYPE dapr_error_code_total counter
 dapr_error_code_total{category="state",error_code=%q} 1
 `, apierror.From(tc.err).Code)), "dapr_error_code_total"))

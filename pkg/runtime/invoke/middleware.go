@@ -142,7 +142,7 @@ func (w *responseWriter) copyTrailer() {
 func (w *responseWriter) Write(p []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
 	if w.body == nil {
-		return 0, errors.New("the app has already answered")
+		return 0, errors.New("the app has already responded")
 	}
 	return w.body.Write(p)
 }

@@ -43,7 +43,7 @@ func unrepeatable(err error) error {
 	if status.Code(err) != codes.Unavailable || errors.Is(err, app.ErrNotListening) {
 		return err
 	}
-	return status.Error(codes.Internal, "the session's app has not answered: "+withoutCode{err}.Error())
+	return status.Error(codes.Internal, "the session's app has not responded: "+withoutCode{err}.Error())
 }
 
 // marked reports whether an outgoing call is meant for a session. Without the opt-in, baggage changes nothing.

@@ -49,7 +49,7 @@ func isServerFault(failure int) bool {
 
 func answered(method string, failure int) error {
 	if failure < http.StatusContinue {
-		return fmt.Errorf("the method %s answers with %s", method, codes.Code(failure))
+		return fmt.Errorf("the method %s responds with %s", method, codes.Code(failure))
 	}
-	return fmt.Errorf("the method %s answers with %d", method, failure)
+	return fmt.Errorf("the method %s responds with %d", method, failure)
 }

@@ -172,9 +172,9 @@ func (b *Block) sendHTTP(ctx context.Context, name string, data *anypb.Any, link
 	case sessiondelivery.LacksRoute(ctx, res.Status):
 		return sessiondelivery.ErrNoRoute
 	case res.Status == http.StatusNotFound:
-		return fmt.Errorf("%w: it answers POST %s with 404", errNoHandler, path)
+		return fmt.Errorf("%w: it responds to POST %s with 404", errNoHandler, path)
 	case res.Status < http.StatusOK || res.Status >= http.StatusMultipleChoices:
-		return fmt.Errorf("the app answers POST %s with %d", path, res.Status)
+		return fmt.Errorf("the app responds to POST %s with %d", path, res.Status)
 	}
 	return sessiondelivery.Explain(ctx, res.Discard())
 }

@@ -81,7 +81,7 @@ func (r *local) Init(ctx context.Context, md contrib.Metadata) error {
 	if c, ok := md.Configuration.(map[string]any); ok && c[folderProperty] != nil {
 		folder, ok := c[folderProperty].(string)
 		if !ok {
-			return fmt.Errorf("configuration %s is %T: it is the path of a folder", folderProperty, c[folderProperty])
+			return fmt.Errorf("configuration %s is %T: it is the path of a directory", folderProperty, c[folderProperty])
 		}
 		r.folder = folder
 	}

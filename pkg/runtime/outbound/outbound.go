@@ -24,7 +24,7 @@ import (
 )
 
 // ErrTimeout is in the error of an attempt that took too long.
-var ErrTimeout = errors.New("no answer")
+var ErrTimeout = errors.New("no response")
 
 // Target is what the sidecar calls: a component, the app or other sidecars. The
 // zero value is called once, without a time limit. It is safe for concurrent use.

@@ -29,7 +29,7 @@ func TestTimeout(t *testing.T) {
 			return 1, nil
 		})
 		require.ErrorIs(t, err, outbound.ErrTimeout)
-		require.ErrorContains(t, err, "no answer within 5s")
+		require.ErrorContains(t, err, "no response within 5s")
 		require.Equal(t, 5*time.Second, time.Since(start))
 	})
 }

@@ -260,7 +260,7 @@ func (b *body) first() (*app.Response, error) {
 	defer b.frame.free()
 	if err := b.seq.receive(b.stream, &b.frame, true); err != nil {
 		if errors.Is(err, io.EOF) {
-			err = status.Error(codes.Internal, "the other sidecar ended the call without an answer")
+			err = status.Error(codes.Internal, "the other sidecar ended the call without a response")
 		}
 		return nil, err
 	}

@@ -145,7 +145,7 @@ func (s *stream) open(ctx context.Context, conn *grpc.ClientConn, hangUp func())
 	limit := time.AfterFunc(connectTimeout, hangUp)
 	defer func() {
 		if !limit.Stop() {
-			err = fmt.Errorf("placement at %s did not answer in time", conn.Target())
+			err = fmt.Errorf("placement at %s did not respond in time", conn.Target())
 		}
 	}()
 	ctx = metadata.NewOutgoingContext(ctx, metadata.Join(placementapi.Metadata(hello), s.offerChecks()))

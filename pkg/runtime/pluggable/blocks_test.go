@@ -225,7 +225,7 @@ func TestOpenFails(t *testing.T) {
 	}
 	absent := p.spec("state")
 	absent.Type = "state.other"
-	require.EqualError(t, try(absent), "open state store mine (state.other/v1): no driver for type state.other, and no socket other.sock in the folder "+p.folder+": start the program of the pluggable component")
+	require.EqualError(t, try(absent), "open state store mine (state.other/v1): no driver for type state.other, and no socket other.sock in the directory "+p.folder+": start the program of the pluggable component")
 
 	misspelled := p.spec("state")
 	misspelled.Type = "state.redsi"

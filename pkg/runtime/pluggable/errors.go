@@ -22,7 +22,7 @@ func (f *failure) Error() string {
 	if text := f.status.Message(); text != "" {
 		return text
 	}
-	return "the component answers " + f.status.Code().String()
+	return "the component responds with " + f.status.Code().String()
 }
 
 // Unwrap returns the rich error, or nil.

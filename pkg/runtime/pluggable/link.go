@@ -156,7 +156,7 @@ func (l *link) dial(ctx context.Context) (net.Conn, error) {
 	path := l.spec.Sockets.Find(l.spec.Type)
 	if path == "" {
 		_, name, _ := strings.Cut(l.spec.Type, ".")
-		return nil, fmt.Errorf("no driver for type %s, and no socket %s.sock in the folder %s: %w", l.spec.Type, name, l.spec.Sockets.Folder, errAbsent)
+		return nil, fmt.Errorf("no driver for type %s, and no socket %s.sock in the directory %s: %w", l.spec.Type, name, l.spec.Sockets.Folder, errAbsent)
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.spec.InitTimeout)
 	defer cancel()
@@ -173,7 +173,7 @@ func (l *link) dial(ctx context.Context) (net.Conn, error) {
 	}
 	if err := sameuser.CheckServer(conn); err != nil {
 		_ = conn.Close() // nothing was sent
-		return nil, fmt.Errorf("socket %s is not used: %w. To allow it, set DAPR_COMPONENTS_SOCKETS_FOLDER to a folder that only trusted users can write to", path, err)
+		return nil, fmt.Errorf("socket %s is not used: %w. To allow it, set DAPR_COMPONENTS_SOCKETS_FOLDER to a directory that only trusted users can write to", path, err)
 	}
 	return conn, nil
 }

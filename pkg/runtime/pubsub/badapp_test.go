@@ -28,7 +28,7 @@ import (
 
 func TestNonsenseInTheListOfSubscriptions(t *testing.T) {
 	for answer, want := range map[string]string{
-		"hello":                "answered GET /dapr/subscribe with \\\"text/plain; charset=utf-8\\\", not with a JSON list",
+		"hello":                "responded to GET /dapr/subscribe with \\\"text/plain; charset=utf-8\\\", not with a JSON list",
 		`{"topic":"t"}`:        "not with a JSON list",
 		`["t"]`:                "with a list whose item 1 has a mistake",
 		`[{"topic":"t"}]`:      "pubsubname: missing",
@@ -70,7 +70,7 @@ func TestTheLogNamesAnAppThatDoesNotAnswer(t *testing.T) {
 			return nil
 		})
 		require.True(t, handle(t.Context(), t, c, `{"id":"1"}`))
-		require.Equal(t, 1, strings.Count(log.String(), "the app has not answered an event for 30s"))
+		require.Equal(t, 1, strings.Count(log.String(), "the app has not responded to an event for 30s"))
 	})
 }
 

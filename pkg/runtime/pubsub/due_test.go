@@ -97,7 +97,7 @@ func TestASilentBrokerHoldsFewDueEvents(t *testing.T) {
 		}
 		require.ErrorIs(t, b.fire(t.Context(), t.Context(), firingFor(t, b, "hanging")), outbound.ErrTimeout)
 		require.Equal(t, maxSilentProbes, waiting(strconv.Itoa, func() {}))
-		require.Contains(t, b.failing.problem(topicName{"pubsub", "untried"}), "no answer")
+		require.Contains(t, b.failing.problem(topicName{"pubsub", "untried"}), "no response")
 
 		require.Equal(t, maxProbes, waiting(func(int) string { return "hanging" }, func() {
 			require.NoError(t, b.fire(t.Context(), t.Context(), firingFor(t, b, "healthy")))

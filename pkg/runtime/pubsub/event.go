@@ -161,7 +161,7 @@ func (e *event) attempt(ctx context.Context, s *subscription) (err error) {
 	// An app that never answers must not block the next subscription.
 	stopWatching := context.AfterFunc(ctx, func() { c.block.o.AfterGrace(r.grace(c.block.o.Grace), cancel) })
 	defer stopWatching()
-	slowWarning := time.AfterFunc(slowAnswer, func() { e.warn(fmt.Sprintf("the app has not answered an event for %s", slowAnswer)) })
+	slowWarning := time.AfterFunc(slowAnswer, func() { e.warn(fmt.Sprintf("the app has not responded to an event for %s", slowAnswer)) })
 	defer slowWarning.Stop()
 
 	sent := *e.cloudEvent // each attempt has its own trace context
@@ -267,7 +267,7 @@ func (e *event) logRetry(f failure) {
 	case errors.Is(err, eventtarget.ErrUnavailable):
 		e.warn("event waits for its target", "error", err)
 	case errors.Is(err, outbound.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		e.warn("event is sent again, because the app has not answered in time: raise the declared time-out, or the limit of the component, such as processingTimeout for Redis")
+		e.warn("event is sent again, because the app has not responded in time: raise the declared timeout, or the limit of the component, such as processingTimeout for Redis")
 	default:
 		e.warn("event is sent again", "error", err)
 	}

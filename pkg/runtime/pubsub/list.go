@@ -82,16 +82,16 @@ func (b *Block) listHTTP(ctx context.Context) ([]resource.SubscriptionSpec, erro
 	}
 	switch {
 	case resp.Status >= http.StatusInternalServerError:
-		return nil, fmt.Errorf("GET %s answered %d", listPath, resp.Status)
+		return nil, fmt.Errorf("GET %s responded with %d", listPath, resp.Status)
 	case resp.Status == http.StatusNotFound, len(body) == 0:
 		return nil, nil
 	case resp.Status != http.StatusOK:
-		b.log.Warn(fmt.Sprintf("the app answered GET %s with %d, so it is not subscribed to anything: answer 404 if that is right", listPath, resp.Status))
+		b.log.Warn(fmt.Sprintf("the app responded to GET %s with %d, so it is not subscribed to anything: respond with 404 if that is right", listPath, resp.Status))
 		return nil, nil
 	}
 	var entries []json.RawMessage
 	if err := json.Unmarshal(body, &entries); err != nil {
-		b.log.Warn(fmt.Sprintf("the app answered GET %s with %q, not with a JSON list, so it is not subscribed to anything: answer 404 if that is right",
+		b.log.Warn(fmt.Sprintf("the app responded to GET %s with %q, not with a JSON list, so it is not subscribed to anything: respond with 404 if that is right",
 			listPath, cmp.Or(resp.Header.Get("Content-Type"), "text")))
 		return nil, nil //nolint:nilerr // asking again would not help
 	}
@@ -102,7 +102,7 @@ func (b *Block) listHTTP(ctx context.Context) ([]resource.SubscriptionSpec, erro
 			Route string `json:"route"` // the only route, in the older form
 		}
 		if err := json.Unmarshal(entry, &s); err != nil {
-			b.log.Error(fmt.Sprintf("the app answered GET %s with a list whose item %d has a mistake, which is ignored: %v", listPath, i+1, err))
+			b.log.Error(fmt.Sprintf("the app responded to GET %s with a list whose item %d has a mistake, which is ignored: %v", listPath, i+1, err))
 			continue
 		}
 		s.Routes.Default = cmp.Or(s.Routes.Default, s.Route)

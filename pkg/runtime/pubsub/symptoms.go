@@ -79,7 +79,7 @@ func (b *Block) listProgress() (all []symptom.Subscription) {
 		case p.running.Load() > 0:
 			s.Moving = min(time.Since(moved), time.Since(time.Unix(0, p.began.Load()))) < slowHandler
 			if !s.Moving {
-				s.Error = "the app has answered none of its events for " + slowHandler.String()
+				s.Error = "the app has responded to none of its events for " + slowHandler.String()
 			}
 		}
 		all = append(all, s)

@@ -82,7 +82,7 @@ func (c ranges) contain(code int) bool {
 type StatusError int
 
 // Error implements error.
-func (s StatusError) Error() string { return fmt.Sprintf("the answer has the status %d", int(s)) }
+func (s StatusError) Error() string { return fmt.Sprintf("the response has the status %d", int(s)) }
 
 // matching says which failures are repeated. An empty list allows all.
 type matching struct{ http, grpc ranges }

@@ -21,7 +21,7 @@ import (
 // callTimeout limits a call, with its repetitions.
 const callTimeout = time.Minute
 
-var errNoAnswer = errors.New("it has not answered yet")
+var errNoAnswer = errors.New("it has not responded yet")
 
 // Schedule stores a job or reminder. Like those of all calls, its error has a gRPC status: that of the scheduler,
 // or Unavailable if none has served for Options.Patience.

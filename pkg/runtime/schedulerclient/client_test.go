@@ -233,7 +233,7 @@ func TestACallWithoutASchedulerNamesIt(t *testing.T) {
 	c := run(t, schedulerclient.Options{Addresses: []string{m.address}, Patience: time.Millisecond}, nil)
 	err := c.Delete(t.Context(), &schedulerv1.DeleteJobRequest{})
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	require.ErrorContains(t, err, "the scheduler ("+m.address+") is not available: it has not answered yet")
+	require.ErrorContains(t, err, "the scheduler ("+m.address+") is not available: it has not responded yet")
 }
 
 func TestADamagedScopeIsNotAskedForAgain(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/hyperdapr/dapr/pkg/internal/protocol/reservedactor"
 )
 
-var errNoScope = errors.New("the state store for actors has not answered yet")
+var errNoScope = errors.New("the state store for actors has not responded yet")
 
 // A scope is part of each actor type in the scheduler, so that the reminders of two scopes have different keys and
 // different streams. The rest of the sidecar never sees it.

@@ -113,7 +113,7 @@ func (c *Client) Get(ctx context.Context, namespace, path string, query url.Valu
 	defer res.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
 	if err != nil {
-		return nil, fmt.Errorf("read the API server's answer: %w", err)
+		return nil, fmt.Errorf("read the API server's response: %w", err)
 	}
 	refusal := &Refusal{Status: res.StatusCode, Message: res.Status}
 	var status struct {

@@ -62,7 +62,7 @@ func (s *Sidecar) hiddenComponents() (all []*resource.Component, reason string) 
 	}
 	hidden, _ := resource.LoadFolders([]string{folder}, disk(s.o, s.lookupEnv).Filter) // mistakes there do not concern this app
 	return resource.Select[*resource.Component](hidden), fmt.Sprintf(
-		"the default components in %s are not among the app's resources; to use them too, add --resources-path %[1]s, or add that folder to resourcesPaths in a run file", folder)
+		"the default components in %s are not among the app's resources; to use them too, add --resources-path %[1]s, or add that directory to resourcesPaths in a run file", folder)
 }
 
 // whyAbsent says why the app does not have a component of the category that the files have. It returns ""

@@ -23,7 +23,7 @@ func (s *Sidecar) askForLocalServices(ctx context.Context) {
 	asking, cancel := context.WithTimeout(ctx, provideTimeout)
 	defer cancel()
 	if err := localservice.AskToStart(asking, address); err != nil && ctx.Err() == nil {
-		s.warnOnce("the broker and the stand-ins for Redis and Zipkin are not available until the next reload: " + err.Error())
+		s.warnOnce("the broker, the embedded Redis and the trace collector are not available until the next reload: " + err.Error())
 	}
 }
 

@@ -23,10 +23,10 @@ func (s *Sidecar) openAsApp(ctx context.Context, owner component.Owner, spec com
 	case obstacle == "":
 		return err
 	case err != nil:
-		return fmt.Errorf("%w; it cannot log in with the app's SPIFFE identity: %s", err, obstacle)
+		return fmt.Errorf("%w; it cannot authenticate with the app's SPIFFE identity: %s", err, obstacle)
 	}
 	// The driver logs in at its first call, or has another way to do so.
-	s.log.Warn(fmt.Sprintf("Component %s cannot log in with the app's SPIFFE identity: %s", spec.LogName(), obstacle))
+	s.log.Warn(fmt.Sprintf("Component %s cannot authenticate with the app's SPIFFE identity: %s", spec.LogName(), obstacle))
 	return nil
 }
 
@@ -81,7 +81,7 @@ func (s *Sidecar) waitForRenewal(ctx context.Context, label string, renewed <-ch
 	})
 	select {
 	case <-renewed:
-		s.log.Info(fmt.Sprintf("Component %s opens again, because the certificate with which it logs in was renewed", label))
+		s.log.Info(fmt.Sprintf("Component %s opens again, because the certificate with which it authenticates was renewed", label))
 	case <-waiting.Done():
 	}
 	return ctx.Err() == nil

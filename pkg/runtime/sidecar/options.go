@@ -247,7 +247,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f := pflag.NewFlagSet("daprd", pflag.ContinueOnError)
 	f.Usage = func() {} // Main prints it
 	f.SortFlags = true
-	f.StringVar(&o.AppID, "app-id", "", "id of the app (required)")
+	f.StringVar(&o.AppID, "app-id", "", "ID of the app (required)")
 	f.StringVar(&o.Mode, "mode", ModeStandalone, "standalone or kubernetes")
 	f.Var(&appPort, "app-port", "port that the app listens on; without one, the app receives no calls")
 	f.StringVar(&o.AppProtocol, "app-protocol", "http", "protocol of the app: grpc, grpcs, http, https, h2c")
@@ -264,8 +264,8 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.StringVar(&listenAddresses, "dapr-listen-addresses", "", "addresses of the HTTP and gRPC APIs, separated by commas; the default is every address")
 	f.Var(&profilePort, "profile-port", "port of the profiling server")
 	f.BoolVar(&o.EnableProfiling, "enable-profiling", false, "serve profiles for pprof on the profiling port")
-	f.StringVar(&o.UnixDomainSocket, "unix-domain-socket", "", "folder for unix domain sockets, which replace the ports of the HTTP and gRPC APIs")
-	pathflag.Var(f, &o.ResourcesPaths, "resources-path", "folder with YAML files of resources; can be repeated")
+	f.StringVar(&o.UnixDomainSocket, "unix-domain-socket", "", "directory for unix domain sockets, which replace the ports of the HTTP and gRPC APIs")
+	pathflag.Var(f, &o.ResourcesPaths, "resources-path", "directory with YAML files of resources; can be repeated")
 	f.StringVar(&componentsPath, "components-path", "", "deprecated: use --resources-path")
 	pathflag.Var(f, &o.ConfigPaths, "config", "Configuration file; can be repeated, and later files override earlier ones")
 	f.BoolVar(&strict, "strict-components", false, "exit if a component cannot be opened at startup, instead of retrying (default in Kubernetes)")
@@ -283,7 +283,7 @@ func ParseOptions(args []string, env LookupEnv) (*Options, error) {
 	f.IntVar(&healthTimeoutMilli, "app-health-probe-timeout", defaultHealthMillis, "milliseconds that a health check may take; must be less than the interval")
 	f.IntVar(&o.AppHealthThreshold, "app-health-threshold", defaultHealthThreshold, "number of health checks in a row that must fail before the app is unhealthy")
 	f.StringSliceVar(&o.DisableInitEndpoints, "disable-init-endpoints", nil, "endpoints of the app that the sidecar does not call at startup: subscribe, config")
-	f.DurationVar(&o.BindingOptionsTimeout, "app-binding-options-timeout", defaultBindingOptionsTimeout, "how long the app may take to answer which bindings it handles")
+	f.DurationVar(&o.BindingOptionsTimeout, "app-binding-options-timeout", defaultBindingOptionsTimeout, "how long the app may take to report which bindings it handles")
 	f.StringVar(&logLevel, "log-level", "info", "debug, info, warn, error or fatal")
 	f.BoolVar(&o.LogAsJSON, "log-as-json", false, "write logs as JSON")
 	o.logs.Define(f)

@@ -38,7 +38,7 @@ func (o *Options) addServiceFlags(f *pflag.FlagSet) *serviceFlags {
 	f.DurationVar(&o.DisseminateTimeout, "actors-disseminate-timeout", defaultDisseminateTimeout, "how long placement may take to move actors")
 	f.Duration("actors-placement-startup-timeout", 0, "no effect: the sidecar connects to placement at once, and never waits for the scheduler to offer it")
 	f.BoolVar(&o.WakeOnCall, "wake-on-call", false, "invocations and actor calls wake this app when it is scaled to zero")
-	f.DurationVar(&o.WakeTimeout, "wake-timeout", workload.DefaultWakeTimeout, "how long a call waits until another app has woken; 0: it fails without waking the app")
+	f.DurationVar(&o.WakeTimeout, "wake-timeout", workload.DefaultWakeTimeout, "how long a call waits for an app that is scaled to zero to wake; with 0, the call fails without waking the app")
 	return s
 }
 

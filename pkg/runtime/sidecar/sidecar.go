@@ -215,7 +215,7 @@ func (s *Sidecar) register() {
 	}
 	folder := s.registry()
 	if folder == "" {
-		s.log.Warn("the user has no home folder, so `dapr list` does not show this app: set HOME or DAPR_RUNTIME_PATH")
+		s.log.Warn("the user has no home directory, so `dapr list` does not show this app: set HOME or DAPR_RUNTIME_PATH")
 		return
 	}
 	r, err := instances.Register(folder, instances.Instance{

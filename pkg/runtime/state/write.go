@@ -342,7 +342,7 @@ func doWrite(ctx context.Context, t *outbound.Target, operation int, write func(
 	}
 	err = unconfirmed.Replace(err)
 	if answered.Load() < sent.Load() && !Unanswered(err) { // some drivers have no ETagError for a first-write
-		return fmt.Errorf("%w: an earlier attempt got no answer: %w", err, unconfirmed.Err)
+		return fmt.Errorf("%w: an earlier attempt got no response: %w", err, unconfirmed.Err)
 	}
 	return err
 }

@@ -113,7 +113,7 @@ func toServer(address string) func(context.Context, []byte) (http.Header, error)
 		defer resp.Body.Close()
 		_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 64<<10)) // so that the connection can be used again
 		if resp.StatusCode > 299 {
-			return nil, fmt.Errorf("the server answered with status %s", resp.Status)
+			return nil, fmt.Errorf("the server responded with status %s", resp.Status)
 		}
 		return resp.Header, nil
 	}

@@ -33,7 +33,7 @@ func Listen(path string) (net.Listener, error) {
 	l, err := net.Listen("unix", path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("unix socket %s: the folder does not exist: create it or choose another --unix-domain-socket", path)
+		return nil, fmt.Errorf("unix socket %s: the directory does not exist: create it or choose another --unix-domain-socket", path)
 	case err != nil:
 		return nil, fmt.Errorf("unix socket %s: %w", path, err)
 	}

@@ -44,7 +44,7 @@ func (m *mosquitto) silence(t *testing.T, scheme, address string) {
 	t.Helper()
 	cable := servers.NewCable(t, address)
 	d := m.open(t, properties{"url": scheme + "://any:any@" + cable.Address, "consumerID": "silent-" + scheme})
-	require.ErrorContains(t, endAfterSilence(t, d, cable), "the MQTT server does not answer")
+	require.ErrorContains(t, endAfterSilence(t, d, cable), "the MQTT server does not respond")
 }
 
 // webSocket returns an address at which the server speaks MQTT over WebSockets.

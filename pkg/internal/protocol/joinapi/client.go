@@ -30,7 +30,7 @@ type Session struct {
 func Join(ctx context.Context, conn net.Conn, token string, hello Hello) (*Session, error) {
 	answer, in, err := exchange(ctx, conn, token, Request{Join: &hello})
 	if err == nil && answer.Welcome == nil {
-		err = errors.New("the sidecar's answer has no welcome")
+		err = errors.New("the sidecar's response has no welcome")
 	}
 	if err != nil {
 		conn.Close()
@@ -109,7 +109,7 @@ func upgrade(conn net.Conn, in *bufio.Reader, token string) error {
 	if resp.StatusCode == http.StatusForbidden {
 		code = CodeForbidden
 	}
-	return Errorf(code, "the sidecar answers with the status %d: %q", resp.StatusCode, text)
+	return Errorf(code, "the sidecar responds with the status %d: %q", resp.StatusCode, text)
 }
 
 // Serve connects each stream of the sidecar to the local app, until the session or ctx ends. An error of dial tells

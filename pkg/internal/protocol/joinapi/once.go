@@ -20,7 +20,7 @@ type writtenKey struct{}
 func SendOnce(t *http.Transport) OnceTransport {
 	t.Proxy = func(r *http.Request) (*url.URL, error) {
 		if written, ok := r.Context().Value(writtenKey{}).(*atomic.Bool); ok && written.Load() {
-			return nil, errors.New("the connection has ended before the answer")
+			return nil, errors.New("the connection has ended before the response")
 		}
 		return nil, nil
 	}

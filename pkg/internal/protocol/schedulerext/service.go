@@ -87,7 +87,7 @@ func Call[Answer any](ctx context.Context, conn grpc.ClientConnInterface, m Meth
 		return answer, err
 	}
 	if err := json.Unmarshal(message.GetValue(), &answer); err != nil {
-		return answer, status.Errorf(codes.Internal, "read the scheduler's answer: %v", err)
+		return answer, status.Errorf(codes.Internal, "read the scheduler's response: %v", err)
 	}
 	return answer, nil
 }

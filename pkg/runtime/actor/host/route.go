@@ -181,7 +181,7 @@ func (h *Host) locate(ctx context.Context, c *Call) (placementclient.Host, error
 	return h.o.Placement.Lookup(ctx, c.Type, c.ID)
 }
 
-var errHostGone = errors.New("its sidecar has not answered, and hosts it no more")
+var errHostGone = errors.New("its sidecar has not responded, and no longer hosts it")
 
 // forward passes a call to another sidecar.
 func (h *Host) forward(ctx context.Context, to placementclient.Host, c *Call) (resp *app.Response, err error) {

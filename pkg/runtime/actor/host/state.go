@@ -46,7 +46,7 @@ func (h *Host) TransactState(ctx context.Context, a Actor, operations []state.Op
 // maxUnanswered is how many turns that have ended without an answer are remembered.
 const maxUnanswered = 10_000
 
-var errUnanswered = errors.New("the write comes from a turn that was cancelled or lost its connection, and later turns may have run")
+var errUnanswered = errors.New("the write comes from a turn that was canceled or lost its connection, and later turns may have run")
 
 type turnKey struct{}
 

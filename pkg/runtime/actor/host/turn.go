@@ -94,7 +94,7 @@ func (h *Host) activate(ctx context.Context, a Actor, t *turn) error {
 	remembered := m.remembered
 	h.mu.Unlock()
 	if remembered && !h.makeForget(ctx, t.handler, a, Stopped) {
-		return fmt.Errorf("%w: the app has not answered the deactivation of the last instance of %s", ErrNotRun, a)
+		return fmt.Errorf("%w: the app has not responded to the deactivation of the last instance of %s", ErrNotRun, a)
 	}
 	if ctx.Err() != nil {
 		return ErrMoved

@@ -211,7 +211,7 @@ func (r *reader) watch(ctx context.Context, version string) (string, error) {
 		}
 		err := changes.Decode(&c)
 		if errors.As(err, new(*json.SyntaxError)) {
-			return "", fmt.Errorf("the answer to a watch is not that of an API server: %w", err)
+			return "", fmt.Errorf("the response to a watch is not that of an API server: %w", err)
 		}
 		if err != nil {
 			return version, ctx.Err() // the end of the answer, or of the connection

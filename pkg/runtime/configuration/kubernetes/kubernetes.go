@@ -176,7 +176,7 @@ func (d *driver) watch(ctx context.Context, version string, pass func(items conf
 		}
 		err := changes.Decode(&c)
 		if errors.As(err, new(*json.SyntaxError)) {
-			return "", fmt.Errorf("the answer to a watch is not that of an API server: %w", err)
+			return "", fmt.Errorf("the response to a watch is not that of an API server: %w", err)
 		}
 		if err != nil {
 			return version, ctx.Err() // the end of the answer, or of the connection

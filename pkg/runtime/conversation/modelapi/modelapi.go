@@ -88,7 +88,7 @@ func parseRetryAfter(value string) time.Duration {
 
 // Error implements error. It says what the user can change.
 func (e *StatusError) Error() string {
-	what := "the model's API answered"
+	what := "the model's API responded"
 	switch {
 	case e.Status == http.StatusUnauthorized || e.Status == http.StatusForbidden:
 		what = "the model's API refused the key: check the setting \"key\""
@@ -129,10 +129,10 @@ func (c *Client) Post(ctx context.Context, request, answer any) error {
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
 	if err != nil {
-		return fmt.Errorf("read the answer of the model: %w", err)
+		return fmt.Errorf("read the response of the model: %w", err)
 	}
 	if res.StatusCode == http.StatusOK && len(text) > maxAnswer {
-		return fmt.Errorf("the answer of the model is larger than %d MiB", maxAnswer>>20)
+		return fmt.Errorf("the response of the model is larger than %d MiB", maxAnswer>>20)
 	}
 	failure, declared := errorIn(text)
 	if res.StatusCode != http.StatusOK {
@@ -143,7 +143,7 @@ func (c *Client) Post(ctx context.Context, request, answer any) error {
 		return failure
 	}
 	if err := json.Unmarshal(text, answer); err != nil {
-		return fmt.Errorf("the answer is not that of a model: check the setting \"endpoint\": %w: %s", err, failure.Message)
+		return fmt.Errorf("the response is not that of a model: check the setting \"endpoint\": %w: %s", err, failure.Message)
 	}
 	if a, ok := answer.(interface{ IsEmpty() bool }); ok && a.IsEmpty() {
 		return fmt.Errorf("the model returned no answer: %s", failure.Message)

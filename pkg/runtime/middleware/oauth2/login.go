@@ -133,7 +133,7 @@ func backTo(r *http.Request) string {
 func (l *login) finish(w http.ResponseWriter, r *http.Request, state, code string) {
 	cookie, err := r.Cookie(loginCookie)
 	if err != nil {
-		http.Error(w, "this login did not begin here, or has taken too long: open the page again", http.StatusBadRequest)
+		http.Error(w, "this authentication did not begin here, or has taken too long: open the page again", http.StatusBadRequest)
 		return
 	}
 	path, ok := l.verify(cookie.Value, state)
@@ -149,7 +149,7 @@ func (l *login) finish(w http.ResponseWriter, r *http.Request, state, code strin
 	defer cancel()
 	token, err := l.config.Exchange(ctx, code, oauth2.VerifierOption(l.verifier(state)))
 	if err != nil {
-		l.log.Warn("a login failed: " + describe(err))
+		l.log.Warn("authentication of a user failed: " + describe(err))
 		http.Error(w, "the authorization server gives no token: see the log of the sidecar", http.StatusBadGateway)
 		return
 	}
@@ -178,7 +178,7 @@ func (l *login) token(r *http.Request) *oauth2.Token {
 	}
 	token, err := s.tokens.Token()
 	if err != nil {
-		l.log.Info("a user must log in again: " + describe(err))
+		l.log.Info("a user must authenticate again: " + describe(err))
 		l.mu.Lock()
 		delete(l.sessions, cookie.Value)
 		l.mu.Unlock()

@@ -52,9 +52,9 @@ func describe(err error) string {
 	if !errors.As(err, &refused) {
 		return err.Error()
 	}
-	text := "the token server answers"
+	text := "the token server responds"
 	if refused.Response != nil {
-		text += " " + refused.Response.Status
+		text += " with " + refused.Response.Status
 	}
 	if refused.ErrorCode != "" {
 		text += ": " + refused.ErrorCode

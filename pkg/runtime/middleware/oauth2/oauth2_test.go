@@ -148,7 +148,7 @@ func TestLogin(t *testing.T) {
 
 	status, body := get(t, http.DefaultClient, at+"/private?state=1&code=code-1")
 	require.Equal(t, http.StatusBadRequest, status)
-	require.Contains(t, body, "this login did not begin here")
+	require.Contains(t, body, "this authentication did not begin here")
 
 	// A login that another website has begun does not count.
 	stranger := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}

@@ -127,7 +127,7 @@ func (b *snsBatcher) send(ctx context.Context, target *sns.PublishInput, entries
 	for i := range errs {
 		result, found := results[strconv.Itoa(i)]
 		if !found {
-			result = errors.New("the answer of SNS has no result for the event")
+			result = errors.New("the response of SNS has no result for the event")
 		}
 		errs[i] = contrib.NewRetriableError(result)
 	}

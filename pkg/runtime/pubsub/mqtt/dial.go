@@ -49,7 +49,7 @@ func lostError(err error) error {
 	failure, ok := errors.AsType[net.Error](err)
 	timedOut := ok && failure.Timeout()
 	if timedOut || strings.HasPrefix(err.Error(), "pingresp not received") { // the client has no sentinel for it
-		return fmt.Errorf("the MQTT server does not answer: %w", err)
+		return fmt.Errorf("the MQTT server does not respond: %w", err)
 	}
 	return fmt.Errorf("the MQTT server has closed the connection; it does so if another instance has the same client ID: %w", err)
 }

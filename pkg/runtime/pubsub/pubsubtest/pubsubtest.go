@@ -229,7 +229,7 @@ func (f *fixture) open(t *testing.T, listening app.Options, appID string, spec c
 	}
 	require.NoError(t, f.Apply(t.Context(), &resource.Settings{Resources: all}))
 	// Clients have fixed limits for connecting, such as 2 s for NATS. A sidecar would try again too.
-	within(t, patience, "the broker does not answer", func() bool {
+	within(t, patience, "the broker does not respond", func() bool {
 		err = f.Components().Open(t.Context(), spec)
 		return err == nil || !strings.Contains(err.Error(), "timeout")
 	})

@@ -116,7 +116,7 @@ func (s *settings) validate() error {
 	case !slices.Contains([]contrib.ConcurrencyMode{"", contrib.Single, contrib.Parallel}, s.ConcurrencyMode):
 		return fmt.Errorf("metadata concurrencyMode is %q: use single or parallel", s.ConcurrencyMode)
 	case s.SaslExternal && (s.ClientCert == "" || s.ClientKey == ""):
-		return errors.New("metadata saslExternal logs in with a certificate: set clientCert and clientKey")
+		return errors.New("metadata saslExternal authenticates with a certificate: set clientCert and clientKey")
 	}
 	return checkPrefetch(s.PrefetchCount)
 }

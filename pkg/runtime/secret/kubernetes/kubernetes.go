@@ -106,7 +106,7 @@ func (s *Store) get(ctx context.Context, md map[string]string, path, verb string
 	defer answer.Close()
 	body, err := io.ReadAll(io.LimitReader(answer, maxAnswer))
 	if err != nil {
-		return fmt.Errorf("read the API server's answer: %w", err)
+		return fmt.Errorf("read the API server's response: %w", err)
 	}
 	return json.Unmarshal(body, v)
 }

@@ -144,7 +144,7 @@ func (l *vaultLogin) current(ctx context.Context, refused string) (string, error
 	}
 	token, lease, err := l.logIn(ctx)
 	if err != nil {
-		return "", fmt.Errorf("log in to Vault with the role %s: %w", l.role, err)
+		return "", fmt.Errorf("authenticate to Vault with the role %s: %w", l.role, err)
 	}
 	l.token = token
 	l.stale = time.Time{}

@@ -208,7 +208,7 @@ func (s *Store) outcome(c call, failed int, err error) error {
 	switch {
 	case crossesSlots(err):
 		s.sharded.Store(true) // the database may have got its shards since it was opened
-		return keyrule.Errorf("on a Redis with shards, all keys of a transaction must be in the same hash slot: " +
+		return keyrule.Errorf("on Redis Cluster, all keys of a transaction must be in the same hash slot: " +
 			"put the same word in braces into each, or set keyPrefix to one, such as {shop}")
 	case err != nil:
 		return fmt.Errorf("redis: write: %w", err)

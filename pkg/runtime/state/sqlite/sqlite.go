@@ -83,7 +83,7 @@ func (s *Store) Init(ctx context.Context, md state.Metadata) error {
 	}
 	// If the folder does not exist, SQLite only says "out of memory".
 	if _, statErr := os.Stat(s.folder); s.folder != "" && errors.Is(statErr, fs.ErrNotExist) {
-		return fmt.Errorf("the folder %s of metadata connectionString does not exist: create it: %w", s.folder, err)
+		return fmt.Errorf("the directory %s of metadata connectionString does not exist: create it: %w", s.folder, err)
 	}
 	return s.explain(err)
 }

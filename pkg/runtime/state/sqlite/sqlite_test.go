@@ -21,7 +21,7 @@ func TestMissingFolder(t *testing.T) {
 	s := New(telemetry.ForDriver(telemetry.Discard()))
 	missing := filepath.Join(t.TempDir(), "missing")
 	err := s.Init(t.Context(), properties("file:"+filepath.Join(missing, "state.db")+"?_pragma=synchronous(NORMAL)"))
-	require.ErrorContains(t, err, "the folder "+missing+" of metadata connectionString does not exist")
+	require.ErrorContains(t, err, "the directory "+missing+" of metadata connectionString does not exist")
 	require.NoError(t, s.Close())
 }
 

@@ -35,7 +35,7 @@ const (
 )
 
 // errDoubt means that a task may be running on a replica that does not answer.
-var errDoubt = errors.New("a replica that may be running the activity does not answer")
+var errDoubt = errors.New("a replica that may be running the activity does not respond")
 
 // runUntilDelivered repeats a task until its result is delivered, it is no longer wanted, or it has to wait in a queue.
 // The first attempt goes to the offered slot, unless that is nil.

@@ -195,7 +195,7 @@ func TestActivityOnASilentReplicaDoesNotRunTwice(t *testing.T) {
 		startInstances(c.runners["c"], 0, 1, func(t *activity.Task) { t.Recovered = true })
 		time.Sleep(20 * time.Second)
 		assert.Empty(t, c.running(t))
-		require.ErrorContains(t, c.runners["c"].Unfinished("0")[0].Err, "does not answer")
+		require.ErrorContains(t, c.runners["c"].Unfinished("0")[0].Err, "does not respond")
 		assert.Equal(t, 1, c.waiting(), "but it does not wait for ever")
 	})
 }

@@ -173,7 +173,7 @@ func (r *Runner) serveExecute(ctx context.Context, c *host.Call) (*app.Response,
 
 func serveAnswer[M proto.Message](appID string, c *host.Call, res M, complete func(M) error) (*app.Response, error) {
 	if c.Caller.AppID != appID {
-		return nil, fmt.Errorf("%w: only replicas of %q may pass on the answers of its workers", host.ErrDenied, appID)
+		return nil, fmt.Errorf("%w: only replicas of %q may pass on the responses of its workers", host.ErrDenied, appID)
 	}
 	if err := proto.Unmarshal(c.Request.Data, res); err != nil {
 		return nil, host.Permanent(err)
@@ -198,7 +198,7 @@ func (r *Runner) forward(ctx context.Context, own error, method, token string, r
 		return own
 	}
 	if token == "" && (r.o.Balanced == nil || !r.o.Balanced()) {
-		return status.Errorf(codes.NotFound, "%v: the answer is late or repeated; if a load balancer is between the worker and the sidecars, "+
+		return status.Errorf(codes.NotFound, "%v: the response is late or repeated; if a load balancer is between the worker and the sidecars, "+
 			"turn on the feature WorkflowsClusteredDeployment", own)
 	}
 	body, err := proto.Marshal(res)
@@ -207,7 +207,7 @@ func (r *Runner) forward(ctx context.Context, own error, method, token string, r
 	}
 	actor := host.Actor{Type: Type(r.o.Namespace, r.o.AppID), ID: "answer"}
 	if _, taken, _ := r.ask(ctx, actor.Type, func() host.Call { return callOf(actor, key{}, method, body) }); !taken {
-		return status.Errorf(codes.NotFound, "%v: the answer is late or repeated", own)
+		return status.Errorf(codes.NotFound, "%v: the response is late or repeated", own)
 	}
 	return nil
 }

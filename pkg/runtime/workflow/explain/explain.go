@@ -210,7 +210,7 @@ func (f *Facts) lastTurn() string {
 
 func (f *Facts) ofInbox() wait {
 	first := f.Inbox[0]
-	w := wait{Kind: "worker", Since: timeOf(first), Remedy: "a worker's answer; check that the workflow's code does not block"}
+	w := wait{Kind: "worker", Since: timeOf(first), Remedy: "a worker's response; check that the workflow's code does not block"}
 	switch {
 	case first.GetExecutionStarted() != nil:
 		w.What = "its first turn"
@@ -266,12 +266,12 @@ func (f *Facts) timeLimit(activity wait) string {
 		return ""
 	}
 	if activity.AppID != "" {
-		return ". It has a time limit if the Configuration of that app sets " + setting
+		return ". It has a timeout if the Configuration of that app sets " + setting
 	}
 	if limit := f.TimeLimit(activity.Name); limit > 0 {
-		return fmt.Sprintf(". It fails when a worker has had it for its time limit of %s", limit)
+		return fmt.Sprintf(". It fails when a worker has had it for its timeout of %s", limit)
 	}
-	return ". To give it a time limit, set " + setting + " in the Configuration"
+	return ". To give it a timeout, set " + setting + " in the Configuration"
 }
 
 func (f *Facts) ofTimer(w wait, e *event) wait {

@@ -44,7 +44,7 @@ func TestWaits(t *testing.T) {
 			},
 		},
 		"a result in the inbox": {history: []string{start, task}, inbox: []string{`taskCompleted{taskScheduledId:0}`}, want: []string{
-			"worker since 00:00: a turn that handles 1 new event -> a worker's answer; check that the workflow's code does not block",
+			"worker since 00:00: a turn that handles 1 new event -> a worker's response; check that the workflow's code does not block",
 		}},
 		"a start time": {inbox: []string{`executionStarted{scheduledStartTimestamp{seconds:3600}}`}, want: []string{
 			"start since 00:00 until 01:00: its start time -> it starts by itself",
@@ -157,7 +157,7 @@ func TestFanOutIsCutShort(t *testing.T) {
 
 func TestASlowActivityShowsItsTimeLimit(t *testing.T) {
 	for want, step := range map[string]struct{ name, appID string }{
-		"its time limit of 5m0s":               {"pay", "shop"},
+		"its timeout of 5m0s":                  {"pay", "shop"},
 		"set spec.workflow.activityTimeout in": {"ship", "shop"},
 		"the Configuration of that app":        {"pay", "bank"},
 	} {

@@ -97,7 +97,7 @@ func newMetrics(namespace string, buckets []float64) *metrics {
 	m.activityOperations = both("activity_operation", "Attempts to get the result of an activity from a worker", activity)
 	m.activities = both("activity_execution", "Runs of activities", activity)
 	m.timeouts = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: prefix + "activity_timeout_count", Help: "Runs of activities that have reached their time limit.", ConstLabels: constant,
+		Name: prefix + "activity_timeout_count", Help: "Runs of activities that have reached their timeout.", ConstLabels: constant,
 	}, []string{activity})
 	m.droppedEvents = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: prefix + "events_dropped_total", Help: "Raised events that were accepted, but have found their instance ended.", ConstLabels: constant,

@@ -53,17 +53,17 @@ func (it *item) delay() Delay {
 	switch {
 	case it.worker == nil:
 		return Delay{
-			Why:    "a turn waits for a concurrency limit, for a worker with room, or for the answer to an earlier turn",
+			Why:    "a turn waits for a concurrency limit, for a worker with room, or for the response to an earlier turn",
 			Remedy: "raise the limit, add a worker, or restart one that hangs", Since: it.since,
 		}
 	case it.turn:
 		return Delay{
-			Why:    "a worker has not answered a turn: it is paused, the workflow's code blocks, or it cannot send its answer",
+			Why:    "a worker has not responded to a turn: it is paused, the workflow's code blocks, or it cannot send its response",
 			Remedy: "look at the worker's log; restart the worker to have the turn sent again", Since: it.since,
 		}
 	}
 	return Delay{
-		Why:    "a worker has not answered an activity: that is slow, the worker is paused, or it cannot send its result",
+		Why:    "a worker has not responded to an activity: that is slow, the worker is paused, or it cannot send its result",
 		Remedy: "look at the worker's log; restart the worker to have the activity run again", Since: it.since,
 	}
 }

@@ -52,7 +52,7 @@ var (
 	// held back because it keeps losing its worker wraps it too.
 	ErrNoWorker = errors.New("no worker is connected to the sidecar")
 	// ErrWorkerGone means that the worker has disconnected without an answer. It may have run the item.
-	ErrWorkerGone = errors.New("the worker has disconnected before it answered")
+	ErrWorkerGone = errors.New("the worker has disconnected before it responded")
 	// ErrUnknown means that this sidecar does not wait for an answer: it is late, repeated, or for another replica.
 	ErrUnknown = errors.New("unknown instance ID/task ID combo")
 )

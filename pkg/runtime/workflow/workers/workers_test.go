@@ -203,9 +203,9 @@ func TestItemsWithoutAnAnswerAreNamed(t *testing.T) {
 		_, delayed := p.Delayed("i")
 		assert.False(t, delayed)
 
-		assert.Regexp(t, "not answered a turn.*restart the worker.*instance=i", <-log)
+		assert.Regexp(t, "not responded to a turn.*restart the worker.*instance=i", <-log)
 		d, _ := p.Delayed("i")
-		assert.Contains(t, d.Why, "not answered a turn")
+		assert.Contains(t, d.Why, "not responded to a turn")
 		assert.Equal(t, began, d.Since)
 
 		cancel()
@@ -213,11 +213,11 @@ func TestItemsWithoutAnAnswerAreNamed(t *testing.T) {
 		_, delayed = p.Delayed("i")
 		assert.False(t, delayed)
 		turn(t.Context(), p, "i", nil)
-		assert.Regexp(t, "the answer to an earlier turn.*instance=i", <-log)
+		assert.Regexp(t, "the response to an earlier turn.*instance=i", <-log)
 		d, _ = p.Delayed("i")
-		assert.Contains(t, d.Why, "the answer to an earlier turn")
+		assert.Contains(t, d.Why, "the response to an earlier turn")
 
-		assert.Regexp(t, "not answered an activity.*restart the worker.*instance=i name=pay", <-log)
+		assert.Regexp(t, "not responded to an activity.*restart the worker.*instance=i name=pay", <-log)
 	})
 }
 

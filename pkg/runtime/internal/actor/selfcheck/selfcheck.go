@@ -27,7 +27,7 @@ const (
 	logAgain = time.Minute
 )
 
-var errNoAnswer = errors.New("no answer")
+var errNoAnswer = errors.New("no response")
 
 // Options configure a Checker. The probes run at the same time, and must return as soon as their context has ended.
 type Options struct {

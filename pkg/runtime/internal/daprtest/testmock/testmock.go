@@ -81,7 +81,7 @@ func (c *Client) Ask(ctx context.Context, q mockapi.Question) (mockapi.Response,
 // Record passes an exchange to the recording. It counts as lost if ctx has ended, because the answer is not the server's.
 func (c *Client) Record(ctx context.Context, x mockapi.Exchange) {
 	if ctx.Err() != nil {
-		x.Lost = "its caller has stopped waiting for the answer"
+		x.Lost = "its caller has stopped waiting for the response"
 	}
 	c.mu.Lock()
 	x.Secrets = slices.Clone(c.secrets)
@@ -118,7 +118,7 @@ func (c *Client) post(ctx context.Context, body *bytes.Buffer) (answer mockapi.R
 	}
 	defer res.Body.Close()
 	if err := gob.NewDecoder(res.Body).Decode(&answer); err != nil {
-		return answer, fmt.Errorf("the mock answers %s: %w", res.Status, err)
+		return answer, fmt.Errorf("the mock responds with %s: %w", res.Status, err)
 	}
 	return answer, nil
 }

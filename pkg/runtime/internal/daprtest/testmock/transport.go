@@ -35,7 +35,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	x.Question.Body = peek(&req.Body, &x.Lost)
 	res, err := t.next.RoundTrip(req)
 	if err != nil {
-		x.Lost = "the server has not answered"
+		x.Lost = "the server has not responded"
 		return nil, err
 	}
 	x.Response = mockapi.Response{Status: res.StatusCode, Headers: make(map[string]string), Body: peek(&res.Body, &x.Lost)}

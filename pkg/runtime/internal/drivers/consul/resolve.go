@@ -105,7 +105,7 @@ func (r *resolver) startLookup(id string, a *app) chan struct{} {
 		if len(a.addresses) == 0 {
 			delete(r.apps, id) // callers choose the names, so only those of real apps may stay
 		} else if !answered && r.life.Err() == nil {
-			r.stale.Do(func() { r.log.Warn("Consul does not answer, so calls use its last answer", "app", id, "error", err) })
+			r.stale.Do(func() { r.log.Warn("Consul does not respond, so calls use its last response", "app", id, "error", err) })
 		}
 	})
 	return a.lookup

@@ -98,7 +98,7 @@ func (d *driver) Init(ctx context.Context, md bindings.Metadata) error {
 		AccessKey: s.AccessKey, SecretKey: s.SecretKey, SessionToken: s.SessionToken,
 	})
 	if err != nil {
-		return fmt.Errorf("log in to AWS: %w", err)
+		return fmt.Errorf("authenticate to AWS: %w", err)
 	}
 	d.settings = s
 	d.client = kinesis.NewFromConfig(config)

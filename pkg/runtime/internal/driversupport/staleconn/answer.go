@@ -59,7 +59,7 @@ func (l *limited) Read(p []byte) (int, error) {
 	}
 	l.answered = true
 	if err != nil && l.expired {
-		err = fmt.Errorf("the server has not answered within %s: %w", l.limit, err)
+		err = fmt.Errorf("the server has not responded within %s: %w", l.limit, err)
 	}
 	return n, err
 }

@@ -74,7 +74,7 @@ func TestGroup(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const limit, hangs = 4 * time.Second, "the server has not answered within 4s"
+		const limit, hangs = 4 * time.Second, "the server has not responded within 4s"
 		require.ErrorContains(t, ask(staleconn.LimitFirstAnswer(connect(t), limit), 5), hangs)
 		first, all := staleconn.LimitFirstAnswer(connect(t), limit), staleconn.LimitAnswers(connect(t), limit)
 		for range 2 {

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNoAnswer is in the error of a call that a session's app has not answered.
-var ErrNoAnswer = errors.New("the local app of a session has not answered")
+var ErrNoAnswer = errors.New("the local app of a session has not responded")
 
 // retryPause is the time between two attempts to reach a session's app.
 const retryPause = 500 * time.Millisecond

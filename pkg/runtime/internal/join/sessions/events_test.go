@@ -154,7 +154,7 @@ func TestABreakpointHoldsOnlyItsEventsAndLosesNone(t *testing.T) {
 		}
 		s.publishMarked("t", "down", "bob")
 		rig.Next(t, ann.events)
-		s.WaitLog("the local app of a session has not answered")
+		s.WaitLog("the local app of a session has not responded")
 		s.publishMarked("t", "unmarked", "")
 		pod.gets(t, "/t", "unmarked")
 

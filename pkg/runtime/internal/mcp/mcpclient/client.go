@@ -106,7 +106,7 @@ func limited(ctx context.Context, limit time.Duration) (context.Context, context
 type timeoutError time.Duration
 
 func (e timeoutError) Error() string {
-	return fmt.Sprintf("no answer within %s; raise the timeout of the MCPServer if it needs longer", time.Duration(e))
+	return fmt.Sprintf("no response within %s; raise the timeout of the MCPServer if it needs longer", time.Duration(e))
 }
 
 // session returns the open session, or opens one.

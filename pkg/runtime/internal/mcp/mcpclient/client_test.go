@@ -155,7 +155,7 @@ func TestEveryTransport(t *testing.T) {
 			c := connect(t, tt.endpoint, tt.address)
 			assert.Contains(t, string(c.Tools(t.Context())), `"name":"slow"`, "it is not on the first page")
 			assert.Contains(t, c.call("echo"), echoed)
-			assert.Contains(t, c.call("large"), "the answer has more than 20000 bytes")
+			assert.Contains(t, c.call("large"), "the response has more than 20000 bytes")
 			assert.Contains(t, c.call("echo"), echoed)
 			assert.Equal(t, "error: the server has no such tool; did you mean echo?", c.call("ecko"))
 			_, err := c.Call(t.Context(), "echo", json.RawMessage(`{}`), "")
@@ -180,12 +180,12 @@ func TestOnlyACallThatWasNotTakenIsRepeated(t *testing.T) {
 		"503":                   {status(503), echoed},
 		"401":                   {status(401), echoed},
 		"lost session":          {status(404), echoed},
-		"413":                   {status(413), "error: the server answers 413 Request Entity Too Large: because"},
+		"413":                   {status(413), "error: the server responds with 413 Request Entity Too Large: because"},
 		"502":                   {status(502), "because; the tool may have run, so the call is not repeated"},
 		"cut connection":        {func(http.ResponseWriter, string) { panic(http.ErrAbortHandler) }, "the tool may have run"},
 		"empty stream":          {func(w http.ResponseWriter, _ string) { w.Header().Set("Content-Type", "text/event-stream") }, "the tool may have run"},
-		"error":                 {with(`"error":{"code":-32004,"message":"no"}`), "error: the server answers with the error -32004: no"},
-		"no result":             {with(`"result":7`), "error: the server's answer is not the result of a tool"},
+		"error":                 {with(`"error":{"code":-32004,"message":"no"}`), "error: the server responds with the error -32004: no"},
+		"no result":             {with(`"result":7`), "error: the server's response is not the result of a tool"},
 		"question":              {with(`"result":{"resultType":"input_required"}`), "error: the tool asks for more input"},
 		"question with a state": {with(`"result":{"resultType":"input_required","requestState":"s","inputRequests":{"a":{"method":"roots/list"}}}`), "error: the tool asks for more input"},
 		"shed load":             {with(`"result":{"resultType":"input_required","inputRequests":{}}`), echoed},
@@ -223,7 +223,7 @@ func TestTimeout(t *testing.T) {
 		c, err = try(t, `streamableHTTP: {url: %q, timeout: 500ms}`, url)
 		return err == nil
 	}, "no connection within the timeout")
-	assert.Equal(t, "error: no answer within 500ms; raise the timeout of the MCPServer if it needs longer", c.call("slow"))
+	assert.Equal(t, "error: no response within 500ms; raise the timeout of the MCPServer if it needs longer", c.call("slow"))
 	eventually.True(t, cancelled.Load, "the server is not told")
 }
 
@@ -248,7 +248,7 @@ func TestToolsFollowTheServer(t *testing.T) {
 func TestEndlessLists(t *testing.T) {
 	for page, want := range map[string]string{
 		`[]`: "the list has more than 500 pages",
-		`[{"name":"` + strings.Repeat("x", 1000) + `"}]`: "the answer has more than 20000 bytes",
+		`[{"name":"` + strings.Repeat("x", 1000) + `"}]`: "the response has more than 20000 bytes",
 	} {
 		_, err := try(t, overHTTP, serve(t, intercept(streamable(newServer(), nil), "tools/list", func(w http.ResponseWriter, _ *http.Request, id string) bool {
 			return answer(w, id, `"result":{"nextCursor":"x","tools":`+page+`}`)
@@ -286,7 +286,7 @@ func TestCredentials(t *testing.T) {
 	assert.Regexp(t, `Bearer 2 shop r w\|J jwt-for-tools\|a\|\*+\|2025-06-18\|$`, connect(t, endpoint, url, issuer, "me", "tools").call("echo"))
 
 	_, err := try(t, endpoint, url, issuer, "other", "tools")
-	require.EqualError(t, err, "connect: get a token from auth.oauth2.issuer: the server answers 401 Unauthorized: invalid_client")
+	require.EqualError(t, err, "connect: get a token from auth.oauth2.issuer: the server responds with 401 Unauthorized: invalid_client")
 	_, err = try(t, endpoint, url, issuer, "me", "other")
 	require.ErrorContains(t, err, `the sidecar has no JWT for the audience "other"`)
 }
@@ -296,7 +296,7 @@ func TestATokenIsForTheServer(t *testing.T) {
 	for name, tt := range map[string]struct{ accepted, failure string }{
 		"the issuer demands the resource": {accepted: url},
 		"the issuer refuses the resource": {accepted: ""},
-		"the issuer refuses both":         {"other", "400 Bad Request: invalid_target; without the parameter resource: the server answers 400"},
+		"the issuer refuses both":         {"other", "400 Bad Request: invalid_target; without the parameter resource: the server responds with 400"},
 	} {
 		issuer := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")

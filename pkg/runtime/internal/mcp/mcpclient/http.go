@@ -255,7 +255,7 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string {
-	return strings.TrimSuffix(fmt.Sprintf("the server answers %d %s: %s", e.code, http.StatusText(e.code), e.excerpt), ": ")
+	return strings.TrimSuffix(fmt.Sprintf("the server responds with %d %s: %s", e.code, http.StatusText(e.code), e.excerpt), ": ")
 }
 
 func refusalOf(res *http.Response, inSession bool) error {

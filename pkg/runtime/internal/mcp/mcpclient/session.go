@@ -60,7 +60,7 @@ type rpcError struct {
 }
 
 func (e *rpcError) Error() string {
-	return fmt.Sprintf("the server answers with the error %d: %.2000s", e.code, e.message)
+	return fmt.Sprintf("the server responds with the error %d: %.2000s", e.code, e.message)
 }
 
 func connect(ctx context.Context, e resource.MCPEndpoint, o Options) (*session, error) {
@@ -189,13 +189,13 @@ func (s *session) request(ctx context.Context, call func(context.Context) error)
 	case !x.id.IsValid() && s.sdk != nil, s.web == nil && x.writeErr != nil:
 		err = &fault{stale, err}
 	case x.writeErr == nil:
-		err = &fault{interrupted, fmt.Errorf("the connection has ended without an answer, or %w (%w)", s.tooLarge(), err)}
+		err = &fault{interrupted, fmt.Errorf("the connection has ended without a response, or %w (%w)", s.tooLarge(), err)}
 	}
 	return res.Result, s.secrets.Err(err)
 }
 
 func (s *session) tooLarge() error {
-	return fmt.Errorf("the answer has more than %d bytes, which --max-body-size limits", s.maxMessage)
+	return fmt.Errorf("the response has more than %d bytes, which --max-body-size limits", s.maxMessage)
 }
 
 func (s *session) list(ctx context.Context) (*toolList, error) {
@@ -237,7 +237,7 @@ func (s *session) call(ctx context.Context, params *mcp.CallToolParams) (json.Ra
 	case len(result) > s.maxMessage:
 		return nil, s.tooLarge()
 	case json.Unmarshal(result, &head) != nil || head == nil:
-		return nil, errors.New("the server's answer is not the result of a tool")
+		return nil, errors.New("the server's response is not the result of a tool")
 	case head.ResultType != "input_required":
 		return result, nil
 	}

@@ -173,7 +173,7 @@ func TestTheTimeoutOfADownloadEndsWhenItsFileIsOpen(t *testing.T) {
 		require.ErrorContains(t, download(func(ctx context.Context, _ *binarystore.File) error {
 			<-ctx.Done()
 			return ctx.Err()
-		}), "no answer within 5s")
+		}), "no response within 5s")
 		require.ErrorContains(t, download(func(_ context.Context, file *binarystore.File) error {
 			file.Size++
 			return nil

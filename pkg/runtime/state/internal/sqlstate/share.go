@@ -151,7 +151,7 @@ func (s *Sharer) commit(ctx context.Context, g *group) error {
 	case errors.Is(err, ErrConflict), s.Table.Refused(err), s.Table.Aborted(err):
 		return errNotShared
 	case errors.Is(err, context.Canceled): // the others have not cancelled anything
-		return fmt.Errorf("a shared commit was cancelled: %w", unconfirmed.Err)
+		return fmt.Errorf("a shared commit was canceled: %w", unconfirmed.Err)
 	}
 	return err
 }
