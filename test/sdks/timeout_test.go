@@ -31,7 +31,7 @@ spec: {workflow: {activityTimeout: 300ms, maxConcurrentActivityInvocations: 1, g
 		s.start("persist", id, "", id, "executionCompleted")
 		assert.Regexp(t, `retried (task failed with an error: )?ActivityTimeout`, s.get(id, ""))
 		assert.Contains(t, s.get(id, workflowapi.HistoryPart),
-			"the activity late has no result within its time limit of 300ms (spec.workflow.activityTimeout in the Configuration of the app shop)")
+			"the activity late has no result within its timeout of 300ms (spec.workflow.activityTimeout in the Configuration of the app shop)")
 	}
 	s.WaitLog("an activity has timed out")
 }

@@ -42,7 +42,7 @@ func TestTheAppThatRunsAnActivityLimitsItsTime(t *testing.T) {
 
 	replaceFile(t, config, signed("{activityTimeouts: [{name: hang, timeout: 20ms}]}"))
 	assert.Contains(t, shop.result(id),
-		"ActivityTimeout: the activity hang has no result within its time limit of 20ms (spec.workflow.activityTimeouts in the Configuration of the app bank)")
+		"ActivityTimeout: the activity hang has no result within its timeout of 20ms (spec.workflow.activityTimeouts in the Configuration of the app bank)")
 	assert.Empty(t, runs, "the activity has run again")
 	shop.WaitMetric(`dapr_runtime_workflow_attestation_verified_count{app_id="shop",attestation_kind="activity",attestation_result="ok"`)
 	bank.WaitMetric(`dapr_runtime_workflow_activity_timeout_count{activity_name="hang",app_id="bank",namespace=""} 1`)

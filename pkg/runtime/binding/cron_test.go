@@ -47,7 +47,7 @@ func TestAFailedCronEventIsDropped(t *testing.T) {
 		fireCron(ctx, func(context.Context, *contrib.ReadResponse) ([]byte, error) { return nil, err }, time.Now())
 	}
 	fire(nil)
-	fire(errors.New("answered 500"))
+	fire(errors.New("responded with 500"))
 	stop()
 	fire(context.Canceled)
 	require.InDelta(t, 1, testutil.ToFloat64(b.dropped.WithLabelValues("nightly", "", "retries_exhausted")), 0)
@@ -57,5 +57,5 @@ func TestAFailedCronEventIsDropped(t *testing.T) {
 	require.Equal(t, symptom.Subject{Kind: symptom.Dropped, Name: "nightly", Reason: "retries_exhausted"}, found[0].Subject)
 	spans := finish()
 	require.Len(t, spans, 1)
-	require.Equal(t, "event dropped (retries_exhausted): answered 500", spans[0].Tags["error"])
+	require.Equal(t, "event dropped (retries_exhausted): responded with 500", spans[0].Tags["error"])
 }

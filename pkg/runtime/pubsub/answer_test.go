@@ -100,8 +100,8 @@ func TestADeadLetterHasTheStartOfAGRPCAnswer(t *testing.T) {
 }
 
 func TestAnOriginWithoutAnAnswerOpens(t *testing.T) {
-	stored := `{"version":1,"appId":"a","consumer":"a","subscribed":"t","topic":"t","reason":"POST /t answered 500"}`
+	stored := `{"version":1,"appId":"a","consumer":"a","subscribed":"t","topic":"t","reason":"POST /t responded with 500"}`
 	origin := originOf(map[string]string{OriginKey: stored}).describe()
-	require.Equal(t, topicapi.Origin{AppID: "a", Topic: "t", Reason: "POST /t answered 500"}, origin)
+	require.Equal(t, topicapi.Origin{AppID: "a", Topic: "t", Reason: "POST /t responded with 500"}, origin)
 	require.Equal(t, origin.Reason, origin.Summary())
 }

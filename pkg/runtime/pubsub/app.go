@@ -27,7 +27,7 @@ type sender func(ctx context.Context, s *subscription, path string, e *cloudEven
 var (
 	// errDropped means that the app does not want the event, now or later.
 	errDropped = eventdrop.New(eventdrop.AppDropped, "the app drops the event")
-	// errRouteNotFound means that an HTTP app has answered 404, which drops the event too.
+	// errRouteNotFound means that an HTTP app has responded with 404, which drops the event too.
 	errRouteNotFound = eventdrop.New(eventdrop.RouteNotFound, "the app drops the event")
 	// errRetry means that the app wants the event again.
 	errRetry = errors.New("the app asks for the event again")
@@ -100,13 +100,13 @@ func (b *Block) post(ctx context.Context, path string, header http.Header, conte
 	defer resp.Close()
 	switch {
 	case sessiondelivery.LacksRoute(ctx, resp.Status):
-		return nil, fmt.Errorf("%w: POST %s answered %d", sessiondelivery.ErrNoRoute, path, resp.Status)
+		return nil, fmt.Errorf("%w: POST %s responded with %d", sessiondelivery.ErrNoRoute, path, resp.Status)
 	case resp.Status == http.StatusNotFound:
 		body := readErrorBody(resp)
-		return nil, withAnswer(fmt.Errorf("%w: POST %s answered 404", errRouteNotFound, path), body)
+		return nil, withAnswer(fmt.Errorf("%w: POST %s responded with 404", errRouteNotFound, path), body)
 	case resp.Status < 200 || resp.Status > 299:
 		body := readErrorBody(resp)
-		return nil, withAnswer(fmt.Errorf("POST %s answered %d", path, resp.Status), body)
+		return nil, withAnswer(fmt.Errorf("POST %s responded with %d", path, resp.Status), body)
 	}
 	if resp.Body == nil {
 		return resp.Data, nil
@@ -145,7 +145,7 @@ func statusToError(status string) error {
 	case runtimev1.TopicEventResponse_DROP.String():
 		return errDropped
 	}
-	return fmt.Errorf("the app answered with the status %.50q: use SUCCESS, RETRY or DROP", status)
+	return fmt.Errorf("the app responded with the status %.50q: use SUCCESS, RETRY or DROP", status)
 }
 
 // classifyCallError wraps the error of a call that the app has not answered, so that appUnavailable recognizes it.

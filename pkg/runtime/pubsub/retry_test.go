@@ -10,7 +10,7 @@ import (
 )
 
 func TestDecide(t *testing.T) {
-	failed := errors.New("POST /e answered 500")
+	failed := errors.New("POST /e responded with 500")
 	twice, always := &resiliency.Policy{MaxRetries: 2}, &resiliency.Policy{MaxRetries: -1}
 	never := &resiliency.Policy{MaxRetries: -1, Retryable: func(error) bool { return false }}
 	for name, tt := range map[string]struct {

@@ -34,7 +34,7 @@ export default async ({ page, open, follow, done, check, dapr, until }) => {
 
   await menu("Overview");
   await follow(page.locator(".tag.failed", { hasText: "orders to payment" }));
-  const request = page.locator("tr.failed", { hasText: "POST /orders answered 500" }).getByRole("link");
+  const request = page.locator("tr.failed", { hasText: "POST /orders responded with 500" }).getByRole("link");
   await request.waitFor();
   await check("traces");
   await follow(request);

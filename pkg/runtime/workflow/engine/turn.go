@@ -246,7 +246,7 @@ func (r *turnRunner) commit(t *turn, c record.Change, received *protos.Propagate
 		if errors.Is(err, record.ErrInvalid) {
 			return r.fail(badAction(err))
 		}
-		return r.stall(tooLargeStall(fmt.Errorf("the answer of the workflow cannot be stored: %w", err)))
+		return r.stall(tooLargeStall(fmt.Errorf("the workflow's response cannot be stored: %w", err)))
 	}
 	if err != nil {
 		return err

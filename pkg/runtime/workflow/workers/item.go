@@ -177,7 +177,7 @@ func (p *Pool) Refused(request any) {
 	switch res := request.(type) {
 	case *protos.WorkflowResponse:
 		p.complete(address{instance: res.GetInstanceId(), turn: true}, res.GetCompletionToken(), nil,
-			&TooLargeError{What: "the answer of the workflow", Size: proto.Size(res), Limit: p.o.MaxBodySize})
+			&TooLargeError{What: "the workflow's response", Size: proto.Size(res), Limit: p.o.MaxBodySize})
 	case *protos.ActivityResponse:
 		p.complete(address{instance: res.GetInstanceId(), task: res.GetTaskId()}, res.GetCompletionToken(), nil,
 			&TooLargeError{What: "the result of the activity", Size: proto.Size(res), Limit: p.o.MaxBodySize})

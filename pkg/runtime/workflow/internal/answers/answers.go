@@ -61,7 +61,7 @@ func tolerate(handler grpc.MethodHandler, limit int) grpc.MethodHandler {
 
 // read fills an answer. refusal is for the worker if that is a replacement. err says that the call has broken off.
 func read(body io.Reader, size, limit int, answer proto.Message) (refusal, err error) {
-	what := "the answer of the workflow"
+	what := "the workflow's response"
 	if _, ok := answer.(*protos.ActivityResponse); ok {
 		what = "the result of the activity"
 	}

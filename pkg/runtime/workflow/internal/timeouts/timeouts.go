@@ -62,7 +62,7 @@ type Error struct {
 
 // Error implements error. It begins with ErrorType, because the SDK for Go passes on only the message.
 func (e *Error) Error() string {
-	text := fmt.Sprintf("%s: the activity %.200s has no result within its time limit of %s (%s in the Configuration of the app %s)",
+	text := fmt.Sprintf("%s: the activity %.200s has no result within its timeout of %s (%s in the Configuration of the app %s)",
 		ErrorType, e.Activity, e.Limit.Duration, e.Limit.Setting, e.AppID)
 	if e.CutOff {
 		text += ", and its workers keep disconnecting"
