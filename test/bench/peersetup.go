@@ -31,7 +31,7 @@ func (b *bench) installPeers(ctx context.Context) error {
 		return err
 	}
 	// Scripts of packages could report the installation to their makers.
-	args := []string{"install", "--prefix", b.peers, "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier"}
+	args := []string{"install", "--prefix", b.peers, "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier"}
 	if output, err := command(ctx, "npm", append(args, peerPackages...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("npm install: %w\n%s", err, output)
 	}
