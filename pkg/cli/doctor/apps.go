@@ -36,7 +36,7 @@ func missingSidecar(pod *corev1.Pod) Finding {
 		fix("%s", restart(pod))
 }
 
-// checkPods looks for pods whose sidecar is missing or not ready.
+// checkPods looks for pods that cannot start, or whose sidecar is missing or not ready.
 func checkPods(ctx context.Context, s *snapshot) ([]Finding, error) {
 	var found []Finding
 	ready := 0
@@ -48,6 +48,10 @@ func checkPods(ctx context.Context, s *snapshot) ([]Finding, error) {
 		}
 		if !inject.HasSidecar(pod) {
 			found = append(found, missingSidecar(pod))
+			continue
+		}
+		if f, bad := s.cannotStart(ctx, pod); bad {
+			found = append(found, f)
 			continue
 		}
 		if f, bad := s.sidecarNotReady(ctx, pod); bad {
@@ -62,15 +66,29 @@ func checkPods(ctx context.Context, s *snapshot) ([]Finding, error) {
 	return found, nil
 }
 
+// cannotStart returns a finding if Kubernetes does not start one of the containers of a pod, the app's or the sidecar.
+func (s *snapshot) cannotStart(ctx context.Context, pod *corev1.Pod) (Finding, bool) {
+	t, stuck := s.Client.StartProblem(ctx, pod)
+	if !stuck || t.Container != "" { // a container that has run has a log, and other checks report it
+		return Finding{}, false
+	}
+	level := Error
+	if t.Unschedulable() {
+		level = Warning // an autoscaler may add a node
+	}
+	f := finding(level, "a pod in the namespace %s cannot start: %s", []any{pod.Namespace, t}).effect("its app does not run")
+	if t.PullFailed() {
+		return f.fix("push the image. If its registry needs a password, create a pull Secret in the namespace %s, and name it in the "+
+			"pod's imagePullSecrets, or in global.imagePullSecrets for the sidecar's image", pod.Namespace), true
+	}
+	return f.fix("kubectl describe pod %s -n %s", pod.Name, pod.Namespace), true
+}
+
 // sidecarNotReady returns a finding if the sidecar of a pod is not ready.
 func (s *snapshot) sidecarNotReady(ctx context.Context, pod *corev1.Pod) (Finding, bool) {
 	t, troubled := s.Client.SidecarProblem(ctx, pod)
 	if !troubled {
 		return Finding{}, false
-	}
-	if t.PullFailed() {
-		return problem("the sidecar of the pod %s/%s cannot start: %s", pod.Namespace, pod.Name, t).effect("its app cannot use Dapr").
-			fix("push the image; if its registry needs a password, name a pull Secret in global.imagePullSecrets, and create it in the namespace %s", pod.Namespace), true
 	}
 	level := Warning
 	if s.Now().Sub(pod.CreationTimestamp.Time) < time.Minute {

@@ -409,6 +409,19 @@ func TestEveryClusterCheckFindsItsFault(t *testing.T) {
 		}, Error, "requests a sidecar but has none", "delete the pod and create it again"},
 		{"a sidecar that is not ready", "pods", func(w *world) { w.app().Status.ContainerStatuses[0].Ready = false },
 			Warning, "the sidecar of the pod shop/orders-5d4-x is not ready: pod orders-5d4-x: it is running but not ready", "dapr logs -k -a orders -n shop -p orders-5d4-x"},
+		{"an app without its image", "pods", func(w *world) {
+			w.app().Status.ContainerStatuses = append(w.app().Status.ContainerStatuses, corev1.ContainerStatus{
+				Name: "app", Image: "orders:1", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: "401 Unauthorized"}},
+			})
+		}, Error, "pod orders-5d4-x: the image orders:1 cannot be pulled: 401 Unauthorized", "create a pull Secret in the namespace shop"},
+		{"an app without its Secret", "pods", func(w *world) {
+			w.app().Status.ContainerStatuses = append(w.app().Status.ContainerStatuses, corev1.ContainerStatus{
+				Name: "app", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: `secret "db" not found`}},
+			})
+		}, Error, `secret "db" not found`, "kubectl describe pod orders-5d4-x -n shop"},
+		{"a pod without a node", "pods", func(w *world) {
+			w.app().Status = corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "Insufficient cpu"}}}
+		}, Warning, "no node can run it: Insufficient cpu", "kubectl describe pod"},
 		{"a sidecar that has just begun", "pods", func(w *world) {
 			w.app().Status.ContainerStatuses[0].Ready = false
 			w.app().CreationTimestamp = metav1.NewTime(today)
