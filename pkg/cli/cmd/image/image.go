@@ -335,7 +335,7 @@ func (opts *imageOptions) report(did string, refs []name.Tag, index v1.ImageInde
 	opts.Status.Success("%s %s for linux/%s", did, refs[0], strings.Join(architectures, " and linux/"))
 	opts.Status.Info("Digest: %s", digest)
 	if len(refs) > 1 {
-		opts.Status.Info("Tag of this build, for the chart's value global.tag: %s", refs[len(refs)-1].TagStr())
+		opts.Status.Info("Tag of this build, which dapr uses automatically. With Helm, set global.tag: %s", refs[len(refs)-1].TagStr())
 	}
 	return opts.warnOfMissing(opts.IOStreams.Out, index)
 }
