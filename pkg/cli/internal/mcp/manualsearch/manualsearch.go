@@ -19,7 +19,7 @@ const maxWords = 12
 
 // Section is the text from one heading to the next.
 type Section struct {
-	// Name is the page and the anchor, as the manual's links have them: "workflows.md#timers".
+	// Name is the page and the anchor, as the manual's links have them: "workflow-patterns.md#saga".
 	Name string
 	// Lines begins with the heading.
 	Lines []string
